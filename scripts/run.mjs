@@ -65,7 +65,10 @@ function projectNode() {
 installWhenStale();
 
 const bin = path.join(root, 'node_modules', '.bin');
-const child = spawn(projectNode(), [...flags, path.resolve(root, entry), ...rest], {
+const own = path.resolve(root, entry);
+// Those of others are named from where they are.
+const file = existsSync(own) ? own : path.resolve(entry);
+const child = spawn(projectNode(), [...flags, file, ...rest], {
   stdio: 'inherit',
   env: {
     ...process.env,

@@ -9,15 +9,14 @@ imagePullSecrets: []
 # More than one stand by: only the holder of the lease works.
 replicaCount: 1
 
-# Namespaces with clusters. Empty: all, which needs a ClusterRole; else a Role in each, and nothing cluster-wide. In that
-# mode the operator cannot compare the CRDs with its own version.
+# Namespaces with clusters. Empty: all, which needs a ClusterRole; else a Role in each, and nothing cluster-wide.
 watchNamespaces: []
 
 # What a Cluster gets that names no state provider: managed-etcd or stateboard.
 defaultStateProvider: managed-etcd
 etcd:
   # Of the etcd that the operator runs for a cluster.
-  image: localhost/tonearm/etcd:dev
+  image: quay.io/coreos/etcd:v3.6.16
 stateboard:
   # As instances reach it, with http:// and port. Needed when it is the default.
   url: ""

@@ -10,6 +10,8 @@ export interface Console {
 }
 
 export function openConsole(): Console {
+  // Whoever reads only the beginning, as `head` does, has what he wanted.
+  process.stdout.on('error', () => process.exit(0));
   const isColoured = process.stdout.isTTY && process.env['NO_COLOR'] === undefined;
   const style = (format: 'bold' | 'dim') => (text: string) =>
     isColoured ? styleText(format, text) : text;

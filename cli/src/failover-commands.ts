@@ -58,13 +58,13 @@ function listOption(flags: string, description: string): Option {
 
 const EXAMPLES = `
 Examples:
-  tonearm failover status                               of the cluster that "tonearm up" runs here
-  tonearm failover promote storage-1-1                  let it lead its replica set
-  tonearm failover promote --replica-set storage-1      any other member that is fit
-  tonearm failover pause                                before work on the network, for example
+  tonearm failover status                                  of the cluster that "tonearm up" runs here
+  tonearm failover promote shop-storage-1-1                let it lead its replica set
+  tonearm failover promote --replica-set shop-storage-1    any other member that is fit
+  tonearm failover pause                                   before work on the network, for example
 
 On Kubernetes, behind "kubectl port-forward pod/shop-storage-1-0 8081":
   tonearm failover status --url http://127.0.0.1:8081 --cookie-file ./cookie
 
 When all in-sync members of a replica set are lost for good:
-  tonearm failover promote storage-1-1 --force --stopped storage-1-0`;
+  tonearm failover promote shop-storage-1-1 --force --stopped shop-storage-1-0`;

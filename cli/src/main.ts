@@ -2,6 +2,7 @@
 /**
  * The `tonearm` command. Exit codes: 0 it did what was asked; 1 it could not, and said why; 2 it was asked wrongly.
  */
+import { readFileSync } from 'node:fs';
 import { Command, CommanderError, Option } from 'commander';
 import { CommandError } from './command-error.ts';
 import type { DownOptions } from './commands/down.ts';
@@ -23,6 +24,11 @@ const EXIT_LIMIT_MS = 500;
 
 const console = openConsole();
 
+function readVersion(): string {
+  const file = readFileSync(new URL('../package.json', import.meta.url), 'utf8');
+  return (JSON.parse(file) as { readonly version: string }).version;
+}
+
 function stateOption(): Option {
   return new Option('--state <dir>', 'where data, logs and objects are kept').default(
     STATE_DIRECTORY,
@@ -32,6 +38,7 @@ function stateOption(): Option {
 function buildProgram(): Command {
   const program = new Command('tonearm')
     .description('Clusters of TypeScript applications, on a laptop without Kubernetes.')
+    .version(readVersion())
     .showHelpAfterError('Use --help to see what is possible.')
     .exitOverride()
     .addHelpText('after', EXAMPLES);

@@ -14,10 +14,8 @@ spec:
       mode: Lease
       ttlSeconds: 2
   config:
-    metrics:
-      export:
-        - path: /metrics
-          format: prometheus
+    app.roles.storage:
+      maxSalary: 500000
   replicaSets:
     - name: router
       count: 1

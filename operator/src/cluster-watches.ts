@@ -43,6 +43,7 @@ export class ClusterWatches {
       statefulSets: this.#add(RESOURCES.statefulSets, keysByLabel, ours),
       pods: this.#add(RESOURCES.pods, keysByLabel, ours),
       services: this.#add(RESOURCES.services, keysByLabel, ours),
+      disruptionBudgets: this.#add(RESOURCES.disruptionBudgets, keysByLabel, ours),
       claims: this.#add(RESOURCES.claims, keysByLabel, ours),
     };
   }
@@ -53,10 +54,10 @@ export class ClusterWatches {
 
   /** Calls `listener` with the key of every cluster that something has happened to. */
   subscribe(listener: (key: string) => void): void {
-    const { clusters, replicaSets, statefulSets, pods, services, claims } = this.caches;
+    const { clusters, replicaSets, ...labelled } = this.caches;
     clusters.subscribe(({ object }) => listener(keyOfCluster(object.metadata)));
     replicaSets.subscribe(({ object }) => keysOfReplicaSet(object).forEach(listener));
-    for (const cache of [statefulSets, pods, services, claims]) {
+    for (const cache of Object.values(labelled)) {
       cache.subscribe(({ object }) => keysByLabel(object).forEach(listener));
     }
   }

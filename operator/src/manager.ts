@@ -21,6 +21,7 @@ import { ClusterController } from './controller/cluster-controller.ts';
 import { NodeZones } from './controller/node-zones.ts';
 import { ClusterObserver } from './controller/observe-cluster.ts';
 import { loadOperatorKeys } from './controller/operator-keys.ts';
+import { RefusedActions } from './controller/refused-actions.ts';
 import { WorkQueue } from './controller/work-queue.ts';
 import type { DefaultStateProvider } from './core/snapshot.ts';
 import { type Kube, KubeError } from './ports/kube.ts';
@@ -163,6 +164,7 @@ class Operator {
     const { caches } = this.#watches;
     const recorder = this.#recorder;
     const driver = new ChangeDriver({ admin, clock, logger });
+    const refused = new RefusedActions(clock, logger);
     const operator = {
       etcdImage: settings.etcdImage,
       defaultStateProvider: defaultStateProvider ?? providerOf(settings),
@@ -180,7 +182,8 @@ class Operator {
         ...{ kube, caches, admin, parser, clock, operator },
         nodeZones: settings.nodeZones ? new NodeZones({ kube, clock, logger }) : undefined,
       }),
-      applier: new PlanApplier({ kube, caches, admin, driver, recorder, makeCookie }),
+      applier: new PlanApplier({ kube, caches, admin, driver, recorder, refused, makeCookie }),
+      refused,
       driver,
       recorder,
       clock,

@@ -13,7 +13,7 @@ describe('settings of the operator', () => {
         leaderElection: true,
         leaseName: 'tonearm-operator',
         defaultStateProvider: 'managed-etcd',
-        etcdImage: 'localhost/tonearm/etcd:dev',
+        etcdImage: 'quay.io/coreos/etcd:v3.6.16',
         nodeZones: false,
         keysSecretName: 'tonearm-operator-keys',
         httpPort: 8080,
@@ -40,7 +40,7 @@ describe('settings of the operator', () => {
         watchNamespaces: ['a', 'b'],
         logLevel: 'debug',
         leaderElection: false,
-        etcdImage: 'localhost/tonearm/etcd:dev',
+        etcdImage: 'quay.io/coreos/etcd:v3.6.16',
       },
     );
   });

@@ -30,7 +30,7 @@ const settingsSchema = z.strictObject({
   leaseName: name.default('tonearm-operator'),
   /** What a Cluster gets that names no state provider. */
   defaultStateProvider: z.enum(['managed-etcd', 'stateboard']).default('managed-etcd'),
-  etcdImage: z.string().min(1).regex(/^\S+$/, 'is no image').default('localhost/tonearm/etcd:dev'),
+  etcdImage: z.string().min(1).regex(/^\S+$/, 'is no image').default('quay.io/coreos/etcd:v3.6.16'),
   /** Of the stateboard, as instances reach it. */
   stateboardUrl: z.url({ protocol: /^https?$/ }).optional(),
   stateboardPasswordFile: z.string().min(1).optional(),

@@ -1,8 +1,7 @@
 /** Wires the server of the binary protocol: who may use it, and what it calls. */
 import { IprotoListener } from './adapters/iproto-listener.ts';
 import { ClusterError } from './core/errors.ts';
-import { provesPassword } from './core/iproto/greeting.ts';
-import type { GuestAccess, InstanceOptions } from './core/options/instance-options.ts';
+import type { InstanceOptions } from './core/options/instance-options.ts';
 import type { Clock } from './foundation/clock.ts';
 import type { Logger } from './foundation/logger.ts';
 import type { ReplicaSetServices } from './replica-set-services.ts';
@@ -10,12 +9,10 @@ import { CRUD_ROUTER } from './roles/crud-router.ts';
 import { DDL_MANAGER } from './roles/ddl-manager.ts';
 import type { InternalCalls } from './services/internal-calls.ts';
 import type { CallLane } from './services/iproto/call-lane.ts';
-import type { CallFunction, IprotoUsers } from './services/iproto/iproto-context.ts';
+import type { CallFunction } from './services/iproto/iproto-context.ts';
 import { IprotoServer } from './services/iproto/iproto-server.ts';
+import { usersOf } from './services/iproto/iproto-users.ts';
 import type { RoleHost } from './services/role-host.ts';
-
-const ADMIN = 'admin';
-const GUEST = 'guest';
 
 export interface BinaryPortOptions {
   readonly settings: InstanceOptions;
@@ -57,32 +54,14 @@ const roleOfModule: ReadonlyMap<string, string> = new Map([
 function callRole(roles: RoleHost): CallFunction {
   return async (name, args) => {
     const dot = name.lastIndexOf('.');
-    if (dot === -1) throw unknownFunction(name);
+    if (dot === -1) {
+      throw new ClusterError('ROLE_FUNCTION_UNKNOWN', {
+        message: `Procedure '${name}' is not defined: functions of roles are called as <role>.<function>.`,
+      });
+    }
     const module = name.slice(0, dot);
     const role = roleOfModule.get(module) ?? module;
-    if (!roles.runningRoles.includes(role)) throw unknownFunction(name);
     const { call, context } = roles.rpcFunction(role, name.slice(dot + 1));
     return call(context, ...(args as never[]));
   };
 }
-
-function unknownFunction(name: string): ClusterError {
-  return new ClusterError('ROLE_FUNCTION_UNKNOWN', {
-    message: `Procedure '${name}' is not defined: functions of roles are called as <role>.<function>.`,
-  });
-}
-
-/** `admin` knows the cluster's cookie; what a guest may do is an option. */
-function usersOf({ clusterCookie, guestAccess }: InstanceOptions): IprotoUsers {
-  const may = (user: string, access: GuestAccess): boolean =>
-    user === ADMIN || (user === GUEST && levels[guestAccess] >= levels[access]);
-  return {
-    authenticate: (user, salt, scramble) =>
-      user === ADMIN && provesPassword(clusterCookie, salt, scramble),
-    mayRead: (user) => may(user, 'read'),
-    mayWrite: (user) => may(user, 'write'),
-    mayCall: (user) => may(user, 'write'),
-  };
-}
-
-const levels: Readonly<Record<GuestAccess, number>> = { none: 0, read: 1, write: 2 };

@@ -19,6 +19,7 @@ import type { InstanceIdentity } from './contract/identity.ts';
 import { rolesAskedOf, stateProviderOf, topologyOf } from './core/config/read-sections.ts';
 import { orderMigrations } from './core/migrations/order-migrations.ts';
 import type { InstanceOptions } from './core/options/instance-options.ts';
+import type { OptionValue } from './core/options/parse-options.ts';
 import { systemClock } from './foundation/clock.ts';
 import type { Logger } from './foundation/logger.ts';
 import { systemRandom } from './foundation/random.ts';
@@ -35,7 +36,7 @@ import type { InstanceMembership } from './instance-membership.ts';
 import { HeldLeadership } from './launcher/held-leadership.ts';
 import { connectToLauncher } from './launcher/parent.ts';
 import { type OpenedInstance, openInstance } from './open-instance.ts';
-import type { InternalHandlers } from './ports/peers.ts';
+import type { InternalHandlers, Peers } from './ports/peers.ts';
 import { ThreadRenewals } from './renewal-thread/thread-renewals.ts';
 import { ReplicaSetServices } from './replica-set-services.ts';
 import type { Migration } from './role/define-migration.ts';
@@ -51,12 +52,15 @@ import { InstanceLifecycle } from './services/instance-lifecycle.ts';
 import { InternalCalls } from './services/internal-calls.ts';
 import type { IprotoServer } from './services/iproto/iproto-server.ts';
 import { BinaryPeers } from './services/links/binary-peers.ts';
+import { InstancePeers } from './services/links/instance-peers.ts';
 import { Links } from './services/links/links.ts';
 import type { RoleHost } from './services/role-host.ts';
 import { within } from './services/within.ts';
 
 export interface InstanceStartOptions {
   readonly settings: InstanceOptions;
+  /** What roles find in `context.instance.options`. */
+  readonly application?: ReadonlyMap<string, OptionValue>;
   readonly roles: readonly AnyRole[];
   readonly migrations?: readonly Migration[];
   readonly logger: Logger;
@@ -76,6 +80,9 @@ export class Instance {
   readonly #credentials: Credentials;
   readonly #peers: HttpPeers;
   readonly #links: Links;
+  /** Of their own, so that leadership, rows and calls of roles do not wait for each other. */
+  readonly #controlLinks: Links;
+  readonly #pullLinks: Links;
   readonly #internalCalls: InternalCalls;
   readonly #disk: NodeDisk;
   readonly #lock: DirectoryLock;
@@ -118,10 +125,11 @@ export class Instance {
       clusterUuid: () => this.#identity.clusterUuid,
     });
     this.#peers = new HttpPeers({ authorization: this.#credentials.ownHeader });
-    this.#links = new Links({
-      ...{ dialer: new TcpDialer(), clock: systemClock },
-      cookie: this.#settings.clusterCookie,
-    });
+    const { clusterCookie: cookie } = this.#settings;
+    const ofLinks = { dialer: new TcpDialer(), clock: systemClock, cookie };
+    this.#links = new Links(ofLinks);
+    this.#controlLinks = new Links(ofLinks);
+    this.#pullLinks = new Links(ofLinks);
     this.#internalCalls = new InternalCalls({
       handlers: () => this.#handlers(),
       logger: this.#logger,
@@ -136,6 +144,7 @@ export class Instance {
     this.#services = new RoleServices({
       uuid: this.#identity.uuid,
       name: this.#settings.instanceName,
+      options: options.application ?? new Map(),
       roles: options.roles,
       logger: this.#logger,
       ...{ peers: new BinaryPeers(this.#links), links: this.#links },
@@ -168,7 +177,7 @@ export class Instance {
     await this.#replicaSet?.close();
     await this.#membership.close();
     await this.#config.close();
-    this.#links.close();
+    for (const links of [this.#links, this.#controlLinks, this.#pullLinks]) links.close();
     await this.#peers.close();
     await last?.();
     await this.#lock.release();
@@ -249,7 +258,9 @@ export class Instance {
       ...{ clock: systemClock, random: systemRandom, logger: this.#logger },
       identity: this.#identity,
       disk: this.#disk,
-      peers: this.#peers,
+      peers: this.#over(this.#controlLinks),
+      pullPeers: this.#over(this.#pullLinks),
+      httpPeers: this.#peers,
       membership: this.#membership.service,
       cookieHash: this.#credentials.cookieHash,
       tasks: this.#tasks,
@@ -260,19 +271,27 @@ export class Instance {
       memoryBytes: this.#settings.memoryBytes,
       rowDatabase: new LmdbRowDatabase({ workdir: this.#settings.workdir, bootId: readBootId() }),
       snapshots: this.#settings.snapshots,
-      config: () => this.#config.active,
+      ...{ config: () => this.#config.active, configAge: this.#config },
       openProvider: createStateProvider,
       openRenewals: (provider) => new ThreadRenewals(provider),
       reporter: this.#held,
       onOpen: () => this.#openBinaryPort(replicaSet),
       onWritableChange: () => this.#lifecycle.leadershipChanged(),
       onLeadersChange: () => this.#services.leadersChanged(),
+      isReady: () => this.#health().isReady,
       fatal: (error) => this.#fatal(error),
     });
     this.#replicaSet = replicaSet;
     this.#methods = undefined;
     this.#tasks.run('find buckets', (signal) => this.#services.router.routes.run(signal));
     return replicaSet;
+  }
+
+  #over(links: Links): Peers {
+    return new InstancePeers({
+      ...{ links, http: this.#peers },
+      topology: () => topologyOf(this.#config.active),
+    });
   }
 
   async #openBinaryPort(replicaSet: ReplicaSetServices): Promise<void> {
@@ -348,6 +367,7 @@ export class Instance {
           }),
         ],
         application: routes,
+        isRunning: (role) => this.#roles.isRunning(role),
         missing: () => this.#health().reason,
       }),
     );
@@ -355,9 +375,8 @@ export class Instance {
   }
 
   #health(): Health {
-    const { hasApplied } = this.#roles;
-    const isEnding = this.#ending !== undefined;
-    return describeHealth(this.#lifecycle.state, { hasApplied, isEnding });
+    const { state, serves } = this.#lifecycle;
+    return describeHealth(state, { serves, isEnding: this.#ending !== undefined });
   }
 
   /** Its data moves aside, nothing is deleted; the next start is that of a new, empty instance. */

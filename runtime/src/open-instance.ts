@@ -24,7 +24,8 @@ export async function openInstance(
   settings: InstanceOptions,
   parentLogger: Logger,
 ): Promise<OpenedInstance> {
-  mkdirSync(settings.workdir, { recursive: true });
+  // The config has passwords, and the rows are nobody else's business.
+  mkdirSync(settings.workdir, { recursive: true, mode: 0o700 });
   const lock = await lockDirectory(settings.workdir);
   const disk = new NodeDisk(settings.workdir);
   await finishArchiving(disk);

@@ -26,6 +26,7 @@ import { VSHARD_STORAGE } from './roles/built-in-roles.ts';
 import { AutomaticChanges } from './services/automatic-changes.ts';
 import { BucketService } from './services/bucket-service.ts';
 import { BucketSurvey } from './services/bucket-survey.ts';
+import type { ConfigService } from './services/config-service.ts';
 import { CoordinatorService } from './services/coordinator-service.ts';
 import { answerLaneSpace, LANE_SPACE_METHOD } from './services/crud/lane-space-answer.ts';
 import { SchemaService } from './services/ddl/schema-service.ts';
@@ -52,6 +53,9 @@ export interface ReplicaSetServicesOptions {
   readonly logger: Logger;
   readonly disk: Disk;
   readonly peers: Peers;
+  /** By which a follower asks for rows: they and other calls do not wait for each other. */
+  readonly pullPeers: Peers;
+  readonly httpPeers: Peers;
   readonly membership: Membership;
   /** SHA-256 of the cluster's cookie, hex. */
   readonly cookieHash: string;
@@ -63,6 +67,7 @@ export interface ReplicaSetServicesOptions {
   readonly rowDatabase: RowDatabase;
   readonly snapshots: InstanceOptions['snapshots'];
   readonly config: () => ClusterConfig | undefined;
+  readonly configAge: Pick<ConfigService, 'mayBeOld' | 'isNewest'>;
   readonly openProvider: (config: StateProviderConfig) => StateProvider;
   readonly openRenewals: (config: StateProviderConfig) => LeaseRenewals;
   readonly reporter: LeadershipReporter;
@@ -71,6 +76,8 @@ export interface ReplicaSetServicesOptions {
   readonly onWritableChange: () => void;
   /** The leader of any replica set may have changed. */
   readonly onLeadersChange: () => void;
+  /** Could the instance serve at once if it led? */
+  readonly isReady: () => boolean;
   readonly fatal: (error: unknown) => void;
 }
 
@@ -125,17 +132,19 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     this.failover = new FailoverService({
       ...common,
       membership: options.membership,
+      isConfigOld: (applied) =>
+        options.configAge.mayBeOld || applied !== topologyOf(options.config()),
+      configVersion: () => options.config()?.meta.version ?? 0,
       openRenewals: options.openRenewals,
       storage: leadershipStorage(() => this),
+      isReady: options.isReady,
       onHeld: (held) => options.reporter.leases(held),
       onFatal: (_name, error) => fatal(error),
     });
     this.storage = new StorageService({
       ...{ disk, clock, logger, identity },
-      replicaSetUuid: options.replicaSetUuid,
-      leadership: this.failover,
-      logMode: options.logMode,
-      memoryBytes: options.memoryBytes,
+      ...{ replicaSetUuid: options.replicaSetUuid, leadership: this.failover },
+      ...{ logMode: options.logMode, memoryBytes: options.memoryBytes },
       rowDatabase: options.rowDatabase,
       limits: {
         snapshotIntervalMs: options.snapshots.intervalMs,
@@ -149,7 +158,8 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     this.#replication = new ReplicationService({
       storage: this.storage,
       leadership: this.failover,
-      peers,
+      peers: options.pullPeers,
+      http: options.httpPeers,
       clock,
       logger,
       addressOf: (uuid) => addressOf(topologyOf(options.config()), uuid),
@@ -227,7 +237,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
   async configure(config: ClusterConfig): Promise<void> {
     const topology = topologyOf(config);
     await this.failover.configure(topology);
-    await this.coordinator.configure(topology);
+    await this.coordinator.configure(topology, config.meta.version);
     this.rebalancer.wake();
   }
 
@@ -242,27 +252,27 @@ export class ReplicaSetServices implements JoinedReplicaSet {
   }
 
   #buildBuckets(): BucketService {
-    const { replicaSetUuid, clock, random, logger, config, roles } = this.#options;
+    const { replicaSetUuid, clock, random, logger, config, configAge, roles } = this.#options;
     const own = (): ReplicaSetConfig | undefined =>
       topologyOf(config()).replicasets[replicaSetUuid];
     return new BucketService({
-      ...{ replicaSetUuid, clock, random, logger, roles },
-      storage: this.storage,
+      ...{ replicaSetUuid, clock, random, logger, roles, storage: this.storage },
+      isConfigNewest: () => configAge.isNewest(),
       leaderOf: (uuid) => this.failover.leaderOf(uuid),
       callLeader: (...call) => this.#survey.call(...call),
       otherReplicaSets: () =>
         this.#survey
           .storagesOf(own()?.vshard_group ?? '')
           .filter((uuid) => uuid !== replicaSetUuid),
-      isLocked: () => own()?.locked === true,
-      hasWeight: () => (own()?.weight ?? 0) > 0,
+      ...{ isLocked: () => own()?.locked === true, hasWeight: () => (own()?.weight ?? 0) > 0 },
     });
   }
 
   #buildMigrations(): MigrationService {
-    const { name, identity, replicaSetUuid, migrations, clock, logger } = this.#options;
+    const { name, identity, replicaSetUuid, migrations, clock, logger, config } = this.#options;
     return new MigrationService({
       ...{ migrations, clock, logger, storage: this.storage },
+      configVersion: () => config()?.meta.version ?? 0,
       instance: { uuid: identity.uuid, name, replicaSetUuid },
     });
   }
@@ -273,6 +283,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       ...{ replicaSetUuid, clock, logger, survey: this.#survey },
       topology: () => topologyOf(config()),
       groups: () => vshardGroupsOf(config()),
+      configVersion: () => config()?.meta.version ?? 0,
       usedBytes: () => this.storage.figures().memoryUsedBytes,
       isLeader: () => this.isWritable,
       isLed: (uuid) => {
@@ -348,6 +359,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
   /** Hands leadership over, or gives it back: while this instance still answers, so that a successor can catch up. */
   async release(): Promise<void> {
     await this.coordinator.close();
+    await this.#replication.stops();
     await this.failover.close();
   }
 

@@ -1,8 +1,10 @@
 /** Wires what roles stand on: their host, and calls to buckets and to functions of roles on other instances. */
 import type { MigrationsOverview } from './contract/migrations.ts';
 import { topologyOf, vshardGroupsOf } from './core/config/read-sections.ts';
+import type { OptionValue } from './core/options/parse-options.ts';
 import { systemClock } from './foundation/clock.ts';
 import type { Logger } from './foundation/logger.ts';
+import { systemRandom } from './foundation/random.ts';
 import { crudRoutes } from './http/crud-routes.ts';
 import type { Peers } from './ports/peers.ts';
 import type { ReplicaSetServices } from './replica-set-services.ts';
@@ -10,6 +12,7 @@ import type { AnyRole } from './role/define-role.ts';
 import { builtInRoles, VSHARD_STORAGE } from './roles/built-in-roles.ts';
 import { CRUD_ROUTER, crudRouter } from './roles/crud-router.ts';
 import { ddlManager } from './roles/ddl-manager.ts';
+import { appliedHere } from './services/applied-here.ts';
 import type { Leaders } from './services/ask-leader.ts';
 import type { ConfigService } from './services/config-service.ts';
 import { CrudRouter } from './services/crud/crud-router.ts';
@@ -26,6 +29,7 @@ import { RpcService } from './services/rpc-service.ts';
 export interface RoleServicesOptions {
   readonly uuid: string;
   readonly name: string;
+  readonly options: ReadonlyMap<string, OptionValue>;
   readonly roles: readonly AnyRole[];
   readonly logger: Logger;
   readonly peers: Peers;
@@ -62,6 +66,10 @@ export class RoleServices {
     this.router = new RouterService({
       ...{ ...common, clock: systemClock, groups, ownUuid: uuid },
       storesBuckets: (asked) => this.host.enabled(asked).includes(VSHARD_STORAGE),
+      lacksRole: (of, role) => {
+        const asked = common.topology().replicasets[of]?.roles;
+        return asked !== undefined && !this.host.enabled(asked).includes(role);
+      },
     });
     const targets = new LaneTargets({
       ...{ ...common, links: options.links },
@@ -76,12 +84,17 @@ export class RoleServices {
       // What passes by is not counted.
       isServed: () => this.host.isRunning(CRUD_ROUTER) && !this.crud.stats.config.stats,
     });
-    this.rpc = new RpcService({ ...common, ownUuid: uuid, roles: () => this.host });
+    this.rpc = new RpcService({
+      ...{ ...common, clock: systemClock, random: systemRandom },
+      ownUuid: uuid,
+      roles: () => this.host,
+    });
     this.schema = new ClusterSchema({
       ...common,
       sections: () => config()?.sections,
       patch: (patch, message) => options.config().patch(patch, { author: 'schema', message }),
-      applied: () => options.config().applied(),
+      applied: () =>
+        appliedHere({ clock: systemClock, config: options.config(), roles: this.host }),
     });
     const buckets = () => replicaSet()?.buckets;
     const crud = () => this.crud;
@@ -93,7 +106,7 @@ export class RoleServices {
           schema: () => replicaSet()?.schema,
           migrations: () => replicaSet()?.migrations,
           clusterSchema: this.schema,
-          groups,
+          config,
         }),
         ...builtInRoles({ groups, buckets, storage, clock: systemClock }),
         crudRouter({ crud, routes: crudRoutes({ crud, isAuthorized: options.isAuthorized }) }),
@@ -117,12 +130,13 @@ export class RoleServices {
   }
 
   #makeContext(scope: RoleScope): ReturnType<typeof makeRoleContext> {
-    const { uuid, name, config } = this.#options;
-    const { replicaSetUuid, buckets } = this.#requireReplicaSet();
+    const { uuid, name, options, config } = this.#options;
+    const { replicaSetUuid, buckets, storage } = this.#requireReplicaSet();
     return makeRoleContext(
       {
-        instance: { uuid, name, replicaSetUuid },
+        instance: { uuid, name, replicaSetUuid, options },
         storage: buckets.storage,
+        isWritable: () => storage.isWritable,
         router: this.router,
         crud: this.crud,
         schema: this.schema,

@@ -3,6 +3,7 @@
 import { ClusterError } from './core/errors.ts';
 import { OptionError } from './core/options/cast-option.ts';
 import type { OptionValue } from './core/options/parse-options.ts';
+import { systemClock } from './foundation/clock.ts';
 import { createLogger, type Logger } from './foundation/logger.ts';
 import { Instance } from './instance.ts';
 import type { Migration } from './role/define-migration.ts';
@@ -16,9 +17,15 @@ export interface ClusterOptions {
   readonly migrations?: readonly Migration[];
   /** Names the application in `instances.yml` and in logs. Default: none. */
   readonly appName?: string;
-  /** Options of lowest rank, by name, e.g. `{ http_port: 8082 }`; the table in `core/options/instance-options.ts` has them. */
+  /**
+   * Options of lowest rank, by name, e.g. `{ http_port: 8082 }`; the table in `core/options/instance-options.ts` has them.
+   * Others are for the roles, which find them in `context.instance.options`.
+   */
   readonly options?: Readonly<Record<string, OptionValue>>;
 }
+
+/** systemd and a terminal signal the launcher as well, which passes it on: that is one signal, a moment apart. */
+const SAME_SIGNAL_MS = 2000;
 
 let isRunning = false;
 
@@ -39,8 +46,14 @@ export async function runCluster(options: ClusterOptions): Promise<void> {
     fields: { instance: settings.options.instanceName },
   });
   for (const warning of settings.warnings) logger.warn({ warning }, 'a setting was passed over');
+  const { application } = settings;
+  if (application.size > 0) {
+    // One that is misspelt stands here too.
+    logger.info({ options: [...application.keys()] }, 'options left to the application');
+  }
   const starting = Instance.start({
     settings: settings.options,
+    application,
     roles: options.roles,
     migrations: options.migrations ?? [],
     logger,
@@ -73,12 +86,16 @@ function readOrExit(options: ClusterOptions): Settings {
 }
 
 function stopOnSignals(instance: Instance, logger: Logger): void {
-  let isStopping = false;
+  let firstMs: number | undefined;
   for (const signal of ['SIGTERM', 'SIGINT'] as const) {
     process.on(signal, () => {
-      // A second signal means that the first takes too long.
-      if (isStopping) process.exit(1);
-      isStopping = true;
+      const nowMs = systemClock.monotonicMs();
+      if (firstMs !== undefined) {
+        // A second signal means that the first takes too long.
+        if (nowMs - firstMs > SAME_SIGNAL_MS) process.exit(1);
+        return;
+      }
+      firstMs = nowMs;
       logger.info({ signal }, 'the instance stops');
       instance.stop().then(
         () => process.exit(0),

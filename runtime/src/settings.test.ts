@@ -51,7 +51,7 @@ describe('readSettings', () => {
   });
   after(() => rmSync(folder, { recursive: true }));
 
-  const alias = (sources: Partial<SettingsSources>): unknown => read(sources).all.get('alias');
+  const alias = (sources: Partial<SettingsSources>): unknown => read(sources).options.alias;
   const cfg = (name: string): string => `--cfg=${path.join(folder, name)}`;
   const ofA = ['--app-name=app', '--instance-name=a'];
 
@@ -79,20 +79,23 @@ describe('readSettings', () => {
       TONEARM_ALIAS: '',
       TONEARM_OWN: '',
     };
-    const { options, all } = read({ environment, code: { alias: 'of the code', port: 3400 } });
+    const { options, application } = read({
+      environment,
+      code: { alias: 'of the code', port: 3400 },
+    });
     assert.deepEqual([options.httpPort, options.uri], [8085, 'localhost:3400']);
-    assert.deepEqual([all.get('alias'), all.get('own')], ['', '']);
+    assert.deepEqual([options.alias, application.get('own')], ['instance', '']);
     assert.equal(read({ environment: { TONEARM_HTTP_PORT: '' } }).options.httpPort, 8081);
   });
 
   it('reads every YAML file of a folder, and no other [ARG-03]', () => {
     const of = (instance: string): unknown =>
       alias({ argv: [cfg('both'), '--app-name=app', `--instance-name=${instance}`] });
-    assert.deepEqual(['a', 'b', 'c'].map(of), ['first', 'second', undefined]);
+    assert.deepEqual(['a', 'b', 'c'].map(of), ['first', 'second', 'c']);
   });
 
   it('takes an empty file as one without sections', () => {
-    assert.equal(alias({ argv: [cfg('empty.yml'), ...ofA] }), undefined);
+    assert.equal(alias({ argv: [cfg('empty.yml'), ...ofA] }), 'a');
   });
 
   const faults: readonly (readonly [string, Partial<SettingsSources>, string, RegExp])[] = [
@@ -161,9 +164,12 @@ describe('readSettings', () => {
     assert.equal(read({ environment: { TONEARM_CLUSTER_UUID: named } }).options.clusterUuid, named);
   });
 
-  it('keeps what is left for the application, and resolves the data folder', () => {
-    const { positional, options } = read({ argv: ['first', '--workdir=data', 'second'] });
-    assert.deepEqual(positional, ['first', 'second']);
+  it('leaves what it does not know to the application, and resolves the data folder [ARG-09]', () => {
+    const { application, options } = read({
+      argv: ['--workdir=data', '--my-arg', '7'],
+      environment: { TONEARM_OWN: 'x', TONEARM_LAUNCHER: '1', PATH: '/bin' },
+    });
+    assert.deepEqual(Object.fromEntries(application), { own: 'x', my_arg: '7' });
     assert.equal(options.workdir, path.resolve('data'));
   });
 });

@@ -7,6 +7,7 @@ import { OptionError } from './core/options/cast-option.ts';
 import {
   buildInstanceOptions,
   type InstanceOptions,
+  isInstanceOption,
   refusesEmpty,
   validateCookie,
 } from './core/options/instance-options.ts';
@@ -21,8 +22,7 @@ import {
 export interface Settings {
   readonly options: InstanceOptions;
   /** Options of the application itself (ARG-09). */
-  readonly all: ReadonlyMap<string, OptionValue>;
-  readonly positional: readonly string[];
+  readonly application: ReadonlyMap<string, OptionValue>;
   readonly warnings: readonly string[];
 }
 
@@ -33,9 +33,12 @@ export interface SettingsSources {
   readonly code: Readonly<Record<string, OptionValue>>;
 }
 
+/** The launcher tells its process of itself by this name. */
+const LAUNCHER = 'launcher';
+
 /** Throws `OptionError` that names the option, or the file, and the rule. */
 export function readSettings(sources: SettingsSources): Settings {
-  const { options: fromArguments, positional } = parseArguments(sources.argv);
+  const { options: fromArguments } = parseArguments(sources.argv);
   const fromEnvironment = parseEnvironment(givenVariables(sources.environment));
   const direct = new Map<string, OptionValue>([...fromEnvironment, ...fromArguments]);
   const cfg = String(direct.get('cfg') ?? '');
@@ -56,8 +59,7 @@ export function readSettings(sources: SettingsSources): Settings {
   const clusterUuid = options.clusterUuid || uuidOfCookie(clusterCookie);
   return {
     options: { ...options, workdir: path.resolve(options.workdir), clusterCookie, clusterUuid },
-    all,
-    positional,
+    application: new Map([...all].filter(([name]) => !isInstanceOption(name) && name !== LAUNCHER)),
     warnings: file.warnings,
   };
 }

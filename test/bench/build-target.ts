@@ -1,5 +1,5 @@
 /** The servers that suites measure beside each other, by what tables call them. */
-import { freePorts } from '../support/ports.ts';
+import { freePorts } from '../../runtime/src/testing/free-ports.ts';
 import type { Session } from './session.ts';
 import { Redis } from './targets/redis.ts';
 import { Tarantool } from './targets/tarantool.ts';

@@ -17,10 +17,12 @@ import {
   renderIdle,
   renderPauses,
   renderRebalance,
+  renderShards,
 } from './render.ts';
 import { runReplication } from './replication.ts';
 import { Session } from './session.ts';
 import { runSharding } from './sharding.ts';
+import { runShards } from './shards.ts';
 import { runStart } from './start.ts';
 import { runStorage } from './storage.ts';
 
@@ -132,6 +134,13 @@ async function run(options: BenchOptions): Promise<void> {
       rebalance: await runRebalance(session),
     }));
     print(report, renderRebalance(report.rebalance));
+    return;
+  }
+  if (options.suite === 'shards') {
+    const report = await withSession(options, 'shards', async (session) => ({
+      shards: await runShards(session),
+    }));
+    print(report, renderShards(report.shards));
     return;
   }
   if (options.suite === 'failover') {

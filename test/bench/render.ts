@@ -4,6 +4,7 @@ import type { IdleRow } from './failover/idle.ts';
 import type { FailoverFigure } from './failover.ts';
 import type { Pause } from './pauses.ts';
 import type { RebalanceFigure } from './rebalance.ts';
+import type { ShardsFigure } from './shards.ts';
 
 /** Runs of the same code differ by so much on a busy machine; less is no news. */
 const NOISE = 0.9;
@@ -118,6 +119,20 @@ function renderRebalanceVerdict(figure: RebalanceFigure): string {
   if (figure.seconds > BALANCED_SECONDS) return `MISSED: ≤ ${BALANCED_SECONDS} s`;
   const isSlow = figure.p99DuringMs > P99_TIMES * figure.p99BeforeMs;
   return isSlow ? `MISSED: p99 ≤ ${P99_TIMES}×` : 'met';
+}
+
+export function renderShards(figures: readonly ShardsFigure[]): string {
+  const header = ['replica sets', 'router', 'get p50', 'p99', 'gets, 64 at once', 'search p50', ''];
+  const rows = figures.map((figure) => [
+    String(figure.shards),
+    `${(figure.routerBytes / 1024 ** 2).toFixed(0)} MiB`,
+    renderFigure(figure.getP50Ms, 'ms'),
+    renderFigure(figure.getP99Ms, 'ms'),
+    renderFigure(figure.getsPerSecond, 'per-second'),
+    renderFigure(figure.searchP50Ms, 'ms'),
+    '',
+  ]);
+  return renderTable([header, ...rows], 1);
 }
 
 export function renderIdle(idle: readonly IdleRow[]): string {

@@ -1,5 +1,5 @@
 /** A replica of Tarantool, which follows asynchronously. */
-import { freePorts } from '../support/ports.ts';
+import { freePorts } from '../../runtime/src/testing/free-ports.ts';
 import { rowsMaxOf } from './build-target.ts';
 import type { Session } from './session.ts';
 import type { Subject } from './subject.ts';

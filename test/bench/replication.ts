@@ -5,7 +5,7 @@
  * All processes share the machine, so each set is started, measured and ended before the next: an idle follower of one
  * must not take from another.
  */
-import { freePorts } from '../support/ports.ts';
+import { freePorts } from '../../runtime/src/testing/free-ports.ts';
 import { rowsMaxOf } from './build-target.ts';
 import { buildComparison, type Comparison, type SuiteResult } from './comparison.ts';
 import { renderFigure } from './render.ts';

@@ -27,9 +27,9 @@ const HTTP_CALLERS = 64;
 /** So many employees have ids that are known to be there. */
 const KNOWN = 1000;
 const LOAD = { connections: 16, depth: 16 };
-/** So many rows are in a range; salaries of the load generator are spread evenly up to the greatest. */
+/** So many of them earn the high salary, and nobody else: rows that are added meanwhile earn less. */
 const RANGE_ROWS = 10;
-const SALARIES = { most: 300_000, spread: 270_000 };
+const SALARIES = { high: 500_000, usual: 1000 };
 
 interface Measurement {
   readonly name: string;
@@ -175,15 +175,12 @@ class Router {
   async #addKnown(): Promise<void> {
     const url = `http://127.0.0.1:${this.#cluster.router.httpPort}/employee`;
     const headers = { 'content-type': 'application/json' };
-    const employee = {
-      name: 'Ann Novak',
-      department: 'support',
-      position: 'engineer',
-      salary: 1000,
-    };
+    const employee = { name: 'Ann Novak', department: 'support', position: 'engineer' };
     const add = async (): Promise<void> => {
       while (this.#nextEmployee < KNOWN) {
-        const body = JSON.stringify({ employee_id: `w${this.#nextEmployee++}`, ...employee });
+        const number = this.#nextEmployee++;
+        const salary = number < RANGE_ROWS ? SALARIES.high : SALARIES.usual;
+        const body = JSON.stringify({ employee_id: `w${number}`, ...employee, salary });
         const { status } = await fetch(url, { method: 'POST', headers, body });
         if (status !== 201) throw new Error(`an employee was not added: status ${status}`);
       }
@@ -192,11 +189,10 @@ class Router {
   }
 
   async #measureHttp(operation: 'post' | 'get' | 'range'): Promise<number> {
-    const { rows, seconds } = this.#session.options;
+    const { seconds } = this.#session.options;
     await this.#addKnown();
-    const salary = Math.floor(SALARIES.most - (RANGE_ROWS * SALARIES.spread) / rows);
     const url = `http://127.0.0.1:${this.#cluster.router.httpPort}`;
-    const given = [operation, this.#nextEmployee, KNOWN, salary].map(String);
+    const given = [operation, this.#nextEmployee, KNOWN, SALARIES.high].map(String);
     const duration = `${Math.ceil(seconds)}s`;
     const { stdout } = await run('wrk', [
       '-t1',

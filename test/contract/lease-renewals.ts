@@ -119,7 +119,8 @@ export function describeLeaseRenewals(
       assert.ok(news > 0);
       assert.equal(renewals.end, undefined);
       const { nonce: _, ...lease } = await leaseOf(provider, key);
-      assert.deepEqual(lease, { v: 1, term: 1, holder: HOLDER, incarnation: 1, released: false });
+      const common = { v: 1, term: 1, holder: HOLDER, incarnation: 1, released: false };
+      assert.deepEqual(lease, { ...common, ttlMs: TTL_MS });
     });
 
     it('renews nothing that is not permitted, and goes on when it is', async () => {

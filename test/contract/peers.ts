@@ -5,16 +5,7 @@ import { after, before, describe, it } from 'node:test';
 import { ClusterError } from '../../runtime/src/core/errors.ts';
 import { isNotExecuted } from '../../runtime/src/core/routing/execution-proof.ts';
 import { type InternalHandler, PeerError, type Peers } from '../../runtime/src/ports/peers.ts';
-
-export interface PeersSetUp {
-  /** An instance with these methods, on a port of its own or on this one. */
-  serve(
-    handlers: ReadonlyMap<string, InternalHandler>,
-    port?: number,
-  ): Promise<{ readonly port: number; close(): Promise<void> }>;
-  /** Of an instance of the same cluster, or of another. */
-  open(cookie: 'same' | 'other'): { readonly peers: Peers; close(): Promise<void> };
-}
+import type { PeersSetUp } from '../support/peer-transports.ts';
 
 const isPeerError =
   (...kinds: readonly PeerError['kind'][]) =>

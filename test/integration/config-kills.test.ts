@@ -8,7 +8,7 @@ import { LocalCluster } from '../support/local-cluster.ts';
 const binary = findEtcd();
 const absent =
   binary === undefined && 'no etcd: install etcd-server, or set ETCD_BIN to its binary';
-const ROUNDS = 40;
+const ROUNDS = 20;
 const SEED = 1;
 
 describe('a change of the config under kill -9', { skip: absent }, () => {

@@ -6,7 +6,7 @@ import { describe, it } from 'node:test';
 import { promisify } from 'node:util';
 import { type AnyRole, defineRole } from '@tonearm/runtime/role';
 import { ReturnedValues } from '../../runtime/src/core/iproto/call-result.ts';
-import { COOKIE, OneInstance } from '../support/one-instance.ts';
+import { COOKIE, OneInstance } from '../../runtime/src/testing/one-instance.ts';
 import { waitUntil } from '../support/wait-until.ts';
 import { runExample } from './connectors/example.ts';
 import { expectedOf, type Seen } from './connectors/expected.ts';

@@ -58,8 +58,10 @@ describe('a replica set whose leaders are killed', () => {
     environment.RELEASE = release;
     await instance.stop();
     instance.start();
+    // The leader counts a follower as soon as it wants to; the follower is told when that is stored.
     await waitUntil('both are in sync', async () => {
-      return (await other.status()).replicaSet?.inSync.length === 2;
+      const statuses = await Promise.all(set.instances.map((each) => each.status()));
+      return statuses.every(({ replicaSet }) => replicaSet?.inSync.length === 2);
     });
     await other.killDataProcess();
     await waitUntil('it leads', async () => (await instance.status()).replicaSet?.writable);
@@ -83,7 +85,7 @@ describe('a replica set whose leaders are killed', () => {
     const issue = await waitUntil('the older code says so', async () => {
       return (await one.status()).issues.find(({ topic }) => topic === 'migrations');
     });
-    assert.match(issue.message, /^Migration "0002-raise" was made here by newer code /);
+    assert.match(issue.message, /^Migration "0002-raise" was made here, but the code /);
     await lead(other, '2');
     await looksAt(looked + 100);
     await lead(one, '2');

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Topology } from '@tonearm/runtime/contract';
 import { key, requestType } from '../../runtime/src/core/iproto/protocol.ts';
 import type { IprotoClient } from '../support/iproto-client.ts';
 import type { LocalInstance } from '../support/local-instance.ts';
@@ -131,5 +132,30 @@ describe('a replica set in mode raft', () => {
     const moved = await promote(to);
     assert.equal(moved.status, 200, JSON.stringify(moved.body));
     assert.equal(await set.leader(), target);
+  });
+
+  it('expels an instance that is lost, which finds out when it comes back', async () => {
+    const leader = await set.leader();
+    const [lost = assert.fail()] = set.instances.filter((instance) => instance !== leader);
+    const { uuid } = await lost.status();
+    await lost.crash();
+    const { body } = await leader.request('GET', '/admin/cluster-config');
+    const { topology } = (body as { sections: { topology: Topology } }).sections;
+    const servers = { ...topology.servers, [uuid]: 'expelled' };
+    const replicasets = Object.fromEntries(
+      Object.entries(topology.replicasets).map(([id, one]) => {
+        const priority = one.failover_priority.filter((member) => member !== uuid);
+        return [id, { ...one, failover_priority: priority }];
+      }),
+    );
+    const sections = { topology: { ...topology, servers, replicasets } };
+    const answer = await leader.request('PATCH', '/admin/config', { sections });
+    assert.equal(answer.status, 200, JSON.stringify(answer.body));
+    assert.notEqual(await set.leader(), lost);
+
+    lost.start();
+    await lost.ended();
+    assert.equal(lost.exitCode, 0);
+    assert.match(lost.log(), /this instance was expelled/);
   });
 });

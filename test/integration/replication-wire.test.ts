@@ -1,31 +1,38 @@
-/** The real services of a leader and two followers over real HTTP, on wires that are slow and broken. */
+/** The real services of a leader and its followers, over real HTTP and real links, on wires that are slow and broken. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { HttpListener } from '../../runtime/src/adapters/http-listener.ts';
-import { HttpPeers } from '../../runtime/src/adapters/http-peers.ts';
+import { TcpDialer } from '../../runtime/src/adapters/tcp-dialer.ts';
+import { type Topology, topologySchema } from '../../runtime/src/contract/cluster-config.ts';
 import type { Seat } from '../../runtime/src/contract/provider-records.ts';
 import type { Reader } from '../../runtime/src/core/storage/engine.ts';
 import { systemClock } from '../../runtime/src/foundation/clock.ts';
 import { silentLogger } from '../../runtime/src/foundation/logger.ts';
-import { buildHttpApp } from '../../runtime/src/http/http-app.ts';
-import { internalRoutes } from '../../runtime/src/http/internal-routes.ts';
 import type { Leadership, LeadershipPort } from '../../runtime/src/ports/leadership.ts';
-import { InternalCalls } from '../../runtime/src/services/internal-calls.ts';
+import type { Peers } from '../../runtime/src/ports/peers.ts';
+import { InstancePeers } from '../../runtime/src/services/links/instance-peers.ts';
+import { Links } from '../../runtime/src/services/links/links.ts';
 import { ReplicationService } from '../../runtime/src/services/replication-service.ts';
 import { StorageService } from '../../runtime/src/services/storage-service.ts';
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { SimulatedDisk } from '../../runtime/src/testing/simulated-disk.ts';
 import { BadWire, GOOD_WIRE, type WireFaults } from '../support/bad-wire.ts';
+import { overHttp, overLinks, type PeersSetUp } from '../support/peer-transports.ts';
 import { waitUntil } from '../support/wait-until.ts';
 
 const REPLICA_SET = uuidOf(0);
 const LEADER: Seat = { uuid: uuidOf(1), incarnation: 1 };
-const COOKIE = 'cookie';
 const TIMEOUT_MS = 300;
 
 function uuidOf(number: number): string {
-  return `00000000-0000-4000-8000-00000000000${number}`;
+  return `00000000-0000-4000-8000-${String(number).padStart(12, '0')}`;
+}
+
+function topologyOf(leader: { readonly uri: string; readonly http_uri: string }): Topology {
+  return topologySchema.parse({
+    servers: { [LEADER.uuid]: { ...leader, alias: 'leader', replicaset_uuid: REPLICA_SET } },
+    replicasets: { [REPLICA_SET]: { alias: 'set', failover_priority: [] } },
+  });
 }
 
 class Given implements LeadershipPort {
@@ -86,18 +93,19 @@ class Served {
   }
 }
 
+const ALL_OF_IT: WireFaults = { delayMs: 10, singleBytes: 300, breaks: 0.1, stalls: 0.05 };
 const kinds: Readonly<Record<string, WireFaults>> = {
   slow: { ...GOOD_WIRE, delayMs: 20 },
   'in single bytes': { ...GOOD_WIRE, singleBytes: 700 },
   'breaking in the middle': { ...GOOD_WIRE, breaks: 0.15 },
   'standing still': { ...GOOD_WIRE, stalls: 0.15 },
-  'all of it': { delayMs: 10, singleBytes: 300, breaks: 0.1, stalls: 0.05 },
+  'all of it': ALL_OF_IT,
 };
 
 describe('followers on bad wires', () => {
   const running = new AsyncDisposableStack();
   const leader = new Served(LEADER.uuid);
-  let port = 0;
+  const ports = new Map<PeersSetUp, number>();
   let next = 1;
 
   const write = async (count: number): Promise<void> => {
@@ -110,29 +118,53 @@ describe('followers on bad wires', () => {
     }
   };
 
-  const follow = async (number: number, seed: number): Promise<[Served, BadWire]> => {
-    const wire = running.use(await BadWire.to(port, new SeededRandom(seed)));
+  const connect = async (
+    transport: PeersSetUp,
+    random: SeededRandom,
+  ): Promise<{ readonly wire: BadWire; readonly peers: Peers }> => {
+    const wire = running.use(await BadWire.to(ports.get(transport) ?? 0, random));
+    const { peers, close } = transport.open('same');
+    running.defer(close);
+    return { wire, peers };
+  };
+
+  const overBoth = (
+    http: { readonly wire: BadWire; readonly peers: Peers },
+    link: BadWire,
+  ): Peers => {
+    const links = new Links({ dialer: new TcpDialer(), cookie: 'same', clock: systemClock });
+    running.defer(() => links.close());
+    const topology = topologyOf({ uri: link.address, http_uri: http.wire.address });
+    return new InstancePeers({ links, http: http.peers, topology: () => topology });
+  };
+
+  const follow = async (
+    number: number,
+    transport: PeersSetUp,
+  ): Promise<readonly [Served, readonly BadWire[]]> => {
+    const random = new SeededRandom(number);
+    const http = await connect(overHttp, random);
+    const link = transport === overLinks ? await connect(overLinks, random) : undefined;
+    const peers = link === undefined ? http.peers : overBoth(http, link.wire);
     const follower = new Served(uuidOf(number));
     await follower.storage.open();
     running.defer(() => follower.storage.close());
-    const peers = new HttpPeers({ authorization: COOKIE });
     const replication = new ReplicationService({
       storage: follower.storage,
       leadership: follower.leadership,
       peers,
       clock: systemClock,
       logger: silentLogger,
-      addressOf: () => wire.address,
+      addressOf: () => http.wire.address,
       limits: { timeoutMs: TIMEOUT_MS, waitMs: 50, lastBackoffMs: 50 },
     });
     const ended = new AbortController();
     const task = replication.run(ended.signal);
     running.defer(async () => {
       ended.abort();
-      await peers.close();
       await task;
     });
-    return [follower, wire];
+    return [follower, link === undefined ? [http.wire] : [link.wire, http.wire]];
   };
 
   const equal = async (follower: Served): Promise<void> => {
@@ -146,21 +178,11 @@ describe('followers on bad wires', () => {
   };
 
   before(async () => {
-    const app = await buildHttpApp({
-      logger: silentLogger,
-      isAuthorized: (header) => header === COOKIE,
-      guarded: [
-        internalRoutes(
-          new InternalCalls({ handlers: () => leader.storage.handlers(), logger: silentLogger }),
-        ),
-      ],
-      open: [],
-      application: [],
-    });
-    const listener = new HttpListener(silentLogger);
-    listener.swap(app);
-    port = await listener.listen('127.0.0.1', 0);
-    running.defer(() => listener.close(10));
+    for (const transport of [overHttp, overLinks]) {
+      const { port, close } = await transport.serve(leader.storage.handlers());
+      running.defer(close);
+      ports.set(transport, port);
+    }
     await leader.storage.open();
     running.defer(() => leader.storage.close());
     await waitUntil('it leads', () => leader.storage.isWritable);
@@ -175,19 +197,30 @@ describe('followers on bad wires', () => {
   });
   after(() => running.disposeAsync());
 
-  for (const [index, [name, faults]] of Object.entries(kinds).entries()) {
-    it(`come to the rows of their leader over a wire that is ${name}`, async () => {
+  // Without a link rows come over HTTP.
+  const cases = [
+    { what: 'HTTP on a wire that is all of it', faults: ALL_OF_IT, transport: overHttp },
+    ...Object.entries(kinds).map(([name, faults]) => {
+      return { what: `links on a wire that is ${name}`, faults, transport: overLinks };
+    }),
+  ];
+  for (const [index, { what, faults, transport }] of cases.entries()) {
+    it(`come to the rows of their leader over ${what}`, async () => {
       await write(100);
-      const [follower, wire] = await follow(index + 2, index);
-      wire.faults = faults;
+      const [follower, wires] = await follow(index + 2, transport);
+      const set = (next: WireFaults): void => {
+        for (const wire of wires) wire.faults = next;
+      };
+      const seen = (fault: 'breaks' | 'stalls'): number => wires[0]?.counts[fault] ?? 0;
+      set(faults);
       for (let round = 0; round < 5; round++) {
         await write(30);
         await sleep(60);
       }
-      if (faults.breaks > 0) await waitUntil('it has broken', () => wire.counts.breaks > 3);
-      if (faults.stalls > 0) await waitUntil('it has stood still', () => wire.counts.stalls > 1);
+      if (faults.breaks > 0) await waitUntil('it has broken', () => seen('breaks') > 3);
+      if (faults.stalls > 0) await waitUntil('it has stood still', () => seen('stalls') > 1);
       await equal(follower);
-      wire.faults = GOOD_WIRE;
+      set(GOOD_WIRE);
       await write(50);
       await equal(follower);
     });
@@ -198,7 +231,8 @@ describe('followers on bad wires', () => {
     await waitUntil('the log is larger than what is given of it', () =>
       leader.storage.copies.snapshot(new AbortController().signal),
     );
-    const [follower, wire] = await follow(9, 9);
+    const [follower, [wire]] = await follow(99, overHttp);
+    assert.ok(wire);
     wire.faults = { delayMs: 3, singleBytes: 100, breaks: 0.1, stalls: 0.03 };
     await write(200);
     await equal(follower);

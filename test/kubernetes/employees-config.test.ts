@@ -51,12 +51,15 @@ const refusedLater: readonly BadSection[] = [
   // A good section beside it is not taken either.
   {
     config: { good: { yes: true }, '../secrets': {} },
-    says: /"\.\.\/secrets" is not a section name/,
+    says: /spec\.config: .*, and not "\.\.\/secrets"/,
   },
-  { config: { '..': {} }, says: /"\.\." is not a section name/ },
-  { config: { 'a/b': {} }, says: /"a\/b" is not a section name/ },
-  { config: { ' ': {} }, says: /" " is not a section name/ },
-  { config: { 'topology.yml': {} }, says: /spec\.config: topology\.yml .* belongs to the system/ },
+  { config: { '..': {} }, says: /spec\.config: .*, and not "\.\."/ },
+  { config: { 'a/b': {} }, says: /spec\.config: .*, and not "a\/b"/ },
+  { config: { ' ': {} }, says: /spec\.config: .*, and not " "/ },
+  {
+    config: { 'topology.yml': {} },
+    says: /spec\.config: the section topology belongs to the system/,
+  },
 ];
 
 describe('the config of a cluster on Kubernetes', () => {

@@ -62,8 +62,8 @@ describe('the typed client', () => {
     assert.deepEqual([rows.length, errors], [250, []]);
     const again = await staff.insertMany([employee('e0'), employee('new')]);
     assert.deepEqual(
-      again.errors.map(({ code }) => code),
-      ['DUPLICATE_KEY'],
+      again.errors.map(({ row, code }) => [row, code]),
+      [[employee('e0'), 'DUPLICATE_KEY']],
     );
     await staff.delete('new');
 

@@ -210,4 +210,16 @@ describe('a config that is not valid', () => {
       );
     });
   }
+
+  it('is refused when it was made from an older one, if it says from which', async () => {
+    const { version, checksum } = (await config()).meta;
+    const patch = (note: string): Promise<{ status: number; body: unknown }> => {
+      const body = { sections: { note }, base: { version, checksum } };
+      return cluster.router.request('PATCH', '/admin/config', body);
+    };
+    assert.equal((await patch('first')).status, 200);
+    const { status, body } = await patch('second');
+    assert.deepEqual([status, (body as { code: string }).code], [409, 'CONFIG_STALE_BASE']);
+    assert.equal((await config()).sections['note'], 'first');
+  });
 });

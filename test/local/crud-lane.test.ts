@@ -48,6 +48,8 @@ const calls: readonly Call[] = [
   ],
   ['update', 8, [[':', 'name', 1, 1, 'T']]],
   ['update', 8, [['=', 'id', 9]]],
+  ['update', 8, [['=', 'bucket_id', 9]]],
+  ['upsert', [8, null, 'Lea'], [['=', 'bucket_id', 9]]],
   ['update', 8, [['=', 0, 9]]],
   ['update', 99, [['+', 'age', 1]]],
   ['upsert', [9, null, 'Max', 1], [['+', 'age', 1]]],
@@ -93,6 +95,16 @@ describe('crud over the binary port', () => {
     return client.request(requestType.CALL, call).catch((error: unknown) => [String(error)]);
   };
 
+  it('counts calls that could take the fast lane, and others, when it is told to', async () => {
+    await ask('cfg', { stats: true });
+    await ask('get', 'here', 1);
+    await ask('get', 'here', 1, { timeout: 2 });
+    const [counted] = await ask('stats', 'here');
+    await ask('cfg', { stats: false });
+    const { get } = counted as { get: { ok: { count: number } } };
+    assert.equal(get.ok.count, 2);
+  });
+
   for (const [name, ...args] of calls) {
     it(`${name} ${JSON.stringify(args)} gives the same on both ways`, async () => {
       const fast = await ask(name, 'here', ...args);
@@ -101,4 +113,19 @@ describe('crud over the binary port', () => {
       assert.deepEqual(JSON.parse(JSON.stringify(fast)), renamed);
     });
   }
+
+  it('an upsert counts on a field as often as it says, whichever way it takes', async () => {
+    const counting = [
+      ['=', 'age', 1],
+      ['+', 'age', 2],
+      ['+', 'age', 4],
+    ];
+    const row = [20, null, 'Tom'];
+    for (const args of [[], [{ timeout: 2 }]]) {
+      await ask('replace', 'here', row);
+      assert.deepEqual((await ask('upsert', 'here', row, counting, ...args))[1], null);
+      const [found] = await ask('get', 'here', 20);
+      assert.equal((found as { rows: Value[][] }).rows[0]?.[3], 7);
+    }
+  });
 });

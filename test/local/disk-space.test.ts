@@ -3,8 +3,8 @@ import { describe, it } from 'node:test';
 import { defineRole } from '@tonearm/runtime/role';
 import { key, requestType } from '../../runtime/src/core/iproto/protocol.ts';
 import type { Value } from '../../runtime/src/core/schema/values.ts';
+import { COOKIE, OneInstance } from '../../runtime/src/testing/one-instance.ts';
 import { IprotoClient } from '../support/iproto-client.ts';
-import { COOKIE, OneInstance } from '../support/one-instance.ts';
 import { waitUntil } from '../support/wait-until.ts';
 
 const VSPACE = 281;

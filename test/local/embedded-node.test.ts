@@ -290,6 +290,17 @@ describe('the embedded node', () => {
     assert.ok((await machine.eventsOf('app-0')).includes('Killing'));
   });
 
+  it('leaves the name of a deleted pod free for a moment: kubectl delete looks twice', async () => {
+    const pod = await machine.readyPod('app-0');
+    await machine.request('DELETE', `${CORE}/pods/app-0`);
+    await until('no pod of that name', async () => {
+      const found = await machine.pod('app-0');
+      assert.ok(found === undefined || found.metadata.uid === pod.metadata.uid);
+      return found === undefined || undefined;
+    });
+    await machine.readyPod('app-0', pod.metadata.uid);
+  });
+
   it('scales up and down, and keeps the claims', async () => {
     await machine.scale('app', 4);
     await machine.readyPod('app-3');

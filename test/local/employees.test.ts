@@ -3,7 +3,7 @@ import { after, before, describe, it } from 'node:test';
 import { api } from '../../examples/employees/roles/api.ts';
 import type { Employee } from '../../examples/employees/roles/employee.ts';
 import { storage } from '../../examples/employees/roles/storage.ts';
-import { OneInstance } from '../support/one-instance.ts';
+import { OneInstance } from '../../runtime/src/testing/one-instance.ts';
 
 /** More than a list gives unless it is told otherwise. */
 const EMPLOYEES = 1001;

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { LocalCluster } from '../support/local-cluster.ts';
 import { startStateboard } from '../support/stateboard.ts';
+import { waitUntil } from '../support/wait-until.ts';
 
 const JANE = {
   employee_id: 'jane',
@@ -44,5 +45,22 @@ describe('a cluster of real processes with a stateboard', () => {
       status: 200,
       body: [],
     });
+  });
+
+  it('stops in order when the launcher and the instance get the same signal', async () => {
+    const leader = await cluster.leaderOf(0);
+    process.kill(leader.dataPid, 'SIGTERM');
+    await waitUntil('it stops', () => leader.log().includes('the instance stops'));
+    await leader.stop('SIGTERM');
+    assert.equal(leader.exitCode, 0);
+  });
+
+  it('tells of a replica set that is dead as a whole [ISS-28]', async () => {
+    await cluster.storages[1]?.[0]?.crash();
+    const issue = await waitUntil('the router tells of it', async () => {
+      const { issues } = await cluster.router.status();
+      return issues.find(({ topic }) => topic === 'unhealthy_replicasets');
+    });
+    assert.match(issue.message, /storage-2-0/);
   });
 });

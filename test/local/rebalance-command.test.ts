@@ -61,6 +61,30 @@ describe('tonearm rebalance', () => {
     await countsAre(150, 150);
   });
 
+  it('pins buckets, and lets them move again', async () => {
+    const pinned = await tonearm(['pin', '1', '300']);
+    assert.equal(
+      pinned.output,
+      'Buckets of default: 1, 300 stay where they are.\n',
+      pinned.problems,
+    );
+    assert.match(
+      (await tonearm(['status'])).output,
+      /^set-1 .* \(1 pinned\) .*\nset-2 .* \(1 pinned\)/m,
+    );
+    const json = await tonearm(['unpin', '1', '300', '-o', 'json']);
+    const answer: unknown = JSON.parse(json.output);
+    assert.deepEqual(answer, { group: 'default', buckets: [1, 300], isPinned: false });
+    assert.doesNotMatch((await tonearm(['status'])).output, /pinned/);
+    await tonearm(['pin', '7']);
+    const all = await tonearm(['unpin']);
+    assert.equal(all.output, 'Buckets of default: 7 may move again.\n', all.problems);
+    assert.equal((await tonearm(['unpin'])).output, 'No bucket of default is pinned.\n');
+    const stranger = await tonearm(['pin', '301']);
+    assert.match(stranger.problems, /no bucket 301: group "default" has 300/);
+    assert.match((await tonearm(['pin', 'x'])).problems, /whole number from 1/);
+  });
+
   it('pauses, also when other weights come, and resumes', async () => {
     const paused = await tonearm(['pause']);
     assert.match(paused.output, /^No more buckets of default begin to move until/);

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { defineRole } from '@tonearm/runtime/role';
-import { OneInstance } from '../support/one-instance.ts';
+import { OneInstance } from '../../runtime/src/testing/one-instance.ts';
 import { waitUntil } from '../support/wait-until.ts';
 
 const hello = defineRole({
@@ -38,6 +38,19 @@ describe('a role that calls another one in vain', () => {
   });
 });
 
+describe('a role with options of its own', () => {
+  it('finds them in its context, without those of the instance', async () => {
+    let found: unknown;
+    const curious = defineRole({
+      name: 'curious',
+      init: ({ instance }) => void (found = Object.fromEntries(instance.options)),
+    });
+    await using one = await OneInstance.start([curious], ['curious'], { my_arg: 7 });
+    assert.deepEqual(found, { my_arg: 7 });
+    assert.equal((await one.status()).error, null);
+  });
+});
+
 describe('a role whose routes cannot be served', () => {
   it('leaves the instance with the routes of before, until it is disabled', async () => {
     const greedy = defineRole({
@@ -59,6 +72,51 @@ describe('a role whose routes cannot be served', () => {
     await one.comesTo('RolesConfigured');
     assert.equal((await one.request('GET', '/hello')).status, 200);
     assert.deepEqual(one.ended, []);
+  });
+});
+
+describe('a role that registers routes when it is applied', () => {
+  it('is told at once that they belong into init', async () => {
+    const late = defineRole({
+      name: 'late',
+      applyConfig: ({ http }) => http.register(async (app) => void app.get('/late', async () => 1)),
+    });
+    await using one = await OneInstance.start([hello, late], ['hello']);
+    await one.enable(['late']);
+    const { error } = await one.comesTo('OperationError');
+    assert.match(error ?? '', /^Role "late" failed: HTTP routes are registered in init/);
+  });
+});
+
+describe('a role that has stopped', () => {
+  it('gets no requests while the others stop', async () => {
+    const happened: string[] = [];
+    let ends = (): void => undefined;
+    const slow = defineRole({
+      name: 'slow',
+      stop: () => {
+        happened.push('slow stops');
+        return new Promise((resolve) => (ends = resolve));
+      },
+    });
+    const pool = defineRole({
+      name: 'pool',
+      dependencies: ['slow'],
+      init: ({ http }) =>
+        http.register(async (app) => {
+          app.addHook('onRequest', async () => void happened.push('asked'));
+          app.get('/pool', async () => ['row']);
+        }),
+    });
+    await using one = await OneInstance.start([slow, pool], ['pool']);
+    assert.deepEqual(await one.request('GET', '/pool'), { status: 200, body: ['row'] });
+    const stopping = one.stop();
+    await waitUntil('the other role stops', () => happened.length === 2);
+    const { status, body } = await one.request('GET', '/pool');
+    assert.deepEqual([status, (body as { code: string }).code], [503, 'NOT_READY']);
+    ends();
+    await stopping;
+    assert.deepEqual(happened, ['asked', 'slow stops']);
   });
 });
 
@@ -123,6 +181,27 @@ describe('a role whose applyConfig waits for the end of the role', () => {
     await changing;
     assert.deepEqual(happened, ['waiting is applied', 'waiting ends', 'waiting stops']);
     assert.deepEqual(one.ended, []);
+  });
+
+  it('ends when the role is disabled', async () => {
+    let isApplied = false;
+    const waiting = defineRole({
+      name: 'waiting',
+      applyConfig: ({ signal }) => {
+        isApplied = true;
+        return new Promise((resolve) => signal.addEventListener('abort', () => resolve()));
+      },
+    });
+    await using one = await OneInstance.start([hello, waiting], ['hello']);
+    const changing = one.enable(['hello', 'waiting']);
+    await waitUntil('it is applied', () => isApplied);
+    // Only once the change of before is committed everywhere.
+    await waitUntil(
+      'the next change is taken',
+      async () => (await one.enable(['hello'])).status === 200,
+    );
+    assert.equal((await changing).status, 200);
+    assert.equal((await one.comesTo('RolesConfigured')).roles.includes('waiting'), false);
   });
 
   it('does not keep the instance from stopping when nothing ends it', async () => {

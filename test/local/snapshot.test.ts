@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import { defineRole } from '@tonearm/runtime/role';
-import { OneInstance } from '../support/one-instance.ts';
+import { OneInstance } from '../../runtime/src/testing/one-instance.ts';
 import { waitUntil } from '../support/wait-until.ts';
 
 const notes = defineRole({

@@ -123,30 +123,31 @@ describe('employees on a laptop', { skip: absent }, () => {
   it('shows who leads without being told of an instance or a cookie', async () => {
     const shown = await up.tonearm('failover', 'status');
     assert.match(shown, /^Coordinator +employees-/m);
-    assert.match(shown, /^employees-storage-1 +employees-storage-1-0 +\d+ +writable +2\/2$/m);
+    // By peer leases while the state provider answers too late, as on a busy machine.
+    const leader =
+      /^employees-storage-1 +employees-storage-1-0 +\d+ +(writable|by peer leases) +2\/2$/m;
+    assert.match(shown, leader);
   });
 
   it('changes the config of every instance once when a changed manifest is applied', async () => {
     const before = await statuses();
     const [version = 0] = before.map(({ config }) => config.version);
+    const rich = { ...JANE, employee_id: 'rich', salary: 500_001 };
+    assert.equal(await post(rich), 400);
     const changed = path.join(up.folder, 'changed.yaml');
     const text = readFileSync(manifest, 'utf8');
     // One section goes and one comes, with the first kubectl apply after "tonearm up" has applied the manifest.
-    const section = '  config:\n    app.roles.storage:\n      maxSalary: 50000\n';
     const note = {
       format: [{ name: 'id', type: 'unsigned' }],
       indexes: [{ name: 'pk', parts: ['id'] }],
     };
     const schema = JSON.stringify({ spaces: { note } });
-    const config = `${section}    schema: ${schema}\n`;
+    const config = `  config:\n    schema: ${schema}\n`;
     writeFileSync(changed, text.replace(/^ {2}config:\n( {4,}.*\n)+/m, config));
     await up.kubectl('apply', '-f', changed);
     const { spec } = await up.get<{ readonly spec: { readonly config: object } }>('tcl/employees');
-    const sections = { 'app.roles.storage': { maxSalary: 50_000 }, schema: { spaces: { note } } };
-    assert.deepEqual(spec.config, sections);
-    await up.wait('the salary is limited', async () => {
-      return (await post({ ...JANE, employee_id: 'rich', salary: 50_001 })) === 400;
-    });
+    assert.deepEqual(spec.config, { schema: { spaces: { note } } });
+    await up.wait('the salary has its usual limit again', async () => (await post(rich)) === 201);
     await up.wait('every instance has the config', async () => {
       const all = await statuses();
       return all.every((status) => status.config.version === version + 1);

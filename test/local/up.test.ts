@@ -213,3 +213,14 @@ describe('tonearm up', () => {
     assert.equal((await tonearm.run('up', '--etcd', '--stateboard')).exitCode, 2);
   });
 });
+
+describe('the tonearm command', () => {
+  it('tells its version, which is that of all packages', async () => {
+    const main = path.join(root, 'cli/src/main.ts');
+    const child = spawn(process.execPath, ['--conditions=source', main, '--version']);
+    const { version } = JSON.parse(
+      readFileSync(path.join(root, 'runtime/package.json'), 'utf8'),
+    ) as { readonly version: string };
+    assert.deepEqual(await finished(child), { exitCode: 0, output: `${version}\n` });
+  });
+});

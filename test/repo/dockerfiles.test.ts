@@ -95,6 +95,17 @@ for (const file of ['operator/Dockerfile', 'examples/employees/Dockerfile']) {
   });
 }
 
+describe('charts/tonearm-operator', () => {
+  it('has no image by default that nobody could pull or build', () => {
+    const values = readFileSync(path.join(root, 'charts/tonearm-operator/values.yaml'), 'utf8');
+    const own = all(values, /localhost\/tonearm\/([-\w]+)/g);
+    assert.deepEqual(
+      own.filter((name) => !existsSync(path.join(root, name, 'Dockerfile'))),
+      [],
+    );
+  });
+});
+
 describe('.dockerignore', () => {
   it('lets every workspace and what builds it into the context', () => {
     const needed = [

@@ -11,6 +11,7 @@ const root = path.resolve(import.meta.dirname, '../..');
 const pages = [
   ...['README.md', 'docs/operations.md', 'docs/storage.md', 'docs/binary-port.md'],
   ...['docs/simulation.md', 'docs/schema.md', 'docs/rebalancing.md', 'docs/crud.md'],
+  'docs/first-application.md',
 ];
 
 interface TestedCommand {
@@ -25,6 +26,7 @@ interface TestedCommand {
 
 const LAPTOP = 'test/local/up-employees.test.ts';
 const BOOTSTRAP = 'test/kubernetes/employees-bootstrap.test.ts';
+const FIRST = 'test/local/first-application.test.ts';
 const SCALE = 'test/kubernetes/employees-scale.test.ts';
 const EMPLOYEES = 'test/kubernetes/fixtures/employees.ts';
 const LOG = 'cli/src/commands/log.test.ts';
@@ -37,6 +39,18 @@ const UP = 'test/support/tonearm-up.ts';
 const SIMULATE = 'test/simulation/main.test.ts';
 
 const tested: readonly TestedCommand[] = [
+  { command: 'npm install', test: FIRST, words: ["npm('install')"] },
+  { command: 'npm run tonearm -- up', test: FIRST, words: ["npm('run', 'tonearm', '--', "] },
+  {
+    command: `curl --json '{"id":"en","text":"Hello"}' http://127.0.0.1:8081/greetings`,
+    test: FIRST,
+    words: ["{ id: 'en', text: 'Hello' }", "/greetings`, { method: 'POST'"],
+  },
+  {
+    command: 'curl http://127.0.0.1:8081/greetings/en',
+    test: FIRST,
+    words: ['fetch(`${router}/greetings/en`)'],
+  },
   {
     command: `curl -u "admin:$COOKIE" --json '{"space":"customers","key":1}' http://127.0.0.1:8081/crud/get`,
     test: CRUD,
@@ -84,7 +98,7 @@ const tested: readonly TestedCommand[] = [
   },
   { command: 'tonearm failover status', test: FAILOVER, words: ["tonearm(['status'])"] },
   {
-    command: 'tonearm failover promote storage-1-1',
+    command: 'tonearm failover promote employees-storage-1-1',
     test: FAILOVER,
     words: ["tonearm(['promote', 'storage-1-1', "],
   },
@@ -92,7 +106,7 @@ const tested: readonly TestedCommand[] = [
   { command: 'tonearm failover resume', test: FAILOVER, words: ["tonearm(['resume'])"] },
   { command: 'tonearm rebalance status', test: REBALANCE, words: ["tonearm(['status'])"] },
   {
-    command: 'tonearm rebalance plan --weight storage-3=2',
+    command: 'tonearm rebalance plan --weight employees-storage-2=2',
     test: REBALANCE,
     words: ["tonearm(['plan', '--weight', 'set-2=2'])"],
   },

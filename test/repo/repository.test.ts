@@ -125,6 +125,20 @@ describe('the error catalogue', () => {
   });
 });
 
+describe('the reasons of conditions', () => {
+  it('in docs/operations.md are those that the operator gives', () => {
+    const [table] =
+      /^\| reason \| means \|\n(\|.*\n)+/m.exec(read('docs/operations.md')) ?? assert.fail();
+    const named = [...table.matchAll(/`([A-Z][A-Za-z]+)`/g)].map((match) => match[1] ?? '');
+    const product = sources
+      .filter((file) => file.startsWith('operator/src/') && !file.endsWith('.test.ts'))
+      .map(read)
+      .join('\n');
+    const unknown = named.filter((reason) => !product.includes(`'${reason}'`));
+    assert.deepEqual(unknown, []);
+  });
+});
+
 describe('the glossary', () => {
   it('rules the words of the product code', () => {
     const product = sources.filter((file) =>

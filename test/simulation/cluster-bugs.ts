@@ -169,8 +169,7 @@ export const clusterBugs: readonly ClusterBug[] = [
     rule: 'only in-sync members are appointed',
     ...{
       from: 5,
-      finding:
-        /misses acknowledged rows|was appointed, in sync were|without ever having had a seat/,
+      finding: /misses acknowledged rows|was appointed, in sync were/,
     },
     plant: ({ world }) => ({
       provider: (provider, of) =>

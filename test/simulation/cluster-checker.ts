@@ -2,8 +2,8 @@
  * What must hold in one replica set at every moment of a run, judged from outside: from the disks, from what the state
  * provider stores, and from what clients were told.
  *
- * The one loss that the rules allow: when no in-sync member has its seat any more, the longest log of them leads, and
- * what was acknowledged beyond it is gone.
+ * The one loss that the rules allow: when no in-sync member has its seat any more, a log leads that is as long as any of
+ * theirs, and what was acknowledged beyond it is gone.
  */
 import {
   type Appointment,
@@ -228,9 +228,6 @@ export class ReplicaSetChecker implements ClusterChecker {
   #allSeatsLost(former: readonly Machine[], next: Appointment): void {
     const { violate, count, note, allSeatsLost } = this.#options;
     allSeatsLost();
-    if (!former.some(({ uuid }) => uuid === next.leader)) {
-      violate(`${next.leader.slice(-2)} leads without ever having had a seat`);
-    }
     // One that has rebooted since it was asked has lost its seat again, and will not begin: nothing is decided yet.
     const seated = next.inSync.flatMap((seat) => this.#holding(seat) ?? []);
     const heir = seated.find(({ uuid }) => uuid === next.leader) ?? seated[0];

@@ -51,6 +51,8 @@ export interface ClusterWorld {
   ) => void;
   readonly onWritable: (machine: Machine, isWritable: boolean) => void;
   readonly onFatal: (machine: Machine, error: unknown) => void;
+  /** Of one that has not heard of `topology` yet. */
+  readonly configOf?: (machine: Machine) => Topology | undefined;
   /** What a new process hears of the others; only mode `eventual` asks. */
   readonly membershipFor?: (machine: Machine, gate: Gate) => Membership;
   /** A planted bug stands between leadership and storage. */

@@ -74,6 +74,8 @@ export class ClusterProcess {
       ...shared,
       identity: change.identity(identity),
       membership: world.membershipFor?.(machine, this.gate),
+      isConfigOld: (applied) => applied !== world.topology,
+      configVersion: () => (world.configOf?.(machine) === undefined ? 1 : 0),
       storage: (world.storageFor ?? plain)({
         report: () => ({
           position: storageOf().position,
@@ -143,7 +145,7 @@ export class ClusterProcess {
     await this.storage.open();
     const { handlers, topology } = { ...NOTHING_PLANTED, ...this.#planting };
     world.network.listen(uuid, gatedHandlers(handlers(this.#handlers()), this.gate));
-    await this.failover.configure(world.topology);
+    await this.failover.configure(world.configOf?.(this.#machine) ?? world.topology);
     await this.coordinator.configure(topology(world.topology));
     this.storage.onWritableChange((isWritable) => {
       this.#more?.leadershipChanged();
@@ -175,6 +177,7 @@ export class ClusterProcess {
 
   async close(): Promise<void> {
     await this.coordinator.close();
+    await this.#replication.stops();
     await this.failover.close();
     this.#ending.abort();
     await this.storage.close();

@@ -62,10 +62,10 @@ export class EventualChecker {
     return count === machines.length ? undefined : `${count} are in sync`;
   }
 
-  nothingIsMissing(): void {
+  nothingIsMissing(why = 'without a fault'): void {
     const missing = this.#missing();
     if (missing.length === 0) return;
-    this.#options.violate(`without a fault rows ${missing.slice(0, 5).join(', ')} were lost`);
+    this.#options.violate(`${why} rows ${missing.slice(0, 5).join(', ')} were lost`);
   }
 
   /** What is not in the data any more must be where people can find it. */

@@ -1,12 +1,18 @@
 /**
- * A replica set whose leader is chosen by gossip: real leadership, storage and replication on a simulated network.
+ * A replica set whose leader is chosen by gossip, or by the config alone: real leadership, storage and replication on a
+ * simulated network.
  *
  * First nothing fails: instances stop and start again one at a time, and the order of the failover priority changes.
  * Then no acknowledged row may be missing. After that processes are killed and paused and links are cut, and two may
  * lead: no term may have two leaders, and a row that is missing afterwards must be among those kept in `lost/`. When
- * all is well again, the first of the priority leads and all logs are equal.
+ * all is well again, the first of the priority leads and all logs are equal. In mode `disabled` the priority changes among
+ * the faults too, leaders are disabled, which they hear of last, and no acknowledged row may be missing even then.
  */
-import { type Topology, topologySchema } from '../../runtime/src/contract/cluster-config.ts';
+import {
+  type Server,
+  type Topology,
+  topologySchema,
+} from '../../runtime/src/contract/cluster-config.ts';
 import { ClusterError } from '../../runtime/src/core/errors.ts';
 import type { Transaction } from '../../runtime/src/core/storage/engine.ts';
 import type { Disk } from '../../runtime/src/ports/disk.ts';
@@ -14,7 +20,7 @@ import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { SimulatedClock } from '../../runtime/src/testing/simulated-clock.ts';
 import { SimulatedNetwork } from '../../runtime/src/testing/simulated-peers.ts';
 import { SimulatedStore } from '../../runtime/src/testing/simulated-store.ts';
-import { type ClusterWorld, Machine } from './cluster-machine.ts';
+import { type ClusterWorld, Machine, type MoreServices } from './cluster-machine.ts';
 import { EventualChecker } from './eventual-checker.ts';
 import { Gossip } from './eventual-gossip.ts';
 import type { Scenario, ScenarioRun } from './scenario.ts';
@@ -31,8 +37,10 @@ const ROUGH_STEPS = 6;
 const RECOVERY_MS = 20_000;
 const POLL_MS = 50;
 
-export function eventualScenario(bug?: EventualBug): Scenario {
-  return { name: 'eventual', run: (seed) => new EventualRun(seed, bug).run() };
+type Mode = 'eventual' | 'disabled';
+
+export function eventualScenario(bug?: EventualBug, mode: Mode = 'eventual'): Scenario {
+  return { name: mode, run: (seed) => new EventualRun(seed, mode, bug).run() };
 }
 
 class EventualRun {
@@ -43,19 +51,25 @@ class EventualRun {
   readonly #checker: EventualChecker;
   readonly #gossip: Gossip;
   readonly #cuts = new Set<string>();
+  /** Those that let no call of a router in. */
+  readonly #draining = new Set<string>();
   readonly #violations: string[] = [];
   readonly #trace: string[] = [];
   readonly #counts: Record<string, number> = {};
   readonly #ended = new AbortController();
+  readonly #mode: Mode;
   #topology: Topology;
+  /** What one has that has missed a change. */
+  readonly #outdated = new Map<string, Topology>();
   #ids = 0;
 
-  constructor(seed: number, bug: EventualBug | undefined) {
+  constructor(seed: number, mode: Mode, bug: EventualBug | undefined) {
+    this.#mode = mode;
     const random = new SeededRandom(seed);
     this.#random = random;
     this.#network = new SimulatedNetwork({ clock: this.#clock, random });
     const uuids = (bug === 'one-slot' ? SAME_SLOT : UUIDS).slice(0, random.pick([2, 3, 3, 4]));
-    this.#topology = topologyOf(uuids, random.chance(0.5));
+    this.#topology = topologyOf(uuids, { mode, fences: random.chance(0.5) });
     const gossip = new Gossip({
       ...{ clock: this.#clock, random, uris: uuids.map(uriOf), suspectMs: FAILOVER_TIMEOUT_MS },
       reaches: (a, b) => !this.#cuts.has([a, b].sort().join()),
@@ -72,7 +86,9 @@ class EventualRun {
       get topology() {
         return topology();
       },
+      configOf: (machine) => this.#outdated.get(machine.uuid),
       membershipFor: (machine, gate) => gossip.join(uriOf(machine.uuid), machine.uuid, gate),
+      moreFor: (machine) => this.#callsOf(machine.uuid),
       ...plant(bug),
       onWritable: (machine, isWritable) => this.#checker.writable(machine, isWritable),
       onFatal: (machine, error) =>
@@ -120,6 +136,8 @@ class EventualRun {
     this.#note('all faults have ended');
     await this.#converge('after all faults');
     this.#checker.everythingIsAccountedFor();
+    // Rows are acknowledged by all that are in sync there, and nobody leads who may lack them.
+    if (this.#mode === 'disabled') this.#checker.nothingIsMissing('acknowledged');
   }
 
   async #start(machine: Machine): Promise<void> {
@@ -139,6 +157,10 @@ class EventualRun {
       this.#note(`${nameOf(machine.uuid)} has started again`);
       return;
     }
+    await this.#prefer(machine);
+  }
+
+  async #prefer(machine: Machine): Promise<void> {
     this.#count('changes of the priority');
     this.#note(`${nameOf(machine.uuid)} shall lead`);
     const set = this.#topology.replicasets[SET];
@@ -151,6 +173,10 @@ class EventualRun {
   async #rough(): Promise<void> {
     const machine = this.#random.pick(this.#machines);
     const other = this.#random.pick(this.#machines);
+    if (this.#mode === 'disabled') {
+      await this.#preferAmongFaults(other);
+      await this.#replaceLeader();
+    }
     const name = nameOf(machine.uuid);
     const kind = this.#random.pick(['kill', 'pause', 'isolate', 'cut', 'wait']);
     this.#count(kind);
@@ -171,6 +197,49 @@ class EventualRun {
     }
     await this.#clock.sleep(this.#random.fraction() * 3000);
     if (this.#random.chance(0.4)) this.#healCuts();
+  }
+
+  /** A change of the config needs all instances, and the next fault may come at once. */
+  async #preferAmongFaults(machine: Machine): Promise<void> {
+    const isWhole = this.#cuts.size === 0 && this.#machines.every(({ isRunning }) => isRunning);
+    if (isWhole && this.#random.chance(0.5)) await this.#prefer(machine);
+  }
+
+  /** By the config, because it is lost or not. It hears of that when the next leader is perhaps away. */
+  async #replaceLeader(): Promise<void> {
+    const leader = this.#machines.find(({ isWritable }) => isWritable);
+    // What only a leader has that is cut off may be given up with it.
+    if (leader === undefined || this.#cuts.size > 0) return;
+    if (this.#checker.whatIsMissing(SET, leader.uuid) !== undefined) return;
+    const others = this.#machines.filter((machine) => machine !== leader);
+    const isLost = this.#random.chance(0.5);
+    this.#count('leaders disabled');
+    this.#note(`${nameOf(leader.uuid)} is disabled, and is ${isLost ? 'lost' : 'well'}`);
+    if (isLost) leader.kill(false);
+    this.#outdated.set(leader.uuid, this.#topology);
+    await this.#disable(leader, true);
+    await this.#clock.sleep(this.#random.fraction() * 4000);
+    const away = isLost ? others.filter(() => this.#random.chance(0.7)) : [];
+    for (const machine of away) machine.kill(false);
+    await this.#start(leader);
+    await this.#clock.sleep(this.#random.fraction() * 4000);
+    for (const machine of away) await this.#start(machine);
+    await this.#clock.sleep(this.#random.fraction() * 1000);
+    this.#outdated.delete(leader.uuid);
+    await leader.process?.failover.configure(this.#topology);
+    await this.#clock.sleep(this.#random.fraction() * 3000);
+    this.#note(`${nameOf(leader.uuid)} is enabled`);
+    await this.#disable(leader, false);
+  }
+
+  async #disable({ uuid }: Machine, disabled: boolean): Promise<void> {
+    const server = this.#topology.servers[uuid] as Server;
+    const servers = { ...this.#topology.servers, [uuid]: { ...server, disabled } };
+    this.#topology = { ...this.#topology, servers };
+    for (const machine of this.#machines) {
+      if (!this.#outdated.has(machine.uuid))
+        await machine.process?.failover.configure(this.#topology);
+    }
   }
 
   #cut(a: Machine, b: Machine): void {
@@ -200,6 +269,7 @@ class EventualRun {
     while (this.#clock.monotonicMs() < endMs) {
       await this.#clock.sleep(POLL_MS);
       missing = this.#checker.whatIsMissing(SET, first);
+      if (this.#draining.has(first)) missing ??= 'its leader lets no call in';
       if (missing === undefined) return;
     }
     this.#violate(`${when}, ${RECOVERY_MS} ms later: ${missing}`);
@@ -219,6 +289,17 @@ class EventualRun {
       if (isDone) this.#checker.answered(id);
       this.#count(isDone ? 'done' : 'not done');
     }
+  }
+
+  #callsOf(uuid: string): MoreServices {
+    this.#draining.delete(uuid);
+    return {
+      handlers: () => new Map(),
+      run: async () => undefined,
+      leadershipChanged: () => undefined,
+      drain: async () => void this.#draining.add(uuid),
+      letIn: () => void this.#draining.delete(uuid),
+    };
   }
 
   #violate(message: string): void {
@@ -275,7 +356,10 @@ function nameOf(uuid: string): string {
   return uuid.slice(-2);
 }
 
-function topologyOf(uuids: readonly string[], fences: boolean): Topology {
+function topologyOf(
+  uuids: readonly string[],
+  { mode, fences }: { readonly mode: Mode; readonly fences: boolean },
+): Topology {
   const servers = uuids.map((uuid) => {
     const uri = uriOf(uuid);
     return [uuid, { uri, http_uri: uri, alias: nameOf(uuid), replicaset_uuid: SET }] as const;
@@ -284,7 +368,7 @@ function topologyOf(uuids: readonly string[], fences: boolean): Topology {
     servers: Object.fromEntries(servers) as unknown,
     replicasets: { [SET]: { alias: 'set', failover_priority: [...uuids] } },
     failover: {
-      mode: 'eventual',
+      mode,
       failover_timeout: FAILOVER_TIMEOUT_MS / 1000,
       ...{ fencing_enabled: fences, fencing_timeout: 0.7, fencing_pause: 0.2 },
     },

@@ -84,6 +84,7 @@ export function gatedDisk(disk: Disk, gate: Gate): Disk {
     rename: (from, to) => gated(disk.rename(from, to)),
     remove: (file) => gated(disk.remove(file)),
     list: (folder) => gated(disk.list(folder)),
+    space: () => disk.space(),
   };
 }
 

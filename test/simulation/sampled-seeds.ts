@@ -72,6 +72,16 @@ export const sampledSeeds: readonly SampledSeeds[] = [
     least: { done: 8000, leaderships: 50, 'two lead': 1, 'rows lost': 50 },
   },
   {
+    scenario: 'disabled',
+    shows:
+      'a set that is led as the config says loses nothing acknowledged, whatever the config names when [FO-25]',
+    seeds: 16,
+    least: {
+      ...{ done: 8000, leaderships: 50, 'changes of the priority': 30, kill: 10 },
+      'leaders disabled': 20,
+    },
+  },
+  {
     scenario: 'membership',
     shows:
       'gossip thinks no worse of who runs, buries who does not, and agrees on the truth in the end',
@@ -97,7 +107,7 @@ export const sampledSeeds: readonly SampledSeeds[] = [
   {
     scenario: 'replication-disk',
     shows: 'it loses no acknowledged row of a disk space either',
-    seeds: 8,
+    seeds: 14,
     least: { cuts: 1, joins: 3, ended: 5 },
   },
   {

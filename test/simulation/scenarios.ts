@@ -17,5 +17,6 @@ export const scenarios: readonly Scenario[] = [
   clusterScenario(),
   bucketsScenario(),
   eventualScenario(),
+  eventualScenario(undefined, 'disabled'),
   ...[...clusterFocuses, ...raftFocuses].map((focus) => clusterScenario({ focus })),
 ];

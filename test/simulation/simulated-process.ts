@@ -58,6 +58,7 @@ export class SimulatedProcess {
       rename: (from, to) => this.#pass(() => disk.rename(from, to)),
       remove: (target) => this.#pass(() => disk.remove(target)),
       list: (folder) => this.#pass(() => disk.list(folder)),
+      space: () => disk.space(),
     };
   }
 

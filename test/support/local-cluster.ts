@@ -8,6 +8,7 @@ import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { InstanceStatus, StateProviderConfig } from '@tonearm/runtime/contract';
 import { bucketIdStrCrc32 } from '../../runtime/src/core/sharding/bucket-id.ts';
+import { freePorts } from '../../runtime/src/testing/free-ports.ts';
 import {
   type ConfiguredInstance,
   firstSections,
@@ -15,7 +16,6 @@ import {
   storageSections,
 } from './first-config.ts';
 import { LocalInstance } from './local-instance.ts';
-import { freePorts } from './ports.ts';
 import { waitUntil } from './wait-until.ts';
 
 export interface LocalClusterOptions {

@@ -5,7 +5,7 @@
  */
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { connect, createServer, type Server, type Socket } from 'node:net';
-import { freePorts } from './ports.ts';
+import { freePorts } from '../../runtime/src/testing/free-ports.ts';
 
 interface Link {
   readonly inode: string;

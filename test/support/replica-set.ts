@@ -8,10 +8,10 @@ import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { StateProviderConfig } from '@tonearm/runtime/contract';
 import { key, requestType } from '../../runtime/src/core/iproto/protocol.ts';
+import { freePorts } from '../../runtime/src/testing/free-ports.ts';
 import { setUuid } from './first-config.ts';
 import { IprotoClient } from './iproto-client.ts';
 import { COOKIE, LocalInstance } from './local-instance.ts';
-import { freePorts } from './ports.ts';
 import { type Stateboard, startStateboard } from './stateboard.ts';
 import { waitUntil } from './wait-until.ts';
 

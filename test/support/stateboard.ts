@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { StateProviderConfig } from '@tonearm/runtime/contract';
-import { freePorts } from './ports.ts';
+import { freePorts } from '../../runtime/src/testing/free-ports.ts';
 import { endWithTheTest } from './processes.ts';
 import { waitUntil } from './wait-until.ts';
 

@@ -47,6 +47,10 @@ export class TonearmUp {
     return this.wait(`the address of ${service}`, () => line.exec(this.#output)?.[1]);
   }
 
+  async said(words: RegExp): Promise<void> {
+    await this.wait(`the words ${String(words)}`, () => words.test(this.#output));
+  }
+
   /** Ctrl-C. Resolves with the exit code. */
   async stop(): Promise<number | null> {
     const child = this.#child;

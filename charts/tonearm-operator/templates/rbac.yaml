@@ -9,10 +9,6 @@ metadata:
     {{- include "operator.labels" . | nindent 4 }}
 rules:
   {{- include "operator.rules" . | nindent 2 }}
-  - apiGroups: [apiextensions.k8s.io]
-    resources: [customresourcedefinitions]
-    resourceNames: [clusters.tonearm.dev, replicasets.tonearm.dev]
-    verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

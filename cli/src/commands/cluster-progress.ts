@@ -12,8 +12,10 @@ import {
   type ClusterStage,
   isBootstrapped,
   obstacleOf,
+  refusalOf,
   stageOf,
 } from './cluster-stage.ts';
+import { failureIn } from './last-words.ts';
 
 export interface ProgressParts {
   readonly kubernetes: LocalKubernetes;
@@ -110,17 +112,42 @@ export class ClusterProgress {
       this.#say(`${name}: ${stage.text}`);
       return;
     }
-    if (stage.kind === 'ready') {
-      const { obstacle } = told;
-      if (obstacle !== '') this.#say(`${name}: ready again`);
-      this.#told.set(keyOf(cluster), { stage, sinceMs: nowMs, obstacle: '' });
+    this.#tellObstacle(cluster, pods, stage, told);
+  }
+
+  #tellObstacle(
+    cluster: KubernetesObject,
+    pods: readonly KubernetesObject[],
+    stage: ClusterStage,
+    told: Told,
+  ): void {
+    const { name } = cluster.metadata;
+    const isReady = stage.kind === 'ready';
+    const { obstacle, isCertain } = this.#findObstacle(cluster, pods, isReady);
+    const nowMs = performance.now();
+    if (isReady && obstacle === '') {
+      if (told.obstacle !== '') this.#say(`${name}: all is well again`);
+      this.#told.set(keyOf(cluster), { stage, sinceMs: nowMs, obstacle });
       return;
     }
-    const obstacle = obstacleOf(cluster);
-    const isOld = nowMs - told.sinceMs >= PATIENCE_MS && stage.kind !== 'refused';
-    if (!isOld || obstacle === '' || obstacle === told.obstacle) return;
+    if (stage.kind === 'refused' || obstacle === '' || obstacle === told.obstacle) return;
+    if (!isCertain && nowMs - told.sinceMs < PATIENCE_MS) return;
     this.#told.set(keyOf(cluster), { stage: told.stage, sinceMs: nowMs, obstacle });
-    this.#say(`${name} is not ready: ${obstacle} See "tonearm status".`);
+    this.#say(`${name}${isReady ? '' : ' is not ready'}: ${obstacle} See "tonearm status".`);
+  }
+
+  /** `isCertain`: it does not pass by itself. */
+  #findObstacle(
+    cluster: KubernetesObject,
+    pods: readonly KubernetesObject[],
+    isReady: boolean,
+  ): { readonly obstacle: string; readonly isCertain: boolean } {
+    // An edit that is refused leaves a cluster in the stage that it has.
+    const refusal = isReady ? refusalOf(cluster) : '';
+    if (refusal !== '') return { obstacle: refusal, isCertain: true };
+    const failure = failureIn(pods, this.#parts.state.logs);
+    if (failure === undefined) return { obstacle: obstacleOf(cluster), isCertain: false };
+    return { obstacle: failure.text, isCertain: failure.isRepeated };
   }
 
   /** With the seconds since the command was typed. */

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { allRunSince, obstacleOf, stageOf } from './cluster-stage.ts';
+import { allRunSince, obstacleOf, openMattersOf, stageOf } from './cluster-stage.ts';
 
 type Conditions = Readonly<Record<string, readonly [status: string, message?: string]>>;
 
@@ -29,6 +29,9 @@ describe('stageOf', () => {
       ['planned', 'starting', 'joined', 'ready'],
     );
     assert.equal(obstacleOf(open), 'x');
+    const broken = cluster({ Ready: ['False', 'x'], Degraded: ['True', 'A role failed.'] });
+    assert.equal(obstacleOf(broken), 'A role failed.');
+    assert.equal(obstacleOf(cluster({ Ready: ['True', 'x'], Degraded: ['False', 'y'] })), '');
   });
 
   it('gives the reason of a refusal, even of a cluster that has been running', () => {
@@ -48,6 +51,23 @@ describe('stageOf', () => {
   it('does not believe what an earlier run has left', () => {
     const ready = cluster({ Ready: ['True'], Bootstrapped: ['True'] });
     assert.equal(stageOf({ cluster: ready, hasPods: true, isStale: true }).kind, 'starting');
+  });
+});
+
+describe('openMattersOf', () => {
+  it('says each thing once, and nothing of a cluster that is as it should be', () => {
+    const why = 'ReplicaSet shop-a-1 is drained.';
+    const open = cluster({
+      ...{ Ready: ['False', 'No leader.'], UpToDate: ['False', why], Progressing: ['True', why] },
+      ...{ Degraded: ['True', 'An instance is silent.'], SpecValid: ['False', why] },
+    });
+    assert.deepEqual(openMattersOf(open), ['No leader.', why, 'An instance is silent.']);
+    const settled = cluster({
+      Ready: ['True', 'x'],
+      UpToDate: ['True', 'y'],
+      Degraded: ['False', 'z'],
+    });
+    assert.deepEqual(openMattersOf(settled), []);
   });
 });
 

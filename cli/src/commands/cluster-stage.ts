@@ -22,9 +22,8 @@ export interface StageFacts {
 export function stageOf({ cluster, hasPods, isStale }: StageFacts): ClusterStage {
   if (isStale) return { kind: 'starting', text: 'the instances start again with their data' };
   if (isTrue(cluster, 'Ready')) return { kind: 'ready', text: 'ready: it serves reads and writes' };
-  if (conditionText(cluster, 'SpecValid', 'status') === 'False') {
-    return { kind: 'refused', text: conditionText(cluster, 'SpecValid', 'message') };
-  }
+  const refusal = refusalOf(cluster);
+  if (refusal !== '') return { kind: 'refused', text: refusal };
   if (isTrue(cluster, 'Bootstrapped')) {
     return { kind: 'joined', text: 'the instances know each other and choose their leaders' };
   }
@@ -32,9 +31,26 @@ export function stageOf({ cluster, hasPods, isStale }: StageFacts): ClusterStage
   return { kind: 'starting', text: 'the instances start, each as a process of its own' };
 }
 
-/** Why it is not ready, in the operator's words. */
+/** What of the spec cannot be done; empty when all can. */
+export function refusalOf(cluster: unknown): string {
+  const isRefused = conditionText(cluster, 'SpecValid', 'status') === 'False';
+  return isRefused ? conditionText(cluster, 'SpecValid', 'message') : '';
+}
+
+/** Why it is not ready, or what is wrong all the same, in the operator's words. */
 export function obstacleOf(cluster: unknown): string {
-  return conditionText(cluster, 'Ready', 'message');
+  // What is broken tells more than who is not ready.
+  if (isTrue(cluster, 'Degraded')) return conditionText(cluster, 'Degraded', 'message');
+  return isTrue(cluster, 'Ready') ? '' : conditionText(cluster, 'Ready', 'message');
+}
+
+/** What keeps it from being as it should be, in the operator's words. */
+export function openMattersOf(cluster: unknown): readonly string[] {
+  const wanted = { Ready: 'True', UpToDate: 'True', SpecValid: 'True', Degraded: 'False' };
+  const messages = Object.entries(wanted)
+    .filter(([type, status]) => ![status, ''].includes(conditionText(cluster, type, 'status')))
+    .map(([type]) => conditionText(cluster, type, 'message'));
+  return [...new Set(messages)];
 }
 
 /** Do all the pods serve, each in a process that began at this moment (in seconds, ISO 8601) or later? */

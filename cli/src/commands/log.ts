@@ -45,8 +45,6 @@ export async function dumpRows(
   console: Console,
 ): Promise<void> {
   const { NodeDisk, dumpLog } = await import('@tonearm/runtime/data');
-  // Whoever reads only the beginning, as `head` does, has what he wanted.
-  process.stdout.on('error', () => process.exit(0));
   const range = {
     from: readSequence('from', options.from),
     to: options.to === undefined ? Number.MAX_SAFE_INTEGER : readSequence('to', options.to),

@@ -15,7 +15,7 @@ const moving = {
   rebalancer: { uuid: ONE, name: 'storage-1' },
   view: {
     ...{ group: 'default', state: 'moving', reason: 'buckets move', lastError: null },
-    ...{ moved: 430, left: 320, bytes: 12_345_678, secondsLeft: 2.2 },
+    ...{ moved: 430, left: 320, bytes: 12_345_678, secondsLeft: 2.2, configVersion: 3 },
     plan: [{ from: ONE, to: TWO, buckets: 320 }],
   },
   replicaSets: [
@@ -52,10 +52,18 @@ describe('renderGroups', () => {
   });
 
   it('says when nothing is balanced, and why', () => {
-    const nobody = { rebalancer: null, view: null, replicaSets: [] };
+    const nobody = { rebalancer: null, view: null };
     assert.equal(render(nobody)[1], 'State   nobody keeps it balanced');
     assert.equal(render({ ...nobody, isBootstrapped: false })[1], 'State   not bootstrapped');
     assert.deepEqual(renderGroups({ groups: [] }, plain), ['This cluster has no buckets.']);
+  });
+
+  it('shows no table of a group that the cluster does not use', () => {
+    const unused = { ...{ rebalancer: null, view: null, replicaSets: [] }, isBootstrapped: false };
+    assert.deepEqual(render(unused), [
+      'Group   default, 1500 buckets',
+      'State   unused: no storage belongs to it',
+    ]);
   });
 });
 

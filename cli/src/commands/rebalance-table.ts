@@ -14,12 +14,14 @@ export function renderGroups(
   return groups.flatMap((group, index) => [
     ...(index === 0 ? [] : ['']),
     ...renderTable(factsOf(group).map(([name, text]) => [bold(name), text])),
-    '',
-    ...renderTable([
-      ['REPLICA SET', 'WEIGHT', 'BUCKETS', 'SHARE', 'GIVES'],
-      ...group.replicaSets.map((replicaSet) => rowOf(replicaSet, group)),
-    ]),
+    ...renderReplicaSets(group),
   ]);
+}
+
+function renderReplicaSets(group: BalancedGroup): readonly string[] {
+  if (group.replicaSets.length === 0) return [];
+  const rows = group.replicaSets.map((replicaSet) => rowOf(replicaSet, group));
+  return ['', ...renderTable([['REPLICA SET', 'WEIGHT', 'BUCKETS', 'SHARE', 'GIVES'], ...rows])];
 }
 
 function factsOf({
@@ -28,8 +30,10 @@ function factsOf({
   isBootstrapped,
   rebalancer,
   view,
+  replicaSets,
 }: BalancedGroup): readonly (readonly [string, string])[] {
   const facts: (readonly [string, string])[] = [['Group', `${group}, ${bucketCount} buckets`]];
+  if (replicaSets.length === 0) return [...facts, ['State', 'unused: no storage belongs to it']];
   if (!isBootstrapped) return [...facts, ['State', 'not bootstrapped']];
   if (rebalancer === null) return [...facts, ['State', 'nobody keeps it balanced']];
   if (view === null) return [...facts, ['State', `${rebalancer.name} has not told yet`]];

@@ -15,6 +15,11 @@ export interface PlanOptions extends GroupOptions {
   readonly weight: Readonly<Record<string, number>>;
 }
 
+const pinnedSchema = z.object({
+  isPinned: z.boolean(),
+  group: z.string(),
+  buckets: z.array(z.int()),
+});
 const remadeSchema = z.object({ group: z.string(), buckets: z.int() });
 const pausedSchema = z.object({ isPaused: z.boolean(), groups: z.array(z.string()) });
 
@@ -56,6 +61,26 @@ export async function pauseRebalancer(
       ]
     : [`The buckets of ${groups} are kept balanced again.`];
   print(answer, lines, options, console);
+}
+
+export async function pinBuckets(
+  isPinned: boolean,
+  { buckets, ...options }: GroupOptions & { readonly buckets: readonly number[] },
+  console: Console,
+): Promise<void> {
+  const answer = await callAdmin(await findTarget(options, process.env), {
+    method: 'POST',
+    path: `/admin/rebalancer/${isPinned ? 'pin' : 'unpin'}`,
+    body: { group: options.group, ...(buckets.length === 0 ? {} : { buckets }) },
+    answer: pinnedSchema,
+  });
+  if (answer.buckets.length === 0) {
+    print(answer, [`No bucket of ${answer.group} is pinned.`], options, console);
+    return;
+  }
+  const names = `Buckets of ${answer.group}: ${answer.buckets.join(', ')}`;
+  const line = isPinned ? `${names} stay where they are.` : `${names} may move again.`;
+  print(answer, [line], options, console);
 }
 
 export async function remakeBuckets(options: GroupOptions, console: Console): Promise<void> {

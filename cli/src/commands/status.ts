@@ -1,8 +1,15 @@
-/** `tonearm status`: the same tables that `kubectl get tcl,trs,pods` prints, without kubectl. */
+/**
+ * `tonearm status`: the same tables that `kubectl get tcl,trs,pods` prints, without kubectl, and what is open in the
+ * clusters.
+ */
 import path from 'node:path';
 import { z } from 'zod';
 import { CommandError } from '../command-error.ts';
 import { type Console, renderTable } from '../console.ts';
+import { textAt } from '../embedded/api/json.ts';
+import { StateDirectory } from '../embedded/state-directory.ts';
+import { openMattersOf } from './cluster-stage.ts';
+import { failureIn } from './last-words.ts';
 import { localServer, readLocal } from './local-api.ts';
 
 export interface StatusOptions {
@@ -10,10 +17,12 @@ export interface StatusOptions {
   readonly output: 'table' | 'json';
 }
 
+const CLUSTERS = '/apis/tonearm.dev/v1alpha1/clusters';
+const PODS = '/api/v1/pods';
 const RESOURCES = [
-  { title: 'Clusters', api: '/apis/tonearm.dev/v1alpha1/clusters' },
+  { title: 'Clusters', api: CLUSTERS },
   { title: 'Replica sets', api: '/apis/tonearm.dev/v1alpha1/replicasets' },
-  { title: 'Pods', api: '/api/v1/pods' },
+  { title: 'Pods', api: PODS },
 ];
 
 const tableSchema = z.object({
@@ -27,8 +36,8 @@ export async function printStatus(options: StatusOptions, console: Console): Pro
     throw new CommandError(`nothing runs in ${path.resolve(options.state)}: start "tonearm up"`);
   }
   if (options.output === 'json') {
-    const lists = await Promise.all(RESOURCES.map(({ api }) => readLocal(server + api)));
-    const [clusters, replicaSets, pods] = lists.map((list) => itemsOf(list));
+    const lists = RESOURCES.map(({ api }) => readItems(server + api));
+    const [clusters, replicaSets, pods] = await Promise.all(lists);
     console.line(JSON.stringify({ clusters, replicaSets, pods }, undefined, 2));
     return;
   }
@@ -45,10 +54,18 @@ export async function printStatus(options: StatusOptions, console: Console): Pro
     for (const line of lines) console.line(`  ${line}`);
     console.line();
   }
+  const clusters = await readItems(server + CLUSTERS);
+  const matters = clusters.flatMap((cluster) =>
+    openMattersOf(cluster).map((matter) => `  ${textAt(cluster, 'metadata', 'name')}: ${matter}`),
+  );
+  const failure = failureIn(await readItems(server + PODS), new StateDirectory(options.state).logs);
+  if (failure !== undefined) matters.push(`  ${failure.text}`);
+  if (matters.length > 0) console.line(console.bold('Not as it should be'));
+  for (const line of matters) console.line(line);
 }
 
-function itemsOf(list: unknown): unknown {
-  return z.object({ items: z.array(z.unknown()) }).parse(list).items;
+async function readItems(url: string): Promise<readonly unknown[]> {
+  return z.object({ items: z.array(z.unknown()) }).parse(await readLocal(url)).items;
 }
 
 function renderCell(cell: unknown): string {

@@ -103,6 +103,15 @@ describe('tonearm up --etcd, where no etcd is installed', () => {
   });
 });
 
+describe('tonearm up with an empty manifest', () => {
+  it('says so, and does not start', async (test) => {
+    const folder = new Folder(test);
+    folder.write('empty.yaml', '# later\n');
+    const output = 'tonearm: empty.yaml has no manifest\n';
+    assert.deepEqual(await folder.run('up', '-f', 'empty.yaml'), { exitCode: 1, output });
+  });
+});
+
 describe('the cluster.yaml of the folder', () => {
   it('is applied once, and when it differs later, how it is applied is said', async (test) => {
     const folder = new Folder(test);

@@ -18,12 +18,14 @@ export interface Manifest {
 export function readManifests(file: string): Manifest[] {
   if (!existsSync(file)) throw new Error(`${file} does not exist: -f names a file of manifests`);
   const documents = parseAllDocuments(readFileSync(file, 'utf8'));
-  return documents.flatMap((document, index) => {
+  const manifests = documents.flatMap((document, index) => {
     const [error] = document.errors;
     if (error !== undefined) throw new Error(`${file} is not valid YAML: ${error.message}`);
     const object: unknown = document.toJS();
     return object === null ? [] : [parseManifest(object, `${file}, document ${index + 1}`, file)];
   });
+  if (manifests.length === 0) throw new Error(`${file} has no manifest`);
+  return manifests;
 }
 
 /** The folder of each image of a Cluster: the one that was named, else that of the manifest, if it has an application. */

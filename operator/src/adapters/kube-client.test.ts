@@ -67,6 +67,15 @@ describe('KubeClient requests', () => {
     ]);
   });
 
+  it('stays in the namespace whatever the name is', async () => {
+    const { client, transport } = clientFor(() => ({}));
+    await client.get(RESOURCES.secrets, { namespace: 'a', name: '../../b/secrets/c?d#e' });
+    assert.deepEqual(
+      transport.requests.map(({ path }) => path),
+      ['/api/v1/namespaces/a/secrets/..%2F..%2Fb%2Fsecrets%2Fc%3Fd%23e'],
+    );
+  });
+
   it('applies the whole intent with its field manager', async () => {
     const { client, transport } = clientFor(() => ({}));
     await client.apply(RESOURCES.services, INTENT, { fieldManager: 'me', force: true });

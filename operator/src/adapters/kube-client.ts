@@ -257,8 +257,9 @@ function collectionPath(resource: Resource, namespace: string | undefined): stri
   return `${root}${scope}/${resource.plural}`;
 }
 
+/** A name may come from a user, and must not lead to another object. */
 function objectPath(resource: Resource, name: ObjectName): string {
-  return `${collectionPath(resource, name.namespace)}/${name.name}`;
+  return `${collectionPath(resource, name.namespace)}/${encodeURIComponent(name.name)}`;
 }
 
 function selectors(options: Pick<ListOptions, 'labelSelector' | 'fieldSelector'>): Query {

@@ -1,7 +1,7 @@
 /** The CustomResourceDefinitions, built from the schemas. */
 import type { z } from 'zod';
 import type { CustomResourceDefinition } from './kube-object.ts';
-import { ANNOTATIONS, API_GROUP, API_VERSION, SCHEMA_VERSION } from './names.ts';
+import { API_GROUP, API_VERSION } from './names.ts';
 import { RESOURCES, type Resource } from './resources.ts';
 import { type JsonSchema, structuralSchema } from './structural-schema.ts';
 import { clusterSchema } from './v1alpha1/cluster.ts';
@@ -99,7 +99,6 @@ function buildCrd(custom: CustomResource): CustomResourceDefinition {
     kind: 'CustomResourceDefinition',
     metadata: {
       name: `${plural}.${API_GROUP}`,
-      annotations: { [ANNOTATIONS.schemaVersion]: String(SCHEMA_VERSION) },
       labels: { 'app.kubernetes.io/name': 'tonearm' },
     },
     spec: {

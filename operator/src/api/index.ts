@@ -9,7 +9,6 @@ export {
   FIELD_MANAGERS,
   FINALIZER,
   LABELS,
-  SCHEMA_VERSION,
 } from './names.ts';
 export { groupVersion, RESOURCES, type Resource } from './resources.ts';
 export {

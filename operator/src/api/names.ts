@@ -8,9 +8,6 @@ export const API_GROUP = 'tonearm.dev';
 export const API_VERSION = 'v1alpha1';
 export const API_GROUP_VERSION = `${API_GROUP}/${API_VERSION}`;
 
-/** Counts the shapes of the CRDs. An operator refuses to reconcile on CRDs older than its own. */
-export const SCHEMA_VERSION = 1;
-
 export const LABELS = {
   cluster: 'tonearm.dev/cluster',
   replicaSet: 'tonearm.dev/replica-set',
@@ -29,8 +26,6 @@ export const ANNOTATIONS = {
   paused: 'tonearm.dev/paused',
   /** The UUID of the replica set whose data may be lost. */
   acceptDataLoss: 'tonearm.dev/accept-data-loss',
-  /** On a CRD: the SCHEMA_VERSION that it was generated from. */
-  schemaVersion: 'tonearm.dev/schema-version',
 } as const;
 
 /** Keeps a ReplicaSet until it has been drained. */
@@ -67,3 +62,8 @@ export const SYSTEM_SECTIONS = [
   'failover',
   'meta',
 ] as const;
+
+/** The status records the names of user sections, and has no room for longer ones. */
+export const SECTION_NAME = /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}$/;
+export const SECTION_NAME_RULE =
+  'a section name is letters, digits, dots, dashes and underscores, at most 128';

@@ -4,7 +4,6 @@
  */
 import type {
   ConfigMap,
-  CustomResourceDefinition,
   KubeEvent,
   KubeObject,
   Lease,
@@ -103,13 +102,6 @@ export const RESOURCES = {
     kind: 'Node',
     namespaced: false,
   } as Resource,
-  customResourceDefinitions: {
-    group: 'apiextensions.k8s.io',
-    version: 'v1',
-    plural: 'customresourcedefinitions',
-    kind: 'CustomResourceDefinition',
-    namespaced: false,
-  } as Resource<CustomResourceDefinition>,
 } as const;
 
 /** As in the field `apiVersion`. */

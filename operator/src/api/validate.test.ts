@@ -46,7 +46,12 @@ describe('validation of custom resources', () => {
         disableRaftOnSmallClusters: true,
       },
       bootstrap: { mode: 'Auto' },
-      replicaSets: [{ name: 'storage', count: 1, roles: [], weight: 1, ephemeral: false }],
+      replicaSets: [
+        {
+          ...{ name: 'storage', count: 1, roles: [], weight: 1, vshardGroup: 'default' },
+          ephemeral: false,
+        },
+      ],
     });
   });
 
@@ -56,7 +61,9 @@ describe('validation of custom resources', () => {
       replicas: 1,
       roles: [],
       weight: 1,
+      vshardGroup: 'default',
       ephemeral: false,
+      locked: false,
     });
   });
 

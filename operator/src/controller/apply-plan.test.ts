@@ -2,17 +2,22 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { silentLogger } from '@tonearm/runtime/foundation';
 import { SimulatedClock } from '@tonearm/runtime/testing';
-import { FINALIZER } from '../api/names.ts';
-import type { ClusterPlan } from '../core/plan-cluster.ts';
+import type { StatefulSet } from '../api/kube-object.ts';
+import { FINALIZER, LABELS } from '../api/names.ts';
+import { type ClusterPlan, planCluster } from '../core/plan-cluster.ts';
 import type { ClusterSnapshot } from '../core/snapshot.ts';
 import type { Action } from '../core/verdict.ts';
+import { AdminApiError } from '../ports/admin-api.ts';
 import type { RecordedEvent } from '../ports/events.ts';
-import { buildReplicaSetObject, CLUSTER_UID } from '../testing/cluster-objects.ts';
+import { KubeError } from '../ports/kube.ts';
+import { buildCluster, buildReplicaSetObject, CLUSTER_UID } from '../testing/cluster-objects.ts';
 import { GivenAdminApi } from '../testing/given-admin-api.ts';
 import { GivenCache, MemoryKube } from '../testing/memory-kube.ts';
+import { ModelWorld } from '../testing/model-world.ts';
 import { settledWorld } from '../testing/snapshots.ts';
 import { PlanApplier } from './apply-plan.ts';
 import { ChangeDriver } from './change-driver.ts';
+import { RefusedActions } from './refused-actions.ts';
 import { decodeBase64 } from './secret-data.ts';
 
 const SET = 'employees-storage-1';
@@ -28,11 +33,14 @@ class Fixture {
   readonly caches = {
     clusters: new GivenCache<never>(),
     replicaSets: new GivenCache<never>(),
-    statefulSets: new GivenCache<never>(),
+    statefulSets: new GivenCache<StatefulSet>(),
     pods: new GivenCache<never>(),
     services: new GivenCache<never>(),
+    disruptionBudgets: new GivenCache<never>(),
     claims: new GivenCache<never>(),
   };
+  readonly clock = new SimulatedClock();
+  readonly refused = new RefusedActions(this.clock, silentLogger);
   readonly applier = new PlanApplier({
     kube: this.kube,
     caches: this.caches,
@@ -43,6 +51,7 @@ class Fixture {
       logger: silentLogger,
     }),
     recorder: { record: (event) => this.events.push(event) },
+    refused: this.refused,
     makeCookie: () => 'cookie of the test',
   });
 
@@ -50,9 +59,9 @@ class Fixture {
     plan: Partial<ClusterPlan>,
     snapshot: ClusterSnapshot = settled,
     signal = NEVER,
-  ): Promise<void> {
+  ): Promise<boolean> {
     const empty = { status: undefined, replicaSetStatuses: new Map(), actions: [], trace: [] };
-    await this.applier.apply({ ...empty, requeueAfterMs: 1, ...plan }, snapshot, signal);
+    return this.applier.apply({ ...empty, requeueAfterMs: 1, ...plan }, snapshot, signal);
   }
 
   get written(): readonly string[] {
@@ -61,6 +70,20 @@ class Fixture {
 }
 
 const scale = (replicas: number): Action => ({ kind: 'scale', replicaSet: SET, replicas });
+
+const applySet = (replicas: number): Action => ({
+  kind: 'apply',
+  resource: 'statefulSets',
+  intent: {
+    apiVersion: 'apps/v1',
+    kind: 'StatefulSet',
+    metadata: { name: SET, namespace: 'data', labels: {} },
+    spec: { replicas },
+  },
+});
+
+const refusal = (status: number, message: string): KubeError =>
+  new KubeError({ status, reason: 'Test', message });
 
 describe('PlanApplier, in order', () => {
   it('writes the status first: later rounds must find in it what was decided', async () => {
@@ -100,6 +123,89 @@ describe('PlanApplier, in order', () => {
     assert.deepEqual(fixture.written, [`scale ReplicaSet/${SET}`]);
   });
 
+  it('goes on after an object that the API server refuses, and tells in which words', async () => {
+    const fixture = new Fixture();
+    const words = 'requests must be at most the limits';
+    fixture.kube.faults.set(`StatefulSet/${SET}`, refusal(422, words));
+    assert.equal(await fixture.apply({ actions: [applySet(1), scale(3)] }), false);
+    assert.deepEqual(fixture.written, [`apply StatefulSet/${SET}`, `scale ReplicaSet/${SET}`]);
+    const [told, ...others] = fixture.refused.of('data/employees');
+    assert.equal(told?.message, `Kubernetes refused StatefulSet ${SET}: ${words}`);
+    assert.deepEqual([told.again, others], [false, []]);
+    await fixture.clock.advance(60_000);
+    assert.equal(fixture.refused.of('data/employees')[0]?.again, true);
+    fixture.kube.faults.clear();
+    assert.equal(await fixture.apply({ actions: [applySet(1)] }), true);
+    assert.deepEqual(fixture.refused.of('data/employees'), []);
+  });
+
+  it('goes on after a Secret that the API server refuses, and tells it in the next round', async () => {
+    const name = 'employees-cookie';
+    const blank = new ModelWorld(buildCluster()).snapshot();
+    for (const cookie of [undefined, { hasCookie: true, operatorKeys: '' }]) {
+      const fixture = new Fixture();
+      fixture.kube.faults.set(`Secret/${name}`, refusal(403, 'exceeded quota'));
+      const actions = planCluster({ ...blank, cookie }).actions.filter(
+        ({ kind }) => kind !== 'apply',
+      );
+      assert.equal(await fixture.apply({ actions: [...actions, scale(3)] }), false);
+      assert.equal(fixture.written.at(-1), `scale ReplicaSet/${SET}`);
+      const refusedActions = fixture.refused.of('data/employees');
+      const { status } = planCluster({ ...blank, cookie, refusedActions });
+      const valid = status?.conditions?.find(({ type }) => type === 'SpecValid');
+      assert.deepEqual(
+        [valid?.reason, valid?.message],
+        ['ApplyRefused', `Kubernetes refused Secret ${name}: exceeded quota`],
+      );
+    }
+  });
+
+  it('applies an object once that a webhook changes, until somebody else does', async () => {
+    const fixture = new Fixture();
+    fixture.kube.rewrite = (applied) =>
+      JSON.parse(
+        JSON.stringify(applied).replaceAll('"employees:1"', '"mirror/employees:1"'),
+      ) as typeof applied;
+    let statefulSets: readonly StatefulSet[] = [];
+    const reconcile = async (): Promise<readonly string[]> => {
+      const rewritten = fixture.refused.rewrittenOf('data/employees');
+      const snapshot = { ...settled, statefulSets, rewritten };
+      const known = fixture.written.length;
+      await fixture.apply({ actions: planCluster(snapshot).actions }, snapshot);
+      const answers = fixture.caches.statefulSets.offered.splice(0);
+      const isNew = ({ metadata }: StatefulSet): boolean =>
+        answers.some((answer) => answer.metadata.name === metadata.name);
+      statefulSets = [...statefulSets.filter((one) => !isNew(one)), ...answers];
+      return fixture.written.slice(known);
+    };
+    assert.equal((await reconcile()).length, 3);
+    assert.deepEqual(await reconcile(), []);
+    statefulSets = statefulSets.map((one) =>
+      one.metadata.name === SET ? { ...one, metadata: { ...one.metadata, labels: {} } } : one,
+    );
+    assert.deepEqual(await reconcile(), [`apply StatefulSet/${SET}`]);
+    assert.deepEqual(await reconcile(), []);
+  });
+
+  it('goes on after an instance that refuses to lead', async () => {
+    const fixture = new Fixture();
+    fixture.admin.fault = new AdminApiError('STATE_FORBIDS', 'it lacks rows');
+    const promote: Action = { kind: 'promote', address: 'a:1', replicaSetUuid: 's', to: 'u' };
+    assert.equal(await fixture.apply({ actions: [promote, scale(4)] }), false);
+    assert.deepEqual(fixture.written, [`scale ReplicaSet/${SET}`]);
+    const messages = fixture.refused.of('data/employees').map(({ message }) => message);
+    assert.deepEqual(messages, ['Instance a:1 refused it: it lacks rows']);
+  });
+
+  it('stops at a server that cannot answer, or has another version of the object', async () => {
+    for (const status of [0, 409, 500]) {
+      const fixture = new Fixture();
+      fixture.kube.faults.set(`StatefulSet/${SET}`, refusal(status, 'later'));
+      await assert.rejects(fixture.apply({ actions: [applySet(1), scale(3)] }), /later/);
+      assert.deepEqual(fixture.written, [`apply StatefulSet/${SET}`]);
+    }
+  });
+
   it('does nothing any more when it is to stop: another operator may lead already', async () => {
     const fixture = new Fixture();
     const stopped = AbortSignal.abort(new Error('the lease was lost'));
@@ -116,7 +222,8 @@ describe('PlanApplier, objects', () => {
     const fixture = new Fixture();
     const metadata = { name: SET, namespace: 'data', labels: {} };
     const intent = { apiVersion: 'apps/v1', kind: 'StatefulSet', metadata, spec: { replicas: 1 } };
-    for (const resource of ['replicaSets', 'statefulSets', 'services'] as const) {
+    const kinds = ['replicaSets', 'statefulSets', 'services', 'disruptionBudgets'] as const;
+    for (const resource of kinds) {
       await fixture.apply({ actions: [{ kind: 'apply', resource, intent }] });
       assert.equal(fixture.caches[resource].offered.length, 1, resource);
     }
@@ -124,6 +231,7 @@ describe('PlanApplier, objects', () => {
       `apply ReplicaSet/${SET}`,
       `apply StatefulSet/${SET}`,
       `apply Service/${SET}`,
+      `apply PodDisruptionBudget/${SET}`,
     ]);
     const { intent: sent, options } = fixture.kube.writes[0]?.sent as Record<string, never>;
     assert.deepEqual(options, SPEC);
@@ -140,6 +248,8 @@ describe('PlanApplier, objects', () => {
     };
     assert.deepEqual(fixture.written, [`create Secret/${name}`]);
     assert.deepEqual(Object.keys(secret.metadata).toSorted(), ['labels', 'name', 'namespace']);
+    // Argo CD would delete it.
+    assert.ok(!Object.hasOwn(secret.metadata['labels'] ?? {}, LABELS.instance));
     assert.deepEqual(
       Object.entries(secret.data).map(([key, value]) => [key, decodeBase64(value)]),
       [
@@ -167,9 +277,25 @@ describe('PlanApplier, objects', () => {
     ]);
   });
 
+  it('asks for another size of a volume, and keeps the rest of its claim', async () => {
+    const fixture = new Fixture();
+    const name = `data-${SET}-0`;
+    await fixture.apply({ actions: [{ kind: 'resize-claim', name, size: '2Gi' }] });
+    const body = { spec: { resources: { requests: { storage: '2Gi' } } } };
+    const options = { fieldManager: SPEC.fieldManager };
+    assert.deepEqual(fixture.kube.writes, [
+      {
+        ...{ verb: 'patch', kind: 'PersistentVolumeClaim', name },
+        sent: { patch: { kind: 'merge', body }, options },
+      },
+    ]);
+    assert.equal(fixture.caches.claims.offered.length, 1);
+  });
+
   it('deletes only the object that was seen', async () => {
     const fixture = new Fixture();
-    await fixture.apply({ actions: [{ kind: 'delete-replica-set', name: SET, uid: 'seen' }] });
+    const removal = { kind: 'delete', resource: 'replicaSets', name: SET, uid: 'seen' } as const;
+    await fixture.apply({ actions: [removal] });
     assert.deepEqual(fixture.kube.writes, [
       {
         verb: 'delete',

@@ -1,24 +1,26 @@
 /**
  * Carries a plan out: the status first, because later rounds find in it what was decided; then the actions, one after
- * the other, and none after one that failed.
+ * the other, and none after one that failed. One that was refused holds up no other: the next round tells of it.
  */
 import type { KubeObject } from '../api/kube-object.ts';
 import { FIELD_MANAGERS, FINALIZER } from '../api/names.ts';
 import { groupVersion, RESOURCES, type Resource } from '../api/resources.ts';
 import type { Cluster } from '../api/v1alpha1/cluster.ts';
+import type { ReplicaSet, ReplicaSetStatus } from '../api/v1alpha1/replica-set.ts';
 import { withMemory } from '../core/diff/needs-apply.ts';
 import { clusterUuidOf } from '../core/identity.ts';
 import type { ClusterPlan } from '../core/plan-cluster.ts';
-import { clusterLabels } from '../core/resources/labels.ts';
+import { ownerlessLabels } from '../core/resources/labels.ts';
 import { namespaceOf } from '../core/resources/names.ts';
 import type { ClusterSnapshot } from '../core/snapshot.ts';
-import type { Action } from '../core/verdict.ts';
+import type { Action, AppliedKind, Intent } from '../core/verdict.ts';
 import type { AdminApi } from '../ports/admin-api.ts';
 import type { EventRecorder } from '../ports/events.ts';
 import type { Kube } from '../ports/kube.ts';
 import type { ObjectCache } from '../ports/object-cache.ts';
 import type { ChangeDriver } from './change-driver.ts';
 import { type ClusterCaches, keyOfCluster } from './cluster-caches.ts';
+import type { RefusedActions } from './refused-actions.ts';
 import { encodeBase64 } from './secret-data.ts';
 
 export interface PlanApplierOptions {
@@ -27,6 +29,7 @@ export interface PlanApplierOptions {
   readonly admin: AdminApi;
   readonly driver: ChangeDriver;
   readonly recorder: EventRecorder;
+  readonly refused: RefusedActions;
   /** A new secret that cannot be guessed. */
   readonly makeCookie: () => string;
 }
@@ -44,8 +47,9 @@ export class PlanApplier {
     this.#options = options;
   }
 
-  async apply(plan: ClusterPlan, snapshot: ClusterSnapshot, signal: AbortSignal): Promise<void> {
-    const { caches } = this.#options;
+  /** False when something was refused. */
+  async apply(plan: ClusterPlan, snapshot: ClusterSnapshot, signal: AbortSignal): Promise<boolean> {
+    const { caches, refused } = this.#options;
     const { cluster } = snapshot;
     if (plan.status !== undefined) {
       await this.#applyStatus(RESOURCES.clusters, caches.clusters, {
@@ -55,13 +59,21 @@ export class PlanApplier {
     }
     for (const [name, status] of plan.replicaSetStatuses) {
       const object = snapshot.replicaSets.find(({ metadata }) => metadata.name === name);
-      if (object === undefined) continue;
-      await this.#applyStatus(RESOURCES.replicaSets, caches.replicaSets, { object, status });
+      if (object !== undefined) await this.tellReplicaSet(object, status);
     }
+    const key = keyOfCluster(cluster.metadata);
+    let isAccepted = true;
     for (const action of plan.actions) {
       signal.throwIfAborted();
-      await this.#act(action, snapshot, signal);
+      const run = async (): Promise<void> => this.#act(action, snapshot, signal);
+      if (!(await refused.attempt(key, action, run))) isAccepted = false;
     }
+    return isAccepted;
+  }
+
+  async tellReplicaSet(object: ReplicaSet, status: ReplicaSetStatus): Promise<void> {
+    const { caches } = this.#options;
+    await this.#applyStatus(RESOURCES.replicaSets, caches.replicaSets, { object, status });
   }
 
   async dropFinalizer(namespace: string, name: string): Promise<void> {
@@ -123,7 +135,7 @@ export class PlanApplier {
     const namespace = namespaceOf(snapshot.cluster);
     switch (action.kind) {
       case 'apply':
-        return this.#applyObject(action);
+        return this.#applyObject(snapshot.cluster, action);
       case 'create-cookie':
         return this.#createCookie(snapshot.cluster, action);
       case 'publish-operator-key':
@@ -132,10 +144,12 @@ export class PlanApplier {
         const name = { namespace, name: action.replicaSet };
         return kube.scale(RESOURCES.replicaSets, name, action.replicas);
       }
-      case 'delete-replica-set': {
+      case 'resize-claim':
+        return this.#resizeClaim(namespace, action);
+      case 'delete': {
         const preconditions = { uid: action.uid };
         const options = { preconditions, propagation: 'Background' } as const;
-        await kube.delete(RESOURCES.replicaSets, { namespace, name: action.name }, options);
+        await kube.delete(RESOURCES[action.resource], { namespace, name: action.name }, options);
         return;
       }
       case 'add-finalizer':
@@ -150,28 +164,36 @@ export class PlanApplier {
     }
   }
 
-  async #applyObject({ resource, intent }: Extract<Action, { kind: 'apply' }>): Promise<void> {
+  async #applyObject(cluster: Cluster, action: Extract<Action, { kind: 'apply' }>): Promise<void> {
+    const stored = await this.#applyTo(action.resource, withMemory(action.intent));
+    this.#options.refused.noteStored(keyOfCluster(cluster.metadata), action, stored);
+  }
+
+  async #applyTo(resource: AppliedKind, intent: Intent): Promise<KubeObject> {
     const { caches } = this.#options;
-    const applied = withMemory(intent);
     switch (resource) {
       case 'replicaSets':
-        return this.#applyTo(RESOURCES.replicaSets, caches.replicaSets, applied);
+        return this.#applyAs(RESOURCES.replicaSets, caches.replicaSets, intent);
       case 'statefulSets':
-        return this.#applyTo(RESOURCES.statefulSets, caches.statefulSets, applied);
+        return this.#applyAs(RESOURCES.statefulSets, caches.statefulSets, intent);
       case 'services':
-        return this.#applyTo(RESOURCES.services, caches.services, applied);
+        return this.#applyAs(RESOURCES.services, caches.services, intent);
+      case 'disruptionBudgets':
+        return this.#applyAs(RESOURCES.disruptionBudgets, caches.disruptionBudgets, intent);
       default:
         return resource satisfies never;
     }
   }
 
-  async #applyTo<T extends KubeObject>(
+  async #applyAs<T extends KubeObject>(
     resource: Resource<T>,
     cache: ObjectCache<T>,
-    intent: Parameters<Kube['apply']>[1],
-  ): Promise<void> {
+    intent: Intent,
+  ): Promise<KubeObject> {
     const options = { fieldManager: FIELD_MANAGERS.spec, force: true };
-    cache.offer(await this.#options.kube.apply(resource, intent, options));
+    const stored = await this.#options.kube.apply(resource, intent, options);
+    cache.offer(stored);
+    return stored;
   }
 
   async #applyStatus<T extends KubeObject>(
@@ -200,7 +222,7 @@ export class PlanApplier {
     { name, keys }: Extract<Action, { kind: 'create-cookie' }>,
   ): Promise<void> {
     const { kube, makeCookie } = this.#options;
-    const labels = clusterLabels(cluster.metadata.name, 'cluster');
+    const labels = ownerlessLabels(cluster.metadata.name, 'cluster');
     await kube.create(RESOURCES.secrets, {
       apiVersion: 'v1',
       kind: 'Secret',
@@ -219,6 +241,19 @@ export class PlanApplier {
       RESOURCES.secrets,
       { namespace, name },
       { patch: { kind: 'merge', body }, options: { fieldManager: FIELD_MANAGERS.spec } },
+    );
+  }
+
+  async #resizeClaim(
+    namespace: string,
+    { name, size }: Extract<Action, { kind: 'resize-claim' }>,
+  ): Promise<void> {
+    const { kube, caches } = this.#options;
+    const body = { spec: { resources: { requests: { storage: size } } } };
+    const patch = { kind: 'merge', body } as const;
+    const options = { fieldManager: FIELD_MANAGERS.spec };
+    caches.claims.offer(
+      await kube.patch(RESOURCES.claims, { namespace, name }, { patch, options }),
     );
   }
 

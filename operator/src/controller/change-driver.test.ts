@@ -189,6 +189,20 @@ describe('ChangeDriver', () => {
     assert.deepEqual([versions(world), world.instances.prepared.size], [[undefined, undefined], 0]);
   });
 
+  it('knows all that was refused until something is committed', async () => {
+    const world = build();
+    const request = requestFor();
+    const driveWish = async (wish: string): Promise<readonly string[]> => {
+      await drive(world, { ...request, action: { ...request.action, wish } });
+      return world.driver.refusedWishes(request.key).map((one) => one.wish);
+    };
+    world.instances.refusal = { code: 'CONFIG_INVALID', message: 'no' };
+    await driveWish('all');
+    assert.deepEqual(await driveWish('a part'), ['all', 'a part']);
+    world.instances.refusal = undefined;
+    assert.deepEqual(await driveWish('another part'), []);
+  });
+
   it('aborts when an instance does not prepare in time, and tries again under another name', async () => {
     const world = build();
     world.instances.silent.add('b');

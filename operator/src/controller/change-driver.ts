@@ -23,7 +23,7 @@ import type {
 import type { Clock, Logger } from '@tonearm/runtime/foundation';
 import { toJson } from '../core/config-draft.ts';
 import { storesBuckets } from '../core/roles.ts';
-import type { KnownRole, LastChange } from '../core/snapshot.ts';
+import type { KnownRole, LastChange, RefusedWish } from '../core/snapshot.ts';
 import type { ChangeAction } from '../core/verdict.ts';
 import { type AdminApi, AdminApiError, type AdminTarget } from '../ports/admin-api.ts';
 
@@ -59,6 +59,9 @@ const RETRY_MS_MAX = 30_000;
 /** Each was aborted before; more than this is no accident any more. */
 const ATTEMPTS_MAX = 200;
 
+/** The whole and its parts, and some that were wished before. */
+const REFUSED_MAX = 10;
+
 /** Refusals that say nothing about the wish: the same one may be accepted later. */
 const TRANSIENT = [
   'CONFIG_ABORTED',
@@ -72,6 +75,7 @@ const TRANSIENT = [
 export class ChangeDriver {
   readonly #options: ChangeDriverOptions;
   readonly #remembered = new Map<string, Remembered>();
+  readonly #refused = new Map<string, readonly RefusedWish[]>();
 
   constructor(options: ChangeDriverOptions) {
     this.#options = options;
@@ -81,8 +85,14 @@ export class ChangeDriver {
     return this.#remembered.get(key)?.outcome ?? { kind: 'none' };
   }
 
+  /** Since the last commit: each was made from the config as it is. */
+  refusedWishes(key: string): readonly RefusedWish[] {
+    return this.#refused.get(key) ?? [];
+  }
+
   forget(key: string): void {
     this.#remembered.delete(key);
+    this.#refused.delete(key);
   }
 
   async drive(request: ChangeRequest, signal: AbortSignal): Promise<LastChange> {
@@ -100,6 +110,11 @@ export class ChangeDriver {
       aborts,
       notBeforeMs: clock.monotonicMs() + (outcome.kind === 'aborted' ? delayMs : 0),
     });
+    if (outcome.kind === 'committed') this.#refused.delete(request.key);
+    if (outcome.kind === 'refused') {
+      const others = this.refusedWishes(request.key).slice(1 - REFUSED_MAX);
+      this.#refused.set(request.key, [...others, { wish, message: outcome.message }]);
+    }
     logger.info({ cluster: request.key, wish, ...outcome }, 'change of the cluster config');
     return outcome;
   }

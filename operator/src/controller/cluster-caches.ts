@@ -3,6 +3,7 @@ import type {
   KubeObject,
   PersistentVolumeClaim,
   Pod,
+  PodDisruptionBudget,
   Service,
   StatefulSet,
 } from '../api/kube-object.ts';
@@ -21,6 +22,7 @@ export interface ClusterCaches {
   readonly statefulSets: ObjectCache<StatefulSet>;
   readonly pods: ObjectCache<Pod>;
   readonly services: ObjectCache<Service>;
+  readonly disruptionBudgets: ObjectCache<PodDisruptionBudget>;
   readonly claims: ObjectCache<PersistentVolumeClaim>;
 }
 

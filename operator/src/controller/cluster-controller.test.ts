@@ -6,7 +6,7 @@ import { yamlSectionParser } from '../adapters/yaml-section-parser.ts';
 import type { KubeObject } from '../api/kube-object.ts';
 import { type ClusterSnapshot, statusOf } from '../core/snapshot.ts';
 import { AdminApiError } from '../ports/admin-api.ts';
-import { OPERATOR_FACTS } from '../testing/cluster-objects.ts';
+import { buildReplicaSetObject, OPERATOR_FACTS } from '../testing/cluster-objects.ts';
 import { GivenAdminApi, type GivenInstance } from '../testing/given-admin-api.ts';
 import { GivenCache, MemoryKube } from '../testing/memory-kube.ts';
 import { settledWorld } from '../testing/snapshots.ts';
@@ -14,6 +14,7 @@ import { PlanApplier } from './apply-plan.ts';
 import { ChangeDriver } from './change-driver.ts';
 import { ClusterController } from './cluster-controller.ts';
 import { ClusterObserver } from './observe-cluster.ts';
+import { RefusedActions } from './refused-actions.ts';
 import { encodeBase64 } from './secret-data.ts';
 
 const KEY = 'data/employees';
@@ -40,6 +41,51 @@ function adminOf({ instances, config, roles }: ClusterSnapshot): GivenAdminApi {
   return new GivenAdminApi(Object.fromEntries(given));
 }
 
+interface Opened {
+  readonly controller: ClusterController;
+  readonly kube: MemoryKube;
+  readonly events: readonly string[];
+}
+
+function open(
+  snapshot: ClusterSnapshot,
+  admin: GivenAdminApi,
+  clusters = [snapshot.cluster],
+): Opened {
+  const data = {
+    cookie: encodeBase64('cookie'),
+    'operator-keys': encodeBase64(OPERATOR_FACTS.publicKey),
+  };
+  const metadata = { name: 'employees-cookie', namespace: 'data' };
+  const secret = { apiVersion: 'v1', kind: 'Secret', metadata, data } as KubeObject;
+  const kube = new MemoryKube().put(secret);
+  const caches = {
+    clusters: new GivenCache(clusters),
+    replicaSets: new GivenCache(snapshot.replicaSets),
+    statefulSets: new GivenCache(snapshot.statefulSets),
+    pods: new GivenCache(snapshot.pods),
+    services: new GivenCache(snapshot.services),
+    disruptionBudgets: new GivenCache(snapshot.disruptionBudgets),
+    claims: new GivenCache(snapshot.claims),
+  };
+  const events: string[] = [];
+  const recorder = {
+    record: ({ regarding, reason }: { regarding: { name: string }; reason: string }) =>
+      void events.push(`${regarding.name} ${reason}`),
+  };
+  const common = { kube, caches, admin, recorder, logger: silentLogger };
+  const clock = new SimulatedClock();
+  const driver = new ChangeDriver({ ...common, clock });
+  const refused = new RefusedActions(clock, silentLogger);
+  const parser = yamlSectionParser;
+  const controller = new ClusterController({
+    ...{ ...common, clock, driver, refused },
+    observer: new ClusterObserver({ ...common, clock, parser, operator: OPERATOR_FACTS }),
+    applier: new PlanApplier({ ...common, driver, refused, makeCookie: () => 'new' }),
+  });
+  return { controller, kube, events };
+}
+
 describe('ClusterController', () => {
   it('tells what has happened also when an instance refuses what comes next', async () => {
     const snapshot = expelled();
@@ -47,35 +93,7 @@ describe('ClusterController', () => {
     admin.expelled = async () => {
       throw new AdminApiError('UNREACHABLE', 'it is stopping');
     };
-    const data = {
-      cookie: encodeBase64('cookie'),
-      'operator-keys': encodeBase64(OPERATOR_FACTS.publicKey),
-    };
-    const metadata = { name: 'employees-cookie', namespace: 'data' };
-    const secret = { apiVersion: 'v1', kind: 'Secret', metadata, data } as KubeObject;
-    const kube = new MemoryKube().put(secret);
-    const caches = {
-      clusters: new GivenCache([snapshot.cluster]),
-      replicaSets: new GivenCache(snapshot.replicaSets),
-      statefulSets: new GivenCache(snapshot.statefulSets),
-      pods: new GivenCache(snapshot.pods),
-      services: new GivenCache(snapshot.services),
-      claims: new GivenCache(snapshot.claims),
-    };
-    const events: string[] = [];
-    const recorder = {
-      record: ({ regarding, reason }: { regarding: { name: string }; reason: string }) =>
-        void events.push(`${regarding.name} ${reason}`),
-    };
-    const common = { kube, caches, admin, recorder, logger: silentLogger };
-    const clock = new SimulatedClock();
-    const driver = new ChangeDriver({ ...common, clock });
-    const parser = yamlSectionParser;
-    const controller = new ClusterController({
-      ...{ ...common, clock, driver },
-      observer: new ClusterObserver({ ...common, clock, parser, operator: OPERATOR_FACTS }),
-      applier: new PlanApplier({ ...common, driver, makeCookie: () => 'new' }),
-    });
+    const { controller, kube, events } = open(snapshot, admin);
     const { kind } = await controller.reconcile(KEY, new AbortController().signal);
     assert.equal(kind, 'requeue');
     assert.ok(
@@ -84,5 +102,17 @@ describe('ClusterController', () => {
       ),
     );
     assert.deepEqual(events, ['employees-storage-2 Drained']);
+  });
+
+  it('answers a ReplicaSet that names no Cluster', async () => {
+    const archive = buildReplicaSetObject('archive', { clusterName: 'employes' });
+    const snapshot = { ...expelled(), replicaSets: [archive] };
+    const { controller, kube } = open(snapshot, adminOf(snapshot), []);
+    const { kind } = await controller.reconcile('data/employes', new AbortController().signal);
+    assert.equal(kind, 'done');
+    assert.deepEqual(
+      kube.writes.map(({ verb, name }) => `${verb} ${name}`),
+      ['apply-status archive'],
+    );
   });
 });

@@ -9,13 +9,14 @@ import { type ClusterPlan, planCluster } from '../core/plan-cluster.ts';
 import { isHeld, planRelease } from '../core/plan-release.ts';
 import type { ClusterSnapshot } from '../core/snapshot.ts';
 import { planDrainEvents, planEvents } from '../core/status/plan-events.ts';
-import { AdminApiError } from '../ports/admin-api.ts';
+import { reportMissingCluster } from '../core/status/report-missing-cluster.ts';
 import type { EventRecorder } from '../ports/events.ts';
 import type { Kube } from '../ports/kube.ts';
 import type { PlanApplier } from './apply-plan.ts';
 import type { ChangeDriver } from './change-driver.ts';
 import { BY_CLUSTER, type ClusterCaches, parseKey } from './cluster-caches.ts';
 import type { ClusterObserver } from './observe-cluster.ts';
+import type { RefusedActions } from './refused-actions.ts';
 
 export interface ClusterControllerOptions {
   readonly kube: Kube;
@@ -24,6 +25,7 @@ export interface ClusterControllerOptions {
   readonly applier: PlanApplier;
   readonly driver: ChangeDriver;
   readonly recorder: EventRecorder;
+  readonly refused: RefusedActions;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -33,8 +35,8 @@ export type Reconciled =
   /** Nothing will change before an event tells of it. */
   | { readonly kind: 'done' };
 
-/** An instance did not do as it was asked; its status will tell more. */
-const ADMIN_RETRY_MS = 2000;
+/** Somebody did not do as they were asked: the next round tells people, and may ask instances again. */
+const REFUSED_RETRY_MS = 2000;
 
 export class ClusterController {
   readonly #options: ClusterControllerOptions;
@@ -44,12 +46,19 @@ export class ClusterController {
   }
 
   async reconcile(key: string, signal: AbortSignal): Promise<Reconciled> {
-    const { observer, driver } = this.#options;
+    const { observer, driver, refused } = this.#options;
     await this.#releaseHeld(key);
-    const observed = await observer.observe(key, driver.lastChange(key));
+    const observed = await observer.observe(key, {
+      lastChange: driver.lastChange(key),
+      refusedWishes: driver.refusedWishes(key),
+      refusedActions: refused.of(key),
+      rewritten: refused.rewrittenOf(key),
+    });
     switch (observed.kind) {
       case 'gone':
         driver.forget(key);
+        refused.forget(key);
+        await this.#reportMissing(key);
         return { kind: 'done' };
       case 'invalid':
         this.#report(observed.cluster, {
@@ -73,16 +82,9 @@ export class ClusterController {
     const { applier } = this.#options;
     const plan = planCluster(snapshot);
     this.#logTrace(key, plan);
-    let afterMs = plan.requeueAfterMs;
-    try {
-      await applier.apply(plan, snapshot, signal);
-    } catch (error) {
-      if (!(error instanceof AdminApiError)) throw error;
-      const { code, message } = error;
-      this.#options.logger.warn({ cluster: key, code, error: message }, 'instance refused');
-      afterMs = ADMIN_RETRY_MS;
-    }
-    // The statuses were written before any instance was asked, so the next round finds nothing new to tell.
+    const isAccepted = await applier.apply(plan, snapshot, signal);
+    const afterMs = isAccepted ? plan.requeueAfterMs : REFUSED_RETRY_MS;
+    // The statuses were written before any action, so the next round finds nothing new to tell.
     this.#reportConditions(snapshot, plan);
     return { kind: 'requeue', afterMs };
   }
@@ -95,6 +97,14 @@ export class ClusterController {
     const cluster = await kube.get(RESOURCES.clusters, parseKey(key));
     for (const name of planRelease(held, cluster)) {
       await applier.dropFinalizer(parseKey(key).namespace, name);
+    }
+  }
+
+  async #reportMissing(key: string): Promise<void> {
+    const { caches, applier, clock } = this.#options;
+    for (const replicaSet of caches.replicaSets.byIndex(BY_CLUSTER, key)) {
+      const status = reportMissingCluster(replicaSet, clock.wallTime().getTime());
+      if (status !== undefined) await applier.tellReplicaSet(replicaSet, status);
     }
   }
 

@@ -4,7 +4,7 @@ import { SimulatedClock } from '@tonearm/runtime/testing';
 import { yamlSectionParser } from '../adapters/yaml-section-parser.ts';
 import type { KubeObject } from '../api/kube-object.ts';
 import type { Cluster } from '../api/v1alpha1/cluster.ts';
-import { buildCluster, OPERATOR_FACTS } from '../testing/cluster-objects.ts';
+import { buildCluster, NOTHING_REMEMBERED, OPERATOR_FACTS } from '../testing/cluster-objects.ts';
 import { GivenAdminApi } from '../testing/given-admin-api.ts';
 import { GivenCache, MemoryKube } from '../testing/memory-kube.ts';
 import { settledWorld } from '../testing/snapshots.ts';
@@ -33,6 +33,7 @@ async function observe({
       statefulSets: new GivenCache(settled.statefulSets),
       pods: new GivenCache(),
       services: new GivenCache(settled.services),
+      disruptionBudgets: new GivenCache(settled.disruptionBudgets),
       claims: new GivenCache(settled.claims),
     },
     admin: new GivenAdminApi(),
@@ -40,7 +41,10 @@ async function observe({
     clock: new SimulatedClock(),
     operator: OPERATOR_FACTS,
   });
-  return { observed: await observer.observe(KEY, { kind: 'none' }), kube };
+  return {
+    observed: await observer.observe(KEY, NOTHING_REMEMBERED),
+    kube,
+  };
 }
 
 function withSpec(fields: Readonly<Record<string, unknown>>): Cluster {

@@ -14,7 +14,7 @@ import { type ReplicaSet, replicaSetSchema } from '../api/v1alpha1/replica-set.t
 import { clusterUuidOf } from '../core/identity.ts';
 import { buildServices } from '../core/resources/build-services.ts';
 import { etcdName } from '../core/resources/names.ts';
-import type { ClusterSnapshot, LastChange, OperatorFacts } from '../core/snapshot.ts';
+import type { ClusterSnapshot, OperatorFacts, Remembered } from '../core/snapshot.ts';
 import { wantedTemplated } from '../core/wanted-sets.ts';
 import type { AdminApi } from '../ports/admin-api.ts';
 import type { Kube } from '../ports/kube.ts';
@@ -54,7 +54,7 @@ export class ClusterObserver {
     this.#sources = new ConfigSourceReader(options.kube, options.parser);
   }
 
-  async observe(key: string, lastChange: LastChange): Promise<Observed> {
+  async observe(key: string, remembered: Remembered): Promise<Observed> {
     const found = await this.#cluster(key);
     if (found === undefined || found.metadata.deletionTimestamp !== undefined) {
       return { kind: 'gone' };
@@ -65,10 +65,10 @@ export class ClusterObserver {
       const reason = `${issue?.path.join('.') ?? ''}: ${issue?.message ?? ''}`;
       return { kind: 'invalid', cluster: found, reason };
     }
-    return { kind: 'snapshot', snapshot: await this.#snapshot(parsed.data, lastChange) };
+    return { kind: 'snapshot', snapshot: await this.#snapshot(parsed.data, remembered) };
   }
 
-  async #snapshot(cluster: Cluster, lastChange: LastChange): Promise<ClusterSnapshot> {
+  async #snapshot(cluster: Cluster, remembered: Remembered): Promise<ClusterSnapshot> {
     const { caches, clock, operator, nodeZones } = this.#options;
     const key = keyOfCluster(cluster.metadata);
     const { namespace } = parseKey(key);
@@ -91,7 +91,7 @@ export class ClusterObserver {
       configSources: await this.#sources.readSections(cluster, namespace),
       ...view,
       nodeZones: (await nodeZones?.of(nodes)) ?? new Map<string, string>(),
-      lastChange,
+      ...remembered,
     };
   }
 
@@ -114,7 +114,9 @@ export class ClusterObserver {
   async #objects(
     cluster: Cluster,
     key: string,
-  ): Promise<Pick<ClusterSnapshot, 'replicaSets' | 'statefulSets' | 'services'>> {
+  ): Promise<
+    Pick<ClusterSnapshot, 'replicaSets' | 'statefulSets' | 'services' | 'disruptionBudgets'>
+  > {
     const { caches } = this.#options;
     const etcd = etcdName(cluster.metadata.name);
     const templated = wantedTemplated({ cluster }).map(({ name }) => name);
@@ -131,7 +133,17 @@ export class ClusterObserver {
       key,
       names: [etcd, ...buildServices(cluster).map(({ metadata }) => metadata.name)],
     });
-    return { replicaSets: replicaSets.map(withDefaults), statefulSets, services };
+    const disruptionBudgets = await this.#withNames(
+      RESOURCES.disruptionBudgets,
+      caches.disruptionBudgets,
+      { key, names: statefulSets.map(({ metadata }) => metadata.name) },
+    );
+    return {
+      replicaSets: replicaSets.map(withDefaults),
+      statefulSets,
+      services,
+      disruptionBudgets,
+    };
   }
 
   /** Objects of the cluster, and whatever has one of the names. */

@@ -18,13 +18,16 @@ export function measureProgress(
   before: BucketProgress | undefined,
 ): BucketProgress {
   const buckets = Math.max(before?.buckets ?? 0, left);
+  const seconds = secondsLeftOf(rebalancer);
+  if (seconds === undefined) return { buckets, left };
   if (before !== undefined && isNear({ before: before.left, now: left }, buckets)) return before;
-  const seconds = rebalancer?.state === 'moving' ? rebalancer.secondsLeft : null;
-  return {
-    buckets,
-    left,
-    ...(seconds === null ? {} : { secondsLeft: Math.max(1, Math.round(seconds)) }),
-  };
+  return { buckets, left, secondsLeft: Math.max(1, Math.round(seconds)) };
+}
+
+/** Undefined while nothing moves, and at the end: what is told then may stand for long, and is exact. */
+export function secondsLeftOf(rebalancer: RebalancerView | undefined): number | undefined {
+  const isMoving = rebalancer?.state === 'moving' && rebalancer.left > 0;
+  return isMoving ? (rebalancer.secondsLeft ?? undefined) : undefined;
 }
 
 /** The end is told exactly. */

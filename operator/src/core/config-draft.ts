@@ -77,6 +77,13 @@ export function releaseBuckets(replicaSetUuid: string): Edit {
   };
 }
 
+export function removeGroup(name: string): Edit {
+  return (draft) => {
+    const groups = Object.entries(draft.groups).filter(([group]) => group !== name);
+    return { kind: 'edited', draft: { ...draft, groups: Object.fromEntries(groups) } };
+  };
+}
+
 /** All or none. */
 export function editInOrder(...edits: readonly Edit[]): Edit {
   return (before) => {

@@ -2,7 +2,14 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { topologyOf } from '@tonearm/runtime/config';
 import type { InstanceStatus, ReplicaSetView } from '@tonearm/runtime/contract';
-import { editSetSpec, editStatus, settledWorld, silence, tell } from '../testing/snapshots.ts';
+import {
+  editSetSpec,
+  editStatus,
+  settledWorld,
+  silence,
+  tell,
+  topologyAfter,
+} from '../testing/snapshots.ts';
 import { toJson } from './config-draft.ts';
 import { drain } from './drain.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
@@ -96,17 +103,26 @@ describe('drain', () => {
     );
   });
 
-  it('refuses one that is locked, and names it', () => {
+  it('refuses one that is locked, and says how to unlock it', () => {
+    assert.match(
+      next(editSetSpec(drained, SET, { locked: true })),
+      /^refuse CannotDrain: .* as it is locked: kubectl patch trs\/employees-storage-2 --type=merge -p '{"spec":{"locked":false}}' lets it\.$/,
+    );
+  });
+
+  it('unlocks one whose object says so by now', () => {
     const config = drained.config ?? assert.fail();
     const topology = topologyOf(config);
     const replicasets = Object.fromEntries(
       Object.entries(topology.replicasets).map(([uuid, one]) => [uuid, { ...one, locked: true }]),
     );
     const sections = { ...config.sections, topology: toJson({ ...topology, replicasets }) };
-    assert.match(
-      next({ ...drained, config: { ...config, sections } }),
-      /^refuse CannotDrain: ReplicaSet employees-storage-2 cannot .* as it is locked/,
-    );
+    const snapshot = { ...drained, config: { ...config, sections } };
+    assert.match(next(snapshot), /^edit Draining/);
+    const replicaSet = snapshot.replicaSets.find(({ metadata }) => metadata.name === SET);
+    const verdict = drain(snapshot, replicaSet ?? assert.fail()) ?? assert.fail();
+    const after = Object.values(topologyAfter(snapshot, [verdict]).replicasets);
+    assert.equal(after.find(({ alias }) => alias === SET)?.locked, false);
   });
 
   it('has nothing to do for a router', () => {

@@ -22,19 +22,14 @@ import { storesBuckets } from './roles.ts';
 import { type ClusterSnapshot, statusOf } from './snapshot.ts';
 import { readGroups, readTopology, writableLeader } from './topology.ts';
 import { type Verdict, wait } from './verdict.ts';
-import { isLeaving, memberSets, wantedTemplated } from './wanted-sets.ts';
+import { wantedGroups } from './wanted-groups.ts';
+import { comingTemplated, isLeaving, memberSets } from './wanted-sets.ts';
 
 /** Is it to have no buckets: because it goes, or is to have no instances, or no role to keep them? */
 export function isUnwantedStorage(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): boolean {
   const { roles, replicas } = replicaSet.spec;
   if (isLeaving(snapshot, replicaSet) || replicas === 0) return true;
   return snapshot.roles !== undefined && !storesBuckets(roles, snapshot.roles);
-}
-
-/** Are its instances expelled in this very round? Then no other rule may edit them. */
-export function isBeingExpelled(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): boolean {
-  const isGoing = isLeaving(snapshot, replicaSet) || replicaSet.spec.replicas === 0;
-  return isGoing && drain(snapshot, replicaSet) === undefined;
 }
 
 /** What is to be done, or waited for, before the replica set has no buckets; undefined when it has none. */
@@ -48,12 +43,12 @@ export function drain(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Verdic
     return wait('RolesUnknown', message);
   }
   if (readGroups(snapshot.config)[present.vshard_group]?.bootstrapped !== true) return undefined;
-  const anchor = present.locked === true ? 'locked' : present.all_rw ? 'all_rw' : undefined;
-  if (anchor !== undefined) {
-    const message = `ReplicaSet ${name} cannot give its buckets away, as it is ${anchor}: set "${anchor}" of replica set ${uuid} to false in the topology first.`;
+  if (isGroupGivenUp(snapshot, present.vshard_group)) return undefined;
+  if (replicaSet.spec.locked) {
+    const message = `ReplicaSet ${name} cannot give its buckets away, as it is locked: kubectl patch trs/${name} --type=merge -p '{"spec":{"locked":false}}' lets it.`;
     return { kind: 'refuse', reason: 'CannotDrain', message };
   }
-  if (present.weight > 0) return takeWeight(snapshot, replicaSet);
+  if (present.weight > 0 || present.locked === true) return takeWeight(snapshot, replicaSet);
   if (acceptsLoss(snapshot, replicaSet)) return undefined;
   return awaitBuckets(snapshot, replicaSet) ?? awaitOthers(snapshot, replicaSet);
 }
@@ -62,6 +57,17 @@ export function drain(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Verdic
 export function acceptsLoss(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): boolean {
   const accepted = replicaSet.metadata.annotations?.[ANNOTATIONS.acceptDataLoss];
   return accepted !== undefined && accepted === replicaSetUuidOf(snapshot, replicaSet);
+}
+
+/** Nobody could take its buckets: it goes with them when it is declared no more, and all its storages are given up. */
+export function isGroupGivenUp(snapshot: ClusterSnapshot, group: string): boolean {
+  if (wantedGroups(snapshot.cluster).some(({ name }) => name === group)) return false;
+  const givenUp = memberSets(snapshot)
+    .filter((each) => isLeaving(snapshot, each) && acceptsLoss(snapshot, each))
+    .map((each) => replicaSetUuidOf(snapshot, each));
+  return Object.entries(readTopology(snapshot.config).replicasets)
+    .filter(([uuid, { vshard_group: of }]) => of === group && mayHaveBuckets(snapshot, uuid))
+    .every(([uuid]) => givenUp.includes(uuid));
 }
 
 /** For the status; undefined while nothing is drained. */
@@ -87,39 +93,44 @@ export function drainProgress(
 function takeWeight(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Verdict {
   const { name } = replicaSet.metadata;
   const uuid = replicaSetUuidOf(snapshot, replicaSet);
+  // Its buckets are where the config has it, whatever the object says by now.
+  const group = readTopology(snapshot.config).replicasets[uuid]?.vshard_group ?? '';
   const takers = memberSets(snapshot)
-    .filter(({ spec }) => spec.weight > 0)
+    .filter(({ spec }) => spec.weight > 0 && spec.vshardGroup === group)
     .filter((each) => !isUnwantedStorage(snapshot, each))
     .map((each) => readTopology(snapshot.config).replicasets[replicaSetUuidOf(snapshot, each)]);
   if (takers.some((taker) => taker !== undefined)) {
     return {
       kind: 'edit',
-      edit: editTopology((topology) => editReplicaSet(topology, uuid, { weight: 0 })),
+      edit: editTopology((topology) =>
+        editReplicaSet(topology, uuid, { weight: 0, locked: false }),
+      ),
       reason: 'Draining',
       message: `ReplicaSet ${name} gets weight 0, so that its buckets move to the others.`,
     };
   }
-  if (takers.length > 0 || isStorageComing(snapshot)) {
+  if (takers.length > 0 || isStorageComing(snapshot, group)) {
     const message = `ReplicaSet ${name} gives its buckets away when another storage has joined.`;
     return wait('WaitingForInstances', message);
   }
   return {
     kind: 'refuse',
     reason: 'LastStorage',
-    message: `ReplicaSet ${name} has buckets, and no other storage with a weight stays to take them: ${wayOut(snapshot, replicaSet)}.`,
+    message: `ReplicaSet ${name} has buckets, and no other storage of its group with a weight stays to take them: ${wayOut(snapshot, replicaSet)}.${tellGivingUp(snapshot, replicaSet, group)}`,
   };
 }
 
-/** From a template whose object is made in this very round. */
-function isStorageComing(snapshot: ClusterSnapshot): boolean {
-  const known = snapshot.replicaSets.map(({ metadata }) => metadata.name);
-  return wantedTemplated(snapshot)
-    .filter(({ name }) => !known.includes(name))
+function isStorageComing(snapshot: ClusterSnapshot, group: string): boolean {
+  return comingTemplated(snapshot)
     .map(({ template }) => template)
-    .filter(
-      ({ weight, replicas, initialReplicas }) => weight > 0 && (replicas ?? initialReplicas) !== 0,
-    )
+    .filter(({ vshardGroup, weight }) => vshardGroup === group && weight > 0)
     .some(({ roles }) => storesBuckets(roles, snapshot.roles ?? []));
+}
+
+function tellGivingUp(snapshot: ClusterSnapshot, replicaSet: ReplicaSet, group: string): string {
+  if (group === 'default' || !isLeaving(snapshot, replicaSet)) return '';
+  const uuid = replicaSetUuidOf(snapshot, replicaSet);
+  return ` To lose group ${group} with its data, take it out of spec.vshardGroups and run kubectl annotate trs/${replicaSet.metadata.name} ${ANNOTATIONS.acceptDataLoss}=${uuid}.`;
 }
 
 function wayOut(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): string {

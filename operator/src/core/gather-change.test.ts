@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { buildCluster } from '../testing/cluster-objects.ts';
+import { ModelWorld } from '../testing/model-world.ts';
 import { editInstance, settledWorld } from '../testing/snapshots.ts';
 import { planCluster } from './plan-cluster.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
@@ -9,6 +11,29 @@ function changeOf(snapshot: ClusterSnapshot): ChangeAction | undefined {
   return planCluster(snapshot).actions.find((action) => action.kind === 'change');
 }
 
+/** Reconciles with an application that refuses some changes; what became of each, and what people were told. */
+function carryThrough(
+  world: ModelWorld,
+  refuses: (change: ChangeAction) => boolean,
+): { readonly changes: readonly string[]; readonly told: readonly string[] } {
+  const changes: string[] = [];
+  world.refuses = (change) => {
+    const isRefused = refuses(change);
+    changes.push(isRefused ? 'refused' : 'committed');
+    return isRefused;
+  };
+  const told = new Set<string>();
+  for (let round = 0; round < 20; round++) {
+    world.reconcile();
+    const conditions = world.cluster.status?.conditions ?? [];
+    const invalid = conditions.find(
+      ({ reason, type }) => type === 'SpecValid' && reason === 'ConfigRefused',
+    );
+    if (invalid !== undefined) told.add(invalid.message);
+  }
+  return { changes, told: [...told] };
+}
+
 describe('gatherChange', () => {
   const world = settledWorld();
   world.editSpec((spec) => ({ ...spec, config: { limits: { max: 1 } } }));
@@ -16,7 +41,7 @@ describe('gatherChange', () => {
   const { wish } = changeOf(wishing) ?? assert.fail('nothing is changed');
   const refused: ClusterSnapshot = {
     ...wishing,
-    lastChange: { kind: 'refused', wish, message: 'limits.max must be at least 2' },
+    refusedWishes: [{ wish, message: 'limits.max must be at least 2' }],
   };
 
   it('does not repeat a wish that was refused, and says why', () => {
@@ -25,8 +50,63 @@ describe('gatherChange', () => {
     const invalid = status?.conditions?.find(({ type }) => type === 'SpecValid');
     assert.equal(
       `${invalid?.status} ${invalid?.reason}: ${invalid?.message}`,
-      'False ConfigRefused: The config was refused, and nothing was changed: limits.max must be at least 2',
+      'False ConfigRefused: The config was refused, and none of it was applied: limits.max must be at least 2',
     );
+  });
+
+  it('does not tell of all that is new when the first config is refused', () => {
+    const { told } = carryThrough(new ModelWorld(buildCluster()), () => true);
+    assert.deepEqual(told, ['The config was refused, and none of it was applied: no']);
+  });
+
+  it('does without a refused section what has nothing to do with it, and tells what is held back', () => {
+    const both = settledWorld();
+    both.editSpec((spec) => ({ ...spec, config: { limits: { max: 1 } } }));
+    both.scale('employees-storage-1', 1);
+    // The section alone is tried over the new config, and once more when the pod has gone.
+    const { changes, told } = carryThrough(
+      both,
+      ({ sections }) => sections['limits'] !== undefined,
+    );
+    assert.deepEqual(changes, ['refused', 'committed', 'refused', 'refused']);
+    assert.ok(!both.joined().includes('employees-storage-1-1'));
+    assert.deepEqual(told, [
+      'The config was refused: no. Held back: Config section limits is changed.',
+      'The config was refused, and none of it was applied: no',
+    ]);
+  });
+
+  it('changes sections though an instance cannot join, and repeats nothing that was refused', () => {
+    const both = settledWorld();
+    both.editSpec((spec) => ({ ...spec, config: { limits: { max: 2 } } }));
+    both.scale('employees-storage-1', 3);
+    const joins = ({ sections }: ChangeAction): boolean =>
+      JSON.stringify(sections).includes('employees-storage-1-2');
+    const { changes } = carryThrough(both, joins);
+    assert.deepEqual(both.config?.sections['limits'], { max: 2 });
+    assert.deepEqual(changes, ['committed', 'refused']);
+  });
+
+  it('begins no role without the section that was wished with it', () => {
+    const both = settledWorld();
+    both.editSpec((spec) => ({
+      ...spec,
+      config: { limits: { max: 1 } },
+      replicaSets: spec.replicaSets.map((template) =>
+        template.name === 'router'
+          ? { ...template, roles: [...template.roles, 'metrics'] }
+          : template,
+      ),
+    }));
+    const { changes } = carryThrough(both, ({ sections }) => sections['limits'] !== undefined);
+    assert.deepEqual(changes, ['refused']);
+  });
+
+  it('does not tell of a refused change as if it were under way', () => {
+    const conditions = planCluster(refused).status?.conditions ?? [];
+    const told = conditions.map(({ type, status, reason }) => `${type} ${status} ${reason}`);
+    assert.ok(told.includes('UpToDate False ConfigRefused'), told.join());
+    assert.ok(told.includes('Progressing False Settled'), told.join());
   });
 
   it('repeats it when a pod has been made anew, which may run another application', () => {
@@ -37,6 +117,18 @@ describe('gatherChange', () => {
     assert.notEqual(changeOf(renewed), undefined);
   });
 
+  it('begins nothing with a member that is about to end, as no other work is done meanwhile', () => {
+    const ending = (pod: string): ClusterSnapshot =>
+      editInstance(wishing, pod, (instance) => ({ ...instance, terminating: true }));
+    assert.equal(changeOf(ending('employees-storage-1-0')), undefined);
+    const ended = editInstance(ending('employees-storage-1-0'), 'employees-storage-1-0', (one) => ({
+      ...one,
+      ready: false,
+      answer: { kind: 'silent', reason: 'it has ended' },
+    }));
+    assert.equal(changeOf(ended)?.missing.length, 1);
+  });
+
   it('waits for no instance whose disk is lost, though another one answers in its place', () => {
     const losing = settledWorld();
     losing.editSpec((spec) => ({ ...spec, config: { limits: { max: 1 } } }));
@@ -45,6 +137,31 @@ describe('gatherChange', () => {
     for (const pod of pods) losing.loseDisk(pod);
     losing.tick();
     assert.deepEqual(changeOf(losing.snapshot())?.missing, lost);
+  });
+
+  it('replaces an instance that has lost its disk before all else, which may be refused', () => {
+    const losing = settledWorld();
+    losing.editSpec((spec) => ({ ...spec, config: { limits: { max: 1 } } }));
+    losing.loseDisk('employees-storage-1-1');
+    losing.tick();
+    const change = changeOf(losing.snapshot());
+    assert.match(change?.message ?? '', /^Instance employees-storage-1-1 has lost its data/);
+    assert.equal(change?.sections['limits'], undefined);
+  });
+
+  it('waits for no instance whose replica set is not made again with its cluster', () => {
+    const remade = settledWorld();
+    const gone = remade.disks.get('employees-storage-2-0')?.uuid ?? assert.fail('no disk');
+    const { metadata, spec } = buildCluster();
+    const replicaSets = spec.replicaSets.map((template) => ({ ...template, count: 1 }));
+    remade.replaceCluster({
+      ...buildCluster(),
+      metadata: { ...metadata, uid: '0a000000-0000-4000-8000-000000000002' },
+      spec: { ...spec, replicaSets },
+    });
+    const plans = Array.from({ length: 5 }, () => remade.reconcile().actions).flat();
+    const change = plans.find((action) => action.kind === 'change');
+    assert.ok(change?.missing.includes(gone), JSON.stringify(change?.missing));
   });
 
   it('repeats it when the application tells other roles', () => {

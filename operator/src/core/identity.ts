@@ -5,6 +5,7 @@
  * config says, what the status has recorded, what the claims of an earlier object of this name say, and only then the
  * UID of the object itself, which nobody has to remember and no second operator would choose differently. The claims of
  * a replica set that was removed and made again carry the UUID of the first; the config corrects what they have told.
+ * Claims of etcd say nothing: it keeps the keys of each identity apart, and without rows its keys are worth nothing.
  */
 import type { PersistentVolumeClaim } from '../api/kube-object.ts';
 import { LABELS } from '../api/names.ts';
@@ -25,13 +26,32 @@ export function identifyCluster(snapshot: IdentityFacts): ClusterIdentity {
   const { cluster, claims } = snapshot;
   const recorded = cluster.status?.uuid;
   if (recorded !== undefined) return { kind: 'known', uuid: recorded, source: 'status' };
-  const uuids = [...new Set(claims.flatMap((claim) => labelOf(claim, CLAIM_LABELS.clusterUuid)))];
+  const uuids = [
+    ...new Set(
+      claims
+        .filter((claim) => labelOf(claim, LABELS.replicaSet).length > 0)
+        .flatMap((claim) => labelOf(claim, CLAIM_LABELS.clusterUuid)),
+    ),
+  ];
   const [first, ...others] = uuids.toSorted();
   if (first === undefined) {
     return { kind: 'known', uuid: cluster.metadata.uid ?? '', source: 'new' };
   }
   if (others.length > 0) return { kind: 'ambiguous', uuids: [first, ...others] };
   return { kind: 'known', uuid: first, source: 'claims' };
+}
+
+/**
+ * The replica sets whose claims an earlier object of this name has left, when this one continues it; none for a cluster
+ * that began with this object.
+ */
+export function inheritedSets(snapshot: IdentityFacts): readonly string[] {
+  const uuid = clusterUuidOf(snapshot);
+  if (uuid === snapshot.cluster.metadata.uid) return [];
+  const names = snapshot.claims
+    .filter((claim) => labelOf(claim, CLAIM_LABELS.clusterUuid).includes(uuid))
+    .flatMap((claim) => labelOf(claim, LABELS.replicaSet));
+  return [...new Set(names)].toSorted();
 }
 
 /** For rules that come after the one which stops on an ambiguous identity. */

@@ -285,6 +285,40 @@ describe('planCluster, removing', () => {
     assert.equal(world.replicaSets.has('employees-router-2'), false);
   });
 
+  it('keeps the routers of a template with a new name until the others serve', () => {
+    const world = settledWorld();
+    world.editSpec((spec) => ({
+      ...spec,
+      replicaSets: spec.replicaSets.map((template) =>
+        template.name === 'router' ? { ...template, name: 'api' } : template,
+      ),
+    }));
+    world.silent.add('employees-api-1-0');
+    for (let round = 0; round < 10; round++) world.reconcile();
+    assert.ok(world.joined().includes('employees-router-1-0'));
+    assert.equal(condition(world, 'UpToDate'), 'False WaitingForInstances');
+    world.silent.clear();
+    settle(world);
+    assert.deepEqual(world.joined(), ['employees-api-1-0', ...ALL.slice(1)]);
+  });
+
+  it('removes the Service of a template that is gone, after its replica sets', () => {
+    const world = settledWorld();
+    world.editSpec((spec) => ({
+      ...spec,
+      replicaSets: spec.replicaSets.map((one) =>
+        one.name === 'router' ? { ...one, name: 'api' } : one,
+      ),
+    }));
+    world.reconcile();
+    assert.ok(world.services.has('employees-router'));
+    settle(world);
+    assert.deepEqual(
+      [...world.services.keys()].toSorted(),
+      ['', '-admin', '-api', '-storage'].map((end) => `employees${end}`),
+    );
+  });
+
   it('makes a router anew that a user has deleted', () => {
     const world = settledWorld();
     const before = world.replicaSets.get('employees-router-1')?.metadata.uid;

@@ -19,6 +19,7 @@ import { expelLastInstances } from './rules/expel-last-instances.ts';
 import { finishChange } from './rules/finish-change.ts';
 import { joinInstances } from './rules/join-instances.ts';
 import { keepCookie } from './rules/keep-cookie.ts';
+import { keepDisruptionBudgets } from './rules/keep-disruption-budgets.ts';
 import { keepFailover } from './rules/keep-failover.ts';
 import { keepReplicaSets } from './rules/keep-replica-sets.ts';
 import { keepSections } from './rules/keep-sections.ts';
@@ -32,6 +33,7 @@ import { removeReplicaSets } from './rules/remove-replica-sets.ts';
 import { reportHealth } from './rules/report-health.ts';
 import { reportNoCoordinator } from './rules/report-no-coordinator.ts';
 import { reportOldTemplates } from './rules/report-old-templates.ts';
+import { resizeVolumes } from './rules/resize-volumes.ts';
 import { settleIdentity } from './rules/settle-identity.ts';
 import { skipWhenPaused } from './rules/skip-when-paused.ts';
 import { tellExpelled } from './rules/tell-expelled.ts';
@@ -41,6 +43,7 @@ import { buildReplicaSetStatuses } from './status/build-replica-set-status.ts';
 import { explainReplicaSet, isReplicaSetMoving } from './status/replica-set-facts.ts';
 import type { Action, Rule, Verdict } from './verdict.ts';
 import { memberSets } from './wanted-sets.ts';
+import { withholdRefused } from './withhold-refused.ts';
 
 const rules: readonly Rule[] = [
   reportHealth,
@@ -59,6 +62,8 @@ const rules: readonly Rule[] = [
   keepServices,
   keepReplicaSets,
   keepStatefulSets,
+  resizeVolumes,
+  keepDisruptionBudgets,
   awaitLeavingPods,
 
   // The cluster config.
@@ -117,7 +122,10 @@ export function planCluster(snapshot: ClusterSnapshot): ClusterPlan {
   for (const { kind, reason, message } of change) {
     trace.push({ rule: gatherChange.name, verdict: kind, reason, message });
   }
-  const all = [...verdicts, ...change];
+  // What was refused is not under way.
+  const isRefused = change.some(({ kind }) => kind === 'refuse');
+  const open = isRefused ? verdicts.filter(({ kind }) => kind !== 'edit') : verdicts;
+  const { verdicts: all, retries } = withholdRefused(snapshot, [...open, ...change]);
   const told = {
     status: buildClusterStatus(snapshot, all),
     replicaSetStatuses: buildReplicaSetStatuses(snapshot, all),
@@ -125,7 +133,10 @@ export function planCluster(snapshot: ClusterSnapshot): ClusterPlan {
   const isNews = told.status !== undefined || told.replicaSetStatuses.size > 0;
   return {
     ...told,
-    actions: all.flatMap((verdict) => (verdict.kind === 'act' ? verdict.actions : [])),
+    actions: [
+      ...all.flatMap((verdict) => (verdict.kind === 'act' ? verdict.actions : [])),
+      ...retries,
+    ],
     requeueAfterMs: Math.min(chooseRequeue(all), isNews ? MOVING_POLL_MS : choosePoll(snapshot)),
     trace,
   };

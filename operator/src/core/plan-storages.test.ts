@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { ANNOTATIONS } from '../api/names.ts';
-import { buildCluster } from '../testing/cluster-objects.ts';
+import { buildCluster, buildReplicaSetObject } from '../testing/cluster-objects.ts';
 import type { ModelWorld } from '../testing/model-world.ts';
 import { settle, settledWorld } from '../testing/snapshots.ts';
 
@@ -19,6 +19,20 @@ function setStorages(
       template.name === 'storage' ? { ...template, ...fields } : template,
     ),
   }));
+}
+
+/** The Cluster is deleted, with all that it owns, and applied again. */
+function makeAgain(world: ModelWorld, count: number): void {
+  const { metadata, spec } = buildCluster();
+  const replicaSets = spec.replicaSets.map((template) =>
+    template.name === 'storage' ? { ...template, count } : template,
+  );
+  const uid = `0a000000-0000-4000-8000-${String(world.nowMs).slice(-12)}`;
+  world.replaceCluster({
+    ...buildCluster(),
+    metadata: { ...metadata, uid },
+    spec: { ...spec, replicaSets },
+  });
 }
 
 interface Storage {
@@ -83,6 +97,42 @@ describe('planCluster, more storages', () => {
     world.buckets.isPaused = false;
     settle(world);
     assert.equal(world.cluster.status?.rebalancing, undefined);
+  });
+
+  it('waits until the rebalancer has looked at what a change has made', () => {
+    const world = settledWorld();
+    const describe = world.buckets.describe.bind(world.buckets);
+    const before = describe(world.config);
+    world.buckets.describe = () => before;
+    setStorages(world, { count: 3 });
+    goOn(world, 20);
+    assert.match(
+      condition(world, 'UpToDate'),
+      /^False Rebalancing: The cluster config has changed/,
+    );
+    world.buckets.describe = describe;
+    settle(world);
+    assert.match(condition(world, 'UpToDate'), /^True Realised/);
+  });
+
+  it('counts buckets exactly, and says why, while they do not move', () => {
+    const world = settledWorld(buildCluster({ bucketCount: 3000 }));
+    setStorages(world, { count: 1 });
+    goOn(world, 8);
+    world.buckets.isPaused = true;
+    goOn(world, 2);
+    const told = [...world.replicaSets.values()].flatMap(({ status }) =>
+      status?.bucketCount === undefined ? [] : [[status.uuid ?? '', status.bucketCount]],
+    );
+    assert.deepEqual(
+      told,
+      told.map(([uuid]) => [uuid, world.buckets.count(String(uuid))]),
+    );
+    const leaving = world.replicaSets.get('employees-storage-2')?.status;
+    assert.match(
+      leaving?.conditions?.find(({ type }) => type === 'Draining')?.message ?? '',
+      /^\d+ of 1500 buckets left; moves are paused until tonearm rebalance resume is run\. /,
+    );
   });
 
   it('makes one change of a new weight, and touches no pod', () => {
@@ -227,7 +277,7 @@ describe('planCluster, storages that stay', () => {
     assert.equal(world.changes, 1);
     assert.equal(
       condition(world, 'SpecValid'),
-      'False LastStorage: ReplicaSet employees-storage-1 has buckets, and no other storage with a weight stays to take them: set the count of its template back, or make another storage first.',
+      'False LastStorage: ReplicaSet employees-storage-1 has buckets, and no other storage of its group with a weight stays to take them: set the count of its template back, or make another storage first.',
     );
     setStorages(world, { count: 2 });
     settle(world);
@@ -272,6 +322,23 @@ describe('planCluster, storages that stay', () => {
     assert.equal(world.replicaSets.has(name), false);
   });
 
+  it('makes a replica set anew whose disks are all lost, by the commands that it tells', () => {
+    const world = settledWorld();
+    const name = 'employees-storage-2';
+    const uuid = uuidOf(world, name);
+    for (const ordinal of [0, 1]) world.loseDisk(`${name}-${ordinal}`);
+    goOn(world, 5);
+    const told = condition(world, 'Degraded');
+    const accepting = `kubectl annotate trs/${name} ${ANNOTATIONS.acceptDataLoss}=${uuid}`;
+    assert.ok(told.includes(`${accepting} and then kubectl delete trs/${name}`), told);
+    world.buckets.mayLose.add(uuid);
+    world.annotate(name, { [ANNOTATIONS.acceptDataLoss]: uuid });
+    world.deleteReplicaSet(name);
+    goOn(world, 20);
+    assert.notEqual(uuidOf(world, name), uuid);
+    assert.ok(world.joined().includes(`${name}-1`));
+  });
+
   it('removes nothing while another replica set does not tell what it has', () => {
     const world = settledWorld();
     setStorages(world, { count: 3 });
@@ -309,6 +376,60 @@ describe('planCluster, storages that stay', () => {
   });
 });
 
+describe('planCluster, storages without an object', () => {
+  it('drains those that a cluster made again counts no more', () => {
+    const world = settledWorld();
+    setStorages(world, { count: 3 });
+    world.reconcile();
+    world.scale('employees-storage-3', 3);
+    settle(world);
+    makeAgain(world, 2);
+    settle(world);
+    assert.deepEqual(storages(world), {
+      1: { weight: 1, buckets: 50 },
+      2: { weight: 1, buckets: 50 },
+    });
+    assert.deepEqual(world.buckets.all(), ALL);
+    assert.match(condition(world, 'Ready'), /^True/);
+    assert.equal(world.replicaSets.has('employees-storage-3'), false);
+  });
+
+  it('begins no cluster beside the rows of the one before, where only a blank storage is wanted', () => {
+    const world = settledWorld();
+    world.deleteReplicaSet('employees-storage-1');
+    for (let round = 0; round < 9; round++) world.reconcile(2);
+    makeAgain(world, 1);
+    goOn(world, 5);
+    assert.match(condition(world, 'Ready'), /ClaimsUnused: .*employees-storage-2/);
+    setStorages(world, { count: 2 });
+    settle(world);
+    assert.deepEqual(world.buckets.all(), ALL);
+  });
+
+  it('asks for the object of one that was written by hand', () => {
+    const world = settledWorld();
+    const name = 'archive';
+    const archive = buildReplicaSetObject(name, {
+      roles: ['app.roles.storage'],
+      volume: { size: '1Gi' },
+    });
+    world.replicaSets.set(name, archive);
+    settle(world);
+    world.replicaSets.delete(name);
+    world.statefulSets.delete(name);
+    goOn(world, 3);
+    assert.match(condition(world, 'Ready'), /^False ReplicaSetMissing/);
+    assert.match(
+      condition(world, 'Degraded'),
+      /^True ReplicaSetMissing: .*archive.*apply it again/,
+    );
+    world.replicaSets.set(name, archive);
+    settle(world);
+    assert.match(condition(world, 'Ready'), /^True/);
+    assert.deepEqual(world.buckets.all(), ALL);
+  });
+});
+
 describe('planCluster, storages, properties', () => {
   const NAMES = [1, 2, 3, 4].map((number) => `employees-storage-${number}`);
   type Step = (world: ModelWorld) => void;
@@ -325,6 +446,12 @@ describe('planCluster, storages, properties', () => {
           world.scale(name, replicas),
     ),
     fc.constantFrom(...NAMES).map((name) => (world: ModelWorld) => world.deleteReplicaSet(name)),
+    fc.integer({ min: 1, max: 4 }).map((count) => (world: ModelWorld) => {
+      world.silent.clear();
+      makeAgain(world, count);
+      // Until an instance has told the config.
+      goOn(world, 5);
+    }),
     fc.constantFrom(...NAMES).map((name) => (world: ModelWorld) => {
       for (const pod of world.pods) if (pod.startsWith(name)) world.silent.add(pod);
       world.tick();

@@ -4,6 +4,7 @@ import { clusterUuidOf } from './identity.ts';
 import { CLAIM_LABELS } from './resources/names.ts';
 import { isBlank, seatsOf } from './seats.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
+import type { Reason, Verdict } from './verdict.ts';
 import { memberSets } from './wanted-sets.ts';
 
 /**
@@ -14,6 +15,13 @@ export function isBootstrapped(snapshot: ClusterSnapshot): boolean {
   if (snapshot.config !== undefined) return true;
   const conditions = snapshot.cluster.status?.conditions ?? [];
   return conditions.some(({ type, status }) => type === 'Bootstrapped' && status === 'True');
+}
+
+/** A new cluster does not begin with half of a wish; one that runs goes on, and everything else is done for it. */
+export function refuse({ cluster, config }: ClusterSnapshot, reason: Reason): Verdict {
+  // Over old claims the identity is not recorded before the spec fits them.
+  const isRunning = config !== undefined && cluster.status?.uuid !== undefined;
+  return isRunning ? { kind: 'refuse', ...reason } : { kind: 'stop', refused: true, ...reason };
 }
 
 /**

@@ -8,7 +8,7 @@ import { replicaSetUuidOf } from './identity.ts';
 import { podName } from './resources/names.ts';
 import type { ClusterSnapshot, InstanceFacts } from './snapshot.ts';
 import { statusOf } from './snapshot.ts';
-import { type KnownServer, readTopology, serversIn } from './topology.ts';
+import { isPodDown, type KnownServer, readTopology, serversIn } from './topology.ts';
 import { statefulSetOf } from './wanted-sets.ts';
 
 export interface Seat {
@@ -58,10 +58,8 @@ export function isPresent(seat: Seat): boolean {
   return seat.server !== undefined && seat.status?.uuid === seat.server.uuid;
 }
 
-/** Is nothing to be expected of the pod? One that is ready but silent may only be slow. */
-export function isDown(seat: Seat): boolean {
-  if (seat.instance === undefined) return true;
-  return seat.status === undefined && !seat.instance.ready;
+export function isDown({ instance }: Seat): boolean {
+  return isPodDown(instance);
 }
 
 function ordinalIn(replicaSet: string, alias: string): number {

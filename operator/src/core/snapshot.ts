@@ -3,7 +3,13 @@
  * that gets it can neither ask again nor find that something has changed meanwhile.
  */
 import type { ClusterConfig, InstanceStatus, Json } from '@tonearm/runtime/contract';
-import type { PersistentVolumeClaim, Pod, Service, StatefulSet } from '../api/kube-object.ts';
+import type {
+  PersistentVolumeClaim,
+  Pod,
+  PodDisruptionBudget,
+  Service,
+  StatefulSet,
+} from '../api/kube-object.ts';
 import type { Cluster } from '../api/v1alpha1/cluster.ts';
 import type { ReplicaSet } from '../api/v1alpha1/replica-set.ts';
 
@@ -71,18 +77,30 @@ export interface ProviderCredentials {
   readonly password: string;
 }
 
+/** A change of the cluster config that an instance has refused: it is not repeated until it changes. */
+export interface RefusedWish {
+  readonly wish: string;
+  readonly message: string;
+}
+
 /** How the last change ended that this process drove for the cluster; forgotten when the process ends. */
 export type LastChange =
   | { readonly kind: 'none' }
-  | {
-      readonly kind: 'refused';
-      /** Identifies the wish: a refused wish is not repeated until it changes. */
-      readonly wish: string;
-      readonly message: string;
-    }
+  | ({ readonly kind: 'refused' } & RefusedWish)
   | { readonly kind: 'aborted'; readonly wish: string; readonly reason: string }
   | { readonly kind: 'undecided'; readonly wish: string; readonly reason: string }
   | { readonly kind: 'committed'; readonly wish: string };
+
+/** An action that the API server or an instance did not accept when it was last tried. */
+export interface RefusedAction {
+  /** As `identifyAction` names it. */
+  readonly action: string;
+  readonly by: 'kubernetes' | 'instance';
+  /** Who refused what, and in which words. */
+  readonly message: string;
+  /** Whether it is time to try it once more. */
+  readonly again: boolean;
+}
 
 export interface ClusterSnapshot {
   /** Wall time; compared only with creation times, to be patient with young pods. */
@@ -93,6 +111,7 @@ export interface ClusterSnapshot {
   readonly replicaSets: readonly ReplicaSet[];
   readonly statefulSets: readonly StatefulSet[];
   readonly services: readonly Service[];
+  readonly disruptionBudgets: readonly PodDisruptionBudget[];
   readonly pods: readonly Pod[];
   readonly claims: readonly PersistentVolumeClaim[];
   readonly cookie: CookieSecret | undefined;
@@ -108,7 +127,17 @@ export interface ClusterSnapshot {
   /** Nothing until an instance has told them. */
   readonly roles: readonly KnownRole[] | undefined;
   readonly lastChange: LastChange;
+  readonly refusedWishes: readonly RefusedWish[];
+  readonly refusedActions: readonly RefusedAction[];
+  /** What the server made of applied objects where it is not what was asked for, as `identifyRewritten` names it. */
+  readonly rewritten: ReadonlySet<string>;
 }
+
+/** What the operator remembers of earlier rounds, as long as its process lives. */
+export type Remembered = Pick<
+  ClusterSnapshot,
+  'lastChange' | 'refusedWishes' | 'refusedActions' | 'rewritten'
+>;
 
 /** The status of an instance that answered; nothing for a silent one. */
 export function statusOf(instance: InstanceFacts): InstanceStatus | undefined {

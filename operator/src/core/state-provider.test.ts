@@ -128,19 +128,43 @@ describe('explainManagedEtcd', () => {
     assert.equal(explainManagedEtcd(snapshotOf({ name: '', want: undefined })), undefined);
   });
 
+  const failover = { stateProvider: { etcd: { managed: { replicas: 3 } } } };
+  const selector = {
+    'tonearm.dev/cluster': 'employees',
+    'app.kubernetes.io/component': 'etcd',
+  };
+
+  function explain(readyReplicas: number, pods: readonly unknown[] = []): string | undefined {
+    const etcd = {
+      apiVersion: 'apps/v1',
+      kind: 'StatefulSet',
+      metadata: { name: 'employees-etcd', namespace: 'data' },
+      spec: { selector: { matchLabels: selector } },
+      status: { readyReplicas, updateRevision: 'two' },
+    };
+    const snapshot = snapshotOf({ name: '', failover, want: undefined });
+    const edited = { ...snapshot, statefulSets: [etcd], pods };
+    return explainManagedEtcd(edited as unknown as ClusterSnapshot)?.message;
+  }
+
   it('waits for a majority', () => {
-    const failover = { stateProvider: { etcd: { managed: { replicas: 3 } } } };
-    const explained = [0, 1, 2, 3].map((readyReplicas) => {
-      const snapshot = snapshotOf({ name: '', failover, want: undefined });
-      const etcd = {
-        apiVersion: 'apps/v1',
-        kind: 'StatefulSet',
-        metadata: { name: 'employees-etcd', namespace: 'data' },
-        spec: {},
-        status: { readyReplicas },
-      } as never;
-      return explainManagedEtcd({ ...snapshot, statefulSets: [etcd] })?.message.slice(0, 12);
-    });
+    const explained = [0, 1, 2, 3].map((ready) => explain(ready)?.slice(0, 12));
     assert.deepEqual(explained, ['0 of 3 etcd ', '1 of 3 etcd ', undefined, undefined]);
+  });
+
+  it('has pods deleted that run an older template, and else looked at', () => {
+    const pod = (revision: string): unknown => ({
+      metadata: {
+        name: 'employees-etcd-0',
+        labels: { ...selector, 'controller-revision-hash': revision },
+      },
+    });
+    const about = '0 of 3 etcd of StatefulSet employees-etcd are ready';
+    const pods = 'pods -l tonearm.dev/cluster=employees,app.kubernetes.io/component=etcd';
+    assert.equal(explain(0, [pod('two')]), `${about}: kubectl describe sts,${pods} tells why.`);
+    assert.equal(
+      explain(0, [pod('one')]),
+      `${about}, and pods run an older template: kubectl delete ${pods} makes them anew.`,
+    );
   });
 });

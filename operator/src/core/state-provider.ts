@@ -7,6 +7,7 @@
 import type { StateProviderConfig } from '@tonearm/runtime/contract';
 import type { ClusterStatus } from '../api/v1alpha1/cluster.ts';
 import { clusterUuidOf } from './identity.ts';
+import { oldPods } from './old-pods.ts';
 import { etcdEndpoints } from './resources/build-etcd.ts';
 import { etcdName, namespaceOf } from './resources/names.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
@@ -44,9 +45,14 @@ export function explainManagedEtcd(snapshot: ClusterSnapshot): Reason | undefine
   const found = snapshot.statefulSets.find((set) => set.metadata.name === etcdName(name));
   const ready = found?.status?.readyReplicas ?? 0;
   if (ready > provider.managedReplicas / 2) return undefined;
+  const pods = `pods -l tonearm.dev/cluster=${name},app.kubernetes.io/component=etcd`;
+  const advice =
+    oldPods(snapshot, found).length > 0
+      ? `, and pods run an older template: kubectl delete ${pods} makes them anew`
+      : `: kubectl describe sts,${pods} tells why`;
   return {
     reason: 'WaitingForEtcd',
-    message: `${ready} of ${provider.managedReplicas} etcd of StatefulSet ${etcdName(name)} are ready: kubectl describe pods -l tonearm.dev/cluster=${name},app.kubernetes.io/component=etcd tells why.`,
+    message: `${ready} of ${provider.managedReplicas} etcd of StatefulSet ${etcdName(name)} are ready${advice}.`,
   };
 }
 

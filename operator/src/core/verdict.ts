@@ -27,7 +27,7 @@ export type Verdict =
   | ({ readonly kind: 'stop'; readonly refused: boolean } & Reason);
 
 /** Kinds of objects that plans write; `api/resources.ts` tells where they are found. */
-export type AppliedKind = 'replicaSets' | 'statefulSets' | 'services';
+export type AppliedKind = 'replicaSets' | 'statefulSets' | 'services' | 'disruptionBudgets';
 
 export interface Intent {
   readonly apiVersion: string;
@@ -54,7 +54,13 @@ export type Action =
   | { readonly kind: 'create-cookie'; readonly name: string; readonly keys: string }
   | { readonly kind: 'publish-operator-key'; readonly name: string; readonly keys: string }
   | { readonly kind: 'scale'; readonly replicaSet: string; readonly replicas: number }
-  | { readonly kind: 'delete-replica-set'; readonly name: string; readonly uid: string }
+  | { readonly kind: 'resize-claim'; readonly name: string; readonly size: string }
+  | {
+      readonly kind: 'delete';
+      readonly resource: 'replicaSets' | 'services';
+      readonly name: string;
+      readonly uid: string;
+    }
   | { readonly kind: 'add-finalizer'; readonly name: string }
   | { readonly kind: 'drop-finalizer'; readonly name: string }
   | {

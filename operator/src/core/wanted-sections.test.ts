@@ -5,6 +5,8 @@ import { settledWorld } from '../testing/snapshots.ts';
 import type { ConfigSource } from './snapshot.ts';
 import { managedSections, wantedSections } from './wanted-sections.ts';
 
+const LONG = 'x'.repeat(129);
+
 function from(name: string, sections: Record<string, unknown>): ConfigSource {
   return { kind: 'read', name: `ConfigMap ${name}`, sections: sections as never };
 }
@@ -53,9 +55,20 @@ describe('wantedSections', () => {
       want: {
         kind: 'unusable',
         reason: 'SectionReserved',
-        message: `spec.configFrom: ConfigMap a has the key ${key}, a section that belongs to the system: use the fields of the Cluster.`,
+        message: `ConfigMap a: the section ${key.replace('.yml', '')} belongs to the system: use the fields of the Cluster.`,
       },
     })),
+    ...[{ sources: [from('a', { [LONG]: {} })] }, { config: { [`${LONG}.yml`]: {} } }].map(
+      (given) => ({
+        name: `are unusable with a name in ${Object.keys(given).join()} that the status has no room for`,
+        ...given,
+        want: {
+          kind: 'unusable',
+          reason: 'SectionNameInvalid',
+          message: `${'sources' in given ? 'ConfigMap a' : 'spec.config'}: a section name is letters, digits, dots, dashes and underscores, at most 128, and not "${LONG}".`,
+        },
+      }),
+    ),
   ];
 
   for (const { name, sources = [], config, want } of cases) {

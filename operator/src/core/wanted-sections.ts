@@ -1,6 +1,6 @@
 /** The user sections that a Cluster asks for: those of `configFrom` in their order, and over them those of `config`. */
 import type { Json } from '@tonearm/runtime/contract';
-import { SYSTEM_SECTIONS } from '../api/names.ts';
+import { SECTION_NAME, SECTION_NAME_RULE, SYSTEM_SECTIONS } from '../api/names.ts';
 import { toJson } from './config-draft.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
 import type { Reason } from './verdict.ts';
@@ -13,37 +13,23 @@ export interface WantedSections {
 export function wantedSections(
   snapshot: Pick<ClusterSnapshot, 'cluster' | 'configSources'>,
 ): WantedSections | ({ readonly kind: 'unusable' } & Reason) {
+  const { cluster, configSources } = snapshot;
+  const own = { kind: 'read', name: 'spec.config', sections: cluster.spec.config ?? {} } as const;
   const sections = new Map<string, Json>();
-  for (const source of snapshot.configSources) {
+  for (const source of [...configSources, own]) {
     if (source.kind === 'unusable') {
-      return {
-        kind: 'unusable',
-        reason: 'ConfigSourceUnusable',
-        message: `spec.configFrom: ${source.name} ${source.reason}`,
-      };
+      const message = `spec.configFrom: ${source.name} ${source.reason}`;
+      return { kind: 'unusable', reason: 'ConfigSourceUnusable', message };
     }
-    const taken = Object.keys(source.sections).find((name) => isSystemSection(name));
-    if (taken !== undefined) {
-      return {
-        kind: 'unusable',
-        reason: 'SectionReserved',
-        message: `spec.configFrom: ${source.name} has the key ${taken}, a section that belongs to the system: use the fields of the Cluster.`,
-      };
+    for (const [key, value] of Object.entries(source.sections)) {
+      const name = key.endsWith('.yml') ? key.slice(0, -'.yml'.length) : key;
+      const refusal = refuseName(name);
+      if (refusal !== undefined) {
+        const { reason, message } = refusal;
+        return { kind: 'unusable', reason, message: `${source.name}: ${message}` };
+      }
+      sections.set(name, toJson(value));
     }
-    for (const [name, value] of Object.entries(source.sections)) sections.set(name, value);
-  }
-  const own = Object.entries(snapshot.cluster.spec.config ?? {});
-  // The schema refuses the plain names; with an extension they come as far as this.
-  const taken = own.find(([name]) => isSystemSection(name));
-  if (taken !== undefined) {
-    return {
-      kind: 'unusable',
-      reason: 'SectionReserved',
-      message: `spec.config: ${taken[0]} is a section that belongs to the system: use the fields of the Cluster.`,
-    };
-  }
-  for (const [name, value] of own) {
-    sections.set(plainName(name), toJson(value));
   }
   // A section without a value is none.
   const present = [...sections].filter(([, value]) => value !== null);
@@ -61,10 +47,15 @@ export function managedSections(snapshot: ClusterSnapshot): readonly string[] {
   return [...new Set([...Object.keys(wanted.sections), ...left])].toSorted();
 }
 
-function isSystemSection(name: string): boolean {
-  return SYSTEM_SECTIONS.some((system) => system === plainName(name));
-}
-
-function plainName(name: string): string {
-  return name.endsWith('.yml') ? name.slice(0, -'.yml'.length) : name;
+/** What the schema cannot refuse, as it sees neither all names of `config` nor any source. */
+function refuseName(name: string): Reason | undefined {
+  if (SYSTEM_SECTIONS.some((system) => system === name)) {
+    const message = `the section ${name} belongs to the system: use the fields of the Cluster.`;
+    return { reason: 'SectionReserved', message };
+  }
+  if (SECTION_NAME.test(name)) return undefined;
+  return {
+    reason: 'SectionNameInvalid',
+    message: `${SECTION_NAME_RULE}, and not ${JSON.stringify(name)}.`,
+  };
 }

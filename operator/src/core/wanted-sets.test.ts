@@ -15,9 +15,9 @@ describe('claimOf', () => {
     assert.ok(found !== undefined);
     const labels = { ...found.metadata.labels, [LABELS.managedBy]: 'somebody' };
     const relabelled = { ...found, metadata: { ...found.metadata, labels } };
-    assert.equal(claimOf(relabelled, 'employees', storage), 'ours');
+    assert.equal(claimOf(relabelled, 'employees', storage.metadata.uid), 'ours');
     const orphaned = { ...relabelled, metadata: { ...relabelled.metadata, ownerReferences: [] } };
-    assert.equal(claimOf(orphaned, 'employees', storage), 'foreign');
+    assert.equal(claimOf(orphaned, 'employees', storage.metadata.uid), 'foreign');
   });
 });
 

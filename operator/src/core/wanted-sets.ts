@@ -1,11 +1,12 @@
 /** Which ReplicaSets a cluster should have, and what is to become of those that it has. */
 import type { KubeObject, OwnerReference, StatefulSet } from '../api/kube-object.ts';
 import { LABELS } from '../api/names.ts';
-import type { ReplicaSetTemplate } from '../api/v1alpha1/cluster.ts';
+import type { Cluster, ReplicaSetTemplate } from '../api/v1alpha1/cluster.ts';
 import type { ReplicaSet } from '../api/v1alpha1/replica-set.ts';
 import { templatedReplicaSetName } from './resources/names.ts';
 import { isOurs } from './resources/owner.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
+import { readTopology } from './topology.ts';
 
 export interface WantedTemplated {
   readonly name: string;
@@ -24,6 +25,41 @@ export function wantedTemplated(
   );
 }
 
+/** Those whose objects are made in this very round, and that are to have instances. */
+export function comingTemplated(snapshot: ClusterSnapshot): readonly WantedTemplated[] {
+  const known = snapshot.replicaSets.map(({ metadata }) => metadata.name);
+  return wantedTemplated(snapshot)
+    .filter(({ name }) => !known.includes(name))
+    .filter(({ template: { replicas, initialReplicas } }) => (replicas ?? initialReplicas) !== 0);
+}
+
+/** A replica set of the config whose object is gone: nobody makes its pods, and nobody else may have its rows. */
+export interface LostSet {
+  readonly name: string;
+  /** Left out when it was written by hand, or its template is gone too. */
+  readonly template?: ReplicaSetTemplate;
+}
+
+export function lostSets(snapshot: ClusterSnapshot): readonly LostSet[] {
+  const { cluster, config, replicaSets } = snapshot;
+  const known = [
+    ...replicaSets.map(({ metadata }) => metadata.name),
+    ...wantedTemplated(snapshot).map(({ name }) => name),
+  ];
+  return Object.values(readTopology(config).replicasets)
+    .map(({ alias }) => alias)
+    .filter((alias) => !known.includes(alias))
+    .toSorted()
+    .map((name) => {
+      const template = cluster.spec.replicaSets.find((one) => isNamedBy(cluster, one.name, name));
+      return template === undefined ? { name } : { name, template };
+    });
+}
+
+export function tellLostSet(name: string): string {
+  return `The cluster has replica set ${name}, whose ReplicaSet object is gone, so it has no pods: apply it again, with replicas: 0 if it is to go.`;
+}
+
 /** Whose is an object that was found under a name of ours? */
 export type Claim =
   | 'absent'
@@ -32,15 +68,20 @@ export type Claim =
   | 'leaving'
   | 'foreign';
 
-export function claimOf(found: KubeObject | undefined, cluster: string, owner?: KubeObject): Claim {
+/** The owner is that of the object that is wanted, by its UID. */
+export function claimOf(
+  found: KubeObject | undefined,
+  cluster: string,
+  owner: string | undefined,
+): Claim {
   if (found === undefined) return 'absent';
   // Labels may be lost or overwritten; whom an object belongs to is not changed by chance.
-  const isOwned = owner !== undefined && controllerOf(found)?.uid === owner.metadata.uid;
+  const isOwned = owner !== undefined && controllerOf(found)?.uid === owner;
   if (!isOwned && !isOurs(found, cluster)) return 'foreign';
   if (found.metadata.deletionTimestamp !== undefined) return 'leaving';
   const controller = controllerOf(found);
   if (controller === undefined || owner === undefined) return 'ours';
-  return controller.uid === owner.metadata.uid ? 'ours' : 'leaving';
+  return controller.uid === owner ? 'ours' : 'leaving';
 }
 
 export function controllerOf(object: KubeObject): OwnerReference | undefined {
@@ -91,9 +132,12 @@ export function isTemplated(
   const template = replicaSet.metadata.labels?.[LABELS.template];
   if (template === undefined || !isOurs(replicaSet, cluster.metadata.name)) return false;
   // A user's copy of one has its labels, and a name of its own.
-  const prefix = templatedReplicaSetName(cluster.metadata.name, template, '');
-  const { name } = replicaSet.metadata;
-  return name.startsWith(prefix) && /^\d+$/.test(name.slice(prefix.length));
+  return isNamedBy(cluster, template, replicaSet.metadata.name);
+}
+
+function isNamedBy({ metadata }: Cluster, template: string, replicaSet: string): boolean {
+  const prefix = templatedReplicaSetName(metadata.name, template, '');
+  return replicaSet.startsWith(prefix) && /^\d+$/.test(replicaSet.slice(prefix.length));
 }
 
 /** Made for an earlier Cluster of the same name, which takes it along. */
@@ -103,9 +147,12 @@ export function belongsToAnother(snapshot: ClusterSnapshot, replicaSet: ReplicaS
   return controller.uid !== snapshot.cluster.metadata.uid;
 }
 
+/** One that somebody else has made under its name has none of its pods. */
 export function statefulSetOf(
-  snapshot: ClusterSnapshot,
-  replicaSet: ReplicaSet,
+  { cluster, statefulSets }: ClusterSnapshot,
+  { metadata }: ReplicaSet,
 ): StatefulSet | undefined {
-  return snapshot.statefulSets.find((found) => found.metadata.name === replicaSet.metadata.name);
+  const found = statefulSets.find((one) => one.metadata.name === metadata.name);
+  const claim = claimOf(found, cluster.metadata.name, metadata.uid);
+  return claim === 'foreign' ? undefined : found;
 }

@@ -2,7 +2,7 @@
 
 import { type Cluster, clusterSchema } from '../api/v1alpha1/cluster.ts';
 import { type ReplicaSet, replicaSetSchema } from '../api/v1alpha1/replica-set.ts';
-import type { OperatorFacts } from '../core/snapshot.ts';
+import type { OperatorFacts, Remembered } from '../core/snapshot.ts';
 
 export const CLUSTER_UID = '0a000000-0000-4000-8000-000000000001';
 
@@ -13,6 +13,14 @@ export const OPERATOR_FACTS: OperatorFacts = {
   guardsReplicaSets: true,
 };
 
+/** Of an operator that has just started. */
+export const NOTHING_REMEMBERED: Remembered = {
+  lastChange: { kind: 'none' },
+  refusedWishes: [],
+  refusedActions: [],
+  rewritten: new Set(),
+};
+
 export interface TemplateWish {
   readonly name: string;
   readonly count?: number;
@@ -20,6 +28,7 @@ export interface TemplateWish {
   readonly replicas?: number;
   readonly roles?: readonly string[];
   readonly weight?: number;
+  readonly vshardGroup?: string;
   readonly volume?: { readonly size: string };
 }
 

@@ -1,4 +1,5 @@
 import type { InstanceStatus, RebalancerView } from '@tonearm/runtime/contract';
+import type { Pod, StatefulSet } from '../api/kube-object.ts';
 
 export interface StatusFacts {
   readonly pod: string;
@@ -12,7 +13,7 @@ export interface StatusFacts {
   readonly leader?: string | undefined;
   readonly inSync?: readonly string[];
   readonly buckets?: number;
-  readonly rebalancer?: RebalancerView | undefined;
+  readonly rebalancers?: readonly RebalancerView[];
 }
 
 /** What an instance in this position says of itself. */
@@ -55,7 +56,20 @@ export function describeStatus(facts: StatusFacts): InstanceStatus {
           },
     roles: [],
     issues: [],
-    rebalancers: facts.rebalancer === undefined ? [] : [facts.rebalancer],
+    rebalancers: [...(facts.rebalancers ?? [])],
     membership: [],
+  };
+}
+
+export function describePod(name: string, set: StatefulSet | undefined, isReady: boolean): Pod {
+  return {
+    apiVersion: 'v1',
+    kind: 'Pod',
+    metadata: { name, namespace: 'data', labels: { ...set?.spec.template.metadata.labels } },
+    spec: { containers: [] },
+    status: {
+      phase: 'Running',
+      conditions: [{ type: 'Ready', status: isReady ? 'True' : 'False' }],
+    },
   };
 }

@@ -90,6 +90,14 @@ export const MALFORMED: readonly ManifestCase[] = [
       message: 'Invalid value: "Storage": should match /^[a-z]([-a-z0-9]*[a-z0-9])?$/',
     },
   },
+  ...['../../kube-system/secrets/x', '..', 'a?b'].map((secretName) => ({
+    title: `the Secret ${secretName}, which is elsewhere`,
+    object: clusterManifest({ configFrom: [{ secretName }] }),
+    problem: {
+      field: 'spec.configFrom[0].secretName',
+      message: `Invalid value: "${secretName}": should match /^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$/`,
+    },
+  })),
   {
     title: 'a volume of no size',
     object: withTemplate({ volume: { size: 'big' } }),
@@ -121,6 +129,15 @@ export const MALFORMED: readonly ManifestCase[] = [
     title: 'a role twice',
     object: replicaSetManifest({ roles: ['metrics', 'metrics'] }),
     problem: { field: 'spec.roles[1]', message: 'Duplicate value: "metrics"' },
+  },
+  {
+    title: 'an amount that no pod can have',
+    object: replicaSetManifest({ resources: { limits: { memory: '512MB' } } }),
+    problem: {
+      field: 'spec.resources.limits.memory',
+      message:
+        'Invalid value: "512MB": should match /^[0-9]+(\\.[0-9]+)?([KMGTPE]i|[numkMGTPE]|[eE][0-9]+)?$/',
+    },
   },
 ];
 
@@ -205,16 +222,21 @@ export const AGAINST_RULES: readonly ManifestCase[] = [
     },
   },
   {
-    title: 'a volume of a template that shrinks',
-    old: withTemplate({ volume: { size: '1Gi' } }),
-    object: withTemplate({ volume: { size: '1000Mi' } }),
-    problem: { field: 'spec.replicaSets[0].volume.size', message: 'a volume may only grow' },
+    title: 'another bucket count of a group',
+    old: clusterManifest({ vshardGroups: [{ name: 'cold' }, { name: 'hot', bucketCount: 30 }] }),
+    object: clusterManifest({ vshardGroups: [{ name: 'hot', bucketCount: 31 }, { name: 'cold' }] }),
+    problem: {
+      field: 'spec.vshardGroups[0].bucketCount',
+      message: 'bucketCount is fixed for the life of a cluster',
+    },
   },
   {
-    title: 'a volume that shrinks',
-    old: replicaSetManifest({ volume: { size: '1.5Gi' } }),
-    object: replicaSetManifest({ volume: { size: '1.5G' } }),
-    problem: { field: 'spec.volume.size', message: 'a volume may only grow' },
+    title: 'a second group of the name default',
+    object: clusterManifest({ vshardGroups: [{ name: 'default' }] }),
+    problem: {
+      field: 'spec.vshardGroups[0].name',
+      message: 'the group default is always there, with the bucketCount of the cluster',
+    },
   },
   {
     title: 'a volume taken away',

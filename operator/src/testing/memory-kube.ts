@@ -18,6 +18,10 @@ export class MemoryKube implements Kube {
   readonly writes: Write[] = [];
   /** Names of objects that were read from here, `Kind/name`. */
   readonly reads: string[] = [];
+  /** Writes that fail, by `Kind/name`. */
+  readonly faults = new Map<string, Error>();
+  /** What a webhook makes of objects that are applied. */
+  rewrite: (applied: Intent) => Intent = (applied) => applied;
   readonly #objects = new Map<string, KubeObject>();
 
   put(...objects: readonly KubeObject[]): this {
@@ -42,7 +46,11 @@ export class MemoryKube implements Kube {
     resource: Resource<T>,
     intent: Intent,
     options: ApplyOptions,
-  ) => this.#write('apply', resource, intent.metadata.name, { intent, options }) as T;
+  ) => {
+    const { metadata } = this.#write('apply', resource, intent.metadata.name, { intent, options });
+    const stored = this.rewrite(intent);
+    return { ...stored, metadata: { ...stored.metadata, ...metadata } } as KubeObject as T;
+  };
 
   applyStatus: Kube['applyStatus'] = async <T extends KubeObject>(
     resource: Resource<T>,
@@ -75,6 +83,8 @@ export class MemoryKube implements Kube {
   /** The answer has the name of what was sent, and a version. */
   #write(verb: string, { kind }: Resource, name: string, sent: unknown): KubeObject {
     this.writes.push({ verb, kind, name, sent });
+    const fault = this.faults.get(`${kind}/${name}`);
+    if (fault !== undefined) throw fault;
     return { apiVersion: '', kind, metadata: { name, resourceVersion: 'written' } };
   }
 }

@@ -37,16 +37,18 @@ export class ModelBuckets {
   }
 
   tick(config: ClusterConfig | undefined, led: readonly string[]): void {
-    const topology = topologyOf(config);
-    const group = vshardGroupsOf(config)['default'];
-    if (group?.bootstrapped !== true) return;
+    const { replicasets } = topologyOf(config);
     // What instances that were expelled had is laid aside, and comes back with nobody.
     for (const uuid of this.#rows.keys()) {
-      if (topology.replicasets[uuid] === undefined) this.#rows.delete(uuid);
+      if (replicasets[uuid] === undefined) this.#rows.delete(uuid);
     }
-    const storages = led.filter((uuid) => isStorage(topology.replicasets[uuid]?.roles ?? []));
-    for (const uuid of storages) this.#make(uuid, group);
-    this.#move(topology, storages);
+    const storages = led.filter((uuid) => isStorage(replicasets[uuid]?.roles ?? []));
+    for (const [name, group] of Object.entries(vshardGroupsOf(config))) {
+      if (!group.bootstrapped) continue;
+      const members = storages.filter((uuid) => replicasets[uuid]?.vshard_group === name);
+      for (const uuid of members) this.#make(uuid, group);
+      this.#move(this.#loads(replicasets, name), members);
+    }
   }
 
   #make(replicaSetUuid: string, { assignment }: VshardGroup): void {
@@ -58,9 +60,9 @@ export class ModelBuckets {
     this.#rows.set(replicaSetUuid, rows);
   }
 
-  #move(topology: Topology, led: readonly string[]): void {
+  #move(all: readonly Load[], led: readonly string[]): void {
     if (this.isPaused) return;
-    const loads = this.#loads(topology)
+    const loads = all
       .filter(({ uuid }) => led.includes(uuid))
       .toSorted((a, b) => b.surplus - a.surplus);
     const [giver, taker] = [loads[0], loads.at(-1)];
@@ -72,13 +74,24 @@ export class ModelBuckets {
     }
   }
 
-  describe(topology: Topology): RebalancerView {
-    const left = this.#loads(topology).reduce((sum, { surplus }) => sum + Math.max(surplus, 0), 0);
+  /** One of each group that has buckets. */
+  describe(config: ClusterConfig | undefined): readonly RebalancerView[] {
+    const { replicasets } = topologyOf(config);
+    const groups = [...this.#rows.keys()].flatMap((uuid) => replicasets[uuid]?.vshard_group ?? []);
+    const configVersion = config?.meta.version ?? 0;
+    return [...new Set(groups)].map((group) => ({
+      ...this.#describeGroup(group, this.#loads(replicasets, group)),
+      configVersion,
+    }));
+  }
+
+  #describeGroup(group: string, loads: readonly Load[]): Omit<RebalancerView, 'configVersion'> {
+    const left = loads.reduce((sum, { surplus }) => sum + Math.max(surplus, 0), 0);
     const state = left === 0 ? 'balanced' : this.isPaused ? 'paused' : 'moving';
     const secondsLeft = state === 'moving' ? left / MOVED_PER_TICK : null;
     const reason = this.isPaused ? 'somebody has paused it' : '';
     const none = { moved: 0, bytes: 0, lastError: null, plan: [] };
-    return { group: 'default', state, reason, left, secondsLeft, ...none };
+    return { group, state, reason, left, secondsLeft, ...none };
   }
 
   #owned(replicaSetUuid: string): readonly number[] {
@@ -87,8 +100,10 @@ export class ModelBuckets {
   }
 
   /** By how many buckets each is off its share; shares are whole, and the first get what is left over. */
-  #loads({ replicasets }: Topology): readonly Load[] {
-    const sets = Object.entries(replicasets).filter(([uuid]) => this.#rows.has(uuid));
+  #loads(replicasets: Topology['replicasets'], group: string): readonly Load[] {
+    const sets = Object.entries(replicasets)
+      .filter(([uuid]) => this.#rows.has(uuid))
+      .filter(([, { vshard_group: of }]) => of === group);
     const weights = sets.reduce((sum, [, { weight }]) => sum + weight, 0);
     const all = sets.reduce((sum, [uuid]) => sum + this.count(uuid), 0);
     const fair = sets.map(([, { weight }]) => (weights === 0 ? 0 : (all * weight) / weights));

@@ -4,27 +4,22 @@
  * It obeys where reality would (a StatefulSet deletes all surplus pods at once; a disk outlives its pod; objects go with
  * their owners), carries out what a plan says, and stops with an error when an action would harm a cluster.
  */
-import { buildConfig, topologyOf, validateConfig } from '@tonearm/runtime/config';
+import { buildConfig, effectiveMode, topologyOf, validateConfig } from '@tonearm/runtime/config';
 import type { ClusterConfig, InstanceStatus, Topology } from '@tonearm/runtime/contract';
-import type {
-  KubeObject,
-  PersistentVolumeClaim,
-  Pod,
-  Service,
-  StatefulSet,
-} from '../api/kube-object.ts';
+import type { KubeObject, PodDisruptionBudget, Service, StatefulSet } from '../api/kube-object.ts';
 import { FINALIZER } from '../api/names.ts';
 import type { Cluster } from '../api/v1alpha1/cluster.ts';
 import { type ReplicaSet, replicaSetSchema } from '../api/v1alpha1/replica-set.ts';
 import { withMemory } from '../core/diff/needs-apply.ts';
 import { type ClusterPlan, planCluster } from '../core/plan-cluster.ts';
-import type { ClusterSnapshot, CookieSecret, InstanceFacts } from '../core/snapshot.ts';
-import type { Action, ChangeAction, Intent } from '../core/verdict.ts';
-import { OPERATOR_FACTS } from './cluster-objects.ts';
+import type { ClusterSnapshot, CookieSecret, InstanceFacts, Remembered } from '../core/snapshot.ts';
+import type { Action, AppliedKind, ChangeAction, Intent } from '../core/verdict.ts';
+import { NOTHING_REMEMBERED, OPERATOR_FACTS } from './cluster-objects.ts';
 import { guardLowering, guardSeats } from './harm-guards.ts';
-import { describeStatus } from './instance-statuses.ts';
+import { describePod, describeStatus } from './instance-statuses.ts';
 import { isStorage, ROLES } from './known-roles.ts';
 import { ModelBuckets } from './model-buckets.ts';
+import { ModelClaims } from './model-claims.ts';
 
 interface Disk {
   uuid: string;
@@ -38,6 +33,7 @@ export class ModelWorld {
   readonly replicaSets = new Map<string, ReplicaSet>();
   readonly statefulSets = new Map<string, StatefulSet>();
   readonly services = new Map<string, Service>();
+  readonly disruptionBudgets = new Map<string, PodDisruptionBudget>();
   readonly pods = new Set<string>();
   /** Pods whose process does not answer. */
   readonly silent = new Set<string>();
@@ -47,9 +43,12 @@ export class ModelWorld {
   config: ClusterConfig | undefined;
   changes = 0;
   nowMs = NOW_MS;
+  remembered: Remembered = NOTHING_REMEMBERED;
+  /** What the application says to a change. */
+  refuses: (change: ChangeAction) => boolean = () => false;
   readonly buckets = new ModelBuckets();
   readonly #leaders = new Map<string, string>();
-  readonly #claims = new Map<string, PersistentVolumeClaim>();
+  readonly #claims = new ModelClaims();
   #count = 100;
 
   constructor(cluster: Cluster) {
@@ -91,6 +90,7 @@ export class ModelWorld {
     this.replicaSets.clear();
     this.statefulSets.clear();
     this.services.clear();
+    this.disruptionBudgets.clear();
     this.#leaders.clear();
     for (const pod of this.pods) this.#removePod(pod);
     this.cluster = cluster;
@@ -136,8 +136,11 @@ export class ModelWorld {
       replicaSets: [...this.replicaSets.values()],
       statefulSets: [...this.statefulSets.values()],
       services: [...this.services.values()],
-      pods: [...this.pods].map((pod) => this.#describePod(pod)),
-      claims: [...this.#claims.values()],
+      disruptionBudgets: [...this.disruptionBudgets.values()],
+      pods: [...this.pods].map((pod) =>
+        describePod(pod, this.statefulSets.get(setOf(pod)), this.#isReady(pod)),
+      ),
+      claims: this.#claims.list(),
       cookie: this.cookie,
       providerCredentials: undefined,
       configSources: [],
@@ -145,7 +148,7 @@ export class ModelWorld {
       nodeZones: new Map(),
       config: hasConfig ? this.config : undefined,
       roles: known.length > 0 ? ROLES : undefined,
-      lastChange: { kind: 'none' },
+      ...this.remembered,
     };
   }
 
@@ -165,7 +168,7 @@ export class ModelWorld {
       const pod = `${set}-${ordinal}`;
       this.pods.add(pod);
       if (!this.disks.has(pod)) this.loseDisk(pod);
-      this.#claim(set, pod);
+      this.#claims.make(pod, this.statefulSets.get(set));
     }
     for (const pod of this.#podsOf(set)) if (ordinalOf(pod) >= replicas) this.#removePod(pod);
   }
@@ -173,13 +176,6 @@ export class ModelWorld {
   #removePod(pod: string): void {
     this.pods.delete(pod);
     if (!this.#claims.has(pod)) this.disks.delete(pod);
-  }
-
-  #claim(set: string, pod: string): void {
-    const template = this.statefulSets.get(set)?.spec.volumeClaimTemplates?.[0];
-    if (template === undefined || this.#claims.has(pod)) return;
-    const metadata = { name: `data-${pod}`, namespace: 'data', labels: template.metadata.labels };
-    this.#claims.set(pod, { apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata, spec: {} });
   }
 
   /** Participants get it with the change, stragglers from their peers. */
@@ -209,8 +205,10 @@ export class ModelWorld {
         return;
       case 'scale':
         return this.scale(action.replicaSet, action.replicas);
-      case 'delete-replica-set':
-        return this.deleteReplicaSet(action.name);
+      case 'resize-claim':
+        return this.#claims.resize(action.name, action.size);
+      case 'delete':
+        return this.#delete(action.resource, action.name);
       case 'drop-finalizer':
         this.#editMetadata(action.name, { finalizers: [] });
         return this.#collect();
@@ -228,7 +226,12 @@ export class ModelWorld {
     }
   }
 
-  #apply(resource: 'replicaSets' | 'statefulSets' | 'services', intent: Intent): void {
+  #delete(resource: 'services' | 'replicaSets', name: string): void {
+    if (resource === 'services') this.services.delete(name);
+    else this.deleteReplicaSet(name);
+  }
+
+  #apply(resource: AppliedKind, intent: Intent): void {
     const { name } = intent.metadata;
     const found: KubeObject | undefined = this[resource].get(name);
     const object = {
@@ -248,15 +251,18 @@ export class ModelWorld {
       guardLowering(this.statefulSets.get(name), next, this.joined());
       this.statefulSets.set(name, object as unknown as StatefulSet);
     } else {
-      this.services.set(name, object as unknown as Service);
+      (this[resource] as Map<string, KubeObject>).set(name, object);
     }
   }
 
-  #change({ sections, message }: ChangeAction): void {
-    const issues = validateConfig(sections, {
-      previous: this.config,
-      storesBuckets: isStorage,
-    });
+  #change(change: ChangeAction): void {
+    const { wish, sections, message } = change;
+    if (this.refuses(change)) {
+      const refusedWishes = [...this.remembered.refusedWishes, { wish, message: 'no' }];
+      this.remembered = { ...this.remembered, refusedWishes };
+      return;
+    }
+    const issues = validateConfig(sections, { previous: this.config, storesBuckets: isStorage });
     if (issues.length > 0) throw new Error(`not a valid config: ${JSON.stringify(issues)}`);
     guardSeats(this.topology(), topologyOf({ sections }), {
       leaders: this.#leaders,
@@ -280,10 +286,11 @@ export class ModelWorld {
   }
 
   #elect(): void {
-    for (const [uuid, { failover_priority: priority }] of Object.entries(
-      this.topology().replicasets,
-    )) {
-      const alive = priority.filter((one) => this.#isAlive(one));
+    const { replicasets } = this.topology();
+    for (const uuid of this.#leaders.keys()) if (!(uuid in replicasets)) this.#leaders.delete(uuid);
+    for (const [uuid, { failover_priority: priority }] of Object.entries(replicasets)) {
+      const isFixed = effectiveMode(this.topology(), uuid) === 'disabled';
+      const alive = (isFixed ? priority.slice(0, 1) : priority).filter((one) => this.#isAlive(one));
       const leader = this.#leaders.get(uuid);
       if (leader !== undefined && alive.includes(leader)) continue;
       if (alive[0] === undefined) this.#leaders.delete(uuid);
@@ -300,20 +307,6 @@ export class ModelWorld {
   #serverOf(uuid: string): Exclude<Topology['servers'][string], 'expelled'> | undefined {
     const server = this.topology().servers[uuid];
     return server === 'expelled' ? undefined : server;
-  }
-
-  #describePod(pod: string): Pod {
-    const template = this.statefulSets.get(setOf(pod))?.spec.template.metadata;
-    return {
-      apiVersion: 'v1',
-      kind: 'Pod',
-      metadata: { name: pod, namespace: 'data', labels: { ...template?.labels } },
-      spec: { containers: [] },
-      status: {
-        phase: 'Running',
-        conditions: [{ type: 'Ready', status: this.#isReady(pod) ? 'True' : 'False' }],
-      },
-    };
   }
 
   #isReady(pod: string): boolean {
@@ -352,7 +345,7 @@ export class ModelWorld {
       leader: set === undefined ? undefined : this.#leaders.get(set),
       inSync: peers.map(([uuid]) => uuid).filter((uuid) => this.#isAlive(uuid)),
       buckets: set === undefined ? 0 : this.buckets.count(set),
-      rebalancer: disk.uuid === balancer ? this.buckets.describe(this.topology()) : undefined,
+      rebalancers: disk.uuid === balancer ? this.buckets.describe(this.config) : [],
     });
   }
 
@@ -376,6 +369,7 @@ export class ModelWorld {
       }
       this.replicaSets.delete(name);
       this.statefulSets.delete(name);
+      this.disruptionBudgets.delete(name);
     }
   }
 

@@ -4,13 +4,15 @@
  * What is durable when a call resolves is so by fsync of the file *and* of the folder that names it; a new file is
  * written beside its place and renamed, so that a crash leaves the old or the new one.
  */
-import { constants, writeSync } from 'node:fs';
+import { constants, statfsSync, writeSync } from 'node:fs';
 import { type FileHandle, mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises';
 import path from 'node:path';
-import type { AppendFile, Disk } from '../ports/disk.ts';
+import type { AppendFile, Disk, DiskSpace } from '../ports/disk.ts';
 import { diskFailure } from './disk-failure.ts';
 
 const TEMPORARY_SUFFIX = '.tmp~';
+/** The config holds the password of the state provider. */
+const NEW_FILE_MODE = 0o600;
 
 export class NodeDisk implements Disk {
   readonly #root: string;
@@ -92,6 +94,16 @@ export class NodeDisk implements Disk {
     return names.filter((name) => !name.endsWith(TEMPORARY_SUFFIX)).toSorted();
   }
 
+  space(): DiskSpace {
+    try {
+      const { bavail, blocks, bsize } = statfsSync(this.#root);
+      return { freeBytes: bavail * bsize, totalBytes: blocks * bsize };
+    } catch {
+      // What is wrong the next write tells better.
+      return { freeBytes: Number.POSITIVE_INFINITY, totalBytes: Number.POSITIVE_INFINITY };
+    }
+  }
+
   #resolve(relative: string): string {
     const resolved = path.resolve(this.#root, relative);
     if (resolved !== this.#root && !resolved.startsWith(this.#root + path.sep)) {
@@ -158,7 +170,7 @@ async function withFile<T>(
   flags: string,
   use: (handle: FileHandle) => Promise<T>,
 ): Promise<T> {
-  const handle = await open(file, flags);
+  const handle = await open(file, flags, NEW_FILE_MODE);
   try {
     return await use(handle);
   } finally {

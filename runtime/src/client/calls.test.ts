@@ -1,6 +1,7 @@
 /** The client against real servers of the protocol whose functions, deaths and pauses are the test's. */
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, it } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import { ClusterError, type ErrorCode } from '../core/errors.ts';
 import { ReturnedValues } from '../core/iproto/call-result.ts';
 import { feature } from '../core/iproto/protocol.ts';
@@ -103,6 +104,24 @@ describe('calls of a client', () => {
     assert.deepEqual(new Set(answers), new Set(['a', 'b']));
   });
 
+  it('reach an address whose first answer came too late', async () => {
+    world.entrances.close();
+    world = new World(['a']);
+    await world.serve('a');
+    const host = world.network.host('a');
+    host.freeze();
+    const first = world.ask(write, { timeoutMs: 1000 });
+    await world.clock.advance(1500);
+    assert.equal(await first, 'PEER_UNREACHABLE');
+    // It takes the login, and stands still again.
+    host.freeze(false);
+    host.freeze();
+    await world.clock.advance(600);
+    host.freeze(false);
+    await world.clock.advance(3000);
+    assert.equal(await world.outcome(world.ask(write)), 'a');
+  });
+
   it('go elsewhere where an address is gone, writes too', async () => {
     await world.serve('b');
     assert.equal(await world.outcome(world.ask(write)), 'b');
@@ -127,6 +146,16 @@ describe('calls of a client', () => {
     assert.equal(await world.outcome(reading), 'b');
     assert.equal(await world.outcome(writing), 'OUTCOME_UNKNOWN');
     assert.deepEqual(world.called, ['a', 'a', 'b']);
+  });
+
+  it('say of a read that takes too long what to do about it', async () => {
+    await world.serve('a', never);
+    const frame = { name: 'crud.select', args: new Uint8Array(), argCount: 0 };
+    const told = world.calls
+      .run({ ...read, frame, options: {} }, { timeoutMs: 3000 })
+      .catch(String);
+    assert.match(String(await world.outcome(told)), /needs a longer "timeoutMs", or pages/);
+    assert.deepEqual(world.called, ['a']);
   });
 
   it('leave an instance that is frozen: reads are asked elsewhere, a write waits for its answer', async () => {
@@ -230,9 +259,12 @@ describe('calls of a client', () => {
   it('are waited for when the client is closed, and refused afterwards', async () => {
     await world.serve('a');
     const asked = world.ask(write);
-    const closed = world.calls.close();
+    const closed = Promise.all([world.calls.close(), world.calls.close()]);
     assert.equal(await world.ask(write), 'STATE_FORBIDS');
     assert.equal(await world.outcome(asked), 'a');
-    await closed;
+    assert.equal(
+      await Promise.race([closed.then(() => 'closed'), setImmediate('waits')]),
+      'closed',
+    );
   });
 });

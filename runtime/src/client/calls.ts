@@ -48,7 +48,8 @@ export class Calls {
   readonly #clock: Clock;
   readonly #timeoutMs: number;
   #running = 0;
-  #isClosed = false;
+  /** Resolves when none runs any more; defined once it was closed. */
+  #closed: Promise<void> | undefined;
   #onIdle: () => void = () => undefined;
 
   constructor(entrances: Entrances, clock: Clock, timeoutMs: number) {
@@ -62,7 +63,7 @@ export class Calls {
     call: Call,
     { timeoutMs = this.#timeoutMs, signal }: CallOptions,
   ): Promise<readonly Value[]> {
-    if (this.#isClosed)
+    if (this.#closed !== undefined)
       throw new ClusterError('STATE_FORBIDS', { message: 'The client was closed.' });
     this.#running += 1;
     try {
@@ -78,11 +79,11 @@ export class Calls {
 
   /** Takes no more; resolves when those under way have ended. */
   close(): Promise<void> {
-    this.#isClosed = true;
-    return new Promise((resolve) => {
+    this.#closed ??= new Promise((resolve) => {
       this.#onIdle = resolve;
       if (this.#running === 0) resolve();
     });
+    return this.#closed;
   }
 
   async #repeat(call: Call, time: Time): Promise<readonly Value[]> {

@@ -5,7 +5,8 @@ import type { Tuple, Value } from '../core/schema/values.ts';
 
 /** A row that was not written. */
 export interface RowError {
-  readonly row: Value;
+  /** As it was given. */
+  readonly row: unknown;
   /** `left-out` and `taken-back`: because of another row, as the options say. */
   readonly kind: 'failed' | 'left-out' | 'taken-back';
   readonly code: ErrorCode;
@@ -18,6 +19,8 @@ interface ErrorMap {
   readonly field?: Value;
   /** Only of errors of single rows. */
   readonly operation_data?: Value;
+  /** The place of that row in the request. */
+  readonly at?: number;
   readonly kind?: RowError['kind'];
 }
 
@@ -42,9 +45,12 @@ export function crudErrorIn(returned: readonly Value[]): ClusterError | undefine
   });
 }
 
-export function rowErrorsIn(returned: readonly Value[]): readonly RowError[] {
+export function rowErrorsIn(
+  returned: readonly Value[],
+  given: readonly unknown[],
+): readonly RowError[] {
   return errorsIn(returned).map((error) => ({
-    row: error.operation_data ?? null,
+    row: given[error.at ?? 0],
     kind: error.kind ?? 'failed',
     code: codeOf(error),
     message: error.err ?? '',

@@ -98,6 +98,8 @@ export class Entrance {
       lost: (loss, why) => {
         this.#isRefused = loss === 'refused';
         this.#fault = why;
+        // The connection may stand by now, but nobody would ever use it.
+        if (this.#link === link && this.#state === 'opening') link.retire();
       },
     });
     link.send(knock, CONNECT_MS);

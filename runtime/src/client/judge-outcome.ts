@@ -5,7 +5,7 @@
  * the caller's deadline: elsewhere, if the instance cannot serve; later, if the cluster cannot do it yet.
  */
 import { ClusterError, type ErrorCode } from '../core/errors.ts';
-import { outcomeUnknown } from '../core/routing/execution-proof.ts';
+import { maySucceedSoon, outcomeUnknown } from '../core/routing/execution-proof.ts';
 import type { Value } from '../core/schema/values.ts';
 import { crudErrorIn } from './crud-results.ts';
 import type { Outcome } from './question.ts';
@@ -30,17 +30,6 @@ export type Verdict =
 /** Of functions that the instance does not have yet, or any more. */
 const UNSERVED: ReadonlySet<ErrorCode> = new Set(['ROLE_FUNCTION_UNKNOWN', 'ROLE_UNKNOWN']);
 
-/** What is refused with these is done as soon as the cluster can. */
-const PASSING: ReadonlySet<ErrorCode> = new Set([
-  'NO_LEADER',
-  'NOT_LEADER',
-  'WRONG_BUCKET',
-  'BUCKET_MOVING',
-  'SCHEMA_STALE',
-  'NOT_READY',
-  'PEER_UNREACHABLE',
-]);
-
 export function judgeOutcome(outcome: Outcome, call: CallKind): Verdict {
   switch (outcome.kind) {
     case 'returned': {
@@ -58,7 +47,7 @@ export function judgeOutcome(outcome: Outcome, call: CallKind): Verdict {
 }
 
 function judgeRefusal(error: ClusterError, { isRead, isWhole }: CallKind): Verdict {
-  const mayRepeat = PASSING.has(error.code) && (isRead || isWhole);
+  const mayRepeat = maySucceedSoon(error) && (isRead || isWhole);
   return { kind: mayRepeat ? 'later' : 'failed', error };
 }
 
@@ -68,7 +57,8 @@ function judgeLoss(
 ): Verdict {
   if (loss === 'unknown' && !isRead)
     return { kind: 'failed', error: outcomeUnknown(new Error(why)) };
-  const message = `No instance has answered (${why}). It is safe to try again.`;
+  const advice = loss === 'unknown' ? ' What takes long needs a longer "timeoutMs", or pages.' : '';
+  const message = `No instance has answered (${why}). It is safe to try again.${advice}`;
   const error = new ClusterError('PEER_UNREACHABLE', { message });
   return { kind: 'elsewhere', error, isUseless: false };
 }

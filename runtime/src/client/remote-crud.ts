@@ -24,8 +24,6 @@ type Kind = Pick<Call, keyof CallKind | 'isForRow'>;
 
 const reads: Kind = { isRead: true, isWhole: true, isCrud: true };
 const writes: Kind = { isRead: false, isWhole: true, isCrud: true };
-/** Where one replica set refuses, others may have done it. */
-const spreads: Kind = { isRead: false, isWhole: false, isCrud: true };
 
 export function remoteCrud(calls: Calls): Crud {
   const asking =
@@ -45,7 +43,7 @@ export function remoteCrud(calls: Calls): Crud {
     ...reading(asking(reads)),
     ...selecting(asking(reads)),
     async truncate(space, options) {
-      await asking(spreads)('truncate', { space }, options);
+      await asking(writes)('truncate', { space }, options);
     },
   };
 }
@@ -80,18 +78,23 @@ function rowWrites(ask: Ask): Pick<Crud, 'insert' | 'replace' | 'upsert' | 'upda
 function manyWrites(ask: Ask): Pick<Crud, 'insertMany' | 'replaceMany' | 'upsertMany'> {
   const write = async <Row>(
     name: string,
-    args: Readonly<Record<string, unknown>>,
+    args: { readonly space: string; readonly rows: readonly unknown[] },
     options?: CrudManyOptions,
   ): Promise<CrudManyResult<Row>> => {
     const returned = await ask(name, args, options);
-    return { rows: rowsIn(returned) as readonly Row[], errors: rowErrorsIn(returned) };
+    return { rows: rowsIn(returned) as readonly Row[], errors: rowErrorsIn(returned, args.rows) };
   };
   return {
     insertMany: (space, rows, options) => write('insert_object_many', { space, rows }, options),
     replaceMany: (space, rows, options) => write('replace_object_many', { space, rows }, options),
-    upsertMany(space, given, options) {
+    async upsertMany(space, given, options) {
       const rows = given.map(({ row, operations }) => [row, renderOperations(operations)]);
-      return write('upsert_object_many', { space, rows }, options);
+      const returned = await ask('upsert_object_many', { space, rows }, options);
+      const errors = rowErrorsIn(
+        returned,
+        given.map(({ row }) => row),
+      );
+      return { rows: [], errors };
     },
   };
 }

@@ -43,6 +43,8 @@ export const leaseSchema = z.strictObject({
   nonce: z.string(),
   /** A tombstone: its holder is dead or has given it up. Nobody waits for it. */
   released: z.boolean(),
+  /** For how long its holder may count on it: others may have a config with another time. */
+  ttlMs: z.number().positive().optional(),
 });
 export type Lease = z.infer<typeof leaseSchema>;
 

@@ -54,5 +54,7 @@ export const rebalancerViewSchema = z.strictObject({
   secondsLeft: z.number().min(0).nullable(),
   lastError: z.string().nullable(),
   plan: z.array(plannedMoveSchema),
+  /** Version of the cluster config that all this is by; 0 before the first look at the buckets. */
+  configVersion: z.int().min(0),
 });
 export type RebalancerView = z.infer<typeof rebalancerViewSchema>;

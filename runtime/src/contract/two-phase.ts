@@ -30,7 +30,7 @@ export const changeSchema = z.strictObject({
   base: configVersionSchema,
   /** Where the decision is kept: the state provider, or (with none) the participants themselves, all of them. */
   authority: z.enum(['provider', 'participants']),
-  /** Every instance that must prepare, sorted by UUID. */
+  /** Every instance that must prepare; those that stay come first. */
   participants: z.array(participantSchema).min(1),
   author: z.string().max(200),
   message: z.string().max(1000),
@@ -70,6 +70,13 @@ export const finishRequestSchema = z.strictObject({
   reason: z.string().max(1000).default(''),
 });
 export type FinishRequest = z.infer<typeof finishRequestSchema>;
+
+export const stateRequestSchema = z.strictObject({
+  changeId: z.string(),
+  reason: z.string().max(1000).default(''),
+  /** Who is asked: another instance at its address refuses. */
+  of: uuidSchema.optional(),
+});
 
 /** What became of a change here; `prepared` = locked and waiting for its decision, `unknown` = never seen. */
 export const changeStateSchema = z.strictObject({

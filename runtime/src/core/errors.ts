@@ -26,6 +26,7 @@ const catalog = {
   PEER_LEASE_HELD: { status: 409, message: 'A peer lease forbids to promise another term yet.' },
   OUTCOME_UNKNOWN: { status: 504, message: 'The write may or may not have happened.' },
   WRONG_BUCKET: { status: 503, message: 'The bucket is not on this replica set.' },
+  NO_ROUTE_TO_BUCKET: { status: 503, message: 'No replica set has the bucket.' },
   BUCKET_MOVING: {
     status: 503,
     message: 'The bucket moves to another replica set: it is written again in a moment.',
@@ -45,6 +46,7 @@ const catalog = {
   ROLE_UNKNOWN: { status: 404, message: 'The role is not enabled here.' },
   ROLE_FUNCTION_UNKNOWN: { status: 404, message: 'The role has no such function.' },
   ROLE_FAILED: { status: 500, message: 'A role failed.' },
+  ANSWER_NOT_SENT: { status: 500, message: 'The answer of a function cannot be sent.' },
   PEER_UNREACHABLE: {
     status: 503,
     message: 'A peer could not be reached; the request was not executed.',

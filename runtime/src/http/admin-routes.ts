@@ -1,7 +1,12 @@
 /** The admin API: what the operator, the command line and people call. Validates, calls a service, answers. */
 import type { FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
-import { type ClusterConfig, clusterConfigSchema, uuidSchema } from '../contract/cluster-config.ts';
+import {
+  type ClusterConfig,
+  clusterConfigSchema,
+  configVersionSchema,
+  uuidSchema,
+} from '../contract/cluster-config.ts';
 import { jsonSchema } from '../contract/json.ts';
 import {
   configPatchSchema,
@@ -34,6 +39,8 @@ const failoverPatchSchema = z.record(z.string(), jsonSchema);
 const patchSchema = z.strictObject({
   sections: configPatchSchema,
   message: z.string().max(1000).default(''),
+  /** `version` and `checksum` of the config that the sections were made from. */
+  base: configVersionSchema.optional(),
 });
 
 export function adminRoutes(api: () => AdminApi): FastifyPluginAsync {
@@ -75,8 +82,8 @@ export function adminRoutes(api: () => AdminApi): FastifyPluginAsync {
       api().reseed(parseBody(reseedSchema, request.body ?? {})),
     );
     app.patch('/admin/config', body, async (request) => {
-      const { sections, message } = parseBody(patchSchema, request.body);
-      return api().patch(sections, message);
+      const { sections, message, base } = parseBody(patchSchema, request.body);
+      return api().patch(sections, message, base);
     });
     await app.register(yamlConfigRoutes(api));
   };

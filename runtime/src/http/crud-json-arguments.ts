@@ -12,7 +12,10 @@ export function argumentsFromJson(space: SpaceDefinition, given: Arguments): Arg
   const tuple: Read = (values) => typed(format, values as readonly unknown[]);
   const object: Read = (fields) => mapEntries(fields as Arguments, (name) => ofField(space, name));
   const operations: Read = (list) => (list as readonly (readonly unknown[])[]).map(operation);
-  const operation = ([operator, field, ...values]: readonly unknown[]): readonly unknown[] => {
+  const operation = (given: readonly unknown[]): readonly unknown[] => {
+    const [operator, field, ...values] = given;
+    // Its value is how many fields are taken out.
+    if (operator === '#') return given;
     const type = typeOf(space, fromOne(format.length, field));
     return [operator, field, ...values.map((value) => valueFromJson(type, value))];
   };

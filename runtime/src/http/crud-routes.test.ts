@@ -109,7 +109,7 @@ const steps: readonly Step[] = [
     status: 207,
     answer: {
       rows: [{ id: 2 }],
-      errors: [{ row: [1, 477, null, null, null, null], kind: 'failed', code: 'DUPLICATE_KEY' }],
+      errors: [{ row: { id: 1 }, kind: 'failed', code: 'DUPLICATE_KEY' }],
     },
   },
   {
@@ -123,6 +123,15 @@ const steps: readonly Step[] = [
     call: 'count',
     body: { space: 'things', conditions: [['==', 'price', '7.0']] },
     answer: { value: 1 },
+  },
+  {
+    name: 'takes out as many fields as are counted, whatever type they have',
+    call: 'upsert_many',
+    body: {
+      space: 'things',
+      tuples_operation_data: [[[2, null], [['#', 'price', 1]]]],
+    },
+    answer: { rows: [], errors: [] },
   },
   {
     name: 'names the argument that is wrong',

@@ -13,11 +13,11 @@ export interface Health {
 /** It serves as soon as its roles run, also while they are told of a change. */
 export function describeHealth(
   state: InstanceState,
-  facts: { readonly hasApplied: boolean; readonly isEnding: boolean },
+  facts: { readonly serves: boolean; readonly isEnding: boolean },
 ): Health {
   const { name, error } = state;
-  const { hasApplied, isEnding } = facts;
-  const isConfigured = name === 'RolesConfigured' || (name === 'ConfiguringRoles' && hasApplied);
+  const { serves, isEnding } = facts;
+  const isConfigured = name === 'RolesConfigured' || (name === 'ConfiguringRoles' && serves);
   const isReady = isConfigured && !isEnding;
   const why = isEnding ? 'the instance stops' : `the state is ${name || 'starting'}`;
   return { state: name, error, isReady, reason: isReady ? '' : why };

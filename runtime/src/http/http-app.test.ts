@@ -163,6 +163,14 @@ describe('buildHttpApp', () => {
       [broken.statusCode, broken.json<{ code: string }>().code],
       [400, 'REQUEST_INVALID'],
     );
+    const form = await app.inject({
+      method: 'POST',
+      url: '/thing',
+      headers: { 'content-type': 'application/x-www-form-urlencoded' },
+      payload: '{}',
+    });
+    assert.equal(form.statusCode, 415);
+    assert.match(form.json<{ message: string }>().message, /content-type: application\/json/);
     assert.equal((await app.inject('/nothing')).statusCode, 404);
     const bug = await app.inject('/bug');
     assert.equal(bug.statusCode, 500);

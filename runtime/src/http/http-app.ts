@@ -20,12 +20,18 @@ export interface HttpAppOptions {
   readonly open: readonly FastifyPluginAsync[];
   /** Routes of roles, in the order of the roles. */
   readonly application: readonly { readonly role: string; readonly plugin: FastifyPluginAsync }[];
+  /** A role that stops, or has stopped, gets no request any more. */
+  readonly isRunning?: (role: string) => boolean;
   /** Why routes may be missing now: the roles that bring them do not run yet. Empty when all are here. */
   readonly missing?: () => string;
 }
 
 /** Bodies of the admin API and of peers; an application's routes keep Fastify's own limit of 1 MiB. */
 export const ADMIN_BODY_BYTES_MAX = 64 * 1024 * 1024;
+
+/** What most people have forgotten, as curl sends a form without it. */
+const UNSUPPORTED_MEDIA =
+  'A body of this type is not read here: JSON needs the header "content-type: application/json".';
 
 /** Of a part of a path, percent-encoded: keys of roles stand there, and one sign of them may take nine. */
 const PARAMETER_LENGTH_MAX = 4096;
@@ -73,17 +79,33 @@ async function register(app: FastifyInstance, options: HttpAppOptions): Promise<
     });
     for (const plugin of options.guarded) await scope.register(plugin);
   });
+  await registerRoles(app, options);
+  try {
+    await app.ready();
+  } catch (error) {
+    throw routesFailed([...new Set(options.application.map(({ role }) => role))], error);
+  }
+}
+
+async function registerRoles(app: FastifyInstance, options: HttpAppOptions): Promise<void> {
+  let registering = '';
+  app.addHook('onRoute', (route) => {
+    route.config = Object.assign({}, route.config, { role: registering });
+  });
+  app.addHook('onRequest', async ({ routeOptions }) => {
+    const { role } = routeOptions.config as { readonly role?: string };
+    if (role === undefined || options.isRunning?.(role) !== false) return;
+    throw new ClusterError('NOT_READY', {
+      message: `Role "${role}" has stopped here. Nothing was done; ask another instance.`,
+    });
+  });
   for (const { role, plugin } of options.application) {
+    registering = role;
     try {
       await app.register(plugin);
     } catch (error) {
       throw routesFailed([role], error);
     }
-  }
-  try {
-    await app.ready();
-  } catch (error) {
-    throw routesFailed([...new Set(options.application.map(({ role }) => role))], error);
   }
 }
 
@@ -133,7 +155,7 @@ function judgeMissing(what: string, reason: string): ClusterError {
 function asAnswer(error: Error & { readonly statusCode?: number }): ClusterError {
   const status = error.statusCode ?? 500;
   const isOfFastify = !(error instanceof ClusterError) && status >= 400 && status < 500;
-  return isOfFastify
-    ? new ClusterError('REQUEST_INVALID', { message: error.message })
-    : asClusterError(error);
+  if (!isOfFastify) return asClusterError(error);
+  const message = status === 415 ? UNSUPPORTED_MEDIA : error.message;
+  return new ClusterError('REQUEST_INVALID', { message });
 }

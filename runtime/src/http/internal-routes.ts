@@ -15,8 +15,7 @@ export function internalRoutes(calls: InternalCalls): FastifyPluginAsync {
       '/internal/:method',
       { bodyLimit: ADMIN_BODY_BYTES_MAX },
       async (request, reply) => {
-        const body = request.body as Uint8Array;
-        const answer = await calls.answer(request.params.method, body, 0, body.length);
+        const answer = await calls.answer(request.params.method, request.body as Uint8Array);
         return reply.type(INTERNAL_CONTENT_TYPE).send(answer);
       },
     );

@@ -62,7 +62,7 @@ describe('the metrics of an instance', () => {
   it('tell how far a rebalancing is, where that is known', () => {
     const view: RebalancerView = {
       ...{ group: 'cold', state: 'waiting' as const, reason: '', lastError: null, plan: [] },
-      ...{ moved: 5, left: 7, bytes: 1000, secondsLeft: null },
+      ...{ moved: 5, left: 7, bytes: 1000, secondsLeft: null, configVersion: 1 },
     };
     const text = metricsText({
       ...{ uuid: UUID, name: 'a', issues: [], storage: undefined, rebalancers: [view] },

@@ -3,6 +3,7 @@ import type { FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
 import { jsonSchema } from '../contract/json.ts';
 import { previewRequestSchema } from '../contract/rebalancer-overview.ts';
+import { pinRequestSchema, unpinRequestSchema } from '../services/pin-buckets.ts';
 import type { RebalancerApi } from '../services/rebalancer-api.ts';
 import type { VshardGroupsApi } from '../services/vshard-groups.ts';
 import { parseBody } from './parse-body.ts';
@@ -29,6 +30,12 @@ export function shardingRoutes({ vshardGroups, rebalancer }: ShardingApi): Fasti
     );
     app.post('/admin/rebalancer/remake', async (request) =>
       rebalancer.remake(parseBody(remakeSchema, request.body ?? {}).group),
+    );
+    app.post('/admin/rebalancer/pin', async (request) =>
+      rebalancer.pin(true, parseBody(pinRequestSchema, request.body)),
+    );
+    app.post('/admin/rebalancer/unpin', async (request) =>
+      rebalancer.pin(false, parseBody(unpinRequestSchema, request.body ?? {})),
     );
     for (const [path, isPaused] of [
       ['pause', true],

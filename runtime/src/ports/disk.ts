@@ -18,6 +18,13 @@ export interface Disk {
   remove(path: string): Promise<void>;
   /** Names in a folder, sorted; empty when it does not exist. */
   list(folder: string): Promise<readonly string[]>;
+  /** Of the volume, at once; infinite where nobody knows. */
+  space(): DiskSpace;
+}
+
+export interface DiskSpace {
+  readonly freeBytes: number;
+  readonly totalBytes: number;
 }
 
 /** A file that is open for writing at its end. After anything has thrown, what it holds is not known. */

@@ -77,4 +77,6 @@ export interface IprotoStorage {
   begin(): void;
   commit(): number;
   rollback(): void;
+  /** The number that a sequence gave to this tuple before a rollback is not given again. */
+  keepNumber(space: number, tuple: Uint8Array): void;
 }

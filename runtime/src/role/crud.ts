@@ -21,11 +21,14 @@ export interface CrudCallOptions {
   readonly group?: string;
 }
 
-export interface CrudRowOptions extends CrudCallOptions {
-  /** Of the row, where its bucket does not follow from its sharding key. */
-  readonly bucketId?: number;
+export interface CrudFieldOptions extends CrudCallOptions {
   /** Names of the fields that are given back. Default: all. */
   readonly fields?: readonly string[];
+}
+
+export interface CrudRowOptions extends CrudFieldOptions {
+  /** Of the row, where its bucket does not follow from its sharding key. */
+  readonly bucketId?: number;
 }
 
 export interface CrudWriteOptions extends CrudRowOptions {
@@ -42,8 +45,7 @@ export interface CrudReadOptions {
   readonly balance?: boolean;
 }
 
-export interface CrudManyOptions extends CrudCallOptions {
-  readonly fields?: readonly string[];
+export interface CrudManyOptions extends CrudFieldOptions {
   readonly skipsNullability?: boolean;
   /** After an error a replica set writes none of the rows that follow. Default false. */
   readonly stopOnError?: boolean;
@@ -71,6 +73,7 @@ export interface CrudManyResult<Row> {
   readonly rows: readonly Row[];
   /** `left-out` and `taken-back`: because of another row, as the options say. */
   readonly errors: readonly {
+    /** As it was given. */
     readonly row: unknown;
     readonly kind: 'failed' | 'left-out' | 'taken-back';
     readonly code: string;
@@ -80,7 +83,7 @@ export interface CrudManyResult<Row> {
 
 /**
  * Rejects with a `ClusterError`: DUPLICATE_KEY, TUPLE_INVALID (names the field), SCHEMA_MISSING, REQUEST_INVALID,
- * NO_LEADER or BUCKET_MOVING (nothing happened), or OUTCOME_UNKNOWN (a write may have happened).
+ * NO_LEADER, BUCKET_MOVING or NO_ROUTE_TO_BUCKET (nothing happened), or OUTCOME_UNKNOWN (a write may have happened).
  *
  * The type of rows is what the caller says: nothing checks it.
  */
@@ -153,12 +156,12 @@ export interface Crud {
   min<Row extends object = CrudRow>(
     space: string,
     index?: string,
-    options?: CrudRowOptions & CrudReadOptions,
+    options?: CrudFieldOptions & CrudReadOptions,
   ): Promise<Row | undefined>;
   max<Row extends object = CrudRow>(
     space: string,
     index?: string,
-    options?: CrudRowOptions & CrudReadOptions,
+    options?: CrudFieldOptions & CrudReadOptions,
   ): Promise<Row | undefined>;
   count(
     space: string,
@@ -167,6 +170,7 @@ export interface Crud {
   ): Promise<number>;
   /** Of all rows, without looking at them. */
   len(space: string, options?: CrudCallOptions & CrudReadOptions): Promise<number>;
+  /** Begins nowhere before all replica sets can do it. Rejects with PARTLY_DONE where some have, and others may have not. */
   truncate(space: string, options?: CrudCallOptions): Promise<void>;
   /** How a select would find its rows, and why. */
   explain(

@@ -8,21 +8,17 @@
 import type { Json } from '../contract/json.ts';
 import type { FieldOptions, IndexOptions } from '../core/schema/space-definition.ts';
 import type { Logger } from '../foundation/logger.ts';
-import type { Space, SpaceDefinition, SpaceRow } from './role-context.ts';
+import type { AtomicRows, Space, SpaceDefinition, SpaceRow } from './role-context.ts';
 
 export interface ChangeRowsOptions {
   /** Rows of one transaction, for which others wait. Default 200. */
   readonly batchSize?: number;
 }
 
-/** Rows of other spaces, changed in the transaction of a batch. */
-export interface MigratedRows {
-  get(space: string, key: readonly unknown[]): SpaceRow | undefined;
-  replace(space: string, row: SpaceRow): void;
-  delete(space: string, key: readonly unknown[]): void;
-}
+export type ChangeRow = (row: SpaceRow, others: AtomicRows) => SpaceRow | null | undefined;
 
-export type ChangeRow = (row: SpaceRow, others: MigratedRows) => SpaceRow | null | undefined;
+/** Gives the row of the new form; null for one that is to go. */
+export type RemakeRow = (row: SpaceRow) => SpaceRow | null;
 
 /**
  * Steps are known by what they are asked for: one that has been done is passed over.
@@ -49,7 +45,16 @@ export interface MigrationContext {
   /** Made in slices beside everything else. Rejects with DUPLICATE_KEY where a unique one cannot be. */
   createIndex(space: string, index: IndexOptions): Promise<void>;
   dropIndex(space: string, index: string): Promise<void>;
-  /** In the place of the space that has that name, if there is one: it is dropped in the same step. */
+  /**
+   * Gives a space a form that `alterSpace` refuses: `remake` gives each of its rows anew. Until all are copied the space is
+   * read as before, and writes to it are refused with SCHEMA_STALE.
+   */
+  remakeSpace(
+    definition: SpaceDefinition,
+    remake: RemakeRow,
+    options?: ChangeRowsOptions,
+  ): Promise<void>;
+  /** Where there are both, the one without rows is dropped; rejects with SCHEMA_CONFLICT if both have some. */
   renameSpace(name: string, to: string): Promise<void>;
   dropSpace(name: string): Promise<void>;
   /**

@@ -30,16 +30,23 @@ export interface RoleDefinition<Config = unknown> {
   /**
    * Schema of its config section; an absent one is parsed as `undefined`.
    * A section that does not fit is refused with the path of the field, before any instance changes.
+   * Without a schema the role gets the section as it is, frozen.
    */
   readonly config?: z.ZodType<Config>;
-  /** Once, when the role starts on this instance. A rejection leaves the role out and the instance in `OperationError`. */
+  /**
+   * Once, when the role starts on this instance. A rejection leaves the role out and the instance in `OperationError`, until
+   * another try succeeds. `stop` is not called then: the signal of the context, which aborts, ends what was begun.
+   */
   init?(context: RoleContext, options: RoleOptions): Promise<void> | void;
   /**
    * Throws when `next` is not acceptable; `previous` is undefined on the first load. Changes wait for the answer: one
    * that takes some seconds is a refusal.
    */
   validateConfig?(next: Config, previous: Config | undefined): Promise<void> | void;
-  /** After `init`, after every config change, and when leadership has moved. */
+  /**
+   * After `init`, after every config change, and when leadership has moved. All other changes wait for it: what takes long
+   * belongs into the background, until `context.signal` aborts. It is repeated while it fails.
+   */
   applyConfig?(context: RoleContext, config: Config, options: RoleOptions): Promise<void> | void;
   /**
    * When the role is disabled, and when the instance stops; the signal of its context has aborted before. Its HTTP routes

@@ -126,6 +126,10 @@ describe('defineSpace', () => {
       ['+', 'cents', 10n],
       ['-', 'rate', decimal('0.1')],
       [':', 'owner', 0, 4, 'John'],
+      ['=', 'tags[1]', 'new'],
+      ['+', 'tags[2].count', 1],
+      // @ts-expect-error A text has nothing within.
+      ['=', 'owner.first', 'John'],
       // @ts-expect-error Nothing can be added to a text.
       ['+', 'owner', 1],
       // @ts-expect-error The owner is never nil.
@@ -133,6 +137,6 @@ describe('defineSpace', () => {
       // @ts-expect-error Bits are those of integers.
       ['&', 'rate', 1],
     ];
-    assert.equal(operations.length, 7);
+    assert.equal(operations.length, 10);
   });
 });

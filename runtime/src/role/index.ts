@@ -1,6 +1,6 @@
 export { ClusterError, type ErrorCode } from '../core/errors.ts';
 export { DateTime } from '../core/schema/datetime.ts';
-export { Decimal } from '../core/schema/decimal.ts';
+export { Decimal, decimal } from '../core/schema/decimal.ts';
 export type {
   Crud,
   CrudCondition,
@@ -12,9 +12,9 @@ export {
   type ChangeRow,
   type ChangeRowsOptions,
   defineMigration,
-  type MigratedRows,
   type Migration,
   type MigrationContext,
+  type RemakeRow,
 } from './define-migration.ts';
 export {
   type AnyRole,
@@ -30,6 +30,7 @@ export {
   type IndexDeclaration,
 } from './define-space.ts';
 export type {
+  AtomicRows,
   RoleContext,
   RpcCallOptions,
   Schema,

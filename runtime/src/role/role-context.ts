@@ -51,10 +51,27 @@ export interface Space {
   count(): Promise<number>;
 }
 
+/** Rows of all spaces here within one step, in which nobody else reads or writes. */
+export interface AtomicRows {
+  /** By a full key of a unique index. */
+  get(space: string, key: readonly unknown[], index?: string): SpaceRow | undefined;
+  select(space: string, options?: SelectRowsOptions): readonly SpaceRow[];
+  insert(space: string, row: SpaceRow): void;
+  replace(space: string, row: SpaceRow): void;
+  /** The row after the update; undefined when there is none with that primary key. */
+  update(
+    space: string,
+    key: readonly unknown[],
+    operations: readonly UpdateOperation[],
+  ): SpaceRow | undefined;
+  /** True when a row was there. */
+  delete(space: string, key: readonly unknown[]): boolean;
+}
+
 export interface RpcCallOptions extends CallOptions {
-  /** Call the leader of a replica set that has the role. Default false: any instance that has it. */
+  /** Call the leader of a replica set that has the role. Default false: any instance that has it, and can be reached. */
   readonly leaderOnly?: boolean;
-  /** Call this instance itself when it has the role. Default true. */
+  /** Call this instance itself when it has the role: there is no limit then but a given `timeoutMs`. Default true. */
   readonly preferLocal?: boolean;
 }
 
@@ -78,18 +95,36 @@ export interface RoleContext {
     readonly uuid: string;
     readonly name: string;
     readonly replicaSetUuid: string;
+    /**
+     * Those of the application, by name: `my_arg` for `--my-arg`, `TONEARM_MY_ARG`, and `my_arg` in `instances.yml`. A text,
+     * if it is not from the file.
+     */
+    readonly options: ReadonlyMap<string, string | number | boolean>;
   };
   readonly logger: Logger;
   /** Aborts when the role stops, or is about to: `init` and `applyConfig` that still run must end then. */
   readonly signal: AbortSignal;
-  /** HTTP routes of this role, on port 8081 beside the admin API. They appear when `init` ends and vanish with the role. */
+  /** HTTP routes of this role, on port 8081 beside the admin API. To be registered in `init`; they vanish with the role. */
   readonly http: { register(plugin: FastifyPluginAsync): void };
   space(name: string): Space;
-  /** Creates the space and its indexes on the leader; does nothing where they exist with the same definition. */
+  /**
+   * Reads and changes several rows of this replica set in one step: all of it happens, or nothing. `work` sees its own
+   * changes, must not wait for anything, and is called once. Resolves with what it gives, and rejects with what it throws,
+   * else as a write to a space does.
+   */
+  atomic<T>(work: (rows: AtomicRows) => T, options?: WriteRowOptions): Promise<T>;
+  /**
+   * Creates the space and its indexes; does nothing where they exist with the same definition. For the leader alone: rejects
+   * with NO_LEADER elsewhere, so `applyConfig` returns early unless `isLeader`.
+   */
   createSpace(definition: SpaceDefinition): Promise<void>;
-  /** Runs `fn` on the leader once in the life of the replica set, remembered under `key` after it succeeded. */
+  /**
+   * Runs `fn` once in the life of the replica set, remembered under `key` after it succeeded: a crash just before that
+   * repeats it. For the leader alone, as `createSpace`.
+   */
   once(key: string, fn: () => Promise<void>): Promise<void>;
   readonly rpc: {
+    /** Arguments and result are as MessagePack gives them: a function that gives nothing gives null. */
     call(
       role: string,
       fn: string,

@@ -135,8 +135,26 @@ type OperationsByType = {
         : never;
 };
 
+type PathIn<Name extends string> = `${Name}${'.' | '['}${string}`;
+
+/** Of a value within a field, which has no type of its own. */
+type NestedOperation<F extends FieldDeclaration> = F['type'] extends 'map' | 'array' | 'any'
+  ?
+      | readonly [
+          operator: '=' | '+' | '-' | '&' | '|' | '^' | '!' | '#',
+          path: PathIn<F['name']>,
+          value: unknown,
+        ]
+      | readonly [
+          operator: ':',
+          path: PathIn<F['name']>,
+          ...[start: number, length: number, text: string],
+        ]
+  : never;
+
 type OperationOn<F extends FieldDeclaration> = F extends FieldDeclaration
   ?
+      | NestedOperation<F>
       | readonly [operator: '=', field: F['name'], value: ValueOf<F> | OrNull<F>]
       | (OperationsByType[F['type']] extends infer Operation
           ? Operation extends [infer Operator, ...infer Values]
@@ -148,5 +166,8 @@ type OperationOn<F extends FieldDeclaration> = F extends FieldDeclaration
 /**
  * A change of one field: `=` gives it a value, `+` and `-` are for numbers, `&`, `|` and `^` for integers, and
  * `[':', field, start, length, text]` puts a text in the place of a part of it, counted from 0.
+ *
+ * In the place of a field there may be a path to a value within it, as `address.city` or `lines[1].count`, where places in
+ * lists count from 1. Then `!` inserts an item before that place, and `#` takes out so many.
  */
 export type OperationOf<S extends DefinedSpace> = OperationOn<FieldsOf<S>>;

@@ -5,6 +5,7 @@
 import type {
   Crud,
   CrudCallOptions,
+  CrudFieldOptions,
   CrudManyOptions,
   CrudManyResult,
   CrudPlan,
@@ -84,11 +85,11 @@ export interface TypedSpace<S extends DefinedSpace, More = unknown> {
   ): AsyncIterable<Pick<RowOf<S>, Name>>;
   min<Name extends FieldNameOf<S> = FieldNameOf<S>>(
     index?: IndexNameOf<S>,
-    options?: Giving<CrudRowOptions & CrudReadOptions, Name> & More,
+    options?: Giving<CrudFieldOptions & CrudReadOptions, Name> & More,
   ): Promise<Pick<RowOf<S>, Name> | undefined>;
   max<Name extends FieldNameOf<S> = FieldNameOf<S>>(
     index?: IndexNameOf<S>,
-    options?: Giving<CrudRowOptions & CrudReadOptions, Name> & More,
+    options?: Giving<CrudFieldOptions & CrudReadOptions, Name> & More,
   ): Promise<Pick<RowOf<S>, Name> | undefined>;
   count(conditions?: readonly ConditionOf<S>[], options?: CrudScanOptions & More): Promise<number>;
   len(options?: CrudCallOptions & CrudReadOptions & More): Promise<number>;

@@ -2,8 +2,8 @@
 
 export interface CallOptions {
   /**
-   * Milliseconds until the call fails: with NO_LEADER or BUCKET_MOVING when nothing happened, with OUTCOME_UNKNOWN when a
-   * write may have. Default 5000.
+   * Milliseconds until the call fails: with NO_LEADER or BUCKET_MOVING when nothing happened, with NO_ROUTE_TO_BUCKET when
+   * nobody has the bucket any more, with OUTCOME_UNKNOWN when a write may have happened. Default 5000.
    */
   readonly timeoutMs?: number;
 }

@@ -5,8 +5,9 @@
  * Its functions are what clients of Tarantool's ddl module call over the binary port, as `ddl.get_schema`. What they
  * refuse is a second value there, no error.
  */
-import type { VshardGroups } from '../contract/cluster-config.ts';
+import type { ClusterConfig } from '../contract/cluster-config.ts';
 import type { Json } from '../contract/json.ts';
+import { topologyOf, vshardGroupsOf } from '../core/config/read-sections.ts';
 import { ClusterError } from '../core/errors.ts';
 import { ReturnedValues } from '../core/iproto/call-result.ts';
 import { type AnyRole, defineRole } from '../role/define-role.ts';
@@ -21,11 +22,11 @@ export interface DdlManagerOptions {
   readonly schema: () => SchemaService | undefined;
   readonly migrations: () => MigrationService | undefined;
   readonly clusterSchema: ClusterSchema;
-  readonly groups: () => VshardGroups;
+  readonly config: () => Pick<ClusterConfig, 'sections'> | undefined;
 }
 
 export function ddlManager(options: DdlManagerOptions): AnyRole {
-  const { schema, migrations, clusterSchema, groups } = options;
+  const { schema, migrations, clusterSchema, config } = options;
   return defineRole<Json | undefined>({
     name: DDL_MANAGER,
     section: SCHEMA_SECTION,
@@ -56,10 +57,11 @@ export function ddlManager(options: DdlManagerOptions): AnyRole {
           await clusterSchema.apply(wanted);
           return true;
         }),
-      bucket_id: (_context, space: unknown, key: unknown) =>
+      bucket_id: ({ instance }, space: unknown, key: unknown) =>
         toldAsValue(async () => {
-          const bucketCount = groups()['default']?.bucket_count ?? 0;
-          return schema()?.bucketId(space, key, bucketCount);
+          const own = topologyOf(config()).replicasets[instance.replicaSetUuid];
+          const group = vshardGroupsOf(config())[own?.vshard_group ?? ''];
+          return schema()?.bucketId(space, key, group?.bucket_count ?? 0);
         }),
     },
   });

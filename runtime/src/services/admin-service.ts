@@ -20,6 +20,7 @@ import { ClusterError } from '../core/errors.ts';
 import { editFailover, type FailoverPatch } from '../core/topology/edit-topology.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { InternalHandlers, Peers } from '../ports/peers.ts';
+import { appliedHere } from './applied-here.ts';
 import type { ConfigService } from './config-service.ts';
 import { failoverOverview } from './failover-overview.ts';
 import { type PauseAnswer, pauseFailover } from './failover-pause.ts';
@@ -51,7 +52,8 @@ export interface AdminApi {
   renderUserSections(): string;
   /** Replaces all user sections (HTTP-06). */
   replaceUserSections(yaml: string): Promise<void>;
-  patch(sections: ConfigPatch, message: string): Promise<ConfigVersion>;
+  /** Refused when `base` is given and is not the present config. */
+  patch(sections: ConfigPatch, message: string, base?: ConfigVersion): Promise<ConfigVersion>;
   promote(request: PromoteRequest): Promise<readonly Promotion[]>;
   /** On every instance that can be reached (FO-60). */
   pauseFailover(isPaused: boolean): Promise<PauseAnswer>;
@@ -87,10 +89,11 @@ export function buildAdminApi(options: AdminServiceOptions): AdminApi {
     if (!options.handlers().has(method)) throw new ClusterError('CONFIG_MISSING');
     return internal(method, body);
   };
-  const change = async (patch: ConfigPatch, message: string): Promise<ConfigVersion> => {
+  const change: AdminApi['patch'] = async (patch, message, base) => {
     const wanted = withStoredSecrets(patch, config.active?.sections ?? {});
-    const { config: version } = await config.patch(wanted, { author: 'admin', message });
-    await config.applied();
+    const made = base === undefined ? {} : { base };
+    const { config: version } = await config.patch(wanted, { author: 'admin', message, ...made });
+    await appliedHere(options);
     return version;
   };
   const vshardGroups = vshardGroupsApi({ config, change });
@@ -126,7 +129,7 @@ export function buildAdminApi(options: AdminServiceOptions): AdminApi {
         author: 'admin',
         message: `sections replaced through ${options.name}`,
       });
-      await config.applied();
+      await appliedHere(options);
     },
     patch: change,
     promote: async (request) => {

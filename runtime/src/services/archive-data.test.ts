@@ -37,10 +37,14 @@ function dyingAfter(operations: number, real: Disk): Disk {
 }
 
 describe('archiveData', () => {
-  it('moves everything aside but the lock of the folder', async () => {
+  it('moves everything aside but the lock of the folder and what others have put there', async () => {
     const disk = filled();
+    for (const file of ['main.ts', 'config.ts', 'node_modules/x/index.js']) {
+      disk.plant(file, new TextEncoder().encode(file));
+    }
     await archiveData(disk.mount(), UUID);
-    assert.deepEqual(disk.names('.').toSorted(), ['.lock', 'expelled']);
+    const left = ['.lock', 'config.ts', 'expelled', 'main.ts', 'node_modules'];
+    assert.deepEqual(disk.names('.').toSorted(), left);
     assert.deepEqual(disk.names(`expelled/${UUID}`).toSorted(), ['config', 'instance.json', 'log']);
   });
 

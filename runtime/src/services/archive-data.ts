@@ -3,12 +3,37 @@
  *
  * What is to be done is written down before the first file moves, and forgotten after the last: a start that finds it
  * goes on where the process before was ended, whichever files are left and whatever they say.
+ *
+ * Only what an instance makes is moved: by default it works in the folder of the application.
  */
 import { z } from 'zod';
 import type { Disk } from '../ports/disk.ts';
 
 const ARCHIVE = 'expelled';
 const MARKER = 'expelled.json';
+/** All that an instance makes in its folder and does not remove by itself at its next start. */
+const OWN_NAMES: ReadonlySet<string> = new Set([
+  'aside',
+  'config',
+  'config.backup',
+  'config.decisions.json',
+  'config.fetched',
+  'config.history',
+  'config.prepare',
+  'disk-rows',
+  'in-sync.json',
+  'instance.json',
+  'join',
+  'join.json',
+  'log',
+  'lost',
+  'peer-lease.json',
+  'promised.json',
+  'raft.json',
+  'reseed.json',
+  'snapshot',
+  'snapshot-writing',
+]);
 const markerSchema = z.strictObject({ uuid: z.uuid() });
 
 export async function archiveData(disk: Disk, uuid: string): Promise<void> {
@@ -25,9 +50,7 @@ export async function finishArchiving(disk: Disk): Promise<void> {
 }
 
 async function moveAll(disk: Disk, uuid: string): Promise<void> {
-  const names = (await disk.list('.')).filter(
-    (name) => name !== ARCHIVE && name !== MARKER && !name.startsWith('.'),
-  );
+  const names = (await disk.list('.')).filter((name) => OWN_NAMES.has(name));
   const folder = `${ARCHIVE}/${uuid}`;
   const taken = new Set(await disk.list(folder));
   for (const name of names) {

@@ -1,5 +1,21 @@
 /** What routers carry to the replica set that has a bucket. */
+import { ClusterError } from '../core/errors.ts';
+
 export const DEFAULT_GROUP = 'default';
+
+/** How many buckets the group has. Without any nobody would be asked, and nothing would seem to be missing. */
+export function requireBuckets(
+  router: { bucketCount(group: string): number },
+  group: string,
+  field = 'group',
+): number {
+  const bucketCount = router.bucketCount(group);
+  if (bucketCount > 0) return bucketCount;
+  throw new ClusterError('REQUEST_INVALID', {
+    field,
+    message: `There is no group "${group}" of replica sets with buckets.`,
+  });
+}
 
 export interface BucketCall {
   /** Of replica sets that share buckets. Default `default`. */
@@ -9,7 +25,10 @@ export interface BucketCall {
   readonly role: string;
   readonly fn: string;
   readonly args: readonly unknown[];
+  /** Of the whole call, however often it is sent. */
   readonly timeoutMs: number;
+  /** Of each time that it is sent; the time that is left without it. */
+  readonly requestTimeoutMs?: number | undefined;
   /** To its leader. */
   readonly shortcut?: Shortcut | undefined;
 }

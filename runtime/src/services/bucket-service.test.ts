@@ -4,7 +4,8 @@ import type { BucketRange } from '../contract/cluster-config.ts';
 import type { BucketStatus } from '../contract/sharding.ts';
 import { ClusterError } from '../core/errors.ts';
 import { bucketMark, wholeAnswerSchema } from '../core/sharding/bucket-cover.ts';
-import { BUCKET_SPACE, toBucketTuple } from '../core/sharding/bucket-row.ts';
+import { BUCKET_SPACE, type BucketRow, toBucketTuple } from '../core/sharding/bucket-row.ts';
+import { askSchema } from '../core/sharding/transfer-messages.ts';
 import { silentLogger } from '../foundation/logger.ts';
 import { PeerError } from '../ports/peers.ts';
 import { defineRole } from '../role/define-role.ts';
@@ -30,6 +31,9 @@ class Fixture {
   readonly clock = new SimulatedClock();
   leader: KnownLeader | undefined;
   readonly storage = new EngineStorage();
+  /** What the other replica set has. */
+  readonly elsewhere = new Map<number, BucketRow>();
+  isOtherSilent = false;
   readonly executed: unknown[] = [];
   /** What happens while the role's function runs. */
   during: () => void = () => undefined;
@@ -59,8 +63,12 @@ class Fixture {
     replicaSetUuid: SET,
     leaderOf: () => this.leader,
     ...{ clock: this.clock, random: new SeededRandom(1), logger: silentLogger },
-    callLeader: () => Promise.reject(new ClusterError('NO_LEADER')),
-    otherReplicaSets: () => [OTHER],
+    callLeader: async (_to, _method, body) => {
+      if (this.isOtherSilent) throw new ClusterError('NO_LEADER');
+      const { ids } = askSchema.parse(body);
+      return ids.map((id) => this.elsewhere.get(id) ?? null);
+    },
+    ...{ otherReplicaSets: () => [OTHER], isConfigNewest: async () => true },
     ...{ isLocked: () => false, hasWeight: () => true },
   });
 
@@ -165,6 +173,31 @@ describe('BucketService', () => {
     await fixture.become(9, 'gone');
     await fixture.buckets.createAssigned(ASSIGNMENT);
     assert.equal(fixture.buckets.count, 3);
+  });
+
+  it('does not make what others have since, when its own rows were lost', async () => {
+    const fixture = new Fixture();
+    fixture.elsewhere.set(9, { ...moving, id: 9, status: 'active', peer: SET });
+    await fixture.start();
+    assert.deepEqual(fixture.storage.buckets.idsOf('active'), [1, 2, 10]);
+    assert.deepEqual(fixture.storage.buckets.row(9), { ...moving, id: 9, status: 'gone' });
+    // What is known is not asked again.
+    fixture.isOtherSilent = true;
+    await fixture.buckets.createAssigned(ASSIGNMENT);
+    assert.equal(fixture.buckets.count, 3);
+  });
+
+  it('makes none while another replica set does not say what it has', async () => {
+    const fixture = new Fixture();
+    fixture.isOtherSilent = true;
+    const making = fixture.buckets.createAssigned(ASSIGNMENT);
+    const refusal = assert.rejects(making, refused('NO_LEADER'));
+    await fixture.clock.advance(10_000);
+    await refusal;
+    assert.equal(fixture.buckets.count, 0);
+    fixture.isOtherSilent = false;
+    await fixture.buckets.createAssigned(ASSIGNMENT);
+    assert.equal(fixture.buckets.count, 4);
   });
 
   const moved: readonly (readonly [

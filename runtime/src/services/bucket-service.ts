@@ -24,6 +24,7 @@ import type { Clock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
 import type { Random } from '../foundation/random.ts';
 import type { InternalHandler, InternalHandlers } from '../ports/peers.ts';
+import { askElsewhere } from './buckets/ask-elsewhere.ts';
 import { BucketFunctions } from './buckets/bucket-functions.ts';
 import { BucketHolds } from './buckets/bucket-holds.ts';
 import { BucketMoves } from './buckets/bucket-moves.ts';
@@ -59,6 +60,7 @@ export interface BucketServiceOptions {
   readonly logger: Logger;
   readonly callLeader: CallLeader;
   readonly otherReplicaSets: () => readonly string[];
+  readonly isConfigNewest: () => Promise<boolean>;
   readonly isLocked: () => boolean;
   readonly hasWeight: () => boolean;
   /** What becomes of a move in which nobody is at work; only tests give another rule. */
@@ -104,6 +106,7 @@ export class BucketService {
       ...{ ...options, references },
       term: () => leaderOf(replicaSetUuid)?.term ?? 0,
       requireLeader: (uuid) => this.#requireLeader(uuid),
+      requireWritable: (uuid) => this.#requireWritable(uuid),
     });
     this.#holds = new BucketHolds({
       ...{ clock, references, random: options.random },
@@ -212,7 +215,7 @@ export class BucketService {
     return this.#moves.view();
   }
 
-  /** All that were never here from `first` to `last`, or none: one that has moved is owned by another set. */
+  /** All that were never made from `first` to `last`, or none: one that has moved is owned by another set. */
   async #createMissing(range: Omit<RemadeRange, 'replicaset_uuid'>): Promise<void> {
     const { storage } = this.#options;
     const { first, last, generation } = range;
@@ -223,9 +226,13 @@ export class BucketService {
       isMissing(row) ? [first + index] : [],
     );
     if (missing.length === 0) return;
-    await changeBuckets(storage, missing, (row, id) =>
-      isMissing(row) ? { id, status: 'active', generation, peer: null, transfer: null } : undefined,
-    );
+    const elsewhere = await askElsewhere(this.#options, missing);
+    await changeBuckets(storage, missing, (row, id) => {
+      if (!isMissing(row)) return undefined;
+      const gone = elsewhere.get(id);
+      if (gone !== undefined && gone.generation >= generation) return gone;
+      return { id, status: 'active', generation, peer: null, transfer: null };
+    });
   }
 
   /** The function, if this instance may run it now. */

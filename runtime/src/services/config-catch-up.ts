@@ -8,7 +8,7 @@
 import { type ClusterConfig, clusterConfigSchema } from '../contract/cluster-config.ts';
 import type { Issue } from '../contract/instance-status.ts';
 import type { ConfigHead } from '../contract/provider-records.ts';
-import type { Participant } from '../contract/two-phase.ts';
+import { changeStateSchema, type Participant } from '../contract/two-phase.ts';
 import { checksumSections, sameVersion, versionOf } from '../core/config/apply-patch.ts';
 import { enabledParticipants, topologyOf } from '../core/config/read-sections.ts';
 import { ClusterError } from '../core/errors.ts';
@@ -30,8 +30,6 @@ export interface ConfigCatchUpOptions {
 }
 
 const LOOK_EVERY_MS = 1000;
-/** Until a look has shown that nothing was missed: one that is cut off from the provider may miss a change. */
-const UNSETTLED_MS = 5000;
 
 export class ConfigCatchUp {
   readonly #options: ConfigCatchUpOptions;
@@ -39,6 +37,8 @@ export class ConfigCatchUp {
   #isSettled = false;
   #soon = true;
   #behind: string | undefined;
+  #hasLooked = false;
+  #isOld = false;
 
   constructor(options: ConfigCatchUpOptions) {
     this.#options = options;
@@ -46,6 +46,33 @@ export class ConfigCatchUp {
 
   lookSoon(): void {
     this.#soon = true;
+  }
+
+  /**
+   * A newer config is known of, or nobody has looked for one since the start. Never without a provider: there no
+   * instance is left out of a change that disables it.
+   */
+  get mayBeOld(): boolean {
+    const { active } = this.#options.participant.state;
+    if (active === undefined || this.#options.decisionsOf(active) === undefined) return false;
+    return this.#isOld || !this.#hasLooked;
+  }
+
+  /** Is it certain that no newer one was committed before this call? If it is not, this instance looks soon. */
+  async isNewest(): Promise<boolean> {
+    const { active, lock } = this.#options.participant.state;
+    if (active === undefined || lock !== undefined) return false;
+    const decisions = this.#options.decisionsOf(active);
+    // Without a provider no change passes by an instance that holds no lock.
+    if (decisions === undefined) return true;
+    try {
+      const { head } = await decisions.readHead();
+      if (head?.config.version === active.meta.version) return true;
+    } catch (error) {
+      if (!isProviderTrouble(error)) throw error;
+    }
+    this.lookSoon();
+    return false;
   }
 
   issues(): readonly Issue[] {
@@ -57,20 +84,26 @@ export class ConfigCatchUp {
     const { clock, everyMs } = this.#options;
     for (;;) {
       await clock.sleep(Math.min(LOOK_EVERY_MS, everyMs), signal);
-      const restMs = this.#isSettled ? everyMs : UNSETTLED_MS;
-      if (!this.#soon && clock.monotonicMs() - this.#lookedMs < restMs) continue;
+      // Until a look has shown that nothing was missed: one that is cut off from the provider may miss a change.
+      const isDue = !this.#isSettled || clock.monotonicMs() - this.#lookedMs >= everyMs;
+      if (!this.#soon && !isDue) continue;
+      const isTold = this.#soon;
       this.#soon = false;
       this.#lookedMs = clock.monotonicMs();
-      await this.#look(signal);
+      await this.#look(isTold, signal);
+      this.#hasLooked = true;
     }
   }
 
-  async #look(signal: AbortSignal): Promise<void> {
+  async #look(isTold: boolean, signal: AbortSignal): Promise<void> {
     this.#isSettled = false;
     const { active, lock } = this.#options.participant.state;
     if (active === undefined || lock !== undefined) return;
     const decisions = this.#options.decisionsOf(active);
-    if (decisions === undefined) return;
+    if (decisions === undefined) {
+      this.#isSettled = await this.#askAll(active, signal);
+      return;
+    }
     try {
       await this.#compare(active, decisions, signal);
       this.#isSettled = this.#behind === undefined;
@@ -80,7 +113,31 @@ export class ConfigCatchUp {
       this.#options.logger.debug({ error }, 'the head of the config could not be read');
       // One that holds what cannot be read needs somebody's hand, and until then the config stays what it is.
       if (error instanceof ClusterError) this.#behind = error.message;
+      // What is active on a peer is committed. Not each time: all would ask all while the provider is away.
+      if (isTold) await this.#askAll(active, signal);
     }
+  }
+
+  /** Those that took part know what was agreed on without this instance. True when nothing newer is known. */
+  async #askAll(active: ClusterConfig, signal: AbortSignal): Promise<boolean> {
+    const { changeId, version } = active.meta;
+    const answers = this.#peers(active).map(async (peer) => {
+      try {
+        const answer = await this.#options.call(peer, 'twophase.state', { changeId }, signal);
+        return { peer, version: changeStateSchema.parse(answer).config.version };
+      } catch {
+        // Others may know more.
+        return { peer, version: -1 };
+      }
+    });
+    const [newest] = (await Promise.all(answers)).toSorted((a, b) => b.version - a.version);
+    if (newest === undefined || newest.version <= version) {
+      return newest === undefined || newest.version >= 0;
+    }
+    const answer = await this.#ask(newest.peer, signal);
+    if (answer.kind === 'config')
+      await this.#options.participant.request({ kind: 'catch-up', config: answer.config });
+    return false;
   }
 
   async #compare(
@@ -91,6 +148,7 @@ export class ConfigCatchUp {
     const found = await decisions.readHead();
     const { head } = found;
     const own = versionOf(active);
+    this.#isOld = head !== undefined && head.config.version > own.version;
     if (head === undefined || head.config.version < own.version) {
       await this.#restore(active, { decisions, found }, signal);
     } else if (head.config.version > own.version) {
@@ -110,6 +168,7 @@ export class ConfigCatchUp {
         checksumSections(config.sections) === head.config.checksum;
       if (!isHead) continue;
       await this.#options.participant.request({ kind: 'catch-up', config });
+      this.#isOld = false;
       this.#behind = undefined;
       const version = head.config.version;
       this.#options.logger.info({ version, peer: peer.uuid }, 'caught up with the cluster config');
@@ -117,7 +176,7 @@ export class ConfigCatchUp {
     }
     this.#behind =
       `Version ${head.config.version} of the cluster config was committed, this instance has version ` +
-      `${active.meta.version}, and no peer that has the newer one can be reached.`;
+      `${active.meta.version}, and no peer that has the newer one can be reached. Start one that has it.`;
   }
 
   async #restore(

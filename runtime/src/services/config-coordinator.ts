@@ -1,7 +1,9 @@
 /** Drives the change coordinator machine: sends what it asks for, and feeds it answers, failures and deadlines. */
 import {
+  type Change,
   type ChangeState,
   changeStateSchema,
+  type Participant,
   type PrepareAnswer,
   type PrepareRequest,
   prepareAnswerSchema,
@@ -16,23 +18,72 @@ import {
   type TwoPhaseMessage,
   type TwoPhaseState,
 } from '../core/config/two-phase.ts';
+import { ClusterError } from '../core/errors.ts';
 import { assert } from '../foundation/assert.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { TaskRegistry } from '../foundation/task-registry.ts';
+import type { CallPeer } from './config-resolver.ts';
 
 export interface CoordinatorOptions {
   readonly clock: Clock;
   readonly tasks: TaskRegistry;
-  /** Calls a method of a participant, by UUID and address. */
-  readonly call: (
-    to: { readonly uuid: string; readonly httpUri: string },
-    method: string,
-    body: unknown,
-    signal: AbortSignal,
-  ) => Promise<unknown>;
+  readonly call: CallPeer;
   readonly prepareTimeoutMs: number;
   /** After the deadline of prepare, for the rest. */
   readonly finishTimeoutMs: number;
+  /** Whoever has heard nothing for so long looks for a new config every second. */
+  readonly catchUpEveryMs: number;
+}
+
+const AGAIN_AFTER_MS = 1000;
+
+/**
+ * Who does not answer, by UUID. Without a provider whoever has prepared waits for all the others, for ever if one is
+ * lost: so nobody is asked to prepare before all have answered. A silent one may be left out, and another one leads in
+ * its place at once: so each gets as long as it has to prepare.
+ */
+export async function findSilent(
+  { change }: PrepareRequest,
+  { clock, tasks, call, prepareTimeoutMs }: CoordinatorOptions,
+): Promise<readonly string[]> {
+  if (change.authority === 'provider') return [];
+  const { signal } = tasks;
+  const endMs = clock.monotonicMs() + prepareTimeoutMs;
+  const answers = change.participants.map(async (one) => {
+    const body = { changeId: change.changeId, of: one.uuid };
+    while (clock.monotonicMs() < endMs) {
+      if (await call(one, 'twophase.state', body, signal).then(() => true, isAnswer)) return [];
+      await clock.sleep(AGAIN_AFTER_MS, signal);
+    }
+    return [one.uuid];
+  });
+  return (await Promise.all(answers)).flat();
+}
+
+/** One that refuses is there, and says why when it is to prepare; unless it is another one at that address. */
+function isAnswer(error: unknown): boolean {
+  return error instanceof ClusterError && error.field !== 'of';
+}
+
+/** Those that took no part may lead, and have to hand over, or to end. */
+export function tellLeftOut(
+  before: readonly Participant[],
+  { changeId, participants }: Change,
+  { clock, tasks, call, catchUpEveryMs }: CoordinatorOptions,
+): void {
+  const endMs = clock.monotonicMs() + catchUpEveryMs;
+  for (const one of before) {
+    if (participants.some(({ uuid }) => uuid === one.uuid)) continue;
+    tasks.run('tell an instance that was left out', async (signal) => {
+      const tell = (): Promise<boolean> =>
+        call(one, 'twophase.commit', { changeId }, signal).then(
+          () => true,
+          () => false,
+        );
+      while (!(await tell()) && clock.monotonicMs() < endMs)
+        await clock.sleep(AGAIN_AFTER_MS, signal);
+    });
+  }
 }
 
 export async function runTwoPhase(

@@ -22,7 +22,7 @@ export type CallPeer = (
 
 export interface ConfigResolverOptions {
   readonly uuid: string;
-  readonly participant: ConfigParticipant;
+  readonly participant: Pick<ConfigParticipant, 'state' | 'request'>;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -31,6 +31,8 @@ export interface ConfigResolverOptions {
 }
 
 const LOOK_EVERY_MS = 1000;
+/** After a look that settled nothing: whoever was missing may be away for a night. */
+const AGAIN_AFTER_MS = 5000;
 
 export class ConfigResolver {
   readonly #options: ConfigResolverOptions;
@@ -91,7 +93,11 @@ export class ConfigResolver {
     const { changeId, authority } = lock.change;
     const views = authority === 'participants' ? await this.#askAll(lock, signal) : [];
     const outcome = await this.#options.participant.request({ kind: 'resolve', changeId, views });
+    const before = this.#stuck;
     this.#stuck = outcome.kind === 'failed' ? outcome.reason : undefined;
+    this.#heardMs = this.#options.clock.monotonicMs();
+    this.#waitMs = AGAIN_AFTER_MS;
+    if (before !== undefined && before === this.#stuck) return;
     const fields =
       outcome.kind === 'state' ? { changeId, state: outcome.state.state } : { changeId, outcome };
     this.#options.logger.info(fields, 'looked after a config lock that nobody asked about');

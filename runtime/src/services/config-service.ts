@@ -19,13 +19,15 @@ import {
   finishRequestSchema,
   prepareRequestSchema,
   type Refusal,
+  stateRequestSchema,
 } from '../contract/two-phase.ts';
 import { versionOf } from '../core/config/apply-patch.ts';
 import type { KnownDecision } from '../core/config/decisions.ts';
 import type { Lock, ParticipantOutcome } from '../core/config/participant-state.ts';
 import { type ParticipantRules, SAFE_RULES } from '../core/config/participant-state.ts';
-import { planChange } from '../core/config/plan-change.ts';
-import { stateProviderOf } from '../core/config/read-sections.ts';
+import { type PlannedChange, planChange } from '../core/config/plan-change.ts';
+import { baseOf } from '../core/config/plan-prepare.ts';
+import { enabledParticipants, stateProviderOf, topologyOf } from '../core/config/read-sections.ts';
 import { ClusterError, isErrorCode } from '../core/errors.ts';
 import { refusalOfIssues, validateConfig } from '../core/topology/validate-config.ts';
 import type { Clock } from '../foundation/clock.ts';
@@ -36,7 +38,7 @@ import type { Disk } from '../ports/disk.ts';
 import type { InternalHandlers, Peers } from '../ports/peers.ts';
 import type { StateProvider } from '../ports/state-provider.ts';
 import { ConfigCatchUp } from './config-catch-up.ts';
-import { runTwoPhase } from './config-coordinator.ts';
+import { findSilent, runTwoPhase, tellLeftOut } from './config-coordinator.ts';
 import { ConfigDecisions } from './config-decisions.ts';
 import { ConfigParticipant } from './config-participant.ts';
 import { ConfigResolver } from './config-resolver.ts';
@@ -47,7 +49,7 @@ export interface ConfigHooks {
   mayPrepare(): Refusal | undefined;
   /** The roles' verdict; a throw refuses as well. */
   validate(next: ClusterConfig, previous: ClusterConfig | undefined): Promise<Refusal | undefined>;
-  /** Applies a config that is active already. Called in order, one at a time; not part of the commit's answer. */
+  /** Applies a config that is active already. Called in order, also while the one before is being applied; not part of the commit's answer. */
   onCommitted(next: ClusterConfig, previous: ClusterConfig | undefined): Promise<void>;
   openProvider(config: StateProviderConfig): StateProvider;
   /** Roles of the application, for the rule that refuses unknown ones. */
@@ -116,6 +118,8 @@ export class ConfigService {
   readonly #handlers: InternalHandlers;
   #applied: Promise<void> = Promise.resolve();
   #isPatching = false;
+  /** Is it certain that no newer config was committed before this call? If it is not, this instance looks soon. */
+  readonly isNewest = (): Promise<boolean> => this.#catchUp.isNewest();
 
   constructor(options: ConfigServiceOptions) {
     this.#options = options;
@@ -144,10 +148,10 @@ export class ConfigService {
       decisionsOf: (config) => this.#decisionsOf(config),
     });
     this.#handlers = new Map([
-      ['twophase.prepare', (body: unknown) => this.#onPrepare(body)],
-      ['twophase.commit', (body: unknown) => this.#onFinish('commit', body)],
-      ['twophase.abort', (body: unknown) => this.#onFinish('abort', body)],
-      ['twophase.state', (body: unknown) => this.#onState(body)],
+      ['twophase.prepare', this.#ifLoaded((body) => this.#onPrepare(body))],
+      ['twophase.commit', this.#ifLoaded((body) => this.#onFinish('commit', body))],
+      ['twophase.abort', this.#ifLoaded((body) => this.#onFinish('abort', body))],
+      ['twophase.state', this.#ifLoaded((body) => this.#onState(body))],
       ['config.get', () => this.#onGet()],
     ]);
   }
@@ -167,6 +171,11 @@ export class ConfigService {
 
   get active(): ClusterConfig | undefined {
     return this.#participant.isLoaded ? this.#participant.state.active : undefined;
+  }
+
+  /** This instance may have missed a change of the config, such as one that disables it. */
+  get mayBeOld(): boolean {
+    return this.#participant.isLoaded && this.#catchUp.mayBeOld;
   }
 
   get lock(): Lock | undefined {
@@ -193,6 +202,8 @@ export class ConfigService {
   }
 
   issues(): readonly Issue[] {
+    // What is wrong with the files is the error of the instance's state.
+    if (!this.#participant.isLoaded) return [];
     return [...this.#resolver.issues(), ...this.#catchUp.issues()];
   }
 
@@ -214,37 +225,33 @@ export class ConfigService {
 
   async #change(patch: ConfigPatch, options: PatchOptions): Promise<PatchResult> {
     const { clock, random, logger, tasks, uuid, clusterUuid } = this.#options;
-    const planned = planChange({
-      clusterUuid,
-      active: this.active,
-      base: options.base,
-      patch,
-      author: options.author,
-      message: options.message,
-      time: clock.wallTime().toISOString(),
-      missing: options.missing ?? [],
-      coordinator: uuid,
-      self: uuid,
-      attempt: random.uuid(),
-      storesBuckets: this.#options.hooks.storesBuckets?.bind(this.#options.hooks),
-    });
+    const before = this.active;
+    const plan = (missing: readonly string[]): PlannedChange =>
+      planChange({
+        ...{ ...options, missing, patch, clusterUuid, active: before },
+        time: clock.wallTime().toISOString(),
+        coordinator: uuid,
+        self: uuid,
+        attempt: random.uuid(),
+        storesBuckets: this.#options.hooks.storesBuckets?.bind(this.#options.hooks),
+      });
+    const coordinator = { clock, tasks, call: this.#call, ...this.#timings };
+    const missing = options.missing ?? [];
+    const first = plan(missing);
+    const silent = first.kind === 'change' ? await findSilent(first.request, coordinator) : [];
+    const planned = silent.length === 0 ? first : plan([...missing, ...silent]);
     if (planned.kind === 'refused') throw toError(planned.refusal);
     if (planned.kind === 'unchanged') return { config: versionOf(planned.config), lagging: [] };
 
     const { request } = planned;
     const { changeId } = request.change;
-    const outcome = await runTwoPhase(request, {
-      clock,
-      tasks,
-      call: this.#call,
-      prepareTimeoutMs: this.#timings.prepareTimeoutMs,
-      finishTimeoutMs: this.#timings.finishTimeoutMs,
-    });
+    const outcome = await runTwoPhase(request, coordinator);
     if (outcome.phase === 'committed') {
       logger.info(
         { changeId, version: request.result.version, lagging: outcome.lagging },
         'a config change was committed',
       );
+      tellLeftOut(enabledParticipants(topologyOf(before)), request.change, coordinator);
       return { config: request.result, lagging: outcome.lagging };
     }
     logger.warn(
@@ -269,6 +276,15 @@ export class ConfigService {
     return this.#options.peers.call(to.httpUri, method, body, { timeoutMs, signal });
   };
 
+  /** An instance whose files could not be read takes part in nothing, and says why. */
+  #ifLoaded(handler: (body: unknown) => Promise<unknown>): (body: unknown) => Promise<unknown> {
+    return async (body) => {
+      if (this.#participant.isLoaded) return handler(body);
+      const refusal = this.#options.hooks.mayPrepare();
+      throw refusal === undefined ? new ClusterError('STATE_FORBIDS') : toError(refusal);
+    };
+  }
+
   async #onPrepare(body: unknown): Promise<unknown> {
     const request = parseBody(prepareRequestSchema, body);
     this.#resolver.heard(request.change.changeId);
@@ -281,7 +297,10 @@ export class ConfigService {
     const { changeId, reason } = parseBody(finishRequestSchema, body);
     this.#resolver.heard(changeId);
     const outcome = await this.#participant.request({ kind, changeId, reason });
-    if (outcome.kind !== 'state') throw this.#undecided(outcome);
+    if (outcome.kind !== 'state') {
+      this.#catchUp.lookSoon();
+      throw this.#undecided(outcome);
+    }
     if (outcome.look) {
       this.#resolver.lookSoon(changeId);
       this.#catchUp.lookSoon();
@@ -290,7 +309,11 @@ export class ConfigService {
   }
 
   async #onState(body: unknown): Promise<unknown> {
-    return this.#participant.changeState(parseBody(finishRequestSchema, body).changeId);
+    const { uuid } = this.#options;
+    const { changeId, of = uuid } = parseBody(stateRequestSchema, body);
+    if (of === uuid) return this.#participant.changeState(changeId);
+    const message = `Instance ${uuid} answers at the address of ${of}.`;
+    throw new ClusterError('REQUEST_INVALID', { message, field: 'of' });
   }
 
   async #onGet(): Promise<unknown> {
@@ -309,7 +332,7 @@ export class ConfigService {
   ): Promise<Refusal | undefined> {
     const { hooks, uuid } = this.#options;
     const issues = validateConfig(next.sections, {
-      previous,
+      previous: baseOf(previous, next),
       knownRoles: hooks.knownRoles?.(),
       storesBuckets: hooks.storesBuckets?.bind(hooks),
       // One that takes part without staying is being expelled by the others, and may know it.
@@ -329,9 +352,10 @@ export class ConfigService {
   }
 
   #apply(next: ClusterConfig, previous: ClusterConfig | undefined): void {
-    const applying = this.#applied.then(() => this.#options.hooks.onCommitted(next, previous));
-    this.#applied = applying;
-    this.#options.tasks.run('apply the config', () => applying);
+    const one = Promise.resolve().then(() => this.#options.hooks.onCommitted(next, previous));
+    const all = Promise.all([this.#applied, one]).then(() => undefined);
+    this.#applied = all;
+    this.#options.tasks.run('apply the config', () => all);
   }
 }
 

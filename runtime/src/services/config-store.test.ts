@@ -67,6 +67,7 @@ async function crashAfter(
     rename: (from, to) => step(() => real.rename(from, to)),
     remove: (target) => step(() => real.remove(target)),
     list: (folder) => step(() => real.list(folder)),
+    space: () => real.space(),
   };
   try {
     await action(new ConfigStore(view));

@@ -54,6 +54,7 @@ function givenCoordinator(cookieHash?: string, clock = new SimulatedClock(), pro
     network.listen(`${uuid}:2`, new Map([['leadership.promise', promise]]));
   }
   const changes = new AutomaticChanges({ clock, logger: silentLogger });
+  const providers: SimulatedStateProvider[] = [];
   const coordinator = new CoordinatorService({
     identity: {
       ...{ v: 1, uuid: A, clusterUuid: SET, bootId: 'boot', incarnation: 1, logIncarnation: 1 },
@@ -63,6 +64,7 @@ function givenCoordinator(cookieHash?: string, clock = new SimulatedClock(), pro
     openProvider: () => {
       const provider = new SimulatedStateProvider({ store, clock, random });
       provider.faults.delayMs = providerMs;
+      providers.push(provider);
       return provider;
     },
     onLockHeld: () => undefined,
@@ -78,7 +80,7 @@ function givenCoordinator(cookieHash?: string, clock = new SimulatedClock(), pro
     const value = JSON.stringify(record);
     store.transact({ compare: [], writes: [{ kind: 'put', key, value }] });
   };
-  return { clock, changes, coordinator, appointment, store, put, network };
+  return { clock, changes, coordinator, appointment, store, put, network, providers };
 }
 
 describe('AutomaticChanges', () => {
@@ -186,6 +188,22 @@ describe('the coordinator', () => {
     assert.match(store.get(providerKeys.cookieHash)?.value ?? '', /two/);
   });
 
+  it('hears at once of a release that came while its watch was broken', async () => {
+    const { clock, coordinator, appointment, put, providers } = givenCoordinator();
+    const inSync = [A, B].map((uuid) => ({ uuid, incarnation: 1 }));
+    put(providerKeys.leader(SET), { v: 1, term: 1, leader: A, inSync, reason: '' });
+    const lease = { v: 1, term: 1, holder: A, incarnation: 1, nonce: 'x', released: false };
+    put(providerKeys.lease(SET), lease);
+    await coordinator.configure(topology);
+    await clock.advance(300);
+    assert.equal(appointment()?.term, 1);
+    for (const provider of providers) provider.breakWatches();
+    await clock.advance(1);
+    put(providerKeys.lease(SET), { ...lease, released: true });
+    await clock.advance(200);
+    assert.equal(appointment()?.term, 2);
+  });
+
   it('appoints another in place of a leader that lets its leases run out, though it can be reached', async () => {
     const { clock, coordinator, appointment, put } = givenCoordinator();
     const inSync = [A, B].map((uuid) => ({ uuid, incarnation: 1 }));
@@ -234,7 +252,8 @@ describe('the coordinator', () => {
   });
 
   for (const state of ['OperationError', 'ConfiguringRoles'] as const) {
-    it(`has an unhealthy leader hand over once it has heard of ${state}`, async () => {
+    const does = state === 'OperationError' ? 'has a leader hand over' : 'leaves a leader alone';
+    it(`${does} once it has heard of ${state}`, async () => {
       const { clock, coordinator, put, network } = givenCoordinator();
       const inSync = [A, B].map((uuid) => ({ uuid, incarnation: 1 }));
       put(providerKeys.leader(SET), { v: 1, term: 1, leader: B, inSync, reason: '' });
@@ -268,11 +287,65 @@ describe('the coordinator', () => {
         await clock.advance(TTL_MS / 2);
       }
       const [firstMs = Number.NaN] = heardMs;
-      const patienceMs = state === 'ConfiguringRoles' ? 2000 + TTL_MS : 0;
-      const lateMs = (askedMs ?? Number.NaN) - firstMs - patienceMs;
+      if (state === 'ConfiguringRoles') {
+        assert.deepEqual([heardMs.length > 10, askedMs], [true, undefined]);
+        return;
+      }
+      const lateMs = (askedMs ?? Number.NaN) - firstMs;
       assert.ok(lateMs < 100, `${lateMs} ms late`);
     });
   }
+
+  it('does nothing that was asked for before the state provider went away for long', async () => {
+    const { clock, coordinator, put, appointment, network, providers } = givenCoordinator();
+    network.listen(`${B}:2`, new Map());
+    const inSync = [{ uuid: B, incarnation: 1 }];
+    put(providerKeys.leader(SET), { v: 1, term: 1, leader: B, inSync, reason: '' });
+    const lease = { v: 1, term: 1, holder: B, incarnation: 1, nonce: 'x', released: true };
+    put(providerKeys.lease(SET), lease);
+    await coordinator.configure(topology);
+    await clock.advance(5000);
+    const force = { command: 'promote', stopped: [B] };
+    const body = { replicaSetUuid: SET, to: A, reason: 'asked for', force };
+    const promoted = coordinator.handlers().get('coordinator.promote')?.(body);
+    const refused = assert.rejects(Promise.resolve(promoted), { code: 'PROVIDER_UNAVAILABLE' });
+    for (const provider of providers) provider.faults.reach = 'refused';
+    await clock.advance(60_000);
+    for (const provider of providers) provider.faults.reach = 'ok';
+    await clock.advance(10_000);
+    await refused;
+    assert.deepEqual([coordinator.active, appointment()?.term], [true, 1]);
+  });
+
+  const X = '00000000-0000-4000-8000-0000000000ab';
+  const head = { v: 1, config: { version: 2, checksum: '' }, changeId: 'added' };
+
+  it('forgets no replica set that a config has added which it does not have yet', async () => {
+    const { clock, coordinator, put, store } = givenCoordinator();
+    put(providerKeys.configHead, head);
+    const inSync = [{ uuid: X, incarnation: 1 }];
+    put(providerKeys.leader(X), { v: 1, term: 1, leader: X, inSync, reason: '' });
+    await coordinator.configure(topology, 1);
+    await clock.advance(20_000);
+    assert.ok(coordinator.active);
+    assert.ok(store.get(providerKeys.leader(X)));
+    await coordinator.configure(topology, 2);
+    await clock.advance(1000);
+    assert.equal(store.get(providerKeys.leader(X)), undefined);
+  });
+
+  it('takes no instance for expelled that a config has added which it does not have yet', async () => {
+    const { clock, coordinator, put, appointment } = givenCoordinator();
+    put(providerKeys.configHead, head);
+    const inSync = [{ uuid: X, incarnation: 1 }];
+    put(providerKeys.leader(SET), { v: 1, term: 1, leader: X, inSync, reason: '' });
+    await coordinator.configure(topology, 1);
+    await clock.advance(20_000);
+    assert.equal(appointment()?.leader, X);
+    await coordinator.configure(topology, 2);
+    await clock.advance(5000);
+    assert.notEqual(appointment()?.leader, X);
+  });
 
   it('does nothing where another cluster is, and says so [FO-34]', async () => {
     const { clock, coordinator, store, appointment, put } = givenCoordinator('one');

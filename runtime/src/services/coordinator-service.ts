@@ -16,7 +16,7 @@ import type { InternalHandler, InternalHandlers, Peers } from '../ports/peers.ts
 import type { ProviderChange, StateProvider } from '../ports/state-provider.ts';
 import { AutomaticChanges } from './automatic-changes.ts';
 import { CoordinatorLockKeeper } from './coordinator-lock.ts';
-import { CoordinatorSession } from './coordinator-session.ts';
+import { type CoordinatedConfig, CoordinatorSession } from './coordinator-session.ts';
 import { Exclusive } from './exclusive.ts';
 import type { KnownLeader } from './leadership-engine.ts';
 import { ProviderCheck } from './provider-check.ts';
@@ -78,7 +78,7 @@ const releasedSchema = z.object({ released: z.literal(true) });
 export class CoordinatorService {
   readonly #options: CoordinatorServiceOptions;
   readonly #configuring = new Exclusive();
-  #topology: Topology | undefined;
+  #config: CoordinatedConfig | undefined;
   readonly #changes: AutomaticChanges;
   #running: Running | undefined;
 
@@ -111,9 +111,9 @@ export class CoordinatorService {
     ]);
   }
 
-  configure(topology: Topology): Promise<void> {
+  configure(topology: Topology, configVersion = 0): Promise<void> {
     return this.#configuring.run(async () => {
-      this.#topology = topology;
+      this.#config = { topology, configVersion };
       const config = this.#wanted(topology);
       const { fencing_ttl: ttl, check_cookie_hash: isChecked } = topology.failover;
       // The rest is read anew in each round (FO-46).
@@ -214,7 +214,7 @@ export class CoordinatorService {
     const { clock } = this.#options;
     const { session, wakeUp, ttlMs } = running;
     let next = { atMs: clock.monotonicMs(), isIdle: false };
-    while (!signal.aborted && this.#topology !== undefined) {
+    while (!signal.aborted && this.#config !== undefined) {
       const nowMs = clock.monotonicMs();
       const isFull = running.isDue || nowMs >= next.atMs || session.untilExpiryMs(nowMs) <= 0;
       running.isDue = false;
@@ -222,7 +222,7 @@ export class CoordinatorService {
         await wakeUp.sleep(lockPeriodMs(running, nowMs), signal);
         continue;
       }
-      const isQuiet = await this.#round(running, this.#topology, isFull, signal);
+      const isQuiet = await this.#round(running, this.#config, isFull, signal);
       const endMs = clock.monotonicMs();
       if (!isQuiet) next = { atMs: endMs + BUSY_PERIOD * ttlMs, isIdle: false };
       else if (isFull) next = { atMs: endMs + IDLE_PERIOD * ttlMs, isIdle: true };
@@ -235,12 +235,12 @@ export class CoordinatorService {
   /** False when there is more to do soon. */
   async #round(
     running: Running,
-    topology: Topology,
+    config: CoordinatedConfig,
     isFull: boolean,
     signal: AbortSignal,
   ): Promise<boolean> {
     try {
-      const isQuiet = await running.session.round(topology, isFull, signal);
+      const isQuiet = await running.session.round(config, isFull, signal);
       running.trouble = undefined;
       return isQuiet;
     } catch (error) {
@@ -269,7 +269,8 @@ export class CoordinatorService {
       try {
         const options = { timeoutMs: ttlMs / 3, signal };
         const { revision, entries } = await provider.list(prefix, options);
-        onSeen(entries);
+        // Among them may be what has happened since the last watch broke.
+        onChanges(entries);
         await provider.watch(prefix, revision + 1, onChanges, signal);
       } catch (error) {
         if (!isProviderTrouble(error)) throw error;

@@ -13,6 +13,7 @@ import {
   type Decision,
   planAppointments,
   type ReplicaSetSnapshot,
+  reliesOnMembers,
 } from '../core/failover/appointments.ts';
 import type { PromiseReport } from '../core/failover/candidate.ts';
 import { type Standing, standings } from '../core/failover/candidate-order.ts';
@@ -21,9 +22,9 @@ import { type Lapses, NO_LAPSES, noteLapse } from '../core/failover/lapses.ts';
 import { addressOf, candidateOf, leaderOrder } from '../core/failover/leader-order.ts';
 import {
   judgeRecord,
-  OBSERVER_PATIENCE,
   type Observation,
   observe,
+  patienceMs,
   versionOf,
 } from '../core/failover/lease-observer.ts';
 import type { Clock } from '../foundation/clock.ts';
@@ -61,10 +62,17 @@ export interface CoordinatorSessionOptions {
   readonly onUnhealthy: () => void;
 }
 
+/** What the coordinator was configured with; a newer config may have been committed without this instance. */
+export interface CoordinatedConfig {
+  readonly topology: Topology;
+  readonly configVersion: number;
+}
+
 /** A lease record, and since when this instance has seen it as it is. */
 interface Observed {
   readonly revision: number;
   readonly observation: Observation;
+  readonly patienceMs: number;
 }
 
 /** A refused promise names a higher term; so often it is asked for again within one round. */
@@ -80,7 +88,6 @@ export class CoordinatorSession {
   readonly #handovers: VoluntaryHandovers;
   readonly #promotions: ManualPromotions;
   readonly #owner: ProviderOwner;
-  #failoverTimeoutMs = 0;
   /** In the last round the state provider did not answer. */
   #hasMissed = false;
 
@@ -92,7 +99,7 @@ export class CoordinatorSession {
     });
     this.#handovers = new VoluntaryHandovers({
       ...options,
-      healthOf: (uuid) => this.#healthOf(uuid),
+      healthOf: (uuid) => this.#probes.healthOf(uuid),
     });
     this.#promotions = new ManualPromotions(options);
     this.#owner = new ProviderOwner(options);
@@ -116,7 +123,11 @@ export class CoordinatorSession {
    * One round; throws what the provider throws. When not full it only keeps the lock. True when there is nothing to do
    * until a lease expires or something else happens.
    */
-  async round(topology: Topology, isFull: boolean, signal: AbortSignal): Promise<boolean> {
+  async round(
+    { topology, configVersion }: CoordinatedConfig,
+    isFull: boolean,
+    signal: AbortSignal,
+  ): Promise<boolean> {
     const { lock, identity: own } = this.#options;
     const wasActive = lock.compare() !== undefined;
     let hasMissed = this.#hasMissed;
@@ -130,9 +141,8 @@ export class CoordinatorSession {
     this.#goOn(hasMissed);
     if (lock.compare() === undefined) this.close();
     if (lock.compare() === undefined || (wasActive && !isFull)) return true;
-    const view = await readView(this.#options, signal);
+    const view = await readView(this.#options, configVersion, signal);
     if (!(await this.#owner.isUs(topology, view, signal))) return true;
-    this.#failoverTimeoutMs = topology.failover.failover_timeout * 1000;
     this.#probes.start(topology, signal);
     const uuids = Object.keys(topology.replicasets).sort();
     const outcomes = await Promise.all(
@@ -154,10 +164,11 @@ export class CoordinatorSession {
       const uuid = key.slice(providerKeys.leases.length);
       const known = this.#observed.get(uuid);
       if (value === null || (known?.revision ?? 0) >= revision) continue;
-      const { nonce } = parseRecord({ key, value, revision }, leaseSchema);
-      const version = versionOf({ nonce }, revision);
+      const lease = parseRecord({ key, value, revision }, leaseSchema);
+      const version = versionOf(lease, revision);
       this.#observed.set(uuid, {
         revision,
+        patienceMs: patienceMs(lease, this.#options.ttlMs),
         observation: observe(known?.observation, version, nowMs),
       });
     }
@@ -165,9 +176,9 @@ export class CoordinatorSession {
 
   /** Until the first lease expires that is not renewed; not above 0 when one has. */
   untilExpiryMs(nowMs: number): number {
-    const patienceMs = OBSERVER_PATIENCE * this.#options.ttlMs;
-    const since = [...this.#observed.values()].map(({ observation }) => observation.sinceMs);
-    return Math.min(...since) + patienceMs - nowMs;
+    const observed = [...this.#observed.values()];
+    const ends = observed.map(({ observation, patienceMs }) => observation.sinceMs + patienceMs);
+    return Math.min(...ends) - nowMs;
   }
 
   async #decide(
@@ -209,12 +220,8 @@ export class CoordinatorSession {
     const leaders = [...view.leaders].flatMap(([other, { record }]) =>
       other === uuid ? [] : (candidateOf(topology, record.leader) ?? []),
     );
-    const healthOf = (member: string): Health => this.#healthOf(member);
+    const healthOf = (member: string): Health => this.#probes.healthOf(member);
     return standings(members, healthOf, topology.failover, leaders);
-  }
-
-  #healthOf(uuid: string): Health {
-    return this.#probes.healthOf(uuid, this.#failoverTimeoutMs);
   }
 
   #plan(snapshot: ReplicaSetSnapshot): Decision | undefined {
@@ -235,7 +242,7 @@ export class CoordinatorSession {
     const { clock, ttlMs } = this.#options;
     const nowMs = clock.monotonicMs();
     const observation = observe(this.#observed.get(uuid)?.observation, version, nowMs);
-    this.#observed.set(uuid, { revision, observation });
+    this.#observed.set(uuid, { revision, observation, patienceMs: patienceMs(lease, ttlMs) });
     const verdict = judgeRecord(observation, lease, ttlMs, nowMs);
     const known = this.#lapses.get(uuid) ?? NO_LAPSES;
     const lapses = noteLapse(known, { appointment, lease }, verdict);
@@ -314,15 +321,22 @@ export class CoordinatorSession {
   ): Promise<boolean> {
     const { random, logger } = this.#options;
     const { appointment, replicaSetUuid: uuid } = decision;
+    const config = reliesOnMembers(decision.reason) ? view.newestConfig : [];
+    if (config === undefined) {
+      logger.info({ replicaSetUuid: uuid }, 'no leader is appointed without the newest config');
+      return false;
+    }
     const lease: Lease = {
       ...{ v: 1, term: appointment.term, holder: appointment.leader, incarnation: 0 },
       nonce: random.uuid(),
       released: false,
+      ttlMs: this.#options.ttlMs,
     };
     const revision = await this.#options.lock.transact(
       [
         { key: providerKeys.leader(uuid), revision: view.leaders.get(uuid)?.revision ?? 0 },
         { key: providerKeys.lease(uuid), revision: view.leases.get(uuid)?.revision ?? 0 },
+        ...config,
       ],
       [
         { kind: 'put', key: providerKeys.leader(uuid), value: JSON.stringify(appointment) },
@@ -350,6 +364,8 @@ export class CoordinatorSession {
     for (const uuid of this.#observed.keys()) {
       if (topology.replicasets[uuid] === undefined) this.#observed.delete(uuid);
     }
+    // Those of a config that this coordinator does not have yet are new, not removed.
+    if (view.newestConfig === undefined) return;
     const known = new Set([...view.leaders.keys(), ...view.leases.keys()]);
     const removed = [...known].filter((uuid) => topology.replicasets[uuid] === undefined);
     for (const uuid of removed) {
@@ -359,7 +375,7 @@ export class CoordinatorSession {
       this.#reasons.delete(uuid);
       this.#handovers.forget(uuid);
       await this.#options.lock.transact(
-        [],
+        view.newestConfig,
         [
           { kind: 'delete', key: providerKeys.leader(uuid) },
           { kind: 'delete', key: providerKeys.lease(uuid) },

@@ -11,7 +11,12 @@ import {
   seatSchema,
 } from '../contract/provider-records.ts';
 
-import type { ProviderEntry, ProviderListing, StateProvider } from '../ports/state-provider.ts';
+import type {
+  ProviderCompare,
+  ProviderEntry,
+  ProviderListing,
+  StateProvider,
+} from '../ports/state-provider.ts';
 
 import { parseRecord } from './stored-records.ts';
 
@@ -24,7 +29,15 @@ export interface View {
   readonly leaders: ReadonlyMap<string, Stored<Appointment>>;
   readonly leases: ReadonlyMap<string, Stored<Lease>>;
   readonly identity: ProviderEntry | undefined;
+  /**
+   * What a transaction has to compare that relies on who the members are. Undefined when a config is committed that is
+   * newer than the coordinator's.
+   */
+  readonly newestConfig: readonly ProviderCompare[] | undefined;
 }
+
+/** A part of `configHeadSchema`. */
+const headSchema = z.object({ config: z.object({ version: z.int() }) });
 
 /** What an instance answers that was asked to promise a term. */
 export const promiseReportSchema = z.object({
@@ -38,16 +51,21 @@ export const promiseReportSchema = z.object({
 
 export async function readView(
   from: { readonly provider: StateProvider; readonly ttlMs: number },
+  configVersion: number,
   signal: AbortSignal,
 ): Promise<View> {
   const { provider, ttlMs } = from;
   const options = { timeoutMs: ttlMs / 3, signal };
-  const { leaders, leases, identity } = providerKeys;
-  const listing = await provider.list([leaders, leases, identity], options);
+  const { leaders, leases, identity, configHead: key } = providerKeys;
+  const listing = await provider.list([leaders, leases, identity, key], options);
+  const head = listing.entries.find((entry) => entry.key === key);
+  const isNewest =
+    head === undefined || parseRecord(head, headSchema).config.version <= configVersion;
   return {
     leaders: byReplicaSet(listing, leaders, appointmentSchema),
     leases: byReplicaSet(listing, leases, leaseSchema),
-    identity: listing.entries.find(({ key }) => key === identity),
+    identity: listing.entries.find((entry) => entry.key === identity),
+    newestConfig: isNewest ? [{ key, revision: head?.revision ?? 0 }] : undefined,
   };
 }
 

@@ -8,6 +8,8 @@ import type {
 } from '../contract/instance-status.ts';
 import type { RebalancerView } from '../contract/sharding.ts';
 import { versionOf } from '../core/config/apply-patch.ts';
+import { topologyOf } from '../core/config/read-sections.ts';
+import { clusterIssues } from '../core/issues/cluster-issues.ts';
 import type { InstanceOptions } from '../core/options/instance-options.ts';
 import type { BucketService } from './bucket-service.ts';
 import type { ConfigService } from './config-service.ts';
@@ -41,6 +43,7 @@ export interface DescribedInstance {
 export async function describeInstance(instance: DescribedInstance): Promise<InstanceStatus> {
   const { options, identity, lifecycle, config, roles, replicaSet } = instance;
   const own = replicaSet?.replicaSetUuid ?? options.replicaSetUuid;
+  const membership = instance.membership.view();
   return {
     name: options.instanceName,
     uuid: identity.uuid,
@@ -58,10 +61,23 @@ export async function describeInstance(instance: DescribedInstance): Promise<Ins
     replicaSet: replicaSet === undefined ? null : describeReplicaSet(replicaSet),
     ...describeFailover(replicaSet),
     roles: [...roles.runningRoles],
-    issues: [...config.issues(), ...(replicaSet?.issues() ?? [])],
+    issues: issuesOf(instance, membership),
     rebalancers: replicaSet?.rebalancer.views() ?? [],
-    membership: instance.membership.view(),
+    membership,
   };
+}
+
+function issuesOf(
+  { config, roles, replicaSet }: DescribedInstance,
+  membership: readonly GossipView[],
+): Issue[] {
+  const storage = replicaSet?.storage.figures();
+  return [
+    ...config.issues(),
+    ...roles.issues(),
+    ...(replicaSet?.issues() ?? []),
+    ...clusterIssues({ topology: topologyOf(config.active), membership, storage }),
+  ];
 }
 
 function describeFailover(

@@ -12,7 +12,7 @@ import { type Position, positionSchema } from '../contract/instance-status.ts';
 import { comparePositions } from '../core/failover/seats.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
-import type { Peers } from '../ports/peers.ts';
+import { PeerError, type Peers } from '../ports/peers.ts';
 import type { KnownLeader, TakeRequest } from './leadership-engine.ts';
 import type { ReplicaSetStorage } from './replica-set-storage.ts';
 
@@ -23,6 +23,8 @@ export interface EventualHandoverOptions {
   readonly peers: Peers;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** `give-up`: this instance leads no more unless the successor is known not to. Left out: it leads on. */
+  readonly inDoubt?: 'give-up';
 }
 
 interface Successor {
@@ -102,6 +104,10 @@ export class EventualHandover {
         await peers.call(successor.address, 'leadership.take', body, options),
       );
     } catch (error) {
+      const isInDoubt = error instanceof PeerError && error.kind === 'unknown';
+      if (isInDoubt && this.#options.inDoubt === 'give-up') {
+        return { uuid: successor.uuid, term: given.term };
+      }
       const { promisedTerm } = await this.#report(successor);
       if (promisedTerm > given.term) return { uuid: successor.uuid, term: promisedTerm };
       throw error;

@@ -322,6 +322,8 @@ export class EventualLeadership implements LeadershipEngine {
     // Gossip tells of it later.
     this.#view.follow(taken);
     if (this.#own.led?.term === led.term) this.#own.end();
+    // For the next time that it leads.
+    this.#options.storage.thaw();
     this.#evaluate();
   }
 

@@ -11,8 +11,10 @@ import { type Issue, positionSchema } from '../contract/instance-status.ts';
 import type { Seat } from '../contract/provider-records.ts';
 import { ClusterError } from '../core/errors.ts';
 import type { PromiseReport } from '../core/failover/candidate.ts';
+import { hasLedLast, type MemberReport } from '../core/failover/configured-leader.ts';
 import { effectiveMode, engineKey, type FailoverMode } from '../core/failover/effective-mode.ts';
 import { comparePositions } from '../core/failover/seats.ts';
+import { BEFORE_ALL } from '../core/replication/term-history.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
 import type { Random } from '../foundation/random.ts';
@@ -48,10 +50,16 @@ export interface FailoverServiceOptions {
   readonly disk: Disk;
   readonly peers: Peers;
   readonly storage: ReplicaSetStorage;
+  /** Could it serve at once if it led? Left out: yes. */
+  readonly isReady?: () => boolean;
   /** Left out: never paused from outside. */
   readonly changes?: AutomaticChanges;
   /** What gossip tells; mode `eventual` needs it, and `raft` to know the leaders of other sets. */
   readonly membership?: Membership | undefined;
+  /** There may be a newer config than the one that is applied; left out: never. */
+  readonly isConfigOld?: ((applied: Topology) => boolean) | undefined;
+  /** Of the config that is active; left out: 0. */
+  readonly configVersion?: (() => number) | undefined;
   /** A client of its own, with the cluster's prefix; this service closes it. */
   readonly openProvider: (config: StateProviderConfig) => StateProvider;
   /** What renews leases beside the main loop; left out: the main loop does it. */
@@ -119,7 +127,7 @@ export class FailoverService implements LeadershipPort {
 
   async open(): Promise<void> {
     this.#file = await InSyncFile.open(this.#options.disk);
-    this.#forced = await ForcedPromotions.open(this.#options.disk);
+    this.#forced = await ForcedPromotions.open(this.#options.disk, this.#file.last);
     this.#raft = await RaftFile.open(this.#options.disk);
     await this.#grants.open();
   }
@@ -237,7 +245,7 @@ export class FailoverService implements LeadershipPort {
   ): LeadershipEngine {
     const { membership } = this.#options;
     if (mode === 'raft') return new RaftLeadership({ ...shared, membership });
-    if (mode !== 'eventual') return new DisabledLeadership(shared);
+    if (mode !== 'eventual') return new DisabledLeadership({ ...shared, membership });
     if (membership !== undefined) return new EventualLeadership({ ...shared, membership });
     throw new ClusterError('INTERNAL', {
       message: 'mode eventual needs gossip, and there is none',
@@ -274,7 +282,8 @@ export class FailoverService implements LeadershipPort {
     );
     const last = this.#file?.last;
     return {
-      position,
+      // With rows that are no state that ever was it could not lead.
+      position: this.#options.storage.progress().isComplete ? position : BEFORE_ALL,
       promisedTerm,
       logIncarnation,
       ...(last === undefined
@@ -297,13 +306,22 @@ export class FailoverService implements LeadershipPort {
     return {};
   }
 
-  async #report(body: unknown): Promise<SeatReport> {
+  async #report(body: unknown): Promise<MemberReport & SeatReport> {
     const { replicaSetUuid, probe } = parseBody(body, reportRequestSchema);
     this.#assertOwn(replicaSetUuid);
     if (probe) await this.#running?.engine.probe?.();
-    const { position, promisedTerm, logIncarnation } = this.#options.storage.report();
-    const seat = { uuid: this.#options.identity.uuid, incarnation: logIncarnation };
-    return { seat, position, promisedTerm };
+    const { identity, storage } = this.#options;
+    const { position, promisedTerm, logIncarnation } = storage.report();
+    const seat = { uuid: identity.uuid, incarnation: logIncarnation };
+    const current = this.current();
+    const { isComplete } = storage.progress();
+    const ledLast = isComplete && hasLedLast(this.#file?.last, seat, promisedTerm);
+    const leads = current.kind === 'leader' ? { leads: current.term } : {};
+    const isReady = this.#options.isReady?.() ?? true;
+    // As in a promise: in the middle of a join it has nothing that could lead.
+    const rows = isComplete ? position : BEFORE_ALL;
+    const configVersion = this.#options.configVersion?.() ?? 0;
+    return { seat, position: rows, promisedTerm, ledLast, isReady, configVersion, ...leads };
   }
 
   /** A lease is prepared once this instance has all rows of the leader. */

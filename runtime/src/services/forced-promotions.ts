@@ -19,14 +19,18 @@ const NAME = /^forced-\d+\.json$/;
 
 export class ForcedPromotions {
   readonly #disk: Disk;
+  /** Known before this start: if it has no file, somebody has removed that. */
+  readonly #knownTerm: number | undefined;
   #records: readonly ForcedRecord[] = [];
 
-  private constructor(disk: Disk) {
+  private constructor(disk: Disk, knownTerm: number | undefined) {
     this.#disk = disk;
+    this.#knownTerm = knownTerm;
   }
 
-  static async open(disk: Disk): Promise<ForcedPromotions> {
-    const opened = new ForcedPromotions(disk);
+  /** `last`: the newest appointment that the process before knew of. */
+  static async open(disk: Disk, last: Appointment | undefined): Promise<ForcedPromotions> {
+    const opened = new ForcedPromotions(disk, last?.forced?.term);
     const names = (await disk.list(FOLDER)).filter((name) => NAME.test(name));
     for (const name of names) {
       const bytes = await disk.read(`${FOLDER}/${name}`);
@@ -37,7 +41,7 @@ export class ForcedPromotions {
   }
 
   async learn({ leader, forced }: Appointment): Promise<void> {
-    if (forced === undefined) return;
+    if (forced === undefined || forced.term === this.#knownTerm) return;
     if (this.#records.some((record) => record.forced.term === forced.term)) return;
     const record: ForcedRecord = { v: 1, leader, forced };
     this.#records = [...this.#records, record];

@@ -67,7 +67,14 @@ function slowLater(disk: Disk, path: string, clock: Clock): Disk {
 /** Three instances with equal logs, of which A leads; B's log has the incarnation that is given. */
 async function givenLeader(
   logIncarnationOfB: number,
-  { hasForgotten = false, diskOfB = (disk: Disk, _clock: Clock) => disk } = {},
+  {
+    hasForgotten = false,
+    diskOfB = (disk: Disk, _clock: Clock) => disk,
+    acknowledged = { term: 0, sequence: 0 },
+    unready = [] as readonly string[],
+    lost = '',
+    config = topology,
+  } = {},
 ) {
   const clock = new SimulatedClock();
   const random = new SeededRandom(1);
@@ -89,6 +96,7 @@ async function givenLeader(
     ],
   });
   const network = new SimulatedNetwork({ clock, random });
+  const steps: string[] = [];
   const start = async (uuid: string, logIncarnation: number): Promise<FailoverService> => {
     const report: StorageReport = {
       ...{ position: { term: 1, sequence: 7 }, promisedTerm: 1, logIncarnation },
@@ -102,19 +110,37 @@ async function givenLeader(
       disk: uuid === B ? diskOfB(disk, clock) : disk,
       storage: {
         report: () => report,
-        progress: () => ({ acknowledged: { term: 0, sequence: 0 }, isComplete: true }),
+        progress: () => ({ acknowledged, isComplete: true }),
         seenTerm: () => report.promisedTerm,
         promise: async () => report,
-        freeze: async () => report.position,
+        freeze: async () => {
+          steps.push('freeze');
+          return report.position;
+        },
         thaw: () => undefined,
       },
+      isReady: () => !unready.includes(uuid),
       openProvider: () => providerOf(uuid),
       onHeld: () => undefined,
       onFatal: (_name, error) => assert.fail(String(error)),
     });
     await failover.open();
-    await failover.configure(topology);
-    network.listen(`${uuid}:1`, failover.handlers());
+    await failover.configure(config);
+    const handlers = new Map(failover.handlers());
+    const prepare = handlers.get('leadership.prepare') ?? assert.fail();
+    handlers.set('leadership.prepare', (...question) => {
+      steps.push('prepare');
+      return prepare(...question);
+    });
+    const answer = handlers.get(lost);
+    if (uuid === B && answer !== undefined) {
+      let asked = 0;
+      handlers.set(lost, async (question) => {
+        if (asked++ === 0) await clock.sleep(1000);
+        return answer(question);
+      });
+    }
+    network.listen(`${uuid}:1`, handlers);
     return failover;
   };
   const first = start(A, 1);
@@ -123,7 +149,7 @@ async function givenLeader(
   await clock.advance(100);
   const [leader, other, member] = await Promise.all([first, second, third]);
   assert.equal(leader.current().kind, 'leader');
-  return { clock, leader, other, member, providerOf };
+  return { clock, leader, other, member, providerOf, steps };
 }
 
 describe('a planned handover', () => {
@@ -133,6 +159,19 @@ describe('a planned handover', () => {
     await clock.advance(100);
     assert.deepEqual(await outcome, { uuid: B, term: 2 });
   });
+
+  for (const [sequence, steps] of [
+    [7, ['prepare', 'freeze']],
+    [6, ['prepare', 'freeze', 'prepare']],
+  ] as const) {
+    it(`asks ${steps.length === 2 ? 'nothing' : 'again'} while writes wait when row ${sequence} of 7 is known to be everywhere`, async () => {
+      const given = await givenLeader(1, { acknowledged: { term: 1, sequence } });
+      const outcome = given.leader.handover(undefined, 'asked for');
+      await given.clock.advance(100);
+      assert.deepEqual(await outcome, { uuid: B, term: 2 });
+      assert.deepEqual(given.steps, steps);
+    });
+  }
 
   it('needs nothing of the state provider after its transaction, and the lease counts from before it', async () => {
     const { clock, leader, other, providerOf } = await givenLeader(1);
@@ -172,6 +211,59 @@ describe('a planned handover', () => {
     for (const each of [leader, other]) assert.deepEqual(each.leaderOf(SET), { uuid: A, term: 3 });
     assert.equal(leader.current().kind, 'leader');
   });
+
+  it('goes to the preferred zone first', async () => {
+    const config = topologySchema.parse({
+      ...topology,
+      servers: Object.fromEntries(
+        Object.entries(topology.servers).map(([uuid, server]) => [
+          uuid,
+          { ...(server as object), zone: uuid === B ? 'two' : 'one' },
+        ]),
+      ),
+      failover: { ...topology.failover, preferred_zone: 'one' },
+    });
+    const { clock, leader } = await givenLeader(1, { config });
+    const outcome = leader.handover(undefined, 'asked for');
+    await clock.advance(100);
+    assert.deepEqual(await outcome, { uuid: C, term: 2 });
+  });
+
+  it('goes to another one than an instance that stops too', async () => {
+    const { clock, leader, other, steps } = await givenLeader(1);
+    const closed = other.close();
+    await clock.advance(100);
+    await closed;
+    const outcome = leader.handover(undefined, 'the leader stops');
+    await clock.advance(100);
+    assert.deepEqual(await outcome, { uuid: C, term: 2 });
+    // No write waits while B is asked.
+    assert.deepEqual(steps.slice(0, 3), ['prepare', 'prepare', 'freeze']);
+  });
+
+  for (const lost of ['leadership.report', 'leadership.prepare']) {
+    it(`asks again when the only successor did not answer ${lost} in time`, async () => {
+      const acknowledged = { term: 1, sequence: 7 };
+      const { clock, leader, steps } = await givenLeader(1, { lost, acknowledged });
+      const outcome = leader.handover(B, 'asked for');
+      await clock.advance(400);
+      assert.deepEqual(await outcome, { uuid: B, term: 2 });
+      // No write waits for the late answer.
+      assert.deepEqual(steps, ['prepare', 'freeze']);
+    });
+  }
+
+  for (const [unready, successor] of [
+    [[B], C],
+    [[B, C], B],
+  ] as const) {
+    it(`goes to one whose roles run, if there is one beside ${unready.length} whose do not`, async () => {
+      const { clock, leader } = await givenLeader(1, { unready });
+      const outcome = leader.handover(undefined, 'asked for');
+      await clock.advance(100);
+      assert.deepEqual(await outcome, { uuid: successor, term: 2 });
+    });
+  }
 
   it('waits for no disk of the successor that has the in-sync members already', async () => {
     const diskOfB = (disk: Disk, clock: Clock): Disk => slowLater(disk, 'in-sync.json', clock);

@@ -18,8 +18,9 @@ import {
   seatSchema,
 } from '../contract/provider-records.ts';
 import { ClusterError } from '../core/errors.ts';
+import type { Candidate } from '../core/failover/candidate.ts';
 import { addressOf, leaderOrder } from '../core/failover/leader-order.ts';
-import { sameSeat } from '../core/failover/seats.ts';
+import { comparePositions, sameSeat } from '../core/failover/seats.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
 import type { Random } from '../foundation/random.ts';
@@ -63,11 +64,15 @@ interface Successor {
   readonly promisedTerm: number;
 }
 
+type EarlyAnswer = (position: Position) => Prepared | undefined;
+
 /** What an instance answers to `leadership.report`: how far its log is, and which seat that log may have. */
 export const seatReportSchema = z.object({
   seat: seatSchema,
   position: positionSchema,
   promisedTerm: z.int(),
+  /** Its roles run, so that it can serve as soon as it leads. */
+  isReady: z.boolean().default(true),
 });
 export type SeatReport = z.infer<typeof seatReportSchema>;
 
@@ -91,6 +96,9 @@ interface Prepared {
 }
 
 const POLL_MS = 20;
+/** So long writes may wait for a successor; one that is in sync is behind for less. */
+const FROZEN_LIMIT_MS = 1000;
+const NO_ROWS: Position = { term: 0, sequence: 0 };
 
 export class HandoverProtocol {
   readonly #options: HandoverOptions;
@@ -102,6 +110,7 @@ export class HandoverProtocol {
 
   async run(topology: Topology, request: HandoverRequest): Promise<KnownLeader> {
     const { lease, clock, storage } = this.#options;
+    const { signal } = request;
     if (lease.deadlineMs() <= clock.monotonicMs()) throw new ClusterError('NOT_LEADER');
     if (this.#running) {
       throw new ClusterError('STATE_FORBIDS', { message: 'A handover is under way already.' });
@@ -109,12 +118,10 @@ export class HandoverProtocol {
     this.#running = true;
     let frozen = false;
     try {
-      const successor = await this.#findSuccessor(topology, request);
-      // Now, as it takes some time, and no write waits for it yet.
-      await lease.recall();
+      const [successor, early] = await this.#findSuccessor(topology, request);
       frozen = true;
       const position = await storage.freeze();
-      const prepared = await this.#prepare(successor, position, request.signal);
+      const prepared = early(position) ?? (await this.#prepare(successor, position, signal));
       return await this.#move(successor, prepared, request);
     } finally {
       // Here nothing was sent, or this instance leads no more, or it has written the old record since.
@@ -123,25 +130,19 @@ export class HandoverProtocol {
     }
   }
 
-  async #findSuccessor(topology: Topology, request: HandoverRequest): Promise<Successor> {
-    const { replicaSetUuid, identity, inSync } = this.#options;
-    const seats = inSync.stored?.appointment.inSync ?? [];
-    const members = leaderOrder(topology, replicaSetUuid).filter(
-      ({ uuid }) => uuid !== identity.uuid,
-    );
-    const told = members.flatMap(({ uuid }) => addressOf(topology, uuid) ?? []);
-    const candidates = members.filter(
-      ({ uuid, electable, disabled }) =>
-        (request.target === undefined ? electable : uuid === request.target) && !disabled,
-    );
-    for (const { uuid } of candidates) {
-      const seat = seats.find((other) => other.uuid === uuid);
-      const address = addressOf(topology, uuid);
-      if (seat === undefined || address === undefined) continue;
-      const report = await this.#report(address, request.signal);
-      // One that has lost its seat would not begin the term, however far its log is.
-      if (report === undefined || !sameSeat(report.seat, seat)) continue;
-      return { seat, address, told, promisedTerm: report.promisedTerm };
+  /** The first that would take the lease: one that is about to stop has all rows, and would not. */
+  async #findSuccessor(
+    topology: Topology,
+    request: HandoverRequest,
+  ): Promise<readonly [Successor, EarlyAnswer]> {
+    // Twice, as an answer may be lost or late; no write waits yet.
+    for (let round = 0; round < 2; round++) {
+      for await (const successor of this.#successors(topology, request)) {
+        // Now, as it takes some time.
+        await this.#options.lease.recall();
+        const early = await this.#prepareEarly(successor, request.signal);
+        if (early !== undefined) return [successor, early];
+      }
     }
     const wanted = request.target === undefined ? 'No instance' : `Instance ${request.target}`;
     throw new ClusterError('STATE_FORBIDS', {
@@ -149,12 +150,69 @@ export class HandoverProtocol {
     });
   }
 
+  /** Most wanted first; those whose roles do not run come last. */
+  async *#successors(topology: Topology, request: HandoverRequest): AsyncGenerator<Successor> {
+    const { replicaSetUuid, identity, inSync } = this.#options;
+    const unready: Successor[] = [];
+    const seats = inSync.stored?.appointment.inSync ?? [];
+    const members = leaderOrder(topology, replicaSetUuid).filter(
+      ({ uuid }) => uuid !== identity.uuid,
+    );
+    const told = members.flatMap(({ uuid }) => addressOf(topology, uuid) ?? []);
+    const { preferred_zone: preferred } = topology.failover;
+    const isOutside = ({ zone }: Candidate): boolean =>
+      preferred !== undefined && zone !== preferred;
+    const candidates = members
+      .filter(
+        ({ uuid, electable, disabled }) =>
+          (request.target === undefined ? electable : uuid === request.target) && !disabled,
+      )
+      .toSorted((a, b) => Number(isOutside(a)) - Number(isOutside(b)));
+    for (const { uuid } of candidates) {
+      const seat = seats.find((other) => other.uuid === uuid);
+      const address = addressOf(topology, uuid);
+      if (seat === undefined || address === undefined) continue;
+      const report = await this.#report(address, request.signal);
+      // One that has lost its seat would not begin the term, however far its log is.
+      if (report === undefined || !sameSeat(report.seat, seat)) continue;
+      const successor = { seat, address, told, promisedTerm: report.promisedTerm };
+      if (report.isReady) yield successor;
+      else unready.push(successor);
+    }
+    yield* unready;
+  }
+
+  /**
+   * Undefined when it would not take the lease. Its answer counts if soon afterwards every in-sync member is known to have
+   * all rows: nobody has to ask then.
+   */
+  async #prepareEarly(
+    { address, seat, promisedTerm }: Successor,
+    signal: AbortSignal,
+  ): Promise<EarlyAnswer | undefined> {
+    const { clock, ttlMs, storage } = this.#options;
+    const term = this.#nextTerm(promisedTerm);
+    const askedMs = clock.monotonicMs();
+    const report = await this.#askToPrepare(address, { term, position: NO_ROWS }, signal);
+    if (report?.lease === undefined || !sameSeat(report.seat, seat)) return undefined;
+    const { lease } = report;
+    return (position) => {
+      const isFresh = clock.monotonicMs() - askedMs < ttlMs / 4;
+      const isEverywhere = comparePositions(storage.progress().acknowledged, position) >= 0;
+      return isFresh && isEverywhere ? { term, lease } : undefined;
+    };
+  }
+
+  #nextTerm(promisedTerm: number): number {
+    return Math.max(this.#options.lease.term ?? 0, promisedTerm) + 1;
+  }
+
   /** Until the successor has all rows. Its lease counts from its last answer, so the transaction has to follow at once. */
   async #prepare(successor: Successor, position: Position, signal: AbortSignal): Promise<Prepared> {
-    const { clock, ttlMs, lease } = this.#options;
+    const { clock } = this.#options;
     const { address, promisedTerm } = successor;
-    const term = Math.max(lease.term ?? 0, promisedTerm) + 1;
-    const endMs = clock.monotonicMs() + 1.5 * ttlMs;
+    const term = this.#nextTerm(promisedTerm);
+    const endMs = clock.monotonicMs() + FROZEN_LIMIT_MS;
     while (clock.monotonicMs() < endMs && !signal.aborted) {
       const report = await this.#askToPrepare(address, { term, position }, signal);
       if (report !== undefined && !sameSeat(report.seat, successor.seat)) break;
@@ -207,11 +265,11 @@ export class HandoverProtocol {
       readonly signal: AbortSignal;
     },
   ): Promise<KnownLeader> {
-    const { provider, lease, leaders, replicaSetUuid, ttlMs } = this.#options;
+    const { provider, clock, lease, leaders, replicaSetUuid, ttlMs } = this.#options;
     const { signal } = successor;
     const { term, leader } = appointment;
     const record: Lease = {
-      ...{ v: 1, term, holder: leader, released: false },
+      ...{ v: 1, term, holder: leader, released: false, ttlMs },
       ...successor.lease,
     };
     const keys = {
@@ -238,6 +296,8 @@ export class HandoverProtocol {
         const toTell = { ...stored, replicaSetUuid, nonce: successor.lease.nonce };
         const how = { ...this.#options, timeoutMs: ttlMs / 2, signal };
         void tellAppointment(successor.told, toTell, how);
+        // It leaves before anything else is done here: all writes wait for the successor.
+        await clock.sleep(0);
         lease.drop(`term ${term} was handed to ${leader}`);
         leaders.set(replicaSetUuid, stored);
         return { uuid: leader, term };

@@ -33,6 +33,7 @@ describe('openIdentity', () => {
       incarnation: 1,
       logIncarnation: 1,
       bootId: 'boot',
+      logMode: 'fsync',
     };
     assert.deepEqual(opened, { kind: 'opened', identity, isNew: true });
     assert.deepEqual(stored(disk), identity);
@@ -49,6 +50,34 @@ describe('openIdentity', () => {
       [false, FACTS.newUuid, 2],
     );
     assert.deepEqual(stored(disk), again.identity);
+  });
+
+  it('finds room on a disk that was full when the process before was killed', async () => {
+    const disk = newDisk();
+    await openIdentity(disk.mount(), FACTS);
+    disk.plant('instance.json', new TextEncoder().encode(JSON.stringify(stored(disk))));
+    disk.plant('snapshot-writing/0000000000000050.snap', new Uint8Array(1000));
+    disk.plant('join/part', new Uint8Array(1000));
+    disk.leaveRoom(0);
+    assert.equal((await openIdentity(disk.mount(), FACTS)).kind, 'opened');
+  });
+
+  it('keeps a snapshot that was joined with', async () => {
+    const disk = newDisk();
+    disk.plant('join/0000000000000050.snap', new Uint8Array(1000));
+    disk.plant('join.json', new Uint8Array(10));
+    await openIdentity(disk.mount(), FACTS);
+    assert.deepEqual(disk.names('join'), ['0000000000000050.snap']);
+  });
+
+  it('says that the log is synced only when it is', async () => {
+    const disk = newDisk();
+    await openIdentity(disk.mount(), { ...FACTS, logMode: 'write' });
+    const log = await disk.mount().openAppend('log/0000000000000001.xlog');
+    log.write(new Uint8Array(10_000));
+    await openIdentity(disk.mount(), FACTS);
+    disk.crash();
+    assert.equal(disk.peek('log/0000000000000001.xlog')?.length, 10_000);
   });
 
   it('refuses the data of another cluster, and leaves it as it is', async () => {

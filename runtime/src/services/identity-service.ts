@@ -2,7 +2,8 @@
 import { type InstanceIdentity, instanceIdentitySchema } from '../contract/identity.ts';
 import { planIdentity, type StartFacts } from '../core/lifecycle/plan-identity.ts';
 import type { Disk } from '../ports/disk.ts';
-import { isReseedMarked } from './snapshot-switch.ts';
+import { syncSegments } from './replica-log-recovery.ts';
+import { isReseedMarked, removeUnfinished } from './snapshot-switch.ts';
 
 const FILE = 'instance.json';
 
@@ -24,6 +25,9 @@ export async function openIdentity(
   }
   const plan = planIdentity(found, { ...facts, isReseeding: await isReseedMarked(disk) });
   if (plan.kind === 'foreign') return { kind: 'failed', reason: plan.reason };
+  await removeUnfinished(disk);
+  // From now on the log counts as one that survives the machine.
+  if (facts.logMode === 'fsync' && found?.logMode !== 'fsync') await syncSegments(disk);
   await disk.writeAtomic(
     FILE,
     new TextEncoder().encode(`${JSON.stringify(plan.identity, null, 2)}\n`),

@@ -155,7 +155,8 @@ export class InSyncKeeper {
     this.#know(before, [...this.#pending, seats]);
     this.#options.onChange();
     const revision = await this.#store(before.revision, appointment);
-    if (this.#stored !== before) return 'lost';
+    // A record of this term that was adopted meanwhile is one that an attempt before has stored.
+    if (this.#stored?.appointment.term !== term) return 'lost';
     if (revision !== undefined) {
       await this.#adopt({ appointment, revision });
       return 'stored';

@@ -51,6 +51,8 @@ class Fixture {
   roleFault: string | undefined;
   openFault: string | undefined;
   routeFault: string | undefined;
+  /** How long the role needs on a leader. */
+  leaderMs = 0;
   readonly lifecycle: InstanceLifecycle;
 
   constructor(active?: ClusterConfig) {
@@ -95,10 +97,11 @@ class Fixture {
       validateConfig: () => {
         if (this.roleFault === 'validate') throw new Error('not like this');
       },
-      applyConfig: (_context, config, { isLeader }) => {
+      applyConfig: async (_context, config, { isLeader }) => {
         const { version } = config as { version: number };
         this.happened.push(`apply ${version}${isLeader ? ' as leader' : ''}`);
         if (this.roleFault === 'apply') throw new Error('not now');
+        if (isLeader && this.leaderMs > 0) await this.clock.sleep(this.leaderMs);
       },
     });
     return new RoleHost({
@@ -186,6 +189,20 @@ describe('InstanceLifecycle, running', () => {
     assert.deepEqual(fixture.look(), ['RolesConfigured', null, 'configure 2, apply 2']);
   });
 
+  it('configures leadership while a role is still busy: it may wait for a leader', async () => {
+    const fixture = await running();
+    fixture.isWritable = true;
+    fixture.leaderMs = 5000;
+    const second = fixture.commit(configAt(2, 'joined'));
+    await fixture.clock.advance(1);
+    const third = fixture.commit(configAt(3, 'joined'));
+    await fixture.clock.advance(1);
+    assert.equal(fixture.look()[2], 'configure 2, apply 2 as leader, configure 3');
+    await fixture.clock.advance(10_000);
+    await Promise.all([second, third]);
+    assert.deepEqual(fixture.look(), ['RolesConfigured', null, 'apply 3 as leader']);
+  });
+
   it('applies only the newest of changes that came together', async () => {
     const fixture = await running();
     const [second, third] = [configAt(2, 'joined'), configAt(3, 'joined')];
@@ -209,6 +226,43 @@ describe('InstanceLifecycle, running', () => {
     assert.deepEqual(fixture.look(), ['RolesConfigured', null, 'apply 1 as leader']);
   });
 
+  it('is in an error state while its roles hold up a new leader for more than a minute, but not twice in a row', async () => {
+    const fixture = await running();
+    const lead = async (isWritable: boolean): Promise<void> => {
+      fixture.isWritable = isWritable;
+      fixture.lifecycle.leadershipChanged();
+      await fixture.clock.advance(1);
+    };
+    const seen: string[] = [];
+    for (const leaderMs of [70_000, 70_000, 1000, 70_000]) {
+      fixture.leaderMs = leaderMs;
+      await lead(true);
+      await fixture.clock.advance(59_000);
+      seen.push(fixture.lifecycle.state.name);
+      await fixture.clock.advance(2000);
+      seen.push(fixture.lifecycle.state.name);
+      await fixture.clock.advance(10_000);
+      assert.equal(fixture.lifecycle.state.name, 'RolesConfigured');
+      await lead(false);
+    }
+    const [applying, done] = ['ConfiguringRoles', 'RolesConfigured'];
+    const left = [applying, 'OperationError'];
+    assert.deepEqual(seen, [...left, applying, applying, done, done, ...left]);
+  });
+
+  it('is in no error state while a leader that takes calls applies a change for long', async () => {
+    const fixture = await running();
+    fixture.isWritable = true;
+    await fixture.commit(configAt(2, 'joined'));
+    fixture.leaderMs = 200_000;
+    const committed = fixture.commit(configAt(3, 'joined'));
+    await fixture.clock.advance(100_000);
+    assert.equal(fixture.lifecycle.state.name, 'ConfiguringRoles');
+    await fixture.clock.advance(100_000);
+    await committed;
+    assert.equal(fixture.lifecycle.state.name, 'RolesConfigured');
+  });
+
   it('applies again while a role fails, and is well when it does not', async () => {
     const fixture = await running();
     fixture.roleFault = 'apply';
@@ -218,11 +272,51 @@ describe('InstanceLifecycle, running', () => {
     await fixture.clock.advance(500);
     assert.deepEqual(fixture.look(), ['OperationError', error, 'apply 2']);
     fixture.roleFault = undefined;
-    await fixture.clock.advance(500);
+    await fixture.clock.advance(1000);
     assert.deepEqual(fixture.look(), ['RolesConfigured', null, 'apply 2']);
     await fixture.clock.advance(10_000);
     assert.deepEqual(fixture.look(), ['RolesConfigured', null, '']);
     assert.deepEqual(fixture.failed, []);
+  });
+
+  it('waits longer from one try to the next, and begins anew with every change', async () => {
+    const fixture = await running();
+    fixture.roleFault = 'apply';
+    await fixture.commit(configAt(2, 'joined'));
+    fixture.look();
+    for (const pauseMs of [500, 1000, 2000, 2000]) {
+      await fixture.clock.advance(pauseMs - 1);
+      assert.equal(fixture.look()[2], '');
+      await fixture.clock.advance(1);
+      assert.equal(fixture.look()[2], 'apply 2');
+    }
+    await fixture.commit(configAt(3, 'joined'));
+    fixture.look();
+    await fixture.clock.advance(500);
+    assert.equal(fixture.look()[2], 'apply 3');
+  });
+
+  it('serves from the first success to the next failure, also while it applies', async () => {
+    const fixture = new Fixture(configAt(1, 'joined'));
+    fixture.roleFault = 'apply';
+    await fixture.lifecycle.start();
+    const served = [fixture.lifecycle.serves];
+    for (const fault of [undefined, 'apply']) {
+      fixture.roleFault = fault;
+      await fixture.commit(configAt(2, 'joined'));
+      served.push(fixture.lifecycle.serves);
+    }
+    assert.deepEqual(served, [false, true, false]);
+  });
+
+  it('applies again no more often when the config changes while a role fails', async () => {
+    const fixture = await running();
+    fixture.roleFault = 'apply';
+    for (const version of [2, 3, 4]) await fixture.commit(configAt(version, 'joined'));
+    fixture.look();
+    await fixture.clock.advance(500);
+    await fixture.clock.advance(1000);
+    assert.deepEqual(fixture.look()[2], 'apply 4, apply 4');
   });
 
   it('keeps running when the routes of its roles cannot be served, and tries again', async () => {
@@ -233,7 +327,7 @@ describe('InstanceLifecycle, running', () => {
     assert.deepEqual(fixture.look(), ['OperationError', error, 'configure 2, apply 2']);
     fixture.routeFault = undefined;
     await fixture.clock.advance(500);
-    assert.deepEqual(fixture.look(), ['RolesConfigured', null, 'apply 2']);
+    assert.deepEqual(fixture.look(), ['RolesConfigured', null, '']);
     assert.deepEqual(fixture.failed, []);
   });
 
@@ -254,14 +348,15 @@ describe('InstanceLifecycle, taking part in changes', () => {
     await fixture.commit(configAt(1, 'joined'));
     said.push(fixture.lifecycle.mayPrepare()?.message);
     const broken = new Fixture();
+    broken.active = configAt(1, 'joined');
     broken.lifecycle.fail('instance.json is damaged');
     said.push(broken.lifecycle.mayPrepare()?.message);
     const when = 'It takes part in changes when its roles run.';
     assert.deepEqual(said, [
-      `The instance is in state starting. ${when}`,
+      `Instance ${OWN} is in state starting. ${when}`,
       undefined,
       undefined,
-      `The instance is in state InitError: instance.json is damaged. ${when}`,
+      `Instance a is in state InitError: instance.json is damaged. ${when}`,
     ]);
   });
 });

@@ -5,10 +5,10 @@
  * One thing is done at a time, in the order in which it came. Applying roles is repeated while it fails, because what
  * made it fail (no leader, a role's own trouble) often passes.
  */
-import type { ClusterConfig, Topology } from '../contract/cluster-config.ts';
+import type { ClusterConfig } from '../contract/cluster-config.ts';
 import type { InstanceStateName } from '../contract/instance-status.ts';
 import type { Refusal } from '../contract/two-phase.ts';
-import { topologyOf } from '../core/config/read-sections.ts';
+import { rolesAskedOf, topologyOf } from '../core/config/read-sections.ts';
 import {
   acceptsConfigChange,
   INITIAL_STATE,
@@ -20,8 +20,9 @@ import { assert } from '../foundation/assert.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
 import type { TaskRegistry } from '../foundation/task-registry.ts';
+import { Alarm } from './alarm.ts';
 import { Exclusive } from './exclusive.ts';
-import type { RoleHost } from './role-host.ts';
+import type { RoleGoal, RoleHost } from './role-host.ts';
 import { within } from './within.ts';
 
 /** What a replica set's services are to the lifecycle. */
@@ -50,6 +51,9 @@ export interface InstanceLifecycleOptions {
 }
 
 const APPLY_RETRY_MS = 500;
+const APPLY_RETRY_MS_MAX = 2000;
+/** So long a new leader may take no calls before another one is tried. */
+const NEW_LEADER_LIMIT_MS = 60_000;
 
 /** What roles get to end what they are doing when the instance stops. */
 const APPLY_LIMIT_MS = 3000;
@@ -60,10 +64,27 @@ export class InstanceLifecycle {
   #state: InstanceState = INITIAL_STATE;
   #replicaSet: JoinedReplicaSet | undefined;
   #appliedAsLeader = false;
+  #serves = false;
+  /** Its roles took too long when it last became leader. */
+  #wasLate = false;
+  readonly #retry: Alarm;
+  #pauseMs = APPLY_RETRY_MS;
   #isStopping = false;
 
   constructor(options: InstanceLifecycleOptions) {
     this.#options = options;
+    this.#retry = new Alarm(options.clock, () =>
+      options.tasks.run('apply roles again', () =>
+        this.#work.run(async () => {
+          if (this.#state.name === 'OperationError') await this.#applyRoles(true);
+        }),
+      ),
+    );
+  }
+
+  /** Do the roles serve, also while they are told of a change? Not before they have all been applied. */
+  get serves(): boolean {
+    return this.#serves;
   }
 
   get state(): InstanceState {
@@ -76,8 +97,14 @@ export class InstanceLifecycle {
     const reason = this.#state.error === null ? '' : `: ${this.#state.error}`;
     return {
       code: 'STATE_FORBIDS',
-      message: `The instance is in state ${this.#state.name || 'starting'}${reason}. It takes part in changes when its roles run.`,
+      message: `Instance ${this.#name()} is in state ${this.#state.name || 'starting'}${reason}. It takes part in changes when its roles run.`,
     };
+  }
+
+  #name(): string {
+    const { uuid, activeConfig } = this.#options;
+    const own = topologyOf(activeConfig()).servers[uuid];
+    return own === undefined || own === 'expelled' ? uuid : own.alias;
   }
 
   /** The instance cannot even read who it is (STATE-24 …). It stays reachable for inspection. */
@@ -104,11 +131,18 @@ export class InstanceLifecycle {
   }
 
   /** A config has become active; called in the order of the versions. */
-  committed(config: ClusterConfig): Promise<void> {
-    return this.#work.run(async () => {
-      if (this.#isStopping || this.#options.activeConfig()?.meta.version !== config.meta.version)
-        return;
-      if (topologyOf(config).servers[this.#options.uuid] === 'expelled') {
+  async committed(config: ClusterConfig): Promise<void> {
+    const { roles, uuid, activeConfig } = this.#options;
+    // Before it waits for its turn: a role that is to go may be what holds up the others.
+    roles.expect(rolesAskedOf(topologyOf(activeConfig()), uuid));
+    // And leadership must not wait for roles, which may need a leader to end.
+    const isExpelled = topologyOf(config).servers[uuid] === 'expelled';
+    const isDue = (): boolean =>
+      !this.#isStopping && activeConfig()?.meta.version === config.meta.version;
+    const told = isDue() && !isExpelled ? this.#replicaSet?.configure(config) : undefined;
+    const applied = this.#work.run(async () => {
+      if (!isDue()) return;
+      if (isExpelled) {
         this.#options.onExpelled(config);
         return;
       }
@@ -116,9 +150,10 @@ export class InstanceLifecycle {
         await this.#boot('BootstrappingBox', config);
         return;
       }
-      await this.#replicaSet?.configure(config);
+      await (told ?? this.#replicaSet?.configure(config));
       await this.#applyRoles();
     });
+    await Promise.all([told, applied]);
   }
 
   /** Leadership may have moved: roles are told what this instance is now (ROLE-15). */
@@ -136,6 +171,7 @@ export class InstanceLifecycle {
    */
   async stop(): Promise<void> {
     this.#isStopping = true;
+    this.#retry.clear();
     const { roles, clock, logger } = this.#options;
     roles.abort('the instance stops');
     const idle = this.#work.run(async () => undefined);
@@ -152,7 +188,7 @@ export class InstanceLifecycle {
     }
     if (own === undefined)
       return 'the cluster config in the data directory does not name this instance';
-    const asked = rolesOf(topology, own.replicaset_uuid);
+    const asked = rolesAskedOf(topology, this.#options.uuid);
     const refusal = await this.#options.roles.validate(
       { sections: config.sections, asked },
       undefined,
@@ -190,31 +226,55 @@ export class InstanceLifecycle {
     return isReady && !this.#isStopping;
   }
 
-  async #applyRoles(): Promise<void> {
-    const { roles, uuid, activeConfig } = this.#options;
+  async #applyRoles(isRetry = false): Promise<void> {
+    const { uuid, activeConfig } = this.#options;
     const config = activeConfig();
     const own = topologyOf(config).servers[uuid];
     if (!this.#canApply || config === undefined || own === undefined || own === 'expelled') return;
     this.#transit('ConfiguringRoles');
     const isLeader = this.#replicaSet?.isWritable ?? false;
+    const isSame = isRetry && isLeader === this.#appliedAsLeader;
     this.#appliedAsLeader = isLeader;
-    const asked = rolesOf(topologyOf(config), own.replicaset_uuid);
-    const applying = await roles.apply({ sections: config.sections, asked, isLeader });
+    const asked = rolesAskedOf(topologyOf(config), uuid);
+    const applying = await this.#applyGoal({
+      sections: config.sections,
+      asked,
+      isLeader,
+      isRetry: isSame,
+    });
     if (this.#isStopping) return;
     const routing = await this.#changeRoutes();
     const error = applying ?? routing;
-    this.#transit(error === undefined ? 'RolesConfigured' : 'OperationError', error?.message);
-    if (error !== undefined) this.#applyAgain();
+    this.#retry.clear();
+    this.#serves = error === undefined;
+    if (error === undefined) this.#transit('RolesConfigured');
+    else this.#failed(error, isRetry);
   }
 
-  #applyAgain(): void {
-    const { tasks, clock } = this.#options;
-    tasks.run('apply roles again', async (signal) => {
-      await clock.sleep(APPLY_RETRY_MS, signal);
-      await this.#work.run(async () => {
-        if (this.#state.name === 'OperationError') await this.#applyRoles();
-      });
-    });
+  /**
+   * A new leader takes no calls meanwhile. When that is long, an error state has leadership go to another instance; but
+   * not twice in a row, as the others may need as long, and nobody would get to the end.
+   */
+  async #applyGoal(goal: RoleGoal): Promise<Error | undefined> {
+    const { clock, roles } = this.#options;
+    const isNewLeader = goal.isLeader && !roles.appliedAsLeader;
+    const applying = roles.apply(goal);
+    if (!isNewLeader) return applying;
+    const isLate = !(await within(clock, NEW_LEADER_LIMIT_MS, applying));
+    if (isLate && !this.#wasLate) {
+      const why = roles.late ?? 'Its roles are still being applied.';
+      this.#transit('OperationError', `This new leader takes no calls yet. ${why}`);
+      await applying;
+      this.#transit('ConfiguringRoles');
+    }
+    this.#wasLate = isLate;
+    return applying;
+  }
+
+  #failed(error: Error, isRetry: boolean): void {
+    this.#transit('OperationError', error.message);
+    this.#pauseMs = isRetry ? Math.min(2 * this.#pauseMs, APPLY_RETRY_MS_MAX) : APPLY_RETRY_MS;
+    this.#retry.set(this.#options.clock.monotonicMs() + this.#pauseMs);
   }
 
   /** What a role registers is its own affair: it must not end the instance, nor keep it from being mended. */
@@ -237,8 +297,4 @@ export class InstanceLifecycle {
       this.#options.logger.error({ ...fields, reason: transition.state.error }, 'instance state');
     else this.#options.logger.info(fields, 'instance state');
   }
-}
-
-function rolesOf(topology: Topology, replicaSetUuid: string): readonly string[] {
-  return topology.replicasets[replicaSetUuid]?.roles ?? [];
 }

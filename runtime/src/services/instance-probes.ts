@@ -62,12 +62,8 @@ export class InstanceProbes {
     }
   }
 
-  healthOf(uuid: string, failoverTimeoutMs: number): Health {
-    return judgeHealth(
-      this.#health.get(uuid),
-      failoverTimeoutMs,
-      this.#options.clock.monotonicMs(),
-    );
+  healthOf(uuid: string): Health {
+    return judgeHealth(this.#health.get(uuid));
   }
 
   /** The end of what was acknowledged, as far as any instance of the set has said. */
@@ -75,17 +71,15 @@ export class InstanceProbes {
     return this.#acknowledged.get(replicaSetUuid);
   }
 
-  /** One whose roles are not configured is asked again until they are, or that has taken too long. */
+  /** One whose roles are not configured is asked again until they are, or have failed. */
   async #judge(topology: Topology, uuid: string, signal: AbortSignal): Promise<void> {
     const { clock, ttlMs, onUnhealthy } = this.#options;
-    const timeoutMs = topology.failover.failover_timeout * 1000;
-    const judge = (): Health['kind'] => this.healthOf(uuid, timeoutMs).kind;
-    let before = judge();
+    let before = this.healthOf(uuid).kind;
     for (;;) {
       await this.#ask(topology, uuid, signal);
-      const health = judge();
+      const health = this.healthOf(uuid).kind;
       if (health === 'unhealthy' && before !== health) onUnhealthy();
-      if (health !== 'unknown' || !this.#health.has(uuid) || signal.aborted) return;
+      if (health !== 'configuring' || signal.aborted) return;
       before = health;
       await clock.sleep(ttlMs, signal).catch(() => undefined);
     }
@@ -115,8 +109,7 @@ export class InstanceProbes {
     }
     const { state, error, config } = parsed.data;
     const said = { state, error, configVersion: config.version };
-    const nowMs = this.#options.clock.monotonicMs();
-    this.#health.set(uuid, recordHealth(this.#health.get(uuid), said, nowMs));
+    this.#health.set(uuid, recordHealth(this.#health.get(uuid), said));
   }
 
   #learnAcknowledged(replicaSetUuid: string, answer: unknown): void {

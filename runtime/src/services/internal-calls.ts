@@ -19,10 +19,23 @@ export class InternalCalls {
   /** The body is read before this returns; the answer is encoded. */
   readonly answer = async (
     method: string,
-    bytes: Uint8Array,
-    start: number,
-    end: number,
-  ): Promise<Uint8Array> => encodeInternal(await this.#execute(method, bytes.subarray(start, end)));
+    body: Uint8Array,
+    mostBytes = Number.POSITIVE_INFINITY,
+  ): Promise<Uint8Array> => {
+    const answer = await this.#execute(method, body);
+    let why: string;
+    try {
+      const encoded = encodeInternal(answer);
+      if (encoded.length <= mostBytes) return encoded;
+      why = `it has ${encoded.length} bytes, and at most ${mostBytes} are sent`;
+    } catch (error) {
+      why = String(error);
+    }
+    const message = `The answer to ${method} cannot be sent: ${why}.`;
+    this.#options.logger.warn({ method }, message);
+    const error = renderError(new ClusterError('ANSWER_NOT_SENT', { message }));
+    return encodeInternal({ ok: false, error });
+  };
 
   async #execute(method: string, body: Uint8Array): Promise<InternalAnswer> {
     const { handlers, logger } = this.#options;

@@ -16,6 +16,7 @@ import {
   type RequiredSeats,
   sameSeat,
 } from '../core/replication/leader-progress.ts';
+import type { LeaveRequest } from '../core/replication/messages.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
 import type { HeldReplies } from '../ports/iproto-storage.ts';
@@ -58,6 +59,11 @@ interface Waiter {
   readonly untilMs: number;
   readonly resolve: () => void;
   readonly reject: (error: Error) => void;
+}
+
+interface LeaseOfTerm {
+  readonly inSync: readonly Seat[];
+  readonly ack?: 'local' | 'majority';
 }
 
 export class LeaderTerm {
@@ -139,12 +145,12 @@ export class LeaderTerm {
   }
 
   /** True once the seat counts for nothing in this term, and is stored as none of the in-sync members. */
-  leave(seat: Seat, session: number): boolean {
-    this.#progress.leave(seat, session);
+  leave(request: LeaveRequest): boolean {
+    this.#progress.leave(request);
     const lease = this.#lease();
     if (lease === undefined) return false;
     if (this.#isMajority) return this.#progress.canSpareLeaving(lease.inSync);
-    return !lease.inSync.some((other) => sameSeat(other, seat));
+    return !lease.inSync.some((other) => sameSeat(other, request.seat));
   }
 
   /** What is known of the others of the replica set; nothing while the lease does not hold. */
@@ -176,10 +182,14 @@ export class LeaderTerm {
 
   /** Resolves once every row up to this one is acknowledged, or in the own log, with a valid lease. */
   wait(row: AwaitedRow, failure: WaitFailure, timeoutMs: number): Promise<void> {
+    const lease = this.#lease();
+    if (lease !== undefined && !isAwaited(row, this.#answered(lease), this.#sequence))
+      return Promise.resolve();
     return new Promise((resolve, reject) => {
       const untilMs = this.#now() + timeoutMs;
       this.#waiters.push({ row, failure, untilMs, resolve, reject });
-      this.settle();
+      // While the lease holds, whoever tells of rows looks: thousands may wait, and not all for each that comes.
+      if (lease === undefined) this.settle();
     });
   }
 
@@ -193,13 +203,18 @@ export class LeaderTerm {
       this.#progress.setSynchronous(synchronous().length > 0, applied);
       const acknowledged = this.#progress.acknowledged(lease.inSync);
       this.#acknowledged = Math.max(this.#acknowledged, acknowledged);
-      const isLocal = lease.ack === 'local' && synchronous().length === 0;
-      const answered = isLocal ? this.#sequence : this.#acknowledged;
+      const answered = this.#answered(lease);
       const done = this.#take(({ row }) => !isAwaited(row, answered, this.#sequence));
       for (const waiter of done) waiter.resolve();
       this.#options.held.settle(answered, this.#sequence);
     }
     this.#options.onProgress();
+  }
+
+  /** The last row of those that are waited for everywhere. */
+  #answered({ ack }: LeaseOfTerm): number {
+    const isLocal = ack === 'local' && this.#options.synchronous().length === 0;
+    return isLocal ? this.#sequence : this.#acknowledged;
   }
 
   /** Ends waits that took too long; sends a change of the in-sync members if one is due. */
@@ -254,7 +269,7 @@ export class LeaderTerm {
     );
   }
 
-  #lease(): { readonly inSync: readonly Seat[]; readonly ack?: 'local' | 'majority' } | undefined {
+  #lease(): LeaseOfTerm | undefined {
     const current = this.#options.leadership.current();
     if (this.#ended || current.kind !== 'leader' || current.term !== this.term) return undefined;
     if (this.#now() >= current.deadlineMs) return undefined;

@@ -89,7 +89,8 @@ export class LeaseRecord {
 
   lease(record: Pick<Lease, 'term' | 'incarnation' | 'nonce' | 'released'>): Lease {
     const { term, incarnation, nonce, released } = record;
-    return { v: 1, term, holder: this.#options.holder, incarnation, nonce, released };
+    const { holder, ttlMs } = this.#options;
+    return { v: 1, term, holder, incarnation, nonce, released, ttlMs };
   }
 
   now(): Moment {

@@ -67,8 +67,15 @@ export class ManualPromotions {
     });
   }
 
+  /** Nothing is done any more that is long late: meanwhile the state provider was away, and somebody has decided anew. */
   wishFor(replicaSetUuid: string): Wish | undefined {
-    return this.#pending.get(replicaSetUuid)?.request;
+    const pending = this.#pending.get(replicaSetUuid);
+    if (pending === undefined) return undefined;
+    const lateMs = this.#options.clock.monotonicMs() - pending.untilMs;
+    if (pending.isAsking || lateMs < this.#options.ttlMs) return pending.request;
+    const message = 'The state provider did not answer in time; nothing was done.';
+    this.#end(pending).reject(new ClusterError('PROVIDER_UNAVAILABLE', { message }));
+    return undefined;
   }
 
   decided(outcome: RoundOutcome, signal: AbortSignal): void {

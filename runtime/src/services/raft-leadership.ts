@@ -52,6 +52,8 @@ export interface RaftLeadershipOptions {
   readonly raft: RaftFile;
   /** Tells the other replica sets who leads here. Left out: they are not told, and nothing is known of them. */
   readonly membership?: Membership | undefined;
+  /** One that was disabled since this config has no vote any more, and may not know it. */
+  readonly isConfigOld?: ((applied: Topology) => boolean) | undefined;
   readonly onChange: () => void;
   readonly onLeadersChange: () => void;
 }
@@ -122,11 +124,8 @@ export class RaftLeadership implements LeadershipEngine {
   async configure(topology: Topology): Promise<void> {
     this.#topology = topology;
     this.#timing = raftTiming(topology.failover.failover_timeout);
-    const enabled = this.#members().filter(({ disabled }) => !disabled);
-    this.#election.configure(
-      enabled.map(({ uuid }) => uuid),
-      this.#timing,
-    );
+    const voters = this.#members().flatMap(({ uuid, disabled }) => (disabled ? [] : [uuid]));
+    this.#election.configure(voters, this.#timing);
     this.#changed();
     this.#wakeUp.wake();
   }
@@ -219,8 +218,9 @@ export class RaftLeadership implements LeadershipEngine {
   }
 
   #mayStand(): boolean {
-    const { identity, storage } = this.#options;
+    const { identity, storage, isConfigOld } = this.#options;
     const own = this.#members().find(({ uuid }) => uuid === identity.uuid);
+    if (this.#topology === undefined || isConfigOld?.(this.#topology) === true) return false;
     const isEligible = own?.electable === true && !own.disabled;
     return isEligible && !this.#leaving && storage.progress().isComplete;
   }

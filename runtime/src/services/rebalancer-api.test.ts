@@ -28,7 +28,8 @@ function api(
       chosenFor: (group) => (group === 'default' ? A : undefined),
       survey: {
         ask: async (group) => (group === 'default' ? storages : []),
-        call: async (_uuid, method) => {
+        call: async (uuid, method) => {
+          if (method === 'bucket.pin' && uuid === A) return { ids: [1, 2] };
           if (method === 'rebalancer.bytes') return 1000;
           throw new ClusterError('NO_LEADER');
         },
@@ -89,6 +90,26 @@ describe('the admin API of rebalancing', () => {
   it('refuses weights of replica sets that are not there', async () => {
     const asked = api([storage(A, 90)]).preview({ group: 'default', weights: { 'storage-z': 1 } });
     await assert.rejects(asked, /"storage-z" .* it has storage-a/);
+  });
+
+  it('pins buckets, and says which are not', async () => {
+    const calls = api([storage(A, 80), storage(B, 10)]);
+    const pin = (...buckets: readonly number[]): Promise<unknown> =>
+      calls.pin(true, { group: 'default', buckets: [...buckets] });
+    assert.deepEqual(await pin(1, 2), { group: 'default', buckets: [1, 2], isPinned: true });
+    await assert.rejects(pin(1, 2, 90), { code: 'PARTLY_DONE', message: /^2 .* not 90: / });
+    await assert.rejects(pin(1, 91), { code: 'REQUEST_INVALID', field: 'buckets' });
+  });
+
+  it('lets all that are pinned move again, and says whose leader does not answer', async () => {
+    const unpin = (...storages: readonly ObservedReplicaSet[]): Promise<unknown> =>
+      api(storages).pin(false, { group: 'default' });
+    const all = { group: 'default', buckets: [1, 2], isPinned: false };
+    assert.deepEqual(await unpin(storage(A, 90)), all);
+    await assert.rejects(unpin(storage(A, 80), storage(B, 10)), {
+      code: 'PARTLY_DONE',
+      message: /^2 buckets .* leader of storage-b does not answer/,
+    });
   });
 
   it('pauses all groups, or the one that is named [REB-05]', async () => {

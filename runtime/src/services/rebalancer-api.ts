@@ -13,6 +13,7 @@ import { describeStorages } from '../core/sharding/describe-storages.ts';
 import { previewRebalance } from '../core/sharding/preview-rebalance.ts';
 import { PeerError } from '../ports/peers.ts';
 import type { BucketSurvey } from './bucket-survey.ts';
+import { type PinRequest, pinBuckets } from './pin-buckets.ts';
 import { remakeLostBuckets } from './remake-buckets.ts';
 import { findGroup, type VshardGroupsApi } from './vshard-groups.ts';
 
@@ -21,6 +22,8 @@ export interface RebalancerApi {
   preview(request: PreviewRequest): Promise<RebalancePreview>;
   /** Of one group or of all. It stands in the cluster config, so it outlives whoever balances them (REB-05). */
   pause(isPaused: boolean, group: string | undefined): Promise<PausedGroups>;
+  /** Keeps buckets where they are, or lets them move again. */
+  pin(isPinned: boolean, request: PinRequest): Promise<PinnedBuckets>;
   /** Has buckets made anew, empty, that no replica set has any more. */
   remake(group: string): Promise<RemadeBuckets>;
 }
@@ -28,6 +31,12 @@ export interface RebalancerApi {
 export interface RemadeBuckets {
   readonly group: string;
   readonly buckets: number;
+}
+
+export interface PinnedBuckets {
+  readonly group: string;
+  readonly buckets: readonly number[];
+  readonly isPinned: boolean;
 }
 
 export interface PausedGroups {
@@ -85,6 +94,11 @@ export function rebalancerApi({ rebalancer, groups }: RebalancerApiOptions): Reb
       const names = only === undefined ? Object.keys(groups.groups()) : [only];
       await groups.editAll(names, { rebalancer_paused: isPaused ? true : null });
       return { isPaused, groups: names };
+    },
+    pin: async (isPinned, request) => {
+      const group = findGroup(groups.groups(), request.group);
+      const buckets = await pinBuckets(own().survey, group, { ...request, isPinned });
+      return { group: request.group, buckets, isPinned };
     },
     remake: async (name) => {
       const group = findGroup(groups.groups(), name);

@@ -31,6 +31,7 @@ class World {
   readonly #ended = new AbortController();
   group: VshardGroup;
   isMoving = true;
+  configVersion = 1;
 
   constructor(buckets: Record<string, number>, group: Partial<VshardGroup> = {}) {
     for (const [uuid, count] of Object.entries(buckets)) {
@@ -51,6 +52,7 @@ class World {
     const service = new RebalancerService({
       ...{ replicaSetUuid, survey, clock, logger: silentLogger, topology },
       groups: () => ({ default: this.group }),
+      configVersion: () => this.configVersion,
       isLeader: () => true,
       usedBytes: () => 0,
       isLed: (uuid) => this.storages.get(uuid)?.isAnswering === true,
@@ -143,7 +145,7 @@ describe('the rebalancer', () => {
     const [view] = rebalancer.views();
     assert.deepEqual(view, {
       ...{ group: 'default', state: 'balanced', reason: 'balanced', plan: [], lastError: null },
-      ...{ moved: 200, left: 0, bytes: 200_000, secondsLeft: null },
+      ...{ moved: 200, left: 0, bytes: 200_000, secondsLeft: null, configVersion: 1 },
     });
     assert.deepEqual(world.counts(), [100, 100, 100]);
     world.end();
@@ -171,6 +173,23 @@ describe('the rebalancer', () => {
     second.wake();
     await world.pass(100);
     assert.equal(second.views().length, 1);
+    world.end();
+  });
+
+  it('tells by which config it has decided', async () => {
+    const world = new World({ [A]: 50, [B]: 50 });
+    const rebalancer = world.rebalancer(A);
+    await world.pass(100);
+    world.configVersion = 2;
+    assert.equal(rebalancer.views()[0]?.configVersion, 1);
+    rebalancer.wake();
+    await world.pass(100);
+    assert.equal(rebalancer.views()[0]?.configVersion, 2);
+    world.group = { ...world.group, bucket_count: 200 };
+    world.configVersion = 3;
+    rebalancer.wake();
+    await world.pass(100);
+    assert.equal(rebalancer.views()[0]?.configVersion, 2, 'the numbers do not add up');
     world.end();
   });
 
@@ -207,6 +226,23 @@ describe('the rebalancer', () => {
     world.end();
   });
 
+  it('stops a source as well that was silent when the pause began', async () => {
+    const world = new World({ [A]: 0, [B]: 1000 });
+    const rebalancer = world.rebalancer(A);
+    await world.pass(1000);
+    const source = world.storages.get(B);
+    assert.ok(source);
+    source.isAnswering = false;
+    world.group = { ...world.group, rebalancer_paused: true };
+    rebalancer.wake();
+    await world.pass(10_000);
+    source.isAnswering = true;
+    await world.pass(100_000);
+    assert.equal(world.orders.at(-1), 'b>a 0');
+    assert.ok(source.buckets > 500);
+    world.end();
+  });
+
   it('says what keeps buckets from moving, first in its view and then as an issue', async () => {
     const world = new World({ [A]: 100, [B]: 0 });
     world.isMoving = false;
@@ -235,6 +271,8 @@ describe('the rebalancer', () => {
     assert.equal(rebalancer.views()[0]?.reason, 'counts 98 buckets instead of 100');
     await world.pass(20_000);
     assert.deepEqual(world.counts(), [49, 49]);
+    const [view] = rebalancer.views();
+    assert.deepEqual([view?.state, view?.reason], ['waiting', 'counts 98 buckets instead of 100']);
     const [issue] = rebalancer.issues();
     assert.equal(issue?.level, 'critical');
     assert.match(issue.message, /have 98 buckets, and there are 100\. Nobody has 99, 100: /);

@@ -40,6 +40,7 @@ export interface RebalancerServiceOptions {
   readonly logger: Logger;
   readonly topology: () => Topology;
   readonly groups: () => VshardGroups;
+  readonly configVersion: () => number;
   /** Does this instance lead its replica set now? */
   readonly isLeader: () => boolean;
   /** Has the replica set a leader that seems to be alive? */
@@ -127,11 +128,14 @@ export class RebalancerService {
     const { name, group } = chosen;
     const work = this.#work?.name === name ? this.#work : this.#begin(name);
     this.#work = work;
+    const configVersion = this.#options.configVersion();
     const replicaSets = await this.#options.survey.ask(name);
     const isResting = pauseOf(group) !== undefined;
-    const next = isResting
+    const done = isResting
       ? await this.#rest(work, group, replicaSets)
       : await this.#balance(work, group, replicaSets);
+    // While the numbers do not add up, the decision stays that of before.
+    const next = done.decision === work.decision ? done : { ...done, configVersion };
     this.#log(work, next, group);
     this.#work = next;
     return pauseUntilNext(next, isResting);
@@ -149,8 +153,8 @@ export class RebalancerService {
   #begin(name: string): RebalancerWork {
     const progress = startProgress(this.#options.clock.monotonicMs());
     return {
-      ...{ name, progress, isAtRest: false, lastError: null },
-      ...{ decision: undefined, miscount: undefined },
+      ...{ name, progress, atRest: [], lastError: null },
+      ...{ decision: undefined, configVersion: 0, miscount: undefined },
     };
   }
 
@@ -166,7 +170,7 @@ export class RebalancerService {
     const decision = decided ?? work.decision;
     const miscount = await this.#judgeMiscount(work, group, replicaSets);
     return {
-      ...{ name: work.name, isAtRest: false, decision, miscount },
+      ...{ ...work, atRest: [], decision, miscount },
       progress: noteProgress(work.progress, nowMs, decision?.left ?? 0, replicaSets),
       lastError: refused ?? errorOfMoves(replicaSets),
     };
@@ -183,7 +187,7 @@ export class RebalancerService {
     const { sinceMs = nowMs, strays = '' } = before ?? {};
     const isLasting = nowMs - sinceMs >= miscount.patienceMs;
     const found = isLasting && strays === '' ? await this.#findStrays(replicaSets, group) : strays;
-    return { ...miscount, sinceMs, strays: found };
+    return { ...miscount, sinceMs, isLasting, strays: found };
   }
 
   /** Empty when not all answer, or all is well by now. */
@@ -206,8 +210,8 @@ export class RebalancerService {
   }
 
   /**
-   * What is to move is still counted, for those who wait for it. Orders are taken back once: those that a person gives
-   * during the pause stand.
+   * What is to move is still counted, for those who wait for it. Each source is told once, as soon as it answers, to take
+   * back its orders: those that a person gives during the pause stand.
    */
   async #rest(
     work: RebalancerWork,
@@ -215,14 +219,16 @@ export class RebalancerService {
     replicaSets: readonly ObservedReplicaSet[],
   ): Promise<RebalancerWork> {
     const nowMs = this.#options.clock.monotonicMs();
-    const orders = work.isAtRest ? [] : withdrawOrders(replicaSets);
-    const lastError = await this.#order(orders, replicaSets);
+    const heard = replicaSets.filter(
+      ({ uuid, buckets }) => buckets !== undefined && !work.atRest.includes(uuid),
+    );
+    const lastError = await this.#order(withdrawOrders(heard), replicaSets);
     const decided = decideRebalance({ group, replicaSets, miscountedMs: 0 });
     const decision = decided ?? work.decision;
     return {
-      ...{ name: work.name, decision, miscount: undefined, lastError },
+      ...{ ...work, decision, miscount: undefined, lastError },
       progress: noteProgress(work.progress, nowMs, decision?.left ?? 0, replicaSets),
-      isAtRest: lastError === null,
+      atRest: lastError === null ? [...work.atRest, ...heard.map(({ uuid }) => uuid)] : work.atRest,
     };
   }
 
@@ -247,7 +253,8 @@ export class RebalancerService {
 
   #log(before: RebalancerWork, after: RebalancerWork, group: VshardGroup): void {
     const isSame =
-      before.decision?.reason === after.decision?.reason && before.isAtRest === after.isAtRest;
+      before.decision?.reason === after.decision?.reason &&
+      before.atRest.length === after.atRest.length;
     if (isSame) return;
     const { state, reason, left, plan } = describeWork(after, group);
     const told = { group: after.name, state, reason, left, plan };

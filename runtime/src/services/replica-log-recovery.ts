@@ -64,6 +64,15 @@ export async function segmentNames(disk: Disk): Promise<readonly string[]> {
   return (await disk.list(LOG_FOLDER)).filter((name) => name.endsWith('.xlog')).toSorted();
 }
 
+/** When it resolves, all that processes before have written survives the machine. */
+export async function syncSegments(disk: Disk): Promise<void> {
+  for (const name of await segmentNames(disk)) {
+    const file = await disk.openAppend(`${LOG_FOLDER}/${name}`);
+    await file.sync();
+    await file.close();
+  }
+}
+
 export async function recoverLog(options: RecoverLogOptions): Promise<RecoveredLog> {
   return new Recovery(options).run();
 }

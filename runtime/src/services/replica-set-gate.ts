@@ -52,8 +52,13 @@ const SILENCE_MS = 250;
  * that, and shorter than most deadlines: one that is frozen will not answer at all.
  */
 const LATE_ANSWER_MS = 1000;
-/** How many of those that waited are under way at once: a new leader is not given all of them in one tick. */
-const RELEASED_AT_ONCE = 256;
+/**
+ * How many of those that waited are under way at once: a new leader is not given all of them in one tick. With each one
+ * that is over it may be one more, or callers that call again at once would keep others waiting for ever.
+ */
+const RELEASED_AT_FIRST = 256;
+/** What waits for one replica set is at most so many times what is free, or there would be no room for any other. */
+const TIMES_WHAT_IS_FREE = 3;
 const FIRST_DELAY_MS = 25;
 const LAST_DELAY_MS = 250;
 const ASK_WAIT_MS = 1000;
@@ -67,6 +72,8 @@ export const takesCallsSchema = z.object({
 export class ReplicaSetGate {
   readonly #options: GateOptions;
   readonly #held = new Set<Held>();
+  /** Of its calls that wait. */
+  #bytes = 0;
   readonly #flights = new Set<Flight>();
   readonly #wakeUp: WakeUp;
   readonly #never = new AbortController().signal;
@@ -74,6 +81,7 @@ export class ReplicaSetGate {
   #isAsking = false;
   /** Of those that waited, how many are under way. */
   #released = 0;
+  #releasedMax = RELEASED_AT_FIRST;
   #reason = '';
   /** Heard from an instance of the set; counts until the map moves. */
   #learnt: KnownLeader | undefined;
@@ -138,6 +146,7 @@ export class ReplicaSetGate {
   #close(reason: string): void {
     this.#reason = reason;
     this.#isOpen = false;
+    this.#releasedMax = RELEASED_AT_FIRST;
   }
 
   sent(flight: Flight): () => void {
@@ -187,7 +196,7 @@ export class ReplicaSetGate {
 
   async #hold(deadlineMs: number, bytes: number): Promise<(() => void) | undefined> {
     const { budget, clock } = this.#options;
-    if (budget.calls >= budget.maxCalls || budget.bytes + bytes > budget.maxBytes) {
+    if (!this.#hasRoom(bytes)) {
       throw new ClusterError('NO_LEADER', {
         message: `${this.#reason}, and ${budget.calls} calls (${budget.bytes} bytes) wait for a leader already: more are not held. Nothing was done; try again later.`,
       });
@@ -198,6 +207,7 @@ export class ReplicaSetGate {
     this.#held.add(held);
     budget.calls++;
     budget.bytes += bytes;
+    this.#bytes += bytes;
     this.#startAsking();
     let isLate = leftMs <= 0;
     if (!isLate) {
@@ -208,14 +218,26 @@ export class ReplicaSetGate {
     }
     budget.calls--;
     budget.bytes -= bytes;
+    this.#bytes -= bytes;
     if (!isLate) return () => this.#landed();
     this.#held.delete(held);
     return undefined;
   }
 
+  #hasRoom(bytes: number): boolean {
+    const { maxCalls, maxBytes, ...taken } = this.#options.budget;
+    const free = { calls: maxCalls - taken.calls, bytes: maxBytes - taken.bytes };
+    return (
+      bytes <= free.bytes &&
+      this.#held.size < TIMES_WHAT_IS_FREE * free.calls &&
+      this.#bytes < TIMES_WHAT_IS_FREE * free.bytes
+    );
+  }
+
   /** One of those that waited is done, in whatever way: the next one goes. */
   #landed(): void {
     this.#released--;
+    if (this.#isOpen) this.#releasedMax++;
     this.#releaseSome();
   }
 
@@ -225,7 +247,7 @@ export class ReplicaSetGate {
       return;
     }
     for (const held of this.#held) {
-      if (this.#released >= RELEASED_AT_ONCE) return;
+      if (this.#released >= this.#releasedMax) return;
       this.#released++;
       this.#held.delete(held);
       held.release();

@@ -8,6 +8,7 @@
 import type { Issue } from '../contract/instance-status.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
+import type { Disk } from '../ports/disk.ts';
 import type { ReplicaStore } from './replica-store.ts';
 import type { SnapshotInfo } from './snapshot-files.ts';
 import { type SnapshotTakeLimits, takeSnapshot } from './snapshot-take.ts';
@@ -20,7 +21,7 @@ export interface SnapshotLimits extends SnapshotTakeLimits {
   readonly snapshotLogBytes: number;
   /** How many are kept (`checkpoint_count`). */
   readonly snapshotCount: number;
-  /** A log larger than this is not kept for followers that are behind. */
+  /** A log larger than this is kept for followers that are behind only while the disk has room for much more. */
   readonly laggardLogBytes: number;
   readonly snapshotCheckMs: number;
 }
@@ -39,9 +40,12 @@ export const defaultSnapshotLimits: SnapshotLimits = {
 /** After a failure; sooner where an instance waits for it, and perhaps writes for the instance. */
 const RETRY_MS = 60_000;
 const WANTED_RETRY_MS = 5000;
+/** Of the free room: whoever loads a large snapshot asks for nothing meanwhile, and would have to begin anew. */
+const LAGGARD_LOG_SHARE = 1 / 4;
 
 export interface ReplicaSnapshotsOptions {
   readonly store: ReplicaStore;
+  readonly disk: Disk;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly limits: SnapshotLimits;
@@ -118,6 +122,8 @@ export class ReplicaSnapshots {
     const failedMs = this.#failure?.atMs ?? Number.NEGATIVE_INFINITY;
     if (clock.monotonicMs() - failedMs < retryMs) return undefined;
     if (this.#wanted !== undefined) return this.#wanted;
+    // After a join the log is another one, which counts from the beginning.
+    if (store.log.writtenBytes < this.#lastBytes) this.#lastBytes = 0;
     if (store.log.writtenBytes - this.#lastBytes >= limits.snapshotLogBytes) {
       return 'the log has grown';
     }
@@ -182,11 +188,10 @@ export class ReplicaSnapshots {
 
   /** Followers need what is behind it. */
   #neededBehind(): number {
-    const { store, limits, slowestFollower } = this.#options;
-    const slowest = slowestFollower();
-    if (slowest === undefined || store.log.bytes > limits.laggardLogBytes) {
-      return Number.POSITIVE_INFINITY;
-    }
-    return slowest;
+    const { store, disk, limits, slowestFollower } = this.#options;
+    const { freeBytes } = disk.space();
+    const share = Number.isFinite(freeBytes) ? freeBytes * LAGGARD_LOG_SHARE : 0;
+    const isTooLarge = store.log.bytes > Math.max(limits.laggardLogBytes, share);
+    return isTooLarge ? Number.POSITIVE_INFINITY : (slowestFollower() ?? Number.POSITIVE_INFINITY);
   }
 }

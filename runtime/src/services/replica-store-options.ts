@@ -13,7 +13,12 @@ export interface ReplicaStoreOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly logMode: LogMode;
-  readonly identity: { readonly logIncarnation: number; readonly incarnation?: number };
+  readonly identity: {
+    readonly logIncarnation: number;
+    readonly incarnation?: number;
+    /** Empty when the system does not tell. */
+    readonly bootId?: string;
+  };
   readonly limits: IndexBuildLimits & {
     readonly segmentBytes: number;
     readonly recentBytes: number;

@@ -1,12 +1,15 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ClusterError } from '../core/errors.ts';
+import { systemClock } from '../foundation/clock.ts';
+import { silentLogger } from '../foundation/logger.ts';
 import type { Disk } from '../ports/disk.ts';
 import { openReplicaStore } from '../testing/open-replica-store.ts';
 import { SeededRandom } from '../testing/seeded-random.ts';
 import { SimulatedClock } from '../testing/simulated-clock.ts';
 import { SimulatedDisk } from '../testing/simulated-disk.ts';
 import { verifyData } from './replica-log-verify.ts';
+import { defaultSnapshotLimits, ReplicaSnapshots } from './replica-snapshots.ts';
 import type { ReplicaStore } from './replica-store.ts';
 import type { SnapshotInfo } from './snapshot-files.ts';
 import { downloadSnapshot, type JoinedSnapshot } from './snapshot-join.ts';
@@ -242,6 +245,49 @@ describe('a store with snapshots', () => {
   });
 });
 
+describe('a disk without room for a snapshot', () => {
+  it('costs the snapshot, and not the log that is written meanwhile', async () => {
+    const fixture = await (await new Fixture().open()).lead();
+    await fixture.insert(1, 100);
+    fixture.disk.leaveRoom(2000);
+    let next = 101;
+    const taken = fixture.snapshot(() => fixture.insert(next, next++));
+    await assert.rejects(taken, refuses(/The disk is nearly full/));
+    await fixture.insert(next, next);
+    assert.deepEqual(fixture.fatal, []);
+    assert.deepEqual(fixture.disk.names('snapshot-writing'), []);
+    assert.deepEqual(fixture.ids(), upTo(next));
+  });
+
+  it('costs no snapshot that has not begun either', async () => {
+    const fixture = await (await new Fixture().open()).lead();
+    fixture.disk.leaveRoom(10);
+    await assert.rejects(fixture.snapshot(), refuses(/The disk is nearly full/));
+    assert.deepEqual(fixture.fatal, []);
+  });
+});
+
+describe('the log behind followers', () => {
+  it('is kept while it takes a small part of the room, so that a large join comes to its end', async () => {
+    const firsts: number[] = [];
+    for (const roomBytes of [10_000, 1_000_000]) {
+      const fixture = await withTwoSnapshots();
+      const { disk, store } = fixture;
+      disk.leaveRoom(roomBytes);
+      const snapshots = new ReplicaSnapshots({
+        ...{ store, clock: systemClock, logger: silentLogger, disk: disk.mount() },
+        limits: { ...defaultSnapshotLimits, laggardLogBytes: 0 },
+        acknowledged: () => store.end.sequence,
+        slowestFollower: () => 0,
+      });
+      assert.ok(await snapshots.take('a test', new AbortController().signal));
+      firsts.push(store.log.first);
+    }
+    assert.ok(firsts[0]! > 1, 'it would fill the disk');
+    assert.equal(firsts[1], 1);
+  });
+});
+
 describe('a store that joins', () => {
   const nothing = { term: 0, sequence: 0 };
 
@@ -297,6 +343,37 @@ describe('a store that joins', () => {
     // Also when the machine dies now: what it joined with is nothing without the log behind it.
     restarted.disk.crash();
     assert.deepEqual((await new Fixture(restarted.disk).open()).ids(), upTo(next - 1));
+  });
+
+  it('gets a snapshot when its new log has grown, however much was written to the old one', async () => {
+    const leader = await (await new Fixture().open()).lead();
+    const follower = await (await new Fixture().open()).lead();
+    for (const fixture of [leader, follower]) await fixture.insert(1, 40);
+    const { store, disk } = follower;
+    const { signal } = new AbortController();
+    const clock = new SimulatedClock();
+    const snapshots = new ReplicaSnapshots({
+      ...{ store, clock, logger: silentLogger, disk: disk.mount() },
+      limits: { ...defaultSnapshotLimits, snapshotIntervalMs: 0, snapshotLogBytes: 200 },
+      acknowledged: () => store.end.sequence,
+      slowestFollower: () => undefined,
+    });
+    await snapshots.take('before', signal);
+    await leader.insert(41, 50);
+    await leader.snapshot();
+    await store.promiseTerm(TERM + 1);
+    const joined = (await leader.download(disk.mount()))!;
+    assert.equal(await store.join(store.end, TERM + 1, joined), true);
+    await leader.insert(51, 70);
+    while (store.end.sequence < leader.store.end.sequence) {
+      const batches = await leader.store.log.behind(store.end.sequence, 100);
+      const common = { term: TERM + 1, acknowledged: leader.store.end, inSync: [] };
+      const answer = { kind: 'rows' as const, ...common, batches: [...(batches ?? [])] };
+      assert.equal(await store.receive(store.end, answer), true);
+    }
+    void snapshots.run(signal);
+    await clock.advance(5000);
+    assert.equal(store.snapshots.newest?.start.sequence, leader.store.end.sequence);
   });
 
   it('begins a download anew that was broken off, by the leader or by the end of its process', async () => {

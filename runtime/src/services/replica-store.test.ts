@@ -37,6 +37,47 @@ describe('the store of a replica set', () => {
   });
 });
 
+describe('rows that were written together and not synced yet', () => {
+  const logMode = 'fsync';
+  const nothing = { term: 0, sequence: 0 };
+  const bornIn = (bootId: string) =>
+    ({ logMode, identity: { logIncarnation: 1, bootId } }) as const;
+
+  /** Of six batches in one write the third has not reached the disk. */
+  async function withHole(): Promise<SimulatedDisk> {
+    const [leaders, disk] = [0, 1].map(
+      (seed) =>
+        new SimulatedDisk({
+          clock: new SimulatedClock(),
+          random: new SeededRandom(seed),
+          latencyMs: 0,
+        }),
+    );
+    const leader = await openReplicaStore(leaders!.mount());
+    for (let term = 1; term <= 6; term++) await leader.beginTerm(term, 'a', () => true);
+    const batches = [...(await leader.log.allBehind(0))];
+    const follower = await openReplicaStore(disk!.mount(), bornIn('one'));
+    await follower.promiseTerm(6);
+    const answer = { kind: 'rows', term: 6, batches, acknowledged: nothing } as const;
+    assert.equal(await follower.receive(nothing, { ...answer, inSync: [] }), true);
+    const [file] = disk!.names('log');
+    const bytes = disk!.peek(`log/${file}`)!.slice();
+    disk!.plant(`log/${file}`, bytes.fill(0, bytes.length * 0.45, bytes.length * 0.5));
+    return disk!;
+  }
+
+  it('may be missing in their middle after a crash of the machine', async () => {
+    const disk = await withHole();
+    const { end } = await openReplicaStore(disk.mount(), bornIn('two'));
+    assert.deepEqual(end, { term: 2, sequence: 2 });
+  });
+
+  it('are all there while the machine runs', async () => {
+    const disk = await withHole();
+    await assert.rejects(openReplicaStore(disk.mount(), bornIn('one')), /The log is damaged/);
+  });
+});
+
 describe('a term in the log of a replica set', () => {
   const givenDisk = (): SimulatedDisk =>
     new SimulatedDisk({ clock: new SimulatedClock(), random: new SeededRandom(1), latencyMs: 0 });

@@ -113,12 +113,12 @@ export class ReplicaStore {
   }
 
   async open(): Promise<void> {
-    const { logIncarnation } = this.#options.identity;
+    const { logIncarnation, bootId } = this.#options.identity;
     await this.#promise.load();
     await this.lost.load();
-    await this.#recover(this.#promise.record.logIncarnation === logIncarnation);
+    await this.#recover(this.#promise.isOfBoot(logIncarnation, bootId));
     this.#promise.expect(this.end.term);
-    await this.#promise.save({ logIncarnation });
+    await this.#promise.save({ logIncarnation, bootId });
   }
 
   async close(): Promise<void> {

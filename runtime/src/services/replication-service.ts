@@ -5,6 +5,7 @@
  * It decides nothing about rows: what an answer means is the storage's matter. A change of leadership ends the
  * question that is under way, so that the next one goes to the new leader at once.
  */
+import { ClusterError } from '../core/errors.ts';
 import { sameSeat } from '../core/replication/leader-progress.ts';
 import {
   type PullAnswer,
@@ -16,15 +17,17 @@ import {
 import type { Clock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
 import type { Leadership, LeadershipPort } from '../ports/leadership.ts';
-import { PeerError, type Peers } from '../ports/peers.ts';
+import { type PeerCallOptions, PeerError, type Peers } from '../ports/peers.ts';
 import type { FetchPiece } from './snapshot-join.ts';
-import { reseedInstance } from './snapshot-reseed.ts';
+import { reseedInstance, tellLeader } from './snapshot-reseed.ts';
 import type { StorageService } from './storage-service.ts';
 
 export interface ReplicationServiceOptions {
   readonly storage: StorageService;
   readonly leadership: LeadershipPort;
   readonly peers: Peers;
+  /** For answers that are too large for `peers`, if they have a limit. */
+  readonly http?: Peers;
   readonly clock: Clock;
   readonly logger: Logger;
   /** The `http_uri` of an instance, as the cluster config has it now. */
@@ -96,6 +99,12 @@ export class ReplicationService {
     const { storage } = this.#options;
     const { seat, replicaSetUuid, copies } = storage;
     return reseedInstance({ ...this.#options, seat, replicaSetUuid, copies }, how);
+  }
+
+  /** Before this instance asks for no more rows: writes need not wait until it is missed. */
+  async stops(): Promise<void> {
+    const { seat, replicaSetUuid, copies } = this.#options.storage;
+    await tellLeader({ ...this.#options, seat, replicaSetUuid, copies }, { keepsRows: true });
   }
 
   async #follow(current: Leadership, signal: AbortSignal): Promise<void> {
@@ -174,11 +183,9 @@ export class ReplicationService {
   }
 
   #ask(from: Asked['from'], request: PullRequest, signal: AbortSignal): Asked {
-    const { peers, logger } = this.#options;
-    const options = { timeoutMs: this.#limits.timeoutMs, signal };
+    const { logger } = this.#options;
     const { leader, address } = from;
-    const answer = peers
-      .call(address, 'replication.pull', request, options)
+    const answer = this.#pull(address, request, { timeoutMs: this.#limits.timeoutMs, signal })
       .then((body) => pullAnswerSchema.parse(body))
       .catch((error: unknown) => {
         if (signal.aborted) return undefined;
@@ -188,6 +195,18 @@ export class ReplicationService {
         return undefined;
       });
     return { from, request, answer };
+  }
+
+  /** Rows that were written at once may be too many for a link. */
+  async #pull(address: string, request: PullRequest, options: PeerCallOptions): Promise<unknown> {
+    const { peers, http } = this.#options;
+    try {
+      return await peers.call(address, 'replication.pull', request, options);
+    } catch (error) {
+      const isTooLarge = error instanceof ClusterError && error.code === 'ANSWER_NOT_SENT';
+      if (http === undefined || !isTooLarge) throw error;
+      return http.call(address, 'replication.pull', request, options);
+    }
   }
 
   async #backOff(signal: AbortSignal): Promise<void> {

@@ -16,6 +16,7 @@ import { MemoryEngine } from '../core/storage/memory/memory-engine.ts';
 import type { DataRequest, IprotoStorage } from '../ports/iproto-storage.ts';
 import { LeaderAndFollower } from '../testing/leader-and-follower.ts';
 import { ReferenceIprotoStorage } from '../testing/reference-iproto-storage.ts';
+import { SimulatedRowDatabase } from '../testing/simulated-row-database.ts';
 import { RequestStorage } from './request-storage.ts';
 
 const ROWS = 512;
@@ -77,6 +78,24 @@ class Follower extends TickPerRequest {
 
   override readable(): MemoryEngine {
     return this.#applied;
+  }
+}
+
+class OnDisk extends LeaderAndFollower {
+  constructor() {
+    const engine = new MemoryEngine({ store: new SimulatedRowDatabase() });
+    super((transaction) => {
+      transaction.createSpace('rows', {
+        format: [{ name: 'id', type: 'unsigned' }],
+        engine: 'disk',
+      });
+      transaction.createIndex('rows', { name: 'pk', parts: ['id'] });
+    }, engine);
+  }
+
+  /** The follower has no disk. */
+  override endTick(): void {
+    this.engine().rows.take();
   }
 }
 
@@ -336,6 +355,20 @@ describe('requests on the bytes of the memory engine', () => {
     assert.deepEqual(numbers('delete', 1, [[null]]), [18]);
     assert.deepEqual(numbers('select', 0, [[1], [1, 2], ['x'], [null]]), [0, 31, 18, 18]);
     assert.deepEqual(numbers('select', 1, [[null]]), [0]);
+  });
+
+  it('say that a hash has no order', () => {
+    const storage = new RequestStorage(new TickPerRequest());
+    const found = [0, 1, 3, 4, 5, 6].map((iterator) =>
+      numberOf(storage, { ...nothing, index: HASH, key: ['a', 1], iterator }),
+    );
+    assert.deepEqual(found, [0, 112, 112, 112, 112, 112]);
+  });
+
+  it('pass over only so many rows of a disk space', () => {
+    const storage = new RequestStorage(new OnDisk());
+    const offsets = [100_000, 100_001].map((offset) => numberOf(storage, { ...nothing, offset }));
+    assert.deepEqual(offsets, [0, errorNumber.ILLEGAL_PARAMS]);
   });
 
   it('tell a field that is missing from one of the wrong type', () => {

@@ -22,7 +22,7 @@ import { MemorySchema } from '../core/storage/memory/memory-schema.ts';
 import type { MemorySpace } from '../core/storage/memory/memory-space.ts';
 import { fieldCount, firstField, isNil, locateField } from '../core/storage/memory/raw-values.ts';
 import { iterators, type Range, Selection } from '../core/storage/memory/selection.ts';
-import type { EncodedTuple } from '../core/storage/tuple-update.ts';
+import type { EncodedTuple, NamedFields } from '../core/storage/tuple-update.ts';
 import type {
   DataRequest,
   HeldReplies,
@@ -31,6 +31,9 @@ import type {
 } from '../ports/iproto-storage.ts';
 
 import { areLocal } from './local-spaces.ts';
+
+/** Rows of a disk space that a select may pass over: all are read, in one step, about a second for so many. */
+const DISK_OFFSET_MAX = 100_000;
 
 /** What it needs of the storage of its instance. */
 export interface RowAccess {
@@ -137,7 +140,8 @@ export class RequestStorage implements IprotoStorage {
     const handle = this.#findOne(space, request);
     if (handle === 0) return this.#read(space);
     const { bytes, operationsAt: at, indexBase } = request;
-    give(engine, engine.update(space, handle, { bytes, at, indexBase }), sink);
+    const operations = { bytes, at, indexBase };
+    give(engine, engine.update(space, handle, operations, namedFields(space, request)), sink);
     return this.#wrote(engine, space, before);
   }
 
@@ -148,7 +152,7 @@ export class RequestStorage implements IprotoStorage {
     const before = engine.rows.count;
     const tuple = this.#checkedTuple(engine, space, request);
     const { bytes, operationsAt: at, indexBase } = request;
-    engine.upsert(space, tuple, { bytes, at, indexBase });
+    engine.upsert(space, tuple, { bytes, at, indexBase }, namedFields(space, request));
     return engine.rows.count === before ? this.#read(space) : this.#wrote(engine, space, before);
   }
 
@@ -158,6 +162,7 @@ export class RequestStorage implements IprotoStorage {
     const before = engine.rows.count;
     const handle = this.#findOne(space, request);
     if (handle === 0) return this.#read(space);
+    space.requireWritable();
     space.sharding?.requireWritableRow(handle);
     give(engine, handle, sink);
     engine.remove(space, handle);
@@ -184,6 +189,14 @@ export class RequestStorage implements IprotoStorage {
   rollback(): void {
     this.#takeTouched();
     this.#access.engine().rollbackChanges();
+  }
+
+  keepNumber(spaceId: number, tuple: Uint8Array): void {
+    const engine = this.#access.writable();
+    const { definition, sequenceField } = engine.catalog.byId(spaceId);
+    const number = decode(tuple, locateField(tuple, 0, sequenceField)) as Integer;
+    const sequence = definition.indexes[0]?.sequence ?? '';
+    this.#atomically(() => new MemorySchema(engine).setSequence(sequence, number));
   }
 
   /** What leads; throws also where the bucket is not here, or not for this. */
@@ -247,6 +260,7 @@ export class RequestStorage implements IprotoStorage {
     const selection = this.#selection;
     if (space.overlay !== undefined) {
       const { offset, limit } = request;
+      if (offset > DISK_OFFSET_MAX) refuseOffset(space.name);
       const visit = (handle: number): void => give(engine, handle, sink);
       walkDisk(selection, { space, index, range, offset, limit }, visit);
       return;
@@ -333,6 +347,22 @@ export class RequestStorage implements IprotoStorage {
     space.check.check(writer.bytes, 0, writer.length);
     return { bytes: writer.bytes, start: 0, end: writer.length };
   }
+}
+
+function refuseOffset(space: string): never {
+  throw new ClusterError('REQUEST_INVALID', {
+    field: 'offset',
+    message:
+      `Space "${space}" is on disk, where an offset is at most ${DISK_OFFSET_MAX}: ` +
+      'go on behind the position or the last tuple of the page before.',
+  });
+}
+
+/** Only `crud` names a bucket: there an update may count on a field more than once, and leaves the row in its bucket. */
+function namedFields(space: MemorySpace, { bucketId }: DataRequest): NamedFields {
+  const { fields, repeatableFields, sharding } = space;
+  if (bucketId === 0) return fields;
+  return sharding === undefined ? repeatableFields : { ...repeatableFields, kept: sharding.kept };
 }
 
 /** Rows with nil are never the same in a unique index. */

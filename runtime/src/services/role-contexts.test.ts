@@ -64,8 +64,9 @@ class Fixture {
     });
     return makeRoleContext(
       {
-        instance: { uuid: SET_A, name: 'a', replicaSetUuid: SET_A },
+        instance: { uuid: SET_A, name: 'a', replicaSetUuid: SET_A, options: new Map() },
         storage: this.storage,
+        isWritable: () => this.storage.isWritable,
         router,
         crud: new CrudRouter({ ...common, router }),
         schema: new ClusterSchema({
@@ -175,6 +176,26 @@ describe('the context of a role, once', () => {
     await fixture.context().once('seed', async () => void ran.push('second leader'));
     await fixture.context().once('more', async () => void ran.push('more'));
     assert.deepEqual(ran, ['first leader', 'more']);
+  });
+
+  it('runs it once for all who ask at the same time', async () => {
+    const context = new Fixture().context();
+    let runs = 0;
+    const work = async (): Promise<void> => void (runs += 1);
+    await Promise.all([context.once('seed', work), context.once('seed', work)]);
+    assert.equal(runs, 1);
+  });
+
+  it('says on a follower what the role has to do, as createSpace does', async () => {
+    const fixture = new Fixture();
+    fixture.storage.isWritable = false;
+    const context = fixture.context();
+    const refusal = { code: 'NO_LEADER', message: /return early unless isLeader/ };
+    await assert.rejects(
+      context.once('seed', async () => undefined),
+      refusal,
+    );
+    await assert.rejects(context.createSpace({ name: 's', format: [], indexes: [] }), refusal);
   });
 
   it('runs it again after a failure', async () => {

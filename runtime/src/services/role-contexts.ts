@@ -1,7 +1,7 @@
 /** Builds what a role may use, from the services of the instance. */
 import type { ClusterConfig } from '../contract/cluster-config.ts';
-import type { Json } from '../contract/json.ts';
 import type { ConfigPatch } from '../contract/two-phase.ts';
+import { ClusterError } from '../core/errors.ts';
 import type { RoleContext, RpcCallOptions } from '../role/role-context.ts';
 import { withSpaces } from '../role/typed-space.ts';
 import { crudContext } from './crud/crud-context.ts';
@@ -9,12 +9,14 @@ import type { CrudRouter } from './crud/crud-router.ts';
 import type { ClusterSchema } from './ddl/cluster-schema.ts';
 import type { RoleScope } from './role-host.ts';
 import type { RouterService } from './router-service.ts';
-import { createSpace, openSpace, type SpaceStorage } from './space-access.ts';
+import { atomic, createSpace, openSpace, type SpaceStorage } from './space-access.ts';
+import { frozenSection } from './validate-role.ts';
 import { makeVshard } from './vshard-access.ts';
 
 export interface RoleContextOptions {
   readonly instance: RoleContext['instance'];
   readonly storage: SpaceStorage;
+  readonly isWritable: () => boolean;
   readonly router: RouterService;
   readonly crud: CrudRouter;
   readonly schema: ClusterSchema;
@@ -32,14 +34,30 @@ const ONCE_SPACE = '_once';
 
 export function makeRoleContext(options: RoleContextOptions, scope: RoleScope): RoleContext {
   const { storage } = options;
+  /** By key: who asks meanwhile gets the same answer. */
+  const underWay = new Map<string, Promise<void>>();
+  const once = (key: string, fn: () => Promise<void>): Promise<void> => {
+    const running =
+      underWay.get(key) ??
+      runOnce(storage, `${scope.role}/${key}`, fn).finally(() => underWay.delete(key));
+    underWay.set(key, running);
+    return running;
+  };
   return {
     instance: options.instance,
     logger: scope.logger,
     signal: scope.signal,
     http: { register: scope.registerHttp },
     space: (name) => openSpace(storage, name),
-    createSpace: (definition) => createSpace(storage, definition),
-    once: (key, fn) => runOnce(storage, `${scope.role}/${key}`, fn),
+    atomic: (work, options) => atomic(storage, work, options),
+    createSpace: async (definition) => {
+      requireLeader('createSpace', options);
+      await createSpace(storage, definition);
+    },
+    once: async (key, fn) => {
+      requireLeader('once', options);
+      await once(key, fn);
+    },
     rpc: { call: (role, fn, args, call = {}) => options.rpcCall(role, fn, args, call) },
     vshard: makeVshard(options.router),
     crud: withSpaces(crudContext(options.crud)),
@@ -49,12 +67,21 @@ export function makeRoleContext(options: RoleContextOptions, scope: RoleScope): 
       check: (schema) => options.schema.check(schema),
     },
     config: {
-      get: (section) => frozen(options.config()?.sections[section]),
+      get: (section) => frozenSection(options.config()?.sections ?? {}, section),
       patch: async (sections, message) => {
         await options.patchConfig(sections, message ?? `changed by role ${scope.role}`);
       },
     },
   };
+}
+
+function requireLeader(what: string, { isWritable }: RoleContextOptions): void {
+  if (isWritable()) return;
+  throw new ClusterError('NO_LEADER', {
+    message:
+      `Only a leader may call ${what}, and this instance does not lead now. In applyConfig, return early ` +
+      'unless isLeader is true: it is called again when that changes.',
+  });
 }
 
 /** The mark is written after `fn` has succeeded: a crash between the two runs it again, so it must bear that. */
@@ -70,13 +97,4 @@ async function runOnce(storage: SpaceStorage, key: string, fn: () => Promise<voi
   await storage.write((transaction) => {
     transaction.replace(ONCE_SPACE, [key]);
   });
-}
-
-/** Roles get the config itself: whoever writes to it finds out at once. */
-function frozen(value: Json | undefined): Json | undefined {
-  if (typeof value === 'object' && value !== null && !Object.isFrozen(value)) {
-    for (const part of Object.values(value)) frozen(part);
-    Object.freeze(value);
-  }
-  return value;
 }

@@ -6,7 +6,9 @@ import { silentLogger } from '../foundation/logger.ts';
 import { type AnyRole, defineRole } from '../role/define-role.ts';
 import type { RoleContext } from '../role/role-context.ts';
 import { SimulatedClock } from '../testing/simulated-clock.ts';
-import { RoleHost, STOP_LIMIT_MS } from './role-host.ts';
+import { APPLIED_LIMIT_MS, appliedHere } from './applied-here.ts';
+import { LATE_MS, STOP_LIMIT_MS } from './role-callbacks.ts';
+import { RoleHost } from './role-host.ts';
 
 function hostOf(roles: readonly AnyRole[], clock = new SimulatedClock()): RoleHost {
   return new RoleHost({
@@ -91,6 +93,27 @@ describe('RoleHost', () => {
     assert.deepEqual(host.runningRoles, ['good']);
   });
 
+  it('tries again only what has failed, unless something has changed', async () => {
+    const calls: string[] = [];
+    let isBroken = true;
+    const fails = recorder('bad', calls, {
+      init: () => {
+        if (isBroken) throw new Error('no disk');
+      },
+    });
+    const host = hostOf([fails, recorder('good', calls)]);
+    const goal = { sections: {}, asked: ['bad', 'good'], isLeader: false };
+    await host.apply(goal);
+    calls.length = 0;
+    isBroken = false;
+    await host.apply({ ...goal, isRetry: true });
+    assert.deepEqual(calls, ['apply bad undefined false']);
+    await host.apply({ ...goal, isRetry: true });
+    assert.equal(calls.length, 1);
+    await host.apply(goal);
+    assert.equal(calls.length, 3);
+  });
+
   it('refuses a section that does not fit the schema of its role, and names the field', async () => {
     const role = defineRole({
       name: 'app.limits',
@@ -105,6 +128,33 @@ describe('RoleHost', () => {
     assert.equal(await validate({ list: [1] }), undefined);
     assert.equal((await validate({ list: [1, 'x'] }))?.field, 'sections.app.limits.list[1]');
     assert.equal((await validate({ list: [], other: 1 }))?.field, 'sections.app.limits');
+  });
+
+  it('refuses a section for which the schema of its role throws, and takes the one that mends it', async () => {
+    const config = z.string().transform((text) => new URL(text).port);
+    const host = hostOf([defineRole({ name: 'proxy', config })]);
+    const change = (next: string, previous: string) =>
+      host.validate({ sections: { proxy: next }, asked: ['proxy'] }, { proxy: previous });
+    assert.deepEqual(await change('bad', 'http://a:1'), {
+      code: 'CONFIG_INVALID',
+      field: 'sections.proxy',
+      message: 'role "proxy" refuses the config: Invalid URL',
+    });
+    assert.equal(await change('http://a:1', 'bad'), undefined);
+  });
+
+  it('lets no role change the config that it is shown', async () => {
+    const sort = (config: unknown): void => void (config as { list: number[] }).list.sort();
+    const sections = { a: { list: [2, 1] }, b: { list: [2, 1] } };
+    const host = hostOf([
+      defineRole({ name: 'a', applyConfig: (_context, config) => sort(config) }),
+      defineRole({ name: 'b', config: z.unknown(), validateConfig: sort }),
+    ]);
+    const error = await host.apply({ sections, asked: ['a'], isLeader: false });
+    assert.match(String(error), /Role "a" failed: .*read only/);
+    const refusal = await host.validate({ sections, asked: ['b'] }, undefined);
+    assert.match(refusal?.message ?? '', /role "b" refuses the config: .*read only/);
+    assert.deepEqual(sections, { a: { list: [2, 1] }, b: { list: [2, 1] } });
   });
 
   it('refuses what validateConfig throws, and skips roles that are not enabled [ROLE-13]', async () => {
@@ -163,6 +213,19 @@ describe('RoleHost', () => {
     );
   });
 
+  it('tells callers what a function threw, at once or later', async () => {
+    const fail = (message: string): never => {
+      throw new Error(message);
+    };
+    const rpc = { now: () => fail('no stock'), later: async () => fail('no money') };
+    const host = hostOf([defineRole({ name: 'r', rpc })]);
+    await host.apply({ sections: {}, asked: ['r'], isLeader: false });
+    const [now, later] = [host.rpcFunction('r', 'now'), host.rpcFunction('r', 'later')];
+    assert.throws(() => now.call(now.context), { code: 'ROLE_FAILED', message: 'no stock' });
+    const failing = later.call(later.context) as Promise<unknown>;
+    await assert.rejects(failing, { code: 'ROLE_FAILED', message: 'no money' });
+  });
+
   it('waits a few seconds for a role that does not stop, then goes on with the others', async () => {
     const calls: string[] = [];
     const clock = new SimulatedClock();
@@ -175,6 +238,70 @@ describe('RoleHost', () => {
     assert.deepEqual(calls, []);
     await clock.advance(1);
     assert.deepEqual([await applying, calls, host.runningRoles], [undefined, ['stop a'], []]);
+  });
+
+  it('tells which role everything waits for, also to whoever has changed the config', async () => {
+    const clock = new SimulatedClock();
+    const host = hostOf([defineRole({ name: 'a', applyConfig: () => clock.sleep(40_000) })], clock);
+    const applying = host.apply({ sections: {}, asked: ['a'], isLeader: true });
+    const config = { applied: () => applying.then(() => undefined) };
+    const changing = assert.rejects(appliedHere({ clock, config, roles: host }), {
+      code: 'PARTLY_DONE',
+      message:
+        /^The change is committed, but .* Role "a" has been in applyConfig for more than 10 s/,
+    });
+    await clock.advance(LATE_MS - 1);
+    assert.deepEqual(host.issues(), []);
+    await clock.advance(1);
+    assert.match(host.issues()[0]?.message ?? '', /^Role "a" has been in applyConfig/);
+    await clock.advance(APPLIED_LIMIT_MS - LATE_MS);
+    await changing;
+    await clock.advance(10_000);
+    assert.deepEqual([await applying, host.issues()], [undefined, []]);
+  });
+
+  it('ends a role that hangs when it is disabled, and waits no longer if it does not listen', async () => {
+    const listens = ({ signal }: RoleContext): Promise<void> =>
+      new Promise((resolve) => signal.addEventListener('abort', () => resolve()));
+    const isDeaf = (): Promise<void> => new Promise(() => undefined);
+    for (const callback of ['init', 'applyConfig']) {
+      for (const [hangs, limitMs] of [
+        [listens, 0],
+        [isDeaf, STOP_LIMIT_MS],
+      ] as const) {
+        const clock = new SimulatedClock();
+        const calls: string[] = [];
+        const roles = ['a', 'b', 'c'].map((name) =>
+          recorder(name, calls, name === 'a' ? { [callback]: hangs } : {}),
+        );
+        const host = hostOf(roles, clock);
+        const applying = host.apply({ sections: {}, asked: ['a', 'b', 'c'], isLeader: true });
+        await clock.advance(LATE_MS);
+        calls.length = 0;
+        host.expect(['c']);
+        await clock.advance(limitMs);
+        await applying;
+        assert.deepEqual(calls, ['init c true', 'apply c undefined true']);
+      }
+    }
+  });
+
+  it('starts a role anew that was disabled and enabled again while another one was applied', async () => {
+    const clock = new SimulatedClock();
+    const calls: string[] = [];
+    const slow = defineRole({ name: 'slow', applyConfig: () => clock.sleep(1000) });
+    const host = hostOf([recorder('a', calls), slow], clock);
+    const goal = { sections: {}, asked: ['a', 'slow'], isLeader: true };
+    const applying = host.apply(goal);
+    await clock.advance(1);
+    for (const asked of [['slow'], goal.asked]) host.expect(asked);
+    await clock.advance(1000);
+    await applying;
+    calls.length = 0;
+    const again = host.apply(goal);
+    await clock.advance(1000);
+    await again;
+    assert.deepEqual(calls, ['stop a', 'init a true', 'apply a undefined true']);
   });
 
   it('ends a role that is being started or applied, and starts no other, once it stops', async () => {

@@ -6,6 +6,7 @@
  */
 import type { FastifyPluginAsync } from 'fastify';
 import type { Sections } from '../contract/cluster-config.ts';
+import type { Issue } from '../contract/instance-status.ts';
 import type { Refusal } from '../contract/two-phase.ts';
 import { ClusterError } from '../core/errors.ts';
 import {
@@ -17,8 +18,10 @@ import {
 } from '../core/roles/order-roles.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
+import { PeerError } from '../ports/peers.ts';
 import type { AnyRole, RoleDefinition, RoleFunction } from '../role/define-role.ts';
 import type { RoleContext } from '../role/role-context.ts';
+import { RoleCallbacks, STOP_LIMIT_MS } from './role-callbacks.ts';
 import { parseSection, validateRole } from './validate-role.ts';
 import { within } from './within.ts';
 
@@ -43,6 +46,8 @@ export interface RoleGoal {
   /** Names that the replica set asks for; dependencies and permanent roles are added. */
   readonly asked: readonly string[];
   readonly isLeader: boolean;
+  /** Nothing has changed since the last time: only what has failed then is done. Default false. */
+  readonly isRetry?: boolean;
 }
 
 /** For all roles together; less than a call to a peer may take, so that whoever wants the change hears the reason. */
@@ -50,8 +55,7 @@ const VALIDATE_MS = 2500;
 /** At a start the config was accepted before, and the process has much else to do. */
 const VALIDATE_FIRST_MS = 30_000;
 
-/** A role that needs longer to stop keeps others from stopping. */
-export const STOP_LIMIT_MS = 3000;
+const REGISTERS_LATE = 'HTTP routes are registered in init: what comes later would not be served.';
 
 interface RunningRole {
   readonly context: RoleContext;
@@ -66,14 +70,19 @@ export class RoleHost {
   readonly #order: readonly string[];
   readonly #running = new Map<string, RunningRole>();
   /** Of roles that run or are being started. */
-  readonly #aborts = new Set<AbortController>();
+  readonly #aborts = new Map<string, AbortController>();
+  readonly #callbacks: RoleCallbacks;
+  /** Of the newest config, also while an older one is being applied. */
+  #wanted: readonly string[] = [];
+  /** At the last `apply`. */
+  readonly #failed = new Set<string>();
   #isLeader = false;
   #appliedAsLeader = false;
-  #hasApplied = false;
   #isStopping = false;
 
   constructor(options: RoleHostOptions) {
     this.#options = options;
+    this.#callbacks = new RoleCallbacks(options.clock, options.logger);
     const roles = options.roles as readonly RoleDefinition[];
     this.#declarations = roles.map((role) => ({
       name: role.name,
@@ -102,9 +111,13 @@ export class RoleHost {
     return this.#appliedAsLeader;
   }
 
-  /** Have all roles been applied since the start? From then on they serve, also while they are told of a change. */
-  get hasApplied(): boolean {
-    return this.#hasApplied;
+  /** The role that everything else waits for, and where it is. */
+  get late(): string | undefined {
+    return this.#callbacks.late;
+  }
+
+  issues(): readonly Issue[] {
+    return this.#callbacks.issues();
   }
 
   get runningRoles(): readonly string[] {
@@ -143,7 +156,25 @@ export class RoleHost {
         message: `Role "${role}" has no function "${fn}".`,
       });
     }
-    return { call, context: running.context };
+    return { call: this.#tellingErrors(role, fn, call), context: running.context };
+  }
+
+  /** What a function throws is meant for its callers, who may be on other instances. */
+  #tellingErrors(role: string, fn: string, call: RoleFunction): RoleFunction {
+    const fail = (error: unknown): never => {
+      if (error instanceof ClusterError || error instanceof PeerError) throw error;
+      this.#options.logger.warn({ role, fn, error }, 'a function of a role failed');
+      const message = error instanceof Error ? error.message : String(error);
+      throw new ClusterError('ROLE_FAILED', { message, cause: error });
+    };
+    return (context, ...args) => {
+      try {
+        const given = call(context, ...args);
+        return given instanceof Promise ? given.catch(fail) : given;
+      } catch (error) {
+        return fail(error);
+      }
+    };
   }
 
   /**
@@ -166,22 +197,32 @@ export class RoleHost {
     return undefined;
   }
 
+  /** What the next `apply` will ask for: roles that are to go need not come to the end of what they are doing. */
+  expect(asked: readonly string[]): void {
+    this.#wanted = this.enabled(asked);
+    for (const [name, abort] of this.#aborts) {
+      if (!this.#wanted.includes(name)) abort.abort(new Error(`role "${name}" is disabled`));
+    }
+  }
+
   /** Starts, applies and stops roles until the instance has what `goal` says. Returns the first error. */
   async apply(goal: RoleGoal): Promise<Error | undefined> {
     const wanted = this.enabled(goal.asked);
+    this.#wanted = wanted;
     this.#isLeader = goal.isLeader;
     if (!goal.isLeader) this.#appliedAsLeader = false;
     let firstError: Error | undefined;
     for (const name of this.#order.toReversed()) {
-      if (this.#running.has(name) && !wanted.includes(name)) await this.#stop(name);
+      const wasTold = this.#aborts.get(name)?.signal.aborted;
+      if (wasTold === true || !wanted.includes(name)) await this.#stop(name);
     }
     for (const name of wanted) {
       if (this.#isStopping) return firstError;
+      if (!this.#isDue(name, goal)) continue;
       const error = await this.#applyOne(name, goal);
       firstError ??= error;
     }
     this.#appliedAsLeader = goal.isLeader;
-    this.#hasApplied = true;
     this.#options.onApplied?.();
     return firstError;
   }
@@ -189,11 +230,16 @@ export class RoleHost {
   /** Tells all roles that they end, those that are just being started or applied too. No role starts after this. */
   abort(reason: string): void {
     this.#isStopping = true;
-    for (const abort of this.#aborts) abort.abort(new Error(reason));
+    for (const abort of this.#aborts.values()) abort.abort(new Error(reason));
   }
 
   async stopAll(): Promise<void> {
     for (const name of this.#order.toReversed()) await this.#stop(name);
+  }
+
+  #isDue(name: string, { isRetry = false }: RoleGoal): boolean {
+    const isDone = isRetry && this.#running.has(name) && !this.#failed.has(name);
+    return !isDone && this.#wanted.includes(name);
   }
 
   async #applyOne(name: string, goal: RoleGoal): Promise<Error | undefined> {
@@ -201,14 +247,17 @@ export class RoleHost {
     if (role === undefined) return undefined;
     try {
       const running = this.#running.get(name) ?? (await this.#start(role, goal.isLeader));
-      if (this.#isStopping) return undefined;
-      const startedMs = this.#options.clock.monotonicMs();
-      await role.applyConfig?.(running.context, parseSection(role, goal.sections), {
-        isLeader: goal.isLeader,
-      });
-      this.#logTime(name, 'applyConfig', startedMs);
+      const { signal } = running.abort;
+      if (signal.aborted) return undefined;
+      await this.#callbacks.run({ role: name, callback: 'applyConfig', signal }, () =>
+        role.applyConfig?.(running.context, parseSection(role, goal.sections), {
+          isLeader: goal.isLeader,
+        }),
+      );
+      this.#failed.delete(name);
       return undefined;
     } catch (error) {
+      this.#failed.add(name);
       this.#options.logger.error({ role: name, error }, 'a role failed to apply');
       return asRoleError(name, error);
     }
@@ -217,22 +266,29 @@ export class RoleHost {
   async #start(role: RoleDefinition, isLeader: boolean): Promise<RunningRole> {
     const abort = new AbortController();
     const plugins: FastifyPluginAsync[] = [];
+    let isStarting = true;
     const context = this.#options.makeContext({
       role: role.name,
       logger: this.#options.logger.child({ role: role.name }),
       signal: abort.signal,
-      registerHttp: (plugin) => plugins.push(plugin),
+      registerHttp: (plugin) => {
+        if (!isStarting) throw new ClusterError('STATE_FORBIDS', { message: REGISTERS_LATE });
+        plugins.push(plugin);
+      },
     });
-    const startedMs = this.#options.clock.monotonicMs();
-    this.#aborts.add(abort);
+    const { signal } = abort;
+    this.#aborts.set(role.name, abort);
     try {
-      await role.init?.(context, { isLeader });
+      await this.#callbacks.run({ role: role.name, callback: 'init', signal }, () =>
+        role.init?.(context, { isLeader }),
+      );
     } catch (error) {
-      this.#aborts.delete(abort);
+      this.#aborts.delete(role.name);
       abort.abort(new Error(`role "${role.name}" failed to start`));
       throw error;
+    } finally {
+      isStarting = false;
     }
-    this.#logTime(role.name, 'init', startedMs);
     const running = { context, abort, plugins };
     this.#running.set(role.name, running);
     return running;
@@ -244,7 +300,7 @@ export class RoleHost {
     if (running === undefined) return;
     this.#running.delete(name);
     running.abort.abort(new Error(`role "${name}" stops`));
-    this.#aborts.delete(running.abort);
+    this.#aborts.delete(name);
     const { clock, logger } = this.#options;
     try {
       const stopping = this.#stopOf(name, running.context);
@@ -257,11 +313,6 @@ export class RoleHost {
 
   async #stopOf(name: string, context: RoleContext): Promise<void> {
     await this.#roles.get(name)?.stop?.(context, { isLeader: this.#isLeader });
-  }
-
-  #logTime(role: string, callback: string, startedMs: number): void {
-    const tookMs = Math.round(this.#options.clock.monotonicMs() - startedMs);
-    this.#options.logger.debug({ role, callback, tookMs }, 'role callback done');
   }
 }
 

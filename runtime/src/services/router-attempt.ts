@@ -4,12 +4,14 @@ import {
   destinationInRefusal,
   isNotExecuted,
   leaderInRefusal,
+  maySucceedSoon,
   outcomeUnknown,
 } from '../core/routing/execution-proof.ts';
 import { PeerError } from '../ports/peers.ts';
-import type { BucketCall } from './bucket-call.ts';
+import { type BucketCall, DEFAULT_GROUP } from './bucket-call.ts';
 import type { KnownLeader } from './leadership-engine.ts';
 import type { ReplicaSetGate } from './replica-set-gate.ts';
+import type { RouterRoutes } from './router-routes.ts';
 
 export type Attempt =
   | { readonly kind: 'answered'; readonly value: unknown }
@@ -31,7 +33,7 @@ export function judge(
   if (error instanceof PeerError) return judgeSilence(error, call, { gate, leader });
   if (!(error instanceof ClusterError)) return { kind: 'failed', error: error as Error };
   gate.heard();
-  const isRepeatable = isNotExecuted(error) || (call.mode === 'read' && error.status === 503);
+  const isRepeatable = isNotExecuted(error) || (call.mode === 'read' && maySucceedSoon(error));
   if (!isRepeatable) return { kind: 'failed', error };
   const { code, message: reason } = error;
   if (!isNotExecuted(error)) return { kind: 'later', reason, code };
@@ -45,11 +47,14 @@ export function judge(
 
 function judgeSilence(
   error: PeerError,
-  { mode }: BucketCall,
+  { mode, requestTimeoutMs }: BucketCall,
   { gate, leader }: { readonly gate: ReplicaSetGate; readonly leader: KnownLeader },
 ): Attempt {
   const isSafe = error.kind === 'not-sent' || mode === 'read';
   if (!isSafe) return { kind: 'failed', error: outcomeUnknown(error) };
+  // The haste of one caller says nothing of the leader.
+  if (error.kind === 'unknown' && requestTimeoutMs !== undefined)
+    return { kind: 'later', reason: error.message };
   gate.refused(leader, error.message);
   return { kind: 'again', reason: error.message };
 }
@@ -60,12 +65,38 @@ export function overtaken(call: BucketCall, leader: KnownLeader, by: KnownLeader
   return { kind: 'failed', error: outcomeUnknown(new Error(reason)) };
 }
 
-/** A bucket that moves is waited for as a leader is, and says so. */
+/** What is waited for as a leader is, and said. */
+const OWN_CODES: ReadonlySet<ErrorCode> = new Set([
+  'BUCKET_MOVING',
+  'SCHEMA_STALE',
+  'ROLE_UNKNOWN',
+]);
+
 export function notDone(
-  { reason, ...attempt }: { readonly reason: string; readonly code?: ErrorCode },
+  { reason, code = 'NO_LEADER' }: { readonly reason: string; readonly code?: ErrorCode },
   timeoutMs: number,
 ): ClusterError {
-  return new ClusterError(attempt.code === 'BUCKET_MOVING' ? 'BUCKET_MOVING' : 'NO_LEADER', {
-    message: `Nothing was written or read within ${timeoutMs} ms: ${reason}. It is safe to try again.`,
+  // Somebody may have to do something about a role first.
+  const advice = code === 'ROLE_UNKNOWN' ? '' : ' It is safe to try again.';
+  return new ClusterError(OWN_CODES.has(code) ? code : 'NO_LEADER', {
+    message: `Nothing was written or read within ${timeoutMs} ms: ${reason.replace(/\.$/, '')}.${advice}`,
+  });
+}
+
+export function lackingRole(replicaSetUuid: string, role: string): Attempt {
+  const message = `Replica set ${replicaSetUuid} does not have the role "${role}".`;
+  return { kind: 'failed', error: new ClusterError('ROLE_UNKNOWN', { message }) };
+}
+
+/** At the deadline of a call: throws if it could not have succeeded later either. */
+export function refuseLost(
+  routes: Pick<RouterRoutes, 'whyLost'>,
+  { group = DEFAULT_GROUP, timeoutMs }: Pick<BucketCall, 'group' | 'timeoutMs'>,
+  bucketIds?: readonly number[],
+): void {
+  const why = routes.whyLost(group, bucketIds);
+  if (why === undefined) return;
+  throw new ClusterError('NO_ROUTE_TO_BUCKET', {
+    message: `Nothing was written or read within ${timeoutMs} ms: ${why}`,
   });
 }

@@ -188,6 +188,30 @@ describe('a router without a leader that takes calls', () => {
     assert.equal(another.outcome, 'waits');
   });
 
+  for (const [what, limits, size] of [
+    ['calls', { heldCalls: 100 }, 1],
+    ['bytes', { heldBytes: 10_000 }, 100],
+  ] as const) {
+    it(`leaves room for other replica sets, however many ${what} wait for one`, async () => {
+      const fixture = new Fixture(limits);
+      fixture.leader = undefined;
+      const gates = [SET, 'another', 'a third'].map((uuid) => fixture.router.gateOf(uuid));
+      const waiting = gates.map((gate) => {
+        const seen = { count: 0 };
+        for (let count = 0; count < 200; count++) {
+          seen.count++;
+          gate.pass(1000, () => size).catch(() => seen.count--);
+        }
+        return seen;
+      });
+      await fixture.clock.advance(0);
+      assert.deepEqual(
+        waiting.map(({ count }) => count),
+        [75, 19, 5],
+      );
+    });
+  }
+
   it('bounds what waits by its bytes too', async () => {
     const fixture = new Fixture({ heldBytes: 1000 });
     fixture.leader = undefined;
@@ -209,6 +233,25 @@ describe('a router without a leader that takes calls', () => {
     assert.equal((await fixture.asked()).length, 256);
     for (const { answer } of fixture.open.splice(0)) answer('done');
     assert.equal((await fixture.asked()).length, 44);
+  });
+
+  it('holds nobody any more soon after the change, however many call again at once', async () => {
+    const fixture = new Fixture();
+    const gate = fixture.router.gateOf(SET);
+    fixture.leader = undefined;
+    for (let count = 0; count < 1000; count++) fixture.call();
+    await fixture.clock.advance(0);
+    fixture.moveTo({ uuid: B, term: 1 });
+    (await fixture.take('bucket.leader')).answer({ takesCalls: true, leader: null });
+    for (let round = 0; round < 5; round++) {
+      await fixture.clock.advance(1);
+      for (const { answer } of fixture.open.splice(0)) {
+        answer('done');
+        fixture.call();
+      }
+    }
+    assert.equal((await fixture.asked()).length, 1000);
+    assert.ok(gate.isCalm);
   });
 });
 

@@ -25,7 +25,7 @@ const topology = topologySchema.parse({
   ) as unknown,
 });
 
-type Answer = 'rows' | 'silent' | 'refuses' | 'fails';
+type Answer = 'rows' | 'silent' | 'refuses' | 'awaits' | 'lacks' | 'fails';
 
 class World {
   readonly clock = new SimulatedClock();
@@ -80,6 +80,9 @@ class World {
     }
     if (answer === 'refuses')
       throw new ClusterError('NOT_LEADER', { details: { executed: false } });
+    if (answer === 'awaits')
+      throw new ClusterError('BUCKET_MOVING', { details: { executed: false } });
+    if (answer === 'lacks') throw new ClusterError('SCHEMA_MISSING');
     if (answer === 'fails') throw new ClusterError('TUPLE_INVALID');
     return 'rows';
   }
@@ -104,6 +107,15 @@ describe('a read that a follower may answer', () => {
     });
   }
 
+  it('goes on where a space has not come yet, and asks there again the next time', async () => {
+    const world = new World();
+    world.answers = { a3: 'lacks' };
+    await world.vshard.callre(1, 'r.f', []);
+    world.answers = { a3: 'lacks', a2: 'lacks' };
+    await world.vshard.callre(1, 'r.f', []);
+    assert.deepEqual(world.asked, ['a3', 'a2', 'a3', 'a2', 'a1!']);
+  });
+
   it('may be one of the whole replica set', async () => {
     const world = new World();
     world.answers = { a3: 'refuses', a2: 'refuses' };
@@ -122,6 +134,15 @@ describe('a read that a follower may answer', () => {
     await world.clock.advance(5001);
     await call();
     assert.deepEqual(world.asked, ['a3', 'a2', 'a2', 'a3', 'a2']);
+  });
+
+  it('asks one again at once that awaits the bucket of another read', async () => {
+    const world = new World();
+    world.answers = { a3: 'awaits' };
+    await world.vshard.callre(1, 'r.f', []);
+    world.answers = {};
+    await world.vshard.callre(1, 'r.f', []);
+    assert.deepEqual(world.asked, ['a3', 'a2', 'a3']);
   });
 
   it('passes on what the function has thrown', async () => {

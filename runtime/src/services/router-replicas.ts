@@ -6,7 +6,7 @@
  */
 import type { Topology } from '../contract/cluster-config.ts';
 import { enabledServers } from '../core/config/read-sections.ts';
-import { ClusterError } from '../core/errors.ts';
+import { ClusterError, type ErrorCode } from '../core/errors.ts';
 import { destinationInRefusal, isNotExecuted } from '../core/routing/execution-proof.ts';
 import { orderReplicas, type ReplicaChoice } from '../core/routing/order-replicas.ts';
 import type { Clock } from '../foundation/clock.ts';
@@ -30,6 +30,9 @@ type Owner = () => string | undefined;
 
 /** RTR-07. */
 const AVOIDED_MS = 5000;
+
+/** Whoever refuses with these may have all other buckets. */
+const OF_ONE_BUCKET: ReadonlySet<ErrorCode> = new Set(['BUCKET_MOVING', 'WRONG_BUCKET']);
 
 export class RouterReplicas {
   readonly #options: RouterReplicasOptions;
@@ -79,22 +82,36 @@ export class RouterReplicas {
   /** Undefined: another one is to be asked. */
   async #ask(
     uuid: string,
-    { group = DEFAULT_GROUP, bucketId, role, fn, args, timeoutMs }: BucketCall,
+    call: BucketCall,
     replicaSetUuid: string | undefined,
   ): Promise<{ readonly value: unknown } | undefined> {
-    const { peers, topology, routes, clock } = this.#options;
+    const { peers, topology } = this.#options;
+    const { bucketId, role, fn, args, requestTimeoutMs = call.timeoutMs } = call;
+    const timeoutMs = Math.min(requestTimeoutMs, call.timeoutMs);
     const server = topology().servers[uuid];
     if (server === undefined || server === 'expelled') return undefined;
     const body = { replicaSetUuid, bucketId, role, fn, args };
     try {
       return { value: await peers.call(server.uri, 'bucket.read', body, { timeoutMs }) };
     } catch (error) {
-      const isRefusal = error instanceof ClusterError && isNotExecuted(error);
-      if (!isRefusal && !(error instanceof PeerError)) throw error;
-      const destination = isRefusal ? destinationInRefusal(error) : undefined;
-      if (destination !== undefined) routes.of(group)?.moved(bucketId, destination);
-      else this.#avoidedUntilMs.set(uuid, clock.monotonicMs() + AVOIDED_MS);
+      this.#passOver(uuid, call, error);
       return undefined;
     }
+  }
+
+  /** Throws what others would say as well. */
+  #passOver(uuid: string, { group = DEFAULT_GROUP, bucketId }: BucketCall, error: unknown): void {
+    const { routes, clock } = this.#options;
+    const isRefusal = error instanceof ClusterError && isNotExecuted(error);
+    if (isRefusal || error instanceof PeerError) {
+      const destination = isRefusal ? destinationInRefusal(error) : undefined;
+      if (destination !== undefined) routes.moved(group, bucketId, destination);
+      else if (!isRefusal || !OF_ONE_BUCKET.has(error.code))
+        this.#avoidedUntilMs.set(uuid, clock.monotonicMs() + AVOIDED_MS);
+      return;
+    }
+    // What the function did not find here, such as a new space, the leader has.
+    const isBehind = error instanceof ClusterError && error.status === 503;
+    if (!isBehind) throw error;
   }
 }

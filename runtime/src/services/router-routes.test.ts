@@ -6,6 +6,7 @@ import { ClusterError } from '../core/errors.ts';
 import { PeerError } from '../ports/peers.ts';
 import { SimulatedClock } from '../testing/simulated-clock.ts';
 import { RouterService } from './router-service.ts';
+import { makeVshard } from './vshard-access.ts';
 
 const uuidOf = (letter: string): string => `00000000-0000-4000-8000-00000000000${letter}`;
 const nameOf = (uuid: string): string => uuid.slice(-1);
@@ -27,6 +28,8 @@ function topologyOf(sets: readonly string[], group: (uuid: string) => string): T
     replicasets: Object.fromEntries(replicasets) as unknown,
   });
 }
+
+const call = { role: 'r', fn: 'f', args: [], timeoutMs: 1000 };
 
 /** Replica sets of one leader each, which have buckets or know who got them. */
 class World {
@@ -72,9 +75,17 @@ class World {
     this.put(to, id, 'here');
   }
 
-  async call(bucketId: number, group?: string): Promise<unknown> {
-    const call = { mode: 'write', role: 'r', fn: 'f', args: [], timeoutMs: 1000 } as const;
-    const done = this.router.call({ ...call, bucketId, group });
+  call(bucketId: number, group?: string): Promise<unknown> {
+    return this.#end(this.router.call({ ...call, mode: 'write', bucketId, group }));
+  }
+
+  /** On all replica sets, or those of some buckets. */
+  whole(bucketIds?: readonly number[]): Promise<unknown> {
+    const { whole, wholeWrites } = this.router;
+    return this.#end(bucketIds ? wholeWrites.write({ ...call, bucketIds }) : whole.read(call));
+  }
+
+  async #end(done: Promise<unknown>): Promise<unknown> {
     const settled = done.then(
       () => true,
       () => true,
@@ -90,6 +101,7 @@ class World {
     if (method === 'bucket.routes') return this.#routes(buckets, body as { version: string });
     const { bucketId } = body as { bucketId: number };
     this.asked.push(`${bucketId} ${address.charAt(0)}`);
+    if (bucketId === 0) return { value: null, cover: null };
     const found = buckets.get(bucketId);
     if (found === 'here') return nameOf(uuid);
     const isMoving = found === 'moving';
@@ -104,7 +116,8 @@ class World {
     const here = [...buckets].flatMap(([id, what]) => (what === 'here' ? [id] : []));
     const now = here.join();
     const ranges = here.map((id) => ({ first: id, last: id }));
-    return { version: now, ranges: now === version ? null : ranges };
+    const isReceiving = [...buckets.values()].includes('moving');
+    return { version: now, ranges: now === version ? null : ranges, isReceiving };
   }
 }
 
@@ -153,6 +166,23 @@ describe('a router of buckets that move', () => {
     assert.equal(world.router.routes.of('default')?.unknownCount, 0);
   });
 
+  it('finds those that went through a replica set which has left before it was started', async () => {
+    const world = new World({ default: groupOf(range(A, 1, 5), range(C, 6, 10)) }, [A, C]);
+    world.move(1, A, B);
+    world.move(1, B, C);
+    world.buckets.delete(B);
+    assert.equal(await world.call(1), 'c');
+    assert.ok(world.clock.monotonicMs() < 500);
+  });
+
+  it('asks all where their buckets are as soon as it is used', async () => {
+    const world = new World({ default: groupOf(range(A, 1, 5), range(B, 6, 10)) });
+    for (let id = 1; id <= 5; id++) world.move(id, A, B);
+    await world.call(1);
+    await world.clock.advance(100);
+    assert.equal(world.router.ownerOf(2), B);
+  });
+
   it('finds those of a replica set that has left while it looked', async () => {
     const world = new World({ default: groupOf(range(A, 1, 5), range(B, 6, 10)) });
     assert.equal(await world.call(1), 'a');
@@ -162,9 +192,35 @@ describe('a router of buckets that move', () => {
     assert.equal(await world.call(1), 'b');
   });
 
-  it('says which bucket nobody has', async () => {
-    const world = new World({ default: groupOf(range('expelled', 1, 5), range(B, 6, 10)) });
-    await assert.rejects(world.call(2), { code: 'NO_LEADER', message: /bucket 2/ });
+  it('says which bucket nobody has, once all have told [RTR-05]', async () => {
+    const lost = { code: 'NO_ROUTE_TO_BUCKET', message: /bucket 2\..* "tonearm rebalance remake"/ };
+    const groups = { default: groupOf(range('expelled', 1, 5), range(B, 6, 10)) };
+    const world = new World(groups, [B]);
+    await assert.rejects(world.call(2), lost);
+    await assert.rejects(world.whole(), { code: 'NO_ROUTE_TO_BUCKET' });
+    await assert.rejects(world.whole([7, 2]), lost);
+    const silent = new World(groups, [A, B]);
+    await assert.rejects(silent.call(2), { code: 'NO_LEADER', message: /bucket 2/ });
+  });
+
+  it('says the same where the rows of a replica set are gone that is still there', async () => {
+    const world = new World({ default: groupOf(range(A, 1, 5), range(B, 6, 10)) });
+    world.buckets.get(A)?.clear();
+    await assert.rejects(world.call(2), { code: 'NO_ROUTE_TO_BUCKET' });
+    world.put(A, 2, 'here');
+    assert.equal(await world.call(2), 'a');
+  });
+
+  it('takes no bucket for lost that is on its way for long', async () => {
+    const world = new World({ default: groupOf(range(A, 1, 5), range(B, 6, 10)) });
+    world.put(A, 2, { to: B });
+    world.put(B, 2, 'moving');
+    const { routes } = world.router;
+    for (let round = 0; round < 2; round++) await routes.discover('default');
+    assert.equal(routes.whyLost('default', [2]), undefined);
+    world.buckets.get(B)?.delete(2);
+    for (let round = 0; round < 2; round++) await routes.discover('default');
+    assert.match(routes.whyLost('default', [2]) ?? '', /no replica set has bucket 2/);
   });
 
   it('keeps groups apart (RTR-14)', async () => {
@@ -174,6 +230,13 @@ describe('a router of buckets that move', () => {
       (uuid) => (uuid === A ? 'default' : 'hot'),
     );
     assert.deepEqual([await world.call(1), await world.call(1, 'hot')], ['a', 'b']);
-    await assert.rejects(world.call(1, 'cold'), { code: 'REQUEST_INVALID' });
+    const refused = { code: 'REQUEST_INVALID', field: 'group' };
+    await assert.rejects(world.call(1, 'cold'), refused);
+    const cold = { ...call, group: 'cold' };
+    await assert.rejects(world.router.whole.read(cold), refused);
+    await assert.rejects(world.router.wholeWrites.write(cold), refused);
+    const vshard = makeVshard(world.router, 'cold');
+    assert.throws(() => vshard.bucketId('x'), refused);
+    assert.throws(() => vshard.bucketIdMpCrc32('x'), refused);
   });
 });

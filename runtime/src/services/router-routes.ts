@@ -7,6 +7,7 @@
 import { z } from 'zod';
 import type { Topology, VshardGroups } from '../contract/cluster-config.ts';
 import { BucketRoutes, type OwnedRange } from '../core/routing/bucket-routes.ts';
+import { LostBuckets } from '../core/routing/lost-buckets.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { WakeUp } from './wake-up.ts';
 
@@ -29,17 +30,21 @@ const answerSchema = z.object({
   version: z.string(),
   /** Null: as in the version that was named. */
   ranges: z.array(z.object({ first: z.int(), last: z.int() })).nullable(),
+  /** Some are there that nobody can read yet: they are not lost. */
+  isReceiving: z.boolean().default(false),
 });
 
 interface Told {
   readonly version: string;
   readonly ranges: readonly OwnedRange[];
+  readonly isReceiving: boolean;
 }
 
 export class RouterRoutes {
   readonly #options: RouterRoutesOptions;
   readonly #routes = new Map<string, BucketRoutes>();
   readonly #told = new Map<string, Told>();
+  readonly #lost = new Map<string, LostBuckets>();
   readonly #rounds = new Map<string, Promise<readonly string[]>>();
   readonly #wanted = new Set<string>();
   readonly #wakeUp: WakeUp;
@@ -65,12 +70,27 @@ export class RouterRoutes {
   /** Buckets of the group are asked for: storages are to be asked where they are. */
   want(group: string): void {
     this.#wanted.add(group);
+    // Before the first round nothing is known but the first assignment, which may be long past.
+    if (!this.#lost.has(group)) this.#wakeUp.wake();
+  }
+
+  /** Somebody says where a bucket went. False: that replica set is not in the topology, so it is looked for. */
+  moved(group: string, bucketId: number, to: string): boolean {
+    const isThere = this.#options.topology().replicasets[to] !== undefined;
+    if (isThere) this.of(group)?.moved(bucketId, to);
+    else this.doubt(group);
+    return isThere;
   }
 
   /** What is known of the group was wrong, or is not enough. */
   doubt(group: string): void {
     this.#wanted.add(group);
     this.#wakeUp.wake();
+  }
+
+  /** Why no call for these buckets, or for all of the group, can succeed; undefined: it may. */
+  whyLost(group: string, bucketIds?: readonly number[]): string | undefined {
+    return this.#lost.get(group)?.reason(bucketIds);
   }
 
   async run(signal: AbortSignal): Promise<void> {
@@ -101,6 +121,10 @@ export class RouterRoutes {
     answers.forEach((told, index) => {
       if (told !== undefined) routes?.told(storages[index] as string, told.ranges);
     });
+    const lost = this.#lost.get(group) ?? new LostBuckets();
+    this.#lost.set(group, lost);
+    const owned = answers.map((told) => (told?.isReceiving === false ? told.ranges : undefined));
+    lost.heard(owned, routes?.bucketCount ?? 0);
     return storages.filter((_uuid, index) => answers[index] === undefined);
   }
 
@@ -112,8 +136,8 @@ export class RouterRoutes {
       .catch(() => undefined);
     const parsed = answerSchema.safeParse(answer);
     if (!parsed.success) return undefined;
-    const { version, ranges } = parsed.data;
-    const told = { version, ranges: ranges ?? known?.ranges ?? [] };
+    const { version, ranges, isReceiving } = parsed.data;
+    const told = { version, ranges: ranges ?? known?.ranges ?? [], isReceiving };
     this.#told.set(replicaSetUuid, told);
     return told;
   }
@@ -125,17 +149,22 @@ export class RouterRoutes {
       .map(([uuid]) => uuid);
   }
 
-  #readConfig(): void {
-    const groups = this.#options.groups();
-    const topology = this.#options.topology();
-    if (groups !== this.#groups) {
-      this.#groups = groups;
-      for (const [name, group] of Object.entries(groups)) {
-        const known = this.#routes.get(name);
-        const isNew = known === undefined || known.unknownCount === known.bucketCount;
-        if (isNew && group.assignment.length > 0) this.#routes.set(name, new BucketRoutes(group));
-      }
+  #readGroups(groups: VshardGroups): void {
+    if (groups === this.#groups) return;
+    this.#groups = groups;
+    for (const name of this.#routes.keys()) {
+      if (groups[name] === undefined) this.#routes.delete(name);
     }
+    for (const [name, group] of Object.entries(groups)) {
+      const known = this.#routes.get(name);
+      const isNew = known === undefined || known.unknownCount === known.bucketCount;
+      if (isNew && group.assignment.length > 0) this.#routes.set(name, new BucketRoutes(group));
+    }
+  }
+
+  #readConfig(): void {
+    this.#readGroups(this.#options.groups());
+    const topology = this.#options.topology();
     if (topology === this.#topology) return;
     const gone = Object.keys(this.#topology?.replicasets ?? {}).filter(
       (uuid) => topology.replicasets[uuid] === undefined,

@@ -33,28 +33,33 @@ const topology = topologySchema.parse({
   servers: { [LEADER_A]: server('a1'), [OTHER_A]: server('a2') },
 });
 
-type Answer = { value: unknown } | { error: Error };
+type Answer = { value: unknown; afterMs?: number } | { error: Error };
 
 /** A router whose peers give the scripted answers, in order; the last one is repeated. */
 function routerWith(
   answers: readonly Answer[],
   leaders: readonly (string | undefined)[] = [LEADER_A],
+  lacksRole = false,
 ) {
   const clock = new SimulatedClock();
   const asked: string[] = [];
   const peers: Peers = {
-    call: async (address, method) => {
+    call: async (address, method, _body, { timeoutMs }) => {
       // Whoever leads says so at once.
       if (method === 'bucket.leader') return { takesCalls: true, leader: null };
       const answer = answers[Math.min(asked.length, answers.length - 1)];
       asked.push(address);
       if (answer === undefined) throw new Error('no answer scripted');
       if ('error' in answer) throw answer.error;
-      return answer.value;
+      const { afterMs = 0, value } = answer;
+      if (afterMs > 0) await clock.sleep(Math.min(afterMs, timeoutMs));
+      if (afterMs > timeoutMs) throw new PeerError('unknown', 'no answer in time');
+      return value;
     },
   };
   const router = new RouterService({
     storesBuckets: () => true,
+    lacksRole: () => lacksRole,
     ownUuid: '',
     clock,
     peers,
@@ -82,7 +87,7 @@ function routerWith(
     while (!(await Promise.race([settled, Promise.resolve(false)])) && (await clock.next()));
     return done;
   };
-  return { call, asked };
+  return { call, asked, router };
 }
 
 const refusal = (code: ErrorCode): Answer => ({ error: new ClusterError(code) });
@@ -141,9 +146,45 @@ describe('RouterService', () => {
     assert.equal(asked.length, 2);
   });
 
-  it('sends a read again whatever broke', async () => {
-    const { call } = routerWith([network('unknown'), refusal('SCHEMA_MISSING'), { value: 1 }]);
+  it('sends a read again when what broke may pass', async () => {
+    const { call } = routerWith([network('unknown'), refusal('SCHEMA_STALE'), { value: 1 }]);
     assert.equal(await call({ mode: 'read' }), 1);
+  });
+
+  it('sends a read again when one request has had its time, until that of the call is up', async () => {
+    const slow: Answer = { value: 1, afterMs: 1000 };
+    const times = { mode: 'read', timeoutMs: 5000, requestTimeoutMs: 200 } as const;
+    const { call, asked } = routerWith([slow, slow, { value: 2 }]);
+    assert.equal(await call(times), 2);
+    assert.equal(asked.length, 3);
+    const late = routerWith([slow]);
+    await assert.rejects(late.call(times), /within 5000 ms/);
+    assert.ok(late.router.gateOf(SET_A).isCalm, 'calls of others are not held for it');
+  });
+
+  it('passes on at once what a reading function misses, such as a space', async () => {
+    const { call, asked } = routerWith([refusal('SCHEMA_MISSING'), { value: 1 }]);
+    await assert.rejects(call({ mode: 'read' }), failsWith('SCHEMA_MISSING'));
+    assert.equal(asked.length, 1);
+  });
+
+  it('says at its deadline that the schema is still being changed', async () => {
+    const { call } = routerWith([refusal('SCHEMA_STALE')]);
+    await assert.rejects(call({ mode: 'read' }), failsWith('SCHEMA_STALE'));
+  });
+
+  it('waits for a role that the replica set is to have, and does not advise to try again', async () => {
+    const { call, asked } = routerWith([notEntered('ROLE_UNKNOWN')]);
+    const told = (error: unknown): boolean =>
+      failsWith('ROLE_UNKNOWN')(error) && !/try again/.test(String(error));
+    await assert.rejects(call(), told);
+    assert.ok(asked.length > 1);
+  });
+
+  it('does not wait for a role that the replica set is not to have', async () => {
+    const { call, asked } = routerWith([notEntered('ROLE_UNKNOWN')], [LEADER_A], true);
+    await assert.rejects(call(), { code: 'ROLE_UNKNOWN', message: /"r"/ });
+    assert.equal(asked.length, 1);
   });
 
   it('passes on what the role refused', async () => {

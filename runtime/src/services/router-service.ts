@@ -14,10 +14,17 @@ import type { ReplicaChoice } from '../core/routing/order-replicas.ts';
 import { type WholeAnswer, wholeAnswerSchema } from '../core/sharding/bucket-cover.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { Peers } from '../ports/peers.ts';
-import { type BucketCall, DEFAULT_GROUP } from './bucket-call.ts';
+import { type BucketCall, DEFAULT_GROUP, requireBuckets } from './bucket-call.ts';
 import type { KnownLeader } from './leadership-engine.ts';
 import { type HoldBudget, ReplicaSetGate } from './replica-set-gate.ts';
-import { type Attempt, judge, notDone, overtaken } from './router-attempt.ts';
+import {
+  type Attempt,
+  judge,
+  lackingRole,
+  notDone,
+  overtaken,
+  refuseLost,
+} from './router-attempt.ts';
 import { RouterReplicas } from './router-replicas.ts';
 import { RouterRoutes } from './router-routes.ts';
 import { WholeCalls } from './whole-calls.ts';
@@ -32,6 +39,8 @@ export interface RouterOptions {
   readonly leaderOf: (replicaSetUuid: string) => KnownLeader | undefined;
   /** Does a replica set with these roles store buckets? */
   readonly storesBuckets: (roles: readonly string[]) => boolean;
+  /** Is it certain that a replica set is not to have this role? Default: never. */
+  readonly lacksRole?: (replicaSetUuid: string, role: string) => boolean;
   readonly limits?: Partial<RouterLimits>;
 }
 
@@ -46,9 +55,11 @@ export const defaultRouterLimits: RouterLimits = {
   heldBytes: 64 * 1024 * 1024,
 };
 
-/** For what no news is heard of, such as a bucket that is on its way. */
+/** For what no news is heard of, such as a bucket that is on its way, for some tens of milliseconds as a rule. */
 const RETRY_DELAY_MS = 5;
 const RETRY_DELAY_MS_MAX = 250;
+/** So nobody waits for much longer than it takes. */
+const RETRY_GROWTH = 1.5;
 /** So often a bucket is looked for where it is said to be, before anybody waits. */
 const MOVES_AT_ONCE = 3;
 /** Of questions that no caller has asked. */
@@ -141,7 +152,7 @@ export class RouterService {
   }
 
   #requireBucket(group: string, bucketId: number): void {
-    const bucketCount = this.bucketCount(group);
+    const bucketCount = requireBuckets(this, group);
     if (!Number.isInteger(bucketId) || bucketId < 1 || bucketId > bucketCount) {
       throw new ClusterError('REQUEST_INVALID', {
         field: 'bucketId',
@@ -163,18 +174,20 @@ export class RouterService {
       if (attempt.kind === 'again') continue;
       if (attempt.kind === 'moved' && this.#follow(call, attempt.to) && moves++ < MOVES_AT_ONCE)
         continue;
-      if (attempt.kind === 'late' || clock.monotonicMs() + delayMs >= deadlineMs)
+      if (attempt.kind === 'late' || clock.monotonicMs() + delayMs >= deadlineMs) {
+        if (attempt.kind === 'moved') refuseLost(this.routes, call, [call.bucketId]);
         throw notDone(attempt, call.timeoutMs);
+      }
       await clock.sleep(delayMs);
-      delayMs = Math.min(delayMs * 2, RETRY_DELAY_MS_MAX);
+      delayMs = Math.min(delayMs * RETRY_GROWTH, RETRY_DELAY_MS_MAX);
     }
   }
 
   /** Is it known where the bucket went? */
   #follow({ group = DEFAULT_GROUP, bucketId }: BucketCall, to: string | undefined): boolean {
-    if (to === undefined) this.routes.doubt(group);
-    else this.routes.of(group)?.moved(bucketId, to);
-    return to !== undefined;
+    if (to !== undefined) return this.routes.moved(group, bucketId, to);
+    this.routes.doubt(group);
+    return false;
   }
 
   async #attempt(
@@ -214,9 +227,10 @@ export class RouterService {
       return { kind: 'later', reason };
     }
     const sentMs = this.#options.clock.monotonicMs();
-    const { bucketId, mode, role, fn, args } = call;
+    const { bucketId, mode, role, fn, args, requestTimeoutMs = call.timeoutMs } = call;
     const { peers, clock } = this.#options;
-    const leftMs = (): number => Math.max(1, deadlineMs - clock.monotonicMs());
+    const leftMs = (): number =>
+      Math.max(1, Math.min(requestTimeoutMs, deadlineMs - clock.monotonicMs()));
     const usual = (): Promise<unknown> => {
       const body = { replicaSetUuid, bucketId, mode, role, fn, args };
       return peers.call(address, 'bucket.call', body, { timeoutMs: leftMs() });
@@ -236,7 +250,10 @@ export class RouterService {
         },
         (error: unknown) => {
           landed();
-          resolve(judge(error, call, { gate, leader }));
+          const attempt = judge(error, call, { gate, leader });
+          const isRoleUnknown = attempt.kind === 'later' && attempt.code === 'ROLE_UNKNOWN';
+          const isInVain = isRoleUnknown && this.#options.lacksRole?.(replicaSetUuid, role);
+          resolve(isInVain === true ? lackingRole(replicaSetUuid, role) : attempt);
         },
       );
     });

@@ -2,20 +2,32 @@
 import { z } from 'zod';
 import type { Topology } from '../contract/cluster-config.ts';
 import { ClusterError } from '../core/errors.ts';
+import { isNotExecuted, thrownBefore, thrownWithin } from '../core/routing/execution-proof.ts';
 import { addressOf } from '../core/routing/instance-address.ts';
-import type { InternalHandler, Peers } from '../ports/peers.ts';
+import type { Clock } from '../foundation/clock.ts';
+import type { Random } from '../foundation/random.ts';
+import { type InternalHandler, PeerError, type Peers } from '../ports/peers.ts';
 import type { RpcCallOptions } from '../role/role-context.ts';
 import type { RoleHost } from './role-host.ts';
+import { within } from './within.ts';
 
 export interface RpcServiceOptions {
   readonly ownUuid: string;
   readonly peers: Peers;
+  readonly clock: Clock;
+  readonly random: Pick<Random, 'fraction'>;
   readonly roles: () => RoleHost;
   readonly topology: () => Topology;
   readonly leaderOf: (replicaSetUuid: string) => { readonly uuid: string } | undefined;
 }
 
 const callSchema = z.object({ role: z.string(), fn: z.string(), args: z.array(z.unknown()) });
+
+interface Call {
+  readonly role: string;
+  readonly fn: string;
+  readonly args: readonly unknown[];
+}
 
 const CALL_TIMEOUT_MS_DEFAULT = 5000;
 
@@ -28,34 +40,74 @@ export class RpcService {
 
   readonly handle: InternalHandler = async (body) => {
     const { role, fn, args } = callSchema.parse(body);
-    return this.#callLocally(role, fn, args);
+    const found = this.#find(role, fn);
+    try {
+      return await found.call(found.context, ...(args as never[]));
+    } catch (error) {
+      throw thrownWithin(error, 'read');
+    }
   };
 
   async call(
     role: string,
     fn: string,
     args: readonly unknown[],
-    options: RpcCallOptions,
+    { leaderOnly = false, preferLocal = true, timeoutMs }: RpcCallOptions,
   ): Promise<unknown> {
-    const candidates = this.#candidates(role, options.leaderOnly ?? false);
-    const { ownUuid, peers } = this.#options;
-    if ((options.preferLocal ?? true) && candidates.includes(ownUuid))
-      return this.#callLocally(role, fn, args);
-    const target = candidates.find((uuid) => uuid !== ownUuid) ?? candidates[0];
-    const address = target === undefined ? undefined : addressOf(this.#options.topology(), target);
-    if (address === undefined) {
-      const what = options.leaderOnly === true ? 'leads a replica set with' : 'runs';
-      throw new ClusterError('ROLE_UNKNOWN', {
-        message: `No enabled instance ${what} role "${role}".`,
-      });
+    const { ownUuid, clock, random, topology } = this.#options;
+    const body = { role, fn, args };
+    const candidates = this.#candidates(role, leaderOnly);
+    const others = candidates.filter((uuid) => uuid !== ownUuid);
+    const isHere = candidates.length > others.length;
+    if (isHere && (preferLocal || others.length === 0)) return this.#callHere(body, timeoutMs);
+    if (others.length > 0) {
+      // Each has its share of the calls.
+      const first = Math.floor(random.fraction() * others.length);
+      const inTurn = [...others.slice(first), ...others.slice(0, first)];
+      const addresses = inTurn.flatMap((uuid) => addressOf(topology(), uuid) ?? []);
+      const endMs = clock.monotonicMs() + (timeoutMs ?? CALL_TIMEOUT_MS_DEFAULT);
+      return this.#callAny(addresses, body, endMs);
     }
-    const timeoutMs = options.timeoutMs ?? CALL_TIMEOUT_MS_DEFAULT;
-    return peers.call(address, 'rpc.call', { role, fn, args }, { timeoutMs });
+    const what = leaderOnly ? 'leads a replica set with' : 'runs';
+    throw new ClusterError('ROLE_UNKNOWN', {
+      message: `No enabled instance ${what} role "${role}".`,
+    });
   }
 
-  async #callLocally(role: string, fn: string, args: readonly unknown[]): Promise<unknown> {
+  /** Nothing comes as null, as from another instance. It may take long, unless the caller says otherwise. */
+  async #callHere({ role, fn, args }: Call, timeoutMs: number | undefined): Promise<unknown> {
     const { call, context } = this.#options.roles().rpcFunction(role, fn);
-    return Promise.resolve(call(context, ...(args as never[])));
+    const given = call(context, ...(args as never[]));
+    const isLimited = timeoutMs !== undefined && given instanceof Promise;
+    if (isLimited && !(await within(this.#options.clock, timeoutMs, given)))
+      throw new PeerError('unknown', `${fn} of role "${role}" on this instance: no answer in time`);
+    return (await given) ?? null;
+  }
+
+  /** The next is asked where one has certainly done nothing. */
+  async #callAny(
+    [address = '', ...others]: readonly string[],
+    body: Call,
+    endMs: number,
+  ): Promise<unknown> {
+    const { peers, clock } = this.#options;
+    try {
+      return await peers.call(address, 'rpc.call', body, {
+        timeoutMs: endMs - clock.monotonicMs(),
+      });
+    } catch (error) {
+      const isOver = others.length === 0 || clock.monotonicMs() >= endMs;
+      if (isOver || !wasNotDone(error)) throw error;
+      return this.#callAny(others, body, endMs);
+    }
+  }
+
+  #find(role: string, fn: string): ReturnType<RoleHost['rpcFunction']> {
+    try {
+      return this.#options.roles().rpcFunction(role, fn);
+    } catch (error) {
+      throw thrownBefore(error);
+    }
   }
 
   /** Enabled instances whose replica set has the role, in the order of their UUIDs. */
@@ -72,4 +124,9 @@ export class RpcService {
       .map(([uuid]) => uuid)
       .sort();
   }
+}
+
+function wasNotDone(error: unknown): boolean {
+  if (error instanceof PeerError) return error.kind === 'not-sent';
+  return error instanceof ClusterError && isNotExecuted(error);
 }

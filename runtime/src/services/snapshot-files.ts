@@ -22,11 +22,12 @@ import {
   snapshotHeaderLength,
 } from '../core/storage/snapshot-format.ts';
 import type { AppendFile, Disk } from '../ports/disk.ts';
+import { requireRoom } from './require-room.ts';
 
 export const SNAPSHOT_FOLDER = 'snapshot';
 const SUFFIX = '.snap';
 /** Apart, so that the folder of the others can be moved while one is written. */
-const WRITING_FOLDER = 'snapshot-writing';
+export const WRITING_FOLDER = 'snapshot-writing';
 const DAMAGED_SUFFIX = '.damaged';
 
 export interface SnapshotInfo {
@@ -87,9 +88,11 @@ export class SnapshotFiles {
   }
 
   async begin(start: Position, runs: readonly TermRun[]): Promise<SnapshotWriting> {
+    const disk = this.#disk;
     const path = `${WRITING_FOLDER}/${snapshotName(start)}`;
-    await this.#disk.remove(path);
-    return new SnapshotWriting(await this.#disk.openAppend(path), path, { start, runs });
+    await disk.remove(path);
+    requireRoom(disk);
+    return new SnapshotWriting(disk, await disk.openAppend(path), path, { start, runs });
   }
 
   /** Gives it its name, after `seal`. */
@@ -146,6 +149,7 @@ export class SnapshotWriting {
   readonly path: string;
   readonly start: Position;
   readonly runs: readonly TermRun[];
+  readonly #disk: Disk;
   readonly #file: AppendFile;
   #end: Position;
   #checksum = 0;
@@ -153,10 +157,12 @@ export class SnapshotWriting {
   #rowCount = 0;
 
   constructor(
+    disk: Disk,
     file: AppendFile,
     path: string,
     header: { readonly start: Position; readonly runs: readonly TermRun[] },
   ) {
+    this.#disk = disk;
     this.#file = file;
     this.path = path;
     this.start = header.start;
@@ -174,6 +180,7 @@ export class SnapshotWriting {
   }
 
   block(payload: Uint8Array, rowCount: number): void {
+    requireRoom(this.#disk);
     this.#rowCount += rowCount;
     this.#write(encodeBlock(payload, rowCount, this.#checksum));
   }

@@ -8,6 +8,7 @@ import type { Position } from '../contract/instance-status.ts';
 import type { SnapshotAnswer } from '../core/replication/messages.ts';
 import type { TermRun } from '../core/replication/term-history.ts';
 import type { Disk } from '../ports/disk.ts';
+import { requireRoom } from './require-room.ts';
 import { readSnapshot } from './snapshot-reader.ts';
 import { JOIN_FOLDER } from './snapshot-switch.ts';
 
@@ -59,6 +60,7 @@ async function writePieces(
       written += bytes.length;
       // The next one is under way while this one is written.
       const next = written < first.total ? fetchPiece(first.name, written) : undefined;
+      requireRoom(disk);
       file.write(bytes);
       if (next === undefined) break;
       if (written - synced >= SYNC_BYTES) {

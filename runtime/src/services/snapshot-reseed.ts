@@ -26,6 +26,7 @@ export interface ReseedOptions {
 const LEAVE_LIMIT_MS = 10_000;
 const LEAVE_EVERY_MS = 100;
 const LEAVE_TIMEOUT_MS = 1000;
+const STOP_TIMEOUT_MS = 300;
 
 /**
  * Ends the process when it succeeds; refused on a leader, and when no leader confirms that it can do without this
@@ -57,21 +58,29 @@ async function leave(options: ReseedOptions): Promise<boolean> {
   const { clock, leadership } = options;
   const untilMs = clock.monotonicMs() + LEAVE_LIMIT_MS;
   while (clock.monotonicMs() < untilMs) {
-    if (await tellLeader(options)) return leadership.current().kind !== 'leader';
+    if (await tellLeader(options, { keepsRows: false }))
+      return leadership.current().kind !== 'leader';
     await clock.sleep(LEAVE_EVERY_MS);
   }
   return false;
 }
 
-async function tellLeader(options: ReseedOptions): Promise<boolean> {
+/** True once the leader does without this instance. It need not wait for one that stops and says so before. */
+export async function tellLeader(
+  options: Omit<ReseedOptions, 'clock'>,
+  { keepsRows }: { readonly keepsRows: boolean },
+): Promise<boolean> {
   const { copies, leadership, peers, addressOf, replicaSetUuid, seat } = options;
   const current = leadership.current();
   const address = current.kind === 'follower' ? addressOf(current.leader) : undefined;
   if (address === undefined) return false;
-  const body = { replicaSetUuid, term: current.term, seat, session: copies.session };
+  const { session } = copies;
+  // A leader of an older version refuses what it does not know.
+  const more = keepsRows ? { keepsRows } : {};
+  const body = { replicaSetUuid, term: current.term, seat, session, ...more };
   try {
     const answer = await peers.call(address, 'replication.leave', body, {
-      timeoutMs: LEAVE_TIMEOUT_MS,
+      timeoutMs: keepsRows ? STOP_TIMEOUT_MS : LEAVE_TIMEOUT_MS,
     });
     return leaveAnswerSchema.parse(answer).hasLeft;
   } catch {

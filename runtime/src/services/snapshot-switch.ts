@@ -11,7 +11,7 @@ import { positionSchema } from '../contract/instance-status.ts';
 import { ClusterError } from '../core/errors.ts';
 import type { Disk } from '../ports/disk.ts';
 import { LOG_FOLDER } from './replica-log-recovery.ts';
-import { SNAPSHOT_FOLDER } from './snapshot-files.ts';
+import { SNAPSHOT_FOLDER, WRITING_FOLDER } from './snapshot-files.ts';
 
 export const JOIN_FOLDER = 'join';
 const ASIDE_FOLDER = 'aside';
@@ -56,6 +56,12 @@ export async function endToReseed(disk: Disk, reason: string): Promise<never> {
 
 export async function isReseedMarked(disk: Disk): Promise<boolean> {
   return (await disk.size(RESEED_MARKER)) !== undefined;
+}
+
+/** Copies that the process before did not finish: on a full disk nothing can be written before their room is free. */
+export async function removeUnfinished(disk: Disk): Promise<void> {
+  await disk.remove(WRITING_FOLDER);
+  if ((await disk.size(JOIN_MARKER)) === undefined) await disk.remove(JOIN_FOLDER);
 }
 
 /** Does what was written down, if anything was; gives the join whose end the log may not have reached yet. */

@@ -40,13 +40,14 @@ export async function takeSnapshot(
   const { generation } = store;
   let schemaVersion = 0;
   const isTakenBack = (): boolean => store.generation !== generation || store.hasFailed;
-  const { writing, start } = await store.exclusively(async () => {
-    const { end: start } = store;
+  const { start, runs } = await store.exclusively(async () => {
     ({ schemaVersion } = store.engine);
-    return { start, writing: await store.snapshots.begin(start, store.history.runs) };
+    return { start: store.end, runs: store.history.runs };
   });
   // Definitions are written once, at the beginning: rows of others must not be among them.
   const isVoid = (): boolean => isTakenBack() || store.engine.schemaVersion !== schemaVersion;
+  // A disk that has no room for it has not failed for the store.
+  const writing = await store.snapshots.begin(start, runs);
   try {
     const end = isVoid() ? undefined : await writeRows(writing, start, options, isVoid);
     if (end === undefined || isVoid() || !(await settle(end, options, isTakenBack))) {

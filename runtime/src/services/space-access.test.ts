@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { ClusterError } from '../core/errors.ts';
 import type { Space, SpaceDefinition } from '../role/role-context.ts';
 import { EngineStorage } from '../testing/engine-storage.ts';
-import { createSpace, openSpace } from './space-access.ts';
+import { atomic, createSpace, openSpace } from './space-access.ts';
 
 const PEOPLE: SpaceDefinition = {
   name: 'people',
@@ -105,6 +105,47 @@ describe('openSpace', () => {
   });
 });
 
+describe('atomic', () => {
+  async function staff(): Promise<EngineStorage> {
+    const storage = new EngineStorage();
+    await createSpace(storage, PEOPLE);
+    await atomic(storage, (rows) => {
+      for (const salary of [10, 20]) rows.insert('people', { id: salary, name: 'Ada', salary });
+    });
+    return storage;
+  }
+  const salaries = async (storage: EngineStorage): Promise<unknown> =>
+    (await openSpace(storage, 'people').select()).map((row) => row['salary']);
+
+  it('does several things in one transaction, each of which sees those before', async () => {
+    const storage = await staff();
+    const { writes } = storage;
+    const seen = await atomic(storage, (rows) => {
+      rows.update('people', [10], [['-', 'salary', 5]]);
+      rows.update('people', [20], [['+', 'salary', 5]]);
+      return [
+        rows.get('people', [10])?.['salary'],
+        rows.select('people', { index: 'salary', key: [25] }).length,
+        rows.delete('people', [30]),
+      ];
+    });
+    assert.deepEqual(
+      [seen, await salaries(storage), storage.writes],
+      [[5, 1, false], [5, 25], writes + 1],
+    );
+  });
+
+  it('does nothing when one of them fails', async () => {
+    const storage = await staff();
+    const half = atomic(storage, (rows) => {
+      rows.delete('people', [10]);
+      rows.insert('people', { id: 20, name: 'Bob' });
+    });
+    await assert.rejects(half, refused('DUPLICATE_KEY'));
+    assert.deepEqual(await salaries(storage), [10, 20]);
+  });
+});
+
 describe('createSpace', () => {
   it('changes nothing where the space is so already', async () => {
     const storage = new EngineStorage();
@@ -120,5 +161,31 @@ describe('createSpace', () => {
     const wrong = { ...PEOPLE, indexes: [pk, { name: 'age', parts: ['age'] }] };
     await assert.rejects(createSpace(storage, wrong), refused('REQUEST_INVALID', 'people.age'));
     assert.equal(await storage.read((reader) => reader.space('people')), undefined);
+  });
+
+  it('refuses a field "bucket_id" without the index by which its rows would move', async () => {
+    const storage = new EngineStorage();
+    const format = [...PEOPLE.format, { name: 'bucket_id', type: 'unsigned' }] as const;
+    const wrong = createSpace(storage, { ...PEOPLE, format });
+    await assert.rejects(wrong, refused('REQUEST_INVALID', 'people.indexes'));
+    const ofBuckets = { name: 'bucket_id', parts: ['bucket_id'], unique: false };
+    await createSpace(storage, { ...PEOPLE, format, indexes: [...PEOPLE.indexes, ofBuckets] });
+  });
+
+  it('refuses a sharding key whose texts the primary index takes for equal', async () => {
+    const storage = new EngineStorage();
+    const byName: SpaceDefinition = {
+      name: 'people',
+      format: [...PEOPLE.format, { name: 'bucket_id', type: 'unsigned' }],
+      indexes: [
+        { name: 'pk', parts: [{ field: 'name', collation: 'unicode_ci' }] },
+        { name: 'bucket_id', parts: ['bucket_id'], unique: false },
+      ],
+    };
+    for (const key of [{}, { shardingKey: ['name'] }]) {
+      const wrong = createSpace(storage, { ...byName, ...key });
+      await assert.rejects(wrong, refused('REQUEST_INVALID', 'people.indexes[0]'));
+    }
+    await createSpace(storage, { ...byName, shardingKey: ['id'] });
   });
 });

@@ -1,10 +1,11 @@
 /** Spaces as roles see them: rows as objects by field name, over the tuples of the storage. */
 import { readSharding, storeSharding } from '../core/ddl/schema-rows.ts';
-import { shardingOf } from '../core/ddl/sharding.ts';
+import { requireBuckets, requireOwnBucket, shardingOf } from '../core/ddl/sharding.ts';
 import { ClusterError } from '../core/errors.ts';
-import type { SpaceDefinition as StoredSpace } from '../core/schema/space-definition.ts';
+import { BUCKET_ID } from '../core/sharding/sharding-metadata.ts';
 import type { Reader, Transaction } from '../core/storage/engine.ts';
-import type { Space, SpaceDefinition, SpaceRow, WriteRowOptions } from '../role/role-context.ts';
+import type { AtomicRows, Space, SpaceDefinition, WriteRowOptions } from '../role/role-context.ts';
+import { getRow, requireSpace, selectRows, TransactionRows } from './atomic-rows.ts';
 import type { SpacePlan } from './index-builds.ts';
 
 /** What roles need of the storage service. */
@@ -18,47 +19,27 @@ export interface SpaceStorage {
   ): Promise<T>;
 }
 
-const SELECT_LIMIT_DEFAULT = 1000;
+/** As `RoleContext.atomic`. */
+export function atomic<T>(
+  storage: SpaceStorage,
+  work: (rows: AtomicRows) => T,
+  options?: WriteRowOptions,
+): Promise<T> {
+  return storage.write((transaction) => work(new TransactionRows(transaction)), options);
+}
 
 export function openSpace(storage: SpaceStorage, name: string): Space {
+  const change = <T>(work: (rows: AtomicRows) => T, options?: WriteRowOptions): Promise<T> =>
+    atomic(storage, work, options);
   return {
-    async insert(row, options) {
-      await storage.write((transaction) => {
-        transaction.insert(name, toTuple(requireSpace(transaction, name), row));
-      }, options);
-    },
-    async replace(row, options) {
-      await storage.write((transaction) => {
-        transaction.replace(name, toTuple(requireSpace(transaction, name), row));
-      }, options);
-    },
-    async update(key, operations, options) {
-      return storage.write((transaction) => {
-        const space = requireSpace(transaction, name);
-        const tuple = transaction.update(name, key, operations);
-        return tuple === undefined ? undefined : toRow(space, tuple);
-      }, options);
-    },
-    async delete(key, options) {
-      return storage.write((transaction) => transaction.delete(name, key) !== undefined, options);
-    },
-    async get(key, index) {
-      return storage.read((reader) => {
-        const space = requireSpace(reader, name);
-        const tuple = reader.get(name, key, index);
-        return tuple === undefined ? undefined : toRow(space, tuple);
-      });
-    },
-    async select(options = {}) {
-      return storage.read((reader) => {
-        const space = requireSpace(reader, name);
-        const { key = [], limit = SELECT_LIMIT_DEFAULT, ...rest } = options;
-        return reader.select(name, key, { ...rest, limit }).map((tuple) => toRow(space, tuple));
-      });
-    },
-    async count() {
-      return storage.read((reader) => reader.count(name));
-    },
+    insert: (row, options) => change((rows) => rows.insert(name, row), options),
+    replace: (row, options) => change((rows) => rows.replace(name, row), options),
+    update: (key, operations, options) =>
+      change((rows) => rows.update(name, key, operations), options),
+    delete: (key, options) => change((rows) => rows.delete(name, key), options),
+    get: (key, index) => storage.read((reader) => getRow(reader, name, key, index)),
+    select: (options) => storage.read((reader) => selectRows(reader, name, options)),
+    count: () => storage.read((reader) => reader.count(name)),
   };
 }
 
@@ -81,6 +62,12 @@ export function createSpaceIn(transaction: Transaction, definition: SpaceDefinit
   const isNew = transaction.space(name) === undefined;
   transaction.createSpace(name, { format, engine, ack, isSync, ifNotExists: true });
   for (const index of indexes) transaction.createIndex(name, { ...index, ifNotExists: true });
+  // Without the index its rows would stay where they are when their buckets move.
+  if (format.some((field) => field.name === BUCKET_ID)) {
+    const space = requireSpace(transaction, name);
+    requireBuckets(name, space);
+    requireOwnBucket(name, space, shardingKey ?? readSharding(transaction, space)?.key ?? []);
+  }
   if (shardingKey !== undefined) keepShardingKey(transaction, { name, isNew, shardingKey });
 }
 
@@ -107,28 +94,4 @@ function keepShardingKey(
       `The rows of "${name}" are in the buckets of ${found.join(', ')}, not of ` +
       `${shardingKey.join(', ')}: they would not be found.`,
   });
-}
-
-export function requireSpace(reader: Reader, name: string): StoredSpace {
-  const space = reader.space(name);
-  if (space !== undefined) return space;
-  throw new ClusterError('SCHEMA_MISSING', {
-    message: `Space "${name}" does not exist here (yet): the leader creates it when its role is applied.`,
-  });
-}
-
-export function toTuple(space: StoredSpace, row: SpaceRow): readonly unknown[] {
-  const names = space.format.map((field) => field.name);
-  const unknown = Object.keys(row).find((key) => !names.includes(key));
-  if (unknown !== undefined) {
-    throw new ClusterError('TUPLE_INVALID', {
-      field: unknown,
-      message: `Space "${space.name}" has no field "${unknown}"; its fields are ${names.join(', ')}.`,
-    });
-  }
-  return names.map((name) => row[name] ?? null);
-}
-
-export function toRow(space: StoredSpace, tuple: readonly unknown[]): SpaceRow {
-  return Object.fromEntries(space.format.map((field, index) => [field.name, tuple[index] ?? null]));
 }

@@ -143,7 +143,7 @@ export class StorageCopies {
     const request = leaveRequestSchema.parse(body);
     requireReplicaSet(this.#options.replicaSetUuid, request);
     const leader = requireLeader(request.term, this.#sources());
-    return { hasLeft: leader.leave(request.seat, request.session) };
+    return { hasLeft: leader.leave(request) };
   }
 
   /** What is fetched is beside the own data: that there is no room for it harms nothing else. */

@@ -19,6 +19,7 @@ export interface StorageServiceOptions {
     readonly logIncarnation: number;
     /** How often it was started. */
     readonly incarnation?: number;
+    readonly bootId?: string;
   };
   readonly replicaSetUuid: string;
   readonly leadership: LeadershipPort;

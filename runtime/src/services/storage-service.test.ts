@@ -182,6 +182,18 @@ describe('a storage that leads', () => {
     assert.equal(fixture.storage.isWritable, true);
   });
 
+  it('wants another term when it has ended one that it is still the leader of', async () => {
+    const fixture = await new Fixture().start();
+    fixture.leadership.lead(1, [own, other]);
+    fixture.leadership.outcome = 'lost';
+    await fixture.clock.advance(700);
+    fixture.leadership.lead(1);
+    assert.deepEqual([fixture.storage.isWritable, fixture.storage.seenTerm], [false, 2]);
+    fixture.leadership.lead(3);
+    await fixture.settle();
+    assert.equal(fixture.storage.isWritable, true);
+  });
+
   const endings: readonly (readonly [string, (fixture: Fixture) => unknown])[] = [
     ['the lease lapses', ({ leadership }) => leadership.lead(1, [own, other], 0)],
     [

@@ -325,6 +325,9 @@ export class StorageService {
     if (current.kind !== 'none') this.#seeTerm(current.term);
     if (current.kind === 'leader' && this.#leader?.term !== current.term) {
       this.#tasks.run('beginning a term', () => this.#beginTerm(current.term));
+    } else if (current.kind === 'leader' && this.#leader?.ended === true) {
+      // It does not begin again, and while this instance holds its lease nobody else leads either.
+      this.#seeTerm(current.term + 1);
     }
     this.#leader?.settle();
     this.#checkWritable();

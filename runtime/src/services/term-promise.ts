@@ -17,8 +17,9 @@ const promiseSchema = z.strictObject({
   ledTerm: z.int().min(0),
   /** The in-sync members last known, and in which term: what decides when the state provider has forgotten. */
   inSync: z.strictObject({ term: z.int().min(0), seats: z.array(seatSchema) }),
-  /** That of the last start: tells whether the end of the log can be missing at the next. */
+  /** Those of the last start that has read the log: they tell whether anything can be missing at the next. */
   logIncarnation: z.int().min(0),
+  bootId: z.string().optional(),
 });
 export type PromiseRecord = Readonly<z.infer<typeof promiseSchema>>;
 
@@ -59,6 +60,12 @@ export class TermPromise {
           'bring the file back, or remove the data of this instance so that it joins anew.',
       });
     }
+  }
+
+  /** Has only the process ended since the log was read last? */
+  isOfBoot(logIncarnation: number, bootId: string | undefined): boolean {
+    const { record } = this;
+    return record.logIncarnation === logIncarnation && record.bootId === bootId && bootId !== '';
   }
 
   /** Nothing is written when the file says it already. */

@@ -17,9 +17,21 @@ export interface Patience {
   readonly deadlineMs: number;
 }
 
+/** Roles get the config itself: whoever writes to it finds out at once. */
+export function frozenSection(sections: Sections, name: string): Json | undefined {
+  return Object.hasOwn(sections, name) ? frozen(sections[name]) : undefined;
+}
+
+function frozen(value: Json | undefined): Json | undefined {
+  if (typeof value === 'object' && value !== null && !Object.isFrozen(value)) {
+    for (const part of Object.values(value)) frozen(part);
+    Object.freeze(value);
+  }
+  return value;
+}
+
 function sectionOf(role: RoleDefinition, sections: Sections): Json | undefined {
-  const name = nameOf(role);
-  return Object.hasOwn(sections, name) ? sections[name] : undefined;
+  return frozenSection(sections, nameOf(role));
 }
 
 function nameOf({ name, section = name }: RoleDefinition): string {
@@ -37,9 +49,9 @@ export async function validateRole(
   previous: Sections | undefined,
   patience: Patience,
 ): Promise<Refusal | undefined> {
-  const refusal = checkSchema(role, next);
-  if (refusal !== undefined) return refusal;
   try {
+    const refusal = checkSchema(role, next);
+    if (refusal !== undefined) return refusal;
     const before = previous === undefined ? undefined : previousConfig(role, previous);
     const answer = role.validateConfig?.(parseSection(role, next), before);
     // The code of others may give back anything: only that it has come is of interest.
@@ -75,7 +87,9 @@ function checkSchema(role: RoleDefinition, sections: Sections): Refusal | undefi
 
 /** What was accepted once may not fit a newer schema: then there is no previous config to compare with. */
 function previousConfig(role: RoleDefinition, previous: Sections): unknown {
-  if (role.config === undefined) return sectionOf(role, previous);
-  const parsed = role.config.safeParse(sectionOf(role, previous));
-  return parsed.success ? parsed.data : undefined;
+  try {
+    return parseSection(role, previous);
+  } catch {
+    return undefined;
+  }
 }

@@ -2,7 +2,7 @@
 import { ClusterError } from '../core/errors.ts';
 import { bucketIdMpCrc32, bucketIdStrCrc32 } from '../core/sharding/bucket-id.ts';
 import type { BucketKey, CallMode, CallOptions, Vshard } from '../role/vshard.ts';
-import { DEFAULT_GROUP } from './bucket-call.ts';
+import { DEFAULT_GROUP, requireBuckets } from './bucket-call.ts';
 import { describeRouter } from './describe-router.ts';
 import type { RouterService } from './router-service.ts';
 
@@ -20,14 +20,14 @@ export function makeVshard(router: RouterService, group = DEFAULT_GROUP): Vshard
         ? router.readReplica(request, { preferReplica, balance })
         : router.call({ ...request, mode });
     };
-  const strCrc32 = (key: BucketKey): number => bucketIdStrCrc32(key, router.bucketCount(group));
+  const strCrc32 = (key: BucketKey): number => bucketIdStrCrc32(key, requireBuckets(router, group));
   return {
     get bucketCount() {
       return router.bucketCount(group);
     },
     bucketId: strCrc32,
     bucketIdStrCrc32: strCrc32,
-    bucketIdMpCrc32: (key) => bucketIdMpCrc32(key, router.bucketCount(group)),
+    bucketIdMpCrc32: (key) => bucketIdMpCrc32(key, requireBuckets(router, group)),
     call: async (bucketId, mode, ...call) =>
       calling(typeof mode === 'string' ? { mode } : mode)(bucketId, ...call),
     callrw: calling({ mode: 'write' }),

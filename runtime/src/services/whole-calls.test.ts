@@ -25,6 +25,7 @@ function worldOf(rounds: Rounds): { calls: WholeCalls; clock: SimulatedClock; as
         round++;
         return [];
       },
+      whyLost: () => undefined,
       of: () => new BucketRoutes({ bucket_count: 4, bootstrapped: true, assignment: [] }),
     } as unknown as RouterRoutes,
     bucketCount: () => 4,

@@ -5,8 +5,10 @@
 import { ClusterError } from '../core/errors.ts';
 import { type BucketCover, coversAll, type WholeAnswer } from '../core/sharding/bucket-cover.ts';
 import type { Clock } from '../foundation/clock.ts';
-import { type BucketCall, DEFAULT_GROUP } from './bucket-call.ts';
+import { type BucketCall, DEFAULT_GROUP, requireBuckets } from './bucket-call.ts';
+import { refuseLost } from './router-attempt.ts';
 import type { RouterRoutes } from './router-routes.ts';
+import { within } from './within.ts';
 
 /** A step of a move takes about as long. */
 const RETRY_DELAY_MS = 10;
@@ -41,13 +43,15 @@ export class WholeCalls {
       const found = await this.#readOnce({ ...call, timeoutMs: leftMs }, group);
       if (found !== undefined) return found;
       if (this.#clock.monotonicMs() + delayMs >= deadlineMs) {
+        refuseLost(this.#router.routes, call);
         throw new ClusterError('BUCKET_MOVING', {
           message: `Within ${timeoutMs} ms the replica sets never had each bucket once while they were asked: buckets move. Try again.`,
         });
       }
       await this.#clock.sleep(delayMs);
       delayMs = Math.min(2 * delayMs, RETRY_DELAY_MS_MAX);
-      await this.#router.routes.discover(group);
+      const leftToAskMs = Math.max(1, deadlineMs - this.#clock.monotonicMs());
+      await within(this.#clock, leftToAskMs, this.#router.routes.discover(group));
     }
   }
 
@@ -55,13 +59,13 @@ export class WholeCalls {
     call: WholeCall,
     group: string,
   ): Promise<ReadonlyMap<string, unknown> | undefined> {
+    const bucketCount = requireBuckets(this.#router, group);
     const owners = this.#router.owners(group);
     const answers = await Promise.all(
       owners.map((owner) => this.#router.callWhole(owner, { ...call, mode: 'read' })),
     );
     const covers = answers.flatMap(({ cover }): BucketCover[] => (cover === null ? [] : [cover]));
-    const isWhole =
-      covers.length === answers.length && coversAll(covers, this.#router.bucketCount(group));
+    const isWhole = covers.length === answers.length && coversAll(covers, bucketCount);
     if (!isWhole) return undefined;
     return new Map(owners.map((owner, index) => [owner, answers[index]?.value]));
   }

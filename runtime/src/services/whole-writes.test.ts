@@ -10,6 +10,7 @@ import { BucketHolds } from './buckets/bucket-holds.ts';
 import { BucketReferences } from './buckets/bucket-references.ts';
 import type { RouterRoutes } from './router-routes.ts';
 import { type WholeWrite, WholeWrites } from './whole-writes.ts';
+import { within } from './within.ts';
 
 const COUNT = 4;
 
@@ -20,8 +21,12 @@ class Storage {
   readonly ids: Set<number>;
   runs = 0;
   fails: Error | undefined;
+  /** So long it takes to promise anything. */
+  stallsMs = 0;
+  readonly #clock: SimulatedClock;
 
   constructor(clock: SimulatedClock, ids: readonly number[]) {
+    this.#clock = clock;
     this.ids = new Set(ids);
     this.references = new BucketReferences(clock);
     let last = 0;
@@ -42,6 +47,7 @@ class Storage {
   }
 
   async answer(method: string, body: unknown): Promise<unknown> {
+    if (method === 'bucket.hold' && this.stallsMs > 0) await this.#clock.sleep(this.stallsMs);
     if (method !== 'bucket.call') return this.holds.handlers().get(method)?.(body);
     const { hold } = body as { hold: string };
     this.holds.require(hold);
@@ -57,22 +63,27 @@ class World {
   readonly clock = new SimulatedClock();
   readonly sets: Readonly<Record<string, Storage>>;
   readonly writes: WholeWrites;
-  #routes: BucketRoutes;
+  readonly #routes = new BucketRoutes({ bucket_count: COUNT, bootstrapped: true, assignment: [] });
 
   constructor(buckets: Readonly<Record<string, readonly number[]>>) {
     this.sets = Object.fromEntries(
       Object.entries(buckets).map(([uuid, ids]) => [uuid, new Storage(this.clock, ids)]),
     );
-    this.#routes = this.#told();
+    this.#discover();
     const router = {
       routes: {
-        discover: async () => void (this.#routes = this.#told()),
+        discover: async () => this.#discover(),
+        whyLost: () => undefined,
       } as unknown as RouterRoutes,
       bucketCount: () => COUNT,
       owners: () => [...this.#routes.owners().keys()],
       ownerOf: (id: number) => this.#routes.ownerOf(id),
-      ask: async (uuid: string, method: string, body: unknown) =>
-        this.sets[uuid]?.answer(method, body) ?? Promise.reject(new PeerError('not-sent', uuid)),
+      ask: async (uuid: string, method: string, body: unknown, timeoutMs = 2000) => {
+        const answer = this.sets[uuid]?.answer(method, body);
+        if (answer === undefined) throw new PeerError('not-sent', uuid);
+        if (await within(this.clock, timeoutMs, answer)) return answer;
+        throw new PeerError('unknown', `${uuid} did not answer in time`);
+      },
     };
     this.writes = new WholeWrites(router, this.clock);
   }
@@ -85,14 +96,25 @@ class World {
     return [...(await done)];
   }
 
-  #told(): BucketRoutes {
-    const routes = new BucketRoutes({ bucket_count: COUNT, bootstrapped: true, assignment: [] });
-    for (const [uuid, { ids }] of Object.entries(this.sets))
-      routes.told(
-        uuid,
-        [...ids].map((id) => ({ first: id, last: id })),
-      );
-    return routes;
+  /** Each bucket goes to the other one of two, one after another, as soon as it may. */
+  async rebalance(): Promise<never> {
+    const [a, b] = Object.values(this.sets);
+    assert(a !== undefined && b !== undefined, 'buckets move between two');
+    for (let moved = 0; ; moved++) {
+      const id = (moved % COUNT) + 1;
+      const [from, to] = a.ids.has(id) ? [a, b] : [b, a];
+      while (!from.references.mayMove || from.references.isWritten(id)) await this.clock.sleep(1);
+      from.ids.delete(id);
+      await this.clock.sleep(30);
+      to.ids.add(id);
+    }
+  }
+
+  #discover(): void {
+    for (const [uuid, { ids }] of Object.entries(this.sets)) {
+      const ranges = [...ids].map((id) => ({ first: id, last: id }));
+      this.#routes.told(uuid, ranges);
+    }
   }
 }
 
@@ -107,6 +129,14 @@ describe('a function that writes on all replica sets', () => {
       Object.values(world.sets).flatMap(({ heldIds }) => heldIds),
       [],
     );
+  });
+
+  it('begins at once, however many hours it may take', async () => {
+    const world = new World({ a: [1, 2], b: [3, 4] });
+    const call = { role: 'r', fn: 'f', args: [], timeoutMs: 7_200_000 };
+    world.writes.write(call).catch(() => undefined);
+    await world.clock.advance(1000);
+    assert.equal(world.sets['a']?.runs, 1);
   });
 
   it('runs only where the given buckets are', async () => {
@@ -129,6 +159,14 @@ describe('a function that writes on all replica sets', () => {
     assert.deepEqual([a?.runs, b?.runs], [1, 1]);
   });
 
+  for (const bucketIds of [undefined, [1, 2, 3, 4]]) {
+    it(`begins while buckets move without a pause, with ${bucketIds ? 'a' : 'no'} list of them`, async () => {
+      const world = new World({ a: [1, 2], b: [3, 4] });
+      void world.rebalance();
+      assert.equal((await world.write({ bucketIds })).length, 2);
+    });
+  }
+
   it('writes nothing, and keeps nothing, when they never come together', async () => {
     const world = new World({ a: [1, 2], b: [4] });
     await assert.rejects(world.write(), { code: 'BUCKET_MOVING' });
@@ -136,6 +174,17 @@ describe('a function that writes on all replica sets', () => {
     const { a, b } = world.sets;
     assert.deepEqual([a?.runs, b?.runs, a?.heldIds, b?.heldIds], [0, 0, [], []]);
   });
+
+  for (const stallsMs of [950, 1200]) {
+    it(`begins nowhere when one has promised its buckets after ${stallsMs} of 1000 ms`, async () => {
+      const world = new World({ a: [1, 2], b: [3, 4] });
+      const { a, b } = world.sets;
+      if (b !== undefined) b.stallsMs = stallsMs;
+      await assert.rejects(world.write(), { code: 'NO_LEADER', message: /safe to try again/ });
+      await world.clock.advance(5000);
+      assert.deepEqual([a?.runs, b?.runs, a?.heldIds, b?.heldIds], [0, 0, [], []]);
+    });
+  }
 
   it('says where it did not succeed', async () => {
     const world = new World({ a: [1, 2], b: [3, 4] });
@@ -158,6 +207,18 @@ describe('a hold on buckets', () => {
     await clock.advance(501);
     assert.deepEqual(storage.heldIds, []);
     await assert.rejects(storage.answer('bucket.call', { hold }), { code: 'BUCKET_MOVING' });
+  });
+
+  it('does not end before its function, however long that takes', async () => {
+    const clock = new SimulatedClock();
+    const storage = new Storage(clock, [1, 2]);
+    const body = { replicaSetUuid: 'a', bucketIds: [1], timeoutMs: 500 };
+    const { hold } = (await storage.answer('bucket.hold', body)) as { hold: string };
+    storage.holds.require(hold);
+    await clock.advance(501);
+    assert.deepEqual(storage.heldIds, [1]);
+    storage.holds.release(hold);
+    assert.deepEqual(storage.heldIds, []);
   });
 
   it('is not given on a bucket that is about to be sent', async () => {

@@ -8,8 +8,11 @@ import { isNotExecuted, outcomeUnknown } from '../core/routing/execution-proof.t
 import { bucketCoverSchema, coversAll } from '../core/sharding/bucket-cover.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { PeerError } from '../ports/peers.ts';
-import { DEFAULT_GROUP } from './bucket-call.ts';
+import { DEFAULT_GROUP, requireBuckets } from './bucket-call.ts';
+import { HOLD_TIMEOUT_MS_MAX } from './buckets/bucket-holds.ts';
+import { refuseLost } from './router-attempt.ts';
 import type { CalledReplicaSets, WholeCall } from './whole-calls.ts';
+import { within } from './within.ts';
 
 export interface WholeWrite extends WholeCall {
   /** Only the replica sets that have these; undefined: all. */
@@ -25,6 +28,10 @@ export interface HeldReplicaSets extends Omit<CalledReplicaSets, 'callWhole'> {
 
 const RETRY_DELAY_MS = 10;
 const RETRY_DELAY_MS_MAX = 200;
+/** So long a replica set may take to promise anything. */
+const HOLD_MS_MAX = 2000;
+/** Of the whole time: with less the function does not begin, for it might do so on some replica sets only. */
+const LEAST_SHARE_LEFT = 0.1;
 
 const heldSchema = z.object({ hold: z.string(), cover: bucketCoverSchema });
 
@@ -48,36 +55,48 @@ export class WholeWrites {
     const leftMs = (): number => Math.max(1, deadlineMs - this.#clock.monotonicMs());
     let delayMs = RETRY_DELAY_MS;
     for (;;) {
-      const held = await this.#hold(call, leftMs());
+      const held = await this.#hold(call, leftMs);
       if (held.holds !== undefined) return this.#run(call, held.holds, leftMs());
       if (leftMs() <= delayMs) {
+        refuseLost(this.#router.routes, call, call.bucketIds);
         throw new ClusterError(held.reason.code, {
           message: `Nothing was written within ${call.timeoutMs} ms: ${held.reason.message} It is safe to try again.`,
         });
       }
       await this.#clock.sleep(delayMs);
       delayMs = Math.min(2 * delayMs, RETRY_DELAY_MS_MAX);
-      await this.#router.routes.discover(call.group ?? DEFAULT_GROUP);
+      const asked = this.#router.routes.discover(call.group ?? DEFAULT_GROUP);
+      await within(this.#clock, leftMs(), asked);
     }
   }
 
-  async #hold({ group = DEFAULT_GROUP, bucketIds }: WholeWrite, timeoutMs: number): Promise<Held> {
+  async #hold(call: WholeWrite, leftMs: () => number): Promise<Held> {
+    const { group = DEFAULT_GROUP, bucketIds } = call;
+    const bucketCount = requireBuckets(this.#router, group);
     const wanted = this.#wanted(group, bucketIds);
     const answers = await Promise.allSettled(
       [...wanted].map(async ([replicaSetUuid, ids]) => {
-        const body = { replicaSetUuid, bucketIds: ids, timeoutMs };
-        const answer = await this.#router.ask(replicaSetUuid, 'bucket.hold', body);
+        const timeoutMs = leftMs();
+        const holdMs = Math.min(timeoutMs, HOLD_TIMEOUT_MS_MAX);
+        const body = { replicaSetUuid, bucketIds: ids, timeoutMs: holdMs };
+        const limitMs = Math.min(timeoutMs, HOLD_MS_MAX);
+        const answer = await this.#router.ask(replicaSetUuid, 'bucket.hold', body, limitMs);
         return { replicaSetUuid, ...heldSchema.parse(answer) };
       }),
     );
     const held = answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : []));
     const holds = new Map(held.map(({ replicaSetUuid, hold }) => [replicaSetUuid, hold]));
     const covers = held.map(({ cover }) => cover);
-    const isWhole = bucketIds !== undefined || coversAll(covers, this.#router.bucketCount(group));
-    if (holds.size === wanted.size && isWhole) return { holds };
-    await this.#release(holds);
-    const failed = answers.find((answer) => answer.status === 'rejected');
-    return { holds: undefined, reason: reasonOf(failed?.reason) };
+    const isWhole = bucketIds !== undefined || coversAll(covers, bucketCount);
+    const isHeld = holds.size === wanted.size && isWhole;
+    const isLate = leftMs() < LEAST_SHARE_LEFT * call.timeoutMs;
+    if (isHeld && !isLate) return { holds };
+    const failures = answers.flatMap((answer): readonly unknown[] =>
+      answer.status === 'rejected' ? [answer.reason] : [],
+    );
+    // Whoever is slow to answer holds up nobody.
+    void this.#release(holds, !isHeld && failures.every(isOfBuckets));
+    return { holds: undefined, reason: isHeld ? tooLate() : reasonOf(failures[0]) };
   }
 
   /** Buckets by replica set; null: all that it has. */
@@ -91,7 +110,9 @@ export class WholeWrites {
     for (const bucketId of new Set(bucketIds)) {
       // Nobody answers for a replica set without a name: the storages are asked then, and it is tried again.
       const owner = this.#router.ownerOf(bucketId, group) ?? '';
-      wanted.set(owner, [...(wanted.get(owner) ?? []), bucketId]);
+      const ids = wanted.get(owner);
+      if (ids === undefined) wanted.set(owner, [bucketId]);
+      else ids.push(bucketId);
     }
     return wanted;
   }
@@ -117,12 +138,29 @@ export class WholeWrites {
     return new Map([...holds.keys()].map((uuid) => [uuid, results.get(uuid)]));
   }
 
-  async #release(holds: ReadonlyMap<string, string>): Promise<void> {
+  /** Buckets that were on their way arrive, and others wait, when the storages hear that this was in vain. */
+  async #release(holds: ReadonlyMap<string, string>, wasInVain: boolean): Promise<void> {
     // What cannot be given back ends by itself.
     await Promise.allSettled(
-      [...holds].map(([uuid, hold]) => this.#router.ask(uuid, 'bucket.release', { hold })),
+      [...holds].map(([uuid, hold]) =>
+        this.#router.ask(uuid, 'bucket.release', { hold, wasInVain }),
+      ),
     );
   }
+}
+
+/** A bucket was on its way, or has just gone. */
+function isOfBuckets(failure: unknown): boolean {
+  return (
+    failure instanceof ClusterError &&
+    (failure.code === 'BUCKET_MOVING' || failure.code === 'WRONG_BUCKET')
+  );
+}
+
+function tooLate(): ClusterError {
+  return new ClusterError('NO_LEADER', {
+    message: 'A replica set was slow to promise that it keeps its buckets.',
+  });
 }
 
 function reasonOf(failure: unknown): ClusterError {

@@ -17,8 +17,13 @@ export class EngineStorage implements BucketStorage {
   /** Another instance, which has all rows of this one's log. */
   follower(): EngineStorage {
     const follower = new EngineStorage();
-    follower.#engine.apply(this.#engine.rows.take().payload);
+    follower.follow(this);
     return follower;
+  }
+
+  /** Applies what the other one's log has got since it was asked last. */
+  follow(leader: EngineStorage): void {
+    this.#engine.apply(leader.#engine.rows.take().payload);
   }
 
   async write<T>(work: (transaction: MemoryTransaction) => T): Promise<T> {

@@ -20,7 +20,7 @@ export const B = '00000000-0000-4000-8000-00000000000b';
 export const BUCKETS = 200;
 const ROWS = 1000;
 
-const rows = {
+export const rows = {
   name: 'rows',
   format: [
     { name: 'id', type: 'unsigned' },
@@ -71,7 +71,8 @@ class Leader {
       ...{ roles: () => roles, isLocked: () => set.isLocked, hasWeight: () => set.weight > 0 },
       leaderOf: (other) => ({ uuid: other, term: world.setOf(other).term }),
       callLeader: (to, method, body) => world.call(uuid, to, method, body),
-      otherReplicaSets: () => [A, B].filter((other) => other !== uuid),
+      otherReplicaSets: () => [A, B].filter((other) => other !== uuid && set.knowsOthers),
+      isConfigNewest: async () => set.knowsOthers,
     });
     void this.buckets.run(signal);
   }
@@ -87,6 +88,8 @@ class ReplicaSet {
   readonly storage = new EngineStorage();
   readonly roles: RoleHost;
   isLocked = false;
+  /** False: its leader has a config of before they were added. */
+  knowsOthers = true;
   weight = 1;
   term = 1;
   leader: Leader;
@@ -146,8 +149,8 @@ export class MovingBuckets {
   readonly b = new ReplicaSet(B, this);
 
   async start(): Promise<this> {
-    await this.a.start(1, BUCKETS);
     await this.b.start(1, 0);
+    await this.a.start(1, BUCKETS);
     await this.a.storage.write((transaction) => {
       for (let id = 1; id <= ROWS; id++) transaction.insert('rows', rowOf(id));
     });

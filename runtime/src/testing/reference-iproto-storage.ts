@@ -159,6 +159,13 @@ export class ReferenceIprotoStorage implements IprotoStorage {
     this.#open = undefined;
   }
 
+  keepNumber(spaceId: number, tuple: Uint8Array): void {
+    const index = this.spaces().find(({ id }) => id === spaceId)?.indexes[0];
+    this.#reader.reset(tuple, 0);
+    const number = (this.#reader.value() as Tuple)[index?.parts[0]?.field ?? 0] as number;
+    this.#write((transaction) => transaction.setSequence(index?.sequence ?? '', number));
+  }
+
   #write(work: (transaction: Transaction) => void): number {
     if (!this.isWritable) throw new ClusterError('NOT_LEADER');
     if (this.#open !== undefined) {

@@ -45,7 +45,7 @@ class StorageSet {
       leaderOf: (of) => ({ uuid: of, term: 1 }),
       // Buckets stay where they are.
       callLeader: () => Promise.reject(new ClusterError('NO_LEADER')),
-      otherReplicaSets: () => [],
+      ...{ otherReplicaSets: () => [], isConfigNewest: async () => true },
     });
     this.roles = new RoleHost({
       roles: [
@@ -61,6 +61,7 @@ class StorageSet {
 
 export class ShardedStorages {
   readonly sets: readonly StorageSet[];
+  readonly router: RouterService;
   readonly crud: CrudRouter;
   /** What happens before a call reaches its storage. */
   beforeCall: () => Promise<void> = async () => undefined;
@@ -82,7 +83,9 @@ export class ShardedStorages {
     this.sets = uuids.map((uuid) => new StorageSet(uuid, wired));
     const topology = {
       servers: Object.fromEntries(uuids.map((uuid) => [uuid, serverOf(uuid)])),
-      replicasets: {},
+      replicasets: Object.fromEntries(
+        uuids.map((uuid) => [uuid, { vshard_group: 'default', roles: [] }]),
+      ),
     };
     const common = {
       clock: systemClock,
@@ -99,13 +102,13 @@ export class ShardedStorages {
         },
       },
     };
-    const router = new RouterService({
+    this.router = new RouterService({
       ...common,
       groups: () => groups,
       storesBuckets: () => true,
       ownUuid: '',
     });
-    this.crud = new CrudRouter({ ...common, router });
+    this.crud = new CrudRouter({ ...common, router: this.router });
   }
 
   /** A bucket goes from one replica set to another: the three moments in which others may see it. */

@@ -59,6 +59,7 @@ export class SimulatedDisk {
       rename: (from, to) => run(() => this.#rename(from, to)),
       remove: (target) => run(() => this.#remove(target)),
       list: (folder) => run(() => this.#list(folder)),
+      space: () => ({ freeBytes: this.#room(), totalBytes: this.faults.capacity }),
     };
   }
 

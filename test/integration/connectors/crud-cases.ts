@@ -38,7 +38,10 @@ const only = { fields: ['id'] };
 const writes: readonly CrudCase[] = [
   { call: ['truncate', S], gives: value(true) },
   { call: ['insert', S, [1, null, 'Ann', 30]], gives: rows(ann) },
-  { call: ['insert', S, [1, null, 'Ann', 30]], gives: error('InsertError', 'DUPLICATE_KEY') },
+  {
+    call: ['insert', S, [1, null, 'Ann', 30]],
+    gives: error('InsertError', 'DUPLICATE_KEY', /^Duplicate key exists in unique index/),
+  },
   { call: ['insert', S, [2, null, 'Bob', 25], { noreturn: true }], gives: value(null) },
   { call: ['insert_object', S, { id: 3, name: 'Eve' }], gives: rows(eve) },
   { call: ['insert_object', S, { id: 9 }], gives: error('InsertError', 'TUPLE_INVALID', /"name"/) },
@@ -171,6 +174,18 @@ const manyWrites: readonly CrudCase[] = [
     gives: value(null),
   },
   { call: ['upsert_many', S, [[[10, null, 'J'], [['=', 'age', 5]]]]], gives: value({}) },
+  // Rows beside it were written: nil would say that none was.
+  {
+    call: [
+      'upsert_many',
+      S,
+      [
+        [[10, null, 'J'], [['=', 'age', 5]]],
+        [[11, null, 'K'], [['=', 'name', 5]]],
+      ],
+    ],
+    gives: { value: {}, errors: [failed('UpsertManyError', 'TUPLE_INVALID', [11, 252, 'K'])] },
+  },
   {
     call: ['upsert_object_many', S, [[{ id: 11, name: 'K' }, [['=', 'age', 6]]]]],
     gives: value({}),

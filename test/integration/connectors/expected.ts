@@ -26,7 +26,7 @@ const notUnsigned: Seen = {
 };
 const duplicate: Seen = {
   number: 3,
-  message: 'Space "books" has a row with the same key in the unique index "primary".',
+  message: 'Duplicate key exists in unique index "primary" in space "books".',
 };
 
 /** As a list of tuples, which most connectors give. */

@@ -6,9 +6,9 @@ import type { InternalHandlers } from '../../../runtime/src/ports/peers.ts';
 import type { RoleContext } from '../../../runtime/src/role/role-context.ts';
 import { BucketService } from '../../../runtime/src/services/bucket-service.ts';
 import { RoleHost } from '../../../runtime/src/services/role-host.ts';
-import { createSpace, openSpace } from '../../../runtime/src/services/space-access.ts';
+import { atomic, createSpace, openSpace } from '../../../runtime/src/services/space-access.ts';
+import { BANK, bankRole } from '../../bank/bank.ts';
 import type { Machine, MoreServices, ProcessParts } from '../cluster-machine.ts';
-import { BANK, bankRole } from './bank.ts';
 import type { BucketPlanting } from './bucket-bugs.ts';
 
 export interface BankProcessOptions {
@@ -22,6 +22,8 @@ export interface BankProcessOptions {
 }
 
 const CALL_MS = 2000;
+/** So long every other leader has a config of before the others were added. */
+const BEHIND_MS = 300;
 const RETRY_MS = 50;
 
 export class BankProcess implements MoreServices {
@@ -30,6 +32,7 @@ export class BankProcess implements MoreServices {
   readonly #roles: RoleHost;
   #isApplying = false;
   #isDue = false;
+  #leadsSinceMs: number | undefined;
 
   constructor(options: BankProcessOptions) {
     this.#options = options;
@@ -48,23 +51,21 @@ export class BankProcess implements MoreServices {
           const limits = { timeoutMs: CALL_MS, ...(signal === undefined ? {} : { signal }) };
           return peers.call(leader.uuid, method, body, limits);
         },
-        otherReplicaSets: () => replicaSets.filter((uuid) => uuid !== replicaSetUuid),
+        otherReplicaSets: () =>
+          this.#isBehind ? [] : replicaSets.filter((uuid) => uuid !== replicaSetUuid),
+        isConfigNewest: async () => !this.#isBehind,
         isLocked: () => false,
         hasWeight: () => true,
       }),
     );
     const rows = () => this.#buckets.storage;
     this.#roles = new RoleHost({
-      roles: [
-        bankRole({
-          ...{ clock, storage: rows },
-          createBuckets: () => this.#buckets.createAssigned(assignment),
-        }),
-      ],
+      roles: [bankRole({ clock, createBuckets: () => this.#buckets.createAssigned(assignment) })],
       ...{ clock, logger: silentLogger },
       makeContext: () =>
         ({
           space: (name) => openSpace(rows(), name),
+          atomic: (work, options) => atomic(rows(), work, options),
           createSpace: (definition) => createSpace(rows(), definition),
         }) as RoleContext,
       onApplied: () => this.#buckets.leadershipChanged(),
@@ -80,7 +81,17 @@ export class BankProcess implements MoreServices {
     await this.#buckets.run(new AbortController().signal);
   }
 
+  get #isBehind(): boolean {
+    const { clock, failover } = this.#options.parts;
+    const term = failover.leaderOf(this.#options.machine.replicaSetUuid)?.term ?? 0;
+    const nowMs = clock.monotonicMs();
+    return term % 2 === 0 && nowMs - (this.#leadsSinceMs ?? nowMs) < BEHIND_MS;
+  }
+
   leadershipChanged(): void {
+    const { storage, clock } = this.#options.parts;
+    if (storage.isWritable) this.#leadsSinceMs ??= clock.monotonicMs();
+    else this.#leadsSinceMs = undefined;
     this.#buckets.leadershipChanged();
     this.#isDue = true;
     if (!this.#isApplying) void this.#apply();

@@ -72,9 +72,15 @@ export const bucketBugs: readonly BucketBug[] = [
     }),
   },
   {
+    name: 'config-of-before',
+    rule: 'a bucket is taken back only by who knows all replica sets',
+    ...{ from: 1, finding: TWO_OWNERS },
+    plant: () => ({ changed: (options) => ({ ...options, isConfigNewest: async () => true }) }),
+  },
+  {
     name: 'active-before-sent',
     rule: 'the destination is told only when the mark of the source is acknowledged',
-    ...{ from: 21, finding: TWO_OWNERS },
+    ...{ from: 566, finding: TWO_OWNERS },
     plant: ({ storage }) => ({
       changed: (options) => ({ ...options, storage: unacknowledgedWhenSent(storage) }),
     }),

@@ -9,6 +9,7 @@ import type { SeededRandom } from '../../../runtime/src/testing/seeded-random.ts
 import { SimulatedClock } from '../../../runtime/src/testing/simulated-clock.ts';
 import { SimulatedNetwork } from '../../../runtime/src/testing/simulated-peers.ts';
 import { SimulatedStore } from '../../../runtime/src/testing/simulated-store.ts';
+import { BankClients } from '../../bank/bank-clients.ts';
 import { ClusterFaults, planFaults, planNetwork } from '../cluster-faults.ts';
 import type { ClusterFocus } from '../cluster-focuses.ts';
 import { type ClusterWorld, Machine } from '../cluster-machine.ts';
@@ -16,10 +17,10 @@ import { type ClusterScript, readScript, stream, writeScript } from '../cluster-
 import { smallerClusters } from '../cluster-smaller.ts';
 import { instanceUuid, setUuid, topologyOf } from '../cluster-topology.ts';
 import type { Scenario, ScenarioRun } from '../scenario.ts';
-import { BankClients } from './bank-clients.ts';
 import { BankProcess } from './bank-process.ts';
 import type { BucketBug } from './bucket-bugs.ts';
 import { OwnerChecker } from './owner-checker.ts';
+import { simulatedBankRouter } from './simulated-bank-router.ts';
 
 const BUCKETS = 12;
 const FAULTS_MS = 6000;
@@ -107,10 +108,15 @@ class BucketsRun {
       ...{ ...telling, note: (message) => this.#note(message) },
     });
     this.#clients = new BankClients({
-      ...{ clock, topology: this.#topology, bucketCount: BUCKETS, ...telling },
-      peersFor: (client) => this.#network.peersFor(client),
-      groups: { default: { bucket_count: BUCKETS, bootstrapped: true, assignment: this.#ranges } },
-      leaderOf: (uuid) => this.#leaderOf(uuid),
+      ...{ clock, bucketCount: BUCKETS, ...telling },
+      routerOf: (client) =>
+        simulatedBankRouter(client, {
+          ...{ clock, topology: this.#topology, peers: this.#network.peersFor(client) },
+          groups: {
+            default: { bucket_count: BUCKETS, bootstrapped: true, assignment: this.#ranges },
+          },
+          leaderOf: (uuid) => this.#leaderOf(uuid),
+        }),
     });
     this.#checker = new OwnerChecker({ sets: this.#sets, bucketCount: BUCKETS, ...telling });
   }
@@ -184,7 +190,9 @@ class BucketsRun {
         const name = `${kind}-${index}`;
         const random = this.#stream(name);
         const running =
-          kind === 'movers' ? this.#move(random) : this.#clients.run(kind, name, random);
+          kind === 'movers'
+            ? this.#move(random)
+            : this.#clients.run({ kind, name, signal: this.#ended.signal }, random);
         running.catch((error: unknown) => this.#violate(`${name} broke: ${String(error)}`));
       }
     }

@@ -8,7 +8,12 @@ import type { ConfigPatch } from '../../../runtime/src/contract/two-phase.ts';
 import { SAFE_RULES } from '../../../runtime/src/core/config/participant-state.ts';
 import { topologyOf, toSection } from '../../../runtime/src/core/config/read-sections.ts';
 import { ClusterError } from '../../../runtime/src/core/errors.ts';
-import { expelInstance, joinInstance } from '../../../runtime/src/core/topology/edit-topology.ts';
+import {
+  editInstance,
+  expelInstance,
+  joinInstance,
+  type TopologyEdit,
+} from '../../../runtime/src/core/topology/edit-topology.ts';
 import type { PatchOptions, PatchResult } from '../../../runtime/src/services/config-service.ts';
 import { ConfigWorld, type SimulatedInstance } from './config-world.ts';
 
@@ -47,6 +52,13 @@ class Story {
       failover: this.#hasProvider ? { state_provider: this.world.providerConfig } : {},
     });
     return instances.reduce((topology, one) => join(topology, one), empty);
+  }
+
+  /** The present topology, without this instance taking part. */
+  disabled(index: number): Json {
+    const topology = topologyOf(this.at(0).service?.active);
+    const edit = editInstance(topology, this.at(index).uuid, { disabled: true });
+    return edit.kind === 'edited' ? toSection(edit.topology) : assert.fail(edit.refusal.message);
   }
 
   get last(): SimulatedInstance {
@@ -198,6 +210,20 @@ for (const hasProvider of [true, false]) {
       assert.equal((await story.patch(1, { a: { x: 3 } })).lagging.length, 0);
     });
 
+    it('enables an instance that was disabled while another was expelled', async () => {
+      const story = await Story.bootstrapped(hasProvider);
+      const [, disabled, expelled] = story.instances.map(({ uuid }) => uuid);
+      const edit = async (change: (topology: Topology) => TopologyEdit): Promise<void> => {
+        const edited = change(topologyOf(story.at(0).service?.active));
+        assert.ok(edited.kind === 'edited');
+        await story.patch(0, { topology: toSection(edited.topology) });
+      };
+      await edit((topology) => editInstance(topology, disabled ?? '', { disabled: true }));
+      await edit((topology) => expelInstance(topology, expelled ?? ''));
+      await edit((topology) => editInstance(topology, disabled ?? '', { disabled: false }));
+      assert.deepEqual(story.at(1).service?.active, story.at(0).service?.active);
+    });
+
     it('knows that an unchanged config needs no change', async () => {
       const story = await Story.bootstrapped(hasProvider);
       await story.patch(0, { a: { x: 1 } });
@@ -261,6 +287,18 @@ describe('ConfigService and values of many levels', () => {
   }
 });
 
+describe('ConfigService without a state provider', () => {
+  it('tells one that is disabled as all others, and cannot do without it', async () => {
+    const story = await Story.bootstrapped(false);
+    await story.patch(0, { topology: story.disabled(1) });
+    assert.deepEqual(story.versions(), [2, 2, 2, 2, 0]);
+    assert.equal(story.at(1).service?.mayBeOld, false);
+    story.at(2).kill();
+    const error = await story.refusal(0, { topology: story.disabled(2) });
+    assert.ok(error.message.includes(story.at(2).uuid), error.message);
+  });
+});
+
 describe('ConfigService and its state provider', () => {
   it('stores the decision of the first config where the wanted config says', async () => {
     const story = await Story.bootstrapped();
@@ -278,6 +316,41 @@ describe('ConfigService and its state provider', () => {
     await story.start(down);
     await story.world.clock.advance(10_000);
     assert.deepEqual(down.service?.active, story.at(0).service?.active);
+  });
+
+  it('tells one that is disabled at once: it may lead', async () => {
+    const story = await Story.bootstrapped();
+    await story.world.clock.advance(10_000);
+    await story.patch(0, { topology: story.disabled(1) });
+    await story.world.clock.advance(2000);
+    assert.deepEqual(story.versions(), [2, 2, 2, 2, 0]);
+  });
+
+  it('tells it also while it cannot reach the provider: it may lead all the same', async () => {
+    const story = await Story.bootstrapped();
+    await story.world.clock.advance(10_000);
+    const faults = { ...story.world.providerFaults, reach: 'refused' } as const;
+    story.at(1).applyProviderFaults(faults);
+    await story.patch(0, { topology: story.disabled(1) });
+    await story.world.clock.advance(4000);
+    assert.deepEqual(story.versions(), [2, 2, 2, 2, 0]);
+  });
+
+  it('knows after a start that it may have been disabled, until a peer has told it', async () => {
+    const story = await Story.bootstrapped();
+    const lost = story.at(1);
+    lost.kill();
+    await story.patch(0, { topology: story.disabled(1) });
+    for (const index of [0, 2, 3]) story.at(index).kill();
+    await story.start(lost);
+    assert.equal(lost.service?.mayBeOld, true);
+    await story.world.clock.advance(20_000);
+    assert.equal(lost.service.mayBeOld, true);
+    assert.match(lost.service.issues()[0]?.message ?? '', /Start one that has it/);
+    await story.start(story.at(2));
+    await story.world.clock.advance(10_000);
+    assert.equal(lost.service.mayBeOld, false);
+    assert.equal(lost.service.active?.meta.version, 2);
   });
 
   it('refuses another provider', async () => {
@@ -380,5 +453,61 @@ describe('ConfigService and its state provider', () => {
     assert.ok(won <= 1);
     assert.deepEqual(new Set(story.versions()), new Set([won]));
     assert.ok(story.instances.every((instance) => instance.service?.lock === undefined));
+  });
+});
+
+describe('ConfigService without a state provider, when an instance is lost', () => {
+  const expel = (story: Story): ConfigPatch => {
+    const edited = expelInstance(topologyOf(story.at(0).service?.active), story.at(1).uuid);
+    return edited.kind === 'edited' ? { topology: toSection(edited.topology) } : assert.fail();
+  };
+
+  it('refuses other changes and leaves no lock, until that one is expelled', async () => {
+    const story = await Story.bootstrapped(false);
+    const lost = story.at(1);
+    lost.kill();
+    const error = await story.refusal(0, { a: { x: 1 } });
+    assert.equal(error.code, 'CONFIG_ABORTED');
+    assert.match(error.message, new RegExp(`${lost.uuid} does not answer.*expel it`));
+    assert.ok(story.instances.every(({ service }) => service?.lock === undefined));
+
+    await story.patch(0, expel(story));
+    assert.equal((await story.patch(2, { a: { x: 1 } })).config.version, 3);
+    // It comes back, and hears of it.
+    await story.start(lost);
+    await story.world.clock.advance(5000);
+    assert.deepEqual(lost.service?.active, story.at(0).service?.active);
+  });
+
+  it('tells one that runs and is expelled, also after it was silent for a while', async () => {
+    for (const silentMs of [3000, 7000]) {
+      const story = await Story.bootstrapped(false);
+      const { clock, network } = story.world;
+      await clock.advance(10_000);
+      network.cut(story.at(0).address, story.at(1).address);
+      void clock.sleep(silentMs).then(() => network.healCuts());
+      const endMs = clock.monotonicMs() + silentMs;
+      await story.patch(0, expel(story));
+      await clock.advance(Math.max(0, endMs - clock.monotonicMs()) + 2500);
+      assert.deepEqual(story.versions(), [2, 2, 2, 2, 0], `silent for ${silentMs} ms`);
+    }
+  });
+
+  it('takes a refusal for an answer: an older version does not know whom it is asked for', async () => {
+    const story = await Story.bootstrapped(false);
+    const older = story.at(1);
+    const refuse = async (): Promise<never> => {
+      throw new ClusterError('REQUEST_INVALID', { message: 'of', field: '' });
+    };
+    const handlers = older.service?.handlers() ?? assert.fail();
+    story.world.network.listen(older.address, new Map([...handlers, ['twophase.state', refuse]]));
+    assert.equal((await story.patch(0, { a: { x: 1 } })).config.version, 2);
+    assert.equal(older.service?.active?.meta.version, 2);
+  });
+
+  it('expels none while no majority is there', async () => {
+    const story = await Story.bootstrapped(false);
+    for (const index of [1, 2]) story.at(index).kill();
+    assert.equal((await story.refusal(0, expel(story))).code, 'CONFIG_ABORTED');
   });
 });

@@ -53,11 +53,17 @@ async function answer(
     response.writeHead(200, { 'content-type': 'text/plain' }).end('ok');
     return;
   }
+  if (route.kind === 'openapi-v2') {
+    // Empty, which is a document without kinds: kubectl asks for it when it has found a kind in no other.
+    const type = 'application/com.github.proto-openapi.spec.v2.v1.0+protobuf';
+    response.writeHead(200, { 'content-type': type }).end();
+    return;
+  }
   sendJson(response, 200, describeServer(route, options.store));
 }
 
 function describeServer(
-  route: Exclude<Route, { kind: 'resource' | 'health' }>,
+  route: Exclude<Route, { kind: 'resource' | 'health' | 'openapi-v2' }>,
   store: ObjectStore,
 ): unknown {
   const resources = store.registry.all();

@@ -22,10 +22,11 @@ export async function readStoreFile(path: string): Promise<StoreSnapshot | undef
     if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return undefined;
     throw error;
   }
-  return parseSnapshot(JSON.parse(text), path);
+  return parseSnapshot(text, path);
 }
 
-function parseSnapshot(json: unknown, path: string): StoreSnapshot {
+function parseSnapshot(text: string, path: string): StoreSnapshot {
+  const json = parseJson(text);
   const version = numberAt(json, 'formatVersion');
   const resourceVersion = numberAt(json, 'resourceVersion');
   const objects = isObject(json) ? json['objects'] : undefined;
@@ -35,6 +36,14 @@ function parseSnapshot(json: unknown, path: string): StoreSnapshot {
     );
   }
   return { resourceVersion, objects: objects as StoreSnapshot['objects'] };
+}
+
+function parseJson(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return undefined;
+  }
 }
 
 export class StoreFile {

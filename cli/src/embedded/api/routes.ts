@@ -8,6 +8,7 @@ export type Route =
   | { readonly kind: 'resources'; readonly group: string; readonly version: string }
   | { readonly kind: 'openapi-index' }
   | { readonly kind: 'openapi'; readonly group: string; readonly version: string }
+  | { readonly kind: 'openapi-v2' }
   | { readonly kind: 'version' }
   | { readonly kind: 'health' }
   | ({ readonly kind: 'resource' } & ResourceRoute)
@@ -39,6 +40,7 @@ export function parseRoute(path: string): Route {
     case 'apis':
       return groupRoute(parts);
     case 'openapi':
+      if (parts[0] === 'v2') return { kind: 'openapi-v2' };
       return parts[0] === 'v3' ? openApiRoute(parts.slice(1)) : { kind: 'unknown' };
     default:
       return PLAIN_ROUTES[root] ?? { kind: 'unknown' };

@@ -162,8 +162,10 @@ describe('the store file', () => {
 
   it('is not taken for an empty cluster when it cannot be read', async (test) => {
     const file = path.join(await folder(test), 'state.json');
-    await writeFile(file, '{"formatVersion":99}');
-    await assert.rejects(startKubernetesApi({ file }), /is not a store file of format 1/);
+    for (const text of ['{"formatVersion":99}', '']) {
+      await writeFile(file, text);
+      await assert.rejects(startKubernetesApi({ file }), /is not a store file of format 1/);
+    }
   });
 });
 

@@ -64,7 +64,7 @@ export class EmbeddedNode {
     this.#tasks = new TaskRegistry(options.logger, (name, error) => options.onFailure(name, error));
     const events = new EventRecorder(api, clock, 'tonearm-node');
     this.#volumes = new PodVolumes(api, directory);
-    this.#sets = new StatefulSetController(api, events);
+    this.#sets = new StatefulSetController(api, events, clock);
     this.#workerParts = {
       api,
       events,
@@ -87,6 +87,12 @@ export class EmbeddedNode {
       if (!WATCHED.has(plural)) return;
       if (plural === 'persistentvolumeclaims' && isDeleted) {
         this.#removedClaims.set(object.metadata.uid, object as Claim);
+      }
+      if (plural === 'pods' && isDeleted) {
+        this.#tasks.run(`the name of pod ${object.metadata.name}`, async (signal) => {
+          await this.#sets.letNameRest(object, signal);
+          this.#schedule();
+        });
       }
       if (plural === 'secrets' || plural === 'configmaps') this.#isDataChanged = true;
       this.#schedule();

@@ -3,7 +3,7 @@
  * the CRD, the defaults and the validation.
  */
 import { z } from 'zod';
-import { API_GROUP_VERSION, SYSTEM_SECTIONS } from '../names.ts';
+import { API_GROUP_VERSION, SECTION_NAME, SECTION_NAME_RULE, SYSTEM_SECTIONS } from '../names.ts';
 import { withRules } from '../rules.ts';
 import { bucketProgressSchema } from './bucket-progress.ts';
 import { conditionsSchema } from './conditions.ts';
@@ -14,7 +14,7 @@ import {
   instancesShape,
   replicasSchema,
 } from './instances.ts';
-import { metadataSchema } from './metadata.ts';
+import { metadataSchema, referenceSchema } from './metadata.ts';
 import { failoverSchema } from './state-provider.ts';
 
 export const CLUSTER_NAME_LENGTH_MAX = 40;
@@ -27,8 +27,6 @@ const NAMES_LENGTH_MAX = 47;
 
 /** `<cluster>-<name>` are Services, StatefulSets and Secrets of the cluster itself. */
 const RESERVED_TEMPLATE_NAMES = ['admin', 'etcd', 'stateboard', 'cookie'];
-
-const SECTION_NAME = /^[A-Za-z0-9_][A-Za-z0-9_.-]{0,127}$/;
 
 const templateSchema = withRules(
   z.object({
@@ -68,16 +66,10 @@ const templateSchema = withRules(
 
 const configSourceSchema = withRules(
   z.object({
-    configMapName: z
-      .string()
-      .min(1)
-      .max(253)
+    configMapName: referenceSchema
       .optional()
       .describe('A ConfigMap; each key is a section, its value YAML.'),
-    secretName: z
-      .string()
-      .min(1)
-      .max(253)
+    secretName: referenceSchema
       .optional()
       .describe('A Secret; each key is a section, its value YAML.'),
   }),
@@ -105,13 +97,49 @@ const configSchema = withRules(
         !Object.hasOwn(self, section) && !Object.hasOwn(self, `${section}.yml`),
     })),
     {
-      message: 'a section name is letters, digits, dots, dashes and underscores, at most 128',
+      message: SECTION_NAME_RULE,
       holds: (self) => Object.keys(self).every((name) => SECTION_NAME.test(name)),
     },
   ],
 ).meta({
   // CEL sees only declared properties, so the ones that are refused must be declared.
   'x-tonearm-declared-properties': SYSTEM_SECTIONS,
+});
+
+const bucketCountSchema = withRules(
+  z
+    .int()
+    .min(1)
+    .max(1_000_000)
+    .default(30_000)
+    .describe('Into how many buckets the data is divided.'),
+  [
+    {
+      rule: 'self == oldSelf',
+      message: 'bucketCount is fixed for the life of a cluster',
+      transition: true,
+      holds: (self, old) => self === old,
+    },
+  ],
+);
+
+const vshardGroupSchema = z.object({
+  name: withRules(
+    z
+      .string()
+      .min(1)
+      .max(63)
+      .regex(/^[A-Za-z][A-Za-z0-9_-]*$/)
+      .describe('What replica sets write as their vshardGroup.'),
+    [
+      {
+        rule: "self != 'default'",
+        message: 'the group default is always there, with the bucketCount of the cluster',
+        holds: (self) => self !== 'default',
+      },
+    ],
+  ),
+  bucketCount: bucketCountSchema,
 });
 
 export const clusterSpecSchema = z
@@ -136,22 +164,16 @@ export const clusterSpecSchema = z
         'x-kubernetes-list-map-keys': ['name'],
       }),
     env: environmentSchema.optional(),
-    bucketCount: withRules(
-      z
-        .int()
-        .min(1)
-        .max(1_000_000)
-        .default(30_000)
-        .describe('Into how many buckets the data is divided.'),
-      [
-        {
-          rule: 'self == oldSelf',
-          message: 'bucketCount is fixed for the life of a cluster',
-          transition: true,
-          holds: (self, old) => self === old,
-        },
-      ],
-    ),
+    bucketCount: bucketCountSchema,
+    vshardGroups: z
+      .array(vshardGroupSchema)
+      .max(32)
+      .meta({
+        description: 'Groups of replica sets beside `default`, each with buckets of its own.',
+        'x-kubernetes-list-type': 'map',
+        'x-kubernetes-list-map-keys': ['name'],
+      })
+      .optional(),
     failover: failoverSchema,
     config: configSchema.optional(),
     configFrom: z

@@ -14,9 +14,12 @@ export const DNS_LABEL = /^[a-z]([-a-z0-9]*[a-z0-9])?$/;
 
 export const replicasSchema = z.int().min(0).max(REPLICAS_MAX);
 
+/** `500m`, `1.5`, `2Gi`; but not `512MB`, for which no pod could be made. */
+const QUANTITY = /^[0-9]+(\.[0-9]+)?([KMGTPE]i|[numkMGTPE]|[eE][0-9]+)?$/;
+
 const quantitySchema = z
-  .union([z.int(), z.string().max(32)])
-  .meta({ 'x-kubernetes-int-or-string': true });
+  .union([z.int(), z.string().max(32).regex(QUANTITY)])
+  .meta({ 'x-kubernetes-int-or-string': true, pattern: QUANTITY.source });
 
 const quantitiesSchema = z.record(z.string(), quantitySchema);
 
@@ -97,12 +100,6 @@ const volumeSchema = withRules(
             message: 'a volume needs a size above zero',
             holds: (self) => parseBytes(self) > 0,
           },
-          {
-            rule: 'quantity(self).compareTo(quantity(oldSelf)) >= 0',
-            message: 'a volume may only grow',
-            transition: true,
-            holds: (self, old) => parseBytes(self) >= parseBytes(old),
-          },
         ],
       ),
       storageClassName: z
@@ -145,6 +142,14 @@ export const instancesShape = {
     .max(1000)
     .default(1)
     .describe('The share of buckets, relative to other replica sets; without meaning for routers.'),
+  vshardGroup: z
+    .string()
+    .min(1)
+    .max(63)
+    .default('default')
+    .describe(
+      'The group of replica sets among which the buckets are shared; fixed when the first instance joins.',
+    ),
   zone: z
     .string()
     .min(1)

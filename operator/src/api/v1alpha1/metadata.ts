@@ -30,3 +30,10 @@ export const metadataSchema = z.looseObject({
     )
     .optional(),
 });
+
+/** The name of another object of the namespace: it becomes a part of a path, which must not lead elsewhere. */
+export const referenceSchema = z
+  .string()
+  .min(1)
+  .max(253)
+  .regex(/^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$/);

@@ -35,6 +35,11 @@ export const replicaSetSpecSchema = withRules(
       // Without a default the scale subresource of an object that never had a value answers with an error.
       replicas: replicasSchema.default(1).describe('How many instances.'),
       ...instancesShape,
+      // Not in templates: there it would hold for all that they make, and take back what was set for one.
+      locked: z
+        .boolean()
+        .default(false)
+        .describe('Keeps its buckets as they are: it neither gives nor takes any.'),
     })
     .describe('What is wanted.'),
   INSTANCES_RULES,

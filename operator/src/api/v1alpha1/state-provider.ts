@@ -1,6 +1,7 @@
 /** How a Cluster finds its state provider, and how failover works with it. */
 import { z } from 'zod';
 import { withRules } from '../rules.ts';
+import { referenceSchema } from './metadata.ts';
 
 const ENDPOINT = /^https?:\/\/[^/?#@\s]+\/?$/;
 
@@ -11,8 +12,6 @@ const endpointSchema = withRules(z.string().min(1).max(256), [
     holds: (self) => ENDPOINT.test(self),
   },
 ]);
-
-const secretNameSchema = z.string().min(1).max(253);
 
 const etcdSchema = withRules(
   z.object({
@@ -36,10 +35,10 @@ const etcdSchema = withRules(
       .regex(/^\/[A-Za-z0-9_./-]*$/)
       .optional()
       .describe('Where the keys of this cluster begin; left out: /tonearm.'),
-    credentialsSecretName: secretNameSchema
+    credentialsSecretName: referenceSchema
       .optional()
       .describe('A Secret with the keys username and password.'),
-    tlsSecretName: secretNameSchema
+    tlsSecretName: referenceSchema
       .optional()
       .describe('A Secret with the keys ca.crt, tls.crt and tls.key.'),
   }),

@@ -31,6 +31,17 @@ export function needsApply(intent: Intent, found: KubeObject | undefined): boole
   return !(containsMetadata(found, metadata) && contains(found, rest));
 }
 
+/**
+ * The server, or a webhook, may make something else of an intent. Where `needsApply` says yes to its very answer, another
+ * apply would change nothing until the intent or the object is another one: then this text is another one, too.
+ */
+export function identifyRewritten(intent: Intent, stored: KubeObject): string {
+  const { labels, annotations, ownerReferences, finalizers } = stored.metadata;
+  const spec = 'spec' in stored ? stored.spec : undefined;
+  const content = { labels, annotations, ownerReferences, finalizers, spec };
+  return hashJson(toJson([hashIntent(intent), content]));
+}
+
 /** Others add owners and finalizers of their own; ours have to be among them. */
 function containsMetadata(found: KubeObject, wanted: Intent['metadata']): boolean {
   const { ownerReferences = [], finalizers = [], ...rest } = wanted;
@@ -46,7 +57,7 @@ function containsMetadata(found: KubeObject, wanted: Intent['metadata']): boolea
 }
 
 /** Short, since it is only compared; without the number and the version that were taken from the object itself. */
-function hashIntent(intent: Intent): string {
+export function hashIntent(intent: Intent): string {
   const spec = (intent['spec'] ?? {}) as Readonly<Record<string, unknown>>;
   const own = intent.kind === 'ReplicaSet' ? without(spec, 'replicas') : spec;
   return hashJson(toJson({ ...withoutLock(intent), spec: own })).slice(0, 16);

@@ -2,10 +2,12 @@
  * The etcd that the operator runs for a cluster: a StatefulSet with a retained claim, and the headless Service by
  * which its members find each other. Its size is fixed at creation: etcd's own membership is not edited here.
  */
+import type { StatefulSet } from '../../api/kube-object.ts';
 import { LABELS } from '../../api/names.ts';
 import type { Cluster } from '../../api/v1alpha1/cluster.ts';
 import type { Intent } from '../verdict.ts';
-import { clusterLabels } from './labels.ts';
+import { keptClaimTemplates } from './claim-templates.ts';
+import { clusterLabels, ownerlessLabels } from './labels.ts';
 import { CLAIM_LABELS, etcdName, namespaceOf, PORTS, podName } from './names.ts';
 import { ownerReference } from './owner.ts';
 
@@ -14,11 +16,18 @@ export interface EtcdWish {
   readonly clusterUuid: string;
   readonly replicas: number;
   readonly image: string;
+  /** The present one: what cannot change is taken over from it. */
+  readonly found: StatefulSet | undefined;
 }
 
 /** Appointments, leases and decisions of a large cluster take a few megabytes; the rest is history until compacted. */
 const QUOTA_BYTES = 512 * 1024 * 1024;
 const VOLUME_SIZE = '2Gi';
+/** Named, because namespaces with a quota take no pod without them; a small cluster uses a tenth. */
+const RESOURCES = {
+  requests: { cpu: '100m', memory: '128Mi' },
+  limits: { cpu: '1', memory: '1Gi' },
+};
 const DATA_MOUNT = '/var/lib/etcd';
 const USER_ID = 10001;
 
@@ -74,11 +83,14 @@ export function buildEtcdStatefulSet(wish: EtcdWish): Intent {
       persistentVolumeClaimRetentionPolicy: { whenDeleted: 'Retain', whenScaled: 'Retain' },
       selector: { matchLabels: etcdSelector(cluster) },
       template: { metadata: { labels }, spec: buildPodSpec(wish) },
-      volumeClaimTemplates: [
+      volumeClaimTemplates: keptClaimTemplates(wish.found) ?? [
         {
           metadata: {
             name: 'data',
-            labels: { ...labels, [CLAIM_LABELS.clusterUuid]: wish.clusterUuid },
+            labels: {
+              ...ownerlessLabels(cluster.metadata.name, 'etcd'),
+              [CLAIM_LABELS.clusterUuid]: wish.clusterUuid,
+            },
           },
           spec: {
             accessModes: ['ReadWriteOnce'],
@@ -90,7 +102,7 @@ export function buildEtcdStatefulSet(wish: EtcdWish): Intent {
   };
 }
 
-function etcdSelector(cluster: Cluster): Record<string, string> {
+export function etcdSelector(cluster: Cluster): Record<string, string> {
   return { [LABELS.cluster]: cluster.metadata.name, [LABELS.component]: 'etcd' };
 }
 
@@ -117,6 +129,7 @@ function buildPodSpec(wish: EtcdWish): Record<string, unknown> {
           { name: 'peer', containerPort: PORTS.etcdPeer, protocol: 'TCP' },
           { name: 'metrics', containerPort: PORTS.etcdMetrics, protocol: 'TCP' },
         ],
+        resources: RESOURCES,
         volumeMounts: [{ name: 'data', mountPath: DATA_MOUNT }],
         // "serializable" asks this member alone: losing the others must not restart it.
         livenessProbe: probe('/health?serializable=true', {

@@ -48,6 +48,7 @@ export function buildReplicaSet(wish: ReplicaSetWish): Intent {
       replicas: found?.spec.replicas ?? initial,
       roles: template.roles,
       weight: template.weight,
+      vshardGroup: template.vshardGroup,
       ephemeral: template.ephemeral,
       ...optionalFields(template),
     },

@@ -76,8 +76,16 @@ describe('buildStatefulSet', () => {
 describe('buildEtcdStatefulSet and the Services', () => {
   it('are built as they always have been', () => {
     const cluster = buildCluster();
-    const wish = { cluster, clusterUuid: CLUSTER_UID, replicas: 3, image: 'etcd:test' };
+    const image = 'etcd:test';
+    const wish = { cluster, clusterUuid: CLUSTER_UID, replicas: 3, image, found: undefined };
     assertGolden('etcd', [buildEtcdService(cluster), buildEtcdStatefulSet(wish)]);
     assertGolden('services', buildServices(cluster));
+  });
+
+  it('keep the claim templates of an etcd that exists, as Kubernetes lets nobody change them', () => {
+    const wish = { cluster: buildCluster(), clusterUuid: CLUSTER_UID, replicas: 3, image: 'etcd' };
+    const made = buildEtcdStatefulSet({ ...wish, found: undefined });
+    const found = JSON.parse(JSON.stringify(made).replaceAll('"2Gi"', '"3Gi"')) as StatefulSet;
+    assert.deepEqual(buildEtcdStatefulSet({ ...wish, found }), found);
   });
 });

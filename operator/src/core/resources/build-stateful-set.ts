@@ -15,8 +15,16 @@ import { LABELS } from '../../api/names.ts';
 import type { Cluster } from '../../api/v1alpha1/cluster.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import type { Intent } from '../verdict.ts';
-import { clusterLabels, replicaSetSelector } from './labels.ts';
-import { CLAIM_LABELS, cookieSecretName, MEMORY, namespaceOf, PORTS } from './names.ts';
+import { keptClaimTemplates } from './claim-templates.ts';
+import { clusterLabels, ownerlessLabels, replicaSetSelector } from './labels.ts';
+import {
+  CLAIM_LABELS,
+  cookieSecretName,
+  DATA_VOLUME,
+  MEMORY,
+  namespaceOf,
+  PORTS,
+} from './names.ts';
 import { ownerReference } from './owner.ts';
 
 export const TEMPLATE_VERSION = 1;
@@ -33,7 +41,6 @@ export interface StatefulSetWish {
 
 const WORKDIR_MOUNT = '/var/lib/tonearm';
 const SECRETS_MOUNT = '/etc/tonearm';
-const DATA_VOLUME = 'data';
 
 /** Any user that is not root; numeric, because the kubelet cannot check names against runAsNonRoot. */
 const USER_ID = 10001;
@@ -192,44 +199,29 @@ function buildEnvironment(wish: StatefulSetWish): readonly EnvironmentVariable[]
   return [...reserved, ...own.values()] as readonly EnvironmentVariable[];
 }
 
-/** Claim templates can never change, so those of a StatefulSet that exists are taken as they are. */
 function buildClaimTemplates(wish: StatefulSetWish): unknown {
   const { cluster, replicaSet, found } = wish;
-  const kept = found?.spec.volumeClaimTemplates?.map(({ metadata, spec }) => ({
-    metadata: { name: metadata.name, labels: metadata.labels },
-    spec: withoutStatus(spec),
-  }));
-  if (kept !== undefined) return kept;
-  const volume = replicaSet.spec.volume;
-  return [
-    {
-      metadata: {
-        name: DATA_VOLUME,
-        labels: {
-          ...clusterLabels(cluster.metadata.name, 'instance'),
-          [LABELS.replicaSet]: replicaSet.metadata.name,
-          [CLAIM_LABELS.clusterUuid]: wish.clusterUuid,
-          [CLAIM_LABELS.replicaSetUuid]: wish.replicaSetUuid,
+  const { volume } = replicaSet.spec;
+  return (
+    keptClaimTemplates(found) ?? [
+      {
+        metadata: {
+          name: DATA_VOLUME,
+          labels: {
+            ...ownerlessLabels(cluster.metadata.name, 'instance'),
+            [LABELS.replicaSet]: replicaSet.metadata.name,
+            [CLAIM_LABELS.clusterUuid]: wish.clusterUuid,
+            [CLAIM_LABELS.replicaSetUuid]: wish.replicaSetUuid,
+          },
+        },
+        spec: {
+          accessModes: ['ReadWriteOnce'],
+          ...(volume?.storageClassName === undefined
+            ? {}
+            : { storageClassName: volume.storageClassName }),
+          resources: { requests: { storage: volume?.size } },
         },
       },
-      spec: {
-        accessModes: ['ReadWriteOnce'],
-        ...(volume?.storageClassName === undefined
-          ? {}
-          : { storageClassName: volume.storageClassName }),
-        resources: { requests: { storage: volume?.size } },
-      },
-    },
-  ];
-}
-
-type ClaimSpec = NonNullable<StatefulSet['spec']['volumeClaimTemplates']>[number]['spec'];
-
-/** Only the fields that the operator itself writes: the server fills in others, which are not its to own. */
-function withoutStatus(spec: ClaimSpec): unknown {
-  return {
-    accessModes: spec.accessModes,
-    ...(spec.storageClassName === undefined ? {} : { storageClassName: spec.storageClassName }),
-    resources: spec.resources,
-  };
+    ]
+  );
 }

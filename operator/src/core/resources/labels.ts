@@ -19,6 +19,15 @@ export function clusterLabels(cluster: string, component: Component): Record<str
   };
 }
 
+/**
+ * Of what has no owner, to outlive the Cluster. Argo CD takes such an object for one of its own, and deletes it, when its
+ * label `instance` is the name of an application.
+ */
+export function ownerlessLabels(cluster: string, component: Component): Record<string, string> {
+  const { [LABELS.instance]: _, ...labels } = clusterLabels(cluster, component);
+  return labels;
+}
+
 /** Selects every instance of a cluster, and not its etcd. */
 export function instanceSelector(cluster: string): Record<string, string> {
   return { [LABELS.cluster]: cluster, [LABELS.component]: 'instance' };

@@ -12,6 +12,8 @@ export const PORTS = {
   etcdMetrics: 2381,
 };
 
+export const DATA_VOLUME = 'data';
+
 /** Beside the labels of `api/names.ts`: what is needed to find the claims of a cluster that is gone. */
 export const CLAIM_LABELS = {
   clusterUuid: 'tonearm.dev/cluster-uuid',
@@ -54,6 +56,11 @@ export function templateServiceName(cluster: string, template: string): string {
 
 export function podName(statefulSet: string, ordinal: number): string {
   return `${statefulSet}-${ordinal}`;
+}
+
+/** The claim for the data of an instance, as a StatefulSet names it. */
+export function claimName(pod: string): string {
+  return `${DATA_VOLUME}-${pod}`;
 }
 
 /** The number behind the last dash of a pod's name; nothing when there is none. */

@@ -1,42 +1,46 @@
 /**
- * The first assignment of buckets is part of the change that first has a replica set to own them. From then on it is
- * never edited: buckets will move by themselves, between replica sets.
+ * The first assignment of the buckets of a group is part of the change that first has a replica set to own them. From
+ * then on it is never edited: buckets will move by themselves, between replica sets.
  */
 import { bootstrapGroup } from '@tonearm/runtime/config';
 import type { ConfigDraft, Edited } from '../config-draft.ts';
 import { storesBuckets } from '../roles.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
-import { DEFAULT_GROUP, defaultGroup } from '../topology.ts';
+import { readGroups } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
+import { type WantedGroup, wantedGroups } from '../wanted-groups.ts';
 import { isLeaving, memberSets } from '../wanted-sets.ts';
 
 export function assignBuckets(snapshot: ClusterSnapshot): readonly Verdict[] {
-  const group = defaultGroup(snapshot.config);
+  return wantedGroups(snapshot.cluster).flatMap((group) => assignGroup(snapshot, group));
+}
+
+function assignGroup(snapshot: ClusterSnapshot, wanted: WantedGroup): readonly Verdict[] {
+  const { name, bucketCount } = wanted;
+  const group = readGroups(snapshot.config)[name];
   if (group?.bootstrapped === true) return [];
-  const { bucketCount } = snapshot.cluster.spec;
   const owners = memberSets(snapshot)
     .filter((replicaSet) => !isLeaving(snapshot, replicaSet))
-    .filter(({ spec }) => spec.weight > 0 && spec.replicas > 0)
+    .filter(({ spec }) => spec.vshardGroup === name && spec.weight > 0 && spec.replicas > 0)
     .filter(({ spec }) => storesBuckets(spec.roles, snapshot.roles ?? []));
   if (owners.length === 0 && group !== undefined) return [];
   return [
     {
       kind: 'edit',
-      edit: (draft) => assign(draft, bucketCount),
+      edit: (draft) => assign(draft, wanted),
       reason: 'AssigningBuckets',
-      message: `${bucketCount} buckets are assigned to ${owners.length} replica sets.`,
+      message: `${bucketCount} buckets of group ${name} are assigned to ${owners.length} replica sets.`,
     },
   ];
 }
 
 /** Without an owner the group is only declared, so that its size is known. */
-function assign(draft: ConfigDraft, bucketCount: number): Edited {
-  const wanted = { group: DEFAULT_GROUP, bucketCount };
-  const bootstrapped = bootstrapGroup(draft.groups, draft.topology, wanted);
+function assign(draft: ConfigDraft, { name: group, bucketCount }: WantedGroup): Edited {
+  const bootstrapped = bootstrapGroup(draft.groups, draft.topology, { group, bucketCount });
   if (bootstrapped.kind === 'bootstrapped') {
     return { kind: 'edited', draft: { ...draft, groups: bootstrapped.groups } };
   }
   const declared = { bucket_count: bucketCount, bootstrapped: false, assignment: [] };
-  const groups = { ...draft.groups, [DEFAULT_GROUP]: draft.groups[DEFAULT_GROUP] ?? declared };
+  const groups = { ...draft.groups, [group]: draft.groups[group] ?? declared };
   return { kind: 'edited', draft: { ...draft, groups } };
 }

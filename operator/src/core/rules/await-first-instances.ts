@@ -6,6 +6,8 @@
  * it make it, from an empty draft.
  */
 
+import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
+import { inheritedSets } from '../identity.ts';
 import { isBootstrapped } from '../progress.ts';
 import { isBlank, type Seat, seatsOf } from '../seats.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
@@ -20,11 +22,14 @@ const NEW_MS = 120_000;
 
 export function awaitFirstInstances(snapshot: ClusterSnapshot): readonly Verdict[] {
   if (snapshot.config !== undefined) return [];
-  const seats = memberSets(snapshot)
-    .filter((replicaSet) => !isLeaving(snapshot, replicaSet))
-    .flatMap((replicaSet) => seatsOf(snapshot, replicaSet))
-    .filter(({ wanted }) => wanted);
-  if (isBootstrapped(snapshot)) return awaitConfig(seats);
+  const members = memberSets(snapshot);
+  const seatsIn = (replicaSets: readonly ReplicaSet[]): readonly Seat[] =>
+    replicaSets
+      .flatMap((replicaSet) => seatsOf(snapshot, replicaSet))
+      .filter(({ wanted }) => wanted);
+  // One that is to go may be the only one that has the config.
+  if (isBootstrapped(snapshot)) return awaitConfig(snapshot, seatsIn(members));
+  const seats = seatsIn(members.filter((replicaSet) => !isLeaving(snapshot, replicaSet)));
   const reason = explainManagedEtcd(snapshot) ?? explainWait(snapshot, seats);
   if (reason === undefined) return [];
   const pollMs = isNew(snapshot) ? FIRST_POLL_MS : POLL_MS;
@@ -36,14 +41,17 @@ function isNew({ cluster, nowMs }: ClusterSnapshot): boolean {
 }
 
 /** The config is somewhere, and no instance that answers has it. */
-function awaitConfig(seats: readonly Seat[]): readonly Verdict[] {
+function awaitConfig(snapshot: ClusterSnapshot, seats: readonly Seat[]): readonly Verdict[] {
   const blank = seats.filter(isBlank);
   if (seats.length > 0 && blank.length === seats.length) {
-    const message =
-      'Every instance is blank, but the cluster was bootstrapped: its data is lost. Restore the volumes; or delete the Cluster and its claims, and apply it again to begin anew.';
+    const lost = unusedClaims(snapshot) ?? {
+      reason: 'DataLost',
+      message:
+        'Every instance is blank, but the cluster was bootstrapped: its data is lost. Restore the volumes; or delete the Cluster and its claims, and apply it again to begin anew.',
+    };
     return [
-      { kind: 'complain', reason: 'DataLost', message },
-      { kind: 'stop', refused: false, reason: 'DataLost', message },
+      { kind: 'complain', ...lost },
+      { kind: 'stop', refused: false, ...lost },
     ];
   }
   const silent = seats.filter(({ status }) => status === undefined).map(({ name }) => name);
@@ -70,6 +78,8 @@ function explainWait(snapshot: ClusterSnapshot, seats: readonly Seat[]): Reason 
       message: `The cluster is bootstrapped when all ${seats.length} instances are up; waiting for ${nameSome(missing.map(explainSeat))}.`,
     };
   }
+  const unused = unusedClaims(snapshot);
+  if (unused !== undefined) return unused;
   if (snapshot.roles === undefined) {
     return {
       reason: 'RolesUnknown',
@@ -77,6 +87,18 @@ function explainWait(snapshot: ClusterSnapshot, seats: readonly Seat[]): Reason 
     };
   }
   return undefined;
+}
+
+/** Some of an earlier cluster's replica sets are wanted, and are blank: its config and its rows may be on the others. */
+function unusedClaims(snapshot: ClusterSnapshot): Reason | undefined {
+  const wanted = memberSets(snapshot).filter(({ spec }) => spec.replicas > 0);
+  const names = wanted.map(({ metadata }) => metadata.name);
+  const unused = inheritedSets(snapshot).filter((name) => !names.includes(name));
+  if (unused.length === 0) return undefined;
+  return {
+    reason: 'ClaimsUnused',
+    message: `Every instance is blank, and an earlier cluster ${snapshot.cluster.metadata.name} has left claims of ${nameSome(unused)}, which may have its config and rows, if it ever ran. Raise the count of the template to take them over; or delete the Cluster and its claims, and apply it again to begin anew.`,
+  };
 }
 
 function explainSeat({ name, instance, status }: Seat): string {

@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { topologyOf } from '@tonearm/runtime/config';
+import { editReplicaSet, topologyOf } from '@tonearm/runtime/config';
 import { buildCluster } from '../../testing/cluster-objects.ts';
+import type { ModelWorld } from '../../testing/model-world.ts';
 import {
   editSet,
   editSetSpec,
@@ -13,7 +14,7 @@ import {
   tell,
 } from '../../testing/snapshots.ts';
 import { toJson } from '../config-draft.ts';
-import type { ClusterSnapshot } from '../snapshot.ts';
+import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
 import { expelLastInstances } from './expel-last-instances.ts';
 
 const SET = 'employees-storage-1';
@@ -42,6 +43,26 @@ function led(snapshot: ClusterSnapshot, by: string | undefined, inSync = [FIRST,
       })),
     snapshot,
   );
+}
+
+function leaderIn(world: ModelWorld): string | undefined {
+  return world.snapshot().instances.find((instance) => {
+    const view = statusOf(instance)?.replicaSet;
+    return instance.replicaSet === SET && view?.writable === true;
+  })?.podName;
+}
+
+/** The user has named the leader in the config. */
+function prefer(world: ModelWorld, podName: string): void {
+  const { config = assert.fail() } = world;
+  const { uuid } = world.disks.get(podName) ?? assert.fail();
+  const server = world.topology().servers[uuid];
+  const set = server === 'expelled' ? undefined : server?.replicaset_uuid;
+  const edited = editReplicaSet(world.topology(), set ?? '', { failover_priority: [uuid] });
+  assert.ok(edited.kind === 'edited');
+  const sections = { ...config.sections, topology: toJson(edited.topology) };
+  world.config = { ...config, sections };
+  world.tick();
 }
 
 describe('expelLastInstances', () => {
@@ -108,6 +129,21 @@ describe('expelLastInstances', () => {
     );
   });
 
+  it('begins with one that is down, and waits for none that is to go as well', () => {
+    const world = settledWorld();
+    world.scale(SET, 3);
+    settle(world);
+    world.silent.add(LAST);
+    world.tick();
+    world.scale(SET, 1);
+    settle(world);
+    assert.deepEqual(
+      world.joined().filter((name) => name.startsWith(SET)),
+      [FIRST],
+    );
+    assert.ok(!world.pods.has(LAST));
+  });
+
   it('has the leader hand over first, to one that is in sync', () => {
     const verdicts = expelLastInstances(led(lowered, LAST));
     const [first] = verdicts;
@@ -125,20 +161,35 @@ describe('expelLastInstances', () => {
     ]);
   });
 
-  it('expels a leader at once where the config itself says who leads', () => {
-    const world = settledWorld(buildCluster({ failover: { mode: 'Disabled' } }));
-    const snapshot = editSetSpec(world.snapshot(), SET, { replicas: 1 });
-    const leading = editStatus(snapshot, LAST, (status) => ({
-      ...status,
-      replicaSet: status.replicaSet === null ? null : { ...status.replicaSet, writable: true },
-    }));
-    const only = editStatus(leading, FIRST, (status) => ({
-      ...status,
-      replicaSet: status.replicaSet === null ? null : { ...status.replicaSet, writable: false },
-    }));
-    assert.deepEqual(tell(expelLastInstances(only)), [
-      `edit ExpellingInstance: Instance ${LAST} is expelled.`,
-    ]);
+  for (const mode of ['Disabled', 'Raft']) {
+    it(`has the config name another leader first, where it does (${mode})`, () => {
+      const world = settledWorld(buildCluster({ failover: { mode } }));
+      prefer(world, LAST);
+      assert.equal(leaderIn(world), LAST);
+      world.scale(SET, 1);
+      const copying = led(world.snapshot(), LAST, []);
+      assert.deepEqual(tell(expelLastInstances(copying)), [
+        `wait WaitingForSuccessor: Instance ${LAST} leads, and no other instance of its replica set is in sync to take over.`,
+      ]);
+      world.reconcile();
+      assert.equal(leaderIn(world), FIRST);
+      assert.ok(world.joined().includes(LAST));
+      settle(world);
+      assert.ok(!world.joined().includes(LAST));
+    });
+  }
+
+  it('keeps the leader of a set of mode Raft that becomes small', () => {
+    const world = settledWorld(buildCluster({ failover: { mode: 'Raft' } }));
+    world.scale(SET, 3);
+    settle(world);
+    world.silent.add(FIRST);
+    world.tick();
+    world.silent.clear();
+    assert.equal(leaderIn(world), LAST);
+    world.scale(SET, 2);
+    settle(world);
+    assert.equal(leaderIn(world), LAST);
   });
 
   it('leaves a set that is to have none to the rule for that', () => {

@@ -4,16 +4,23 @@
  *     leads? ── yes ──▶ leadership handed over to another ──▶ expelled by a change ──▶ pod removed
  *       └────── no ───────────────────────────────────────────────▲
  *
- * One seat of a replica set at a time, and only while another instance of it is writable: the copies that stay must
- * hold every acknowledged row. Raising `replicas` again at any moment before the change calls it off, because each
- * round looks at the number anew. A replica set that is to have none at all is another matter (`remove-replica-sets.ts`).
+ * One seat of a replica set at a time, those that are down first, and only while another instance of it is writable: the
+ * copies that stay must hold every acknowledged row. Raising `replicas` again at any moment before the change calls it
+ * off, because each round looks at the number anew. A replica set that is to have none at all is another matter
+ * (`remove-replica-sets.ts`).
  */
-import { expelInstance } from '@tonearm/runtime/config';
+import {
+  editReplicaSet,
+  effectiveMode,
+  expelInstance,
+  type TopologyEdit,
+} from '@tonearm/runtime/config';
+import type { Topology } from '@tonearm/runtime/contract';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { editTopology } from '../config-draft.ts';
 import { isPresent, type Seat, seatsOf } from '../seats.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
-import { writableLeader } from '../topology.ts';
+import { type KnownServer, readTopology, writableLeader } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
 import { act, wait } from '../verdict.ts';
 import { isLeaving, memberSets } from '../wanted-sets.ts';
@@ -27,10 +34,12 @@ export function expelLastInstances(snapshot: ClusterSnapshot): readonly Verdict[
 
 function expelLast(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly Verdict[] {
   const seats = seatsOf(snapshot, replicaSet).filter(({ server }) => server !== undefined);
-  const last = seats.at(-1);
-  if (last?.server === undefined || last.wanted) return [];
+  const leaving = seats.filter(({ wanted }) => !wanted);
+  // One that is not there cannot help to copy rows, and would only be waited for.
+  const last = leaving.findLast((seat) => !isPresent(seat)) ?? leaving.at(-1);
+  if (last?.server === undefined) return [];
   const { uuid } = last.server;
-  const staying = seats.slice(0, -1);
+  const staying = seats.filter(({ wanted }) => wanted);
   if (staying.length === 0) {
     const message = `Instance ${last.name} is expelled when another one of its replica set has joined.`;
     return [wait('WaitingForInstances', message)];
@@ -40,38 +49,42 @@ function expelLast(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly 
     const message = `Instance ${last.name} is expelled when ${absent.name}, which stays, answers.`;
     return [wait('WaitingForInstances', message)];
   }
-  const obstacle = giveUpLeadership(snapshot, staying, last);
-  if (obstacle !== undefined) return [obstacle];
+  const leader = writableLeader(snapshot, last.server.replicaset_uuid)?.podName;
+  if (leader === undefined) {
+    const message = `Instance ${last.name} is expelled when its replica set has a leader again.`;
+    return [wait('WaitingForLeader', message)];
+  }
+  if (leader === last.name) return [giveUpLeadership(snapshot, staying, last)];
   return [
     {
       kind: 'edit',
-      edit: editTopology((topology) => expelInstance(topology, uuid)),
+      edit: editTopology(
+        (topology) => expelInstance(topology, uuid),
+        (topology) => keepLeader(topology, seats.find(({ name }) => name === leader)?.server),
+      ),
       reason: 'ExpellingInstance',
       message: `Instance ${last.name} is expelled.`,
     },
   ];
 }
 
-/** Nothing when another instance leads already. */
+/** A small set of mode Raft is led by the first of its priority: whoever leads already stays the leader. */
+function keepLeader(topology: Topology, leader: KnownServer | undefined): TopologyEdit {
+  const set = leader?.replicaset_uuid ?? '';
+  const isSmall = topology.failover.mode === 'raft' && effectiveMode(topology, set) === 'disabled';
+  if (leader === undefined || !isSmall) return { kind: 'edited', topology };
+  return editReplicaSet(topology, set, { failover_priority: [leader.uuid] });
+}
+
 function giveUpLeadership(
   snapshot: ClusterSnapshot,
   staying: readonly Seat[],
   last: Seat,
-): Verdict | undefined {
+): Verdict {
   const replicaSetUuid = last.server?.replicaset_uuid ?? '';
-  const leader = writableLeader(snapshot, replicaSetUuid);
-  if (leader === undefined) {
-    return wait(
-      'WaitingForLeader',
-      `Instance ${last.name} is expelled when its replica set has a leader again.`,
-    );
-  }
-  if (leader.podName !== last.name) return undefined;
-  // Without failover the config itself says who leads: expelling the leader makes the next one the leader.
-  if (snapshot.cluster.spec.failover.mode === 'Disabled') return undefined;
   const inSync = last.status?.replicaSet?.inSync ?? [];
   const successor = staying.find(
-    (seat) => isPresent(seat) && inSync.includes(seat.server?.uuid ?? ''),
+    ({ server }) => server?.electable && !server.disabled && inSync.includes(server.uuid),
   );
   if (successor?.server === undefined) {
     return wait(
@@ -79,16 +92,15 @@ function giveUpLeadership(
       `Instance ${last.name} leads, and no other instance of its replica set is in sync to take over.`,
     );
   }
-  return act(
-    [
-      {
-        kind: 'promote',
-        address: leader.address,
-        replicaSetUuid,
-        to: successor.server.uuid,
-      },
-    ],
-    'HandingOver',
-    `Instance ${last.name} hands leadership over to ${successor.name} before it is expelled.`,
-  );
+  const to = successor.server.uuid;
+  const message = `Instance ${last.name} hands leadership over to ${successor.name} before it is expelled.`;
+  // There the config itself says who leads. The old leader takes part in this change, and so stops in time.
+  if (effectiveMode(readTopology(snapshot.config), replicaSetUuid) === 'disabled') {
+    const edit = editTopology((topology) =>
+      editReplicaSet(topology, replicaSetUuid, { failover_priority: [to] }),
+    );
+    return { kind: 'edit', edit, reason: 'HandingOver', message };
+  }
+  const address = last.instance?.address ?? '';
+  return act([{ kind: 'promote', address, replicaSetUuid, to }], 'HandingOver', message);
 }

@@ -10,6 +10,7 @@ import {
   settledWorld,
   silence,
   tell,
+  topologyAfter,
 } from '../../testing/snapshots.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { joinInstances } from './join-instances.ts';
@@ -80,10 +81,20 @@ describe('joinInstances, new ones', () => {
       want: [`edit JoiningInstance: Instance ${SET}-2 joins.`],
     },
     {
-      name: 'joins nobody to a set with a role that the application does not have',
+      name: 'joins those of a set that is known, with the roles that it has',
       snapshot: editSetSpec(scaled, SET, { roles: ['app.roles.storage', 'app.roles.gone'] }),
       want: [
         `refuse RoleUnknown: ReplicaSet ${SET} asks for role app.roles.gone, which its instances do not have; they have app.roles.api, app.roles.storage, failover-coordinator, vshard-router, vshard-storage.`,
+        `edit JoiningInstance: Instance ${SET}-2 joins.`,
+        `edit JoiningInstance: Instance ${SET}-3 joins.`,
+      ],
+    },
+    {
+      name: 'asks for no group where it has joined already',
+      snapshot: editSetSpec(scaled, SET, { vshardGroup: 'hot' }),
+      want: [
+        `edit JoiningInstance: Instance ${SET}-2 joins.`,
+        `edit JoiningInstance: Instance ${SET}-3 joins.`,
       ],
     },
   ];
@@ -97,6 +108,23 @@ describe('joinInstances, new ones', () => {
     assert.deepEqual(
       joinedAfter(blank, joinInstances(blank)),
       blank.instances.map(({ podName }) => podName),
+    );
+  });
+
+  it('joins nobody to a new set with a role that the application does not have', () => {
+    const blank = editSetSpec(blankWorld().snapshot(), SET, { roles: ['app.roles.gone'] });
+    const verdicts = joinInstances(blank);
+    assert.equal(verdicts.filter(({ reason }) => reason === 'RoleUnknown').length, 1);
+    assert.ok(!joinedAfter(blank, verdicts).some((name) => name.startsWith(SET)));
+  });
+
+  it('locks a new replica set before it could get any buckets', () => {
+    const blank = editSetSpec(blankWorld().snapshot(), SET, { locked: true });
+    const { replicasets } = topologyAfter(blank, joinInstances(blank));
+    const locked = Object.values(replicasets).filter((one) => one.locked === true);
+    assert.deepEqual(
+      locked.map(({ alias }) => alias),
+      [SET],
     );
   });
 
@@ -143,8 +171,11 @@ describe('joinInstances, those that have lost their data', () => {
   });
 
   it('replaces nobody while no other instance can have the rows, and says what to do', () => {
-    assert.deepEqual(tell(joinInstances(lost([`${SET}-0`, `${SET}-1`], false))), [
-      `complain InstanceLostData: ${SET}-0, ${SET}-1 of ReplicaSet ${SET} came back without data, and no other instance of it is writable: bring one back that has the rows; kubectl get pods -l tonearm.dev/replica-set=${SET} shows them.`,
+    const snapshot = lost([`${SET}-0`, `${SET}-1`], false);
+    const { replicasets } = topologyAfter(snapshot, []);
+    const [uuid] = Object.entries(replicasets).find(([, { alias }]) => alias === SET) ?? [];
+    assert.deepEqual(tell(joinInstances(snapshot)), [
+      `complain InstanceLostData: ${SET}-0, ${SET}-1 of ReplicaSet ${SET} came back without data, and no other instance of it is writable: bring one back that has the rows; kubectl get pods -l tonearm.dev/replica-set=${SET} shows them. If the rows are lost for good, kubectl annotate trs/${SET} tonearm.dev/accept-data-loss=${uuid} and then kubectl delete trs/${SET} let it go, and tonearm rebalance remake makes its buckets anew.`,
     ]);
   });
 

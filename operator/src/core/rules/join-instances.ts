@@ -12,10 +12,11 @@ import {
   type TopologyEdit,
 } from '@tonearm/runtime/config';
 import type { Topology } from '@tonearm/runtime/contract';
+import { ANNOTATIONS } from '../../api/names.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { mayHaveBuckets } from '../buckets.ts';
 import { editTopology } from '../config-draft.ts';
-import { isBeingExpelled } from '../drain.ts';
+import { isBeingExpelled } from '../heirs.ts';
 import { replicaSetUuidOf } from '../identity.ts';
 import { placeOf } from '../place.ts';
 import { storesBuckets, unknownRoles } from '../roles.ts';
@@ -24,6 +25,7 @@ import type { ClusterSnapshot } from '../snapshot.ts';
 import { readTopology, writableLeader } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
 import { wait } from '../verdict.ts';
+import { wantedGroups } from '../wanted-groups.ts';
 import { isLeaving, memberSets } from '../wanted-sets.ts';
 
 /** Pods of one scale come up one after the other; those that come within this time join together. */
@@ -42,16 +44,20 @@ function joinTo(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly Ver
     isGoing ? server !== undefined : wanted,
   );
   if (seats.length === 0) return [];
-  const unknown = unknownRoles(replicaSet.spec.roles, snapshot.roles);
-  if (unknown.length > 0) {
-    return [
-      {
-        kind: 'refuse',
-        reason: 'RoleUnknown',
-        message: `ReplicaSet ${replicaSet.metadata.name} asks for role ${unknown.join(', ')}, which its instances do not have; they have ${(snapshot.roles ?? []).map(({ name }) => name).join(', ')}.`,
-      },
-    ];
-  }
+  const uuid = replicaSetUuidOf(snapshot, replicaSet);
+  const hasJoined = readTopology(snapshot.config).replicasets[uuid] !== undefined;
+  const refusals = refuseUnknownRoles(snapshot, replicaSet);
+  // One that has joined keeps the roles and the group that it has, whatever is asked for.
+  if (hasJoined) return [...refusals, ...joinSeats(snapshot, replicaSet, seats)];
+  refusals.push(...refuseUnknownGroup(snapshot, replicaSet));
+  return refusals.length > 0 ? refusals : joinSeats(snapshot, replicaSet, seats);
+}
+
+function joinSeats(
+  snapshot: ClusterSnapshot,
+  replicaSet: ReplicaSet,
+  seats: readonly Seat[],
+): readonly Verdict[] {
   const late = seats.filter((seat) => seat.server === undefined && !isBlank(seat));
   const newcomers = seats.filter((seat) => seat.server === undefined && mayJoin(snapshot, seat));
   const [starting] = late;
@@ -62,11 +68,29 @@ function joinTo(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly Ver
   const replaced = replaceable(snapshot, replicaSet, blank);
   return [
     ...[...newcomers, ...replaced].map((seat) => joinSeat(snapshot, replicaSet, seat)),
-    ...complainOfLost(replicaSet, blank, replaced),
+    ...complainOfLost(snapshot, replicaSet, { blank, replaced }),
     ...late
       .filter((seat) => seat.status === undefined)
       .map(({ name }) => wait('WaitingForInstances', `Instance ${name} does not answer, to join.`)),
   ];
+}
+
+function refuseUnknownRoles(snapshot: ClusterSnapshot, { metadata, spec }: ReplicaSet): Verdict[] {
+  const unknown = unknownRoles(spec.roles, snapshot.roles);
+  if (unknown.length === 0) return [];
+  const message = `ReplicaSet ${metadata.name} asks for role ${unknown.join(', ')}, which its instances do not have; they have ${(snapshot.roles ?? []).map(({ name }) => name).join(', ')}.`;
+  return [{ kind: 'refuse', reason: 'RoleUnknown', message }];
+}
+
+function refuseUnknownGroup(
+  { cluster }: ClusterSnapshot,
+  { metadata, spec }: ReplicaSet,
+): Verdict[] {
+  const { vshardGroup } = spec;
+  const known = wantedGroups(cluster).map(({ name }) => name);
+  if (known.includes(vshardGroup)) return [];
+  const message = `ReplicaSet ${metadata.name} asks for vshardGroup ${vshardGroup}, and there is only ${known.join(', ')}: declare it in spec.vshardGroups of the Cluster.`;
+  return [{ kind: 'refuse', reason: 'VshardGroupUnknown', message }];
 }
 
 /** Those that came up first wait for the others only so long. */
@@ -91,18 +115,20 @@ function replaceable(
 }
 
 function complainOfLost(
+  snapshot: ClusterSnapshot,
   replicaSet: ReplicaSet,
-  blank: readonly Seat[],
-  replaced: readonly Seat[],
+  { blank, replaced }: { readonly blank: readonly Seat[]; readonly replaced: readonly Seat[] },
 ): readonly Verdict[] {
   const stuck = blank.filter((seat) => !replaced.includes(seat));
   if (stuck.length === 0 || replaced.length > 0) return [];
   const names = stuck.map(({ name }) => name).join(', ');
+  const { name } = replicaSet.metadata;
+  const accepted = `${ANNOTATIONS.acceptDataLoss}=${replicaSetUuidOf(snapshot, replicaSet)}`;
   return [
     {
       kind: 'complain',
       reason: 'InstanceLostData',
-      message: `${names} of ReplicaSet ${replicaSet.metadata.name} came back without data, and no other instance of it is writable: bring one back that has the rows; kubectl get pods -l tonearm.dev/replica-set=${replicaSet.metadata.name} shows them.`,
+      message: `${names} of ReplicaSet ${name} came back without data, and no other instance of it is writable: bring one back that has the rows; kubectl get pods -l tonearm.dev/replica-set=${name} shows them. If the rows are lost for good, kubectl annotate trs/${name} ${accepted} and then kubectl delete trs/${name} let it go, and tonearm rebalance remake makes its buckets anew.`,
     },
   ];
 }
@@ -128,7 +154,7 @@ function editsOf(
   const { name, server, status } = seat;
   if (status === undefined) return [];
   const replicaSetUuid = replicaSetUuidOf(snapshot, replicaSet);
-  const { roles, weight } = replicaSet.spec;
+  const { roles, weight, vshardGroup, locked } = replicaSet.spec;
   const { zone, labels } = placeOf(snapshot, replicaSet, seat);
   const stores = storesBuckets(roles, snapshot.roles ?? []);
   const join = (topology: Topology): TopologyEdit =>
@@ -147,6 +173,8 @@ function editsOf(
       alias: replicaSet.metadata.name,
       roles,
       weight: stores ? weight : 0,
+      vshardGroup,
+      locked,
     });
   if (server === undefined) return [add, join];
   // The old one goes last: a replica set without instances would go with it.

@@ -5,6 +5,7 @@ import type { ClusterSnapshot } from '../snapshot.ts';
 import { wantedProvider } from '../state-provider.ts';
 import { readTopology } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
+import { refuseFailover } from './refuse-unsupported.ts';
 
 const MODES = {
   Disabled: 'disabled',
@@ -15,8 +16,9 @@ const MODES = {
 
 const SPREADS = { None: 'none', Zone: 'zone', Node: 'node' } as const;
 
-/** How leaders are chosen, from `spec.failover` to the config. Changes of mode and provider were refused before. */
+/** How leaders are chosen, from `spec.failover` to the config. Changes of mode and provider are refused. */
 export function keepFailover(snapshot: ClusterSnapshot): readonly Verdict[] {
+  if (refuseFailover(snapshot) !== undefined) return [];
   const failover = wantedFailover(snapshot);
   const present = readTopology(snapshot.config).failover;
   if (snapshot.config !== undefined && sameJson(toJson(present), toJson(failover))) return [];

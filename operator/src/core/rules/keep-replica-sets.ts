@@ -2,21 +2,31 @@
  * ReplicaSet objects from the templates of the Cluster.
  *
  * A template that gives `replicas` decides their number for ever; one that gives `initialReplicas` only at creation.
- * Objects beyond the count are not deleted here: they go when they own nothing any more.
+ * Objects beyond the count are not deleted here: they go when they own nothing any more. So one that is gone before that
+ * is made again, for its pods to come back and be drained.
  */
 import { ANNOTATIONS, FINALIZER } from '../../api/names.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
-import { needsApply } from '../diff/needs-apply.ts';
+import { applyNeeded } from '../apply-needed.ts';
 import { buildReplicaSet } from '../resources/build-replica-set.ts';
 import { MEMORY } from '../resources/names.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import type { Action, Verdict } from '../verdict.ts';
 import { act } from '../verdict.ts';
-import { isTemplated, memberSets, type WantedTemplated, wantedTemplated } from '../wanted-sets.ts';
+import {
+  claimOf,
+  isTemplated,
+  lostSets,
+  memberSets,
+  type WantedTemplated,
+  wantedTemplated,
+} from '../wanted-sets.ts';
 
 export function keepReplicaSets(snapshot: ClusterSnapshot): readonly Verdict[] {
   const actions = [
-    ...wantedTemplated(snapshot).flatMap((wanted) => keepTemplated(snapshot, wanted)),
+    ...[...wantedTemplated(snapshot), ...lostTemplated(snapshot)].flatMap((wanted) =>
+      keepTemplated(snapshot, wanted),
+    ),
     ...guardHandWritten(snapshot),
   ];
   if (actions.length === 0) return [];
@@ -24,20 +34,24 @@ export function keepReplicaSets(snapshot: ClusterSnapshot): readonly Verdict[] {
   return [act(actions, 'ApplyingReplicaSets', `ReplicaSet ${names.join(', ')} is applied.`)];
 }
 
+function lostTemplated(snapshot: ClusterSnapshot): readonly WantedTemplated[] {
+  return lostSets(snapshot).flatMap(({ name, template }) =>
+    template === undefined ? [] : [{ name, template }],
+  );
+}
+
 function keepTemplated(snapshot: ClusterSnapshot, wanted: WantedTemplated): readonly Action[] {
   const { cluster, operator } = snapshot;
   const found = snapshot.replicaSets.find(({ metadata }) => metadata.name === wanted.name);
-  if (found?.metadata.deletionTimestamp !== undefined) return [];
+  const claim = claimOf(found, cluster.metadata.name, cluster.metadata.uid);
+  if (claim === 'foreign' || claim === 'leaving') return [];
   const intent = buildReplicaSet({
     cluster,
     ...wanted,
     found,
     guarded: operator.guardsReplicaSets,
   });
-  const apply: readonly Action[] = needsApply(intent, found)
-    ? [{ kind: 'apply', resource: 'replicaSets', intent }]
-    : [];
-  return [...enforceReplicas(wanted, found), ...apply];
+  return [...enforceReplicas(wanted, found), ...applyNeeded(snapshot, 'replicaSets', intent)];
 }
 
 /** Before the apply, which records the new number and so forgets whether a user or the template has changed it. */

@@ -1,14 +1,40 @@
-import { needsApply } from '../diff/needs-apply.ts';
+import type { Service } from '../../api/kube-object.ts';
+import { LABELS } from '../../api/names.ts';
+import { applyNeeded } from '../apply-needed.ts';
 import { buildServices } from '../resources/build-services.ts';
+import { templateServiceName } from '../resources/names.ts';
+import { isOurs } from '../resources/owner.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
-import type { Action, Verdict } from '../verdict.ts';
+import type { Verdict } from '../verdict.ts';
 import { act } from '../verdict.ts';
+import { controllerOf } from '../wanted-sets.ts';
 
-export function keepServices({ cluster, services }: ClusterSnapshot): readonly Verdict[] {
-  const actions = buildServices(cluster).flatMap((intent): Action[] => {
-    const found = services.find((service) => service.metadata.name === intent.metadata.name);
-    return needsApply(intent, found) ? [{ kind: 'apply', resource: 'services', intent }] : [];
+export function keepServices(snapshot: ClusterSnapshot): readonly Verdict[] {
+  const intents = buildServices(snapshot.cluster);
+  const actions = intents.flatMap((intent) => applyNeeded(snapshot, 'services', intent));
+  const names = intents.map(({ metadata }) => metadata.name);
+  const removals = snapshot.services
+    .filter((service) => !names.includes(service.metadata.name) && isLeftOver(snapshot, service))
+    .map(({ metadata: { name, uid = '' } }) =>
+      act(
+        [{ kind: 'delete', resource: 'services', name, uid }],
+        'RemovingService',
+        `Service ${name} is removed: its template is gone.`,
+      ),
+    );
+  if (actions.length === 0) return removals;
+  return [act(actions, 'ApplyingServices', `${actions.length} Services are applied.`), ...removals];
+}
+
+/** Of a template that is gone, and so are its replica sets: until then it leads to them. */
+function isLeftOver({ cluster, replicaSets }: ClusterSnapshot, service: Service): boolean {
+  const { name, labels, deletionTimestamp } = service.metadata;
+  // That of an etcd is another component.
+  const isOwn = isOurs(service, cluster.metadata.name) && labels?.[LABELS.component] === 'cluster';
+  if (!isOwn || deletionTimestamp !== undefined) return false;
+  if (controllerOf(service)?.uid !== cluster.metadata.uid) return false;
+  return !replicaSets.some(({ metadata }) => {
+    const template = metadata.labels?.[LABELS.template] ?? '';
+    return templateServiceName(cluster.metadata.name, template) === name;
   });
-  if (actions.length === 0) return [];
-  return [act(actions, 'ApplyingServices', `${actions.length} Services are applied.`)];
 }

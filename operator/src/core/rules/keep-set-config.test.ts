@@ -79,6 +79,20 @@ describe('keepSetConfig', () => {
       ],
     },
     {
+      name: 'locks a set',
+      snapshot: editSetSpec(settled, SET, { locked: true }),
+      want: [
+        `edit ChangingReplicaSet: ReplicaSet ${SET} gets roles app.roles.storage and weight 1, and is locked.`,
+      ],
+    },
+    {
+      name: 'moves no set to another group',
+      snapshot: editSetSpec(settled, SET, { vshardGroup: 'hot', weight: 5 }),
+      want: [
+        `refuse VshardGroupFixed: ReplicaSet ${SET} belongs to vshardGroup default and cannot move to hot: set it back, and make another replica set for hot.`,
+      ],
+    },
+    {
       name: 'gives no weight to a set without buckets',
       snapshot: editSetSpec(settled, 'employees-router-1', { weight: 5 }),
       want: [],
@@ -143,12 +157,13 @@ describe('keepSetConfig', () => {
   });
 
   it('writes exactly what has changed', () => {
-    const snapshot = moved(editSetSpec(settled, SET, { weight: 5, zone: 'north' }));
+    const spec = { weight: 5, locked: true, zone: 'north' };
+    const snapshot = moved(editSetSpec(settled, SET, spec));
     const before = topologyAfter(settled, []);
     const after = topologyAfter(snapshot, keepSetConfig(snapshot));
     const sets = Object.entries(before.replicasets).map(([uuid, set]): [string, typeof set] => [
       uuid,
-      set.alias === SET ? { ...set, weight: 5 } : set,
+      set.alias === SET ? { ...set, weight: 5, locked: true } : set,
     ]);
     const servers = Object.entries(before.servers).map(
       ([uuid, server]): [string, typeof server] => {

@@ -1,5 +1,6 @@
-/** Roles and weight of replica sets, places and addresses of their instances, as the objects and the pods say. */
+/** Roles, weight and lock of replica sets, places and addresses of their instances, as the objects and the pods say. */
 import { editInstance, editReplicaSet, sameJson } from '@tonearm/runtime/config';
+import type { Json, ReplicaSetConfig } from '@tonearm/runtime/contract';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { editInOrder, editTopology, releaseBuckets, toJson } from '../config-draft.ts';
 import { drain } from '../drain.ts';
@@ -11,6 +12,8 @@ import type { ClusterSnapshot } from '../snapshot.ts';
 import { readTopology } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
 import { isLeaving, memberSets } from '../wanted-sets.ts';
+
+type SetConfig = Pick<ReplicaSetConfig, 'roles' | 'weight' | 'locked'>;
 
 export function keepSetConfig(snapshot: ClusterSnapshot): readonly Verdict[] {
   if (snapshot.config === undefined) return [];
@@ -25,19 +28,21 @@ export function keepSetConfig(snapshot: ClusterSnapshot): readonly Verdict[] {
 function keepSet(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly Verdict[] {
   const uuid = replicaSetUuidOf(snapshot, replicaSet);
   const present = readTopology(snapshot.config).replicasets[uuid];
-  const { roles, weight } = replicaSet.spec;
+  const { roles, weight, locked } = replicaSet.spec;
   const known = snapshot.roles;
   if (present === undefined || known === undefined) return [];
   // Its weight is taken away where it is removed.
   if (isLeaving(snapshot, replicaSet) || replicaSet.spec.replicas === 0) return [];
   // Refused where instances join; a role that is enabled already may be gone from this build of the application.
   if (unknownRoles(roles, known).some((role) => !present.roles.includes(role))) return [];
+  if (present.vshard_group !== replicaSet.spec.vshardGroup)
+    return [refuseMove(replicaSet, present)];
   const isStorage = storesBuckets(roles, known);
   // The role that stores them goes after its buckets.
   const undrained = isStorage ? undefined : drain(snapshot, replicaSet);
   if (undrained !== undefined) return [undrained];
-  const wanted = { roles, weight: isStorage ? weight : 0 };
-  if (sameJson(toJson({ roles: present.roles, weight: present.weight }), toJson(wanted))) return [];
+  const wanted = { roles, weight: isStorage ? weight : 0, locked };
+  if (sameJson(describeSet(present), describeSet(wanted))) return [];
   return [
     {
       kind: 'edit',
@@ -46,9 +51,28 @@ function keepSet(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly Ve
         ...(isStorage ? [] : [releaseBuckets(uuid)]),
       ),
       reason: 'ChangingReplicaSet',
-      message: `ReplicaSet ${replicaSet.metadata.name} gets roles ${roles.join(', ')} and weight ${wanted.weight}.`,
+      message: `ReplicaSet ${replicaSet.metadata.name} gets ${tellSet(wanted)}.`,
     },
   ];
+}
+
+function describeSet({ roles, weight, locked = false }: SetConfig): Json {
+  return toJson({ roles, weight, locked });
+}
+
+function tellSet({ roles, weight, locked }: SetConfig): string {
+  const lock = locked === true ? ', and is locked' : '';
+  return `roles ${roles.join(', ')} and weight ${weight}${lock}`;
+}
+
+/** Its buckets are those of its group. */
+function refuseMove({ metadata, spec }: ReplicaSet, present: ReplicaSetConfig): Verdict {
+  const { vshardGroup } = spec;
+  return {
+    kind: 'refuse',
+    reason: 'VshardGroupFixed',
+    message: `ReplicaSet ${metadata.name} belongs to vshardGroup ${present.vshard_group} and cannot move to ${vshardGroup}: set it back, and make another replica set for ${vshardGroup}.`,
+  };
 }
 
 /** Pods keep their names, but not everywhere their ports. */

@@ -5,6 +5,7 @@ import { buildCluster } from '../../testing/cluster-objects.ts';
 import { ModelWorld } from '../../testing/model-world.ts';
 import {
   blankWorld,
+  editInstance,
   editSet,
   editSetSpec,
   editStatus,
@@ -75,7 +76,23 @@ describe('keepStatefulSets', () => {
     },
     {
       name: 'takes no pod while an instance that could know of a change is silent',
+      snapshot: editInstance(silence(raisedAndLowered(), `${SET}-0`), `${SET}-0`, (instance) => ({
+        ...instance,
+        ready: true,
+      })),
+      want: [],
+    },
+    {
+      name: 'waits for no instance that is down',
       snapshot: silence(raisedAndLowered(), `${SET}-0`),
+      want: applied(2),
+    },
+    {
+      name: 'takes no pod while most are down, who may know a newer config',
+      snapshot: [`${SET}-0`, `${SET}-1`, 'employees-storage-2-0'].reduce(
+        (edited, pod) => silence(edited, pod),
+        raisedAndLowered(),
+      ),
       want: [],
     },
     {
@@ -108,18 +125,6 @@ describe('keepStatefulSets', () => {
         metadata: { ...set.metadata, deletionTimestamp: '2026-01-01T00:00:00Z' },
       })),
       want: [],
-    },
-    {
-      name: 'knows the size of a volume in the way of the server',
-      snapshot: editSetSpec(settled, SET, { volume: { size: '1024Mi' } }),
-      want: [],
-    },
-    {
-      name: 'refuses to grow volumes, and keeps them as they are',
-      snapshot: editSetSpec(settled, SET, { volume: { size: '2Gi' } }),
-      want: [
-        `refuse VolumeGrowthUnsupported: ReplicaSet ${SET} asks for volumes of 2Gi, and those of 1Gi cannot be grown yet: set volume.size back.`,
-      ],
     },
   ];
 

@@ -6,16 +6,15 @@
  * still knows, and never while a change is on its way that may bring one in.
  */
 import type { StatefulSet } from '../../api/kube-object.ts';
-import { parseBytes } from '../../api/quantity.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
-import { needsApply } from '../diff/needs-apply.ts';
+import { applyNeeded } from '../apply-needed.ts';
 import { clusterUuidOf, isIdentified, replicaSetUuidOf } from '../identity.ts';
 import { isBootstrapped, mayHideConfig } from '../progress.ts';
 import { buildStatefulSet } from '../resources/build-stateful-set.ts';
 import { type Seat, seatsOf } from '../seats.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { isSettled, readTopology } from '../topology.ts';
-import type { Action, Verdict } from '../verdict.ts';
+import type { Verdict } from '../verdict.ts';
 import { act, wait } from '../verdict.ts';
 import { isLeaving, memberSets, statefulSetOf } from '../wanted-sets.ts';
 
@@ -61,13 +60,10 @@ function keepStatefulSet(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): rea
     replicas,
     found,
   });
-  const verdicts = [...refuseVolumeChange(replicaSet, found)];
-  if (needsApply(intent, found)) {
-    const action: Action = { kind: 'apply', resource: 'statefulSets', intent };
-    const message = `StatefulSet ${name} is applied with ${replicas} replicas.`;
-    verdicts.push(act([action], 'ApplyingStatefulSet', message));
-  }
-  return verdicts;
+  const actions = applyNeeded(snapshot, 'statefulSets', intent);
+  if (actions.length === 0) return [];
+  const message = `StatefulSet ${name} is applied with ${replicas} replicas.`;
+  return [act(actions, 'ApplyingStatefulSet', message)];
 }
 
 /** A set without a recorded UUID may be in a config that nobody has told yet. */
@@ -80,10 +76,13 @@ function chooseReplicas(
   replicaSet: ReplicaSet,
   found: StatefulSet | undefined,
 ): number {
-  const wanted = replicaSet.spec.replicas;
+  const seats = seatsOf(snapshot, replicaSet);
+  // Also those whose pods went with an earlier object: nobody else may have their rows.
+  const known = seats.findLastIndex(({ server }) => server !== undefined) + 1;
+  const wanted = Math.max(replicaSet.spec.replicas, known);
   const present = found?.spec.replicas;
   if (present === undefined || wanted >= present) return wanted;
-  const last = seatsOf(snapshot, replicaSet)[present - 1];
+  const last = seats[present - 1];
   return last !== undefined && mayVacate(snapshot, last) ? present - 1 : present;
 }
 
@@ -101,23 +100,4 @@ function isUntouched(snapshot: ClusterSnapshot): boolean {
       answer.status.preparedChangeId === null &&
       answer.status.config.version === 0,
   );
-}
-
-function refuseVolumeChange(
-  replicaSet: ReplicaSet,
-  found: StatefulSet | undefined,
-): readonly Verdict[] {
-  const template = found?.spec.volumeClaimTemplates?.[0];
-  const wanted = replicaSet.spec.volume?.size;
-  const present = template?.spec.resources?.requests?.['storage'];
-  if (wanted === undefined || present === undefined) return [];
-  // The server writes quantities in its own way: 1024Mi comes back as 1Gi.
-  if (parseBytes(String(present)) === parseBytes(wanted)) return [];
-  return [
-    {
-      kind: 'refuse',
-      reason: 'VolumeGrowthUnsupported',
-      message: `ReplicaSet ${replicaSet.metadata.name} asks for volumes of ${wanted}, and those of ${present} cannot be grown yet: set volume.size back.`,
-    },
-  ];
 }

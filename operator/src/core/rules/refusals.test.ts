@@ -4,6 +4,7 @@ import type { KubeObject, PersistentVolumeClaim } from '../../api/kube-object.ts
 import type { Cluster } from '../../api/v1alpha1/cluster.ts';
 import { buildCluster, buildReplicaSetObject } from '../../testing/cluster-objects.ts';
 import { ModelWorld } from '../../testing/model-world.ts';
+import { settle, settledWorld } from '../../testing/snapshots.ts';
 import { planCluster } from '../plan-cluster.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 
@@ -87,6 +88,18 @@ const cases: readonly RefusalCase[] = [
     want: 'ClaimsAmbiguous',
   },
   {
+    name: 'claims of an earlier cluster whose template had another name',
+    spec: { replicaSets: [{ name: 'shard', roles: ['vshard-storage'] }] },
+    edit: (snapshot) => ({ ...snapshot, claims: [claim('data-a', OLD_UUID)] }),
+    want: 'ClaimsUnused',
+  },
+  {
+    name: 'claims of an earlier cluster whose instances are not wanted yet',
+    spec: { replicaSets: [{ name: 'storage', replicas: 0 }] },
+    edit: (snapshot) => ({ ...snapshot, claims: [claim('data-a', OLD_UUID)] }),
+    want: 'ClaimsUnused',
+  },
+  {
     name: 'a Service that somebody else has made',
     edit: (snapshot) => ({
       ...snapshot,
@@ -166,10 +179,80 @@ describe('planCluster, refusing', () => {
     });
   }
 
+  for (const { name, edited } of later) {
+    it(`replaces and joins instances all the same while it refuses ${name}`, () => {
+      const world = settledWorld();
+      const { failover } = world.topology();
+      world.editSpec(edited);
+      const lost = world.disks.get('employees-storage-1-1')?.uuid ?? assert.fail();
+      world.loseDisk('employees-storage-1-1');
+      world.scale('employees-storage-2', 3);
+      settle(world);
+      assert.equal(world.topology().servers[lost], 'expelled');
+      assert.ok(world.joined().includes('employees-storage-2-2'));
+      assert.equal(world.replicaSets.get('employees-storage-2')?.status?.replicas, 3);
+      assert.deepEqual(world.topology().failover, failover);
+    });
+  }
+
+  const taken: readonly {
+    readonly name: string;
+    readonly objects: 'services' | 'replicaSets' | 'statefulSets';
+    readonly object: KubeObject;
+  }[] = [
+    {
+      name: 'a Service',
+      objects: 'services',
+      object: foreign('Service', 'employees-admin'),
+    },
+    {
+      name: 'a ReplicaSet of another cluster',
+      objects: 'replicaSets',
+      object: buildReplicaSetObject('employees-storage-3', { clusterName: 'other', replicas: 5 }),
+    },
+    {
+      name: 'a StatefulSet',
+      objects: 'statefulSets',
+      object: { ...foreign('StatefulSet', 'employees-storage-3'), spec: { replicas: 0 } } as never,
+    },
+  ];
+
+  for (const { name, objects, object } of taken) {
+    it(`replaces and joins instances all the same while ${name} has a name that is needed`, () => {
+      const world = settledWorld();
+      const present = world[objects] as Map<string, KubeObject>;
+      present.set(object.metadata.name, object);
+      world.editSpec((spec) => ({
+        ...spec,
+        replicaSets: spec.replicaSets.map((one) =>
+          one.name === 'storage' ? { ...one, count: 3, replicas: 2 } : one,
+        ),
+      }));
+      const lost = world.disks.get('employees-storage-1-1')?.uuid ?? assert.fail();
+      world.loseDisk('employees-storage-1-1');
+      world.scale('employees-router-1', 2);
+      for (let round = 0; round < 20; round++) world.reconcile();
+      assert.equal(world.topology().servers[lost], 'expelled');
+      assert.ok(world.joined().includes('employees-router-1-1'));
+      assert.equal(present.get(object.metadata.name), object);
+      const valid = world.cluster.status?.conditions?.find(({ type }) => type === 'SpecValid');
+      assert.deepEqual([valid?.status, valid?.reason], ['False', 'NameTaken']);
+    });
+  }
+
   it('takes over the identity that the claims of an earlier cluster carry', () => {
     const snapshot = new ModelWorld(buildCluster()).snapshot();
     const { status } = planCluster({ ...snapshot, claims: [claim('data-a', OLD_UUID)] });
     assert.equal(status?.uuid, OLD_UUID);
+  });
+
+  it('begins anew where only the claims of etcd are left of an earlier cluster', () => {
+    const snapshot = new ModelWorld(buildCluster()).snapshot();
+    const old = claim('data-employees-etcd-0', OLD_UUID);
+    const { 'tonearm.dev/replica-set': _, ...labels } = old.metadata.labels ?? {};
+    const left = { ...old, metadata: { ...old.metadata, labels } };
+    const { status } = planCluster({ ...snapshot, claims: [left] });
+    assert.equal(status?.uuid, snapshot.cluster.metadata.uid);
   });
 
   it('repeats no config that was refused until it changes', () => {
@@ -178,13 +261,13 @@ describe('planCluster, refusing', () => {
     world.editSpec((spec) => ({ ...spec, config: { section: { bad: true } } }));
     const change = world.plan().actions.find((action) => action.kind === 'change');
     assert.ok(change?.kind === 'change');
-    const lastChange = { kind: 'refused', wish: change.wish, message: 'bad is bad.' } as const;
-    const refused = planCluster({ ...world.snapshot(), lastChange });
+    const refusedWishes = [{ wish: change.wish, message: 'bad is bad.' }];
+    const refused = planCluster({ ...world.snapshot(), refusedWishes });
     assert.deepEqual(refused.actions, []);
     const valid = refused.status?.conditions?.find(({ type }) => type === 'SpecValid');
-    assert.equal(valid?.message, 'The config was refused, and nothing was changed: bad is bad.');
+    assert.equal(valid?.message, 'The config was refused, and none of it was applied: bad is bad.');
     world.editSpec((spec) => ({ ...spec, config: { section: { bad: false } } }));
-    const again = planCluster({ ...world.snapshot(), lastChange });
+    const again = planCluster({ ...world.snapshot(), refusedWishes });
     assert.deepEqual(
       again.actions.map(({ kind }) => kind),
       ['change'],

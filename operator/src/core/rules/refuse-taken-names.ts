@@ -1,15 +1,17 @@
 /**
- * An object that the operator did not make is never adopted, however well it would fit: it may be somebody's data.
- * Objects of an earlier cluster of the same name are waited for until they are gone.
+ * An object that the operator did not make is never adopted, however well it would fit: it may be somebody's data. A
+ * cluster that runs does without what needs the name. Objects of an earlier cluster of the same name are waited for
+ * until they are gone.
  */
 import type { KubeObject } from '../../api/kube-object.ts';
+import { refuse } from '../progress.ts';
 import { buildServices } from '../resources/build-services.ts';
 import { etcdName } from '../resources/names.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { wantedProvider } from '../state-provider.ts';
 import type { Verdict } from '../verdict.ts';
 import { wait } from '../verdict.ts';
-import { type Claim, claimOf, memberSets, statefulSetOf, wantedTemplated } from '../wanted-sets.ts';
+import { type Claim, claimOf, memberSets, wantedTemplated } from '../wanted-sets.ts';
 
 interface Candidate {
   readonly kind: string;
@@ -25,16 +27,12 @@ export function refuseTakenNames(snapshot: ClusterSnapshot): readonly Verdict[] 
     ...statefulSetCandidates(snapshot),
   ];
   const taken = candidates.find(({ claim }) => claim === 'foreign');
-  if (taken !== undefined) {
-    return [
-      {
-        kind: 'stop',
-        refused: true,
-        reason: 'NameTaken',
-        message: `${taken.kind} ${taken.name} exists and was not made by this cluster: delete or rename it, or rename the cluster or the template.`,
-      },
-    ];
-  }
+  if (taken === undefined) return awaitLeaving(candidates);
+  const message = `${taken.kind} ${taken.name} exists and was not made by this cluster: delete or rename it, or rename the cluster or the template.`;
+  return [refuse(snapshot, { reason: 'NameTaken', message }), ...awaitLeaving(candidates)];
+}
+
+function awaitLeaving(candidates: readonly Candidate[]): readonly Verdict[] {
   const leaving = candidates.find(({ claim }) => claim === 'leaving');
   if (leaving === undefined) return [];
   const message = `${leaving.kind} ${leaving.name} of an earlier cluster is being removed.`;
@@ -80,14 +78,15 @@ function isDeletedByUser(replicaSet: KubeObject, name: string): boolean {
 }
 
 function statefulSetCandidates(snapshot: ClusterSnapshot): readonly Candidate[] {
-  const cluster = snapshot.cluster.metadata.name;
   return memberSets(snapshot)
     .filter((replicaSet) => replicaSet.metadata.deletionTimestamp === undefined)
-    .map((replicaSet) => ({
-      kind: 'StatefulSet',
-      name: replicaSet.metadata.name,
-      claim: claimOf(statefulSetOf(snapshot, replicaSet), cluster, replicaSet),
-    }));
+    .map((owner) =>
+      candidate(snapshot, snapshot.statefulSets, {
+        kind: 'StatefulSet',
+        name: owner.metadata.name,
+        owner,
+      }),
+    );
 }
 
 function candidate(
@@ -96,6 +95,6 @@ function candidate(
   wanted: { readonly kind: string; readonly name: string; readonly owner: KubeObject },
 ): Candidate {
   const found = objects.find((object) => object.metadata.name === wanted.name);
-  const claim = claimOf(found, snapshot.cluster.metadata.name, wanted.owner);
+  const claim = claimOf(found, snapshot.cluster.metadata.name, wanted.owner.metadata.uid);
   return { kind: wanted.kind, name: wanted.name, claim };
 }

@@ -1,25 +1,35 @@
 /**
- * What the operator cannot do yet is refused as a whole, before anything is done: half of a wish is worse than none.
- * Each refusal names the field and what to write instead.
+ * What the operator cannot do yet is refused before anything is done. Each refusal names the field and what to write
+ * instead.
  */
 import { sameJson } from '@tonearm/runtime/config';
 import type { Json, StateProviderConfig } from '@tonearm/runtime/contract';
 import type { Cluster } from '../../api/v1alpha1/cluster.ts';
 import { toJson } from '../config-draft.ts';
+import { inheritedSets } from '../identity.ts';
+import { isBootstrapped, mayHideConfig, refuse } from '../progress.ts';
+import { etcdName } from '../resources/names.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { wantedProvider } from '../state-provider.ts';
-import { defaultGroup, readTopology } from '../topology.ts';
+import { readGroups, readTopology } from '../topology.ts';
 import type { Reason, Verdict } from '../verdict.ts';
+import { wantedGroups } from '../wanted-groups.ts';
+import { claimOf } from '../wanted-sets.ts';
 
 const CREDENTIALS: readonly string[] = ['username', 'password'];
 
 export function refuseUnsupported(snapshot: ClusterSnapshot): readonly Verdict[] {
-  const refusal =
+  const refusal = refuseFailover(snapshot) ?? refuseBucketCount(snapshot);
+  return refusal === undefined ? [] : [refuse(snapshot, refusal)];
+}
+
+/** While there is a reason, nothing of `spec.failover` is carried out. */
+export function refuseFailover(snapshot: ClusterSnapshot): Reason | undefined {
+  return (
     refuseFencing(snapshot.cluster.spec.failover) ??
     refuseProvider(snapshot) ??
-    refuseChangeOfMode(snapshot) ??
-    refuseBucketCount(snapshot);
-  return refusal === undefined ? [] : [{ kind: 'stop', refused: true, ...refusal }];
+    refuseChangeOfMode(snapshot)
+  );
 }
 
 /** A lease needs the state provider that only one mode has, and is what makes that mode safe. */
@@ -49,7 +59,8 @@ function refuseFencing({ mode, fencing }: Cluster['spec']['failover']): Reason |
 function refuseProvider(snapshot: ClusterSnapshot): Reason | undefined {
   const wanted = wantedProvider(snapshot);
   if (wanted.kind === 'unusable') return { reason: wanted.reason, message: wanted.message };
-  if (wanted.kind === 'none' || snapshot.config === undefined) return undefined;
+  if (wanted.kind === 'none') return undefined;
+  if (snapshot.config === undefined) return refuseEtcdSize(snapshot, wanted.managedReplicas);
   const present = readTopology(snapshot.config).failover.state_provider;
   if (present === undefined || sameJson(toJson(present), toJson(wanted.config))) return undefined;
   if (sameJson(withoutCredentials(present), withoutCredentials(wanted.config))) {
@@ -63,6 +74,24 @@ function refuseProvider(snapshot: ClusterSnapshot): Reason | undefined {
     reason: 'ProviderChangeUnsupported',
     message:
       'The state provider of a bootstrapped cluster cannot be changed yet: set spec.failover.stateProvider back.',
+  };
+}
+
+/** The first members have made a cluster of so many already: more would not join it, and fewer not find the others. */
+function refuseEtcdSize(snapshot: ClusterSnapshot, wanted: number | undefined): Reason | undefined {
+  const { cluster, statefulSets } = snapshot;
+  const { name } = cluster.metadata;
+  const found = statefulSets.find((set) => set.metadata.name === etcdName(name));
+  const made =
+    claimOf(found, name, cluster.metadata.uid) === 'ours' ? found?.spec.replicas : undefined;
+  if (wanted === undefined || made === undefined || made === wanted) return undefined;
+  const isContinued = inheritedSets(snapshot).length > 0;
+  // The config of the earlier cluster, which is yet to be told, says how many there must be.
+  if (isBootstrapped(snapshot) || (isContinued && mayHideConfig(snapshot))) return undefined;
+  const anew = `; or have it made anew, as nothing is in it yet, by kubectl delete pvc,sts -l tonearm.dev/cluster=${name},app.kubernetes.io/component=etcd`;
+  return {
+    reason: 'EtcdSizeFixed',
+    message: `StatefulSet ${etcdName(name)} was made with ${made} etcd, not ${wanted}: set spec.failover.stateProvider.etcd.managed.replicas to ${made}${isContinued ? '' : anew}.`,
   };
 }
 
@@ -84,12 +113,17 @@ function refuseChangeOfMode(snapshot: ClusterSnapshot): Reason | undefined {
 }
 
 /** A new Cluster over old claims meets the number that they were made with. */
-function refuseBucketCount(snapshot: ClusterSnapshot): Reason | undefined {
-  const present = defaultGroup(snapshot.config)?.bucket_count;
-  const { bucketCount } = snapshot.cluster.spec;
-  if (present === undefined || present === bucketCount) return undefined;
-  return {
-    reason: 'BucketCountFixed',
-    message: `The data was made with ${present} buckets, not ${bucketCount}: set spec.bucketCount to ${present}.`,
-  };
+function refuseBucketCount({ cluster, config }: ClusterSnapshot): Reason | undefined {
+  const groups = readGroups(config);
+  for (const { name, bucketCount } of wantedGroups(cluster)) {
+    const present = groups[name];
+    if (present?.bootstrapped !== true || present.bucket_count === bucketCount) continue;
+    const field =
+      name === 'default' ? 'spec.bucketCount' : `spec.vshardGroups, ${name}.bucketCount`;
+    return {
+      reason: 'BucketCountFixed',
+      message: `The data was made with ${present.bucket_count} buckets, not ${bucketCount}: set ${field} to ${present.bucket_count}.`,
+    };
+  }
+  return undefined;
 }

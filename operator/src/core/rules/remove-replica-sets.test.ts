@@ -92,7 +92,10 @@ describe('removeReplicaSets', () => {
     },
     {
       name: 'waits until all know that it is expelled',
-      snapshot: silence(expelled, `${STORAGE}-0`),
+      snapshot: editInstance(silence(expelled, `${STORAGE}-0`), `${STORAGE}-0`, (instance) => ({
+        ...instance,
+        ready: true,
+      })),
       want: [
         `wait ConfigNotSettled: ReplicaSet ${ROUTER} goes when all instances know that it is expelled.`,
       ],
@@ -132,7 +135,9 @@ describe('removeReplicaSets', () => {
         verdict.kind === 'act' ? verdict.actions : [],
       );
     const uid = expelled.replicaSets.find(({ metadata }) => metadata.name === ROUTER)?.metadata.uid;
-    assert.deepEqual(actionsOf(expelled), [{ kind: 'delete-replica-set', name: ROUTER, uid }]);
+    assert.deepEqual(actionsOf(expelled), [
+      { kind: 'delete', resource: 'replicaSets', name: ROUTER, uid },
+    ]);
     assert.deepEqual(actionsOf(deleted(expelled, ROUTER, [FINALIZER])), [
       { kind: 'drop-finalizer', name: ROUTER },
     ]);

@@ -1,15 +1,22 @@
 /**
  * A replica set goes when its template counts fewer, when a user has deleted it, or when it is scaled to none:
  *
- *     drained (`drain.ts`) ──▶ its instances expelled together, by a change ──▶ the object deleted, its pods with it
+ *     drained (`drain.ts`), and others serve in its place (`heirs.ts`) ──▶ its instances expelled together, by a change ──▶ the object deleted, its pods with it
  *
  * With the instances goes its leadership: there is nobody left to hand it over to, and no bucket to lead. Volumes stay.
  */
 import { expelInstance } from '@tonearm/runtime/config';
 import { FINALIZER } from '../../api/names.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
-import { type Edit, editInOrder, editTopology, releaseBuckets } from '../config-draft.ts';
-import { acceptsLoss, drain } from '../drain.ts';
+import {
+  type Edit,
+  editInOrder,
+  editTopology,
+  releaseBuckets,
+  removeGroup,
+} from '../config-draft.ts';
+import { acceptsLoss, isGroupGivenUp } from '../drain.ts';
+import { prepareRemoval } from '../heirs.ts';
 import { replicaSetUuidOf } from '../identity.ts';
 import { isBootstrapped } from '../progress.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
@@ -38,12 +45,14 @@ function expelAll(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Verdict | 
   const uuid = replicaSetUuidOf(snapshot, replicaSet);
   const servers = serversIn(readTopology(snapshot.config), uuid);
   if (servers.length === 0) return undefined;
-  const undrained = drain(snapshot, replicaSet);
-  if (undrained !== undefined) return undrained;
+  const unprepared = prepareRemoval(snapshot, replicaSet);
+  if (unprepared !== undefined) return unprepared;
+  const group = readTopology(snapshot.config).replicasets[uuid]?.vshard_group ?? '';
+  const expel = expelServers(servers, uuid);
   const loss = acceptsLoss(snapshot, replicaSet) ? ', with whatever buckets they had' : '';
   return {
     kind: 'edit',
-    edit: expelServers(servers, uuid),
+    edit: isGroupGivenUp(snapshot, group) ? editInOrder(expel, removeGroup(group)) : expel,
     reason: 'ExpellingReplicaSet',
     message: `The ${servers.length} instances of ReplicaSet ${name} are expelled${loss}.`,
   };
@@ -64,7 +73,8 @@ function letGo(snapshot: ClusterSnapshot, { metadata }: ReplicaSet): Verdict {
   }
   const message = `ReplicaSet ${name} owns nothing any more and is removed.`;
   if (deletionTimestamp === undefined) {
-    return act([{ kind: 'delete-replica-set', name, uid }], 'RemovingReplicaSet', message);
+    const removal = { kind: 'delete', resource: 'replicaSets', name, uid } as const;
+    return act([removal], 'RemovingReplicaSet', message);
   }
   if (!finalizers.includes(FINALIZER)) {
     return wait('RemovingReplicaSet', `ReplicaSet ${name} is being removed.`);

@@ -2,19 +2,24 @@
 import { isPresent, type Seat, seatsOf } from '../seats.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import type { Verdict } from '../verdict.ts';
-import { memberSets } from '../wanted-sets.ts';
+import { lostSets, memberSets, tellLostSet } from '../wanted-sets.ts';
 
 const BROKEN_STATES = ['InitError', 'BootError', 'OperationError', 'ReloadError'];
 
 export function reportHealth(snapshot: ClusterSnapshot): readonly Verdict[] {
   if (snapshot.config === undefined) return [];
-  return memberSets(snapshot)
+  const seats = memberSets(snapshot)
     .flatMap((replicaSet) => seatsOf(snapshot, replicaSet))
-    .filter((seat) => seat.wanted && seat.server !== undefined)
-    .flatMap((seat) => [...reportSeat(seat)]);
+    .filter((seat) => seat.wanted && seat.server !== undefined);
+  return [
+    ...lostSets(snapshot)
+      .filter(({ template }) => template === undefined)
+      .map(({ name }) => complain('ReplicaSetMissing', tellLostSet(name))),
+    ...seats.flatMap((seat) => [...reportSeat(seat, seats)]),
+  ];
 }
 
-function* reportSeat(seat: Seat): Generator<Verdict> {
+function* reportSeat(seat: Seat, seats: readonly Seat[]): Generator<Verdict> {
   const { name, status, instance } = seat;
   if (instance === undefined) {
     yield complain(
@@ -27,10 +32,15 @@ function* reportSeat(seat: Seat): Generator<Verdict> {
       `Instance ${name} does not answer: kubectl describe pod ${name} and kubectl logs ${name} tell why.`,
     );
   } else if (BROKEN_STATES.includes(status.state)) {
-    yield complain(
-      'InstanceBroken',
-      `Instance ${name} is in ${status.state}: ${status.error ?? 'no reason given'}.`,
+    // A role that fails does so on many: that is told once.
+    const alike = seats.filter(
+      (other) => other.status?.state === status.state && other.status.error === status.error,
     );
+    if (alike[0] !== seat) return;
+    const names = alike.map((one) => one.name).join(', ');
+    const who = alike.length === 1 ? `Instance ${names} is` : `Instances ${names} are`;
+    const why = `${status.state}: ${status.error ?? 'no reason given'}`;
+    yield complain('InstanceBroken', `${who} in ${why}.`);
   } else if (isPresent(seat)) {
     const critical = status.issues.find(({ level }) => level === 'critical');
     if (critical !== undefined)

@@ -1,31 +1,28 @@
 /** Pods that run an older template than their StatefulSet: rolling updates are not made yet, so people are told. */
-import type { Pod } from '../../api/kube-object.ts';
-import { LABELS } from '../../api/names.ts';
+import { oldPods } from '../old-pods.ts';
+import { isBootstrapped } from '../progress.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { isPodReady } from '../status/replica-set-facts.ts';
 import type { Verdict } from '../verdict.ts';
 import { memberSets, statefulSetOf } from '../wanted-sets.ts';
 
-const REVISION_LABEL = 'controller-revision-hash';
-
 export function reportOldTemplates(snapshot: ClusterSnapshot): readonly Verdict[] {
-  const old = memberSets(snapshot).flatMap((replicaSet) => {
-    const revision = statefulSetOf(snapshot, replicaSet)?.status?.updateRevision;
-    if (revision === undefined) return [];
-    return podsOf(snapshot, replicaSet.metadata.name).filter(
-      (pod) => pod.metadata.labels?.[REVISION_LABEL] !== revision,
-    );
-  });
-  if (old.length === 0) return [];
-  const names = old.map((pod) => pod.metadata.name).toSorted();
+  const old = memberSets(snapshot)
+    .flatMap((replicaSet) => oldPods(snapshot, statefulSetOf(snapshot, replicaSet)))
+    .toSorted((a, b) => (a.metadata.name < b.metadata.name ? 1 : -1));
+  // One that is down already is no loss; a healthy one beside it would be.
+  const next = old.find((pod) => !isPodReady(pod)) ?? old[0];
+  if (next === undefined) return [];
+  const { name } = snapshot.cluster.metadata;
+  const advice = isBootstrapped(snapshot)
+    ? `and rolling updates are not supported yet: delete them one at a time, each when the one before is ready; next is kubectl delete pod ${next.metadata.name}.`
+    : // None is ready before all are there, so nobody must wait for that.
+      `and the cluster does not serve yet: kubectl delete pods -l tonearm.dev/cluster=${name},app.kubernetes.io/component=instance makes them anew.`;
   return [
     {
       kind: 'refuse',
       reason: 'PodsRunOldTemplate',
-      message: `${names.length} pods run an older template, and rolling updates are not supported yet: delete them one at a time, each when the one before is ready; next is kubectl delete pod ${names.at(-1) ?? ''}.`,
+      message: `${old.length === 1 ? '1 pod runs' : `${old.length} pods run`} an older template, ${advice}`,
     },
   ];
-}
-
-function podsOf(snapshot: ClusterSnapshot, replicaSet: string): readonly Pod[] {
-  return snapshot.pods.filter((pod) => pod.metadata.labels?.[LABELS.replicaSet] === replicaSet);
 }

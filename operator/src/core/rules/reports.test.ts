@@ -55,6 +55,16 @@ describe('reportHealth', () => {
       want: [`complain InstanceBroken: Instance ${POD} is in OperationError: Role "a" failed: no.`],
     },
     {
+      name: 'the same error of several instances, once',
+      edit: (snapshot) =>
+        [POD, `${SET}-1`].reduce(
+          (edited, pod) =>
+            editStatus(edited, pod, (status) => ({ ...status, state: 'BootError', error: 'no' })),
+          snapshot,
+        ),
+      want: [`complain InstanceBroken: Instances ${POD}, ${SET}-1 are in BootError: no.`],
+    },
+    {
       name: 'a state with an error that gives no reason',
       edit: (snapshot) =>
         editStatus(snapshot, POD, (status) => ({ ...status, state: 'BootError', error: null })),
@@ -118,14 +128,33 @@ describe('reportOldTemplates', () => {
     assert.deepEqual(reportOldTemplates(settled), []);
   });
 
+  const hint =
+    'an older template, and rolling updates are not supported yet: delete them one at a time, each when the one before is ready; next is kubectl delete pod';
+
   it('counts the pods of an older one, and names the last of them', () => {
-    const hint =
-      'pods run an older template, and rolling updates are not supported yet: delete them one at a time, each when the one before is ready; next is kubectl delete pod';
     assert.deepEqual(tell(reportOldTemplates(revised({ [POD]: 'one', [`${SET}-1`]: 'one' }))), [
-      `refuse PodsRunOldTemplate: 2 ${hint} ${SET}-1.`,
+      `refuse PodsRunOldTemplate: 2 pods run ${hint} ${SET}-1.`,
     ]);
     assert.deepEqual(tell(reportOldTemplates(revised({ [POD]: 'one', [`${SET}-1`]: 'two' }))), [
-      `refuse PodsRunOldTemplate: 1 ${hint} ${POD}.`,
+      `refuse PodsRunOldTemplate: 1 pod runs ${hint} ${POD}.`,
+    ]);
+  });
+
+  it('names one that is down before the healthy ones', () => {
+    const old = revised({ [POD]: 'one', [`${SET}-1`]: 'one' });
+    const pods = old.pods.map((pod) =>
+      pod.metadata.name === POD ? { ...pod, status: { phase: 'Pending' } } : pod,
+    );
+    assert.deepEqual(tell(reportOldTemplates({ ...old, pods })), [
+      `refuse PodsRunOldTemplate: 2 pods run ${hint} ${POD}.`,
+    ]);
+  });
+
+  it('has all deleted at once before the bootstrap, as none becomes ready alone', () => {
+    const old = revised({ [POD]: 'one', [`${SET}-1`]: 'one' });
+    const { status: _, ...cluster } = old.cluster;
+    assert.deepEqual(tell(reportOldTemplates({ ...old, cluster, config: undefined })), [
+      'refuse PodsRunOldTemplate: 2 pods run an older template, and the cluster does not serve yet: kubectl delete pods -l tonearm.dev/cluster=employees,app.kubernetes.io/component=instance makes them anew.',
     ]);
   });
 });

@@ -1,8 +1,9 @@
 /** The status of a Cluster, from what the rules said; nothing when it says so already. */
 import { sameJson } from '@tonearm/runtime/config';
 import type { ClusterStatus } from '../../api/v1alpha1/cluster.ts';
+import { mayHaveBuckets } from '../buckets.ts';
 import { toJson } from '../config-draft.ts';
-import { clusterUuidOf } from '../identity.ts';
+import { clusterUuidOf, replicaSetUuidOf } from '../identity.ts';
 import { isBootstrapped } from '../progress.ts';
 import { balanceProgress } from '../rules/await-balance.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
@@ -10,9 +11,9 @@ import { wantedProvider } from '../state-provider.ts';
 import { isSettled } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
 import { managedSections } from '../wanted-sections.ts';
-import { isLeaving, memberSets } from '../wanted-sets.ts';
+import { isLeaving, lostSets, memberSets, tellLostSet } from '../wanted-sets.ts';
 import { buildConditions, type Fact } from './conditions.ts';
-import { explainReplicaSet, summarize } from './replica-set-facts.ts';
+import { explainReplicaSets, summarize } from './replica-set-facts.ts';
 
 export function buildClusterStatus(
   snapshot: ClusterSnapshot,
@@ -88,12 +89,18 @@ function ready(snapshot: ClusterSnapshot, verdicts: readonly Verdict[]): Fact {
       ? { type: 'Ready', status: 'Unknown', reason: 'ConfigUnknown', message }
       : { type: 'Ready', status: 'False', reason: why?.reason ?? 'Bootstrapping', message };
   }
-  for (const replicaSet of memberSets(snapshot)) {
-    const problem = isLeaving(snapshot, replicaSet)
-      ? undefined
-      : explainReplicaSet(snapshot, replicaSet);
-    if (problem !== undefined) return { type: 'Ready', status: 'False', ...problem };
+  const [lost] = lostSets(snapshot);
+  if (lost !== undefined) {
+    const message = tellLostSet(lost.name);
+    return { type: 'Ready', status: 'False', reason: 'ReplicaSetMissing', message };
   }
+  // One that goes serves the buckets that it still has.
+  const serving = memberSets(snapshot).filter(
+    (each) =>
+      !isLeaving(snapshot, each) || mayHaveBuckets(snapshot, replicaSetUuidOf(snapshot, each)),
+  );
+  const problem = explainReplicaSets(snapshot, serving);
+  if (problem !== undefined) return { type: 'Ready', status: 'False', ...problem };
   return { type: 'Ready', status: 'True', reason: 'Serving', message: 'Every replica set serves.' };
 }
 

@@ -3,16 +3,16 @@ import { sameJson } from '@tonearm/runtime/config';
 import { LABELS } from '../../api/names.ts';
 import type { BucketProgress } from '../../api/v1alpha1/bucket-progress.ts';
 import type { Member, ReplicaSet, ReplicaSetStatus } from '../../api/v1alpha1/replica-set.ts';
-import { isNear, tellProgress } from '../bucket-progress.ts';
-import { countBuckets } from '../buckets.ts';
+import { isNear, secondsLeftOf, tellProgress } from '../bucket-progress.ts';
+import { countBuckets, rebalancerOf, tellHold } from '../buckets.ts';
 import { toJson } from '../config-draft.ts';
 import { drainProgress } from '../drain.ts';
 import { isIdentified, replicaSetUuidOf } from '../identity.ts';
 import { mayHideConfig } from '../progress.ts';
 import { replicaSetSelector } from '../resources/labels.ts';
-import { balanceProgress } from '../rules/await-balance.ts';
 import { isPresent, type Seat, seatsOf } from '../seats.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { readGroups } from '../topology.ts';
 import type { Reason, Verdict } from '../verdict.ts';
 import { isLeaving, memberSets, statefulSetOf } from '../wanted-sets.ts';
 import { buildConditions, type Fact } from './conditions.ts';
@@ -68,8 +68,10 @@ function tellBuckets(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): number 
   const before = replicaSet.status?.bucketCount;
   const now = countBuckets(snapshot, replicaSetUuidOf(snapshot, replicaSet))?.owned;
   if (now === undefined || before === undefined) return now ?? before;
-  if (balanceProgress(snapshot) === undefined) return now;
-  return isNear({ before, now }, snapshot.cluster.spec.bucketCount) ? before : now;
+  const group = replicaSet.spec.vshardGroup;
+  if (secondsLeftOf(rebalancerOf(snapshot, group)) === undefined) return now;
+  const all = readGroups(snapshot.config)[group]?.bucket_count ?? now;
+  return isNear({ before, now }, all) ? before : now;
 }
 
 function describeSeat(snapshot: ClusterSnapshot, seat: Seat): Member {
@@ -90,12 +92,17 @@ function factsOf(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly Fa
   facts.push(leaderElected(snapshot, replicaSet));
   const progress = drainProgress(snapshot, replicaSet);
   if (isLeaving(snapshot, replicaSet) || progress !== undefined) {
-    facts.push({ type: 'Draining', status: 'True', ...explainDrain(replicaSet, progress) });
+    facts.push({
+      type: 'Draining',
+      status: 'True',
+      ...explainDrain(snapshot, replicaSet, progress),
+    });
   }
   return facts;
 }
 
 function explainDrain(
+  snapshot: ClusterSnapshot,
   { metadata, spec }: ReplicaSet,
   progress: BucketProgress | undefined,
 ): Reason {
@@ -104,7 +111,8 @@ function explainDrain(
       ? 'It stays when it is counted again before it has none.'
       : 'Its deletion cannot be taken back.';
   if (progress !== undefined) {
-    return { reason: 'MovingBuckets', message: `${tellProgress(progress)}. ${next}` };
+    const hold = tellHold(rebalancerOf(snapshot, spec.vshardGroup));
+    return { reason: 'MovingBuckets', message: `${tellProgress(progress)}${hold}. ${next}` };
   }
   const message = `It is being removed: kubectl describe tcl/${spec.clusterName} tells what it waits for. ${next}`;
   return { reason: 'Leaving', message };

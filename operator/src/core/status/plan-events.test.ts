@@ -1,7 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Condition, ConditionType } from '../../api/v1alpha1/conditions.ts';
+import type { ModelWorld } from '../../testing/model-world.ts';
+import { settle, settledWorld } from '../../testing/snapshots.ts';
 import { planDrainEvents, planEvents } from './plan-events.ts';
+import { STARTING_MS_MAX } from './replica-set-facts.ts';
 
 function condition(type: ConditionType, status: Condition['status'], reason: string): Condition {
   const lastTransitionTime = '2026-01-01T00:00:00Z';
@@ -39,6 +42,12 @@ describe('planEvents', () => {
       want: ['Warning NoLeader'],
     },
     {
+      name: 'tells of trouble while a new replica set starts',
+      before: condition('Ready', 'False', 'ReplicaSetStarting'),
+      after: condition('Ready', 'False', 'NoLeader'),
+      want: ['Warning NoLeader'],
+    },
+    {
       name: 'tells of a refusal at first sight',
       after: condition('SpecValid', 'False', 'NameTaken'),
       want: ['Warning NameTaken'],
@@ -72,6 +81,58 @@ describe('planEvents', () => {
       );
     });
   }
+});
+
+describe('events of a replica set that is added', () => {
+  function scaledOut(...silent: readonly string[]): ModelWorld {
+    const world = settledWorld();
+    for (const pod of silent) world.silent.add(pod);
+    world.editSpec((spec) => ({
+      ...spec,
+      replicaSets: spec.replicaSets.map((template) => ({ ...template, count: 3 })),
+    }));
+    return world;
+  }
+
+  function eventsOf(world: ModelWorld, seconds: number): readonly string[] {
+    const told: string[] = [];
+    for (let round = 0; round < seconds; round++) {
+      const before = world.cluster.status?.conditions;
+      const after = world.reconcile().status?.conditions ?? [];
+      const events = planEvents(before, after).filter(({ reason }) => reason !== 'InstanceSilent');
+      told.push(...events.map(({ type, reason, note }) => `${type} ${reason}: ${note}`));
+    }
+    return told;
+  }
+
+  it('warn of nothing while it starts', () => {
+    const world = scaledOut();
+    const told = eventsOf(world, 30).map((event) => event.split(':')[0]);
+    settle(world);
+    assert.deepEqual(told, ['Normal ReplicaSetStarting', 'Normal Serving']);
+  });
+
+  const FIRST = ['employees-storage-3-0', 'employees-storage-3-1'];
+
+  it('warn of another one that serves no more meanwhile', () => {
+    const world = scaledOut(...FIRST);
+    assert.match(eventsOf(world, 30).join(), /^Normal ReplicaSetStarting: [^,]*$/);
+    for (const pod of ['employees-storage-2-0', 'employees-storage-2-1']) world.silent.add(pod);
+    assert.match(
+      eventsOf(world, 30).join(),
+      /^Warning ReplicaSetNotReady: .* employees-storage-2 /,
+    );
+  });
+
+  it('warn when it does not start for minutes', () => {
+    const world = scaledOut(...FIRST);
+    assert.match(eventsOf(world, 30).join(), /^Normal ReplicaSetStarting: [^,]*$/);
+    world.nowMs += STARTING_MS_MAX;
+    assert.match(
+      eventsOf(world, 3).join(),
+      /^Warning ReplicaSetNotReady: .* employees-storage-3 [^,]*$/,
+    );
+  });
 });
 
 describe('planDrainEvents', () => {

@@ -1,5 +1,6 @@
 /** Which changes of conditions users are told of as events: those that they would otherwise have to look for. */
 import type { Condition } from '../../api/v1alpha1/conditions.ts';
+import { STARTING } from './replica-set-facts.ts';
 
 export interface ConditionEvent {
   readonly type: 'Normal' | 'Warning';
@@ -25,7 +26,8 @@ export function planEvents(
   return after.flatMap((condition) => {
     const old = before?.find(({ type }) => type === condition.type);
     if (!isNews(condition, old)) return [];
-    const type = condition.status === WELL[condition.type] ? 'Normal' : 'Warning';
+    const isWell = condition.status === WELL[condition.type] || condition.reason === STARTING;
+    const type = isWell ? 'Normal' : 'Warning';
     return [{ type, reason: condition.reason, note: condition.message }];
   });
 }
@@ -36,8 +38,9 @@ function isNews(condition: Condition, old: Condition | undefined): boolean {
   const isWell = condition.status === well;
   if (old === undefined) return isWell === BEGINS_BAD.includes(condition.type);
   if (old.status !== condition.status) return true;
+  if (isWell || old.reason === condition.reason) return false;
   // Trouble of another kind is news; a bootstrap that goes on to its next step is not.
-  return !isWell && old.reason !== condition.reason && !BEGINS_BAD.includes(condition.type);
+  return old.reason === STARTING || !BEGINS_BAD.includes(condition.type);
 }
 
 /** Of a ReplicaSet whose buckets are taken away: it began, it is done, or it was called off. */

@@ -35,11 +35,40 @@ export function isPodReady(pod: Pod): boolean {
   return conditions.some(({ type, status }) => type === 'Ready' && status === 'True');
 }
 
+/** Of one that has never served yet, which is no trouble. */
+export const STARTING = 'ReplicaSetStarting';
+/** An image is pulled in less; after that somebody has to look why it does not start. */
+export const STARTING_MS_MAX = 5 * 60_000;
+
 /** Why the replica set does not serve; nothing when it does. */
 export function explainReplicaSet(
   snapshot: ClusterSnapshot,
   replicaSet: ReplicaSet,
 ): Reason | undefined {
+  const problem = findProblem(snapshot, replicaSet);
+  if (problem === undefined || !mayStart(snapshot, replicaSet)) return problem;
+  const { name } = replicaSet.metadata;
+  const message = `ReplicaSet ${name} is new and starts: kubectl describe trs/${name} tells how far it is.`;
+  return { reason: STARTING, message };
+}
+
+function mayStart({ nowMs }: ClusterSnapshot, { status }: ReplicaSet): boolean {
+  const before = status?.conditions?.find(({ type }) => type === 'Ready');
+  if (before === undefined) return true;
+  const forMs = nowMs - Date.parse(before.lastTransitionTime);
+  return before.reason === STARTING && forMs < STARTING_MS_MAX;
+}
+
+/** What keeps the cluster from serving; a replica set that starts does not hide what is wrong with another one. */
+export function explainReplicaSets(
+  snapshot: ClusterSnapshot,
+  replicaSets: readonly ReplicaSet[],
+): Reason | undefined {
+  const problems = replicaSets.flatMap((each) => explainReplicaSet(snapshot, each) ?? []);
+  return problems.find(({ reason }) => reason !== STARTING) ?? problems[0];
+}
+
+function findProblem(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Reason | undefined {
   const { name } = replicaSet.metadata;
   const { readyReplicas, leader } = summarize(snapshot, replicaSet);
   if (replicaSet.spec.replicas > 0 && readyReplicas === 0) {

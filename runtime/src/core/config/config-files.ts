@@ -65,8 +65,18 @@ function renderSection(
   return { file: `${name}${YAML_SUFFIX}`, text: renderYaml(value) };
 }
 
+/** A config is checked and written several times in one change, and YAML takes its time. */
+const rendered = new WeakMap<object, string>();
+
 /** The way in which configs are shown to people, too. */
 export function renderYaml(value: Json): string {
+  if (typeof value !== 'object' || value === null) return renderAnew(value);
+  const yaml = rendered.get(value) ?? renderAnew(value);
+  rendered.set(value, yaml);
+  return yaml;
+}
+
+function renderAnew(value: Json): string {
   const options = { lineWidth: 0, aliasDuplicateObjects: false, schema: 'core' } as const;
   const yaml = stringify(value, options);
   const parsed = parseYamlValue(yaml);

@@ -5,7 +5,8 @@
  * that all enabled instances of the wanted config prepare, and some that are known to be down may be left out as long
  * as a majority of the old and of the new instances holds the config (they are the only ones who keep it).
  * Without one, two changes exclude each other only because they share participants that prepare one at a time: all
- * enabled instances of the old and of the new config must prepare.
+ * enabled instances of the old and of the new config must prepare. One that is lost could never be expelled then; so a
+ * change may leave out those that it expels, as long as a majority of the old instances prepares.
  */
 import type { Topology } from '../../contract/cluster-config.ts';
 import type { Change, Participant } from '../../contract/two-phase.ts';
@@ -31,14 +32,13 @@ export function decideParticipants(question: ParticipantsQuestion): Participants
     question.missing.includes(participant.uuid);
 
   if (question.authority === 'participants') {
-    const all = [...after, ...before.filter((old) => !after.some((one) => one.uuid === old.uuid))];
-    const down = all.filter(isMissing);
-    if (down.length > 0) {
-      return refused(
-        `without a state provider every enabled instance must prepare, but ${names(down)} is down`,
-      );
-    }
-    return { kind: 'participants', participants: sorted(all) };
+    const participants = allOf(question.previous, question.next).filter((one) => !isMissing(one));
+    const needed = findNeeded(question.previous, question.next, participants);
+    if (needed.length === 0) return { kind: 'participants', participants };
+    return refused(
+      `without a state provider every enabled instance must prepare, but ${names(needed)} does not answer. Bring it ` +
+        'back; if it is lost for good, expel it first, which takes more than half of the enabled instances',
+    );
   }
 
   const joining = after.filter((one) => !before.some((old) => old.uuid === one.uuid));
@@ -62,8 +62,26 @@ export function decideParticipants(question: ParticipantsQuestion): Participants
   return { kind: 'participants', participants: alive };
 }
 
-function sorted(participants: readonly Participant[]): readonly Participant[] {
-  return participants.toSorted((a, b) => (a.uuid < b.uuid ? -1 : 1));
+/** Who is left out and must not be, where no state provider keeps the decision. */
+export function findNeeded(
+  previous: Topology,
+  next: Topology,
+  participants: readonly Participant[],
+): readonly Participant[] {
+  const isLeftOut = ({ uuid }: Participant): boolean =>
+    !participants.some((participant) => participant.uuid === uuid);
+  const before = enabledParticipants(previous);
+  const hasMajority = before.filter(isLeftOut).length * 2 < before.length;
+  return allOf(previous, next)
+    .filter(isLeftOut)
+    .filter(({ uuid }) => !hasMajority || next.servers[uuid] !== 'expelled');
+}
+
+/** The first is the first to commit, and must be there to say so: an expelled one lays its config aside and ends. */
+function allOf(previous: Topology, next: Topology): readonly Participant[] {
+  const after = enabledParticipants(next);
+  const isGoing = ({ uuid }: Participant): boolean => !after.some((one) => one.uuid === uuid);
+  return [...after, ...enabledParticipants(previous).filter(isGoing)];
 }
 
 function names(participants: readonly Participant[]): string {

@@ -1,4 +1,5 @@
 /** What the operator shares with instances: it computes the same configs and drives the same change coordinator. */
+export { effectiveMode } from '../failover/effective-mode.ts';
 export {
   assignBuckets,
   type BootstrappedGroup,

@@ -14,7 +14,8 @@ import {
   versionOf,
 } from './apply-patch.ts';
 import { canonicalJson, sameJson } from './canonical-json.ts';
-import { enabledParticipants, stateProviderOf, topologyOf } from './read-sections.ts';
+import { findNeeded } from './decide-participants.ts';
+import { stateProviderOf, topologyOf } from './read-sections.ts';
 
 interface PreparedChange {
   readonly change: Change;
@@ -80,6 +81,14 @@ function refuseStranger(context: PrepareContext, change: Change): PreparePlan | 
   );
 }
 
+/** The active config, if it is the one that `next` was made from. */
+export function baseOf(
+  active: ClusterConfig | undefined,
+  next: ClusterConfig,
+): ClusterConfig | undefined {
+  return active?.meta.version === next.meta.version - 1 ? active : undefined;
+}
+
 type ComputedNext = PreparePlan | { readonly kind: 'next'; readonly next: ClusterConfig };
 
 function computeNext(context: PrepareContext, request: PrepareRequest): ComputedNext {
@@ -127,13 +136,9 @@ export function refuseAuthority(
     );
   }
   if (authority === 'provider') return undefined;
-  const needed = [
-    ...enabledParticipants(topologyOf(active)),
-    ...enabledParticipants(topologyOf(next)),
-  ];
-  const left = needed.find(
-    (one) => !change.participants.some((participant) => participant.uuid === one.uuid),
-  );
+  // One that was disabled meanwhile has an older config, which does not say who is enabled now.
+  const previous = topologyOf(baseOf(active, next));
+  const [left] = findNeeded(previous, topologyOf(next), change.participants);
   if (left === undefined) return undefined;
   return refusal(
     'CONFIG_INVALID',

@@ -158,7 +158,7 @@ function onCommit(state: ParticipantState, changeId: string, reason: string): Pa
     // Never prepared here: this instance may not decide, only learn.
     return providerIsKnown(state)
       ? ask(state, { kind: 'read-decision', changeId })
-      : stateAnswer(state, changeId);
+      : stateAnswer(state, changeId, true);
   }
   // Without a provider the coordinator's word is enough: it saw that all participants prepared.
   if (lock.change.authority === 'participants') return install(state, lock, reason);

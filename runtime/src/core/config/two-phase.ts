@@ -314,8 +314,10 @@ function missedDeadline(state: Preparing): Refusal {
   const waiting = participantsOf(state)
     .filter((uuid) => !state.prepared.includes(uuid))
     .map((uuid) => `${uuid} (${state.failures[uuid]?.reason ?? 'no answer yet'})`);
+  const canDisable = state.request.change.authority === 'provider';
+  const remedy = canDisable ? 'Bring it back, disable or expel it' : 'Bring it back';
   return abortedRefusal(
-    `not every instance prepared in time: ${waiting.join(', ')}. Bring it back, disable or expel it, and try again`,
+    `not every instance prepared in time: ${waiting.join(', ')}. ${remedy}, and try again`,
   );
 }
 

@@ -39,8 +39,9 @@ export interface CrudOptions {
   readonly cached?: boolean | undefined;
 }
 
-const TIMEOUT_SECONDS_MAX = 86_400;
-const seconds = z.number().positive().max(TIMEOUT_SECONDS_MAX);
+/** Clients write "for ever" as a time of years. */
+const TIMEOUT_MS_MAX = 86_400_000;
+const seconds = z.number().positive();
 
 const common = {
   timeout: seconds.optional().describe('Seconds until the call fails. Default 2.'),
@@ -123,7 +124,7 @@ export const optionSchemas = {
     batch_size: z.int().min(1).optional().describe('Rows in an answer of a storage. Default 100.'),
   }),
   count: z.strictObject({ ...common, ...ofBucket, ...ofRead, ...ofReplicas, ...ofScan }),
-  border: z.strictObject({ ...common, ...ofFormat, ...ofRead }),
+  border: z.strictObject({ ...common, ...ofFormat, ...ofRead, ...ofReplicas }),
   len: z.strictObject({ ...common, ...ofRead, ...ofReplicas }),
   common: z.strictObject(common),
   schema: z.strictObject({
@@ -151,7 +152,11 @@ export function toOptions({ timeout, request_timeout, ...others }: WireOptions):
   ]);
   return {
     ...(Object.fromEntries(renamed) as CrudOptions),
-    ...(timeout === undefined ? {} : { timeoutMs: timeout * 1000 }),
-    ...(request_timeout === undefined ? {} : { requestTimeoutMs: request_timeout * 1000 }),
+    ...(timeout === undefined ? {} : { timeoutMs: toMs(timeout) }),
+    ...(request_timeout === undefined ? {} : { requestTimeoutMs: toMs(request_timeout) }),
   };
+}
+
+function toMs(given: number): number {
+  return Math.min(given * 1000, TIMEOUT_MS_MAX);
 }

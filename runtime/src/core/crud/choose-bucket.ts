@@ -52,14 +52,18 @@ function everywhere(reason: string): BucketChoice {
   return { bucketId: undefined, isBound: false, reason };
 }
 
-/** Where two equalities of one field differ, no row fits, and any bucket will do. */
+/**
+ * Where two equalities of one field differ, no row fits, and any bucket will do. Texts that only a collation takes for
+ * equal are in different buckets.
+ */
 function equalFields(conditions: readonly ResolvedCondition[]): ReadonlyMap<number, Value> {
   const equal = new Map<number, Value>();
   for (const { operator, parts, values } of conditions) {
     if (operator !== '=') continue;
-    for (const [at, { field }] of parts.entries()) {
+    for (const [at, { field, collation, path }] of parts.entries()) {
       const value = values[at] ?? null;
-      if (value !== null && !equal.has(field)) equal.set(field, value);
+      const isExact = value !== null && collation === undefined && path === undefined;
+      if (isExact && !equal.has(field)) equal.set(field, value);
     }
   }
   return equal;

@@ -37,6 +37,12 @@ export function fieldNumberOf({ format }: SpaceDefinition, name: string): number
   return field === -1 ? undefined : field;
 }
 
+/** Each storage gives ids of its own: they do not count. */
+export function isSameSpace(a: CrudSpace, b: CrudSpace): boolean {
+  const withoutId = (key: string, value: unknown): unknown => (key === 'id' ? 0 : value);
+  return JSON.stringify(a, withoutId) === JSON.stringify(b, withoutId);
+}
+
 /** A definition is another object as soon as anything of it has changed. */
 const hashes = new WeakMap<SpaceDefinition, Map<string, number>>();
 

@@ -1,6 +1,7 @@
 /** A plan in words and names, for people who wonder why a select takes long. */
 import type { SpaceDefinition } from '../schema/space-definition.ts';
 import type { Value } from '../schema/values.ts';
+import type { PathStep } from '../storage/field-path.ts';
 import type { SelectPlan } from './plan-select.ts';
 
 export interface PlanExplanation {
@@ -26,7 +27,7 @@ export function explainPlan({ format }: SpaceDefinition, plan: SelectPlan): Plan
     key: plan.key,
     filters: plan.filters.map(({ operator, parts, values }) => [
       operator,
-      parts.map(({ field }) => nameOf(field)),
+      parts.map(({ field, path = [] }) => nameOf(field) + path.map(stepName).join('')),
       values,
     ]),
     order: plan.order.map(({ field }) => nameOf(field)),
@@ -34,4 +35,8 @@ export function explainPlan({ format }: SpaceDefinition, plan: SelectPlan): Plan
     isNarrow: plan.isNarrow,
     reasons: plan.reasons,
   };
+}
+
+function stepName(step: PathStep): string {
+  return typeof step === 'number' ? `[${step + 1}]` : `[${JSON.stringify(step)}]`;
 }

@@ -6,7 +6,7 @@
  */
 import { ClusterError } from '../errors.ts';
 import type { FieldFormat } from '../schema/field-types.ts';
-import type { IndexDefinition, IndexPart, SpaceDefinition } from '../schema/space-definition.ts';
+import type { IndexPart, SpaceDefinition } from '../schema/space-definition.ts';
 import type { Value } from '../schema/values.ts';
 import { fieldNumberOf } from './crud-space.ts';
 
@@ -24,12 +24,6 @@ export function fieldNumbers(
       details: { class: 'FilterFieldsError' },
     });
   });
-}
-
-/** By which rows of a space are sorted along an index: no two rows are equal in all of it. */
-export function orderParts(index: IndexDefinition, primary: IndexDefinition): readonly IndexPart[] {
-  const own = new Set(index.parts.map(({ field }) => field));
-  return [...index.parts, ...primary.parts.filter(({ field }) => !own.has(field))];
 }
 
 export function withHelpers(

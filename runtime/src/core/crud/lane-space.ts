@@ -12,7 +12,7 @@ import { bucketFieldOf, type CrudSpace, primaryOf } from './crud-space.ts';
 import { describeField } from './fields.ts';
 import { LaneRow } from './lane-row.ts';
 import { addEncoded, addText, FIRST_CRC, UNKNOWN_PART } from './raw-sharding-key.ts';
-import { shardingFieldsOf } from './sharding-key.ts';
+import { isFoundByKey, shardingFieldsOf } from './sharding-key.ts';
 
 /** What stands in fields of these types is hashed as it is. */
 const plainTypes: ReadonlySet<FieldType> = new Set(['string', 'unsigned', 'integer', 'number']);
@@ -26,10 +26,12 @@ export class LaneSpace {
   readonly noRow: ReplyTemplate;
   /** Makes tuples of objects. */
   readonly row: LaneRow;
+  /** May rows be changed by a plain request? It does not know of fields that decide the bucket beside the primary key. */
+  readonly isChangeable: boolean;
   /** Of the tuple whose bucket was found last: where the place of its bucket is. */
   bucketAt = 0;
   readonly #keyParts: number;
-  /** Places of the sharding key in the primary key; undefined where that does not have all of it. */
+  /** Places of the sharding key in the primary key; undefined where that does not have all of it, or has the bucket. */
   readonly #inKey: readonly number[] | undefined;
   readonly #fields: readonly number[];
   readonly #bucketField: number;
@@ -44,7 +46,9 @@ export class LaneSpace {
     const { parts } = primaryOf(space);
     this.#keyParts = parts.length;
     const places = this.#fields.map((field) => parts.findIndex((part) => part.field === field));
-    this.#inKey = places.includes(-1) ? undefined : places;
+    const hasBucket = parts.some(({ field }) => field === this.#bucketField);
+    this.#inKey = hasBucket || places.includes(-1) ? undefined : places;
+    this.isChangeable = isFoundByKey(space);
     this.#add = space.sharding.func === DEFAULT_SHARDING_FUNCTION ? addText : addEncoded;
     this.row = new LaneRow(space);
     this.oneRow = replyOf(space, 1);

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { DateTime } from '../schema/datetime.ts';
+import { decimal } from '../schema/decimal.ts';
 import type { SpaceDefinition } from '../schema/space-definition.ts';
 import { DEFAULT_SHARDING_FUNCTION } from '../sharding/sharding-functions.ts';
 import { ReferenceEngine } from '../storage/reference-engine.ts';
@@ -21,12 +22,34 @@ function define(): SpaceDefinition {
       { name: 'age', type: 'unsigned' },
       { name: 'born', type: 'datetime', isNullable: true },
       { name: 'tags', type: 'array', isNullable: true },
+      { name: 'email', type: 'string', isNullable: true },
+      { name: 'city', type: 'string', isNullable: true, collation: 'unicode_ci' },
+      { name: 'badge', type: 'string' },
+      { name: 'nick', type: 'string', isNullable: true },
+      { name: 'more', type: 'map', isNullable: true },
+      { name: 'number', type: 'unsigned' },
     ],
   });
   transaction.createIndex('people', { name: 'pk', parts: ['id'] });
   transaction.createIndex('people', { name: 'bucket_id', parts: ['bucket_id'], unique: false });
   transaction.createIndex('people', { name: 'code', parts: ['id', 'age'], type: 'hash' });
+  transaction.createIndex('people', { name: 'by_badge', parts: ['badge'], type: 'hash' });
+  transaction.createIndex('people', { name: 'by_number', parts: ['number'], type: 'hash' });
   transaction.createIndex('people', { name: 'who', parts: ['name', 'surname'], unique: false });
+  transaction.createIndex('people', {
+    name: 'mail',
+    parts: [{ field: 'email', excludeNull: true }],
+  });
+  transaction.createIndex('people', {
+    name: 'place',
+    parts: [{ field: 'city', collation: 'binary' }],
+    unique: false,
+  });
+  transaction.createIndex('people', {
+    name: 'by_nick',
+    parts: [{ field: 'nick', collation: 'unicode_ci' }],
+    unique: false,
+  });
   return transaction.space('people') as SpaceDefinition;
 }
 
@@ -78,19 +101,40 @@ describe('planSelect', () => {
       ['who EQ', ['Ann', 'B'], [], null],
     ],
     [
-      'never goes along a hash, but knows the bucket by it',
+      'finds a whole key by a hash, and knows the bucket by it',
       {
         conditions: [
           ['=', 'code', [1, 5]],
-          ['<', 'age', 2.5],
+          ['<', 'name', 'B'],
         ],
       },
+      ['code EQ', [1, 5], [['<', ['name'], ['B']]], 477],
+    ],
+    [
+      'finds the value of a field by a hash over it alone',
+      { conditions: [['=', 'badge', 'B']] },
+      ['by_badge EQ', ['B'], [], null],
+    ],
+    [
+      'goes along no hash for what it cannot have',
+      { conditions: [['=', 'number', -1]] },
+      ['pk GE', [], [['=', ['number'], [-1]]], null],
+    ],
+    [
+      'goes along no hash with a part of its key, or backwards',
+      {
+        conditions: [
+          ['=', 'code', 1],
+          ['=', 'badge', 'B'],
+        ],
+        ...{ first: -1, after: [9] },
+      },
       [
-        'bucket_id EQ',
+        'bucket_id REQ',
         [477],
         [
-          ['=', ['id', 'age'], [1, 5]],
-          ['<', ['age'], [2.5]],
+          ['=', ['id'], [1]],
+          ['=', ['badge'], ['B']],
         ],
         477,
       ],
@@ -119,6 +163,82 @@ describe('planSelect', () => {
       'honours a bucket whatever the conditions say [CRUD-43]',
       { conditions: [['=', 'id', 1]], bucketId: 7 },
       ['pk EQ', [1], [['=', ['bucket_id'], [7]]], 7],
+    ],
+    [
+      'honours it beside a range of buckets',
+      { conditions: [['>=', 'bucket_id', 3]], bucketId: 7 },
+      ['bucket_id GE', [3], [['=', ['bucket_id'], [7]]], 7],
+    ],
+    [
+      'goes along an index without nil for what is never nil',
+      { conditions: [['=', 'email', 'a@b']] },
+      ['mail EQ', ['a@b'], [], null],
+    ],
+    [
+      'leaves an index without nil alone where nil fits',
+      { conditions: [['<', 'email', 'a@b']] },
+      ['pk GE', [], [['<', ['email'], ['a@b']]], null],
+    ],
+    [
+      'leaves an index alone that compares otherwise than its field',
+      { conditions: [['=', 'city', 'Ulm']] },
+      ['pk GE', [], [['=', ['city'], ['Ulm']]], null],
+    ],
+    [
+      'compares a field without a collation as the index does that begins with it',
+      { conditions: [['=', 'nick', 'Ann']] },
+      ['by_nick EQ', ['Ann'], [], null],
+    ],
+    [
+      'takes the place of a field for its name, but goes along no index',
+      { conditions: [['=', '[3]', 'Ann']] },
+      ['pk GE', [], [['=', ['name'], ['Ann']]], null],
+    ],
+    [
+      'holds rows against values within fields, which tell no bucket',
+      { conditions: [['=', 'more.id[2]', 5]], shardingKey: ['more'] },
+      ['pk GE', [], [['=', ['more["id"][2]'], [5]]], null],
+    ],
+    [
+      'asks all for texts that are in other buckets in other letters',
+      { conditions: [['=', 'city', 'Ulm']], shardingKey: ['city'] },
+      ['pk GE', [], [['=', ['city'], ['Ulm']]], null],
+    ],
+    ...(
+      [
+        ['>', 2.5, 'GT', 2],
+        ['<=', 2.5, 'LE', 2],
+        ['>=', 2.5, 'GE', 3],
+        ['<', 2.5, 'LT', 3],
+        ['>', decimal('2.50'), 'GT', 2],
+        ['<', decimal('2.50'), 'LT', 3],
+        ['=', decimal('2.0'), 'EQ', 2],
+        ['>=', -0.5, 'GE', 0],
+      ] as const
+    ).map(([operator, value, iterator, key]): readonly [string, Query, readonly unknown[]] => [
+      `begins at the integer that means the same: ${operator} ${String(value)}`,
+      { conditions: [[operator, 'bucket_id', value]], forceMapCall: true },
+      [`bucket_id ${iterator}`, [key], [], null],
+    ]),
+    [
+      'keeps the order of an index that has no such key',
+      { conditions: [['<', 'id', decimal('1e30')]] },
+      ['pk LE', [], [['<', ['id'], [decimal('1e30')]]], null],
+    ],
+    [
+      'does not round a part of a key',
+      { conditions: [['>', 'code', [2.5, 1]]] },
+      ['pk GE', [], [['>', ['id', 'age'], [2.5, 1]]], null],
+    ],
+    [
+      'compares what is never nil with nil, though no index has such a key',
+      { conditions: [['>', 'id', null]] },
+      ['pk GE', [], [['>', ['id'], [null]]], null],
+    ],
+    [
+      'looks for no key that an index cannot have',
+      { conditions: [['=', 'id', -1]], first: -2, after: [9], shardingKey: ['surname'] },
+      ['pk LE', [], [['=', ['id'], [-1]]], null],
     ],
     [
       'asks all when it is told to',
@@ -152,8 +272,11 @@ describe('planSelect', () => {
 
   const refused: readonly (readonly [string, Query, string])[] = [
     ['an unknown field or index [CRUD-47]', { conditions: [['=', 'x', 1]] }, 'conditions[0]'],
+    ['a place without a field', { conditions: [['=', '[99]', 1]] }, 'conditions[0]'],
+    ['a value within no field', { conditions: [['=', 'x.a', 1]] }, 'conditions[0]'],
     ['more values than parts', { conditions: [['=', 'who', ['a', 'b', 'c']]] }, 'conditions[0]'],
     ['a value of another type', { conditions: [['=', 'age', 'old']] }, 'conditions[0]'],
+    ['a text that is no time', { conditions: [['>=', 'born', '01/02/2024']] }, 'conditions[0]'],
     ['a field without an order', { conditions: [['=', 'tags', 1]] }, 'conditions[0]'],
     ['a page before nothing [CRUD-35]', { first: -1 }, 'first'],
     ['a page behind no row', { after: ['x'] }, 'after'],

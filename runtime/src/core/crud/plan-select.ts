@@ -8,7 +8,12 @@
 import { ClusterError } from '../errors.ts';
 import { MsgpackWriter } from '../msgpack/encode.ts';
 import { fieldValue } from '../schema/field-types.ts';
-import { type IndexDefinition, type IndexPart, storedKey } from '../schema/space-definition.ts';
+import {
+  type IndexDefinition,
+  type IndexPart,
+  orderParts,
+  storedKey,
+} from '../schema/space-definition.ts';
 import { encodeTuple } from '../schema/tuple-bytes.ts';
 import type { Value } from '../schema/values.ts';
 import { BUCKET_ID } from '../sharding/sharding-metadata.ts';
@@ -16,7 +21,7 @@ import type { IteratorType } from '../storage/engine.ts';
 import { type BucketChoice, type BucketQuery, chooseBucket } from './choose-bucket.ts';
 import type { Condition, Operator } from './conditions.ts';
 import { bucketFieldOf, type CrudSpace, primaryOf } from './crud-space.ts';
-import { fieldNumbers, orderParts, withHelpers } from './fields.ts';
+import { fieldNumbers, withHelpers } from './fields.ts';
 import type { RowObject } from './flatten.ts';
 import type { RowOrder } from './merge-rows.ts';
 import { type ResolvedCondition, resolveConditions } from './resolve-conditions.ts';
@@ -54,10 +59,10 @@ export interface SelectPlan {
 
 export function planSelect(space: CrudSpace, query: SelectQuery, bucketCount: number): SelectPlan {
   const { definition } = space;
-  const conditions = resolveConditions(definition, query.conditions);
+  const isReversed = (query.first ?? 0) < 0;
+  const conditions = resolveConditions(definition, query.conditions, isReversed);
   const bucket = chooseBucket(space, query, conditions, bucketCount);
   const scan = chooseScan(space, conditions, bucket);
-  const isReversed = (query.first ?? 0) < 0;
   if (isReversed && query.after === undefined)
     throw refusal(
       'first',
@@ -65,7 +70,7 @@ export function planSelect(space: CrudSpace, query: SelectQuery, bucketCount: nu
     );
   const range = isReversed ? backwards(scan) : forwards(scan);
   const filtered = conditions.filter((one) => one !== scan.condition || range.isOpen);
-  const bound = bucket.isBound && scan.index.name !== BUCKET_ID ? [boundTo(space, bucket)] : [];
+  const bound = bucket.isBound ? [boundTo(space, bucket)] : [];
   const fields = withHelpers(fieldNumbers(definition, query.fields), scan.order);
   return {
     index: scan.index,
@@ -96,11 +101,18 @@ function chooseScan(
   bucket: BucketChoice,
 ): Scan {
   const primary = primaryOf(space);
-  const condition = conditions.find(({ index }) => index !== undefined);
+  // A hash has no order: it finds its own keys, and nothing else.
+  const condition = conditions.find(
+    (one) => one.index !== undefined && (one.index.type !== 'hash' || isKeyOf(one.index, one)),
+  );
   if (condition?.index !== undefined) {
     const { index, operator, operand, values: key } = condition;
     const reason = `the condition on "${operand}" goes along the index "${index.name}"`;
-    return { index, operator, key, condition, order: orderParts(index, primary), reason };
+    const scan = { index, order: orderParts(index, primary), reason };
+    if (isKeyOf(index, condition)) return { ...scan, operator, key, condition };
+    // All rows in the same order, of which the condition is a filter.
+    const direction = operator.startsWith('<') ? '<=' : '>=';
+    return { ...scan, operator: direction, key: [], condition: undefined };
   }
   const order = orderParts(primary, primary);
   const byBucket = space.definition.indexes.find(({ name }) => name === BUCKET_ID);
@@ -110,14 +122,21 @@ function chooseScan(
     const key = [bucket.bucketId];
     return { index: byBucket, operator: '=', key, condition: undefined, order, reason };
   }
-  if (primary.type === 'hash') {
-    throw refusal(
-      'conditions',
-      `The primary index of "${space.definition.name}" is a hash, which has no order: give a condition on a tree index.`,
-    );
+  const scan = { operator: '>=', key: [], condition: undefined } as const;
+  if (primary.type === 'hash' && byBucket !== undefined) {
+    const reason = 'no condition has an index, and the primary one no order: rows come by buckets';
+    return { ...scan, index: byBucket, order: orderParts(byBucket, primary), reason };
   }
   const reason = 'no condition has an index: all rows are looked at';
-  return { index: primary, operator: '>=', key: [], condition: undefined, order, reason };
+  return { ...scan, index: primary, order, reason };
+}
+
+/** Integers can be compared with 2.5, and what is never nil with nil, but no index has such a key. */
+function isKeyOf(index: IndexDefinition, { parts, values }: ResolvedCondition): boolean {
+  return parts.every(({ type }, at) => {
+    const part = index.parts[at];
+    return part?.type === type && (part.isNullable || values[at] !== null);
+  });
 }
 
 interface ScanRange {
@@ -161,9 +180,9 @@ function filterOf(
   iterator: IteratorType,
 ): readonly RowFilter[] {
   if (values.length === 0) return [];
-  const isAlong = parts.every(({ field, collation }, at) => {
+  const isAlong = parts.every(({ field, collation, path }, at) => {
     const part = index.parts[at];
-    return part?.field === field && part.collation === collation;
+    return part?.field === field && part.collation === collation && path === undefined;
   });
   const direction = isDownward(iterator) ? 'down' : 'up';
   return [{ operator, parts, values, along: isAlong ? direction : null }];

@@ -7,10 +7,11 @@
 import { decode } from '../msgpack/decode.ts';
 import { MsgpackWriter } from '../msgpack/encode.ts';
 import { skip } from '../msgpack/skip.ts';
-import { compareTexts } from '../schema/collations.ts';
 import type { IndexPart } from '../schema/space-definition.ts';
 import { encodeKey } from '../schema/tuple-bytes.ts';
-import type { Value } from '../schema/values.ts';
+import { compareValues, type Value } from '../schema/values.ts';
+import type { PathStep } from '../storage/field-path.ts';
+import { locateValue } from '../storage/locate-value.ts';
 import { kindOf } from '../storage/memory/kind-of.ts';
 import {
   compareRaw,
@@ -22,10 +23,15 @@ import {
 } from '../storage/memory/raw-values.ts';
 import type { Operator } from './conditions.ts';
 
+export interface ComparedPart extends IndexPart {
+  /** From the field to a value within it, which is what is compared. */
+  readonly path?: readonly PathStep[];
+}
+
 export interface RowFilter {
   readonly operator: Operator;
   /** One for each value. */
-  readonly parts: readonly IndexPart[];
+  readonly parts: readonly ComparedPart[];
   readonly values: readonly Value[];
   /** Rows come in the order of these parts, rising or falling: then those behind one may be out of the question. */
   readonly along: 'up' | 'down' | null;
@@ -38,7 +44,9 @@ export type Judgement = (typeof judgement)[keyof typeof judgement];
 export type RowJudge = (bytes: Uint8Array, at: number) => Judgement;
 
 export function rowJudge(filters: readonly RowFilter[]): RowJudge {
-  const judges = filters.map(judgeOf);
+  // Those that can end the scan are asked about every row.
+  const inOrder = filters.toSorted((a, b) => Number(a.along === null) - Number(b.along === null));
+  const judges = inOrder.map(judgeOf);
   if (judges.length === 0) return () => judgement.taken;
   return (bytes, at) => {
     for (const judge of judges) {
@@ -81,7 +89,7 @@ function isPassed(
 }
 
 function comparison(
-  parts: readonly IndexPart[],
+  parts: readonly ComparedPart[],
   values: readonly Value[],
 ): (bytes: Uint8Array, at: number) => number {
   const writer = new MsgpackWriter();
@@ -103,20 +111,20 @@ function comparison(
 }
 
 function partComparison(
-  part: IndexPart,
+  part: ComparedPart,
   probe: Uint8Array,
   probeAt: number,
 ): (bytes: Uint8Array, at: number) => number {
-  const { field, collation = 'binary' } = part;
-  const kind: Kind = part.type === 'any' ? kinds.scalar : kindOf(part);
+  const { field, collation, type, path = [] } = part;
+  const kind: Kind = kindOf({ ...part, type: type === 'any' ? 'scalar' : type });
   const isProbeNil = isNil(probe, probeAt);
-  const text = kind === kinds.collated && !isProbeNil ? (decode(probe, probeAt) as string) : '';
+  const value = kind === kinds.collated ? decode(probe, probeAt) : null;
   return (bytes, at) => {
-    const position = locateField(bytes, at, field);
+    const position = locateValue(bytes, locateField(bytes, at, field), path);
     if (isProbeNil || isNil(bytes, position)) {
       return Number(isProbeNil) - Number(isNil(bytes, position));
     }
     if (kind !== kinds.collated) return compareRaw(kind, bytes, position, probe, probeAt);
-    return compareTexts(decode(bytes, position) as string, text, collation);
+    return compareValues(decode(bytes, position), value, collation);
   };
 }

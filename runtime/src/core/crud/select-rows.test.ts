@@ -3,7 +3,9 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { decode } from '../msgpack/decode.ts';
+import type { Collation } from '../schema/collations.ts';
 import { decimal } from '../schema/decimal.ts';
+import type { IndexOptions } from '../schema/space-definition.ts';
 import { compareValues, type Tuple, type Value } from '../schema/values.ts';
 import { DEFAULT_SHARDING_FUNCTION } from '../sharding/sharding-functions.ts';
 import { MemoryEngine } from '../storage/memory/memory-engine.ts';
@@ -20,15 +22,22 @@ function people(): MemoryEngine {
   const transaction = engine.begin();
   transaction.createSpace('people', {
     format: [
-      { name: 'id', type: 'unsigned' },
+      { name: 'id', type: 'string' },
       { name: 'bucket_id', type: 'unsigned' },
       { name: 'name', type: 'string', isNullable: true, collation: 'unicode_ci' },
       { name: 'age', type: 'number', isNullable: true },
+      { name: 'rank', type: 'unsigned', isNullable: true },
     ],
   });
-  transaction.createIndex('people', { name: 'pk', parts: ['id'] });
-  transaction.createIndex('people', { name: 'bucket_id', parts: ['bucket_id'], unique: false });
-  transaction.createIndex('people', { name: 'who', parts: ['name', 'age'], unique: false });
+  const indexes: readonly IndexOptions[] = [
+    { name: 'pk', parts: ['id'] },
+    { name: 'bucket_id', parts: ['bucket_id'], unique: false },
+    { name: 'letters', parts: [{ field: 'id', collation: 'unicode_ci' }], unique: false },
+    { name: 'who', parts: ['name', 'age'], unique: false },
+    { name: 'known_age', parts: [{ field: 'age', excludeNull: true }], unique: false },
+    { name: 'place', parts: ['rank'], unique: false },
+  ];
+  for (const index of indexes) transaction.createIndex('people', index);
   transaction.commit();
   return engine;
 }
@@ -70,18 +79,36 @@ function selectThrough(
   return plan.isReversed ? rows.toReversed() : rows;
 }
 
-/** Fields by which rows are sorted where a condition names this. */
-const orders: Readonly<Record<string, readonly number[]>> = {
-  ...{ id: [0], pk: [0], bucket_id: [1, 0], name: [2, 3, 0], who: [2, 3, 0] },
-};
-const fieldsOf: Readonly<Record<string, readonly number[]>> = {
-  ...{ id: [0], pk: [0], bucket_id: [1], name: [2], who: [2, 3], age: [3] },
+type Column = readonly [field: number, collation?: Collation];
+
+const id: Column = [0];
+const bucketId: Column = [1];
+const name: Column = [2, 'unicode_ci'];
+const age: Column = [3];
+const rank: Column = [4];
+const letters: Column = [0, 'unicode_ci'];
+
+/** What a condition compares, and by what rows are sorted where it names an index. */
+const operands: Readonly<Record<string, { of: readonly Column[]; order: readonly Column[] }>> = {
+  id: { of: [id], order: [id] },
+  pk: { of: [id], order: [id] },
+  letters: { of: [letters], order: [letters, id] },
+  bucket_id: { of: [bucketId], order: [bucketId, id] },
+  name: { of: [name], order: [name, age, id] },
+  who: { of: [name, age], order: [name, age, id] },
+  age: { of: [age], order: [age, id] },
+  rank: { of: [rank], order: [rank, id] },
 };
 
-function compareFields(fields: readonly number[], row: Tuple, values: readonly Value[]): number {
+/** Ages that are not known are not in the index. */
+function hasIndex({ operator, operand, values }: Condition): boolean {
+  return operand !== 'age' || (!operator.startsWith('<') && values[0] !== null);
+}
+
+function compareColumns(columns: readonly Column[], row: Tuple, values: readonly Value[]): number {
   for (const [at, value] of values.entries()) {
-    const field = fields[at] ?? 0;
-    const side = compareValues(row[field] ?? null, value, field === 2 ? 'unicode_ci' : undefined);
+    const [field, collation] = columns[at] ?? id;
+    const side = compareValues(row[field] ?? null, value, collation);
     if (side !== 0) return side;
   }
   return 0;
@@ -96,37 +123,42 @@ const fits: Readonly<Record<Operator, (side: number) => boolean>> = {
 };
 
 function selectDumb(rows: readonly Tuple[], conditions: readonly Condition[]): readonly Tuple[] {
-  const leading = conditions.find(({ operand }) => orders[operand] !== undefined);
-  const order = orders[leading?.operand ?? 'id'] ?? [];
+  const leading = conditions.find(hasIndex);
+  const order = operands[leading?.operand ?? 'id']?.order ?? [];
   const sorted = rows
     .filter((row) =>
       conditions.every(({ operator, operand, values }) =>
-        fits[operator](compareFields(fieldsOf[operand] ?? [], row, values as Tuple)),
+        fits[operator](compareColumns(operands[operand]?.of ?? [], row, values as Tuple)),
       ),
     )
     .toSorted((a, b) =>
-      compareFields(
+      compareColumns(
         order,
         a,
-        order.map((field) => b[field] ?? null),
+        order.map(([field]) => b[field] ?? null),
       ),
     );
   return leading?.operator.startsWith('<') === true ? sorted.toReversed() : sorted;
 }
 
-const id = fc.integer({ min: 1, max: 30 });
-const name = fc.constantFrom(null, 'ann', 'Ann', 'bob', 'Bób', 'eve');
-const age = fc.constantFrom<Value>(null, -1, 2, 2.5, decimal('2.50'), 3, 2n ** 60n);
-const bucketId = fc.integer({ min: 1, max: BUCKET_COUNT });
-const row = fc.tuple(id, bucketId, name, age);
+const anyId = fc
+  .tuple(fc.constantFrom('a', 'A', 'b', 'B'), fc.constantFrom('', 'x', 'X', 'y', 'Y', 'é'))
+  .map((parts) => parts.join(''));
+const anyName = fc.constantFrom(null, 'ann', 'Ann', 'bob', 'Bób', 'eve');
+const anyAge = fc.constantFrom<Value>(null, -1, 2, 2.5, decimal('2.50'), 3, 2n ** 60n);
+const anyBucket = fc.integer({ min: 1, max: BUCKET_COUNT });
+const row = fc.tuple(anyId, anyBucket, anyName, anyAge, fc.constantFrom(null, 0, 1, 2, 3));
+const givenId = fc.tuple(fc.option(anyId));
 const rows = fc.uniqueArray(row, { selector: ([key]) => key, maxLength: 25 });
 const value: Readonly<Record<string, fc.Arbitrary<readonly Value[]>>> = {
-  id: fc.tuple(id),
-  pk: fc.tuple(id),
-  bucket_id: fc.tuple(bucketId),
-  name: fc.tuple(name),
-  who: fc.oneof(fc.tuple(name), fc.tuple(name, age)),
-  age: fc.tuple(age),
+  id: givenId,
+  pk: givenId,
+  letters: givenId,
+  bucket_id: fc.tuple(anyBucket),
+  name: fc.tuple(anyName),
+  who: fc.oneof(fc.tuple(anyName), fc.tuple(anyName, anyAge)),
+  age: fc.tuple(anyAge),
+  rank: fc.tuple(fc.constantFrom<Value>(null, -1, 0, 1, 1.5, decimal('2.0'), 3, 4)),
 };
 const condition = fc.constantFrom(...Object.keys(value)).chain((operand) =>
   fc.record({
@@ -182,5 +214,23 @@ describe('rows of several replica sets', () => {
         assert.deepEqual(page(-size), found.slice(Math.max(0, at - size), at));
       }),
     );
+  });
+
+  it('are looked at as far as their range goes, whatever condition stands before its end', () => {
+    const stored = Array.from({ length: 10 }, (_, at) => [`${at}`, 1, null, 5, at]);
+    fill(stored);
+    const range = { operand: 'rank', values: [3] };
+    const asked: readonly Condition[] = [
+      { operator: '<', operand: 'age', values: [5] },
+      { operator: '>=', ...range },
+      { operator: '<=', ...range },
+    ];
+    const plan = planSelect(space, { ...query, conditions: asked }, BUCKET_COUNT);
+    const limits = { after: undefined, rowsMax: 10, bytesMax: 50 };
+    const scan = new RowScan({ ...plan, ...limits, space: definition });
+    const reader = (engines[1] as MemoryEngine).begin();
+    scan.step(reader, 10);
+    reader.rollback();
+    assert.deepEqual([plan.index.name, scan.seen], ['place', 2]);
   });
 });

@@ -4,7 +4,10 @@ import fc from 'fast-check';
 import { decimal } from '../schema/decimal.ts';
 import type { SpaceDefinition } from '../schema/space-definition.ts';
 import type { Value } from '../schema/values.ts';
-import { DEFAULT_SHARDING_FUNCTION } from '../sharding/sharding-functions.ts';
+import {
+  DEFAULT_SHARDING_FUNCTION,
+  shardingFunctionNames,
+} from '../sharding/sharding-functions.ts';
 import { ReferenceEngine } from '../storage/reference-engine.ts';
 import type { CrudSpace } from './crud-space.ts';
 import { bucketOfKey, placeKey, placeTuple } from './sharding-key.ts';
@@ -22,6 +25,7 @@ function space(
       { name: 'id', type: 'number' },
       { name: 'bucket_id', type: 'unsigned' },
       { name: 'name', type: 'string' },
+      { name: 'code', type: 'uuid', isNullable: true },
     ],
   });
   transaction.createIndex('goods', { name: 'pk', parts: primary });
@@ -39,11 +43,31 @@ describe('placeTuple', () => {
     assert.deepEqual(placeTuple(plain, [1], { bucketCount }), { tuple: [1, 477], bucketId: 477 });
   });
 
-  it('takes the bucket that the row or the caller names', () => {
+  it('takes the bucket that the caller names', () => {
     const own = { tuple: [1, 5], bucketId: 5 };
-    assert.deepEqual(placeTuple(plain, [1, 5], { bucketCount }), own);
     assert.deepEqual(placeTuple(plain, [1, null], { bucketCount, bucketId: 5 }), own);
     assert.deepEqual(placeTuple(plain, [1, 5], { bucketCount, bucketId: 5 }), own);
+  });
+
+  it('takes the bucket that the row has if it follows from its key', () => {
+    const own = { tuple: [1, 477], bucketId: 477 };
+    assert.deepEqual(placeTuple(plain, [1, 477], { bucketCount }), own);
+    // As a row that was read, and gets another key.
+    assert.throws(() => placeTuple(plain, [2, 477], { bucketCount }), {
+      code: 'REQUEST_INVALID',
+      field: 'bucket_id',
+      details: { class: 'BucketIDError' },
+    });
+    // There it is part of the key by which the row is asked for.
+    assert.equal(placeTuple(space(['bucket_id', 'id']), [5, 9], { bucketCount }).bucketId, 9);
+  });
+
+  it('refuses nil where the bucket is decided, though a sequence would give a value', () => {
+    const refused = { code: 'TUPLE_INVALID', field: 'id' };
+    assert.throws(() => placeTuple(plain, [null, null, 'x'], { bucketCount }), refused);
+    assert.throws(() => placeTuple(plain, [null, 7, 'x'], { bucketCount }), refused);
+    assert.equal(placeTuple(plain, [null], { bucketCount, bucketId: 7 }).bucketId, 7);
+    assert.ok(placeTuple(space(['id'], ['code']), [1], { bucketCount }).bucketId > 0);
   });
 
   it('goes by a sharding key of its own', () => {
@@ -86,9 +110,29 @@ describe('placeKey', () => {
     assert.equal(placeKey(space(['id'], ['name']), [1], { bucketCount, bucketId: 9 }).bucketId, 9);
   });
 
+  for (const key of [[], [1], [1, 'B', 2]]) {
+    it(`refuses ${JSON.stringify(key)}, which is not the whole primary key`, () => {
+      assert.throws(() => placeKey(space(['id', 'name']), key, { bucketCount }), {
+        code: 'TUPLE_INVALID',
+        field: 'key',
+      });
+    });
+  }
+
   it('fills in a bucket that begins the key [CRUD-53]', () => {
     const placed = placeKey(space(['bucket_id', 'id']), [null, 5], { bucketCount });
     assert.deepEqual(placed, { key: [1560, 5], bucketId: 1560 });
+  });
+
+  it('takes the bucket that the key has', () => {
+    const placed = { key: [1560, 5], bucketId: 1560 };
+    assert.deepEqual(placeKey(space(['bucket_id', 'id']), [1560, 5], { bucketCount }), placed);
+    const last = placeKey(space(['id', 'bucket_id']), [5, 1560], { bucketCount });
+    assert.equal(last.bucketId, 1560);
+    assert.throws(
+      () => placeKey(space(['bucket_id', 'id']), [1560, 5], { bucketCount, bucketId: 7 }),
+      { field: 'bucket_id', details: { class: 'BucketIDError' } },
+    );
   });
 });
 
@@ -109,5 +153,29 @@ describe('bucketOfKey', () => {
     assert.equal(bucket(2 ** 60), bucket(2n ** 60n));
     assert.equal(bucket(decimal('1.50')), bucket(1.5));
     assert.equal(bucket(decimal('0.10')), bucket(decimal('0.1')));
+  });
+
+  it('does so beyond 2^53, and keeps others apart', () => {
+    const text = '12345678901234567890';
+    assert.equal(bucket(decimal(`${text}.0`)), bucket(decimal(text)));
+    assert.equal(bucket(BigInt(text)), bucket(decimal(text)));
+    assert.notEqual(bucket(decimal(text)), bucket(decimal(text.slice(0, -1))));
+    const byBytes = space(['id'], ['id'], 'vshard.router.bucket_id_mpcrc32');
+    const wide = 2 ** 70;
+    assert.equal(
+      bucketOfKey(byBytes, [wide], bucketCount),
+      bucketOfKey(byBytes, [decimal(`${BigInt(wide)}.0`)], bucketCount),
+    );
+  });
+
+  it('is that of a UUID in small letters, as it is stored', () => {
+    const code = '5f0a4a30-0000-4000-8000-00000000000f';
+    for (const func of shardingFunctionNames) {
+      const byCode = space(['id'], ['code'], func);
+      assert.equal(
+        bucketOfKey(byCode, [code.toUpperCase()], bucketCount),
+        bucketOfKey(byCode, [code], bucketCount),
+      );
+    }
   });
 });

@@ -5,6 +5,7 @@
  * with zeros behind it. So parts are brought to one form before they are hashed.
  */
 import { ClusterError } from '../errors.ts';
+import { errorNumber } from '../iproto/error-numbers.ts';
 import { Extension, extensionType, writeUuid } from '../msgpack/extension.ts';
 import { DateTime } from '../schema/datetime.ts';
 import { Decimal } from '../schema/decimal.ts';
@@ -19,35 +20,80 @@ export interface BucketOptions {
   readonly bucketId?: unknown;
 }
 
-/** The tuple with its bucket in its place, and that bucket. */
+/** The tuple with its bucket in its place, and that bucket: where the row will be looked for, unless the caller names it. */
 export function placeTuple(
   space: CrudSpace,
   tuple: readonly Value[],
-  { bucketCount, bucketId }: BucketOptions,
+  options: BucketOptions,
 ): { readonly tuple: readonly Value[]; readonly bucketId: number } {
   const field = bucketFieldOf(space);
-  const own = givenBucket(tuple[field] ?? undefined, bucketCount, 'the row');
-  const wanted = givenBucket(bucketId, bucketCount, 'the options');
-  if (own !== undefined && wanted !== undefined && own !== wanted)
-    throw bucketRefusal(`The row has bucket ${own}, and the options ask for bucket ${wanted}.`);
-  if (own !== undefined) return { tuple, bucketId: own };
-  const key = shardingFieldsOf(space).map((number) => tuple[number] ?? null);
-  const placed = wanted ?? bucketOfKey(space, key, bucketCount);
-  return { tuple: withField(tuple, field, placed), bucketId: placed };
+  const named = namedBucket('row', tuple[field], options);
+  const isInKey = primaryOf(space).parts.some((part) => part.field === field);
+  const isFree = options.bucketId !== undefined || isInKey;
+  const bucketId =
+    isFree && named !== undefined
+      ? named
+      : bucketOfKey(space, shardingKeyOf(space, tuple), options.bucketCount);
+  if (named === undefined || named === bucketId)
+    return { tuple: withField(tuple, field, bucketId), bucketId };
+  throw bucketRefusal(
+    `The row has bucket ${named}, and by its sharding key it would be looked for in ${bucketId}: ` +
+      'leave its bucket nil, or give bucket_id in the options.',
+  );
 }
 
-/** The bucket of a row by its primary key, in which a bucket that was left out is filled in. */
+function shardingKeyOf(space: CrudSpace, tuple: readonly Value[]): readonly Value[] {
+  const { name: spaceName, format } = space.definition;
+  const bucketField = bucketFieldOf(space);
+  return shardingFieldsOf(space).map((number) => {
+    if (number === bucketField) return null;
+    const value = tuple[number] ?? null;
+    const { name, type, isNullable } = format[number] ?? {};
+    if (value !== null || isNullable === true || type === 'any') return value;
+    throw new ClusterError('TUPLE_INVALID', {
+      field: name ?? `[${number}]`,
+      message:
+        `Field "${name}" of "${spaceName}" must not be nil: it decides the bucket of the row, ` +
+        'before a sequence could give it a value.',
+    });
+  });
+}
+
+/** The bucket of a row by its primary key; where that has the bucket itself, it is taken from there, or filled in. */
 export function placeKey(
   space: CrudSpace,
   key: readonly Value[],
-  { bucketCount, bucketId }: BucketOptions,
+  options: BucketOptions,
 ): { readonly key: readonly Value[]; readonly bucketId: number } {
-  const placed =
-    givenBucket(bucketId, bucketCount, 'the options') ??
-    bucketOfKey(space, shardingKeyIn(space, key), bucketCount);
-  const isFirst = primaryOf(space).parts[0]?.field === bucketFieldOf(space);
-  const isOpen = isFirst && key.length > 0 && key[0] === null;
-  return { key: isOpen ? withField(key, 0, placed) : key, bucketId: placed };
+  const bucketField = bucketFieldOf(space);
+  const { parts } = primaryOf(space);
+  if (key.length !== parts.length) throw notExact(space, key.length);
+  const place = parts.findIndex(({ field }) => field === bucketField);
+  const bucketId =
+    namedBucket('key', key[place], options) ??
+    bucketOfKey(space, shardingKeyIn(space, key), options.bucketCount);
+  return { key: place in key ? withField(key, place, bucketId) : key, bucketId };
+}
+
+function notExact(space: CrudSpace, given: number): ClusterError {
+  const wanted = primaryOf(space).parts.length;
+  return new ClusterError('TUPLE_INVALID', {
+    field: 'key',
+    message: `A key of "${space.definition.name}" has ${wanted} parts, not ${given}.`,
+    protocolNumber: errorNumber.EXACT_MATCH,
+  });
+}
+
+/** Undefined where neither the row or key says it, nor the options do. */
+function namedBucket(
+  what: 'row' | 'key',
+  value: Value | undefined,
+  { bucketCount, bucketId }: BucketOptions,
+): number | undefined {
+  const own = givenBucket(value ?? undefined, bucketCount, `the ${what}`);
+  const wanted = givenBucket(bucketId, bucketCount, 'the options');
+  if (own === undefined || wanted === undefined || own === wanted) return own ?? wanted;
+  throw bucketRefusal(`The ${what} has bucket ${own}, and the options ask for bucket ${wanted}.`);
 }
 
 /** Numbers of the fields that decide the bucket. */
@@ -63,14 +109,24 @@ export function shardingFieldsOf({ definition, sharding }: CrudSpace): readonly 
   });
 }
 
+/** Fields that no update may change, or the row would not be found: its bucket, and what decides it. */
+export function fixedFieldsOf(space: CrudSpace): readonly number[] {
+  return [bucketFieldOf(space), ...shardingFieldsOf(space)];
+}
+
+/** Does the primary key have all that decides the bucket? */
+export function isFoundByKey(space: CrudSpace): boolean {
+  const { parts } = primaryOf(space);
+  return shardingFieldsOf(space).every((field) => parts.some((part) => part.field === field));
+}
+
 export function bucketOfKey(space: CrudSpace, key: readonly Value[], bucketCount: number): number {
   const { func } = space.sharding;
   const fields = shardingFieldsOf(space);
   const parts = key.map((value, at) => {
     const isUuid = space.definition.format[fields[at] ?? 0]?.type === 'uuid';
-    return isUuid && typeof value === 'string' && func !== DEFAULT_SHARDING_FUNCTION
-      ? uuidExtension(value)
-      : shardKeyPart(value);
+    if (!isUuid || typeof value !== 'string') return shardKeyPart(value);
+    return func === DEFAULT_SHARDING_FUNCTION ? value.toLowerCase() : uuidExtension(value);
   });
   return shardingFunction(func)(parts, bucketCount);
 }
@@ -127,7 +183,9 @@ function shardKeyPart(value: Value): ShardKeyPart {
 function decimalPart(value: Decimal): ShardKeyPart {
   const nearest = value.toNumber();
   if (value.compare(nearest) === 0) return shardKeyPart(nearest);
-  return value.toString().replace(/\.?0+$/, '');
+  const [whole = '', fraction = ''] = value.toString().split('.');
+  const digits = fraction.replace(/0+$/, '');
+  return digits === '' ? BigInt(whole) : `${whole}.${digits}`;
 }
 
 function uuidExtension(text: string): Extension {

@@ -5,9 +5,9 @@
  */
 import { z } from 'zod';
 import type { ErrorCode } from '../errors.ts';
-import type { IndexPart } from '../schema/space-definition.ts';
 import { operators } from './conditions.ts';
 import type { CrudSpace } from './crud-space.ts';
+import type { ComparedPart } from './row-filters.ts';
 
 const bytesSchema = z.custom<Uint8Array>((value) => value instanceof Uint8Array, 'must be bytes');
 const fieldsSchema = z.array(z.int().min(0)).readonly().nullable();
@@ -55,7 +55,7 @@ export type WriteManyRequest = z.infer<typeof writeManyRequestSchema>;
 
 const filterSchema = z.strictObject({
   operator: z.enum(operators),
-  parts: z.array(z.custom<IndexPart>((value) => typeof value === 'object' && value !== null)),
+  parts: z.array(z.custom<ComparedPart>((value) => typeof value === 'object' && value !== null)),
   values: bytesSchema,
   along: z.enum(['up', 'down']).nullable(),
 });
@@ -81,7 +81,11 @@ export const selectRequestSchema = z.strictObject({
 });
 export type SelectRequest = z.infer<typeof selectRequestSchema>;
 
-export const countRequestSchema = z.strictObject({ ...common, ...scan });
+export const countRequestSchema = z.strictObject({
+  ...{ ...common, ...scan },
+  /** It gives up then. */
+  patienceMs: z.number().min(0).optional(),
+});
 export type CountRequest = z.infer<typeof countRequestSchema>;
 
 export const borderRequestSchema = z.strictObject({
@@ -93,6 +97,7 @@ export const borderRequestSchema = z.strictObject({
 export type BorderRequest = z.infer<typeof borderRequestSchema>;
 
 export const spaceRequestSchema = z.strictObject({ space: z.string() });
+export type SpaceRequest = z.infer<typeof spaceRequestSchema>;
 
 /** Nothing was done, and another try may succeed. */
 export interface Refused {
@@ -132,6 +137,8 @@ export interface CountResult {
   readonly seen: number;
   /** It has stopped at `seenMax`. */
   readonly isCut: boolean;
+  /** Its time was up before. */
+  readonly isLate?: boolean;
 }
 
 /** Why a row of many was not written: `failed` by itself, or left out or taken back because of another one. */

@@ -17,7 +17,7 @@ const ORDER = {
   sharding_func: 'bucket_id_mpcrc32',
   format: [ID, { name: 'bucket_id', type: 'unsigned' }, { name: 'customer', type: 'string' }],
   indexes: [
-    { ...PRIMARY, sequence: 'ids' },
+    { name: 'pk', parts: ['id', 'bucket_id'], sequence: 'ids' },
     { name: 'bucket_id', unique: false, parts: ['bucket_id'] },
   ],
 };
@@ -234,7 +234,12 @@ const arbitrarySpace = fc
       is_sync: isSync,
       ...(isSharded ? { sharding_key: ['f0'], sharding_func: func } : {}),
       indexes: [
-        { ...PRIMARY, type: isHash ? 'HASH' : 'TREE', ...(hasSequence ? { sequence: 'ids' } : {}) },
+        {
+          name: 'pk',
+          parts: isSharded && hasSequence ? ['id', 'bucket_id'] : ['id'],
+          type: isHash ? 'HASH' : 'TREE',
+          ...(hasSequence ? { sequence: 'ids' } : {}),
+        },
         ...(isSharded ? [{ name: 'bucket_id', unique: false, parts: ['bucket_id'] }] : []),
         ...indexes.map((index, position) => ({
           name: `i${position}`,

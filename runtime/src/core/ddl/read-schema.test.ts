@@ -217,12 +217,12 @@ describe('a schema', () => {
     [
       'a key without a field for buckets',
       { ...PLAIN, sharding_key: ['customer_id'] },
-      '.format: a space with a "sharding_key" needs a field "bucket_id" of type unsigned, not nullable',
+      '.format: a sharded space needs a field "bucket_id" of type unsigned, not nullable',
     ],
     [
       'a key without an index for buckets',
       { ...CUSTOMER, indexes: [PRIMARY] },
-      '.indexes: a space with a "sharding_key" needs an index "bucket_id" over the field "bucket_id" alone, with "unique: false"',
+      '.indexes: a sharded space needs an index "bucket_id" over the field "bucket_id" alone, with "unique: false"',
     ],
     [
       'a key of a field that is not there',
@@ -233,6 +233,20 @@ describe('a schema', () => {
       'a key of a map',
       { ...CUSTOMER, format: [ID, BUCKET, { ...NAME, type: 'map' }], sharding_key: ['fullname'] },
       '.sharding_key[0]: field "fullname" is of type map, which has no single value',
+    ],
+    [
+      'a key whose texts the primary index takes for equal',
+      {
+        ...CUSTOMER,
+        format: [{ ...ID, type: 'string', collation: 'unicode_ci' }, BUCKET, NAME],
+        indexes: [{ name: 'customer_id', parts: ['customer_id'] }, BUCKETS],
+      },
+      '.indexes[0]: "customer_id" decides the bucket by its bytes: it needs the collation "none" here',
+    ],
+    [
+      'keys that each replica set counts for itself',
+      { ...CUSTOMER, indexes: [{ ...PRIMARY, sequence: 'ids' }, BUCKETS] },
+      '.indexes[0].sequence: each replica set counts by itself: add "bucket_id" to the parts, so that rows of several can be together',
     ],
     [
       'a key with a field twice',

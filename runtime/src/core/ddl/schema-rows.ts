@@ -1,5 +1,6 @@
 /** The schema of an engine: read in one step, and completed in one transaction. */
 
+import { isOwnSpace } from '../schema/own-spaces.ts';
 import type { SpaceDefinition } from '../schema/space-definition.ts';
 import type { Tuple } from '../schema/values.ts';
 import { DEFAULT_SHARDING_FUNCTION, shardingFunctionName } from '../sharding/sharding-functions.ts';
@@ -15,7 +16,7 @@ import type { Sharding } from './sharding.ts';
 
 /** Of the application: spaces whose names begin with "_" are the runtime's. */
 export function readExisting(reader: Reader): ExistingSchema {
-  const spaces = reader.spaces().filter(({ name }) => !name.startsWith('_'));
+  const spaces = reader.spaces().filter(({ name }) => !isOwnSpace(name));
   return {
     spaces: spaces.map((definition) => ({
       definition,

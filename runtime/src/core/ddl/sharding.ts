@@ -39,6 +39,7 @@ export function shardingOf(
     if (key.indexOf(name) !== position) throw invalidSchema(keyPlace, `"${name}" is there twice`);
     requireKeyField(keyPlace, name, space.format);
   }
+  requireOwnBucket(place, space, key);
   return { key, func: functionOf(place, func) };
 }
 
@@ -59,20 +60,47 @@ function requireKeyField(place: string, name: string, format: readonly FieldForm
   throw invalidSchema(place, `field "${name}" is of type ${field.type}, which has no single value`);
 }
 
-function requireBuckets(place: string, space: SpaceDefinition): void {
+/**
+ * What the primary index takes for equal must have one bucket: else two such rows come, on two replica sets, and those
+ * buckets can never be together.
+ */
+export function requireOwnBucket(
+  place: string,
+  { format, indexes: [primary] }: SpaceDefinition,
+  key: readonly string[],
+): void {
+  const parts = (primary?.parts ?? []).map(({ field, collation }) => ({
+    name: format[field]?.name ?? '',
+    collation,
+  }));
+  const loose = parts.find(({ name, collation }) => collation !== undefined && key.includes(name));
+  if (loose !== undefined) {
+    throw invalidSchema(
+      `${place}.indexes[0]`,
+      `"${loose.name}" decides the bucket by its bytes: it needs the collation "none" here`,
+    );
+  }
+  if (primary?.sequence === undefined || parts.some(({ name }) => name === BUCKET_ID)) return;
+  throw invalidSchema(
+    `${place}.indexes[0].sequence`,
+    `each replica set counts by itself: add "${BUCKET_ID}" to the parts, so that rows of several can be together`,
+  );
+}
+
+export function requireBuckets(place: string, space: SpaceDefinition): void {
   const field = space.format.findIndex(({ name }) => name === BUCKET_ID);
   const format = space.format[field];
   if (format?.type !== 'unsigned' || format.isNullable) {
     throw invalidSchema(
       `${place}.format`,
-      `a space with a "sharding_key" needs a field "${BUCKET_ID}" of type unsigned, not nullable`,
+      `a sharded space needs a field "${BUCKET_ID}" of type unsigned, not nullable`,
     );
   }
   const index = space.indexes.find(({ name }) => name === BUCKET_ID);
   if (isSharded(space) && index?.parts[0]?.field === field) return;
   throw invalidSchema(
     `${place}.indexes`,
-    `a space with a "sharding_key" needs an index "${BUCKET_ID}" over the field "${BUCKET_ID}" alone, with "unique: false"`,
+    `a sharded space needs an index "${BUCKET_ID}" over the field "${BUCKET_ID}" alone, with "unique: false"`,
   );
 }
 

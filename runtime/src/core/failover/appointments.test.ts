@@ -171,10 +171,32 @@ const table: readonly [string, ReplicaSetSnapshot, string][] = [
       round: round(4, {
         a: report(4, [3, 4], { logIncarnation: 2 }),
         b: report(4, [3, 5], { logIncarnation: 2 }),
-        c: report(4, [3, 9]),
+        c: report(4, [2, 9]),
       }),
     }),
     'term 4: b2 (all-seats-lost)',
+  ],
+  [
+    'takes the log of one that had fallen behind, when what is left to the seats is shorter',
+    expired({
+      appointment: appointed(3, A, [A]),
+      round: round(4, {
+        a: report(4, [3, 4], { logIncarnation: 2 }),
+        b: report(4, [3, 9]),
+      }),
+    }),
+    'term 4: b1 (all-seats-lost)',
+  ],
+  [
+    'waits for what is left to the seats, whoever else has promised',
+    expired({
+      appointment: appointed(3, A, [A, B]),
+      round: round(4, {
+        a: report(4, [3, 4], { logIncarnation: 2 }),
+        c: report(4, [3, 9]),
+      }),
+    }),
+    'no-healthy-candidates',
   ],
   [
     'does not wait for the seat of an expelled instance',

@@ -63,6 +63,11 @@ export type AppointReason =
   /** Rows that only these had were given up when they were expelled, so nothing is lost by this appointment. */
   | 'all-seats-expelled';
 
+/** Whoever is in sync and present may lead, whatever the config says; the others rely on who the members are. */
+export function reliesOnMembers(reason: AppointReason): boolean {
+  return !['new-leader-selected', 'asked-for', 'higher-term-promised'].includes(reason);
+}
+
 export type Decision = { readonly replicaSetUuid: string } & (
   | { readonly kind: 'keep'; readonly reason: KeepReason }
   /** Ask every instance of the set to promise this term, then plan again. */
@@ -195,7 +200,8 @@ function fromSeats(
   const former = members.filter((uuid) => inSync.some((seat) => seat.uuid === uuid));
   const asked = former.length > 0 ? former : members;
   if (asked.some((uuid) => !promised.has(uuid))) return undefined;
-  const seats = asked.flatMap((uuid) => seatOf(uuid, promised) ?? []);
+  // One that had fallen behind may have more now than what is left to those that were in sync.
+  const seats = members.flatMap((uuid) => seatOf(uuid, promised) ?? []);
   const leader = longestLog(set, seats, promised);
   return (
     leader && appoint(set, [leader], former.length > 0 ? 'all-seats-lost' : 'all-seats-expelled')

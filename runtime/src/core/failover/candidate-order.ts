@@ -18,6 +18,7 @@ import type { Health } from './instance-health.ts';
 
 /** What an instance has for and against it, apart from its log and its priority. */
 export interface Standing {
+  /** Or not ready yet. */
   readonly isUnhealthy: boolean;
   /** Lower is better. */
   readonly place: number;
@@ -52,9 +53,10 @@ export function standings(
     return member.zone === undefined ? 0 : -count;
   };
   return new Map(
-    members.map((member) => [
-      member.uuid,
-      { isUnhealthy: healthOf(member.uuid).kind === 'unhealthy', place: rank(member) },
-    ]),
+    members.map((member) => {
+      const { kind } = healthOf(member.uuid);
+      const isUnhealthy = kind === 'unhealthy' || kind === 'configuring';
+      return [member.uuid, { isUnhealthy, place: rank(member) }];
+    }),
   );
 }

@@ -3,51 +3,45 @@ import { describe, it } from 'node:test';
 import type { InstanceStateName } from '../../contract/instance-status.ts';
 import { type HealthRecord, judgeHealth, recordHealth } from './instance-health.ts';
 
-const TIMEOUT = 2000;
-
-/** What was said, one second after the other. */
+/** What was said, one after the other. */
 function heard(...states: readonly InstanceStateName[]): HealthRecord | undefined {
   let record: HealthRecord | undefined;
-  for (const [second, state] of states.entries()) {
+  for (const state of states) {
     const error = state.endsWith('Error') ? 'no' : null;
-    record = recordHealth(record, { state, error, configVersion: 4 }, 1000 * second);
+    record = recordHealth(record, { state, error, configVersion: 4 });
   }
   return record;
 }
 
-const table: readonly [string, HealthRecord | undefined, number, unknown][] = [
-  ['is healthy with configured roles', heard('RolesConfigured'), 9000, 'healthy'],
-  ['is unknown without a word', undefined, 9000, 'unknown'],
+const table: readonly [string, HealthRecord | undefined, unknown][] = [
+  ['is healthy with configured roles', heard('RolesConfigured'), 'healthy'],
+  ['is unknown without a word', undefined, 'unknown'],
+  ['is unhealthy with an error', heard('RolesConfigured', 'OperationError'), 'unhealthy'],
+  ['is unhealthy when it could not boot', heard('BootError'), 'unhealthy'],
   [
-    'is unhealthy with an error, at once',
-    heard('RolesConfigured', 'OperationError'),
-    1000,
-    'unhealthy',
+    'is not unhealthy while it configures its roles',
+    heard('RolesConfigured', 'ConfiguringRoles'),
+    'configuring',
   ],
-  ['is unhealthy when it could not boot', heard('BootError'), 0, 'unhealthy'],
-  ['is unknown while it configures its roles', heard('ConfiguringRoles'), 2000, 'unknown'],
-  ['is unhealthy when that takes too long', heard('ConfiguringRoles'), 2001, 'unhealthy'],
   [
-    'counts from the first word that they are not configured',
-    heard('RolesConfigured', 'ConfiguringRoles', 'ReloadingRoles', 'ConfiguringRoles'),
-    3001,
+    'stays unhealthy while it tries again',
+    heard('OperationError', 'ConfiguringRoles', 'ConfiguringRoles'),
     'unhealthy',
   ],
   [
-    'counts anew after they were configured',
-    heard('ConfiguringRoles', 'RolesConfigured', 'ConfiguringRoles'),
-    3001,
-    'unknown',
+    'is healthy once that has worked',
+    heard('OperationError', 'ConfiguringRoles', 'RolesConfigured'),
+    'healthy',
   ],
 ];
 
 describe('judgeHealth', () => {
-  for (const [name, record, nowMs, kind] of table) {
-    it(name, () => assert.equal(judgeHealth(record, TIMEOUT, nowMs).kind, kind));
+  for (const [name, record, kind] of table) {
+    it(name, () => assert.equal(judgeHealth(record).kind, kind));
   }
 
   it('says why, and by which config', () => {
-    assert.deepEqual(judgeHealth(heard('OperationError'), TIMEOUT, 0), {
+    assert.deepEqual(judgeHealth(heard('OperationError')), {
       kind: 'unhealthy',
       configVersion: 4,
       why: 'OperationError: no',

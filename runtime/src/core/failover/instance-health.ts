@@ -1,21 +1,20 @@
 /**
- * Whether an instance can do its work, by its own word: only that makes a coordinator leave a leader that holds its
- * lease. One that does not answer is not unhealthy: perhaps only the coordinator cannot reach it, and if it is dead
- * its lease runs out.
+ * Whether an instance can do its work, by its own word: only an error makes a coordinator leave a leader that holds its
+ * lease. One that applies its roles may serve meanwhile, and another would have to apply them too. One that does not
+ * answer is not unhealthy: perhaps only the coordinator cannot reach it, and if it is dead its lease runs out.
  */
 import type { InstanceStateName } from '../../contract/instance-status.ts';
 
-/** What an instance last said, and since when it has not said that its roles are configured. */
+/** What an instance last said. */
 export interface HealthRecord {
   readonly state: InstanceStateName;
   readonly error: string | null;
   readonly configVersion: number;
-  readonly unconfiguredSinceMs: number | undefined;
 }
 
 export type Health =
-  | { readonly kind: 'healthy'; readonly configVersion: number }
-  /** It may be about to become either. */
+  /** Configuring: it applies its roles, and has told of no error since they last were configured. */
+  | { readonly kind: 'healthy' | 'configuring'; readonly configVersion: number }
   | { readonly kind: 'unknown' }
   | { readonly kind: 'unhealthy'; readonly configVersion: number; readonly why: string };
 
@@ -26,29 +25,17 @@ const ERROR_STATES: readonly InstanceStateName[] = [
   'ReloadError',
 ];
 
-export function recordHealth(
-  before: HealthRecord | undefined,
-  said: Omit<HealthRecord, 'unconfiguredSinceMs'>,
-  nowMs: number,
-): HealthRecord {
-  const isConfigured = said.state === 'RolesConfigured';
-  const sinceMs = isConfigured ? undefined : (before?.unconfiguredSinceMs ?? nowMs);
-  return { ...said, unconfiguredSinceMs: sinceMs };
+/** One that has failed tries again: until that has worked, its error stays. */
+export function recordHealth(before: HealthRecord | undefined, said: HealthRecord): HealthRecord {
+  const isTrying = said.state !== 'RolesConfigured' && !ERROR_STATES.includes(said.state);
+  if (!isTrying || before === undefined || !ERROR_STATES.includes(before.state)) return said;
+  return { ...before, configVersion: said.configVersion };
 }
 
-export function judgeHealth(
-  record: HealthRecord | undefined,
-  failoverTimeoutMs: number,
-  nowMs: number,
-): Health {
+export function judgeHealth(record: HealthRecord | undefined): Health {
   if (record === undefined) return { kind: 'unknown' };
-  const { state, error, configVersion, unconfiguredSinceMs } = record;
-  if (unconfiguredSinceMs === undefined) return { kind: 'healthy', configVersion };
-  if (ERROR_STATES.includes(state)) {
-    return { kind: 'unhealthy', configVersion, why: `${state}: ${error ?? 'no reason given'}` };
-  }
-  const forMs = nowMs - unconfiguredSinceMs;
-  if (forMs <= failoverTimeoutMs) return { kind: 'unknown' };
-  const why = `its roles have not been configured for ${Math.round(forMs)} ms`;
-  return { kind: 'unhealthy', configVersion, why };
+  const { state, error, configVersion } = record;
+  if (state === 'RolesConfigured') return { kind: 'healthy', configVersion };
+  if (!ERROR_STATES.includes(state)) return { kind: 'configuring', configVersion };
+  return { kind: 'unhealthy', configVersion, why: `${state}: ${error ?? 'no reason given'}` };
 }

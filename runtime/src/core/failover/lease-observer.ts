@@ -2,7 +2,8 @@
  * How somebody else judges a record that its holder renews: by changes alone, on the judge's own monotonic clock.
  *
  * A record that was first seen, or changed, less than 1.1 × TTL ago may still be held: its holder counts TTL from
- * before it was written. The tenth allows for clocks that run at different rates. A record that is absent is not
+ * before it was written. The tenth allows for clocks that run at different rates. While the lease time is changed, holder
+ * and judge may have different ones: the longer one counts. A record that is absent is not
  * proof of anything: its holder may not know yet that the provider has forgotten, so a full wait begins.
  */
 export const OBSERVER_PATIENCE = 1.1;
@@ -39,13 +40,21 @@ export function observe(
   return before?.version === version ? before : { version, sinceMs: nowMs };
 }
 
+/** How long a record may stay as it is before it counts as expired. */
+export function patienceMs(
+  record: { readonly ttlMs?: number | undefined } | undefined,
+  ttlMs: number,
+): number {
+  return OBSERVER_PATIENCE * Math.max(ttlMs, record?.ttlMs ?? 0);
+}
+
 export function judgeRecord(
   observation: Observation,
-  record: { readonly released: boolean } | undefined,
+  record: { readonly released: boolean; readonly ttlMs?: number | undefined } | undefined,
   ttlMs: number,
   nowMs: number,
 ): RecordVerdict {
   if (record?.released === true) return { kind: 'released' };
-  const remainingMs = observation.sinceMs + OBSERVER_PATIENCE * ttlMs - nowMs;
+  const remainingMs = observation.sinceMs + patienceMs(record, ttlMs) - nowMs;
   return remainingMs > 0 ? { kind: 'held', remainingMs } : { kind: 'expired' };
 }

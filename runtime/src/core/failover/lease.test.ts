@@ -85,6 +85,14 @@ describe('the judgement of a record', () => {
     assert.deepEqual(judgeRecord(seen, { released: false }, TTL, 3200), { kind: 'expired' });
   });
 
+  it('waits for the longer time while that is changed, whoever has the new one first', () => {
+    const seen = observe(undefined, '7 a', 1000);
+    const holderHas = (ttlMs: number, nowMs: number): string =>
+      judgeRecord(seen, { released: false, ttlMs }, TTL, nowMs).kind;
+    assert.deepEqual([holderHas(5 * TTL, 11_999), holderHas(5 * TTL, 12_000)], ['held', 'expired']);
+    assert.deepEqual([holderHas(TTL / 5, 3199), holderHas(TTL / 5, 3200)], ['held', 'expired']);
+  });
+
   it('begins again at every change, and at disappearance', () => {
     assert.deepEqual(observe({ version: '7 a', sinceMs: 0 }, '7 b', 2000), {
       version: '7 b',

@@ -15,7 +15,7 @@ export function raftIssues({ voters, silent, termAfterLoss }: RaftTrouble): read
     const who = silent.length > 0 ? ` ${silent.join(', ')} did not answer.` : '';
     const message =
       `No leader could be elected.${who} It takes a majority of the ${voters.length} enabled instances; all of them, as ` +
-      'long as a majority has not been caught up under a leader of mode "raft". Start those that are missing, or disable them.';
+      'long as a majority has not been caught up under a leader of mode "raft". Start those that are missing, or expel those that are lost for good.';
     issues.push({ level: 'critical', topic: 'failover', message });
   }
   if (termAfterLoss !== undefined) {

@@ -15,7 +15,6 @@ export class OpenRequests<T> implements Ticket {
   turn = 0;
   #requests: (T | undefined)[] = [];
   #turns = new Uint32Array(FIRST_CAPACITY);
-  #sentMs = new Float64Array(FIRST_CAPACITY);
   #dueMs = new Float64Array(FIRST_CAPACITY);
   #frames = new Float64Array(FIRST_CAPACITY);
   readonly #free: number[] = [];
@@ -24,11 +23,10 @@ export class OpenRequests<T> implements Ticket {
     return this.#requests.length - this.#free.length;
   }
 
-  add(request: T, sentMs: number, dueMs: number): void {
+  add(request: T, dueMs: number): void {
     const place = this.#free.pop() ?? this.#newPlace();
     this.#requests[place] = request;
     this.turn = this.#turns[place] = ((this.#turns[place] as number) + 1) >>> 0;
-    this.#sentMs[place] = sentMs;
     this.#dueMs[place] = dueMs;
     this.place = place;
   }
@@ -64,10 +62,6 @@ export class OpenRequests<T> implements Ticket {
     return this.#requests.flatMap((request, place) => (request === undefined ? [] : [place]));
   }
 
-  sentMs(place: number): number {
-    return this.#sentMs[place] as number;
-  }
-
   dueMs(place: number): number {
     return this.#dueMs[place] as number;
   }
@@ -82,7 +76,6 @@ export class OpenRequests<T> implements Ticket {
   #grow(): void {
     const capacity = 2 * this.#turns.length;
     this.#turns = copied(this.#turns, new Uint32Array(capacity));
-    this.#sentMs = copied(this.#sentMs, new Float64Array(capacity));
     this.#dueMs = copied(this.#dueMs, new Float64Array(capacity));
     this.#frames = copied(this.#frames, new Float64Array(capacity));
   }

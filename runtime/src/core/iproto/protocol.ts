@@ -32,7 +32,7 @@ export const requestType = {
 
 /** Does it ask for rows of one space, or change them? */
 export function isData(type: number): boolean {
-  return type <= requestType.DELETE || type === requestType.UPSERT;
+  return (type >= requestType.SELECT && type <= requestType.DELETE) || type === requestType.UPSERT;
 }
 
 export const key = {

@@ -18,6 +18,7 @@ const CODE_AT = 8;
 export const REPLY_SYNC_AT = 14;
 /** Behind the header: map, key of the data, array of 32 bits. */
 export const REPLY_COUNT_AT = REPLY_HEADER_SIZE + 3;
+export const REPLY_DATA_AT = REPLY_COUNT_AT + 4;
 
 /** Which request is answered. */
 export interface ReplyHead {
@@ -70,6 +71,7 @@ export class ReplyWriter {
     if (value instanceof EncodedValue) return this.tuple(value.bytes, 0, value.bytes.length);
     this.#lastAt = this.#out.length;
     this.#out.value(value);
+    if (this.#out.length - this.#start > this.#mostBytes) this.#refuse();
     this.#count += 1;
   }
 

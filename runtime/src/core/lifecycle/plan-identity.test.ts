@@ -23,7 +23,12 @@ const facts: StartFacts = {
 };
 
 describe('planIdentity', () => {
-  const cases: { name: string; over: Partial<StartFacts>; logIncarnation: number }[] = [
+  const cases: {
+    name: string;
+    over: Partial<StartFacts>;
+    before?: InstanceIdentity['logMode'];
+    logIncarnation: number;
+  }[] = [
     { name: 'keeps the log on the same boot', over: {}, logIncarnation: 2 },
     { name: 'counts another boot', over: { bootId: 'boot-b' }, logIncarnation: 3 },
     {
@@ -34,7 +39,19 @@ describe('planIdentity', () => {
     {
       name: 'keeps the log over a boot when every write was synced',
       over: { bootId: 'boot-b', logMode: 'fsync' },
+      before: 'fsync',
       logIncarnation: 2,
+    },
+    {
+      name: 'counts a boot before which nothing was synced, whatever is from now on',
+      over: { bootId: 'boot-b', logMode: 'fsync' },
+      before: 'write',
+      logIncarnation: 3,
+    },
+    {
+      name: 'counts a boot before which nobody knows what was synced',
+      over: { bootId: 'boot-b', logMode: 'fsync' },
+      logIncarnation: 3,
     },
     {
       name: 'counts a start without the rows there were',
@@ -42,16 +59,21 @@ describe('planIdentity', () => {
       logIncarnation: 3,
     },
   ];
-  for (const { name, over, logIncarnation } of cases) {
+  for (const { name, over, before, logIncarnation } of cases) {
     it(name, () => {
       const given = { ...facts, ...over };
-      const identity = { ...found, incarnation: 5, logIncarnation, bootId: given.bootId };
-      assert.deepEqual(planIdentity(found, given), { kind: 'identity', identity, isNew: false });
+      const { bootId, logMode } = given;
+      const identity = { ...found, incarnation: 5, logIncarnation, bootId, logMode };
+      assert.deepEqual(planIdentity({ ...found, logMode: before }, given), {
+        kind: 'identity',
+        identity,
+        isNew: false,
+      });
     });
   }
 
   it('is born with an empty directory', () => {
-    const identity = { ...found, incarnation: 1, logIncarnation: 1 };
+    const identity = { ...found, incarnation: 1, logIncarnation: 1, logMode: 'write' };
     assert.deepEqual(planIdentity(undefined, facts), { kind: 'identity', identity, isNew: true });
   });
 

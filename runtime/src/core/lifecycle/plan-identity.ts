@@ -1,8 +1,8 @@
 /**
  * Who an instance is at this start, from what its data directory says. Pure.
  *
- * `logIncarnation` grows when the end of the log may be missing: in log mode `write` after another boot of the kernel,
- * because what was written but not synced lived in its memory, and when this start lays the log aside. A seat among
+ * `logIncarnation` grows when the end of the log may be missing: after another boot of the kernel when the log before it
+ * was written in mode `write`, because that lived in its memory, and when this start lays the log aside. A seat among
  * the in-sync members is lost with it.
  */
 import type { InstanceIdentity } from '../../contract/identity.ts';
@@ -32,6 +32,7 @@ export function planIdentity(found: InstanceIdentity | undefined, facts: StartFa
       incarnation: 1,
       logIncarnation: 1,
       bootId,
+      logMode,
     };
     return { kind: 'identity', identity, isNew: true };
   }
@@ -42,7 +43,7 @@ export function planIdentity(found: InstanceIdentity | undefined, facts: StartFa
     return { kind: 'foreign', reason };
   }
   const isSameBoot = bootId !== '' && bootId === found.bootId;
-  const keepsSeat = (isSameBoot || logMode === 'fsync') && !isReseeding;
+  const keepsSeat = (isSameBoot || found.logMode === 'fsync') && !isReseeding;
   return {
     kind: 'identity',
     identity: {
@@ -50,6 +51,7 @@ export function planIdentity(found: InstanceIdentity | undefined, facts: StartFa
       incarnation: found.incarnation + 1,
       logIncarnation: found.logIncarnation + (keepsSeat ? 0 : 1),
       bootId,
+      logMode,
     },
     isNew: false,
   };

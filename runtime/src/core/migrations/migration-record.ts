@@ -25,8 +25,8 @@ export type StepRecord =
   | 'passed'
   /** The number of the space. */
   | { readonly created: number }
-  /** Where a walk through rows goes on; without it, it is through. */
-  | { readonly rows: number; readonly after?: readonly Value[] };
+  /** Behind which place in the primary index a walk through rows goes on, empty at first; without it, it is through. */
+  | { readonly rows: number; readonly after?: Uint8Array };
 
 export interface MigrationRecord {
   readonly name: string;
@@ -100,8 +100,10 @@ export function requireMigrated(reader: Reader): readonly string[] {
   const records = readRecords(reader);
   const open = records.find(({ state }) => state !== 'done');
   if (open === undefined) return records.map(({ name }) => name);
+  const { name, error } = open;
+  const why = error === null ? '' : ` (${error})`;
   throw new ClusterError('STATE_FORBIDS', {
-    message: `Rows stay in their replica set until the migration "${open.name}" is done there.`,
+    message: `Rows stay in their replica set until the migration "${name}" is done on both sides${why}.`,
   });
 }
 

@@ -17,11 +17,19 @@ const SHORT_BYTES = 192;
 
 const encoder = new TextEncoder();
 
+/** Greater ones are not kept. */
+const LARGEST_KEPT = 64 * 1024;
+/** Making one costs more than writing a small value. Nothing while it is used: a getter may encode as well. */
+let idle: MsgpackWriter | undefined;
+
 /** The value alone, in bytes of its own. */
 export function encode(value: Value | undefined): Uint8Array {
-  const writer = new MsgpackWriter();
+  const writer = idle ?? new MsgpackWriter();
+  idle = undefined;
   writer.value(value);
-  return writer.take();
+  const bytes = writer.take();
+  if (writer.bytes.length <= LARGEST_KEPT) idle = writer;
+  return bytes;
 }
 
 export class MsgpackWriter {

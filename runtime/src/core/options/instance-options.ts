@@ -1,7 +1,7 @@
 /**
  * The options of an instance: one table of names, types and defaults, and the checks that cross several. Pure.
  *
- * An option that is not in the table belongs to the application (ARG-09): it stays readable as text.
+ * An option that is not in the table belongs to the application (ARG-09).
  */
 import { hostPortSchema, uuidSchema } from '../../contract/cluster-config.ts';
 import { castOption, OptionError, type OptionType } from './cast-option.ts';
@@ -150,6 +150,10 @@ export function buildInstanceOptions(given: ReadonlyMap<string, OptionValue>): I
       'silent',
     ]),
   };
+}
+
+export function isInstanceOption(name: string): boolean {
+  return Object.hasOwn(definitions, name);
 }
 
 /** Is the empty text no value of this option? Options of the application are texts. */

@@ -81,6 +81,23 @@ describe("the leader's view of its followers", () => {
     assert.equal(progress.change([a, b], 3), undefined);
   });
 
+  it('waits for no seat that stops, but counts it until it lacks a row', () => {
+    const progress = progressFrom(10);
+    progress.pulled(b, 10, 0);
+    progress.leave({ seat: b, session: 1, keepsRows: true });
+    assert.equal(progress.change([a, b], 1000), undefined);
+    progress.appended(11, 1000);
+    assert.equal(progress.acknowledged([a, b]), 10);
+    assert.deepEqual(progress.change([a, b], 1000)?.seats, [a]);
+    progress.settled('stored');
+    progress.heard(b, 2);
+    progress.pulled(b, 11, 1001);
+    assert.deepEqual(progress.change([a], 1001)?.seats, [a, b]);
+    progress.settled('stored');
+    progress.appended(12, 1002);
+    assert.equal(progress.change([a, b], 1003), undefined);
+  });
+
   it('leaves in a seat that moves, and one that has everything', () => {
     const progress = progressFrom(10);
     progress.pulled(b, 10, 0);
@@ -186,7 +203,7 @@ describe('a leader that needs a majority', () => {
     assert.equal(progress.acknowledged([a, b, c, { uuid: 'd', incarnation: 1 }]), 0);
     progress.pulled(c, 10, 1);
     assert.equal(progress.acknowledged([a, c]), 10);
-    progress.leave(c, 1);
+    progress.leave({ seat: c, session: 1, keepsRows: false });
     assert.equal(progress.canSpareLeaving([a, c]), false);
     assert.equal(progress.canSpareLeaving([a, { ...b, incarnation: 2 }, c]), true);
   });

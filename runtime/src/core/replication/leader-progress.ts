@@ -18,6 +18,7 @@
 import type { Seat } from '../../contract/provider-records.ts';
 import { assert } from '../../foundation/assert.ts';
 import { coversMajority, majorityEnd, spareable } from './majority.ts';
+import type { LeaveRequest } from './messages.ts';
 
 export interface ProgressLimits {
   /** A seat that is behind and has not moved for so long is taken out of the in-sync members. */
@@ -43,6 +44,8 @@ export interface MembershipChange {
 export type RequiredSeats = (inSync: readonly Seat[], held: readonly Seat[]) => readonly Seat[];
 
 export const requireUnion: RequiredSeats = (inSync, held) => [...inSync, ...held];
+
+type Leaving = Pick<LeaveRequest, 'seat' | 'session' | 'keepsRows'>;
 
 interface SeatProgress {
   readonly seat: Seat;
@@ -85,8 +88,8 @@ export interface LeaderProgressOptions {
 export class LeaderProgress {
   readonly #options: LeaderProgressOptions;
   readonly #seats = new Map<string, SeatProgress>();
-  /** Seats that are about to lose their rows, and have asked in a session of theirs to be taken out. */
-  #leaving: readonly { readonly seat: Seat; readonly session: number }[] = [];
+  /** Seats that are about to lose their rows, or to stop, and have said so in a session of theirs. */
+  #leaving: readonly Leaving[] = [];
   #sequence: number;
   #inSyncEnd = 0;
   #acknowledged = 0;
@@ -146,10 +149,10 @@ export class LeaderProgress {
     else if (this.#majorityUpTo === Number.POSITIVE_INFINITY) this.#majorityUpTo = applied();
   }
 
-  /** It must not count for any row any more, until it is heard in a later session. */
-  leave(seat: Seat, session: number): void {
-    const others = this.#leaving.filter((other) => !sameSeat(other.seat, seat));
-    this.#leaving = [...others, { seat, session }];
+  /** Until it is heard in a later session it must not count any more, or is not waited for if it keeps its rows. */
+  leave(leaving: Leaving): void {
+    const others = this.#leaving.filter(({ seat }) => !sameSeat(seat, leaving.seat));
+    this.#leaving = [...others, leaving];
   }
 
   /** It asks for rows: what it has said in an earlier session is void. */
@@ -317,13 +320,16 @@ export class LeaderProgress {
     const { own, limits } = this.#options;
     if (sameSeat(seat, own)) return false;
     const since = this.#progress(seat).behindSinceMs;
-    return since !== undefined && nowMs - since >= limits.laggardMs;
+    const patienceMs = this.#leaving.some((other) => sameSeat(other.seat, seat))
+      ? 0
+      : limits.laggardMs;
+    return since !== undefined && nowMs - since >= patienceMs;
   }
 
   #isMember(seat: Seat): boolean {
     const { own, isMember } = this.#options;
     if (sameSeat(seat, own)) return true;
-    if (this.#leaving.some((other) => sameSeat(other.seat, seat))) return false;
+    if (this.#leaving.some((other) => !other.keepsRows && sameSeat(other.seat, seat))) return false;
     return isMember === undefined || isMember(seat.uuid);
   }
 

@@ -75,7 +75,7 @@ describe('the leader of a replica set with synchronous spaces', () => {
   it('does not let go a follower that asks to leave when it is needed', () => {
     const progress = progressOf(['a', 'b']);
     progress.pulled(b, 10, 0);
-    progress.leave(b, 5);
+    progress.leave({ seat: b, session: 5, keepsRows: false });
     assert.equal(progress.change([a, b], 1), undefined);
     assert.deepEqual(progress.missing([a, b], 1), ['b']);
   });

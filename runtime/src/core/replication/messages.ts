@@ -74,11 +74,14 @@ export type SnapshotAnswer = z.infer<typeof snapshotAnswerSchema>;
 export const leaveRequestSchema = z.strictObject({
   replicaSetUuid: uuidSchema,
   term: z.int().min(1),
-  /** It is about to lose its rows. */
+  /** It is about to lose its rows, or to stop. */
   seat: seatSchema,
+  /** It only stops: it goes on counting for as long as no row is written without it. */
+  keepsRows: z.boolean().default(false),
   /** As in a pull: one of a later session says that it has not come to that. */
   session: z.int().min(0),
 });
+export type LeaveRequest = z.infer<typeof leaveRequestSchema>;
 
 /** Is the seat none of the in-sync members, now and for the rest of the session or the term? */
 export const leaveAnswerSchema = z.strictObject({ hasLeft: z.boolean() });

@@ -24,10 +24,27 @@ const PASSING: ReadonlySet<ErrorCode> = new Set([
 const OF_OTHERS: ReadonlySet<ErrorCode> = new Set([
   'NOT_LEADER',
   'WRONG_BUCKET',
+  'NO_ROUTE_TO_BUCKET',
   'BUCKET_MOVING',
   'NOT_READY',
   'PEER_UNREACHABLE',
 ]);
+
+/** What is refused with these is done as soon as the cluster can. */
+const SOON: ReadonlySet<ErrorCode> = new Set([
+  'NO_LEADER',
+  'NOT_LEADER',
+  'WRONG_BUCKET',
+  'BUCKET_MOVING',
+  'SCHEMA_STALE',
+  'NOT_READY',
+  'PEER_UNREACHABLE',
+]);
+
+/** May whoever does no harm by asking again have an answer soon? */
+export function maySucceedSoon({ code }: ClusterError): boolean {
+  return SOON.has(code);
+}
 
 export function isNotExecuted(error: ClusterError): boolean {
   return error.details?.[PROOF] === false;
@@ -58,6 +75,7 @@ export function thrownBefore(error: unknown): unknown {
 /** What the function has thrown; a write promises nothing then that only holds for whom it had called. */
 export function thrownWithin(error: unknown, mode: 'read' | 'write'): unknown {
   if (!(error instanceof ClusterError)) return error;
+  if (mode === 'write' && error.code === 'NO_LEADER') return stoppedHalfWay(error);
   if (mode === 'write' && OF_OTHERS.has(error.code)) return outcomeUnknown(error);
   if (!isNotExecuted(error)) return error;
   const { [PROOF]: _proof, ...details } = error.details ?? {};
@@ -68,6 +86,15 @@ export function outcomeUnknown(error: Error): ClusterError {
   const reason = error.message.replace(/\.$/, '');
   return new ClusterError('OUTCOME_UNKNOWN', {
     message: `The write may or may not have happened: ${reason}. Read before you write again.`,
+    cause: error,
+  });
+}
+
+/** Its message would promise that nothing was done: that is true of the last step alone. */
+function stoppedHalfWay(error: ClusterError): ClusterError {
+  return new ClusterError('OUTCOME_UNKNOWN', {
+    message:
+      'The function had begun when a leader was missing, and may have written before. Read before you write again.',
     cause: error,
   });
 }

@@ -1,11 +1,27 @@
 /** Bodies of calls among instances, as MessagePack: the same bytes over HTTP and over links. */
-import { Packr } from 'msgpackr';
+import { addExtension, Packr } from 'msgpackr';
 import { ClusterError, isErrorCode } from '../errors.ts';
+import { extensionType } from '../msgpack/extension.ts';
+import { DateTime, dateTimeBytes, dateTimeFromBytes } from '../schema/datetime.ts';
+import { Decimal, decimalBytes, decimalFromBytes } from '../schema/decimal.ts';
 
 export const INTERNAL_CONTENT_TYPE = 'application/msgpack';
 
-/** Plain maps and arrays only: no extension of one library may become the wire format. */
-const layout = { useRecords: false, mapsAsObjects: true };
+addExtension({
+  Class: Decimal,
+  type: extensionType.decimal,
+  pack: decimalBytes,
+  unpack: (bytes) => decimalFromBytes(bytes, 0, bytes.length),
+});
+addExtension({
+  Class: DateTime,
+  type: extensionType.dateTime,
+  pack: dateTimeBytes,
+  unpack: (bytes) => dateTimeFromBytes(bytes, 0, bytes.length),
+});
+
+/** Maps, arrays and the extensions of rows, of any size: none of one library may become the wire format. */
+const layout = { useRecords: false, mapsAsObjects: true, variableMapSize: true };
 const packr = new Packr(layout);
 const copying = new Packr({ ...layout, copyBuffers: true });
 

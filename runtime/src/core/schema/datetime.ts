@@ -3,6 +3,8 @@
  *
  * As Tarantool's extension 4 of MessagePack. Comparison knows the instant only: offset and zone are for showing it.
  */
+import { assert } from '../../foundation/assert.ts';
+
 const ISO =
   /^(\d{4}|[+-]\d{6})-(\d\d)-(\d\d)(?:[T ](\d\d):(\d\d)(?::(\d\d)(?:[.,](\d{1,9}))?)?(Z|[+-]\d\d(?::?\d\d)?)?)?$/i;
 /** What a `Date` can be. */
@@ -43,11 +45,13 @@ export class DateTime {
     return isValid ? new DateTime(seconds, nanoseconds, zone) : undefined;
   }
 
-  /** Undefined for an invalid date. */
-  static fromDate(date: Date): DateTime | undefined {
+  /** Throws for an invalid date. */
+  static fromDate(date: Date): DateTime {
     const milliseconds = date.getTime();
     const seconds = Math.floor(milliseconds / 1000);
-    return DateTime.of(seconds, (milliseconds - seconds * 1000) * 1_000_000);
+    const value = DateTime.of(seconds, (milliseconds - seconds * 1000) * 1_000_000);
+    assert(value !== undefined, 'an invalid date is no point in time');
+    return value;
   }
 
   /** ISO 8601: a date, a date with a time, and either with an offset; without one it is UTC. */

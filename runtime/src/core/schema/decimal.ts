@@ -76,6 +76,13 @@ export class Decimal {
     );
   }
 
+  /** The greatest integer that is not above it. */
+  floor(): bigint {
+    const unit = tenTo(this.scale);
+    const fraction = ((this.unscaled % unit) + unit) % unit;
+    return ((this.unscaled - fraction) / unit) * tenTo(-this.scale);
+  }
+
   negated(): Decimal {
     return new Decimal(-this.unscaled, this.scale);
   }
@@ -179,7 +186,7 @@ function scaleAt(bytes: Uint8Array, start: number, end: number): number | undefi
   return isNegative ? value - 2 ** (8 * (length - 1)) : value;
 }
 
-/** For constants and tests: what is written in the code is a number. */
+/** For constants: throws where the text is no such number. */
 export function decimal(text: string): Decimal {
   const value = Decimal.parse(text);
   assert(value !== undefined, `"${text}" is no decimal number of at most ${DIGITS} digits`);

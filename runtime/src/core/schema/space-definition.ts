@@ -242,6 +242,17 @@ function indexPart(space: SpaceDefinition, path: string, part: string | PartOpti
   };
 }
 
+/** By which rows are sorted along an index: no two are equal in all of it. */
+export function orderParts(index: IndexDefinition, primary: IndexDefinition): readonly IndexPart[] {
+  // Texts that a collation takes for equal may be two primary keys.
+  const isCompared = (part: IndexPart): boolean =>
+    index.parts.some(
+      ({ field, collation }) =>
+        field === part.field && (collation === undefined || collation === part.collation),
+    );
+  return [...index.parts, ...primary.parts.filter((part) => !isCompared(part))];
+}
+
 /** Is a row with these fields in the index at all? */
 export function isIndexed(index: IndexDefinition, tuple: Tuple): boolean {
   return index.parts.every(

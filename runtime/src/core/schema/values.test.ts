@@ -124,12 +124,12 @@ describe('DateTime', () => {
         assert.deepEqual(dateTimeFromBytes(bytes, 0, bytes.length), value);
         const again = DateTime.fromDate(value.toDate());
         assert.deepEqual(
-          [again?.seconds, again?.nanoseconds],
+          [again.seconds, again.nanoseconds],
           [value.seconds, value.nanoseconds - (value.nanoseconds % 1_000_000)],
         );
       }),
     );
-    assert.equal(DateTime.fromDate(new Date(Number.NaN)), undefined);
+    assert.throws(() => DateTime.fromDate(new Date(Number.NaN)), /invalid date/);
   });
 });
 

@@ -10,7 +10,7 @@ import { ClusterError } from '../errors.ts';
 import { encode } from '../msgpack/encode.ts';
 import { Extension } from '../msgpack/extension.ts';
 import { Decimal } from '../schema/decimal.ts';
-import { crc32c } from './crc32c.ts';
+import { crc32c, crc32cOfText } from './crc32c.ts';
 
 /** A UUID is text for the first function; for the second, which tells it from other texts, it is an `Extension`. */
 export type ShardKeyPart = string | number | bigint | boolean | Decimal | Uint8Array | Extension;
@@ -30,19 +30,14 @@ export function bucketIdMpCrc32(
 }
 
 export function strCrc32(parts: readonly ShardKeyPart[]): number {
-  return crcOf(parts, (part) =>
-    part instanceof Uint8Array ? part : encoder.encode(luaText(part)),
-  );
+  return crcOf(parts, (part) => (part instanceof Uint8Array ? part : luaText(part)));
 }
 
 export function mpCrc32(parts: readonly ShardKeyPart[]): number {
-  return crcOf(parts, (part) => {
-    if (part instanceof Uint8Array) return part;
-    return typeof part === 'string' ? encoder.encode(part) : encode(asLuaNumber(part));
-  });
+  return crcOf(parts, (part) =>
+    part instanceof Uint8Array || typeof part === 'string' ? part : encode(asLuaNumber(part)),
+  );
 }
-
-const encoder = new TextEncoder();
 
 function partsOf(key: ShardKeyPart | readonly ShardKeyPart[]): readonly ShardKeyPart[] {
   return Array.isArray(key) ? (key as readonly ShardKeyPart[]) : [key as ShardKeyPart];
@@ -50,18 +45,23 @@ function partsOf(key: ShardKeyPart | readonly ShardKeyPart[]): readonly ShardKey
 
 function crcOf(
   parts: readonly ShardKeyPart[],
-  bytesOf: (part: ShardKeyPart) => Uint8Array,
+  contentOf: (part: ShardKeyPart) => Uint8Array | string,
 ): number {
   let crc = 0xffff_ffff;
   for (const part of parts) {
-    const bytes = bytesOf(part);
-    crc = crc32c(crc, bytes, 0, bytes.length);
+    const content = contentOf(part);
+    crc =
+      typeof content === 'string'
+        ? crc32cOfText(crc, content)
+        : crc32c(crc, content, 0, content.length);
   }
   return crc;
 }
 
-/** Lua has one kind of number: what has no fraction is written as an integer, however large it is. */
+/** Lua has one kind of number: what has no fraction is written as an integer, if it has 64 bits at most. */
 function asLuaNumber(part: Exclude<ShardKeyPart, Uint8Array>): typeof part {
+  if (typeof part === 'bigint')
+    return part >= -(2n ** 63n) && part < 2n ** 64n ? part : Number(part);
   return typeof part === 'number' && Number.isInteger(part) && Math.abs(part) < 2 ** 63
     ? BigInt(part)
     : part;

@@ -44,12 +44,13 @@ const changes: Readonly<Record<BucketStatus, readonly BucketStatus[]>> = {
   sending: ['active', 'sent'],
   sent: ['garbage', 'active'],
   garbage: ['gone'],
-  gone: ['receiving', 'active'],
+  // Of a later generation, when this replica set has lost what it knew of the bucket since.
+  gone: ['receiving', 'active', 'gone'],
 };
 
-/** Undefined: there is no row yet. */
+/** Undefined: there is no row yet, or it was lost; then others may say that the bucket has gone. */
 export function mayBecome(from: BucketStatus | undefined, to: BucketStatus): boolean {
-  if (from === undefined) return to === 'receiving' || to === 'active';
+  if (from === undefined) return to === 'receiving' || to === 'active' || to === 'gone';
   return changes[from].includes(to);
 }
 

@@ -5,6 +5,22 @@ export function crc32c(crc: number, bytes: Uint8Array, start: number, end: numbe
   return sum >>> 0;
 }
 
+const encoder = new TextEncoder();
+
+/** The same of the text in UTF-8; most keys are short and have ASCII alone, which needs no copy. */
+export function crc32cOfText(crc: number, text: string): number {
+  let sum = crc;
+  for (let at = 0; at < text.length; at++) {
+    const code = text.charCodeAt(at);
+    if (code >= 0x80) {
+      const bytes = encoder.encode(text);
+      return crc32c(crc, bytes, 0, bytes.length);
+    }
+    sum = crc32cByte(sum, code);
+  }
+  return sum >>> 0;
+}
+
 export function crc32cByte(crc: number, byte: number): number {
   return (TABLE[(crc ^ byte) & 0xff] as number) ^ (crc >>> 8);
 }

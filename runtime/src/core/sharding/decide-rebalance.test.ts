@@ -68,6 +68,15 @@ describe('decideRebalance', () => {
     assert.deepEqual(ordersOf([source, storage('b', undefined)]), []);
   });
 
+  it('lets no more than three replica sets send to one at a time', () => {
+    const sources = ['a', 'b', 'c', 'd', 'e'].map((uuid) => storage(uuid, { active: 20 }));
+    const orders = ordersOf([...sources, storage('new', {})]);
+    assert.deepEqual(
+      orders?.map(({ from, to }) => [from, to]),
+      ['a', 'b', 'c'].map((from) => [from, 'new']),
+    );
+  });
+
   it('begins above the threshold only, and then goes to the end', () => {
     const options = { rebalancer_disbalance_threshold: 10 };
     const other = storage('b', { active: 47 });

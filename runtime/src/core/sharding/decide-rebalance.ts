@@ -44,6 +44,11 @@ export interface Miscount {
 const PATIENCE_MS = 15_000;
 /** With many transfers the numbers add up only now and then. */
 const PATIENCE_MS_WHILE_MOVING = 60_000;
+/**
+ * They keep a destination busy. The more there are, the longer each bucket is on its way, where nobody writes to it, and a
+ * busy destination would not answer in time.
+ */
+const SOURCES_AT_ONCE = 3;
 
 export interface RebalanceDecision {
   readonly state: Exclude<RebalancerView['state'], 'paused' | 'off'>;
@@ -131,6 +136,7 @@ function rulesOf(group: VshardGroup, replicaSets: readonly ObservedReplicaSet[])
   return {
     thresholdPercent: hasBegun ? 0 : (group.rebalancer_disbalance_threshold ?? 1),
     receivingMax: group.rebalancer_max_receiving ?? Number.POSITIVE_INFINITY,
+    sourcesMax: SOURCES_AT_ONCE,
     destinationsMax: group.rebalancer_max_sending ?? Number.POSITIVE_INFINITY,
   };
 }

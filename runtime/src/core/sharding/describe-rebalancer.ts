@@ -10,15 +10,19 @@ export interface RebalancerWork {
   readonly name: string;
   /** The last that could be made. */
   readonly decision: RebalanceDecision | undefined;
+  /** Of the config that the decision is by. */
+  readonly configVersion: number;
   readonly progress: RebalanceProgress;
-  /** It is paused or off, and has taken its orders back. */
-  readonly isAtRest: boolean;
+  /** While it is paused or off: the replica sets whose orders it has taken back. */
+  readonly atRest: readonly string[];
   readonly lastError: string | null;
   readonly miscount: KnownMiscount | undefined;
 }
 
 export interface KnownMiscount extends Miscount {
   readonly sinceMs: number;
+  /** Its patience is over: it does not come right by itself. */
+  readonly isLasting: boolean;
   /** Which buckets are wrong; empty until somebody has looked. */
   readonly strays: string;
 }
@@ -32,10 +36,10 @@ export function pauseOf(group: VshardGroup): 'paused' | 'off' | undefined {
 }
 
 export function describeWork(work: RebalancerWork, group: VshardGroup): RebalancerView {
-  const { name, decision, progress, lastError } = work;
+  const { name, decision, progress, lastError, configVersion } = work;
   const { moved, bytes, left } = progress;
   return {
-    ...{ group: name, moved, bytes, left, lastError },
+    ...{ group: name, moved, bytes, left, lastError, configVersion },
     ...describeState(work, group),
     secondsLeft: secondsLeft(progress),
     plan: [...(decision?.plan ?? [])],
@@ -49,10 +53,13 @@ function describeState(
   const pause = pauseOf(group);
   if (pause === 'paused') return { state: pause, reason: 'rebalancer_paused is true' };
   if (pause === 'off') return { state: pause, reason: 'rebalancer_mode is "off"' };
+  // What is there is balanced all the same, which must not hide what is not.
+  if (miscount !== undefined && (miscount.isLasting || decision === undefined)) {
+    const reason = `counts ${miscount.counted} buckets instead of ${group.bucket_count}`;
+    return { state: 'waiting', reason };
+  }
   if (decision !== undefined) return { state: decision.state, reason: decision.reason };
-  if (miscount === undefined) return { state: 'moving', reason: 'buckets are on their way' };
-  const reason = `counts ${miscount.counted} buckets instead of ${group.bucket_count}`;
-  return { state: 'waiting', reason };
+  return { state: 'moving', reason: 'buckets are on their way' };
 }
 
 export function issuesOfWork(
@@ -65,7 +72,7 @@ export function issuesOfWork(
   const issue = (level: Issue['level'], message: string): void => {
     issues.push({ level, topic: 'vshard', message });
   };
-  if (miscount !== undefined && nowMs - miscount.sinceMs >= miscount.patienceMs) {
+  if (miscount?.isLasting === true) {
     issue(
       'critical',
       `The replica sets of group "${name}" have ${miscount.counted} buckets, and there are ${group.bucket_count}. ${miscount.strays}`.trim(),

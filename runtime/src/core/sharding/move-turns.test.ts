@@ -23,6 +23,26 @@ describe('the turns of moves and of functions that read everything', () => {
     assert.ok(turns.mayMove(211));
   });
 
+  it('let moves come to an end for who writes everywhere, until he has asked again', () => {
+    const turns = new MoveTurns();
+    turns.wroteInVain(0);
+    turns.begin(10)(30, true);
+    assert.ok(!turns.mayMove(450));
+    assert.ok(turns.mayMove(500));
+  });
+
+  it('count no moment between two functions as one of moves', () => {
+    const turns = new MoveTurns();
+    const moved = Array.from({ length: 120 }, (_, index) => {
+      const atMs = index * 100;
+      // As soon as a move begins, somebody was in vain again.
+      const mayMove = turns.mayMove(atMs);
+      if (mayMove) turns.wroteInVain(atMs);
+      return mayMove;
+    });
+    assert.ok(moved.filter(Boolean).length > 30);
+  });
+
   it('come to moves too, however long somebody reads', () => {
     const turns = new MoveTurns();
     turns.begin(0);

@@ -8,7 +8,7 @@
 /** Of all buckets here: what is less than a hundredth is not seen in the 99th percentile. */
 const SHARE_AT_ONCE = 0.01;
 /** Of rows, each of which is about a millisecond of work for the destination. */
-const CHUNKS_AT_ONCE = 8;
+const CHUNKS_AT_ONCE = 24;
 const FIRST_BUCKETS = 4;
 
 /** What the last transfer was like. */
@@ -28,29 +28,33 @@ export function transferSize(last: TransferPace | undefined, here: number, trans
   return Math.max(1, Math.min(most, 2 * last.buckets, fitting));
 }
 
-/** Other tasks that are this late have more to do than this one should take from them. */
-const LATE_MS = 4;
 const PAUSE_MS_MAX = 40;
 
-/** How long to leave the loop to others after the next step, when it was `lateMs` late after this one. */
+/**
+ * How long to leave the loop to others after the next step, when it was `lateMs` late after this one, be it for this step
+ * or for what others do: at most a third of the time is taken.
+ */
 export function nextPause(pauseMs: number, lateMs: number): number {
-  if (lateMs > LATE_MS) return Math.min(PAUSE_MS_MAX, Math.max(1, 2 * pauseMs));
-  return pauseMs < 1 ? 0 : pauseMs / 2;
+  const nextMs = Math.min(PAUSE_MS_MAX, Math.max(2 * lateMs, pauseMs / 2));
+  return nextMs < 1 ? 0 : nextMs;
 }
 
 /**
  * Which buckets go: the last ones, so that what is left stays in one piece, and those without a running function first.
- * One that is never without one goes alone, when nobody else is left.
+ * When nobody else is left, one of the others goes alone: the one that was tried the longest ago.
  */
 export function chooseBuckets(
   active: readonly number[],
   count: number,
   isBusy: (id: number) => boolean,
+  triedMs: (id: number) => number = () => 0,
 ): readonly number[] {
   const chosen: number[] = [];
   for (let index = active.length - 1; index >= 0 && chosen.length < count; index--) {
     const id = active[index] as number;
     if (!isBusy(id)) chosen.push(id);
   }
-  return chosen.length > 0 || count <= 0 ? chosen.toReversed() : active.slice(-1);
+  if (chosen.length > 0 || count <= 0) return chosen.toReversed();
+  const earliestMs = active.reduce((least, id) => Math.min(least, triedMs(id)), Infinity);
+  return active.filter((id) => triedMs(id) === earliestMs).slice(-1);
 }

@@ -12,6 +12,7 @@ import {
 const EXACT: RebalanceRules = {
   thresholdPercent: 0,
   receivingMax: Number.POSITIVE_INFINITY,
+  sourcesMax: Number.POSITIVE_INFINITY,
   destinationsMax: Number.POSITIVE_INFINITY,
 };
 
@@ -130,6 +131,12 @@ const cases: readonly Case[] = [
     want: move(100, ['a', 'c', 50], ['b', 'c', 10]),
   },
   {
+    name: 'gives a destination no more sources than it may have',
+    loads: loads({ a: [40, 1], b: [40, 1], c: [40, 1], d: [0, 1], e: [0, 1] }),
+    rules: { sourcesMax: 1 },
+    want: move(48, ['a', 'd', 16], ['b', 'e', 16]),
+  },
+  {
     name: 'gives a source no more destinations than it may have',
     loads: loads({ a: [90, 1], b: [0, 1], c: [0, 1] }),
     rules: { destinationsMax: 1 },
@@ -163,6 +170,7 @@ const anyLoads = fc
 const anyRules = fc.record({
   thresholdPercent: fc.constantFrom(0, 1, 20),
   receivingMax: fc.constantFrom(1, 100, Number.POSITIVE_INFINITY),
+  sourcesMax: fc.constantFrom(1, 2, Number.POSITIVE_INFINITY),
   destinationsMax: fc.constantFrom(1, 2, Number.POSITIVE_INFINITY),
 });
 

@@ -21,6 +21,8 @@ export interface RebalanceRules {
   readonly thresholdPercent: number;
   /** Buckets that one replica set is to receive by this plan. */
   readonly receivingMax: number;
+  /** Replica sets from which one is to receive by this plan. */
+  readonly sourcesMax: number;
   /** Replica sets to which one is to send by this plan. */
   readonly destinationsMax: number;
 }
@@ -98,11 +100,12 @@ function planMoves(balances: readonly Balance[], rules: RebalanceRules): Rebalan
 /** By UUID and not by need, which changes with every bucket that has moved: who gives to whom stays until it is done. */
 function pairGiversWithTakers(
   balances: readonly Balance[],
-  { receivingMax, destinationsMax }: RebalanceRules,
+  { receivingMax, sourcesMax, destinationsMax }: RebalanceRules,
 ): readonly PlannedMove[] {
   const missing = balances.map(({ uuid, surplus }) => ({
     uuid,
     buckets: Math.min(Math.max(-surplus, 0), receivingMax),
+    sources: 0,
   }));
   return balances.flatMap(({ uuid: from, surplus }) => {
     const moves: PlannedMove[] = [];
@@ -110,9 +113,10 @@ function pairGiversWithTakers(
     for (const taker of missing) {
       if (left <= 0 || moves.length === destinationsMax) break;
       const buckets = Math.min(left, taker.buckets);
-      if (buckets === 0) continue;
+      if (buckets === 0 || taker.sources === sourcesMax) continue;
       moves.push({ from, to: taker.uuid, buckets });
       taker.buckets -= buckets;
+      taker.sources++;
       left -= buckets;
     }
     return moves;

@@ -17,6 +17,7 @@ export function previewRebalance(
   const plan = planRebalance(loads, {
     thresholdPercent: group.rebalancer_disbalance_threshold ?? 1,
     receivingMax: Number.POSITIVE_INFINITY,
+    sourcesMax: Number.POSITIVE_INFINITY,
     destinationsMax: Number.POSITIVE_INFINITY,
   });
   const moves = plan.kind === 'move' ? plan.moves : [];

@@ -93,17 +93,23 @@ export interface SpaceOptions extends CreateOptions, AcknowledgementOptions {
 export interface Transaction extends Reader {
   insert(space: string, tuple: readonly unknown[]): Tuple;
   replace(space: string, tuple: readonly unknown[]): Tuple;
-  /** Undefined when there is no such row. */
+  /** Undefined when there is no such row. Fields that are `kept` must be after it what they were. */
   update(
     space: string,
     key: readonly unknown[],
     operations: readonly UpdateOperation[],
+    kept?: readonly number[],
   ): Tuple | undefined;
   /**
    * Inserts the tuple, or does the operations on the row that has its primary key. Operations that cannot be done on
    * that row are left out, and so is all of it where the row that comes out has another primary key.
    */
-  upsert(space: string, tuple: readonly unknown[], operations: readonly UpdateOperation[]): void;
+  upsert(
+    space: string,
+    tuple: readonly unknown[],
+    operations: readonly UpdateOperation[],
+    kept?: readonly number[],
+  ): void;
   /** The row that was there. */
   delete(space: string, key: readonly unknown[]): Tuple | undefined;
   /** Takes out all rows. */

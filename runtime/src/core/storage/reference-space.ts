@@ -238,9 +238,7 @@ export class ReferenceSpace {
     const found = tuples.at(tuples.lowerBound(probe));
     if (found === undefined || found === previous || probe(found) !== 0) return;
     throw new ClusterError('DUPLICATE_KEY', {
-      message:
-        `Space "${this.name}" has a row with the same key in the unique index ` +
-        `"${definition.name}".`,
+      message: `Duplicate key exists in unique index "${definition.name}" in space "${this.name}".`,
       details: { space: this.name, index: definition.name },
     });
   }
@@ -265,7 +263,7 @@ function noOrder(space: string, { name }: IndexDefinition, what: string): Cluste
   return new ClusterError('TUPLE_INVALID', {
     field: `${space}.${name}`,
     message: `"${space}.${name}" is a hash, which has no ${what}.`,
-    protocolNumber: errorNumber.ITERATOR_TYPE,
+    protocolNumber: errorNumber.UNSUPPORTED_INDEX_FEATURE,
   });
 }
 

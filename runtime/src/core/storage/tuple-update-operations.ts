@@ -9,6 +9,7 @@ import { type ErrorNumber, errorNumber } from '../iproto/error-numbers.ts';
 import { decode } from '../msgpack/decode.ts';
 import { extensionType } from '../msgpack/extension.ts';
 import { skip } from '../msgpack/skip.ts';
+import { type PathStep, parseFieldPath } from './field-path.ts';
 
 /** An array of operations within bytes that are known to be valid MessagePack. */
 export interface EncodedOperations {
@@ -41,6 +42,13 @@ export interface RawOperation {
   /** Of a splice: what is between field and value. Of a removal: how many fields. */
   readonly count: number;
   readonly offset: number;
+  /** From the field to a value within it, which is what changes. */
+  readonly path?: readonly PathStep[];
+}
+
+interface NestedField {
+  readonly field: number;
+  readonly path: readonly PathStep[];
 }
 
 const MOST_OPERATIONS = 4000;
@@ -85,11 +93,14 @@ function readOperation(
     );
   }
   const fieldAt = skip(bytes, operatorAt);
-  const field = fieldOf(bytes, fieldAt, indexBase, fieldNumberOf);
+  const target = fieldOf(bytes, fieldAt, indexBase, fieldNumberOf);
+  const field = typeof target === 'number' ? target : target.field;
   const first = skip(bytes, fieldAt);
-  return operator === operators.splice
-    ? readSplice(bytes, first, field, indexBase)
-    : readValue(bytes, first, field, operator);
+  const operation =
+    operator === operators.splice
+      ? readSplice(bytes, first, field, indexBase)
+      : readValue(bytes, first, field, operator);
+  return typeof target === 'number' ? operation : { ...operation, path: target.path };
 }
 
 function readSplice(
@@ -176,12 +187,12 @@ function fieldOf(
   at: number,
   indexBase: number,
   fieldNumberOf: FieldNumberOf,
-): number {
+): number | NestedField {
   const first = bytes[at] as number;
   if (first < 0x80 && first >= indexBase) return first - indexBase;
   if (isText(first)) {
     const name = decode(bytes, at) as string;
-    const field = fieldNumberOf(name);
+    const field = fieldNumberOf(name) ?? nestedField(name, fieldNumberOf);
     if (field !== undefined) return field;
     throw invalid('NO_SUCH_FIELD_NAME', `There is no field "${name}" that could be updated.`, name);
   }
@@ -195,6 +206,12 @@ function fieldOf(
   if (number < 0) return number;
   if (number < indexBase) throw noSuchField(number);
   return number - indexBase;
+}
+
+function nestedField(text: string, fieldNumberOf: FieldNumberOf): NestedField | undefined {
+  const [first, ...path] = parseFieldPath(text) ?? [];
+  const field = typeof first === 'string' ? fieldNumberOf(first) : first;
+  return field === undefined || path.length === 0 ? undefined : { field, path };
 }
 
 /** Undefined for what is no integer of 32 bits. */
@@ -237,13 +254,17 @@ export function arrayStart(bytes: Uint8Array, at: number): number {
 }
 
 export function arrayLength(bytes: Uint8Array, at: number): number {
-  const first = bytes[at] as number;
-  if (first < 0xa0) return first & 0x0f;
-  let length = 0;
-  for (let index = at + 1; index < arrayStart(bytes, at); index++) {
-    length = length * 0x100 + (bytes[index] as number);
+  return itemCount(bytes, at, arrayStart(bytes, at));
+}
+
+/** Of an array or a map whose first item is at `firstAt`. */
+export function itemCount(bytes: Uint8Array, at: number, firstAt: number): number {
+  if (firstAt === at + 1) return (bytes[at] as number) & 0x0f;
+  let count = 0;
+  for (let index = at + 1; index < firstAt; index++) {
+    count = count * 0x100 + (bytes[index] as number);
   }
-  return length;
+  return count;
 }
 
 /** An error that depends on the tuple: an upsert leaves the operation out. */

@@ -73,10 +73,12 @@ describe('updates of tuples as bytes', () => {
   });
 
   it('put fields of the format that the tuple does not reach, with nil between', () => {
-    assert.deepEqual(updated([1], [['=', 3, 'x']], ['a', 'b', 'c', 'd']), [1, null, null, 'x']);
-    assert.throws(() => updated([1], [['=', 4, 'x']], ['a', 'b', 'c', 'd']), {
-      protocolNumber: 37,
-    });
+    for (const operator of ['=', '!']) {
+      const put = (field: number): Value =>
+        updated([1], [[operator, field, 'x']], ['a', 'b', 'c', 'd']);
+      assert.deepEqual(put(3), [1, null, null, 'x']);
+      assert.throws(() => put(4), { protocolNumber: 37 });
+    }
   });
 
   it('write into a buffer that is given, whatever was in it', () => {

@@ -7,6 +7,8 @@
 import { ClusterError } from '../errors.ts';
 import { MsgpackWriter } from '../msgpack/encode.ts';
 import { skip } from '../msgpack/skip.ts';
+import type { PathStep } from './field-path.ts';
+import { writeNested } from './nested-update.ts';
 import {
   arrayLength,
   arrayStart,
@@ -34,8 +36,10 @@ export interface NamedFields {
   readonly canRepeat?: boolean;
   /** For messages. */
   readonly nameOf?: (field: number) => string | undefined;
-  /** `=` reaches this many fields even where the tuple ends before: those between become nil. */
+  /** `=` and `!` reach this many fields even where the tuple ends before: those between become nil. */
   readonly count: number;
+  /** Numbers of fields that no update may change: they tell where the row is looked for. */
+  readonly kept?: readonly number[];
 }
 
 /**
@@ -114,8 +118,9 @@ class TupleUpdate {
   /** Do the operations change fields that are there, each once and from left to right? */
   #isInPlace(): boolean {
     let last = -1;
-    for (const { operator, field } of this.#operations) {
+    for (const { operator, field, path } of this.#operations) {
       if (operator === operators.insert || operator === operators.remove) return false;
+      if (path !== undefined) return false;
       if (field <= last || field >= this.#size) return false;
       last = field;
     }
@@ -187,8 +192,11 @@ class TupleUpdate {
   }
 
   #perform(operation: RawOperation, items: Item[], scratch: MsgpackWriter): void {
+    if (operation.path !== undefined)
+      return this.#changeWithin(operation, operation.path, items, scratch);
     switch (operation.operator) {
       case operators.insert:
+        this.#reach(operation.field, items);
         items.splice(placeOf(operation.field, items.length + 1), 0, this.#given(operation, false));
         return;
       case operators.remove:
@@ -204,12 +212,14 @@ class TupleUpdate {
 
   #assign(operation: RawOperation, items: Item[]): void {
     const { field } = operation;
-    if (field === items.length || (field > items.length && field < (this.#fields?.count ?? 0))) {
-      while (items.length < field) items.push(NIL_ITEM);
-      items.push(this.#given(operation, false));
-    } else {
-      items[placeOf(field, items.length)] = this.#given(operation, true);
-    }
+    this.#reach(field, items);
+    if (field === items.length) items.push(this.#given(operation, false));
+    else items[placeOf(field, items.length)] = this.#given(operation, true);
+  }
+
+  #reach(field: number, items: Item[]): void {
+    if (field >= (this.#fields?.count ?? 0)) return;
+    while (items.length < field) items.push(NIL_ITEM);
   }
 
   #given({ valueAt, valueEnd }: RawOperation, isChanged: boolean): Item {
@@ -226,6 +236,20 @@ class TupleUpdate {
     writeChanged(operation, { bytes: item.bytes, at: item.start }, this.#operationBytes, scratch);
     const bytes = scratch.take();
     items[place] = { bytes, start: 0, end: bytes.length, isChanged: true };
+  }
+
+  #changeWithin(
+    operation: RawOperation,
+    path: readonly PathStep[],
+    items: Item[],
+    writer: MsgpackWriter,
+  ): void {
+    const place = placeOf(operation.field, items.length);
+    const { bytes: before, start, isChanged } = items[place] as Item;
+    writer.length = 0;
+    writeNested({ operation, path, operations: this.#operationBytes, writer }, before, start);
+    const bytes = writer.take();
+    items[place] = { bytes, start: 0, end: bytes.length, isChanged };
   }
 
   /** Throws again what is no reason to leave the operation out, with the name of its field. */

@@ -1,6 +1,6 @@
 /**
  * Updates of a tuple as values: the oracle for those of bytes, by the same rules, except that one update may count on
- * a field more than once.
+ * a field more than once, and that none reaches a value within a field.
  *
  * JavaScript has one kind of number: where a whole number came from a sum of fractions, the bytes know it as floating
  * point, and here it is an integer.
@@ -94,6 +94,7 @@ class ValueUpdate {
       case '=':
         return this.#assign(ref, storable(given, name));
       case '!':
+        this.#reach(ref);
         fields.splice(this.#place(ref, fields.length + 1), 0, storable(given, name));
         return;
       case '#':
@@ -108,16 +109,16 @@ class ValueUpdate {
 
   #assign(ref: FieldRef, value: Value): void {
     const fields = this.#fields;
+    this.#reach(ref);
+    if (this.#number(ref) === fields.length) fields.push(value);
+    else fields[this.#place(ref, fields.length)] = value;
+  }
+
+  /** Fields of the format that the tuple does not have are nil up to this one. */
+  #reach(ref: FieldRef): void {
     const number = this.#number(ref);
-    if (number < fields.length) {
-      fields[this.#place(ref, fields.length)] = value;
-      return;
-    }
-    if (number > Math.max(fields.length, this.#space.format.length - 1)) {
-      throw noSuchField(this.#space, ref, 'NO_SUCH_FIELD_NO');
-    }
-    while (fields.length < number) fields.push(null);
-    fields.push(value);
+    if (number >= this.#space.format.length) return;
+    while (this.#fields.length < number) this.#fields.push(null);
   }
 
   #number(ref: FieldRef): number {

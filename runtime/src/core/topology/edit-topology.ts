@@ -18,6 +18,7 @@ export interface NewReplicaSet {
   /** Zero for sets that store no buckets (TOPO-04). */
   readonly weight: number;
   readonly vshardGroup?: string;
+  readonly locked?: boolean;
 }
 
 export interface NewInstance {
@@ -58,6 +59,7 @@ export function addReplicaSet(topology: Topology, added: NewReplicaSet): Topolog
     weight: added.weight,
     vshard_group: added.vshardGroup ?? 'default',
     all_rw: false,
+    ...(added.locked === true ? { locked: true } : {}),
   });
 }
 

@@ -412,6 +412,28 @@ describe('validateConfig', () => {
     assert.deepEqual(issues(sections, sections, { self: A, knownRoles: [] }), []);
   });
 
+  it('lets a group go with all its storages, and with no less [VVAL-01]', () => {
+    const cold = { bucket_count: 1, bootstrapped: true };
+    const coldGroups = {
+      ...groups({ assignment: [{ replicaset_uuid: R, first: 1, last: 10 }] }),
+      cold: { ...cold, assignment: [{ replicaset_uuid: S, first: 1, last: 1 }] },
+    };
+    const previous = {
+      topology: topology({ replicasets: { [S]: replicaSet([C], { vshard_group: 'cold' }) } }),
+      vshard_groups: coldGroups,
+    };
+    const { [S]: _, ...left } = previous.topology['replicasets'] as Tree;
+    const next = { ...topology({ servers: { [C]: 'expelled' } }), replicasets: left };
+    const { default: rest } = coldGroups as Tree;
+    const sections = { topology: next, vshard_groups: { default: rest } };
+    assert.deepEqual(issues(sections, previous), []);
+    const released = { ...cold, assignment: [{ replicaset_uuid: 'expelled', first: 1, last: 1 }] };
+    const kept = { topology: next, vshard_groups: { default: rest, cold: released } };
+    assert.deepEqual(issues(kept, previous), [`VVAL-06 ${T}.replicasets.${S}`]);
+    const staying = { topology: previous.topology, vshard_groups: { default: rest } };
+    assert.ok(issues(staying, previous).includes(`VVAL-01 ${V}.cold`));
+  });
+
   it('lets a storage go that was drained [VVAL-06]', () => {
     const drained = topology({ replicasets: { [S]: replicaSet([C], { weight: 0 }) } });
     const { [S]: _, ...left } = topology()['replicasets'] as Tree;

@@ -9,7 +9,8 @@ export function validateFailover(view: ValidationView): readonly ConfigIssue[] {
   return [
     ...(failover.fencing_enabled ? orderTimeouts(failover) : []),
     ...refuseMask(failover),
-    ...(failover.mode === 'eventual' ? requireOwnTerms(view.topology) : []),
+    // A small set of mode raft is led as with failover disabled.
+    ...(failover.mode === 'stateful' ? [] : requireOwnTerms(view.topology)),
   ];
 }
 
@@ -21,7 +22,7 @@ function refuseMask({ state_provider: provider }: FailoverConfig): readonly Conf
 }
 
 /** Two that lead at once must not use one term: each takes those of its slot. */
-function requireOwnTerms({ servers }: Topology): readonly ConfigIssue[] {
+function requireOwnTerms({ servers, failover }: Topology): readonly ConfigIssue[] {
   const taken = new Map<string, string>();
   return Object.entries(servers).flatMap(([uuid, server]) => {
     if (server === 'expelled') return [];
@@ -29,7 +30,7 @@ function requireOwnTerms({ servers }: Topology): readonly ConfigIssue[] {
     const other = taken.get(key);
     taken.set(key, uuid);
     if (other === undefined) return [];
-    const message = `takes the same terms as ${other} of its replica set, which mode "eventual" forbids: expel one of the two, and join it as a new instance`;
+    const message = `takes the same terms as ${other} of its replica set, which failover mode "${failover.mode}" forbids: expel one of the two, and join it as a new instance`;
     return [{ field: `sections.topology.servers.${uuid}`, rule: 'FO-26', message }];
   });
 }

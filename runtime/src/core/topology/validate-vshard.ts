@@ -26,6 +26,7 @@ function keepGroups(view: ValidationView): readonly ConfigIssue[] {
   return before.flatMap(([name, old]) => {
     const group = view.groups[name];
     if (group === undefined) {
+      if (isGivenUp(view, name)) return [];
       return [issue('VVAL-01', name, 'cannot be removed: its buckets hold data')];
     }
     const ranges = (of: VshardGroup): readonly BucketRange[] =>
@@ -41,6 +42,18 @@ function keepGroups(view: ValidationView): readonly ConfigIssue[] {
         issue('VVAL-01', `${name}.${field}`, 'cannot change once the group is bootstrapped'),
       );
   });
+}
+
+/** A group may go together with all its storages: who writes both into one change has given its data up. */
+function isGivenUp(
+  { groups, previous, topology, storesBuckets }: ValidationView,
+  name: string,
+): boolean {
+  if (groups[name] !== undefined) return false;
+  return Object.entries(previous?.topology.replicasets ?? {})
+    .filter(([, { vshard_group: group }]) => group === name)
+    .filter(([, { roles }]) => storesBuckets?.(roles) ?? true)
+    .every(([uuid]) => topology.replicasets[uuid] === undefined);
 }
 
 /** Is it there, and does it store buckets? Where the code of the roles is not known, they are believed to. */
@@ -106,6 +119,7 @@ function requireDrained(view: ValidationView): readonly ConfigIssue[] {
     .filter(([, before]) => before.weight > 0 && (view.storesBuckets?.(before.roles) ?? false))
     .filter(([, before]) => previous.groups[before.vshard_group]?.bootstrapped === true)
     .filter(([uuid]) => !isStorage(view, uuid))
+    .filter(([, before]) => !isGivenUp(view, before.vshard_group))
     .map(([uuid, { alias, weight }]) =>
       topologyIssue(
         'VVAL-06',

@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { ClusterError } from '../../core/errors.ts';
 import type { RoleContext } from '../../role/role-context.ts';
 import { B, BUCKETS, MovingBuckets } from '../../testing/moving-buckets.ts';
+import { openSpace } from '../space-access.ts';
 
 /** One of those that go first. */
 const LAST = BUCKETS;
@@ -86,4 +87,49 @@ describe('a function that runs for a bucket', () => {
     assert.deepEqual([error.code, error.details], ['WRONG_BUCKET', { destination: B }]);
     world.end();
   });
+
+  const steps: readonly {
+    readonly name: string;
+    readonly before: (context: RoleContext) => unknown;
+    readonly code: string;
+  }[] = [
+    { name: 'done nothing', before: () => undefined, code: 'NO_LEADER' },
+    { name: 'only read', before: (context) => context.space('rows').get([1]), code: 'NO_LEADER' },
+    {
+      name: 'written',
+      before: (context) => context.space('rows').delete([1]),
+      code: 'OUTCOME_UNKNOWN',
+    },
+    { name: 'called others', before: ({ rpc }) => rpc, code: 'OUTCOME_UNKNOWN' },
+  ];
+  for (const { name, before, code } of steps) {
+    it(`fails with ${code} if it had ${name} when its leader was lost`, async () => {
+      const world = await new MovingBuckets().start();
+      world.during = async (context) => {
+        await before(context);
+        world.a.leader.end();
+        await context.space('rows').delete([2]);
+      };
+      assert.equal(await codeOf(world), code);
+    });
+  }
+
+  it('does not promise that nothing was done when it writes by another context', async () => {
+    const world = await new MovingBuckets().start();
+    const others = openSpace(world.a.leader.buckets.storage, 'rows');
+    world.during = async () => {
+      await others.delete([1]);
+      world.a.leader.end();
+      await others.delete([2]);
+    };
+    assert.equal(await codeOf(world), 'OUTCOME_UNKNOWN');
+  });
 });
+
+/** With which a writing function fails. */
+async function codeOf(world: MovingBuckets): Promise<string> {
+  const error = await world.passing(world.a.call(LAST, 'write').catch((reason: unknown) => reason));
+  world.end();
+  assert.ok(error instanceof ClusterError);
+  return error.code;
+}

@@ -9,11 +9,13 @@ import type { WholeAnswer } from '../../core/sharding/bucket-cover.ts';
 import { bucketRefusal } from '../../core/sharding/bucket-refusal.ts';
 import type { MemoryTransaction } from '../../core/storage/memory/memory-transaction.ts';
 import { PeerError } from '../../ports/peers.ts';
+import type { RoleContext } from '../../role/role-context.ts';
 import type { RoleHost } from '../role-host.ts';
-import { openSpace, type SpaceStorage } from '../space-access.ts';
+import { atomic, openSpace, type SpaceStorage } from '../space-access.ts';
 import type { BucketReferences } from './bucket-references.ts';
 import type { BucketStorage } from './bucket-storage.ts';
 import { covered } from './covered-answer.ts';
+import { FunctionDeeds } from './function-deeds.ts';
 
 export interface BucketFunctionsOptions {
   readonly storage: BucketStorage;
@@ -74,7 +76,11 @@ export class BucketFunctions {
     const own = reading(storage, (reader) => {
       reader.seen = bucketId;
     });
-    const ownContext = { ...context, space: (name: string) => openSpace(own, name) };
+    const ownContext: RoleContext = {
+      ...context,
+      space: (name) => openSpace(own, name),
+      atomic: (work, options) => atomic(own, work, options),
+    };
     const running = references.read(bucketId);
     const outcome = await this.#execute(call, { call: fn, context: ownContext }).then(
       (value) => ({ value }),
@@ -88,26 +94,43 @@ export class BucketFunctions {
 
   async #execute(call: BucketCall, { call: fn, context }: RoleCall): Promise<unknown> {
     const { references, requireWritable } = this.#options;
-    let result: unknown;
-    try {
-      result = await references.begin(() => fn(context, ...(call.args as never[])));
-    } catch (error) {
-      if (error instanceof PeerError && call.mode === 'write') throw outcomeUnknown(error);
-      throw thrownWithin(error, call.mode);
-    }
+    const run = (own: RoleContext): Promise<unknown> =>
+      references.begin(async () => fn(own, ...(call.args as never[])));
+    if (call.mode === 'write') return this.#write(run, context);
+    const result = await run(context).catch((error: unknown) => {
+      throw thrownWithin(error, 'read');
+    });
     // A leader that has lost its lease meanwhile may have read what another leader has since changed.
-    if (call.mode === 'read') requireWritable(call.replicaSetUuid);
+    requireWritable(call.replicaSetUuid);
     return result;
+  }
+
+  async #write(
+    run: (own: RoleContext) => Promise<unknown>,
+    context: RoleContext,
+  ): Promise<unknown> {
+    const deeds = new FunctionDeeds(context, this.storage);
+    try {
+      return await run(deeds.context);
+    } catch (error) {
+      if (deeds.isNothingDone(error)) throw error;
+      if (error instanceof PeerError) throw outcomeUnknown(error);
+      throw thrownWithin(error, 'write');
+    }
   }
 }
 
-/** The same storage, of which each reading is prepared. */
+/** The same storage, of which each reading is prepared, also that of a transaction. */
 function reading(
   storage: BucketStorage,
   prepare: (reader: MemoryTransaction) => void,
 ): SpaceStorage {
   return {
-    write: (work, options) => storage.write(work, options),
+    write: (work, options) =>
+      storage.write((transaction) => {
+        prepare(transaction);
+        return work(transaction);
+      }, options),
     makeReady: (space, plan) => storage.makeReady(space, plan),
     read: (work, options) =>
       storage.read((reader) => {

@@ -23,13 +23,20 @@ export interface BucketHoldsOptions {
   readonly requireLeader: (replicaSetUuid: string) => void;
 }
 
+/** So long a hold waits for its function. */
+export const HOLD_TIMEOUT_MS_MAX = 3_600_000;
+
 const holdSchema = z.object({
   replicaSetUuid: z.string(),
   /** Null: all that are written here. */
   bucketIds: z.array(z.int().min(1)).nullable(),
-  timeoutMs: z.number().min(1).max(3_600_000),
+  timeoutMs: z.number().min(1).max(HOLD_TIMEOUT_MS_MAX),
 });
-const releaseSchema = z.object({ hold: z.string() });
+const releaseSchema = z.object({
+  hold: z.string(),
+  /** Some of the buckets that were wanted were on their way. */
+  wasInVain: z.boolean().default(false),
+});
 
 interface Hold {
   readonly release: () => void;
@@ -47,13 +54,14 @@ export class BucketHolds {
   handlers(): InternalHandlers {
     return new Map([
       ['bucket.hold', async (body: unknown) => this.#hold(holdSchema.parse(body))],
-      ['bucket.release', async (body: unknown) => this.release(releaseSchema.parse(body).hold)],
+      ['bucket.release', async (body: unknown) => this.#giveBack(releaseSchema.parse(body))],
     ]);
   }
 
-  /** Throws when it has ended: the buckets may have gone. */
+  /** For a function that begins, and releases it. Throws when it has ended: the buckets may have gone. */
   require(hold: string): void {
-    if (this.#holds.has(hold)) return;
+    const found = this.#holds.get(hold);
+    if (found !== undefined) return found.alarm.clear();
     throw new ClusterError('BUCKET_MOVING', {
       message: 'The buckets were not held any longer when the function should have begun.',
     });
@@ -65,6 +73,11 @@ export class BucketHolds {
     this.#holds.delete(hold);
     found.alarm.clear();
     found.release();
+  }
+
+  #giveBack({ hold, wasInVain }: z.infer<typeof releaseSchema>): void {
+    if (wasInVain) this.#options.references.wroteInVain();
+    this.release(hold);
   }
 
   #hold({ replicaSetUuid, bucketIds, timeoutMs }: z.infer<typeof holdSchema>): unknown {
@@ -89,7 +102,10 @@ export class BucketHolds {
     try {
       requireLeader(replicaSetUuid);
       const lacking = wanted?.find((id) => !isFree(id));
-      if (lacking !== undefined) throw bucketRefusal(lacking, buckets.row(lacking));
+      if (lacking !== undefined) {
+        references.wroteInVain();
+        throw bucketRefusal(lacking, buckets.row(lacking));
+      }
     } catch (error) {
       throw thrownBefore(error);
     }

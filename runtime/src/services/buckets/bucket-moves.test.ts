@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { B, MovingBuckets } from '../../testing/moving-buckets.ts';
+import { A, B, BUCKETS, MovingBuckets } from '../../testing/moving-buckets.ts';
+import type { RouterRoutes } from '../router-routes.ts';
+import { WholeWrites } from '../whole-writes.ts';
 
 describe('buckets that move', () => {
   it('go with their rows, as many as were asked for, and leave nothing behind', async () => {
@@ -28,7 +30,8 @@ describe('buckets that move', () => {
     const { counts, moves } = world.a.leader.buckets.view();
     assert.deepEqual([counts, moves[0]?.left], [{ pinned: 2 }, 2]);
     assert.match(world.a.leader.buckets.issues()[0]?.message ?? '', /^2 buckets do not move/);
-    await pin(false);
+    const unpinned = world.a.ask('bucket.pin', { isPinned: false });
+    assert.deepEqual(await world.passing(unpinned), { ids: [1, 2] });
     await world.clock.advance(2000);
     assert.deepEqual(world.a.leader.buckets.view().counts, {});
     assert.deepEqual(world.a.leader.buckets.issues(), []);
@@ -80,6 +83,32 @@ describe('buckets that move', () => {
     world.end();
   });
 
+  it('are not held up by one that is refused there', async () => {
+    const world = await new MovingBuckets().start();
+    for (const { storage } of [world.a, world.b]) {
+      await storage.write((transaction) =>
+        transaction.createIndex('rows', { name: 'text', parts: ['text'] }),
+      );
+    }
+    await world.a.ask('bucket.send', { to: B, count: 1 });
+    await world.clock.advance(5000);
+    const write = (text: string): Promise<unknown> =>
+      world.b.storage.write((transaction) => transaction.replace('rows', [199, 200, text]));
+    // The same text is in bucket 199, which is the next to go.
+    await write('row 198');
+    await world.a.ask('bucket.send', { to: B, count: 10 });
+    await world.clock.advance(5000);
+    assert.equal(world.b.leader.buckets.count, 11);
+    await world.a.ask('bucket.send', { to: B, count: BUCKETS - 11 });
+    await world.clock.advance(50_000);
+    assert.deepEqual(world.a.storage.buckets.idsOf('active'), [199]);
+    assert.match(world.a.leader.buckets.issues()[0]?.message ?? '', /^1 buckets do not move/);
+    await write('row 199');
+    await world.clock.advance(5000);
+    await world.check();
+    world.end();
+  });
+
   it('hold up no handover: those that are not given away stay, and go on after it', async () => {
     const world = await new MovingBuckets().start();
     let drainedMs: number | undefined;
@@ -103,6 +132,63 @@ describe('buckets that move', () => {
     await world.check();
     world.end();
   });
+
+  it('let functions begin that write to all of them, and get their turn all the same', async () => {
+    const world = await new MovingBuckets().start();
+    const call = world.call.bind(world);
+    world.call = async (...message) => {
+      // Else all transfers go in step, with moments between them.
+      await world.clock.sleep(1 + 9 * world.random.fraction());
+      return call(...message);
+    };
+    const writes = new WholeWrites(
+      {
+        routes: {
+          discover: async () => [],
+          whyLost: () => undefined,
+        } as Partial<RouterRoutes> as RouterRoutes,
+        ...{ bucketCount: () => BUCKETS, owners: () => [A, B], ownerOf: () => undefined },
+        ask: (to, method, body) => world.call('', to, method, body),
+      },
+      world.clock,
+    );
+    await world.a.ask('bucket.send', { to: B, count: BUCKETS });
+    await world.clock.advance(50);
+    const tookMs: number[] = [];
+    while (world.clock.monotonicMs() < 7000) {
+      const beganMs = world.clock.monotonicMs();
+      await world.passing(writes.write({ role: 'app', fn: 'run', args: [], timeoutMs: 2000 }));
+      tookMs.push(world.clock.monotonicMs() - beganMs);
+    }
+    assert.ok(
+      Math.max(...tookMs.slice(0, 50)) < 200,
+      `it took ${Math.max(...tookMs.slice(0, 50))} ms`,
+    );
+    const { count } = world.b.leader.buckets;
+    assert.ok(count > 50, `only ${count} buckets have moved`);
+    world.end();
+  });
+
+  for (const method of ['bucket.end', 'bucket.outcome']) {
+    for (const when of ['asked', 'answered'] as const) {
+      it(`have one owner when the next leader does not know the destination yet, as ${method} is ${when}`, async () => {
+        const world = await new MovingBuckets().start();
+        world.onMessage = (message) => {
+          if (message.method !== method || message.when !== when || !world.a.knowsOthers) return;
+          world.a.knowsOthers = false;
+          world.a.changeLeader();
+        };
+        await world.a.ask('bucket.send', { to: B, count: 10 });
+        await world.clock.advance(10_000);
+        assert.equal(world.a.knowsOthers, false);
+        world.onMessage = () => undefined;
+        world.a.knowsOthers = true;
+        await world.clock.advance(10_000);
+        await world.check();
+        world.end();
+      });
+    }
+  }
 
   const methods = ['bucket.begin', 'bucket.chunk', 'bucket.end', 'bucket.outcome'];
   for (const side of ['source', 'destination'] as const) {

@@ -19,6 +19,7 @@ import { BucketRecovery } from './bucket-recovery.ts';
 import type { BucketReferences } from './bucket-references.ts';
 import { BucketSender } from './bucket-sender.ts';
 import { type BucketStorage, type CallLeader, changeBuckets } from './bucket-storage.ts';
+import { Pace } from './pace.ts';
 
 export interface BucketMovesOptions {
   readonly storage: BucketStorage;
@@ -32,11 +33,14 @@ export interface BucketMovesOptions {
   readonly callLeader: CallLeader;
   /** All others that may have buckets of the same group. */
   readonly otherReplicaSets: () => readonly string[];
+  readonly isConfigNewest: () => Promise<boolean>;
   /** Its buckets stay, and no others come. */
   readonly isLocked: () => boolean;
   readonly hasWeight: () => boolean;
   /** Throws unless this instance leads that replica set, and takes calls. */
   readonly requireLeader: (replicaSetUuid: string) => void;
+  /** The same, whether it takes calls or not. */
+  readonly requireWritable: (replicaSetUuid: string) => void;
   readonly recover?: typeof recoverBucket;
 }
 
@@ -47,7 +51,11 @@ const IDLE_MS = 5000;
 const STUCK_MS = 30_000;
 
 const sendSchema = z.strictObject({ to: uuidSchema, count: z.int().min(0) });
-const pinSchema = z.strictObject({ ids: z.array(z.int().min(1)), isPinned: z.boolean() });
+const pinSchema = z.strictObject({
+  /** Left out: all that are pinned. */
+  ids: z.array(z.int().min(1)).optional(),
+  isPinned: z.boolean(),
+});
 const routesSchema = z.strictObject({ version: z.string().nullable() });
 
 export class BucketMoves {
@@ -62,17 +70,18 @@ export class BucketMoves {
 
   constructor(options: BucketMovesOptions) {
     this.#options = options;
+    const pace = new Pace(options.clock);
     this.#toRecover = new WakeUp(options.clock);
     this.#toCollect = new WakeUp(options.clock);
-    this.#collector = new BucketCollector(options);
-    this.#receiver = new BucketReceiver({ ...options, onEnd: () => this.#wake() });
+    this.#collector = new BucketCollector({ ...options, pace });
+    this.#receiver = new BucketReceiver({ ...options, pace, onEnd: () => this.#wake() });
     this.#recovery = new BucketRecovery({
       ...options,
       isUnderWay: (transfer) =>
         this.#sender.isUnderWay(transfer) || this.#receiver.isUnderWay(transfer),
     });
     this.#sender = new BucketSender({
-      ...options,
+      ...{ ...options, pace },
       mayMove: () => options.storage.isWritable && !options.isLocked(),
       settle: async (rows) => {
         await this.#recovery.settle(rows);
@@ -142,11 +151,13 @@ export class BucketMoves {
 
   /** `work` says whether there is more to do. It fails when this instance does not lead any more. */
   async #repeat(wakeUp: WakeUp, signal: AbortSignal, work: () => Promise<boolean>): Promise<void> {
-    while (!signal.aborted) {
+    const isOver = (): boolean => signal.aborted;
+    while (!isOver()) {
       let isBusy = false;
       try {
         isBusy = this.#options.storage.isWritable && (await work());
       } catch (error) {
+        if (isOver()) return;
         if (!(error instanceof ClusterError)) throw error;
       }
       await wakeUp.sleep(isBusy ? BUSY_MS : IDLE_MS, signal);
@@ -186,8 +197,9 @@ export class BucketMoves {
   }
 
   /** Gives those that are now as they are wanted. */
-  async #pin({ ids, isPinned }: z.infer<typeof pinSchema>): Promise<unknown> {
+  async #pin({ ids: named, isPinned }: z.infer<typeof pinSchema>): Promise<unknown> {
     const { storage } = this.#options;
+    const ids = named ?? storage.buckets.idsOf('pinned');
     const [from, status] = isPinned
       ? (['active', 'pinned'] as const)
       : (['pinned', 'active'] as const);
@@ -203,12 +215,11 @@ export class BucketMoves {
     const { buckets } = this.#options.storage;
     // The same on every leader that has the same buckets.
     const now = `${buckets.cover.count}.${buckets.cover.sum}`;
-    return { version: now, ranges: now === version ? null : buckets.ranges() };
+    const isReceiving = buckets.countOf('received') > 0;
+    return { version: now, ranges: now === version ? null : buckets.ranges(), isReceiving };
   }
 
   #requireWritable(): void {
-    if (this.#options.storage.isWritable) return;
-    this.#options.requireLeader(this.#options.replicaSetUuid);
-    throw new ClusterError('NOT_LEADER');
+    this.#options.requireWritable(this.#options.replicaSetUuid);
   }
 }

@@ -22,13 +22,16 @@ import { crc32 } from '../../core/storage/crc32.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import type { InternalHandlers } from '../../ports/peers.ts';
 import { acknowledgedRows, type BucketStorage, changeBuckets } from './bucket-storage.ts';
-import { Pace } from './pace.ts';
+import type { Pace } from './pace.ts';
 
 export interface BucketReceiverOptions {
   readonly storage: BucketStorage;
   readonly clock: Clock;
+  readonly pace: Pace;
   /** Throws unless this instance leads that replica set, and takes calls. */
   readonly requireLeader: (replicaSetUuid: string) => void;
+  /** The same, whether it takes calls or not: leaders ask each other before they do. */
+  readonly requireWritable: (replicaSetUuid: string) => void;
   readonly isLocked: () => boolean;
   /** Without one it is to have no buckets, and may be removed as soon as it has none. */
   readonly hasWeight: () => boolean;
@@ -51,12 +54,10 @@ const SILENCE_MS_MAX = 5000;
 
 export class BucketReceiver {
   readonly #options: BucketReceiverOptions;
-  readonly #pace: Pace;
   readonly #incoming = new Map<string, Incoming>();
 
   constructor(options: BucketReceiverOptions) {
     this.#options = options;
-    this.#pace = new Pace(options.clock);
   }
 
   handlers(): InternalHandlers {
@@ -132,7 +133,7 @@ export class BucketReceiver {
 
   async #take(chunk: z.infer<typeof chunkSchema>): Promise<unknown> {
     const { number, migrations, parts, ...transfer } = chunk;
-    await this.#pace.rest();
+    await this.#options.pace.turn();
     const incoming = this.#find(transfer);
     if (incoming.numbers.has(number)) return {};
     // Before the rows are acknowledged: until then the same chunk may come again.
@@ -180,7 +181,7 @@ export class BucketReceiver {
   }
 
   async #rows({ replicaSetUuid, ids }: z.infer<typeof askSchema>): Promise<unknown> {
-    this.#options.requireLeader(replicaSetUuid);
+    this.#options.requireWritable(replicaSetUuid);
     return this.#answer(await acknowledgedRows(this.#options.storage, ids));
   }
 
@@ -213,8 +214,17 @@ export class BucketReceiver {
   }
 }
 
+/**
+ * What comes before the first that one side knows was taken out of the code before that replica set was made: its rows are in
+ * a later form.
+ */
 function requireSameMigrations(own: readonly string[], others: readonly string[]): void {
-  const missing = [...own, ...others].find((name) => !own.includes(name) || !others.includes(name));
+  const [first = '', otherFirst = ''] = [own[0], others[0]];
+  const isDropped = (name: string): boolean =>
+    own.length > 0 && others.length > 0 && (name < first || name < otherFirst);
+  const missing = [...own, ...others].find(
+    (name) => !isDropped(name) && !(own.includes(name) && others.includes(name)),
+  );
   if (missing === undefined) return;
   throw new ClusterError('STATE_FORBIDS', {
     message: `Rows move when both replica sets have the same migrations behind them: "${missing}" is done in one alone.`,

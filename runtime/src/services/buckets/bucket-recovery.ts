@@ -24,10 +24,18 @@ export interface BucketRecoveryOptions {
   readonly isUnderWay: (transfer: string) => boolean;
   /** All other replica sets that may have buckets of the same group. */
   readonly otherReplicaSets: () => readonly string[];
+  /** Else there may be replica sets that this instance has not heard of. False when it cannot be told. */
+  readonly isConfigNewest: () => Promise<boolean>;
   readonly recover?: typeof recoverBucket;
 }
 
-const unsettled: readonly BucketStatus[] = ['receiving', 'received', 'sending', 'sent'];
+/** Of buckets that are on their way. */
+export const unsettled: readonly BucketStatus[] = ['receiving', 'received', 'sending', 'sent'];
+
+const unsure: Recovery = {
+  next: 'wait',
+  reason: 'this instance may not know all replica sets yet',
+};
 
 export class BucketRecovery {
   readonly #options: BucketRecoveryOptions;
@@ -68,12 +76,10 @@ export class BucketRecovery {
     const { recover = recoverBucket } = this.#options;
     try {
       const others = await this.#ask(rows);
-      const recoveries = new Map<number, Recovery>();
-      for (const [index, row] of rows.entries()) {
-        const recovery = recover(row, others[index]);
-        const isLost = recovery.next === 'search';
-        recoveries.set(row.id, isLost ? await this.#search(row) : recovery);
-      }
+      const recoveries = new Map(rows.map((row, index) => [row.id, recover(row, others[index])]));
+      const lost = rows.filter(({ id }) => recoveries.get(id)?.next === 'search');
+      const knowsAll = lost.length === 0 || (await this.#options.isConfigNewest());
+      for (const row of lost) recoveries.set(row.id, knowsAll ? await this.#search(row) : unsure);
       await this.#apply(rows, recoveries);
       const waiting = [...recoveries.values()].find(({ next }) => next === 'wait');
       return waiting?.reason ?? null;
@@ -87,7 +93,7 @@ export class BucketRecovery {
     const { callLeader, replicaSetUuid, term, otherReplicaSets } = this.#options;
     const [{ status, peer, transfer }] = rows as readonly [BucketRow];
     const to = peer ?? '';
-    // A replica set that is gone had no buckets any more.
+    // One that is gone had no buckets any more; whether it is, or is not known here yet, is seen before the search.
     if (status === 'receiving' || !otherReplicaSets().includes(to)) return [];
     const ids = rows.map(({ id }) => id);
     const answer =

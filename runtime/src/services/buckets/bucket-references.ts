@@ -36,6 +36,11 @@ export class BucketReferences {
     return (wasInVain) => end(this.#clock.monotonicMs(), wasInVain);
   }
 
+  /** A function that writes to all buckets could not begin, and is about to be tried again. */
+  wroteInVain(): void {
+    this.#turns.wroteInVain(this.#clock.monotonicMs());
+  }
+
   /** May a move begin now? */
   get mayMove(): boolean {
     return this.#turns.mayMove(this.#clock.monotonicMs());

@@ -15,10 +15,12 @@ import { within } from '../within.ts';
 import type { BucketReferences } from './bucket-references.ts';
 import type { BucketStorage, CallLeader } from './bucket-storage.ts';
 import { BucketTransfer } from './bucket-transfer.ts';
+import type { Pace } from './pace.ts';
 
 export interface BucketSenderOptions {
   readonly storage: BucketStorage;
   readonly clock: Clock;
+  readonly pace: Pace;
   readonly random: Random;
   readonly logger: Logger;
   readonly references: BucketReferences;
@@ -43,12 +45,16 @@ interface Order {
   failingSinceMs: number | undefined;
   retryAtMs: number;
   last: TransferPace | undefined;
+  /** When buckets were in a transfer that failed: one that is refused there must not hold up the others. */
+  readonly failedMs: Map<number, number>;
 }
 
 /** While one waits for acknowledgements, the other sends rows. */
 const TRANSFERS_AT_ONCE = 2;
 const IDLE_MS = 1000;
 const RETRY_MS = 1000;
+/** So long buckets that failed wait for others. */
+const FAILED_MS = 60_000;
 /** While a function reads all buckets. */
 const TURN_MS = 20;
 /** A writing function that takes longer keeps its bucket for now. */
@@ -151,10 +157,13 @@ export class BucketSender {
     const free = buckets.idsOf('active').filter((id) => !references.isClosed(id));
     const most = transferSize(order.last, buckets.cover.count, TRANSFERS_AT_ONCE);
     const count = Math.min(most, order.left - order.underWay);
-    const ids = chooseBuckets(free, count, (id) => references.isWritten(id));
+    const beganMs = clock.monotonicMs();
+    const failedMs = (id: number): number => order.failedMs.get(id) ?? -FAILED_MS;
+    const isBusy = (id: number): boolean =>
+      references.isWritten(id) || beganMs - failedMs(id) < FAILED_MS;
+    const ids = chooseBuckets(free, count, isBusy, failedMs);
     order.underWay += ids.length;
     references.close(ids);
-    const beganMs = clock.monotonicMs();
     try {
       if (ids.length === 0) throw new Error('no bucket is left that may go');
       await this.#transfer(order, ids);
@@ -163,7 +172,9 @@ export class BucketSender {
     } catch (error) {
       order.error = error instanceof Error ? error.message : String(error);
       order.failingSinceMs ??= beganMs;
-      order.retryAtMs = clock.monotonicMs() + RETRY_MS;
+      const nowMs = clock.monotonicMs();
+      for (const id of ids) order.failedMs.set(id, nowMs);
+      order.retryAtMs = nowMs + RETRY_MS;
     } finally {
       references.open(ids);
       order.underWay -= ids.length;
@@ -207,6 +218,6 @@ export class BucketSender {
 function newOrder(to: string): Order {
   return {
     ...{ to, moved: 0, left: 0, bytes: 0, underWay: 0, error: null },
-    ...{ failingSinceMs: undefined, retryAtMs: 0, last: undefined },
+    ...{ failingSinceMs: undefined, retryAtMs: 0, last: undefined, failedMs: new Map() },
   };
 }

@@ -7,18 +7,22 @@ import type { BucketRow } from '../../core/sharding/bucket-row.ts';
 import type { Transfer } from '../../core/sharding/transfer-messages.ts';
 import { crc32 } from '../../core/storage/crc32.ts';
 import type { ChunkLimits, MovingCursor } from '../../core/storage/memory/moving-rows.ts';
-import type { Clock } from '../../foundation/clock.ts';
-import { type BucketStorage, type CallLeader, changeBuckets } from './bucket-storage.ts';
-import { Pace } from './pace.ts';
+import {
+  applyChange,
+  type BucketStorage,
+  type CallLeader,
+  changeBuckets,
+} from './bucket-storage.ts';
+import type { Pace } from './pace.ts';
 
 export interface BucketTransferOptions {
   readonly storage: BucketStorage;
-  readonly clock: Clock;
+  readonly pace: Pace;
   readonly callLeader: CallLeader;
 }
 
 /** A destination applies as much in about a millisecond. */
-const CHUNK: ChunkLimits = { bytes: 64 * 1024, rows: 300 };
+const CHUNK: ChunkLimits = { bytes: 16 * 1024, rows: 100 };
 /** So that neither side waits for the network. */
 const CHUNKS_UNDER_WAY = 4;
 
@@ -28,13 +32,11 @@ export class BucketTransfer {
   chunks = 0;
   readonly #options: BucketTransferOptions;
   readonly #transfer: Transfer;
-  readonly #pace: Pace;
   #ids: readonly number[];
 
   constructor(options: BucketTransferOptions, transfer: Transfer, ids: readonly number[]) {
     this.#options = options;
     this.#transfer = transfer;
-    this.#pace = new Pace(options.clock);
     this.#ids = ids;
   }
 
@@ -42,9 +44,14 @@ export class BucketTransfer {
   async run(signal: AbortSignal): Promise<readonly BucketRow[]> {
     const { to: peer, transfer } = this.#transfer;
     try {
-      const marked = await changeBuckets(this.#options.storage, this.#ids, (row) => {
+      const change = (row: BucketRow | undefined): BucketRow | undefined => {
         if (row?.status !== 'active') return undefined;
         return { ...row, status: 'sending', generation: row.generation + 1, peer, transfer };
+      };
+      const { storage } = this.#options;
+      const marked = await storage.write((transaction) => {
+        requireMigrated(transaction);
+        return applyChange(storage.buckets, transaction, { ids: this.#ids, change });
       });
       this.#ids = marked.map(({ id }) => id);
       await this.#send(marked, signal);
@@ -72,6 +79,7 @@ export class BucketTransfer {
     const failures: unknown[] = [];
     let from: MovingCursor | undefined;
     do {
+      await this.#options.pace.turn(signal);
       const { parts, rowCount, next, migrations } = await this.#options.storage.read(
         (reader) => ({
           ...reader.moving.take(this.#ids, from, CHUNK),
@@ -97,7 +105,6 @@ export class BucketTransfer {
         this.bytes += rows.length;
       }
       if (underWay.size >= CHUNKS_UNDER_WAY) await Promise.race(underWay);
-      await this.#pace.rest(signal);
     } while (from !== undefined && failures.length === 0);
     await Promise.all(underWay);
     if (failures.length > 0) throw failures[0];

@@ -7,6 +7,7 @@ import { skip } from '../../core/msgpack/skip.ts';
 import type { Value } from '../../core/schema/values.ts';
 import { type CrudRows, toValues } from './crud-rows.ts';
 import type { ManyError, ManyOutcome } from './many-operations.ts';
+import type { GivenRow } from './place-rows.ts';
 
 export type CrudAnswer =
   | { readonly kind: 'rows'; readonly rows: CrudRows }
@@ -30,9 +31,8 @@ export function returnedBy(answer: CrudAnswer, errorClass: string): readonly unk
     case 'rows':
       return [encodedRows(answer.rows), null];
     case 'many': {
-      const { written, errors } = answer.outcome;
-      const isEmpty =
-        answer.gives === 'nothing' || (written.rows.length === 0 && errors.length > 0);
+      const { written, count, errors } = answer.outcome;
+      const isEmpty = answer.gives === 'nothing' || count === 0;
       const result = answer.gives === 'format' ? formatMap(written) : encodedRows(written);
       const told = errors.map((error) => manyErrorMap(errorClass, error));
       return [isEmpty ? null : result, told.length === 0 ? null : told];
@@ -68,11 +68,19 @@ export function errorMap(errorClass: string, error: ClusterError): ErrorMap {
 }
 
 export function manyErrorMap(errorClass: string, error: ManyError): ErrorMap {
-  const { row, kind } = error;
-  const data = Array.isArray(row) ? (row as readonly unknown[]) : [row];
-  const [first] = Array.isArray(row) ? [toValues(data, 'row')] : toValues(data, 'row');
+  const { at, row, tuple = asValue(row), kind } = error;
   const name = kind === 'failed' ? errorClass : 'NotPerformedError';
-  return { ...describe(name, error), kind, operation_data: first ?? null };
+  return { ...describe(name, error), at, kind, operation_data: tuple };
+}
+
+/** Nil for what cannot be sent, which may be why the row has failed: the caller has to hear of the others all the same. */
+function asValue(row: GivenRow): Value {
+  try {
+    return toValues([row], 'row')[0] ?? null;
+  } catch (error) {
+    if (error instanceof ClusterError) return null;
+    throw error;
+  }
 }
 
 function describe(

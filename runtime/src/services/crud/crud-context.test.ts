@@ -5,6 +5,7 @@ import type { Crud } from '../../role/crud.ts';
 import { ShardedStorages } from '../../testing/sharded-storages.ts';
 import { readSchemaSection, SchemaService } from '../ddl/schema-service.ts';
 import { crudContext } from './crud-context.ts';
+import { CRUD_STORAGE } from './storage-calls.ts';
 
 const SCHEMA = `
 spaces:
@@ -77,6 +78,22 @@ describe('context.crud', () => {
     assert.deepEqual(seen, [1, 2, 3, 4]);
   });
 
+  it('tells of rows that were not written as they were given', async () => {
+    const wrong = [
+      { id: 9, customer: ann },
+      { ...orders[0], total: 2 },
+    ];
+    const { rows, errors } = await crud.insertMany<object>('order', wrong);
+    assert.deepEqual(rows, []);
+    assert.deepEqual(
+      errors.map(({ row, code }) => [row, code]),
+      [
+        [wrong[0], 'TUPLE_INVALID'],
+        [wrong[1], 'DUPLICATE_KEY'],
+      ],
+    );
+  });
+
   it('knows ends, numbers and nothing', async () => {
     assert.equal((await crud.min<Order>('order', 'total'))?.id, 3);
     assert.equal((await crud.max<Order>('order', 'total'))?.id, 2);
@@ -98,8 +115,24 @@ describe('context.crud', () => {
     first.isDown = false;
   });
 
-  it('empties a space everywhere', async () => {
+  it('empties a space everywhere, or nowhere', async () => {
+    const [first] = storages.sets;
+    assert(first !== undefined, 'there are replica sets');
+    first.isDown = true;
+    await assert.rejects(crud.truncate('order', { timeoutMs: 100 }), { code: 'NO_LEADER' });
+    first.isDown = false;
+    assert.equal(await crud.len('order'), 4);
     await crud.truncate('order');
     assert.deepEqual([await crud.len('order'), await crud.min('order')], [0, undefined]);
+  });
+
+  it('writes to no space of the runtime', async () => {
+    const refused = { code: 'NOT_SUPPORTED', field: 'space' };
+    await assert.rejects(crud.truncate('_bucket'), refused);
+    const [first] = storages.sets;
+    const truncate = first?.roles.rpcFunction(CRUD_STORAGE, 'truncate');
+    const given = truncate?.call(truncate.context, { space: '_bucket' } as never);
+    await assert.rejects(async () => given, refused);
+    assert.equal(await crud.len('_bucket'), BUCKETS);
   });
 });

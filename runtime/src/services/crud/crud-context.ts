@@ -24,7 +24,8 @@ export function crudContext({ rows, many, selects, whole }: CrudRouter): Crud {
     options: CrudManyOptions = {},
   ): Promise<CrudManyResult<Row>> => {
     const { written, errors } = await many.write(change, space, given, options);
-    return { rows: objectsOf(written) as readonly Row[], errors };
+    const told = errors.map(({ row, kind, code, message }) => ({ row, kind, code, message }));
+    return { rows: objectsOf(written) as readonly Row[], errors: told };
   };
   return {
     async insert<Row extends object>(space: string, row: Row, options: CrudWriteOptions = {}) {

@@ -92,7 +92,7 @@ class World {
 
   refuse(number: (typeof errorNumber)[keyof typeof errorNumber]): void {
     const head = { syncHigh: 0, syncLow: 0, schemaVersion: VERSION, hasStack: false };
-    writeError(this.#out, head, { number, message: 'no', code: undefined });
+    writeError(this.#out, head, { number, message: 'x', code: undefined });
     this.#give();
   }
 
@@ -123,8 +123,10 @@ class World {
         });
       },
       callOver: () => out,
-      callReturns: (_head, [value, error]) =>
-        void told.push([value, (error as { code: string }).code]),
+      callReturns: (_head, [value, error]) => {
+        const { code, err } = error as { code: string; err: string };
+        told.push([value, code, err]);
+      },
       callAgain: (_head, name, args) => void told.push([name, decode(args)]),
     };
   }
@@ -171,7 +173,10 @@ describe('the fast lane', () => {
   });
 
   const again = (name: string, ...args: readonly Value[]): unknown => [name, args];
-  const unknown = [null, 'OUTCOME_UNKNOWN'];
+  const unknown = [
+    ...[null, 'OUTCOME_UNKNOWN'],
+    'The write may or may not have happened: instance u: x. Read before you write again.',
+  ];
   const { TUPLE_FOUND, TIMEOUT, READONLY } = errorNumber;
   const outcomes: readonly (readonly [string, (world: World) => void, unknown, unknown])[] = [
     ['is refused', (world) => world.refuse(TUPLE_FOUND), 'again', 'again'],

@@ -15,6 +15,7 @@ import { fieldCount, firstField } from '../../core/storage/memory/raw-values.ts'
 import { DEFAULT_GROUP } from '../bucket-call.ts';
 import type { CallLane, LaneCaller } from '../iproto/call-lane.ts';
 import type { RouterRoutes } from '../router-routes.ts';
+import { ArgumentBuffers, BUFFER_BYTES_MAX } from './argument-buffers.ts';
 import { type LaneBody, LaneCall, type LaneJourney } from './lane-call.ts';
 import type { LaneTarget, LaneTargets } from './lane-targets.ts';
 import type { SpaceCache } from './space-cache.ts';
@@ -30,7 +31,6 @@ export interface FastLaneOptions {
 /** Reads may be asked again after that, so they wait for less. */
 const READ_TIMEOUT_MS = 1000;
 const WRITE_TIMEOUT_MS = 2000;
-const ARGUMENTS_BYTES = 256;
 
 interface NamedSpace {
   readonly name: Uint8Array;
@@ -45,8 +45,8 @@ interface Placing {
 
 export class FastLane implements CallLane {
   readonly #options: FastLaneOptions;
-  readonly #free: MsgpackWriter[] = [];
-  readonly #tuple = new MsgpackWriter();
+  readonly #buffers = new ArgumentBuffers();
+  #tuple = new MsgpackWriter();
   /** One object for all calls: it is written in the same step. */
   readonly #body: LaneBody = {
     bytes: new Uint8Array(0),
@@ -90,7 +90,7 @@ export class FastLane implements CallLane {
     };
     caller.callBegan();
     const timeoutMs = operation.isWrite ? WRITE_TIMEOUT_MS : READ_TIMEOUT_MS;
-    target.link.send(new LaneCall(journey, this.#free), timeoutMs);
+    target.link.send(new LaneCall(journey, this.#buffers), timeoutMs);
     return true;
   }
 
@@ -114,6 +114,7 @@ export class FastLane implements CallLane {
 
   /** The bucket of the call, whose body is found then; 0 where it has to be decoded. */
   #place({ bytes, tupleAt }: IprotoRequest, { operation, space, bucketCount }: Placing): number {
+    if (operation.hasChanges && !space.isChangeable) return 0;
     const body = this.#body;
     const at = skip(bytes, firstField(bytes, tupleAt));
     const end = skip(bytes, at);
@@ -133,6 +134,7 @@ export class FastLane implements CallLane {
 
   /** Puts a tuple into the place of an object. */
   #flatten({ row }: LaneSpace, body: LaneBody): boolean {
+    if (this.#tuple.bytes.length > BUFFER_BYTES_MAX) this.#tuple = new MsgpackWriter();
     const tuple = this.#tuple;
     tuple.length = 0;
     if (!row.write(body.bytes, body.at, tuple)) return false;
@@ -148,10 +150,9 @@ export class FastLane implements CallLane {
   #readSpaces(): void {
     const { spaces } = this.#options;
     this.#spacesVersion = spaces.version;
-    const before = this.#spaces;
+    const before = new Map(this.#spaces.map((known) => [known.space?.source, known]));
     this.#spaces = [...spaces.all(DEFAULT_GROUP)].map(([name, source]) => {
-      const known = before.find(({ space }) => space?.source === source);
-      return known ?? { name: encode(name), space: LaneSpace.of(source) };
+      return before.get(source) ?? { name: encode(name), space: LaneSpace.of(source) };
     });
   }
 
@@ -164,8 +165,7 @@ export class FastLane implements CallLane {
 
   /** The bytes of a request are only lent. */
   #keep({ bytes, tupleAt, tupleEnd }: IprotoRequest): MsgpackWriter {
-    const args = this.#free.pop() ?? new MsgpackWriter(ARGUMENTS_BYTES);
-    args.length = 0;
+    const args = this.#buffers.take();
     args.raw(bytes, tupleAt, tupleEnd);
     return args;
   }

@@ -2,6 +2,7 @@
 import type { CrudOptions } from '../../core/crud/call-options.ts';
 import type { CrudSpace } from '../../core/crud/crud-space.ts';
 import { type DescribedSpace, describeSpace } from '../../core/crud/describe-space.ts';
+import { isOwnSpace } from '../../core/schema/own-spaces.ts';
 import type { SpaceCache } from './space-cache.ts';
 import { TIMEOUT_MS_DEFAULT } from './space-requests.ts';
 import { DEFAULT_GROUP, type StorageCalls } from './storage-calls.ts';
@@ -33,7 +34,7 @@ export class InfoOperations {
   async schemas(options: CrudOptions): Promise<ReadonlyMap<string, DescribedSpace>> {
     const { group = DEFAULT_GROUP, timeoutMs = TIMEOUT_MS_DEFAULT, cached = false } = options;
     if (!cached || this.#spaces.all(group).size === 0) await this.#spaces.load(group, timeoutMs);
-    const shown = [...this.#spaces.all(group)].filter(([name]) => !name.startsWith('_'));
+    const shown = [...this.#spaces.all(group)].filter(([name]) => !isOwnSpace(name));
     return new Map(shown.map(([name, space]) => [name, describeSpace(space)]));
   }
 

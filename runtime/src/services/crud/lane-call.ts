@@ -12,8 +12,9 @@ import type { MsgpackWriter } from '../../core/msgpack/encode.ts';
 import { outcomeUnknown } from '../../core/routing/execution-proof.ts';
 import type { LaneCaller } from '../iproto/call-lane.ts';
 import type { LinkRequest, Loss } from '../links/link-request.ts';
+import type { ArgumentBuffers } from './argument-buffers.ts';
 import { errorMap } from './crud-answers.ts';
-import { hasRow, isUnclear, ROWS_AT } from './lane-reply.ts';
+import { hasRow, isUnclear, ROWS_AT, reasonIn } from './lane-reply.ts';
 import { headOf, type KnownSpace, type LaneTarget } from './lane-targets.ts';
 
 /** What a request is made of: positions in bytes that are only good until it is written. */
@@ -45,15 +46,14 @@ export class LaneCall implements LinkRequest {
   readonly bucketId: number;
   readonly schemaVersion: number;
   readonly #journey: LaneJourney;
-  /** Where the buffer of the arguments is put for the next one. */
-  readonly #free: MsgpackWriter[];
+  readonly #buffers: ArgumentBuffers;
 
-  constructor(journey: LaneJourney, free: MsgpackWriter[]) {
+  constructor(journey: LaneJourney, buffers: ArgumentBuffers) {
     this.type = journey.operation.type;
     this.bucketId = journey.bucketId;
     this.schemaVersion = journey.known.schemaVersion;
     this.#journey = journey;
-    this.#free = free;
+    this.#buffers = buffers;
   }
 
   writeBody(out: MsgpackWriter): void {
@@ -82,8 +82,8 @@ export class LaneCall implements LinkRequest {
       const template = hasRow(reply) ? space.oneRow : space.noRow;
       const row = { bytes: reply.bytes, start: reply.bodyAt + ROWS_AT, end: reply.end };
       if (out !== undefined) template.write(out, this.#journey, caller.schemaVersion, row);
-      this.#free.push(this.#journey.args);
-    } else if (operation.isWrite && isUnclear(reply)) this.#giveUp(`error ${reply.code}`);
+      this.#buffers.giveBack(this.#journey.args);
+    } else if (operation.isWrite && isUnclear(reply)) this.#giveUp(reasonIn(reply));
     else this.#callAgain();
   }
 
@@ -96,14 +96,13 @@ export class LaneCall implements LinkRequest {
   #callAgain(): void {
     const { caller, operation, args } = this.#journey;
     caller.callAgain(this.#journey, operation.name, args.take());
-    this.#free.push(args);
+    this.#buffers.giveBack(args);
   }
 
   #giveUp(why: string): void {
     const { caller, operation, args, target } = this.#journey;
     const error = outcomeUnknown(new Error(`instance ${target.leader.uuid}: ${why}`));
     caller.callReturns(this.#journey, [null, errorMap(operation.errorClass, error)]);
-    args.length = 0;
-    this.#free.push(args);
+    this.#buffers.giveBack(args);
   }
 }

@@ -1,7 +1,8 @@
 /** Replies of a storage to requests for one row. */
 import { errorNumber } from '../../core/iproto/error-numbers.ts';
 import type { LinkReply } from '../../core/iproto/link-frames.ts';
-import { ERROR_FLAG } from '../../core/iproto/protocol.ts';
+import { ERROR_FLAG, key } from '../../core/iproto/protocol.ts';
+import { decode } from '../../core/msgpack/decode.ts';
 
 /** Behind the head of a reply: a map, the key of the data, and the number of rows in 32 bits. */
 const LAST_OF_COUNT = 6;
@@ -25,6 +26,12 @@ export function hasRow({ bytes, bodyAt }: LinkReply): boolean {
 /** Of an error: may something have been written? */
 export function isUnclear({ code }: LinkReply): boolean {
   return unclear.has(code & ~ERROR_FLAG);
+}
+
+/** Of an error: what the instance says of it. */
+export function reasonIn({ bytes, bodyAt }: LinkReply): string {
+  const body = decode(bytes, bodyAt) as Readonly<Record<string, unknown>>;
+  return String(body[key.ERROR_24]);
 }
 
 export function isLeaderless({ code }: LinkReply): boolean {

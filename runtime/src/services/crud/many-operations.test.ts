@@ -31,6 +31,9 @@ function rowsOf(...ids: readonly (number | string)[]): readonly ManyRow[] {
   return ids.map((id) => ({ row: [id, null, `n${id}`] }));
 }
 
+/** Its bucket cannot be found. */
+const misfit: ManyRow = { row: { id: 1, name: 'x', more: 1 } };
+
 /** Ids of the rows that were written, and what became of the others. */
 function told({ written, errors }: ManyOutcome): readonly unknown[] {
   const ids = tuplesOf(written).map(([id]) => id);
@@ -81,9 +84,47 @@ describe('writes of many rows', () => {
     [
       'tell of rows that do not fit the space',
       'insert',
-      [{ row: { id: 1, name: 'x', more: 1 } }, ...rowsOf('x', 1)],
+      [misfit, ...rowsOf('x', 1)],
       {},
       [[1], ['undefined failed TUPLE_INVALID', 'x failed TUPLE_INVALID']],
+    ],
+    [
+      'send nothing beside a row that cannot be sent, if that is to stop them',
+      'insert',
+      [...rowsOf(1), misfit, ...rowsOf(2)],
+      { stopOnError: true },
+      [
+        [],
+        [
+          'undefined failed TUPLE_INVALID',
+          '1 left-out REQUEST_INVALID',
+          '2 left-out REQUEST_INVALID',
+        ],
+      ],
+    ],
+    [
+      'send nothing beside a row that cannot be sent, if that is to take them back',
+      'insert',
+      [...rowsOf(1), misfit, ...rowsOf(3)],
+      { rollbackOnError: true },
+      [
+        [],
+        [
+          'undefined failed TUPLE_INVALID',
+          '1 taken-back REQUEST_INVALID',
+          '3 taken-back REQUEST_INVALID',
+        ],
+      ],
+    ],
+    [
+      'tell of operations that cannot be sent, and do the others',
+      'upsert',
+      [
+        { row: [7, null, 'x'], operations: [['=', 'name', new Date(0)]] },
+        { row: [7, null, 'x'], operations: [['=', 'name', 'y']] },
+      ],
+      {},
+      [[], ['7 failed TUPLE_INVALID']],
     ],
     ['give nothing back if they are told so', 'insert', rowsOf(1, 2), { noReturn: true }, [[], []]],
   ];
@@ -119,5 +160,22 @@ describe('writes of many rows', () => {
     };
     const outcome = await crud.many.write('insert', 'goods', rowsOf(1, 2, 3), {});
     assert.deepEqual(told(outcome), [[1, 2, 3], []]);
+  });
+
+  it('say which bucket nobody has, as reads of all do', async () => {
+    const { storages, crud } = await start();
+    const buckets = storages.sets[0]?.storage;
+    await buckets?.write((transaction) => {
+      for (const [id = 0] of transaction.select('_bucket', [])) transaction.delete('_bucket', [id]);
+    });
+    const { routes } = storages.router;
+    await routes.discover('default');
+    await routes.discover('default');
+    const options = { timeoutMs: 100 };
+    const written = await crud.many.write('insert', 'goods', rowsOf(1, 3), options);
+    assert.deepEqual(told(written), [[3], ['1 failed NO_ROUTE_TO_BUCKET']]);
+    const lost = { code: 'NO_ROUTE_TO_BUCKET', message: /bucket 1\. .* remake/ };
+    await assert.rejects(crud.selects.select('goods', [], options), lost);
+    await assert.rejects(crud.whole.length('goods', options), lost);
   });
 });

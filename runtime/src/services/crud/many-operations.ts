@@ -16,9 +16,11 @@ import type {
 } from '../../core/crud/storage-messages.ts';
 import { ClusterError, type ErrorCode } from '../../core/errors.ts';
 import { encode, MsgpackWriter } from '../../core/msgpack/encode.ts';
+import type { Tuple } from '../../core/schema/values.ts';
+import { assert } from '../../foundation/assert.ts';
 import { type CrudRows, returnedFields, rowsOf, toValues } from './crud-rows.ts';
 import { type GivenRow, type Operations, type Placed, placeGivenRow } from './place-rows.ts';
-import type { SpaceRequests } from './space-requests.ts';
+import type { SendRequest, SpaceRequests } from './space-requests.ts';
 import { DEFAULT_GROUP, type StorageCalls } from './storage-calls.ts';
 import type { Moved } from './storage-writes.ts';
 
@@ -32,8 +34,12 @@ export interface ManyRow {
 
 /** A row that was not written, and why. */
 export interface ManyError {
-  /** With its bucket, if that was found. */
+  /** Its place in the request. */
+  readonly at: number;
+  /** As it was given. */
   readonly row: GivenRow;
+  /** With its bucket, if that was found. */
+  readonly tuple: Tuple | undefined;
   readonly kind: RowError['kind'];
   readonly code: ErrorCode;
   readonly message: string;
@@ -42,11 +48,19 @@ export interface ManyError {
 
 export interface ManyOutcome {
   readonly written: CrudRows;
+  /** How many rows were written, also where none are given back. */
+  readonly count: number;
   readonly errors: readonly ManyError[];
 }
 
-interface Pending extends ManyRow {
+interface NumberedRow extends ManyRow {
+  readonly at: number;
+}
+
+interface Pending extends NumberedRow {
   readonly placed: Placed;
+  /** The operations as they are sent. */
+  readonly changes: Tuple;
 }
 
 /** In the place of a replica set: nobody is known to have the bucket. */
@@ -77,10 +91,8 @@ export class ManyOperations {
       throw new ClusterError('REQUEST_INVALID', { field: 'tuples', message });
     }
     const work = new ManyWork({ change, name, options, calls: this.#calls }, rows);
-    const attempt = (space: CrudSpace, timeoutMs: number): Promise<StorageAnswer<null>> =>
-      work.attempt(space, timeoutMs);
     try {
-      await this.#requests.run(name, options, attempt);
+      await this.#requests.run(name, options, (space) => work.make(space));
     } catch (error) {
       if (!work.hasBegun || !(error instanceof ClusterError)) throw error;
       work.giveUp(error);
@@ -101,12 +113,16 @@ class ManyWork {
   readonly #options: ManyWorkOptions;
   readonly #written = new MsgpackWriter();
   readonly #errors: ManyError[] = [];
-  #left: readonly ManyRow[];
+  readonly #count: number;
+  #left: readonly NumberedRow[];
   #space: CrudSpace | undefined;
+  /** What is refused is so by the space as it is now. */
+  #isLatest = false;
 
   constructor(options: ManyWorkOptions, rows: readonly ManyRow[]) {
     this.#options = options;
-    this.#left = rows;
+    this.#count = rows.length;
+    this.#left = rows.map((row, at) => ({ ...row, at }));
   }
 
   /** Was anything asked of a storage? */
@@ -114,8 +130,16 @@ class ManyWork {
     return this.#space !== undefined;
   }
 
-  async attempt(space: CrudSpace, timeoutMs: number): Promise<StorageAnswer<null>> {
+  make(space: CrudSpace): SendRequest<null> {
     const pending = this.#place(space);
+    return (timeoutMs) => this.#sendAll(space, pending, timeoutMs);
+  }
+
+  async #sendAll(
+    space: CrudSpace,
+    pending: readonly Pending[],
+    timeoutMs: number,
+  ): Promise<StorageAnswer<null>> {
     this.#space = space;
     this.#left = [];
     const answers = await Promise.all(
@@ -125,7 +149,7 @@ class ManyWork {
   }
 
   giveUp(error: ClusterError): void {
-    for (const { row } of this.#left) this.#errors.push(errorOf(row, error));
+    for (const row of this.#left) this.#errors.push(errorOf(row, error));
     this.#left = [];
   }
 
@@ -134,25 +158,38 @@ class ManyWork {
     const space = this.#space;
     if (space === undefined) throw new ClusterError('SCHEMA_MISSING', { details: { space: name } });
     const fields = fieldNumbers(space.definition, options.fields);
-    return { written: rowsOf(space, this.#written.take(), fields), errors: this.#errors };
+    const written = rowsOf(space, this.#written.take(), fields);
+    return { written, count: this.#count - this.#errors.length, errors: this.#errors };
   }
 
-  /** Those that do not fit the space have failed already, and stop the others if they are to. */
+  /** Those that cannot be sent have failed already; if that concerns the others, none is. */
   #place(space: CrudSpace): readonly Pending[] {
     const { options, calls } = this.#options;
-    const { group = DEFAULT_GROUP, skipsNullability, stopOnError = false } = options;
+    const { group = DEFAULT_GROUP, skipsNullability } = options;
+    const { stopOnError = false, rollbackOnError = false } = options;
     const placing = { skipsNullability, bucketCount: calls.bucketCount(group) };
     const pending: Pending[] = [];
     for (const one of this.#left) {
       try {
-        pending.push({ ...one, placed: placeGivenRow(space, one.row, placing) });
+        const placed = placeGivenRow(space, one.row, placing);
+        pending.push({ ...one, placed, changes: toValues(one.operations ?? [], 'operations') });
       } catch (error) {
-        if (!(error instanceof ClusterError)) throw error;
-        this.#errors.push(errorOf(one.row, error));
-        if (stopOnError) return [];
+        this.#refuse(one, error);
       }
     }
-    return pending;
+    const isWhole = pending.length === this.#left.length;
+    if (isWhole || !(stopOnError || rollbackOnError)) return pending;
+    const kind = rollbackOnError ? 'taken-back' : 'left-out';
+    this.#errors.push(...pending.map((row) => notSent(row, kind)));
+    return [];
+  }
+
+  /** Throws the first time: the space may be another one by now. */
+  #refuse(row: NumberedRow, error: unknown): void {
+    const isFirst = !this.#isLatest;
+    this.#isLatest = true;
+    if (isFirst || !(error instanceof ClusterError)) throw error;
+    this.#errors.push(errorOf(row, error));
   }
 
   #bySet(pending: readonly Pending[]): ReadonlyMap<string, readonly Pending[]> {
@@ -174,11 +211,12 @@ class ManyWork {
     to: { readonly set: string; readonly rows: readonly Pending[]; readonly timeoutMs: number },
   ): Promise<Refused | Stale | undefined> {
     const { set, rows, timeoutMs } = to;
+    const { options, calls } = this.#options;
     if (set === NOBODY) {
       this.#left = [...this.#left, ...rows];
-      return noOwner;
+      const ids = rows.map(({ placed }) => placed.bucketId);
+      return calls.lost(options.group ?? DEFAULT_GROUP, ids) ?? noOwner;
     }
-    const { options, calls } = this.#options;
     const request = this.#request(space, rows);
     const call = { fn: 'writeMany', mode: 'write', request, timeoutMs, options } as const;
     try {
@@ -188,32 +226,33 @@ class ManyWork {
         return undefined;
       }
       this.#left = [...this.#left, ...rows];
-      if (answer.kind === 'refused') this.#learn(rows, answer);
-      return answer;
+      return answer.kind === 'refused' ? this.#learn(rows, answer) : answer;
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
-      for (const { placed } of rows) this.#errors.push(errorOf(placed.values, error));
+      for (const row of rows) this.#errors.push(errorOf(row, error));
       return undefined;
     }
   }
 
-  #learn(rows: readonly Pending[], { details }: Refused): void {
+  /** Gives why the rows have to be tried again. */
+  #learn(rows: readonly Pending[], refused: Refused): Refused {
     const { options, calls } = this.#options;
     const { group = DEFAULT_GROUP } = options;
-    for (const { at, destination } of (details?.['moved'] ?? []) as readonly Moved[]) {
-      const row = rows[at];
-      if (row !== undefined && typeof destination === 'string')
-        calls.moved(group, row.placed.bucketId, destination);
+    let reason = refused;
+    for (const { at, destination } of (refused.details?.['moved'] ?? []) as readonly Moved[]) {
+      const { bucketId = 0 } = rows[at]?.placed ?? {};
+      if (typeof destination === 'string') calls.moved(group, bucketId, destination);
+      else reason = calls.lost(group, [bucketId]) ?? reason;
     }
+    return reason;
   }
 
   #request(space: CrudSpace, rows: readonly Pending[]): WriteManyRequest {
     const { change, name, options } = this.#options;
-    const operations = rows.map((row) => toValues(row.operations ?? [], 'operations'));
     return {
       ...{ space: name, hash: schemaHash(space), change },
       tuples: encode(rows.map(({ placed }) => placed.values)),
-      operations: change === 'upsert' ? encode(operations) : null,
+      operations: change === 'upsert' ? encode(rows.map(({ changes }) => changes)) : null,
       fields: returnedFields(space, options),
       stopOnError: options.stopOnError ?? false,
       rollbackOnError: options.rollbackOnError ?? false,
@@ -222,12 +261,25 @@ class ManyWork {
 
   #take(rows: readonly Pending[], { rows: written, errors }: WriteManyResult): void {
     this.#written.raw(written, 0, written.length);
-    for (const { at, field, ...error } of errors) {
-      this.#errors.push({ ...error, field, row: rows[at]?.placed.values ?? [] });
+    for (const { at, kind, code, message, field } of errors) {
+      const row = rows[at];
+      assert(row !== undefined, 'errors are of rows that were sent');
+      this.#errors.push({ ...placeOf(row), kind, code, message, field });
     }
   }
 }
 
-function errorOf(row: GivenRow, { code, message, field }: ClusterError): ManyError {
-  return { row, kind: 'failed', code, message, field };
+function placeOf(
+  one: NumberedRow & Partial<Pick<Pending, 'placed'>>,
+): Pick<ManyError, 'at' | 'row' | 'tuple'> {
+  return { at: one.at, row: one.row, tuple: one.placed?.values };
+}
+
+function notSent(row: Pending, kind: 'left-out' | 'taken-back'): ManyError {
+  const message = 'The row was not written, because another one of the request failed.';
+  return { ...placeOf(row), kind, code: 'REQUEST_INVALID', message, field: undefined };
+}
+
+function errorOf(row: NumberedRow, { code, message, field }: ClusterError): ManyError {
+  return { ...placeOf(row), kind: 'failed', code, message, field };
 }

@@ -2,11 +2,11 @@
 import type { CrudOptions } from '../../core/crud/call-options.ts';
 import { type CrudSpace, schemaHash } from '../../core/crud/crud-space.ts';
 import { fieldNumbers } from '../../core/crud/fields.ts';
+import { isFoundByKey } from '../../core/crud/sharding-key.ts';
 import type {
   Change,
   GetRequest,
   RowsResult,
-  StorageAnswer,
   WriteRequest,
 } from '../../core/crud/storage-messages.ts';
 import { encode } from '../../core/msgpack/encode.ts';
@@ -22,7 +22,7 @@ import {
   placeGivenRow,
 } from './place-rows.ts';
 import { type RowRequest, rowShortcut } from './row-shortcut.ts';
-import type { SpaceRequests } from './space-requests.ts';
+import type { MakeRequest, SpaceRequests } from './space-requests.ts';
 import { DEFAULT_GROUP, type StorageCalls } from './storage-calls.ts';
 import { renderOperations } from './update-operations.ts';
 
@@ -46,7 +46,7 @@ export class RowOperations {
   /** None or one row, by its primary key. */
   async get(name: string, key: unknown, options: CrudOptions): Promise<CrudRows> {
     const { mode = 'read' } = options;
-    const attempt = (space: CrudSpace, timeoutMs: number): Promise<StorageAnswer<RowsResult>> => {
+    const make: MakeRequest<RowsResult> = (space) => {
       const { bucketId, values } = placeGivenKey(space, key, this.#placing(options));
       const request: GetRequest = {
         ...{ space: name, hash: schemaHash(space), key: encode(values) },
@@ -61,10 +61,10 @@ export class RowOperations {
         changes: null,
         fields,
       } as const;
-      const call = { fn: 'get', mode, request, timeoutMs, options } as const;
-      return this.#calls.ofBucket(bucketId, { ...call, shortcut: this.#shortcut(row) });
+      const call = { fn: 'get', mode, request, options, shortcut: this.#shortcut(row) };
+      return (timeoutMs) => this.#calls.ofBucket(bucketId, { ...call, timeoutMs });
     };
-    const { space, result } = await this.#requests.run(name, options, attempt);
+    const { space, result } = await this.#requests.run(name, options, make);
     return rowsOf(space, result.rows, fieldNumbers(space.definition, options.fields));
   }
 
@@ -112,7 +112,7 @@ export class RowOperations {
     { change, place, operations }: Write,
     options: CrudOptions,
   ): Promise<CrudRows> {
-    const attempt = (space: CrudSpace, timeoutMs: number): Promise<StorageAnswer<RowsResult>> => {
+    const make: MakeRequest<RowsResult> = (space) => {
       const { bucketId, values } = place(space, this.#placing(options));
       const request: WriteRequest = {
         ...{ space: name, hash: schemaHash(space), change, values: encode(values) },
@@ -128,10 +128,13 @@ export class RowOperations {
         changes,
         fields: request.fields,
       };
-      const call = { fn: 'write', mode: 'write', request, timeoutMs, options } as const;
-      return this.#calls.ofBucket(bucketId, { ...call, shortcut: this.#shortcut(row) });
+      // A plain request does not know of fields that decide the bucket beside the primary key.
+      const isPlain = changes === null || isFoundByKey(space);
+      const shortcut = isPlain ? this.#shortcut(row) : undefined;
+      const call = { fn: 'write', mode: 'write', request, options, shortcut } as const;
+      return (timeoutMs) => this.#calls.ofBucket(bucketId, { ...call, timeoutMs });
     };
-    const { space, result } = await this.#requests.run(name, options, attempt);
+    const { space, result } = await this.#requests.run(name, options, make);
     return rowsOf(space, result.rows, fieldNumbers(space.definition, options.fields));
   }
 

@@ -9,8 +9,9 @@ import { ReplyWriter, writeError } from '../../core/iproto/reply.ts';
 import { decode } from '../../core/msgpack/decode.ts';
 import { encode, MsgpackWriter } from '../../core/msgpack/encode.ts';
 import { PeerError } from '../../ports/peers.ts';
+import { CALL_BYTES_MAX } from '../links/binary-peers.ts';
 import type { Link } from '../links/link.ts';
-import type { LinkRequest } from '../links/link-request.ts';
+import type { LinkRequest, Loss } from '../links/link-request.ts';
 import type { ReplicaSetGate } from '../replica-set-gate.ts';
 import { LaneTarget, type LaneTargets } from './lane-targets.ts';
 import { type RowRequest, rowShortcut } from './row-shortcut.ts';
@@ -43,8 +44,13 @@ const rows = (...given: readonly (readonly number[])[]): Answer =>
 const refused = (number: (typeof errorNumber)[keyof typeof errorNumber]): Answer =>
   replied((out) => {
     const head = { syncHigh: 0, syncLow: 0, schemaVersion: VERSION, hasStack: false };
-    writeError(out, head, { number, message: 'no', code: undefined });
+    writeError(out, head, { number, message: 'too late', code: undefined });
   });
+
+const lost =
+  (loss: Loss): Answer =>
+  (request) =>
+    request.lost(loss, 'x');
 
 /** Rows, the kind of a loss, or that the usual call was made; and what the storage got. */
 async function ask(row: RowRequest, answer: Answer): Promise<readonly [unknown, unknown]> {
@@ -65,7 +71,10 @@ async function ask(row: RowRequest, answer: Answer): Promise<readonly [unknown, 
       const { result } = value as { result: { rows: Uint8Array } };
       return result.rows.length === 0 ? undefined : decode(result.rows);
     },
-    (error: unknown) => (error as PeerError).kind,
+    (error: unknown) => {
+      const { kind, message } = error as PeerError;
+      return `${kind}: ${message}`;
+    },
   );
   return [await outcome, body];
 }
@@ -87,13 +96,19 @@ describe('a plain request for a row', () => {
     assert.deepEqual(body, { ...wanted, [key.TUPLE]: changes });
   });
 
+  it('is not sent when it is larger than a storage takes', async () => {
+    const half = new Uint8Array(CALL_BYTES_MAX / 2 + 1);
+    const large = { ...update, values: half, changes: half };
+    assert.deepEqual(await ask(large, rows([1, 3, 5])), ['usual', undefined]);
+  });
+
   const { TUPLE_FOUND, WAL_IO } = errorNumber;
   const outcomes: readonly (readonly [string, Answer, ofRead: string, ofWrite: string])[] = [
     ['is refused', refused(TUPLE_FOUND), 'usual', 'usual'],
-    ['may have been written', refused(WAL_IO), 'usual', 'unknown'],
-    ['was not sent', (request) => request.lost('not-sent', 'x'), 'not-sent', 'not-sent'],
-    ['is not answered', (request) => request.lost('unknown', 'x'), 'unknown', 'unknown'],
-    ['has the wrong cookie', (request) => request.lost('refused', 'x'), 'usual', 'usual'],
+    ['may have been written', refused(WAL_IO), 'usual', 'unknown: instance u: too late'],
+    ['was not sent', lost('not-sent'), 'not-sent: instance u: x', 'not-sent: instance u: x'],
+    ['is not answered', lost('unknown'), 'unknown: instance u: x', 'unknown: instance u: x'],
+    ['has the wrong cookie', lost('refused'), 'usual', 'usual'],
   ];
   for (const [what, answer, ofRead, ofWrite] of outcomes) {
     it(`that ${what} is told as such, or asked in the usual way`, async () => {

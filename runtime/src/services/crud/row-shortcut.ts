@@ -12,8 +12,9 @@ import type { LinkReply } from '../../core/iproto/link-frames.ts';
 import { MsgpackWriter } from '../../core/msgpack/encode.ts';
 import { PeerError } from '../../ports/peers.ts';
 import type { Shortcut } from '../bucket-call.ts';
+import { CALL_BYTES_MAX } from '../links/binary-peers.ts';
 import type { LinkRequest, Loss } from '../links/link-request.ts';
-import { hasRow, isUnclear, ROWS_AT } from './lane-reply.ts';
+import { hasRow, isUnclear, ROWS_AT, reasonIn } from './lane-reply.ts';
 import { headOf, type KnownSpace, type LaneTarget, type LaneTargets } from './lane-targets.ts';
 
 export interface RowRequest {
@@ -29,7 +30,10 @@ export interface RowRequest {
 }
 
 export function rowShortcut(targets: LaneTargets, request: RowRequest): Shortcut {
+  const byteLength = request.values.length + (request.changes?.length ?? 0);
   return (replicaSetUuid, timeoutMs, usual) => {
+    // The storage would cut the link, which all share; the usual call is refused before it is sent.
+    if (byteLength > CALL_BYTES_MAX) return usual();
     const target = targets.of(replicaSetUuid);
     const known = target?.spaces.get(request.space);
     if (target === undefined || known === undefined) {
@@ -88,8 +92,7 @@ class RowCall implements LinkRequest {
     this.#target.hear(reply, this.#request.space, this.schemaVersion);
     if (reply.code === 0)
       this.#settle.resolve({ kind: 'done', result: { rows: this.#rows(reply) } });
-    else if (this.#operation.isWrite && isUnclear(reply))
-      this.lost('unknown', `error ${reply.code}`);
+    else if (this.#operation.isWrite && isUnclear(reply)) this.lost('unknown', reasonIn(reply));
     else this.#settle.usual();
   }
 

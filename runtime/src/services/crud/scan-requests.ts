@@ -37,6 +37,15 @@ export function refuseLongScan(space: string): ClusterError {
     field: 'fullscan',
     message:
       `More than ${SCANNED_ROWS_MAX} rows of "${space}" on one replica set would have to be looked at: ` +
-      'give a condition that an index can answer, a smaller "first", or "fullscan".',
+      'give "fullscan" if that is meant, an equality on an index, or, for a select, a smaller "first".',
+  });
+}
+
+export function refuseLongCount(space: string): ClusterError {
+  return new ClusterError('REQUEST_INVALID', {
+    field: 'timeout',
+    message:
+      `The rows of "${space}" could not be counted in the time that was given: ` +
+      'give a longer "timeout", and "request_timeout" if that is shorter, or a condition that fits fewer rows.',
   });
 }

@@ -29,7 +29,7 @@ import type { SpaceRequests } from './space-requests.ts';
 import {
   type CoveredAnswer,
   DEFAULT_GROUP,
-  movedMeanwhile,
+  patienceFor,
   type StorageCalls,
 } from './storage-calls.ts';
 
@@ -103,7 +103,10 @@ export class SelectCursor {
   /** Afterwards it has a row to tell, or is over. */
   async fetch(): Promise<void> {
     const { name, options, requests } = this.#options;
-    await requests.run(name, options, (space, timeoutMs) => this.#fetch(space, timeoutMs));
+    await requests.run(name, options, (space) => {
+      const scan = this.#open(space);
+      return (timeoutMs) => this.#fetch(scan, timeoutMs);
+    });
     const { batchSize } = options;
     this.#batchRows = batchSize ?? Math.min(2 * this.#batchRows, BATCH_ROWS_MAX);
   }
@@ -114,8 +117,7 @@ export class SelectCursor {
     return scan;
   }
 
-  async #fetch(space: CrudSpace, timeoutMs: number): Promise<StorageAnswer<null>> {
-    const scan = this.#open(space);
+  async #fetch(scan: Scan, timeoutMs: number): Promise<StorageAnswer<null>> {
     const { awaited } = scan.merge;
     const asked = awaited.flatMap((at) => scan.sources[at] ?? []);
     const answers = await Promise.all(asked.map((source) => this.#ask(scan, source, timeoutMs)));
@@ -126,7 +128,7 @@ export class SelectCursor {
     }
     if (!this.#isUnmoved(scan, asked, answers)) {
       this.#scan = this.#begin(scan.space, scan.plan);
-      return movedMeanwhile;
+      return this.#options.calls.notWhole(this.#group);
     }
     for (const [at, source] of asked.entries()) {
       const result = results[at];
@@ -139,9 +141,12 @@ export class SelectCursor {
   #open(space: CrudSpace): Scan {
     const { query, calls } = this.#options;
     const scan = this.#scan;
-    const isSame = scan !== undefined && sameSchema(scan, space);
+    const hasTold = this.#told > 0;
+    // Before the first row there may be a better way.
+    const isSame =
+      scan?.space === space || (hasTold && scan !== undefined && sameSchema(scan, space));
     if (isSame) return scan;
-    if (this.#told > 0) {
+    if (hasTold) {
       throw new ClusterError('SCHEMA_STALE', {
         message: `Space "${space.definition.name}" was changed while its rows were read: begin anew.`,
       });
@@ -170,13 +175,15 @@ export class SelectCursor {
     const { options, calls } = this.#options;
     const scan = scanRequest(space, plan, options);
     const left = plan.limit === undefined ? this.#batchRows : plan.limit - this.#told;
+    const terms = { mode: options.mode ?? 'read', timeoutMs, options };
     const request: SelectRequest = {
       ...{ ...scan, after, fields: plan.fields ?? null },
       seenMax: scan.seenMax && scan.seenMax - seen,
       rowsMax: Math.max(1, Math.min(this.#batchRows, left)),
-      patienceMs: timeoutMs / 2,
+      // The rest comes with the next request: also a second follower, which has less time, is to answer.
+      patienceMs: patienceFor(terms) / 2,
     };
-    const call = { fn: 'select', mode: options.mode ?? 'read', request, timeoutMs, options };
+    const call = { fn: 'select', request, ...terms };
     if (replicaSet !== null) return calls.ofReplicaSet(replicaSet, call);
     return { answer: await calls.ofBucket(plan.bucketId ?? 0, call), cover: null };
   }
@@ -207,16 +214,16 @@ export class SelectCursor {
   ): void {
     const { rows, isLast, place, seen } = result;
     this.#options.stats.fetched(space.definition.name, result);
+    const isBound = !plan.isNarrow && this.#options.options.fullscan !== true;
+    if (isBound && !isLast && source.seen + seen > SCANNED_ROWS_MAX)
+      throw refuseLongScan(space.definition.name);
     source.seen += seen;
     source.after = place ?? source.after;
-    const isBound = !plan.isNarrow && this.#options.options.fullscan !== true;
-    if (isBound && !isLast && source.seen > SCANNED_ROWS_MAX)
-      throw refuseLongScan(space.definition.name);
     merge.add(at, { rows, isLast });
   }
 }
 
 function sameSchema({ space, plan }: Scan, other: CrudSpace): boolean {
   const { name } = plan.index;
-  return space === other || schemaHash(space, name) === schemaHash(other, name);
+  return schemaHash(space, name) === schemaHash(other, name);
 }

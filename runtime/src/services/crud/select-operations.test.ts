@@ -3,12 +3,18 @@ import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import type { CrudOptions } from '../../core/crud/call-options.ts';
 import { parseConditions } from '../../core/crud/conditions.ts';
+import type { SelectRequest, SelectResult } from '../../core/crud/storage-messages.ts';
+import { encode } from '../../core/msgpack/encode.ts';
 import type { Tuple } from '../../core/schema/values.ts';
+import { systemClock } from '../../foundation/clock.ts';
 import type { SpaceDefinition } from '../../role/role-context.ts';
 import { ShardedStorages } from '../../testing/sharded-storages.ts';
 import type { CrudRouter } from './crud-router.ts';
 import { tuplesOf } from './crud-rows.ts';
 import { SCANNED_ROWS_MAX } from './scan-requests.ts';
+import { SelectOperations } from './select-operations.ts';
+import { SpaceRequests } from './space-requests.ts';
+import type { StorageCall, StorageCalls } from './storage-calls.ts';
 
 const BUCKETS = 30;
 const SETS = 3;
@@ -98,6 +104,46 @@ describe('select', () => {
     });
     assert.deepEqual(await select(crud, [['>=', 'id', 0], ...never], { fullscan: true }), []);
     assert.equal(await crud.whole.count('goods', parseConditions(all), {}), SCANNED_ROWS_MAX);
+  });
+
+  const hasty: readonly (readonly [string, CrudOptions, number])[] = [
+    ['a request', { requestTimeoutMs: 200 }, 200],
+    ['a follower, of which there are two', { preferReplica: true }, 500],
+  ];
+  for (const [whose, options, limitMs] of hasty) {
+    it(`has an answer of a storage before the time of ${whose} is up`, async () => {
+      const { crud } = await start(0);
+      const { spaces, stats } = crud;
+      const asked: SelectRequest[] = [];
+      const calls = {
+        ...{ bucketCount: () => BUCKETS, owners: () => ['set'], isWhole: () => true },
+        ofReplicaSet: async (_set: string, { request }: StorageCall) => {
+          asked.push(request as SelectRequest);
+          const result = { rows: new Uint8Array(), isLast: true, place: null, seen: 0 };
+          return { answer: { kind: 'done', result }, cover: { count: BUCKETS, sum: 0 } };
+        },
+      } as unknown as StorageCalls;
+      const requests = new SpaceRequests(spaces, systemClock);
+      const selects = new SelectOperations({ requests, spaces, calls, stats });
+      await selects.select('goods', [], { timeoutMs: 2000, ...options });
+      const [{ patienceMs } = assert.fail()] = asked;
+      assert.ok(patienceMs < limitMs, `${patienceMs} ms`);
+    });
+  }
+
+  it('refuses to give more at once than a reply may have, forwards and backwards', async () => {
+    const { spaces, stats } = (await start(0)).crud;
+    const rows = encode([1, 1, 1, new Uint8Array(10 * 1024 * 1024)]);
+    const result: SelectResult = { rows, isLast: false, place: null, seen: 1 };
+    const cover = { count: BUCKETS, sum: 0 };
+    const calls = {
+      ...{ bucketCount: () => BUCKETS, owners: () => ['set'], isWhole: () => true },
+      ofReplicaSet: async () => ({ answer: { kind: 'done', result }, cover }),
+    } as unknown as StorageCalls;
+    const requests = new SpaceRequests(spaces, systemClock);
+    const selects = new SelectOperations({ requests, spaces, calls, stats });
+    for (const options of [{ first: 13 }, { first: -13, after: [9, 1, 1] }])
+      await assert.rejects(selects.select('goods', [], options), /take more than \d+ bytes/);
   });
 
   it('tells each row once while buckets move', async () => {

@@ -40,12 +40,17 @@ export class SelectOperations {
     const { space, plan } = cursor;
     const rows = new MsgpackWriter();
     const backwards: RowSlice[] = [];
+    let byteLength = 0;
     while (!cursor.isOver) {
       const row = cursor.next();
-      if (row === undefined) await cursor.fetch();
-      else if (plan.isReversed) backwards.push(row);
+      if (row === undefined) {
+        await cursor.fetch();
+        continue;
+      }
+      byteLength += row.end - row.start;
+      if (byteLength > RESULT_BYTES_MAX) throw refuseSize(name);
+      if (plan.isReversed) backwards.push(row);
       else rows.raw(row.bytes, row.start, row.end);
-      if (rows.length > RESULT_BYTES_MAX) throw refuseSize(name);
     }
     for (const row of backwards.toReversed()) rows.raw(row.bytes, row.start, row.end);
     return rowsOf(space, rows.take(), plan.fields);
@@ -81,7 +86,8 @@ export class SelectOperations {
   ): Promise<PlanExplanation> {
     const { spaces, calls } = this.#options;
     const { group = DEFAULT_GROUP, timeoutMs = TIMEOUT_MS_DEFAULT } = options;
-    const space = await spaces.open(group, name, timeoutMs);
+    // Indexes that are new would be missed.
+    const space = await spaces.latest(group, name, timeoutMs);
     const plan = planSelect(space, { ...options, conditions }, calls.bucketCount(group));
     return explainPlan(space.definition, plan);
   }

@@ -3,8 +3,10 @@
  * them when it is behind.
  *
  * All replica sets of a group have the same spaces. So one answer is enough, and who cannot answer is not waited for.
+ * A space stays the same object until it is changed: others keep what they know of it by that.
  */
-import type { CrudSpace } from '../../core/crud/crud-space.ts';
+import { type CrudSpace, isSameSpace } from '../../core/crud/crud-space.ts';
+import type { SpaceRequest } from '../../core/crud/storage-messages.ts';
 import { ClusterError } from '../../core/errors.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { within } from '../within.ts';
@@ -12,8 +14,23 @@ import type { StorageCalls } from './storage-calls.ts';
 
 /** A space may be made on one replica set a moment before it is on another. */
 const OTHERS_MS = 200;
+/** From one question for all spaces to the next: requests for unknown ones must not keep the storages busy. */
+const PAUSE_MS = 20;
+/** What is older is asked anew beside the requests: nobody tells of a new index. */
+const FRESH_MS = 5000;
 
 type Spaces = Map<string, CrudSpace>;
+
+/** One question to the storages, for all who want it before it is asked. */
+interface Load {
+  /** Spaces that are waited for. */
+  readonly names: Set<string>;
+  /** Of the most patient one. */
+  timeoutMs: number;
+  /** Undefined while it waits for the one before. */
+  begunMs: number | undefined;
+  readonly ended: Promise<void>;
+}
 
 export class SpaceCache {
   /** Grows with all that is learnt. */
@@ -21,7 +38,11 @@ export class SpaceCache {
   readonly #calls: StorageCalls;
   readonly #clock: Clock;
   readonly #known = new Map<string, Spaces>();
-  readonly #loading = new Map<string, Promise<void>>();
+  /** The last one of each group. */
+  readonly #loads = new Map<string, Load>();
+  /** When each space was last renewed, by group and name. */
+  readonly #renewedMs = new Map<string, number>();
+  #renewals = 0;
 
   constructor(calls: StorageCalls, clock: Clock) {
     this.#calls = calls;
@@ -30,7 +51,10 @@ export class SpaceCache {
 
   async open(group: string, name: string, timeoutMs: number): Promise<CrudSpace> {
     const known = this.#known.get(group)?.get(name);
-    if (known !== undefined) return known;
+    if (known !== undefined) {
+      this.#refresh(group, name, timeoutMs);
+      return known;
+    }
     await this.load(group, timeoutMs, name);
     const found = this.#known.get(group)?.get(name);
     if (found !== undefined) return found;
@@ -38,6 +62,12 @@ export class SpaceCache {
       message: `Space "${name}" doesn't exist on the storages, or is not sharded.`,
       details: { space: name },
     });
+  }
+
+  /** As one of the storages has it now; as it is known, where that one does not answer. */
+  async latest(group: string, name: string, timeoutMs: number): Promise<CrudSpace> {
+    await this.#renew(group, name, timeoutMs);
+    return this.open(group, name, timeoutMs);
   }
 
   /** In any group. */
@@ -52,26 +82,80 @@ export class SpaceCache {
 
   /** What a storage has said of a space; null: it has no such one. */
   learn(group: string, name: string, space: CrudSpace | null): void {
+    const spaces = this.#known.get(group);
+    const latest = space === null ? undefined : this.#asKnown(group, space);
+    if (latest === spaces?.get(name)) return;
     this.version += 1;
-    if (space === null) this.#known.get(group)?.delete(name);
-    else this.#known.get(group)?.set(name, space);
+    if (latest === undefined) spaces?.delete(name);
+    else spaces?.set(name, latest);
   }
 
-  /** Asks anew; `name` is waited for, though it may not be everywhere yet. */
+  /**
+   * Asks anew; `name` is waited for, though it may not be everywhere yet. Who comes while the storages are asked waits
+   * for the next time: their answers may be older than his question.
+   */
   async load(group: string, timeoutMs: number, name?: string): Promise<void> {
-    const running = this.#loading.get(group);
-    if (running !== undefined) return running;
-    const loading = this.#ask(group, timeoutMs, name).finally(() => this.#loading.delete(group));
-    this.#loading.set(group, loading);
-    return loading;
+    // Throws where there is no such group.
+    this.#calls.bucketCount(group);
+    const last = this.#loads.get(group);
+    const load =
+      last === undefined || last.begunMs !== undefined ? this.#loadAfter(last, group) : last;
+    if (name !== undefined) load.names.add(name);
+    load.timeoutMs = Math.max(load.timeoutMs, timeoutMs);
+    if (await within(this.#clock, timeoutMs + OTHERS_MS, load.ended)) return;
+    throw new ClusterError('NOT_READY', {
+      message: `The storages did not tell their spaces within ${timeoutMs} ms.`,
+    });
   }
 
-  async #ask(group: string, timeoutMs: number, name: string | undefined): Promise<void> {
+  #refresh(group: string, name: string, timeoutMs: number): void {
+    const key = `${group} ${name}`;
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs - (this.#renewedMs.get(key) ?? Number.NEGATIVE_INFINITY) < FRESH_MS) return;
+    this.#renewedMs.set(key, nowMs);
+    void this.#renew(group, name, timeoutMs);
+  }
+
+  /** Asks one storage for one space, each in its turn: that is no more work than a request for a row. */
+  async #renew(group: string, name: string, timeoutMs: number): Promise<void> {
+    try {
+      const owners = this.#calls.owners(group);
+      this.#renewals += 1;
+      const owner = owners[this.#renewals % owners.length] ?? '';
+      const spaces = await this.#spacesOf(owner, { space: name }, timeoutMs);
+      this.learn(group, name, spaces.get(name) ?? null);
+    } catch {
+      // What is known has to do.
+    }
+  }
+
+  #loadAfter(last: Load | undefined, group: string): Load {
+    const load: Load = {
+      ...{ names: new Set(), timeoutMs: 0, begunMs: undefined },
+      ended: this.#turn(last).then((nowMs) => {
+        load.begunMs = nowMs;
+        return this.#ask(group, load);
+      }),
+    };
+    this.#loads.set(group, load);
+    return load;
+  }
+
+  /** Resolves, with the time, when the next question may begin. */
+  async #turn(last: Load | undefined): Promise<number> {
+    await last?.ended.catch(() => undefined);
+    const { begunMs = Number.NEGATIVE_INFINITY } = last ?? {};
+    const pauseMs = begunMs + PAUSE_MS - this.#clock.monotonicMs();
+    if (pauseMs > 0) await this.#clock.sleep(pauseMs);
+    return this.#clock.monotonicMs();
+  }
+
+  async #ask(group: string, { names, timeoutMs }: Load): Promise<void> {
     const answers: Spaces[] = [];
     const failures: unknown[] = [];
     const asked = this.#calls.owners(group).map(async (owner) => {
       try {
-        answers.push(await this.#spacesOf(owner, timeoutMs));
+        answers.push(await this.#spacesOf(owner, null, timeoutMs));
       } catch (error) {
         failures.push(error);
         throw error;
@@ -79,15 +163,23 @@ export class SpaceCache {
     });
     const all = Promise.allSettled(asked);
     await Promise.any(asked).catch(() => undefined);
-    const isKnown = (): boolean => answers.some((spaces) => name === undefined || spaces.has(name));
-    if (!isKnown()) await within(this.#clock, OTHERS_MS, all);
+    const isTold = (name: string): boolean => answers.some((spaces) => spaces.has(name));
+    if (![...names].every(isTold)) await within(this.#clock, OTHERS_MS, all);
     if (answers.length === 0) throw failures[0];
     this.version += 1;
-    this.#known.set(group, new Map(answers.toReversed().flatMap((spaces) => [...spaces])));
+    const told = new Map(answers.toReversed().flatMap((spaces) => [...spaces]));
+    for (const [name, space] of told) told.set(name, this.#asKnown(group, space));
+    this.#known.set(group, told);
   }
 
-  async #spacesOf(owner: string, timeoutMs: number): Promise<Spaces> {
-    const call = { fn: 'spaces', mode: 'read', request: null, timeoutMs, options: {} } as const;
+  #asKnown(group: string, space: CrudSpace): CrudSpace {
+    const known = this.#known.get(group)?.get(space.definition.name);
+    return known !== undefined && isSameSpace(known, space) ? known : space;
+  }
+
+  /** All of them, or the one of the request. */
+  async #spacesOf(owner: string, request: SpaceRequest | null, timeoutMs: number): Promise<Spaces> {
+    const call = { fn: 'spaces', mode: 'read', request, timeoutMs, options: {} } as const;
     const { answer } = await this.#calls.ofReplicaSet<readonly CrudSpace[]>(owner, call);
     if (answer.kind === 'done')
       return new Map(answer.result.map((space) => [space.definition.name, space]));

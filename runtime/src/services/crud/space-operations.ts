@@ -2,7 +2,7 @@
 import type { CrudOptions } from '../../core/crud/call-options.ts';
 import type { Condition } from '../../core/crud/conditions.ts';
 import { type CrudSpace, primaryOf, schemaHash } from '../../core/crud/crud-space.ts';
-import { fieldNumbers, orderParts, withHelpers } from '../../core/crud/fields.ts';
+import { fieldNumbers, withHelpers } from '../../core/crud/fields.ts';
 import { compareKeys, type RowOrder, sortKey } from '../../core/crud/merge-rows.ts';
 import { planSelect } from '../../core/crud/plan-select.ts';
 import { copyFields } from '../../core/crud/scan-rows.ts';
@@ -16,11 +16,12 @@ import type {
 import { ClusterError } from '../../core/errors.ts';
 import { MsgpackWriter } from '../../core/msgpack/encode.ts';
 import { skip } from '../../core/msgpack/skip.ts';
-import type { IndexDefinition } from '../../core/schema/space-definition.ts';
+import { refuseOwnSpace } from '../../core/schema/own-spaces.ts';
+import { type IndexDefinition, orderParts } from '../../core/schema/space-definition.ts';
 import { type CrudRows, rowsOf } from './crud-rows.ts';
-import { refuseLongScan, scanRequest } from './scan-requests.ts';
-import type { SpaceRequests } from './space-requests.ts';
-import { DEFAULT_GROUP, type StorageCalls } from './storage-calls.ts';
+import { refuseLongCount, refuseLongScan, scanRequest } from './scan-requests.ts';
+import { type MakeRequest, type SpaceRequests, TIMEOUT_MS_DEFAULT } from './space-requests.ts';
+import { DEFAULT_GROUP, patienceFor, type StorageCalls } from './storage-calls.ts';
 
 export type Border = 'min' | 'max';
 
@@ -40,30 +41,39 @@ export class SpaceOperations {
     options: CrudOptions,
   ): Promise<number> {
     const { group = DEFAULT_GROUP, mode = 'read' } = options;
-    const attempt = async (
-      space: CrudSpace,
-      timeoutMs: number,
-    ): Promise<StorageAnswer<readonly CountResult[]>> => {
+    const make: MakeRequest<number> = (space) => {
       const plan = planSelect(space, { ...options, conditions }, this.#calls.bucketCount(group));
-      const request: CountRequest = scanRequest(space, plan, options);
-      const call = { fn: 'count', mode, request, timeoutMs, options };
-      if (plan.bucketId === undefined) return this.#calls.ofAll(group, call);
-      const answer = await this.#calls.ofBucket<CountResult>(plan.bucketId, call);
-      return answer.kind === 'done' ? { kind: 'done', result: [answer.result] } : answer;
+      const scan = scanRequest(space, plan, options);
+      return async (timeoutMs) => {
+        const terms = { mode, timeoutMs, options };
+        const request: CountRequest = { ...scan, patienceMs: patienceFor(terms) };
+        const call = { fn: 'count', request, ...terms };
+        if (plan.bucketId === undefined) return total(name, await this.#calls.ofAll(group, call));
+        const answer = await this.#calls.ofBucket<CountResult>(plan.bucketId, call);
+        return total(
+          name,
+          answer.kind === 'done' ? { ...answer, result: [answer.result] } : answer,
+        );
+      };
     };
-    const { result } = await this.#requests.run(name, options, attempt);
-    if (result.some(({ isCut }) => isCut)) throw refuseLongScan(name);
-    return result.reduce((sum, { count }) => sum + count, 0);
+    return (await this.#requests.run(name, options, make)).result;
   }
 
   /** How many rows there are. */
   async length(name: string, options: CrudOptions): Promise<number> {
-    const counts = await this.#ofAll<number | null>('length', name, options);
+    const { group = DEFAULT_GROUP, mode = 'read' } = options;
+    const counts = await this.#requests.repeat(options, (timeoutMs) => {
+      const call = { fn: 'length', mode, request: { space: name }, timeoutMs, options };
+      return this.#calls.ofAll<number | null>(group, call);
+    });
     return counts.reduce<number>((sum, count) => sum + (count ?? missing(name)), 0);
   }
 
   async truncate(name: string, options: CrudOptions): Promise<void> {
-    const done = await this.#ofAll<boolean>('truncate', name, { ...options, mode: 'write' });
+    refuseOwnSpace(name);
+    const { group = DEFAULT_GROUP, timeoutMs = TIMEOUT_MS_DEFAULT } = options;
+    const call = { fn: 'truncate', request: { space: name }, timeoutMs };
+    const done = await this.#calls.writeAll(group, call);
     if (done.includes(false)) missing(name);
   }
 
@@ -75,18 +85,16 @@ export class SpaceOperations {
     options: CrudOptions,
   ): Promise<CrudRows> {
     const { group = DEFAULT_GROUP, mode = 'read' } = options;
-    const attempt = (
-      space: CrudSpace,
-      timeoutMs: number,
-    ): Promise<StorageAnswer<readonly RowsResult[]>> => {
+    const make: MakeRequest<readonly RowsResult[]> = (space) => {
       const index = findIndex(space, indexId);
       const request: BorderRequest = {
         ...{ space: name, hash: schemaHash(space, index.name), index: index.name, border },
         fields: borderFields(space, index, options) ?? null,
       };
-      return this.#calls.ofAll(group, { fn: 'border', mode, request, timeoutMs, options });
+      const call = { fn: 'border', mode, request, options };
+      return (timeoutMs) => this.#calls.ofAll(group, { ...call, timeoutMs });
     };
-    const { space, result } = await this.#requests.run(name, options, attempt);
+    const { space, result } = await this.#requests.run(name, options, make);
     const index = findIndex(space, indexId);
     const given = borderFields(space, index, options);
     const columns = orderParts(index, primaryOf(space)).map(({ field, collation }) => {
@@ -96,18 +104,14 @@ export class SpaceOperations {
     const fields = fieldNumbers(space.definition, options.fields);
     return rowsOf(space, fields === undefined ? row : firstFields(row, fields.length), fields);
   }
+}
 
-  #ofAll<Result>(
-    fn: 'length' | 'truncate',
-    name: string,
-    options: CrudOptions,
-  ): Promise<readonly Result[]> {
-    const { group = DEFAULT_GROUP, mode = 'read' } = options;
-    return this.#requests.repeat(options, (timeoutMs) => {
-      const call = { fn, mode, request: { space: name }, timeoutMs, options };
-      return this.#calls.ofAll<Result>(group, call);
-    });
-  }
+function total(name: string, answer: StorageAnswer<readonly CountResult[]>): StorageAnswer<number> {
+  if (answer.kind !== 'done') return answer;
+  const { result } = answer;
+  if (result.some(({ isCut }) => isCut)) throw refuseLongScan(name);
+  if (result.some(({ isLate }) => isLate)) throw refuseLongCount(name);
+  return { kind: 'done', result: result.reduce((sum, { count }) => sum + count, 0) };
 }
 
 function missing(name: string): never {

@@ -1,6 +1,8 @@
 /**
  * Requests that are made again where nothing was done: the storage knew the space otherwise, the bucket was on its way,
  * or a leader gave way to another.
+ *
+ * What a router refuses by itself is held against the space as it is now: an index or a field may be new.
  */
 import type { CrudOptions } from '../../core/crud/call-options.ts';
 import type { CrudSpace } from '../../core/crud/crud-space.ts';
@@ -20,6 +22,11 @@ export interface SpaceOutcome<Result> {
   readonly result: Result;
 }
 
+export type SendRequest<Result> = (timeoutMs: number) => Promise<StorageAnswer<Result>>;
+
+/** Makes a request from a space, and asks nobody yet. Throws where the space does not allow it. */
+export type MakeRequest<Result> = (space: CrudSpace) => SendRequest<Result>;
+
 export class SpaceRequests {
   readonly #spaces: SpaceCache;
   readonly #clock: Clock;
@@ -29,19 +36,40 @@ export class SpaceRequests {
     this.#clock = clock;
   }
 
-  /** `attempt` makes the request from the space as it is known then, and has so many milliseconds. */
+  /** `make` is called anew for each attempt, with the space as it is known then. */
   async run<Result>(
     name: string,
     options: CrudOptions,
-    attempt: (space: CrudSpace, timeoutMs: number) => Promise<StorageAnswer<Result>>,
+    make: MakeRequest<Result>,
   ): Promise<SpaceOutcome<Result>> {
     const { group = DEFAULT_GROUP } = options;
     return this.repeat(options, async (timeoutMs) => {
-      const space = await this.#spaces.open(group, name, timeoutMs);
-      const answer = await attempt(space, timeoutMs);
-      if (answer.kind === 'stale') this.#spaces.learn(group, name, answer.space);
-      return answer.kind === 'done' ? { kind: 'done', result: { space, ...answer } } : answer;
+      const { space, send } = await this.#make(group, name, { make, timeoutMs });
+      try {
+        const answer = await send(timeoutMs);
+        if (answer.kind === 'stale') this.#spaces.learn(group, name, answer.space);
+        return answer.kind === 'done' ? { kind: 'done', result: { space, ...answer } } : answer;
+      } catch (error) {
+        const isLongScan = error instanceof ClusterError && error.field === 'fullscan';
+        const latest = isLongScan ? await this.#spaces.latest(group, name, timeoutMs) : space;
+        if (latest === space) throw error;
+        return { kind: 'stale', space: latest };
+      }
     });
+  }
+
+  async #make<Result>(
+    group: string,
+    name: string,
+    { make, timeoutMs }: { readonly make: MakeRequest<Result>; readonly timeoutMs: number },
+  ): Promise<{ readonly space: CrudSpace; readonly send: SendRequest<Result> }> {
+    const known = await this.#spaces.open(group, name, timeoutMs);
+    try {
+      return { space: known, send: make(known) };
+    } catch {
+      const space = await this.#spaces.latest(group, name, timeoutMs);
+      return { space, send: make(space) };
+    }
   }
 
   async repeat<Result>(

@@ -2,10 +2,9 @@
 
 import type { CrudOptions } from '../../core/crud/call-options.ts';
 import type { Refused, StorageAnswer } from '../../core/crud/storage-messages.ts';
-import { ClusterError } from '../../core/errors.ts';
 import type { ReplicaChoice } from '../../core/routing/order-replicas.ts';
 import { type BucketCover, coversAll } from '../../core/sharding/bucket-cover.ts';
-import type { Shortcut } from '../bucket-call.ts';
+import { requireBuckets, type Shortcut } from '../bucket-call.ts';
 import type { RouterService } from '../router-service.ts';
 
 export { DEFAULT_GROUP } from '../bucket-call.ts';
@@ -37,12 +36,7 @@ export class StorageCalls {
   }
 
   bucketCount(group: string): number {
-    const bucketCount = this.#router.bucketCount(group);
-    if (bucketCount > 0) return bucketCount;
-    throw new ClusterError('REQUEST_INVALID', {
-      field: 'vshard_router',
-      message: `There is no group "${group}" of replica sets with buckets.`,
-    });
+    return requireBuckets(this.#router, group, 'vshard_router');
   }
 
   /** Replica sets that have buckets of a group. */
@@ -57,7 +51,7 @@ export class StorageCalls {
 
   /** What a storage has said of a bucket. */
   moved(group: string, bucketId: number, to: string): void {
-    this.#router.routes.of(group)?.moved(bucketId, to);
+    this.#router.routes.moved(group, bucketId, to);
   }
 
   async ofBucket<Result>(bucketId: number, call: StorageCall): Promise<StorageAnswer<Result>> {
@@ -91,7 +85,18 @@ export class StorageCalls {
       results.push(answer.result);
     }
     const covers = answers.map(({ cover }) => cover);
-    return this.isWhole(group, covers) ? { kind: 'done', result: results } : movedMeanwhile;
+    return this.isWhole(group, covers) ? { kind: 'done', result: results } : this.notWhole(group);
+  }
+
+  /** Begins nowhere before all replica sets can do it; fails with PARTLY_DONE where some have and others have not. */
+  async writeAll(
+    group: string,
+    call: Pick<StorageCall, 'fn' | 'request' | 'timeoutMs'>,
+  ): Promise<readonly unknown[]> {
+    this.bucketCount(group);
+    const { fn, request, timeoutMs } = call;
+    const write = { group, role: CRUD_STORAGE, fn, args: [request], timeoutMs };
+    return [...(await this.#router.wholeWrites.write(write)).values()];
   }
 
   /** Do the answers make up all buckets of the group? */
@@ -102,25 +107,50 @@ export class StorageCalls {
     if (!isWhole) this.#router.routes.doubt(group);
     return isWhole;
   }
+
+  /** Why answers do not make up all buckets. */
+  notWhole(group: string): Refused {
+    return this.lost(group) ?? movedMeanwhile;
+  }
+
+  /** Undefined while somebody may have the buckets: they are looked for. */
+  lost(group: string, bucketIds?: readonly number[]): Refused | undefined {
+    this.#router.routes.doubt(group);
+    const message = this.#router.routes.whyLost(group, bucketIds);
+    return message === undefined
+      ? undefined
+      : { kind: 'refused', code: 'NO_ROUTE_TO_BUCKET', message };
+  }
 }
 
-export const movedMeanwhile: Refused = {
+const movedMeanwhile: Refused = {
   kind: 'refused',
   code: 'BUCKET_MOVING',
   message:
     'buckets moved while the replica sets were asked, so that some were seen twice or never.',
 };
 
-function toRoleCall({ fn, mode, request, timeoutMs, options }: StorageCall) {
+type CallTerms = Pick<StorageCall, 'mode' | 'timeoutMs' | 'options'>;
+
+/**
+ * How long a storage may work before it answers that it has not come to an end: one that says nothing until the timeout
+ * counts as one that is away.
+ */
+export function patienceFor(terms: CallTerms): number {
+  const { mode, timeoutMs, options } = terms;
   const { requestTimeoutMs = timeoutMs } = mode === 'read' ? options : {};
-  return {
-    ...{ role: CRUD_STORAGE, fn, mode, args: [request] },
-    timeoutMs: Math.min(timeoutMs, requestTimeoutMs),
-  };
+  // One of several replicas is given half of the time, so that another can be asked.
+  const share = replicasFor(terms) === undefined ? 0.9 : 0.45;
+  return share * Math.min(timeoutMs, requestTimeoutMs);
+}
+
+function toRoleCall({ fn, request, mode, timeoutMs, options }: StorageCall) {
+  const requestTimeoutMs = mode === 'read' ? options.requestTimeoutMs : undefined;
+  return { role: CRUD_STORAGE, fn, mode, args: [request], timeoutMs, requestTimeoutMs };
 }
 
 /** Undefined: only the leader may answer. */
-function replicasFor({ mode, options }: StorageCall): ReplicaChoice | undefined {
+function replicasFor({ mode, options }: CallTerms): ReplicaChoice | undefined {
   const { preferReplica = false, balance = false } = options;
   return mode === 'read' && (preferReplica || balance) ? { preferReplica, balance } : undefined;
 }

@@ -38,8 +38,13 @@ export function crudStorageFunctions({
     length: answering((request) => reads.length(spaceRequestSchema.parse(request).space)),
     write: answering((request) => writes.write(writeRequestSchema.parse(request))),
     writeMany: answering((request) => writes.writeMany(writeManyRequestSchema.parse(request))),
-    truncate: answering((request) => writes.truncate(spaceRequestSchema.parse(request).space)),
-    spaces: answering(() => storage().read(shardedSpaces)),
+    // Of all replica sets at once: whoever asks has to know where it failed.
+    truncate: (_context, request: unknown) =>
+      writes.truncate(spaceRequestSchema.parse(request).space),
+    spaces: answering((request) => {
+      const name = spaceRequestSchema.nullable().parse(request)?.space;
+      return storage().read((reader) => shardedSpaces(reader, name));
+    }),
     info: () => ({ status: 'running' }),
   };
 }

@@ -45,7 +45,6 @@ export class StorageReads {
     return this.#read(request, (reader, space) => {
       const primary = indexOf(space, space.definition.indexes[0]?.name ?? '');
       const key = decode(request.key) as Tuple;
-      if (key.length !== primary.parts.length) throw notExact(space, primary, key.length);
       const { fields } = request;
       return firstRow(reader, space, { index: primary, iterator: 'EQ', key, fields });
     });
@@ -72,15 +71,22 @@ export class StorageReads {
   async count(request: CountRequest): Promise<CountResult | Stale> {
     const isWhole = request.filters.length === 0 && (decode(request.key) as Tuple).length === 0;
     if (isWhole) {
-      return this.#read(request, (reader, { definition }) => {
-        return { count: reader.count(definition.name), seen: 0, isCut: false };
+      const known = await this.#read(request, (reader, space) => {
+        // An index without nil may have fewer rows.
+        const { parts } = indexOf(space, request.index);
+        if (parts.some(({ excludeNull }) => excludeNull)) return undefined;
+        return { count: reader.count(space.definition.name), seen: 0, isCut: false };
       });
+      if (known !== undefined) return known;
     }
     const unlimited = { rowsMax: Number.POSITIVE_INFINITY, bytesMax: ANSWER_BYTES_MAX };
     const limits = { ...unlimited, fields: 'none', after: undefined } as const;
-    const scan = await this.#scan(request, limits, Number.POSITIVE_INFINITY);
+    const { seenMax, patienceMs = Number.POSITIVE_INFINITY } = request;
+    const scan = await this.#scan(request, limits, patienceMs);
     if ('kind' in scan) return scan;
-    return { count: scan.taken, seen: scan.seen, isCut: !scan.isLast };
+    const { taken: count, seen, isLast } = scan;
+    const isCut = !isLast && seenMax !== null && seen >= seenMax;
+    return { count, seen, isCut, isLate: !isLast && !isCut };
   }
 
   /** How many rows there are; null without such a space. */
@@ -183,17 +189,5 @@ function indexOf({ definition }: CrudSpace, name: string): IndexDefinition {
   throw new ClusterError('SCHEMA_MISSING', {
     message: `Space "${definition.name}" has no index "${name}".`,
     protocolNumber: errorNumber.NO_SUCH_INDEX_ID,
-  });
-}
-
-function notExact(
-  { definition }: CrudSpace,
-  { parts }: IndexDefinition,
-  given: number,
-): ClusterError {
-  return new ClusterError('TUPLE_INVALID', {
-    field: 'key',
-    message: `A key of "${definition.name}" has ${parts.length} parts, not ${given}.`,
-    protocolNumber: errorNumber.EXACT_MATCH,
   });
 }

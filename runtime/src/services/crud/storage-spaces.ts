@@ -10,9 +10,10 @@ import { readSharding } from '../../core/ddl/schema-rows.ts';
 import type { SpaceDefinition } from '../../core/schema/space-definition.ts';
 import type { Reader } from '../../core/storage/engine.ts';
 
-/** All that are sharded. */
-export function shardedSpaces(reader: Reader): readonly CrudSpace[] {
-  return reader.spaces().flatMap((definition) => crudSpace(reader, definition) ?? []);
+/** All that are sharded, or the one of that name. */
+export function shardedSpaces(reader: Reader, name?: string): readonly CrudSpace[] {
+  const definitions = name === undefined ? reader.spaces() : [reader.space(name)];
+  return definitions.flatMap((one) => (one && crudSpace(reader, one)) ?? []);
 }
 
 /** The space of a request, if the router knows it as it is; `index` is what the request goes along. */

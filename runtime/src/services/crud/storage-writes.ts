@@ -6,6 +6,7 @@
  */
 import type { CrudSpace } from '../../core/crud/crud-space.ts';
 import { copyFields } from '../../core/crud/scan-rows.ts';
+import { fixedFieldsOf } from '../../core/crud/sharding-key.ts';
 import type {
   Change,
   RowError,
@@ -18,6 +19,7 @@ import type {
 import { ClusterError } from '../../core/errors.ts';
 import { decode } from '../../core/msgpack/decode.ts';
 import { MsgpackWriter } from '../../core/msgpack/encode.ts';
+import { refuseOwnSpace } from '../../core/schema/own-spaces.ts';
 import { encodeTuple } from '../../core/schema/tuple-bytes.ts';
 import type { Tuple, Value } from '../../core/schema/values.ts';
 import type { Transaction, UpdateOperation } from '../../core/storage/engine.ts';
@@ -38,6 +40,7 @@ export class StorageWrites {
   }
 
   async write(request: WriteRequest): Promise<RowsResult | Stale> {
+    refuseOwnSpace(request.space);
     const { storage } = this.#options;
     const values = decode(request.values) as Tuple;
     const operations = request.operations === null ? [] : (decode(request.operations) as never);
@@ -53,6 +56,7 @@ export class StorageWrites {
 
   /** All rows that can be written are, unless one that cannot stops the others or takes them back. */
   async writeMany(request: WriteManyRequest): Promise<WriteManyResult | Stale> {
+    refuseOwnSpace(request.space);
     const { storage } = this.#options;
     try {
       return await storage().write((transaction) => {
@@ -69,6 +73,7 @@ export class StorageWrites {
 
   /** The space without its rows. */
   async truncate(space: string): Promise<boolean> {
+    refuseOwnSpace(space);
     return this.#options.storage().write((transaction) => {
       if (transaction.space(space) === undefined) return false;
       transaction.truncate(space);
@@ -115,20 +120,21 @@ interface OneChange {
 /** The row as it is then; as it was, where it is deleted. */
 function change(
   transaction: Transaction,
-  { definition: { name } }: CrudSpace,
+  space: CrudSpace,
   { change: kind, values, operations }: OneChange,
 ): Tuple | undefined {
+  const { name } = space.definition;
   switch (kind) {
     case 'insert':
       return transaction.insert(name, values);
     case 'replace':
       return transaction.replace(name, values);
     case 'update':
-      return transaction.update(name, values, operations);
+      return transaction.update(name, values, operations, fixedFieldsOf(space));
     case 'delete':
       return transaction.delete(name, values);
     default:
-      transaction.upsert(name, values, operations);
+      transaction.upsert(name, values, operations, fixedFieldsOf(space));
       return undefined;
   }
 }

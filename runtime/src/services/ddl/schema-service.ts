@@ -125,6 +125,10 @@ export class SchemaService {
       const message = `There is no sharded space ${JSON.stringify(name)} here.`;
       throw new ClusterError('REQUEST_INVALID', { field: 'space', message });
     }
+    if (bucketCount === 0) {
+      const message = 'This replica set is in no group with buckets.';
+      throw new ClusterError('REQUEST_INVALID', { field: 'group', message });
+    }
     const values = (Array.isArray(key) ? key : [key]) as readonly Value[];
     const names = space.sharding.key;
     if (values.length === names.length && !values.includes(null)) {

@@ -17,6 +17,7 @@ import {
 } from '../../core/iproto/schema-views.ts';
 import { MsgpackReader } from '../../core/msgpack/decode.ts';
 import { checkedEnd, skip } from '../../core/msgpack/skip.ts';
+import { isOwnSpace, refuseOwnSpace } from '../../core/schema/own-spaces.ts';
 import type { Tuple } from '../../core/schema/values.ts';
 import { type IprotoStorage, SCHEMA } from '../../ports/iproto-storage.ts';
 import type { IprotoUsers } from './iproto-users.ts';
@@ -27,6 +28,9 @@ export class DataRequests {
   readonly #storage: IprotoStorage;
   readonly #users: IprotoUsers;
   readonly #reader = new MsgpackReader(new Uint8Array(1));
+  /** Names by number, as of a version of the schema. */
+  #ownSpaces: ReadonlyMap<number, string> = new Map();
+  #schemaVersion = -1;
 
   constructor(storage: IprotoStorage, users: IprotoUsers) {
     this.#storage = storage;
@@ -43,6 +47,8 @@ export class DataRequests {
         message: 'System spaces do not support changes by clients: change the schema instead.',
       });
     }
+    const ownSpace = this.#ownSpace(request.space);
+    if (ownSpace !== undefined) refuseOwnSpace(ownSpace);
     switch (request.type) {
       case requestType.INSERT:
         return this.#storage.insert(request, reply);
@@ -55,6 +61,17 @@ export class DataRequests {
       default:
         return this.#storage.upsert(request);
     }
+  }
+
+  /** The name of a space that the runtime keeps for itself. */
+  #ownSpace(id: number): string | undefined {
+    const { schemaVersion } = this.#storage;
+    if (schemaVersion !== this.#schemaVersion) {
+      const own = this.#storage.spaces().filter(({ name }) => isOwnSpace(name));
+      this.#ownSpaces = new Map(own.map((space) => [space.id, space.name]));
+      this.#schemaVersion = schemaVersion;
+    }
+    return this.#ownSpaces.get(id);
   }
 
   #select(request: IprotoRequest, reply: ReplyWriter, user: string): number {

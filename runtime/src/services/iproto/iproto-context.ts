@@ -24,12 +24,11 @@ export type CallFunction = (
   caller: Caller,
 ) => Promise<unknown>;
 
-/** Answers a call of another instance; the bytes of its body are lent until this returns. Never rejects. */
+/** Answers a call of another instance, in so many bytes; its body is lent until this returns. Never rejects. */
 export type InternalCall = (
   method: string,
-  bytes: Uint8Array,
-  start: number,
-  end: number,
+  body: Uint8Array,
+  mostBytes: number,
 ) => Promise<Uint8Array>;
 
 /** Of one connection. */

@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ClusterError } from '../../core/errors.ts';
+import { EncodedValue } from '../../core/iproto/call-result.ts';
 import { chapSha1 } from '../../core/iproto/greeting.ts';
 import { key, requestType } from '../../core/iproto/protocol.ts';
+import { encode } from '../../core/msgpack/encode.ts';
 import type { Value } from '../../core/schema/values.ts';
 import { silentLogger } from '../../foundation/logger.ts';
 import { type Fields, type ReceivedReply, requestFrame } from '../../testing/iproto-frames.ts';
@@ -285,6 +287,7 @@ describe('the IPROTO server', () => {
     const cut = Uint8Array.of(0x08, 0x82, 0x00, 0x01, 0x01, 0x05, 0x81, 0x20, 0x9f);
     connection.give(noMap, cut, requestFrame(200, 6, []), requestFrame(requestType.INSERT, 7, []));
     connection.give(requestFrame(requestType.EVAL, 8, []), ping(9));
+    connection.give(requestFrame(0, 10, [[key.SPACE_ID, SPACE]]));
     assert.deepEqual(summary(connection.take()), [
       [0, 'error 20'],
       [5, 'error 20'],
@@ -292,8 +295,9 @@ describe('the IPROTO server', () => {
       [7, 'error 69'],
       [8, 'error 5'],
       [9, 'ok'],
+      [10, 'error 48'],
     ]);
-    connection.give(Uint8Array.of(0xc0), ping(10));
+    connection.give(Uint8Array.of(0xc0), ping(11));
     assert.deepEqual(summary(connection.take()), [[0, 'error 20']]);
     assert.equal(connection.isClosed, true);
   });
@@ -305,12 +309,57 @@ describe('the IPROTO server', () => {
     assert.equal(connection.isClosed, true);
   });
 
+  it('refuses to give more than a reply may have, and goes on', async () => {
+    const large = 'x'.repeat(300);
+    const give = async (name: string): Promise<unknown> =>
+      name === 'rows' ? new EncodedValue(encode(large)) : large;
+    const { connection } = await world({ call: give, limits: { replyBytes: 200 } });
+    connection.give(call(1, 'rows'), call(2, 'text'));
+    await settled();
+    connection.give(ping(3));
+    assert.deepEqual(summary(connection.take()), [
+      [1, 'error 1'],
+      [2, 'error 1'],
+      [3, 'ok'],
+    ]);
+  });
+
   it('accepts as many connections as it may', async () => {
     const { listener, server } = await world({ limits: { connections: 2 } });
     const [second, third] = [listener.connect(), listener.connect()];
     assert.deepEqual([second.isClosed, third.isClosed, server.connections], [false, true, 2]);
     second.destroy();
     assert.equal(listener.connect().isClosed, false);
+  });
+
+  it('lets clients read the spaces of the runtime, and not write', async () => {
+    const { connection, storage } = await world();
+    storage.change((transaction) => {
+      transaction.createSpace('_bucket', { format: [{ name: 'id', type: 'unsigned' }] });
+      transaction.createIndex('_bucket', { name: 'pk', parts: ['id'] });
+      transaction.insert('_bucket', [1]);
+    });
+    const id = storage.spaces().find(({ name }) => name === '_bucket')?.id ?? 0;
+    connection.give(
+      requestFrame(requestType.DELETE, 1, [
+        [key.SPACE_ID, id],
+        [key.KEY, [1]],
+      ]),
+      requestFrame(requestType.REPLACE, 2, [
+        [key.SPACE_NAME, '_bucket'],
+        [key.TUPLE, [2]],
+      ]),
+      requestFrame(requestType.SELECT, 3, [
+        [key.SPACE_ID, id],
+        [key.LIMIT, 1],
+        [key.KEY, [1]],
+      ]),
+    );
+    assert.deepEqual(summary(connection.take()), [
+      [1, 'error 5'],
+      [2, 'error 5'],
+      [3, [[1]]],
+    ]);
   });
 
   it('tells errors with their stack to those who asked', async () => {

@@ -1,3 +1,9 @@
+import { provesPassword } from '../../core/iproto/greeting.ts';
+import type { GuestAccess, InstanceOptions } from '../../core/options/instance-options.ts';
+
+const ADMIN = 'admin';
+const GUEST = 'guest';
+
 /** Who may do what over the binary protocol. */
 export interface IprotoUsers {
   /** Whether `scramble` proves the password of `user` for this salt. */
@@ -6,3 +12,22 @@ export interface IprotoUsers {
   mayWrite(user: string): boolean;
   mayCall(user: string): boolean;
 }
+
+/** `admin` knows the cluster's cookie, `guest` has an empty password; what a guest may do is an option. */
+export function usersOf({
+  clusterCookie,
+  guestAccess,
+}: Pick<InstanceOptions, 'clusterCookie' | 'guestAccess'>): IprotoUsers {
+  const may = (user: string, access: GuestAccess): boolean =>
+    user === ADMIN || (user === GUEST && levels[guestAccess] >= levels[access]);
+  return {
+    authenticate: (user, salt, scramble) =>
+      (user === ADMIN && provesPassword(clusterCookie, salt, scramble)) ||
+      (user === GUEST && provesPassword('', salt, scramble)),
+    mayRead: (user) => may(user, 'read'),
+    mayWrite: (user) => may(user, 'write'),
+    mayCall: (user) => may(user, 'write'),
+  };
+}
+
+const levels: Readonly<Record<GuestAccess, number>> = { none: 0, read: 1, write: 2 };

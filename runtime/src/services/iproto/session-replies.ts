@@ -21,6 +21,7 @@ export interface SessionReplies extends LaneCaller {
     head: ReplyHead & { readonly type?: number },
     body: readonly (readonly [number, Value])[],
   ): void;
+  /** An error, where they cannot be sent. */
   values(head: ReplyHead, values: readonly (Value | EncodedValue)[]): void;
   error(head: ReplyHead, error: ProtocolError): void;
   /** The same for anything that was thrown. It waits for row `after`, which may be the reason; 0 is none. */

@@ -13,7 +13,7 @@ import {
   protocolVersion,
   requestType,
 } from '../../core/iproto/protocol.ts';
-import { eventHead, type ReplyHead } from '../../core/iproto/reply.ts';
+import { eventHead, REPLY_DATA_AT, type ReplyHead } from '../../core/iproto/reply.ts';
 import { type IprotoRequest, rawContent } from '../../core/iproto/request.ts';
 import { decode, MsgpackReader } from '../../core/msgpack/decode.ts';
 import { skip } from '../../core/msgpack/skip.ts';
@@ -184,7 +184,7 @@ export class SessionRequests implements Watcher {
 
   /** With a method and its body. Whether there is such a method, and what went wrong in it, stands in the answer. */
   #callInternally(request: IprotoRequest): void {
-    const { callInternally } = this.#context;
+    const { callInternally, limits } = this.#context;
     if (callInternally === undefined || !this.#session.isLink)
       throw accessDenied('Execute', `function '${INTERNAL_FUNCTION}'`, this.#session.user);
     const { bytes, tupleAt, tupleEnd, syncHigh, syncLow } = request;
@@ -196,7 +196,8 @@ export class SessionRequests implements Watcher {
     }
     const method = this.#reader.value() as string;
     this.#session.callBegan();
-    void callInternally(method, bytes, this.#reader.position, tupleEnd).then((answer) => {
+    const body = bytes.subarray(this.#reader.position, tupleEnd);
+    void callInternally(method, body, limits.replyBytes - REPLY_DATA_AT).then((answer) => {
       this.#session.callEnded(() => {
         this.#session.values({ syncHigh, syncLow }, [new EncodedValue(answer)]);
       });
@@ -214,20 +215,12 @@ export class SessionRequests implements Watcher {
     } catch (error) {
       answer = () => this.#session.error(call, describeCallError(error));
     }
-    this.#session.callEnded(() => {
-      this.#answer(call, answer);
-    });
-  }
-
-  #answer(call: RunningCall, answer: () => void): void {
-    try {
-      answer();
-    } catch (error) {
-      this.#session.refuse(call, error);
-    }
     const { busy } = call;
-    if (busy === undefined) return;
-    this.#session.streams.release(busy, (frame) => this.#session.executeLater(frame));
+    this.#session.callEnded(() => {
+      answer();
+      if (busy === undefined) return;
+      this.#session.streams.release(busy, (frame) => this.#session.executeLater(frame));
+    });
   }
 
   #transact(request: IprotoRequest): void {

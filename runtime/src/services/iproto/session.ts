@@ -150,8 +150,13 @@ export class IprotoSession implements ByteSession, SessionHandle, SessionReplies
 
   values(head: ReplyHead, values: readonly (Value | EncodedValue)[]): void {
     this.#reply.open(this.#out, head, this.#context.storage.schemaVersion);
-    for (const value of values) this.#reply.value(value);
-    this.#reply.close();
+    try {
+      for (const value of values) this.#reply.value(value);
+      this.#reply.close();
+    } catch (error) {
+      this.#reply.abandon();
+      this.refuse(head, error);
+    }
   }
 
   error(head: ReplyHead, error: ProtocolError, after = 0): void {
@@ -171,10 +176,7 @@ export class IprotoSession implements ByteSession, SessionHandle, SessionReplies
   }
 
   okWhen(number: number, head: ReplyHead): void {
-    if (number === 0) {
-      this.ok(head);
-      return;
-    }
+    if (number === 0) return this.ok(head);
     writeOk(this.#held.writer, head, this.#context.storage.schemaVersion);
     this.#hold(number, true);
   }

@@ -2,10 +2,10 @@
  * A transaction of a stream, which lasts from BEGIN to COMMIT over many ticks, on a storage whose transactions live
  * within one tick.
  *
- * Nothing is kept in the storage between requests: each statement is executed on top of all earlier ones and then
+ * Nothing is kept in the storage between requests: each statement is executed on top of all earlier writes and then
  * rolled back, and what it answered is remembered. COMMIT executes all of them again, within one tick, and stands
  * only if every one answers what the client was told. So whatever was committed meanwhile, the transaction is as if
- * it had happened as a whole at its COMMIT.
+ * it had happened as a whole at its COMMIT. Only numbers of sequences are gone, so that no two transactions get one.
  */
 import { ClusterError } from '../../core/errors.ts';
 import { requestType } from '../../core/iproto/protocol.ts';
@@ -20,8 +20,12 @@ import type { IprotoLimits } from './iproto-context.ts';
 interface Statement {
   /** Header and body, without the length. */
   readonly frame: Uint8Array;
+  /** The number of tuples, in 32 bits, and the tuples. */
   readonly answer: Uint8Array;
+  readonly isWrite: boolean;
 }
+
+const COUNT_SIZE = 4;
 
 export interface TransactionOptions {
   readonly storage: IprotoStorage;
@@ -54,7 +58,6 @@ export class StreamTransaction {
   readonly #spaces = new Set<number>();
   #statements: Statement[] = [];
   #byteLength = 0;
-  #writes = 0;
   #failure: ClusterError | undefined;
 
   constructor(options: TransactionOptions) {
@@ -75,18 +78,20 @@ export class StreamTransaction {
   execute(request: IprotoRequest, reply: ReplyWriter, frame: Uint8Array): number {
     this.#demandUsable();
     const { storage, data, user } = this.#options;
+    let number: number;
     storage.begin();
     try {
-      this.#replay();
-      const number = data.run(request, reply, user);
+      this.#replay(this.#statements.filter(({ isWrite }) => isWrite));
+      number = data.run(request, reply, user);
       reply.close();
-      this.#remember({ frame: frame.slice(), answer: reply.data() });
-      if (request.type !== requestType.SELECT) this.#writes += 1;
-      return number;
     } finally {
       this.#spaces.add(request.space);
       storage.rollback();
     }
+    const answer = reply.data();
+    const isWrite = request.type !== requestType.SELECT;
+    this.#remember({ frame: this.#repeatable(request, frame, answer), answer, isWrite });
+    return number;
   }
 
   /** The number of the row that the reply waits for. */
@@ -96,7 +101,7 @@ export class StreamTransaction {
     const { storage } = this.#options;
     storage.begin();
     try {
-      this.#replay();
+      this.#replay(this.#statements);
     } catch (error) {
       storage.rollback();
       throw error;
@@ -119,6 +124,20 @@ export class StreamTransaction {
     });
   }
 
+  /** A copy of the frame. Where a sequence has made the key of a tuple, it has the tuple that the client is told. */
+  #repeatable(request: IprotoRequest, frame: Uint8Array, answer: Uint8Array): Uint8Array {
+    const { type, space, bytes, frameAt, tupleAt, tupleEnd } = request;
+    if (type !== requestType.INSERT && type !== requestType.REPLACE) return frame.slice();
+    const told = answer.subarray(COUNT_SIZE);
+    if (areEqual(told, bytes.subarray(tupleAt, tupleEnd))) return frame.slice();
+    this.#options.storage.keepNumber(space, told);
+    const repeatable = new MsgpackWriter(frame.length + told.length);
+    repeatable.raw(frame, 0, tupleAt - frameAt);
+    repeatable.raw(told, 0, told.length);
+    repeatable.raw(frame, tupleEnd - frameAt, frame.length);
+    return repeatable.take();
+  }
+
   #remember(statement: Statement): void {
     const { requestBytes } = this.#options.limits;
     const byteLength = this.#byteLength + statement.frame.length + statement.answer.length;
@@ -131,8 +150,8 @@ export class StreamTransaction {
     this.#byteLength = byteLength;
   }
 
-  #replay(): void {
-    for (const statement of this.#statements) {
+  #replay(statements: readonly Statement[]): void {
+    for (const statement of statements) {
       if (this.#answersAsBefore(statement)) continue;
       const conflict = new ClusterError('TRANSACTION_CONFLICT', {
         message: 'Transaction has been aborted by conflict',

@@ -2,10 +2,11 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { ByteConnection, ByteDialer, ByteSession } from '../../core/iproto/connection.ts';
+import { errorNumber } from '../../core/iproto/error-numbers.ts';
 import { greeting } from '../../core/iproto/greeting.ts';
 import type { LinkReply } from '../../core/iproto/link-frames.ts';
 import { requestType } from '../../core/iproto/protocol.ts';
-import { writeOk } from '../../core/iproto/reply.ts';
+import { writeError, writeOk } from '../../core/iproto/reply.ts';
 import { frameLength, IprotoRequest } from '../../core/iproto/request.ts';
 import { MsgpackWriter } from '../../core/msgpack/encode.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
@@ -30,6 +31,18 @@ class Wire implements ByteConnection {
   greet(): void {
     this.#give(greeting('uuid', new Uint8Array(32)));
     this.answer(2);
+  }
+
+  /** Does not accept the password, and answers what came behind it all the same. */
+  refuse(): void {
+    this.#give(greeting('uuid', new Uint8Array(32)));
+    const [proof = assert.fail(), introduction = assert.fail()] = this.#unanswered.splice(0, 2);
+    const out = new MsgpackWriter();
+    const head = { ...proof, schemaVersion: 1, hasStack: false };
+    const message = 'User not found or supplied credentials are invalid';
+    writeError(out, head, { number: errorNumber.PASSWORD_MISMATCH, message, code: undefined });
+    writeOk(out, introduction, 1);
+    this.#give(out.take());
   }
 
   /** The oldest ones, all in one piece. */
@@ -97,6 +110,8 @@ class Wire implements ByteConnection {
 class World implements ByteDialer {
   readonly clock = new SimulatedClock();
   readonly wires: Wire[] = [];
+  /** Of the request that was lost last. */
+  why = '';
   readonly links = new Links({ dialer: this, cookie: 'c', clock: this.clock });
 
   dial(_address: string, session: ByteSession): ByteConnection {
@@ -113,8 +128,9 @@ class World implements ByteDialer {
       answered: ({ code }: LinkReply) => {
         seen.outcome = `answered ${code}`;
       },
-      lost: (loss: Loss) => {
+      lost: (loss: Loss, why: string) => {
         seen.outcome = loss;
+        this.why = why;
       },
     };
     this.links.to('peer').send(request, timeoutMs);
@@ -142,6 +158,23 @@ describe('a link', () => {
     world.last.answer(2);
     assert.deepEqual(asked, Array(2).fill({ outcome: 'answered 0' }));
     assert.equal(world.wires.length, 1);
+  });
+
+  it('ends with a reply that comes in pieces, whatever is behind it', () => {
+    const world = new World();
+    const asked = world.ask(100);
+    world.last.refuse();
+    assert.deepEqual([asked.outcome, world.last.isClosed], ['refused', true]);
+  });
+
+  it('waits for a greeting no longer than it may, though short calls were given up', async () => {
+    const world = new World();
+    world.ask(300);
+    await world.clock.advance(301);
+    const patient = world.ask(5000);
+    await world.clock.advance(700);
+    assert.deepEqual([patient.outcome, world.last.isClosed], ['not-sent', true]);
+    assert.match(world.why, /no greeting/);
   });
 
   it('never lets out what was given up before it left', async () => {
@@ -195,6 +228,21 @@ describe('a link', () => {
     assert.deepEqual(next, { outcome: 'not-sent' });
     old?.answer();
     assert.deepEqual([patient.outcome, old?.isClosed], ['answered 0', true]);
+  });
+
+  it('finds a peer silent that leaves one short call after the other without an answer', async () => {
+    const world = new World();
+    world.ask(60_000);
+    world.last.greet();
+    world.last.answer();
+    for (let call = 0; call < 4; call++) {
+      assert.equal(world.wires.length, 1);
+      world.ask(300);
+      world.last.turn();
+      await world.clock.advance(301);
+    }
+    world.ask(300);
+    assert.equal(world.wires.length, 2);
   });
 
   it('keeps a connection on which one call takes long while others are answered', async () => {

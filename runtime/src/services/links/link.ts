@@ -70,13 +70,14 @@ export class Link implements ByteSession {
   #out = new MsgpackWriter(FIRST_OUTPUT);
   /** Bytes of requests that were given to the connection in all. */
   #sent = 0;
-  #heardMs: number;
+  /** Since when it owes an answer and has sent nothing at all. */
+  #silentSinceMs: number | undefined;
   #isRetired = false;
 
   constructor(options: LinkOptions) {
     const { address, dialer, clock, limits } = options;
     this.#options = options;
-    this.#openedMs = this.#heardMs = clock.monotonicMs();
+    this.#openedMs = this.#silentSinceMs = clock.monotonicMs();
     this.#alarm = new Alarm(clock, () => void this.#expire());
     this.#alarm.set(this.#openedMs + limits.connectMs);
     this.#connection = dialer.dial(address, this);
@@ -105,7 +106,8 @@ export class Link implements ByteSession {
   send(request: LinkRequest, timeoutMs: number): void {
     const out = this.#out;
     const nowMs = this.#options.clock.monotonicMs();
-    this.#open.add(request, nowMs, nowMs + timeoutMs);
+    this.#silentSinceMs ??= nowMs;
+    this.#open.add(request, nowMs + timeoutMs);
     this.#open.framed(this.#sent + out.length);
     write(request, this.#open, out);
     this.#alarm.set(nowMs + timeoutMs);
@@ -135,7 +137,6 @@ export class Link implements ByteSession {
   }
 
   received(bytes: Uint8Array, start: number, end: number): void {
-    this.#heardMs = this.#options.clock.monotonicMs();
     const rest = this.#rest;
     let at = start;
     if (this.#state === 'greets') {
@@ -151,6 +152,7 @@ export class Link implements ByteSession {
     }
     if (rest.length === 0) at = this.#readReplies(bytes, at, end);
     if (at < end) rest.append(bytes, at, end);
+    this.#silentSinceMs = this.#open.count > 0 ? this.#options.clock.monotonicMs() : undefined;
     this.#endWhenIdle();
   }
 
@@ -188,7 +190,7 @@ export class Link implements ByteSession {
       },
     });
     for (const request of requests) {
-      this.#open.add(request, this.#openedMs, untilMs);
+      this.#open.add(request, untilMs);
       this.#open.framed(-1);
       write(request, this.#open, first);
     }
@@ -237,17 +239,26 @@ export class Link implements ByteSession {
     const { clock, limits } = this.#options;
     // What came while this was late is read before.
     await clock.sleep(0);
+    if (this.#state === 'closed') return;
     const nowMs = clock.monotonicMs();
-    const isLate = nowMs - this.#openedMs >= limits.connectMs;
-    if (isLate && this.#state !== 'open') this.#close('it accepts no connection in time');
+    let nextMs =
+      this.#state === 'open' ? Number.POSITIVE_INFINITY : this.#openedMs + limits.connectMs;
+    if (nextMs <= nowMs) {
+      const isGreeted = this.#state !== 'greets';
+      this.#close(
+        isGreeted
+          ? 'it accepts no connection in time'
+          : 'it sends no greeting in time; is this a binary port (iproto)?',
+      );
+      return;
+    }
+    const silentMs = nowMs - (this.#silentSinceMs ?? nowMs);
     let isSilent = false;
-    let nextMs = Number.POSITIVE_INFINITY;
     for (const place of this.#open.places()) {
       const dueMs = this.#open.dueMs(place);
-      const sentMs = this.#open.sentMs(place);
       if (dueMs > nowMs) nextMs = Math.min(nextMs, dueMs);
       else {
-        isSilent ||= nowMs - Math.max(this.#heardMs, sentMs) >= limits.silenceMs;
+        isSilent = silentMs >= limits.silenceMs;
         this.#lose(place, 'no answer in time');
       }
     }
@@ -278,7 +289,6 @@ export class Link implements ByteSession {
       this.#open.takeAt(place)?.lost(loss ?? (isSent ? 'unknown' : 'not-sent'), why);
     }
     this.#out = new MsgpackWriter(0);
-    this.#rest.clear();
     this.#connection.destroy();
   }
 }

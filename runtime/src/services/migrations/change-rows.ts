@@ -4,20 +4,28 @@
  * Others get as much time as it takes. Rows that come meanwhile behind the place are met; those before it are in the
  * form that their writer knows.
  */
+import { placeOf } from '../../core/crud/scan-rows.ts';
 import { ClusterError } from '../../core/errors.ts';
 import type { StepRecord } from '../../core/migrations/migration-record.ts';
+import { decode } from '../../core/msgpack/decode.ts';
+import { encode } from '../../core/msgpack/encode.ts';
 import type { SpaceDefinition } from '../../core/schema/space-definition.ts';
 import type { Tuple, Value } from '../../core/schema/values.ts';
 import type { Transaction } from '../../core/storage/engine.ts';
 import type { Clock } from '../../foundation/clock.ts';
-import type { ChangeRow, MigratedRows } from '../../role/define-migration.ts';
+import type { ChangeRow } from '../../role/define-migration.ts';
 import type { SpaceRow } from '../../role/role-context.ts';
-import { requireSpace, toRow, toTuple } from '../space-access.ts';
+import { TransactionRows, toRow, toTuple } from '../atomic-rows.ts';
+import { keepBuckets } from './keep-buckets.ts';
 import type { MigrationSteps } from './migration-steps.ts';
 
 const BATCH_SIZE_DEFAULT = 200;
 
+export const BEGINNING = { rows: 0, after: new Uint8Array() };
+
 export interface RowsToChange {
+  /** Of the step. */
+  readonly key: string;
   readonly clock: Clock;
   readonly signal: AbortSignal;
   readonly space: string;
@@ -30,18 +38,22 @@ interface Batch {
   readonly size: number;
   /** That were looked at before. */
   readonly rows: number;
-  /** The primary key of the last of them; empty at first. */
-  readonly after: readonly Value[];
+  readonly after: Uint8Array;
 }
 
 export async function changeRows(steps: MigrationSteps, work: RowsToChange): Promise<void> {
-  const { clock, signal, change, space: name, batchSize: size = BATCH_SIZE_DEFAULT } = work;
-  const key = steps.keyOf('change-rows', name);
+  const { key, clock, signal, change, space: name, batchSize: size = BATCH_SIZE_DEFAULT } = work;
+  if (!(size >= 1)) {
+    throw new ClusterError('REQUEST_INVALID', {
+      field: 'batchSize',
+      message: `A batch has at least one row, not ${size}.`,
+    });
+  }
   while (!(await steps.isOver(key))) {
     let tookMs = 0;
     await steps.change((transaction, record) => {
       const beganMs = clock.monotonicMs();
-      const { rows = 0, after = [] } = placeOf(record.steps[key]);
+      const { rows, after } = { ...BEGINNING, ...placeIn(record.steps[key]) };
       const space = steps.find(transaction, name);
       const next: StepRecord =
         space === undefined
@@ -54,10 +66,7 @@ export async function changeRows(steps: MigrationSteps, work: RowsToChange): Pro
   }
 }
 
-function placeOf(step: StepRecord | undefined): {
-  readonly rows?: number;
-  readonly after?: readonly Value[];
-} {
+function placeIn(step: StepRecord | undefined): Partial<Pick<Batch, 'rows' | 'after'>> {
   return typeof step === 'object' && 'rows' in step ? step : {};
 }
 
@@ -65,24 +74,30 @@ function changeBatch(transaction: Transaction, space: SpaceDefinition, batch: Ba
   const { change, size, rows, after } = batch;
   const [primary] = space.indexes;
   if (primary === undefined) return 'passed';
-  const iterator = after.length === 0 ? 'ALL' : 'GT';
-  const tuples = transaction.select(space.name, after, { iterator, limit: size });
-  const others = rowsIn(transaction);
-  const keyOf = (tuple: Tuple): readonly Value[] =>
-    primary.parts.map(({ field }) => tuple[field] ?? null);
+  const tuples: Tuple[] = [];
+  let last = after;
+  // A hash has no rows behind a key, but it has them behind a place.
+  const range = { index: primary.name, iterator: 'ALL', key: encode([]), limit: size } as const;
+  const place = after.length === 0 ? undefined : after;
+  transaction.visit(space.name, { ...range, after: place }, (bytes, start) => {
+    tuples.push(decode(bytes, start) as Tuple);
+    last = placeOf(primary.parts, bytes, start);
+  });
+  const others = new TransactionRows(transaction);
+  const requireBucket = keepBuckets(transaction, { name: space.name, copy: space.name });
   for (const tuple of tuples) {
-    const key = keyOf(tuple);
+    const key = primary.parts.map(({ field }) => tuple[field] ?? null);
+    const row = toRow(space, tuple);
     try {
-      store(transaction, { space, key, changed: change(toRow(space, tuple), others) });
+      const changed = change(row, others);
+      if (changed) requireBucket(row, { ...row, ...changed });
+      store(transaction, { space, key, changed });
     } catch (error) {
       throw ofRow(error, space, key);
     }
   }
-  const last = tuples.at(-1);
   const seen = rows + tuples.length;
-  return last === undefined || tuples.length < size
-    ? { rows: seen }
-    : { rows: seen, after: keyOf(last) };
+  return tuples.length < size ? { rows: seen } : { rows: seen, after: last };
 }
 
 function store(
@@ -100,22 +115,6 @@ function store(
   toTuple(space, changed);
   const operations = Object.entries(changed).map(([name, value]) => ['=', name, value] as const);
   transaction.update(space.name, key, operations);
-}
-
-function rowsIn(transaction: Transaction): MigratedRows {
-  return {
-    get(name, key) {
-      const space = requireSpace(transaction, name);
-      const tuple = transaction.get(name, key);
-      return tuple === undefined ? undefined : toRow(space, tuple);
-    },
-    replace(name, row) {
-      transaction.replace(name, toTuple(requireSpace(transaction, name), row));
-    },
-    delete(name, key) {
-      transaction.delete(name, key);
-    },
-  };
 }
 
 /** What is wrong with one row of millions is only of use with its key. */

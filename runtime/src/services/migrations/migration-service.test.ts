@@ -1,13 +1,14 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
-import { ClusterError } from '../../core/errors.ts';
 import { type Clock, systemClock } from '../../foundation/clock.ts';
 import { silentLogger } from '../../foundation/logger.ts';
 import { defineMigration, type Migration } from '../../role/define-migration.ts';
+import { DyingStorage } from '../../testing/dying-storage.ts';
 import { EngineStorage } from '../../testing/engine-storage.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
-import { createSpace, type SpaceStorage } from '../space-access.ts';
+import type { BucketStorage } from '../buckets/bucket-storage.ts';
+import { createSpace } from '../space-access.ts';
 import { HOLD_MS, MigrationService } from './migration-service.ts';
 
 const PEOPLE = {
@@ -20,6 +21,8 @@ const PEOPLE = {
 } as const;
 const ROWS = 25;
 
+const config = { version: 1 };
+
 /** Rows of release 1. */
 async function storageOfBefore(): Promise<EngineStorage> {
   const storage = new EngineStorage();
@@ -31,18 +34,18 @@ async function storageOfBefore(): Promise<EngineStorage> {
 }
 
 function serviceOn(
-  storage: SpaceStorage & { readonly isWritable: boolean },
+  storage: BucketStorage,
   migrations: readonly Migration[],
   clock: Clock = systemClock,
 ): MigrationService {
   return new MigrationService({
-    ...{ migrations, storage, clock, logger: silentLogger },
+    ...{ migrations, storage, clock, logger: silentLogger, configVersion: () => config.version },
     instance: { uuid: 'a', name: 'a', replicaSetUuid: 'b' },
   });
 }
 
 async function migrate(
-  storage: SpaceStorage & { readonly isWritable: boolean },
+  storage: BucketStorage,
   ...migrations: readonly Migration[]
 ): Promise<MigrationService> {
   const service = serviceOn(storage, migrations);
@@ -90,53 +93,13 @@ const again = defineMigration({
   },
 });
 
-async function contentOf(storage: SpaceStorage): Promise<unknown> {
+async function contentOf(storage: BucketStorage): Promise<unknown> {
   return storage.read((reader) =>
     reader
       .spaces()
       .filter(({ name }) => !name.startsWith('_'))
       .map((space) => [space, reader.select(space.name, [])]),
   );
-}
-
-/** A process that dies: after so many writes nothing more reaches its rows, and of the last one nobody hears. */
-class DyingStorage implements SpaceStorage {
-  readonly #storage: EngineStorage;
-  readonly #died: () => void;
-  #left: number;
-
-  constructor(storage: EngineStorage, left: number, died: () => void) {
-    this.#storage = storage;
-    this.#left = left;
-    this.#died = died;
-  }
-
-  get isWritable(): boolean {
-    return this.#left > 0;
-  }
-
-  async write<T>(work: Parameters<EngineStorage['write']>[0]): Promise<T> {
-    this.#live();
-    this.#left -= 1;
-    const result = (await this.#storage.write(work)) as T;
-    this.#live();
-    return result;
-  }
-
-  async read<T>(work: Parameters<EngineStorage['read']>[0]): Promise<T> {
-    this.#live();
-    return this.#storage.read(work) as Promise<T>;
-  }
-
-  makeReady(): Promise<() => void> {
-    return this.#storage.makeReady();
-  }
-
-  #live(): void {
-    if (this.#left > 0) return;
-    this.#died();
-    throw new ClusterError('OUTCOME_UNKNOWN');
-  }
 }
 
 describe('migrations', () => {
@@ -176,7 +139,7 @@ describe('migrations', () => {
     );
   });
 
-  it('tell why one failed, keep later ones from running, and are tried again', async () => {
+  it('tell why one failed, keep later ones from running, and are tried again with a new config', async () => {
     const storage = await storageOfBefore();
     let limit = 100 + 5;
     const picky = defineMigration({
@@ -203,12 +166,38 @@ describe('migrations', () => {
       /^Migration "0000-picky" failed: row \[6\] of "people": too much\. /,
     );
     limit = 1000;
+    // Roles that fail are applied again and again.
+    await service.apply(new AbortController().signal);
+    assert.equal((await viewsOf(service))[0]?.[1], 'failed');
+    config.version += 1;
     await service.apply(new AbortController().signal);
     assert.deepEqual(
       (await viewsOf(service)).map(([, state]) => state),
       ['done', 'done'],
     );
     assert.deepEqual(service.issues(), []);
+  });
+
+  it('change all rows of a space whose primary index is a hash', async () => {
+    const storage = new EngineStorage();
+    const indexes = [{ name: 'pk', parts: ['id'], type: 'hash' }] as const;
+    await createSpace(storage, { ...PEOPLE, indexes });
+    await storage.write((transaction) => {
+      for (let id = 0; id < ROWS; id++) transaction.insert('people', [id, 100]);
+    });
+    const some = defineMigration({
+      name: '0001-some',
+      up: (context) =>
+        context.changeRows(
+          'people',
+          ({ id }) => (Number(id) % 3 === 0 ? null : { salary: Number(id) }),
+          { batchSize: 4 },
+        ),
+    });
+    assert.deepEqual(await viewsOf(await migrate(storage, some)), [['0001-some', 'done', ROWS]]);
+    const people = await storage.read((reader) => reader.select('people', []));
+    assert.equal(people.length, Math.floor((2 * ROWS) / 3));
+    assert.ok(people.every(([id, salary]) => id === salary));
   });
 
   it('leave alone what came after them: it is in the form of today', async () => {
@@ -225,6 +214,54 @@ describe('migrations', () => {
     assert.deepEqual(people, [1, [[1]]]);
     assert.deepEqual(await viewsOf(service), [['0001-raise', 'done', 0]]);
   });
+
+  it('create no space where another one has its name', async () => {
+    const storage = await storageOfBefore();
+    const same = defineMigration({ name: '1', up: (context) => context.createSpace(PEOPLE) });
+    const [id] = PEOPLE.format;
+    const definition = { ...PEOPLE, format: [id, { name: 'salary', type: 'string' }] } as const;
+    const other = defineMigration({ name: '2', up: (context) => context.createSpace(definition) });
+    const service = await migrate(storage, same, other);
+    assert.deepEqual(await viewsOf(service), [
+      ['1', 'done', 0],
+      ['2', 'failed', 0],
+    ]);
+    assert.match(service.issues()[0]?.message ?? '', /"people" exists already, with another/);
+  });
+
+  const renames = [
+    { hasRows: { people: true, staff: false }, want: { staff: 'old' } },
+    { hasRows: { people: false, staff: true }, want: { staff: 'new' } },
+    { hasRows: { people: false, staff: false }, want: { staff: 'new' } },
+    { hasRows: { people: true, staff: true }, want: { people: 'old', staff: 'new' } },
+  ];
+  for (const { hasRows, want } of renames) {
+    it(`rename a space where the schema has created the other: ${JSON.stringify(hasRows)}`, async () => {
+      const storage = new EngineStorage();
+      await createSpace(storage, PEOPLE);
+      const rename = defineMigration({
+        name: '0001-rename',
+        up: (context) => context.renameSpace('people', 'staff'),
+      });
+      const service = serviceOn(storage, [rename]);
+      await service.prepare();
+      const since = { name: 'since', type: 'string', isNullable: true } as const;
+      await createSpace(storage, { ...PEOPLE, name: 'staff', format: [...PEOPLE.format, since] });
+      await storage.write((transaction) => {
+        if (hasRows.people) transaction.insert('people', [1, 1]);
+        if (hasRows.staff) transaction.insert('staff', [1, 1]);
+      });
+      await service.apply(new AbortController().signal);
+      const found = await storage.read((reader) =>
+        reader.spaces().flatMap(({ name, format }) => {
+          return name.startsWith('_') ? [] : [[name, format.length === 2 ? 'old' : 'new']];
+        }),
+      );
+      assert.deepEqual(Object.fromEntries(found), want);
+      const failure = hasRows.people && hasRows.staff ? /"people" and "staff" have rows/ : /^$/;
+      assert.match(service.issues()[0]?.message ?? '', failure);
+    });
+  }
 
   it('hold up roles for a while, once, and not for what a role is to create', async () => {
     const storage = await storageOfBefore();
@@ -267,7 +304,12 @@ describe('migrations', () => {
     const older = await migrate(storage);
     assert.deepEqual(
       older.issues().map(({ level, message }) => [level, message]),
-      [['warning', 'Migration "0001-raise" was made here by newer code than this instance runs.']],
+      [
+        [
+          'warning',
+          'Migration "0001-raise" was made here, but the code of this instance does not have it.',
+        ],
+      ],
     );
   });
 

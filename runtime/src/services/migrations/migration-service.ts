@@ -15,13 +15,12 @@ import {
   viewMigrations,
 } from '../../core/migrations/migration-record.ts';
 import { orderMigrations } from '../../core/migrations/order-migrations.ts';
-import { BUCKET_SPACE, fromBucketTuple } from '../../core/sharding/bucket-row.ts';
-import type { Reader } from '../../core/storage/engine.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import type { InternalHandlers } from '../../ports/peers.ts';
 import type { Migration, MigrationContext } from '../../role/define-migration.ts';
-import type { SpaceStorage } from '../space-access.ts';
+import { unsettled } from '../buckets/bucket-recovery.ts';
+import type { BucketStorage } from '../buckets/bucket-storage.ts';
 import { within } from '../within.ts';
 import { makeMigrationContext } from './migration-context.ts';
 import { MigrationSteps, type MigrationStepsOptions } from './migration-steps.ts';
@@ -29,9 +28,10 @@ import { MigrationSteps, type MigrationStepsOptions } from './migration-steps.ts
 export interface MigrationServiceOptions {
   readonly migrations: readonly Migration[];
   readonly instance: MigrationContext['instance'];
-  readonly storage: SpaceStorage & { readonly isWritable: boolean };
+  readonly storage: BucketStorage;
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly configVersion: () => number;
 }
 
 export const MIGRATIONS_METHOD = 'migrations.status';
@@ -40,8 +40,8 @@ export const MIGRATIONS_METHOD = 'migrations.status';
 export const HOLD_MS = 10_000;
 /** Until what was away may be back. */
 const RETRY_MS = 1000;
-/** Between looks at buckets that arrive. */
-const ARRIVING_MS = 50;
+/** Between looks at buckets that are on their way. */
+const MOVING_MS = 50;
 
 interface Run {
   readonly abort: AbortController;
@@ -54,6 +54,8 @@ export class MigrationService {
   readonly #migrations: readonly Migration[];
   readonly #names: readonly string[];
   #run: Run | undefined;
+  /** The version of the config with which they began last. */
+  #begunWith: number | undefined;
   /** As they were when they were last looked at. */
   #views: readonly MigrationView[] = [];
 
@@ -70,13 +72,20 @@ export class MigrationService {
     await this.#options.storage.write((transaction) => recordNew(transaction, this.#names));
   }
 
-  /** On the leader: resolves when all have ended or wait, or after a while; of one that is known to be long, at once. */
+  /**
+   * On the leader: resolves when all have ended or wait, or after a while; of one that is known to be long, at once.
+   * What has failed begins again only with another config, as roles that fail are applied several times a second.
+   */
   async apply(signal: AbortSignal): Promise<void> {
-    const { clock, storage } = this.#options;
+    const { clock, storage, configVersion } = this.#options;
     const records = await this.#look();
     const next = this.#next();
     if (next === undefined) return;
-    this.#run ??= this.#begin(signal);
+    if (this.#run === undefined) {
+      if (this.#begunWith === configVersion()) return;
+      this.#begunWith = configVersion();
+      this.#run = this.#begin(signal);
+    }
     if (records.some(({ name, isLong }) => name === next.name && isLong)) return;
     if (await within(clock, HOLD_MS, this.#run.rested)) return;
     const failure = await failureOf(() => storage.write(recordLong));
@@ -87,13 +96,16 @@ export class MigrationService {
   stop(): void {
     this.#run?.abort.abort(new Error('this instance does not lead any more'));
     this.#run = undefined;
+    this.#begunWith = undefined;
     this.#views = [];
   }
 
   issues(): readonly Issue[] {
     if (!this.#options.storage.isWritable) return [];
+    const [first = ''] = this.#names;
     return this.#views.flatMap((view) => {
-      const issue = issueOf(view);
+      // An old one that was taken out of the code.
+      const issue = view.state === 'done' && view.name < first ? undefined : issueOf(view);
       return issue === undefined ? [] : [{ ...issue, topic: 'migrations' }];
     });
   }
@@ -148,8 +160,10 @@ export class MigrationService {
     try {
       const began = this.#viewOf(name).began ?? now();
       await this.#record(options, { state: 'running', began, ended: null });
-      await this.#arrived(signal);
-      const failure = await failureOf(async () => migration.up(makeMigrationContext(options)));
+      const failure = await failureOf(async () => {
+        await this.#settled(signal);
+        await migration.up(makeMigrationContext(options));
+      });
       if (failure === undefined) {
         await this.#record(options, { state: 'done', ended: now(), error: null });
         logger.info({}, 'a migration was made');
@@ -171,10 +185,18 @@ export class MigrationService {
     }
   }
 
-  /** Rows of buckets that are on their way here are not seen yet. No others come before the migration is done. */
-  async #arrived(signal: AbortSignal): Promise<void> {
+  /** Rows of buckets that are on their way are not seen yet, or not written. No others move until the migration is done. */
+  async #settled(signal: AbortSignal): Promise<void> {
     const { storage, clock } = this.#options;
-    while (await storage.read(isReceiving)) await clock.sleep(ARRIVING_MS, signal);
+    const isMoving = (): boolean => unsettled.some((status) => storage.buckets.countOf(status) > 0);
+    for (let waitedMs = 0; isMoving(); waitedMs += MOVING_MS) {
+      if (waitedMs >= RETRY_MS) {
+        throw new ClusterError('BUCKET_MOVING', {
+          message: 'Buckets are on their way, and the other side does not answer.',
+        });
+      }
+      await clock.sleep(MOVING_MS, signal);
+    }
   }
 
   async #record(options: MigrationStepsOptions, change: Partial<MigrationRecord>): Promise<void> {
@@ -199,14 +221,6 @@ export class MigrationService {
   }
 }
 
-function isReceiving(reader: Reader): boolean {
-  if (reader.space(BUCKET_SPACE) === undefined) return false;
-  return reader.select(BUCKET_SPACE, []).some((tuple) => {
-    const status = fromBucketTuple(tuple)?.status;
-    return status === 'receiving' || status === 'received';
-  });
-}
-
 async function failureOf(work: () => Promise<void>): Promise<Error | undefined> {
   try {
     await work();
@@ -224,13 +238,13 @@ function isPassing(error: unknown): boolean {
 function issueOf(view: MigrationView): Omit<Issue, 'topic'> | undefined {
   const { name, state, isKnown, error } = view;
   if (!isKnown) {
-    const message = `Migration "${name}" was made here by newer code than this instance runs.`;
+    const message = `Migration "${name}" was made here, but the code of this instance does not have it.`;
     return state === 'pending' ? undefined : { level: 'warning', message };
   }
   if (state === 'failed') {
     const message =
-      `Migration "${name}" failed: ${error ?? ''}. Later ones wait. It goes on where it was at ` +
-      'the next start, change of leader or change of the config.';
+      `Migration "${name}" failed: ${error ?? ''}. Later ones wait, and buckets do not move. It goes ` +
+      'on where it was at the next start, change of leader or change of the config.';
     return { level: 'critical', message };
   }
   if (state !== 'running') return undefined;

@@ -13,13 +13,14 @@ import {
   writeRecord,
 } from '../../core/migrations/migration-record.ts';
 import type { SpaceDefinition } from '../../core/schema/space-definition.ts';
-import type { Reader, Transaction } from '../../core/storage/engine.ts';
+import type { Reader } from '../../core/storage/engine.ts';
+import type { MemoryTransaction } from '../../core/storage/memory/memory-transaction.ts';
 import type { Clock } from '../../foundation/clock.ts';
-import type { SpaceStorage } from '../space-access.ts';
+import type { BucketStorage } from '../buckets/bucket-storage.ts';
 
 export interface MigrationStepsOptions {
   readonly name: string;
-  readonly storage: SpaceStorage;
+  readonly storage: BucketStorage;
   readonly clock: Clock;
   readonly signal: AbortSignal;
 }
@@ -49,7 +50,7 @@ export class MigrationSteps {
   }
 
   /** What `work` gives is remembered in its transaction. */
-  async once(key: string, work: (transaction: Transaction) => StepRecord): Promise<void> {
+  async once(key: string, work: (transaction: MemoryTransaction) => StepRecord): Promise<void> {
     if (await this.isOver(key)) return;
     await this.change((transaction, record) => ({
       ...record,
@@ -59,7 +60,7 @@ export class MigrationSteps {
 
   /** One transaction that changes the record of the migration, and anything else. */
   async change(
-    work: (transaction: Transaction, record: MigrationRecord) => MigrationRecord,
+    work: (transaction: MemoryTransaction, record: MigrationRecord) => MigrationRecord,
   ): Promise<void> {
     const { storage, clock, signal } = this.#options;
     for (;;) {

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { silentLogger } from '../../foundation/logger.ts';
-import { defineMigration } from '../../role/define-migration.ts';
-import { A, B, BUCKETS, MovingBuckets } from '../../testing/moving-buckets.ts';
+import { PeerError } from '../../ports/peers.ts';
+import { defineMigration, type Migration } from '../../role/define-migration.ts';
+import { A, B, BUCKETS, MovingBuckets, rows } from '../../testing/moving-buckets.ts';
 import { MigrationService } from './migration-service.ts';
 
 const mark = defineMigration({
@@ -12,14 +13,25 @@ const mark = defineMigration({
 });
 
 /** What the leader of a replica set does once its code has the migration. */
-async function migrate(world: MovingBuckets, side: 'a' | 'b'): Promise<void> {
+async function migrate(
+  world: MovingBuckets,
+  side: 'a' | 'b',
+  migration = mark,
+): Promise<MigrationService> {
   const { storage, uuid } = world[side];
   const service = new MigrationService({
-    ...{ migrations: [mark], storage, clock: world.clock, logger: silentLogger },
+    ...{
+      migrations: [migration],
+      storage,
+      clock: world.clock,
+      logger: silentLogger,
+      configVersion: () => 1,
+    },
     instance: { uuid, name: side, replicaSetUuid: uuid },
   });
   await service.prepare();
   await service.apply(new AbortController().signal);
+  return service;
 }
 
 /** All that was asked for has moved to B, or back. */
@@ -72,4 +84,71 @@ describe('rows that move while replica sets migrate', () => {
     assert.match(move.error ?? '', /"0001-mark" is done in one alone/);
     world.end();
   });
+
+  it('go to a replica set whose code never had an old migration, and come back', async () => {
+    const world = await new MovingBuckets().start();
+    const second = defineMigration({ name: '0002-second', up: async () => undefined });
+    await world.passing(migrate(world, 'a'));
+    await world.passing(migrate(world, 'a', second));
+    await world.passing(migrate(world, 'b', second));
+    await world.a.ask('bucket.send', { to: B, count: 10 });
+    await hasBuckets(world, 10);
+    await world.b.ask('bucket.send', { to: A, count: 10 });
+    await hasBuckets(world, 0);
+    world.end();
+  });
+
+  it('wait for buckets whose other side is away, and let the others be written', async () => {
+    const world = await new MovingBuckets().start();
+    let isAway = false;
+    world.onMessage = ({ method }) => {
+      if (method === 'bucket.chunk' && !isAway) {
+        isAway = true;
+        world.a.changeLeader();
+      }
+      if (isAway) throw new PeerError('not-sent', 'it is away');
+    };
+    await world.a.ask('bucket.send', { to: B, count: 1 });
+    await world.clock.advance(1000);
+    const { storage } = world.a;
+    assert.equal(storage.buckets.countOf('sending'), 1);
+    const up: Migration['up'] = (context) => context.remakeSpace(rows, (row) => row);
+    const service = await world.passing(migrate(world, 'a', defineMigration({ name: '1', up })));
+    assert.match(service.issues()[0]?.message ?? '', /is under way, but waits: .* other side/);
+    const [id = 0] = storage.buckets.idsOf('active');
+    await storage.write((transaction) => transaction.insert('rows', [0, id, 'new']));
+    world.onMessage = () => undefined;
+    await world.clock.advance(10_000);
+    assert.deepEqual(service.issues(), []);
+    world.end();
+  });
+
+  it('do not begin to move while a migration is under way', async () => {
+    const world = await new MovingBuckets().start();
+    const up = (): Promise<void> => world.clock.sleep(5000);
+    void migrate(world, 'a', defineMigration({ name: '1', up }));
+    await world.clock.advance(100);
+    const { buckets } = world.a.storage;
+    let hasLeft = false;
+    world.onMessage = () => {
+      hasLeft ||= buckets.countOf('sending') > 0;
+    };
+    await world.a.ask('bucket.send', { to: B, count: 10 });
+    await world.clock.advance(4000);
+    assert.equal(hasLeft, false);
+    world.end();
+  });
+
+  for (const side of ['a', 'b'] as const) {
+    it(`stay when one fails in ${side}, and an issue says why`, async () => {
+      const world = await new MovingBuckets().start();
+      const up = (): Promise<void> => Promise.reject(new Error('no such thing'));
+      await world.passing(migrate(world, side, defineMigration({ name: '0001-broken', up })));
+      await world.a.ask('bucket.send', { to: B, count: 10 });
+      for (let seconds = 0; seconds < 35; seconds++) await world.clock.advance(1000);
+      const [issue] = world.a.leader.buckets.issues();
+      assert.match(issue?.message ?? '', /"0001-broken" is done .*\(no such thing\)/);
+      world.end();
+    });
+  }
 });

@@ -4,11 +4,10 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   name: clusters.tonearm.dev
-  annotations:
-    tonearm.dev/schema-version: "1"
-    helm.sh/resource-policy: keep
   labels:
     app.kubernetes.io/name: tonearm
+  annotations:
+    helm.sh/resource-policy: keep
 spec:
   group: tonearm.dev
   scope: Namespaced
@@ -198,6 +197,37 @@ spec:
                   x-kubernetes-validations:
                     - rule: self == oldSelf
                       message: bucketCount is fixed for the life of a cluster
+                vshardGroups:
+                  type: array
+                  maxItems: 32
+                  description: Groups of replica sets beside `default`, each with buckets of its own.
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys:
+                    - name
+                  items:
+                    type: object
+                    required:
+                      - name
+                    properties:
+                      name:
+                        type: string
+                        minLength: 1
+                        maxLength: 63
+                        pattern: ^[A-Za-z][A-Za-z0-9_-]*$
+                        description: What replica sets write as their vshardGroup.
+                        x-kubernetes-validations:
+                          - rule: self != 'default'
+                            message: the group default is always there, with the bucketCount of the cluster
+                      bucketCount:
+                        type: integer
+                        format: int32
+                        minimum: 1
+                        maximum: 1000000
+                        default: 30000
+                        description: Into how many buckets the data is divided.
+                        x-kubernetes-validations:
+                          - rule: self == oldSelf
+                            message: bucketCount is fixed for the life of a cluster
                 failover:
                   type: object
                   description: How leaders are chosen when instances fail.
@@ -275,11 +305,13 @@ spec:
                               description: A Secret with the keys username and password.
                               minLength: 1
                               maxLength: 253
+                              pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                             tlsSecretName:
                               type: string
                               description: A Secret with the keys ca.crt, tls.crt and tls.key.
                               minLength: 1
                               maxLength: 253
+                              pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                         stateboard:
                           type: object
                           description: Tonearm's own small provider, for development.
@@ -447,11 +479,13 @@ spec:
                         description: A ConfigMap; each key is a section, its value YAML.
                         minLength: 1
                         maxLength: 253
+                        pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                       secretName:
                         type: string
                         description: A Secret; each key is a section, its value YAML.
                         minLength: 1
                         maxLength: 253
+                        pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                 bootstrap:
                   type: object
                   description: How the cluster begins.
@@ -534,6 +568,12 @@ spec:
                         maximum: 1000
                         default: 1
                         description: The share of buckets, relative to other replica sets; without meaning for routers.
+                      vshardGroup:
+                        type: string
+                        default: default
+                        description: The group of replica sets among which the buckets are shared; fixed when the first instance joins.
+                        minLength: 1
+                        maxLength: 63
                       zone:
                         type: string
                         description: The zone of the instances, where the node tells none.
@@ -548,11 +588,13 @@ spec:
                             description: What the scheduler reserves.
                             additionalProperties:
                               x-kubernetes-int-or-string: true
+                              pattern: ^[0-9]+(\.[0-9]+)?([KMGTPE]i|[numkMGTPE]|[eE][0-9]+)?$
                           limits:
                             type: object
                             description: What the container may use at most.
                             additionalProperties:
                               x-kubernetes-int-or-string: true
+                              pattern: ^[0-9]+(\.[0-9]+)?([KMGTPE]i|[numkMGTPE]|[eE][0-9]+)?$
                       env:
                         type: array
                         maxItems: 64
@@ -641,8 +683,6 @@ spec:
                             x-kubernetes-validations:
                               - rule: quantity(self).isGreaterThan(quantity("0"))
                                 message: a volume needs a size above zero
-                              - rule: quantity(self).compareTo(quantity(oldSelf)) >= 0
-                                message: a volume may only grow
                           storageClassName:
                             type: string
                             description: "The storage class; left out: the default of the Kubernetes cluster."

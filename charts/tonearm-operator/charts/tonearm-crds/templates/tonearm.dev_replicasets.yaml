@@ -4,11 +4,10 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   name: replicasets.tonearm.dev
-  annotations:
-    tonearm.dev/schema-version: "1"
-    helm.sh/resource-policy: keep
   labels:
     app.kubernetes.io/name: tonearm
+  annotations:
+    helm.sh/resource-policy: keep
 spec:
   group: tonearm.dev
   scope: Namespaced
@@ -148,6 +147,12 @@ spec:
                   maximum: 1000
                   default: 1
                   description: The share of buckets, relative to other replica sets; without meaning for routers.
+                vshardGroup:
+                  type: string
+                  default: default
+                  description: The group of replica sets among which the buckets are shared; fixed when the first instance joins.
+                  minLength: 1
+                  maxLength: 63
                 zone:
                   type: string
                   description: The zone of the instances, where the node tells none.
@@ -162,11 +167,13 @@ spec:
                       description: What the scheduler reserves.
                       additionalProperties:
                         x-kubernetes-int-or-string: true
+                        pattern: ^[0-9]+(\.[0-9]+)?([KMGTPE]i|[numkMGTPE]|[eE][0-9]+)?$
                     limits:
                       type: object
                       description: What the container may use at most.
                       additionalProperties:
                         x-kubernetes-int-or-string: true
+                        pattern: ^[0-9]+(\.[0-9]+)?([KMGTPE]i|[numkMGTPE]|[eE][0-9]+)?$
                 env:
                   type: array
                   maxItems: 64
@@ -255,8 +262,6 @@ spec:
                       x-kubernetes-validations:
                         - rule: quantity(self).isGreaterThan(quantity("0"))
                           message: a volume needs a size above zero
-                        - rule: quantity(self).compareTo(quantity(oldSelf)) >= 0
-                          message: a volume may only grow
                     storageClassName:
                       type: string
                       description: "The storage class; left out: the default of the Kubernetes cluster."
@@ -266,6 +271,10 @@ spec:
                   type: boolean
                   default: false
                   description: "Allows storages without a volume: their rows are lost with their pods."
+                locked:
+                  type: boolean
+                  default: false
+                  description: "Keeps its buckets as they are: it neither gives nor takes any."
             status:
               type: object
               description: What is.

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
+import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -40,6 +41,26 @@ describe('LocalPorts', () => {
     assert.notEqual(moved, port);
     await new Promise((resolve) => server.close(resolve));
     assert.equal(await LocalPorts.open(directory).claim('a'), moved);
+  });
+
+  it('moves an owner whose port is taken for datagrams', async (test) => {
+    const directory = folder(test);
+    const port = await LocalPorts.open(directory).claim('a');
+    const socket = createSocket('udp4');
+    test.after(() => socket.close());
+    socket.bind(port, '127.0.0.1');
+    await once(socket, 'listening');
+    assert.notEqual(await LocalPorts.open(directory).claim('a'), port);
+  });
+
+  it('names the file that it cannot read', (test) => {
+    const directory = folder(test);
+    const file = path.join(directory, 'ports.json');
+    writeFileSync(file, '');
+    assert.throws(
+      () => LocalPorts.open(directory),
+      ({ message }: Error) => message.startsWith(`${file} cannot be read (`),
+    );
   });
 
   it('waits for a port for life that a killed process is about to leave', async (test) => {

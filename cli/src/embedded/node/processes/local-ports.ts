@@ -4,6 +4,7 @@
  * taken. A folder begins at a place of its own: what runs in one does not see the ports of another that is stopped.
  */
 import { createHash } from 'node:crypto';
+import { createSocket } from 'node:dgram';
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import path from 'node:path';
@@ -45,8 +46,7 @@ export class LocalPorts {
   static open(directory: string): LocalPorts {
     mkdirSync(directory, { recursive: true });
     const file = path.join(directory, 'ports.json');
-    const known: unknown = existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')) : {};
-    return new LocalPorts(file, new Map(Object.entries(known as Record<string, number>)));
+    return new LocalPorts(file, new Map(Object.entries(readPorts(file))));
   }
 
   /** The port of an owner: the one that it had, when nobody else listens there, or a new one. */
@@ -96,8 +96,22 @@ export class LocalPorts {
 
   #save(): void {
     const temporary = `${this.#file}.new`;
-    writeFileSync(temporary, JSON.stringify(Object.fromEntries(this.#byOwner)));
+    // Synced first: after a power cut the name could stand for an empty file.
+    writeFileSync(temporary, JSON.stringify(Object.fromEntries(this.#byOwner)), { flush: true });
     renameSync(temporary, this.#file);
+  }
+}
+
+function readPorts(file: string): Record<string, number> {
+  if (!existsSync(file)) return {};
+  try {
+    return JSON.parse(readFileSync(file, 'utf8')) as Record<string, number>;
+  } catch (error) {
+    const reason = error instanceof Error ? error.message : String(error);
+    throw new Error(
+      `${file} cannot be read (${reason}): move it away, and ports are given out anew, mostly the same ones`,
+      { cause: error },
+    );
   }
 }
 
@@ -110,11 +124,20 @@ async function becomesFree(port: number): Promise<boolean> {
   return true;
 }
 
-function isPortFree(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
+/** For TCP, and for the datagrams of members. */
+async function isPortFree(port: number): Promise<boolean> {
+  const isFree = await new Promise<boolean>((resolve) => {
     const probe = createServer();
     probe.once('error', () => resolve(false));
     probe.listen({ port, host: '127.0.0.1', exclusive: true }, () => {
+      probe.close(() => resolve(true));
+    });
+  });
+  if (!isFree) return false;
+  return new Promise((resolve) => {
+    const probe = createSocket('udp4');
+    probe.once('error', () => probe.close(() => resolve(false)));
+    probe.bind({ port, address: '127.0.0.1', exclusive: true }, () => {
       probe.close(() => resolve(true));
     });
   });

@@ -1,4 +1,5 @@
 /** Carries out what `planStatefulSet` decides, and binds claims: every claim is a folder, there at once. */
+import type { Clock } from '@tonearm/runtime/foundation';
 import { equalJson } from '../../api/json.ts';
 import type { EventRecorder } from '../event-recorder.ts';
 import { CLAIMS, type NodeApi, PODS, STATEFUL_SETS } from '../node-api.ts';
@@ -6,13 +7,31 @@ import { controllerUid, hasLabels, type Pod, type StatefulSet } from '../objects
 import { buildClaims, buildPod, ownerReference, podName } from './build-pod.ts';
 import { planStatefulSet, type StatefulSetStep } from './plan-stateful-set.ts';
 
+/**
+ * `kubectl delete` looks whether the pod is still there, and then begins to watch it: should another one have got its
+ * name in between, it waits for that one to go.
+ */
+const NAME_RESTS_MS = 1000;
+
 export class StatefulSetController {
   readonly #api: NodeApi;
   readonly #events: EventRecorder;
+  readonly #clock: Clock;
+  /** `namespace/name` of pods that have just gone. */
+  readonly #resting = new Set<string>();
 
-  constructor(api: NodeApi, events: EventRecorder) {
+  constructor(api: NodeApi, events: EventRecorder, clock: Clock) {
     this.#api = api;
     this.#events = events;
+    this.#clock = clock;
+  }
+
+  /** The pod has gone; resolves when there may be another one of its name. */
+  async letNameRest({ metadata }: Pick<Pod, 'metadata'>, signal: AbortSignal): Promise<void> {
+    const name = nameOf(metadata);
+    this.#resting.add(name);
+    await this.#clock.sleep(NAME_RESTS_MS, signal).catch(() => undefined);
+    this.#resting.delete(name);
   }
 
   /** One bounded round over all sets; what it changes brings the next round. */
@@ -36,9 +55,11 @@ export class StatefulSetController {
   #apply(set: StatefulSet, step: StatefulSetStep, revision: string): void {
     switch (step.kind) {
       case 'create-pod': {
+        const name = podName(set, step.ordinal);
+        if (this.#resting.has(nameOf({ ...set.metadata, name }))) return;
         for (const claim of buildClaims(set, step.ordinal)) this.#api.create(CLAIMS, claim);
         this.#api.create(PODS, buildPod(set, step.ordinal, revision));
-        this.#record(set, 'SuccessfulCreate', `create Pod ${podName(set, step.ordinal)}`);
+        this.#record(set, 'SuccessfulCreate', `create Pod ${name}`);
         return;
       }
       case 'adopt-pod':
@@ -77,6 +98,10 @@ export class StatefulSetController {
       this.#api.patch(CLAIMS, claim.metadata, { body: { status }, subresource: 'status' });
     }
   }
+}
+
+function nameOf({ namespace, name }: Pick<Pod['metadata'], 'namespace' | 'name'>): string {
+  return `${namespace}/${name}`;
 }
 
 function isOf(set: StatefulSet, pod: Pod): boolean {

@@ -4,25 +4,34 @@ import type { FieldRef, UpdateOperation } from '../engine.ts';
 import type { EncodedOperations } from '../tuple-update-operations.ts';
 import type { MemorySpace } from './memory-space.ts';
 
-/** Update operations as the protocol has them. */
+/** Update operations as the protocol has them; what is wrong with them is found when they are read. */
 export function encodedOperations(
   space: MemorySpace,
   operations: readonly UpdateOperation[],
+  /** How many fields the tuple has that they are for. */
+  fieldCountOf: () => number,
 ): EncodedOperations {
   const writer = new MsgpackWriter();
   writer.arrayHeader(operations.length);
   for (const [operator, field, ...values] of operations) {
     writer.arrayHeader(2 + values.length);
-    writer.text(operator);
+    writer.value(operator);
     writer.value(field);
-    const isUuid = typeOf(space, field) === 'uuid';
     for (const value of values) {
       const stored = storable(value, String(field));
-      if (isUuid && typeof stored === 'string' && isUuidText(stored)) writer.uuid(stored);
-      else writer.value(stored);
+      const isUuid = typeof stored === 'string' && isUuidText(stored);
+      if (isUuid && typeOf(space, placeOf(operator, field, fieldCountOf)) === 'uuid') {
+        writer.uuid(stored);
+      } else writer.value(stored);
     }
   }
   return { bytes: writer.bytes, at: 0, indexBase: 0 };
+}
+
+/** Negative numbers count from the end; what is put in there comes behind the field that -1 is for others. */
+function placeOf(operator: string, field: FieldRef, fieldCountOf: () => number): FieldRef {
+  if (typeof field !== 'number' || field >= 0) return field;
+  return fieldCountOf() + field + (operator === '!' ? 1 : 0);
 }
 
 function typeOf({ definition, fields }: MemorySpace, field: FieldRef): string | undefined {

@@ -7,8 +7,8 @@
  * left. Rounding keeps the order: it never puts a sum behind a larger one, it only makes two of them equal.
  */
 import { decode } from '../../msgpack/decode.ts';
-import { compareTexts } from '../../schema/collations.ts';
-import type { IndexDefinition, IndexPart } from '../../schema/space-definition.ts';
+import { type IndexDefinition, type IndexPart, orderParts } from '../../schema/space-definition.ts';
+import { compareValues } from '../../schema/values.ts';
 import type { Arena } from './arena.ts';
 import { kindOf } from './kind-of.ts';
 import { hashOfRun, hashRaw, mixed } from './raw-hash.ts';
@@ -50,9 +50,7 @@ export class KeyOrder {
 
   constructor(arena: Arena, index: IndexDefinition, primary: IndexDefinition) {
     this.#arena = arena;
-    const own = new Set(index.parts.map((part) => part.field));
-    const rest = index.id === 0 ? [] : primary.parts.filter((part) => !own.has(part.field));
-    this.#parts = [...index.parts, ...rest];
+    this.#parts = orderParts(index, primary);
     this.ownParts = index.parts.length;
     this.#fields = Int32Array.from(this.#parts, (part) => part.field);
     this.#kinds = Uint8Array.from(this.#parts, kindOf);
@@ -207,9 +205,8 @@ export class KeyOrder {
     if (isLeftNil || isRightNil) return Number(isRightNil) - Number(isLeftNil);
     const kind = this.#kinds[i] as Kind;
     if (kind !== kinds.collated) return compareRaw(kind, bytes, position, this.#probe, probeAt);
-    const collation = (this.#parts[i] as IndexPart).collation ?? 'binary';
-    const left = decode(bytes, position) as string;
-    return compareTexts(left, decode(this.#probe, probeAt) as string, collation);
+    const { collation } = this.#parts[i] as IndexPart;
+    return compareValues(decode(bytes, position), decode(this.#probe, probeAt), collation);
   }
 
   #prefix(bytes: Uint8Array, first: number, second: number): number {

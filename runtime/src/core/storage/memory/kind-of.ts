@@ -18,8 +18,7 @@ const kindOfType: Readonly<Record<string, Kind>> = {
 
 /** How values of a part are compared. */
 export function kindOf(part: IndexPart): Kind {
-  const isCollated = part.collation !== undefined && part.collation !== 'binary';
-  if (part.type === 'string' && isCollated) return kinds.collated;
+  if (part.collation !== undefined) return kinds.collated;
   const kind = kindOfType[part.type];
   assert(kind !== undefined, `a part of type ${part.type} has an order`);
   return kind;

@@ -32,11 +32,12 @@ const format = [
   { name: 'amount', type: 'decimal', isNullable: true },
   { name: 'at', type: 'datetime', isNullable: true },
   { name: 'title', type: 'string', isNullable: true, collation: 'unicode_ci' },
-  { name: 'scalar', type: 'scalar', isNullable: true },
+  { name: 'scalar', type: 'scalar', isNullable: true, collation: 'unicode_ci' },
 ] as const;
 
 const indexes = [
   { name: 'name', unique: false, parts: ['name'] },
+  { name: 'letters', unique: false, parts: [{ field: 'name', collation: 'unicode_ci' }] },
   { name: 'n', unique: true, parts: ['n'] },
   { name: 'n_name', unique: false, parts: ['n', 'name'] },
   { name: 'x', unique: false, parts: ['x'] },
@@ -51,7 +52,7 @@ const indexes = [
 ] as const;
 
 const text = fc.oneof(
-  fc.constantFrom('', 'a', 'ab', 'abcdefg', 'abcdefgh', 'abcdefgi', 'é', '\u{1f600}'),
+  fc.constantFrom('', 'a', 'A', 'ab', 'AB', 'abcdefg', 'abcdefgh', 'abcdefgi', 'é', '\u{1f600}'),
   fc.string({ maxLength: 3 }),
 );
 const integer = fc.oneof(
@@ -98,7 +99,7 @@ const fields = fc.tuple(
   nullable(amount),
   nullable(moment),
   nullable(fc.constantFrom('a', 'A', 'b', 'ä', 'Z', 'ß', 'ss')),
-  nullable(fc.oneof(integer, fc.constantFrom('a', 'b', true, false, 1.5), amount)),
+  nullable(fc.oneof(integer, fc.constantFrom('a', 'A', 'b', true, false, 1.5), amount)),
 );
 
 /** Behind the last field anything may be. */
@@ -172,7 +173,7 @@ function content(engine: Engine): unknown {
 
 function create(
   engine: Engine,
-  primary: readonly string[],
+  primary: IndexOptions['parts'],
   secondary: readonly IndexOptions[] = [],
 ): void {
   transact(engine, (tx) => {
@@ -186,7 +187,9 @@ function create(
 }
 
 const first = fc.record({
-  primary: fc.constantFrom(...primaries),
+  primary: fc.constantFrom<IndexOptions['parts']>(...primaries, [
+    { field: 'name', collation: 'unicode_ci' },
+  ]),
   secondary: fc.subarray([...indexes]),
 });
 /** Between two transactions an index is begun or goes on; `takes`: the next one creates all that were begun. */
@@ -334,6 +337,16 @@ describe('the memory engine', () => {
       false,
     );
     assert.equal(engine.memory.budget.usedBytes, before);
+  });
+
+  it('has a new version of the schema when a change is taken back, unless only a sequence went on', () => {
+    const engine = new MemoryEngine();
+    create(engine, ['id']);
+    const before = engine.schemaVersion;
+    transact(engine, (tx) => tx.insert('numbered', [null]), false);
+    assert.equal(engine.schemaVersion, before);
+    transact(engine, (tx) => tx.dropSpace('numbered'), false);
+    assert.equal(engine.schemaVersion, before + 2);
   });
 
   it('does not give the number of a dropped space to another one', () => {

@@ -207,6 +207,8 @@ export class MemoryEngine extends MemoryRows implements Engine {
   #spaceOfRow(id: number): MemorySpace | undefined {
     const space = this.catalog.findId(id);
     assert(space !== undefined || this.#isLoading, `there is no space ${id} for a row of the log`);
+    // Another leader writes it: a copy that was begun here would lack that.
+    if (space !== undefined) space.isReadOnly = false;
     return space;
   }
 

@@ -7,9 +7,11 @@
  */
 import { assert } from '../../../foundation/assert.ts';
 import { ClusterError } from '../../errors.ts';
+import { decode } from '../../msgpack/decode.ts';
 import { MsgpackWriter } from '../../msgpack/encode.ts';
 import { skip } from '../../msgpack/skip.ts';
 import type { SpaceDefinition } from '../../schema/space-definition.ts';
+import { compareValues, type Value } from '../../schema/values.ts';
 import { DiskRows, type DiskRowsLimits } from '../disk/disk-rows.ts';
 import type { OrderedStore } from '../disk/ordered-store.ts';
 import type { SpaceOverlay } from '../disk/space-overlay.ts';
@@ -23,7 +25,7 @@ import { Catalog } from './catalog.ts';
 import { DiscardedTuples } from './discarded-tuples.ts';
 import { MemoryBudget } from './memory-budget.ts';
 import { MemorySpace, type SpaceMemory } from './memory-space.ts';
-import { locateField } from './raw-values.ts';
+import { locateField, MISSING } from './raw-values.ts';
 
 interface DataChange {
   readonly space: MemorySpace;
@@ -146,6 +148,7 @@ export class MemoryRows {
     const next = updateTuple(this.#encoded(handle), operations, fields, this.#updated);
     space.check.check(next, 0, next.length);
     space.requireSamePrimary(handle, next);
+    if (fields.kept !== undefined) this.#requireKept(space, handle, next, fields.kept);
     return this.replace(space, next, 0, next.length);
   }
 
@@ -166,7 +169,9 @@ export class MemoryRows {
     }
     const next = upsertTuple(this.#encoded(handle), operations, fields, this.#updated);
     space.check.check(next, 0, next.length);
-    if (space.hasSamePrimary(handle, next)) this.replace(space, next, 0, next.length);
+    if (!space.hasSamePrimary(handle, next)) return;
+    if (fields.kept !== undefined) this.#requireKept(space, handle, next, fields.kept);
+    this.replace(space, next, 0, next.length);
   }
 
   /** Inserts a tuple of a bucket that is being received. */
@@ -179,6 +184,7 @@ export class MemoryRows {
 
   /** The tuple's memory is free when this returns, unless a transaction is open. */
   remove(space: MemorySpace, handle: number): void {
+    space.requireWritable();
     space.sharding?.requireWritableRow(handle);
     this.collect(space, handle);
   }
@@ -195,7 +201,12 @@ export class MemoryRows {
   changedSchema(row: Row, change: SchemaChange): void {
     assert(this.#open !== undefined, 'the schema changes in transactions');
     this.schemaVersion += 1;
-    this.changedRow(row, change);
+    const undo = (): void => {
+      // A connection may have been told of what is taken back.
+      this.schemaVersion += 1;
+      change.undo();
+    };
+    this.changedRow(row, { ...change, undo });
   }
 
   /** Anything else that transactions change but tuples. */
@@ -248,6 +259,28 @@ export class MemoryRows {
     overlay.warmTuple(bytes, at);
   }
 
+  /** The tuple that would come was located. */
+  #requireKept(
+    space: MemorySpace,
+    handle: number,
+    next: Uint8Array,
+    kept: readonly number[],
+  ): void {
+    const { bytes, start } = this.#encoded(handle);
+    for (const field of kept) {
+      const before = valueAt(bytes, locateField(bytes, start, field));
+      const after = valueAt(next, space.check.positions[field] ?? MISSING);
+      if (compareValues(before, after) === 0) continue;
+      const name = space.definition.format[field]?.name ?? `[${field}]`;
+      throw new ClusterError('TUPLE_INVALID', {
+        field: name,
+        message:
+          `An update of "${space.name}" must not change "${name}", which tells the bucket of the row: ` +
+          'delete the row, and insert it anew.',
+      });
+    }
+  }
+
   #encoded(handle: number): EncodedTuple {
     const { arena } = this.memory;
     const start = arena.startOf(handle);
@@ -270,8 +303,6 @@ export class MemoryRows {
 
   #undo(change: DataChange | SchemaChange): void {
     if ('undo' in change) {
-      // A connection may have been told of what is taken back.
-      this.schemaVersion += 1;
       change.undo();
       return;
     }
@@ -283,6 +314,10 @@ export class MemoryRows {
     }
     if (from !== 0) space.restore(from);
   }
+}
+
+function valueAt(bytes: Uint8Array, at: number): Value {
+  return at === MISSING ? null : decode(bytes, at);
 }
 
 /** Rows that wait for the disk, and their indexes, must not take all of a small memory. */

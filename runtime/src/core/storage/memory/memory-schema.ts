@@ -103,6 +103,7 @@ export class MemorySchema {
 
   /** An empty space of the same definition takes its place. */
   truncate(space: MemorySpace): void {
+    space.requireWritable();
     space.sharding?.requireNoMoves();
     const { catalog } = this.#engine;
     const empty = this.#engine.newSpace(space.definition, { before: space });

@@ -54,6 +54,8 @@ export class MemorySpace {
   overlay: SpaceOverlay | undefined;
   /** Undefined where it takes no part in sharding. */
   sharding: ShardedRows | undefined;
+  /** Its rows are being copied. */
+  isReadOnly = false;
   readonly #memory: SpaceMemory;
   /** Where its rows are those of the buckets: whoever must hear of each. */
   readonly #buckets: BucketTable | undefined;
@@ -232,7 +234,10 @@ export class MemorySpace {
     const indexes = this.#indexes;
     const primary = this.primary();
     const previous = primary.findSame(bytes, positions);
-    if (options.isNew) this.#requireBucket(bytes, previous, options.isMoving);
+    if (options.isNew) {
+      this.requireWritable();
+      this.#requireBucket(bytes, previous, options.isMoving);
+    }
     if (previous !== 0 && options.isInsert) this.#refuseDuplicate(primary);
     if (options.isNew) this.#refuseBefore(bytes, end - at, previous);
     const handle = this.#memory.arena.store(bytes, at, end);
@@ -265,6 +270,13 @@ export class MemorySpace {
       field: this.#definition.format[definition.parts[0]?.field ?? 0]?.name ?? '[0]',
       message: `An update of "${this.name}" must not change the primary key.`,
       protocolNumber: errorNumber.CANT_UPDATE_PRIMARY_KEY,
+    });
+  }
+
+  requireWritable(): void {
+    if (!this.isReadOnly) return;
+    throw new ClusterError('SCHEMA_STALE', {
+      message: `A migration gives space "${this.name}" another form. Nothing was done: write again later.`,
     });
   }
 
@@ -354,9 +366,7 @@ export class MemorySpace {
 
   #refuseDuplicate({ definition }: MemoryIndex): never {
     throw new ClusterError('DUPLICATE_KEY', {
-      message:
-        `Space "${this.name}" has a row with the same key in the unique index ` +
-        `"${definition.name}".`,
+      message: `Duplicate key exists in unique index "${definition.name}" in space "${this.name}".`,
       details: { space: this.name, index: definition.name },
       protocolNumber: errorNumber.TUPLE_FOUND,
     });

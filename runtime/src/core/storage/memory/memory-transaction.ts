@@ -32,6 +32,7 @@ import type { MemoryRows } from './memory-rows.ts';
 import { MemorySchema } from './memory-schema.ts';
 import type { MemorySpace } from './memory-space.ts';
 import { MovingRows } from './moving-rows.ts';
+import { fieldCount } from './raw-values.ts';
 import { iterators, noOrder, Selection } from './selection.ts';
 
 export class MemoryTransaction implements OpenTransaction {
@@ -62,6 +63,19 @@ export class MemoryTransaction implements OpenTransaction {
   get moving(): MovingRows {
     assert(!this.#ended, 'a transaction is not used after its end');
     return new MovingRows(this.#engine, this.touched);
+  }
+
+  /** Nobody writes the space until what this gives is called, or another leader has written it. */
+  makeReadOnly(name: string): () => void {
+    const space = this.#space(name);
+    space.isReadOnly = true;
+    return () => {
+      space.isReadOnly = false;
+    };
+  }
+
+  isReadOnly(name: string): boolean {
+    return this.#engine.catalog.find(name)?.isReadOnly === true;
   }
 
   spaces(): readonly SpaceDefinition[] {
@@ -148,25 +162,32 @@ export class MemoryTransaction implements OpenTransaction {
     spaceName: string,
     key: readonly unknown[],
     operations: readonly UpdateOperation[],
+    kept: readonly number[] = [],
   ): Tuple | undefined {
     const space = this.#space(spaceName);
     const handle = this.#find(space, space.primary(), key);
     if (handle === 0) return undefined;
-    const encoded = encodedOperations(space, operations);
-    return this.#tuple(this.#engine.update(space, handle, encoded, space.repeatableFields));
+    const encoded = encodedOperations(space, operations, () => this.#fieldCount(handle));
+    const fields = { ...space.repeatableFields, kept };
+    return this.#tuple(this.#engine.update(space, handle, encoded, fields));
   }
 
   upsert(
     spaceName: string,
     values: readonly unknown[],
     operations: readonly UpdateOperation[],
+    kept: readonly number[] = [],
   ): void {
     const space = this.#space(spaceName);
     const tuple = this.#stored(space, values);
-    const encoded = encodedOperations(space, operations);
+    const encoded = encodedOperations(space, operations, () => {
+      const key = space.primary().definition.parts.map(({ field }) => tuple[field]);
+      const handle = this.#find(space, space.primary(), key);
+      return handle === 0 ? tuple.length : this.#fieldCount(handle);
+    });
     const { bytes, length } = this.#encoded(space, tuple);
     const inserted = { bytes, start: 0, end: length };
-    this.#engine.upsert(space, inserted, encoded, space.repeatableFields);
+    this.#engine.upsert(space, inserted, encoded, { ...space.repeatableFields, kept });
   }
 
   delete(spaceName: string, key: readonly unknown[]): Tuple | undefined {
@@ -238,6 +259,11 @@ export class MemoryTransaction implements OpenTransaction {
   #tuple(handle: number): Tuple {
     const { arena } = this.#engine.memory;
     return Object.freeze(decode(arena.chunkOf(handle), arena.startOf(handle))) as Tuple;
+  }
+
+  #fieldCount(handle: number): number {
+    const { arena } = this.#engine.memory;
+    return fieldCount(arena.chunkOf(handle), arena.startOf(handle));
   }
 
   /** A key of a sequence that was left out is its next value. */

@@ -58,6 +58,32 @@ class Instance {
 }
 
 describe('rows on their way', () => {
+  it('are behind the next value of the sequence that gives such keys', () => {
+    const [source, destination] = [new Instance('memory'), new Instance('memory')];
+    const create = (tx: MemoryTransaction): void => {
+      tx.createSequence('ids');
+      const fields = ['id', 'bucket_id'].map((name) => ({ name, type: 'unsigned' }) as const);
+      tx.createSpace('numbered', { format: fields });
+      tx.createIndex('numbered', { name: 'pk', parts: ['id'], sequence: 'ids' });
+      tx.createIndex('numbered', { name: 'bucket_id', parts: ['bucket_id'], unique: false });
+    };
+    for (const instance of [source, destination]) instance.write(create);
+    source.become('active');
+    source.write((tx) => {
+      for (const bucket of [2, 1, 2]) tx.insert('numbered', [null, bucket]);
+    });
+    const chunk = source.write(({ moving }) =>
+      moving.take([1, 2], undefined, { bytes: 99, rows: 9 }),
+    );
+    destination.become('receiving');
+    destination.write(({ moving }) => moving.receive(chunk.parts));
+    destination.become('active');
+    assert.deepEqual(
+      destination.write((tx) => tx.insert('numbered', [null, 1])),
+      [4, 1],
+    );
+  });
+
   const row = fc.tuple(
     fc.integer({ min: 1, max: 60 }),
     fc.integer({ min: 1, max: BUCKETS }),

@@ -5,13 +5,17 @@
  * see. Spaces are known by their names, and must be the same on both sides.
  */
 import { ClusterError } from '../../errors.ts';
+import { decode } from '../../msgpack/decode.ts';
 import { MsgpackWriter } from '../../msgpack/encode.ts';
 import { skip } from '../../msgpack/skip.ts';
+import { advanced, type Integer } from '../../schema/sequences.ts';
 import type { IndexPart, SpaceDefinition } from '../../schema/space-definition.ts';
 import { crc32 } from '../crc32.ts';
 import { walkBucket } from './bucket-walk.ts';
 import type { MemoryRows } from './memory-rows.ts';
+import { MemorySchema } from './memory-schema.ts';
 import type { MemorySpace } from './memory-space.ts';
+import { locateField } from './raw-values.ts';
 
 /** Tuples of one space, one behind another. */
 export interface RowsOfSpace {
@@ -84,7 +88,21 @@ export class MovingRows {
         this.#engine.receive(space, rows, at, end);
         at = end;
       }
+      this.#passSequence(space, rows);
     }
+  }
+
+  /** A sequence that stayed behind the keys that come would give one of them, again and again. */
+  #passSequence({ definition, sequenceField }: MemorySpace, rows: Uint8Array): void {
+    const name = definition.indexes[0]?.sequence;
+    if (name === undefined) return;
+    const sequence = this.#engine.catalog.sequence(name);
+    let { last } = sequence;
+    for (let at = 0; at < rows.length; at = skip(rows, at)) {
+      const given = decode(rows, locateField(rows, at, sequenceField)) as Integer;
+      last = advanced(sequence.definition, last, given);
+    }
+    if (last !== undefined) new MemorySchema(this.#engine).passSequence(name, last);
   }
 
   /** How many rows there are of a bucket. */

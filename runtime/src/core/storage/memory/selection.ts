@@ -133,6 +133,6 @@ export function noOrder(space: MemorySpace, { name }: IndexDefinition, what: str
   return new ClusterError('TUPLE_INVALID', {
     field: `${space.name}.${name}`,
     message: `"${space.name}.${name}" is a hash, which has no ${what}.`,
-    protocolNumber: errorNumber.ITERATOR_TYPE,
+    protocolNumber: errorNumber.UNSUPPORTED_INDEX_FEATURE,
   });
 }

@@ -23,6 +23,8 @@ export function bucketFieldOf({ indexes }: SpaceDefinition): number | undefined 
 
 export class ShardedRows {
   readonly buckets: BucketTable;
+  /** What an update that was sent to a bucket must leave as it is. */
+  readonly kept: readonly number[];
   readonly #arena: Arena;
   readonly #field: number;
 
@@ -30,6 +32,7 @@ export class ShardedRows {
     this.#arena = arena;
     this.buckets = buckets;
     this.#field = field;
+    this.kept = [field];
   }
 
   /** Must reads look at each row? */

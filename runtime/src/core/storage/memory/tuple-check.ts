@@ -7,17 +7,20 @@ import { ClusterError } from '../../errors.ts';
 import { type ErrorNumber, errorNumber } from '../../iproto/error-numbers.ts';
 import { extensionType } from '../../msgpack/extension.ts';
 import { skip } from '../../msgpack/skip.ts';
-import type { FieldFormat, FieldType } from '../../schema/field-types.ts';
+import type { FieldFormat } from '../../schema/field-types.ts';
 import type { IndexDefinition, SpaceDefinition } from '../../schema/space-definition.ts';
 import { TUPLE_BYTES_MAX } from './arena.ts';
 import { doubleAt, fieldCount, firstField, MISSING } from './raw-values.ts';
 
 const REFUSED = 0;
 const ADMITTED = 1;
-/** Only of the extension that the type has. */
-const EXTENSION = 2;
 /** Only if it is a number. */
-const DOUBLE = 3;
+const DOUBLE = 2;
+/** Extensions, only of these types. */
+const DECIMAL = 3;
+const UUID = 4;
+const DATE_TIME = 5;
+const DECIMAL_OR_DATE_TIME = 6;
 
 export class TupleCheck {
   /** Where the fields of the tuple that was located last begin; `MISSING` where it has none. */
@@ -25,7 +28,6 @@ export class TupleCheck {
   readonly uuidFields: readonly number[];
   readonly #space: SpaceDefinition;
   readonly #tables: readonly Uint8Array[];
-  readonly #extensions: Int8Array;
   readonly #needed: number;
 
   constructor(space: SpaceDefinition) {
@@ -37,7 +39,6 @@ export class TupleCheck {
     this.uuidFields = types.flatMap(({ type }, field) => (type === 'uuid' ? [field] : []));
     this.positions = new Int32Array(count);
     this.#tables = types.map((field) => tableOf(field));
-    this.#extensions = Int8Array.from(types, ({ type }) => extensionOf(type));
     this.#needed = types.findLastIndex((field) => !field.isNullable && field.type !== 'any') + 1;
   }
 
@@ -70,16 +71,11 @@ export class TupleCheck {
         continue;
       }
       const admitted = (this.#tables[field] as Uint8Array)[bytes[position] as number] as number;
-      if (admitted !== ADMITTED) this.#look(admitted, field, bytes, position);
+      if (admitted !== ADMITTED && !isAdmitted(admitted, bytes, position))
+        this.#refuseType(field, bytes, position);
       positions[field] = position;
       position = skip(bytes, position);
     }
-  }
-
-  #look(admitted: number, field: number, bytes: Uint8Array, at: number): void {
-    if (admitted === EXTENSION && extensionAt(bytes, at) === this.#extensions[field]) return;
-    if (admitted === DOUBLE && !Number.isNaN(doubleAt(bytes, at))) return;
-    this.#refuseType(field, bytes, at);
   }
 
   #refuseType(field: number, bytes: Uint8Array, at: number): never {
@@ -140,18 +136,11 @@ export class KeyCheck {
     }
     let at = firstField(bytes, keyAt);
     for (let part = 0; part < count; part++) {
-      if (!this.#admits(part, bytes, at)) this.#refuse(part, bytes, at);
+      const admitted = (this.#tables[part] as Uint8Array)[bytes[at] as number] as number;
+      if (admitted !== ADMITTED && !isAdmitted(admitted, bytes, at)) this.#refuse(part, bytes, at);
       at = skip(bytes, at);
     }
     return count;
-  }
-
-  #admits(part: number, bytes: Uint8Array, at: number): boolean {
-    const admitted = (this.#tables[part] as Uint8Array)[bytes[at] as number] as number;
-    if (admitted === ADMITTED) return true;
-    const type = this.#index.parts[part]?.type ?? 'any';
-    if (admitted === EXTENSION) return extensionAt(bytes, at) === extensionOf(type);
-    return admitted === DOUBLE && !Number.isNaN(doubleAt(bytes, at));
   }
 
   #refuse(part: number, bytes: Uint8Array, at: number): never {
@@ -182,10 +171,16 @@ function extensionAt(bytes: Uint8Array, at: number): number {
   return ((type as number) << 24) >> 24;
 }
 
-function extensionOf(type: FieldType): number {
-  if (type === 'uuid') return extensionType.uuid;
-  if (type === 'datetime') return extensionType.dateTime;
-  return extensionType.decimal;
+/** Of a value whose first byte alone does not tell. */
+function isAdmitted(admitted: number, bytes: Uint8Array, at: number): boolean {
+  if (admitted === REFUSED) return false;
+  if (admitted === DOUBLE) return !Number.isNaN(doubleAt(bytes, at));
+  const type = extensionAt(bytes, at);
+  if (admitted === UUID) return type === extensionType.uuid;
+  return (
+    (type === extensionType.decimal && admitted !== DATE_TIME) ||
+    (type === extensionType.dateTime && admitted !== DECIMAL)
+  );
 }
 
 const integerBytes: Ranges = [
@@ -240,8 +235,10 @@ function tableOf({ type, isNullable }: Pick<FieldFormat, 'type' | 'isNullable'>)
   const admit = (ranges: Ranges, what: number): void => {
     for (const [first, last] of ranges) table.fill(what, first, last + 1);
   };
-  if (['number', 'decimal', 'datetime', 'scalar'].includes(type)) admit(extensionBytes, EXTENSION);
-  if (type === 'uuid') admit(uuidBytes, EXTENSION);
+  if (['number', 'double', 'decimal'].includes(type)) admit(extensionBytes, DECIMAL);
+  if (type === 'datetime') admit(extensionBytes, DATE_TIME);
+  if (type === 'scalar') admit(extensionBytes, DECIMAL_OR_DATE_TIME);
+  if (type === 'uuid') admit(uuidBytes, UUID);
   if (['number', 'double', 'scalar'].includes(type)) admit(doubleBytes, DOUBLE);
   admit(admittedBytes[type] ?? [], ADMITTED);
   if (isNullable) table[0xc0] = ADMITTED;

@@ -2,21 +2,25 @@
  * Clients of the bank, each behind a router of its own: they pay, write notes, and read. What they were told is compared
  * with what may be: a bucket that was seen twice, or with the rows of an earlier owner, does not fit.
  */
-import type { Topology, VshardGroups } from '../../../runtime/src/contract/cluster-config.ts';
-import { ClusterError, type ErrorCode } from '../../../runtime/src/core/errors.ts';
-import type { Clock } from '../../../runtime/src/foundation/clock.ts';
-import type { Peers } from '../../../runtime/src/ports/peers.ts';
-import type { KnownLeader } from '../../../runtime/src/services/leadership-engine.ts';
-import { RouterService } from '../../../runtime/src/services/router-service.ts';
-import type { SeededRandom } from '../../../runtime/src/testing/seeded-random.ts';
-import { ACCOUNTS, BANK, type Payment, type Total, totalOfBuckets } from './bank.ts';
+import { ClusterError, type ErrorCode } from '../../runtime/src/core/errors.ts';
+import type { Clock } from '../../runtime/src/foundation/clock.ts';
+import type { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
+import { ACCOUNTS, type Payment, type Total, totalOfBuckets } from './bank.ts';
+
+/** Functions of the bank's role, wherever the bucket is. They reject with what the cluster says. */
+export interface BankRouter {
+  call(
+    mode: 'read' | 'write',
+    fn: string,
+    args: readonly [bucket: number, ...more: unknown[]],
+  ): Promise<unknown>;
+  /** Of each replica set. */
+  totals(): Promise<readonly Total[]>;
+}
 
 export interface BankClientsOptions {
   readonly clock: Clock;
-  readonly peersFor: (client: string) => Peers;
-  readonly topology: Topology;
-  readonly groups: VshardGroups;
-  readonly leaderOf: (replicaSetUuid: string) => KnownLeader | undefined;
+  readonly routerOf: (client: string) => BankRouter;
   readonly bucketCount: number;
   readonly violate: (message: string) => void;
   readonly count: (what: string) => void;
@@ -30,7 +34,7 @@ export interface Note {
   most: number;
 }
 
-const TIMEOUT_MS = 3000;
+export const BANK_TIMEOUT_MS = 3000;
 /** Nothing was done, or nobody knows: everything else is a surprise. */
 const NOTHING_DONE: ReadonlySet<ErrorCode> = new Set(['NO_LEADER', 'BUCKET_MOVING']);
 
@@ -52,28 +56,45 @@ export class BankClients {
 
   /** Every bucket gets its accounts, while nothing is wrong. */
   async open(): Promise<void> {
-    const router = this.#router('opener');
+    const router = this.#options.routerOf('opener');
     for (let bucket = 1; bucket <= this.#options.bucketCount; bucket++) {
       const opened = await this.#ask(router, 'write', 'open', [bucket]);
       if (typeof opened === 'string') this.#options.violate(`bucket ${bucket} was not opened`);
     }
   }
 
-  async run(kind: string, name: string, random: SeededRandom): Promise<never> {
-    const router = this.#router(name);
-    void router.routes.run(new AbortController().signal);
-    for (let round = 1; ; round++) {
+  /** All that there is, once nothing is wrong any more. */
+  async auditAll(): Promise<void> {
+    const router = this.#options.routerOf('auditor of all');
+    for (let bucket = 1; bucket <= this.#options.bucketCount; bucket++) {
+      if (!(await this.#audit(router, bucket, 0)))
+        this.#options.violate(`bucket ${bucket} cannot be audited`);
+    }
+    await this.#addUp(router);
+  }
+
+  async run(
+    {
+      kind,
+      name,
+      signal,
+    }: { readonly kind: string; readonly name: string; readonly signal: AbortSignal },
+    random: SeededRandom,
+  ): Promise<void> {
+    const router = this.#options.routerOf(name);
+    while (!signal.aborted) {
       await this.#options.clock.sleep(random.fraction() * 80);
       const bucket = 1 + random.integer(this.#options.bucketCount);
       if (kind === 'payers') await this.#pay(router, bucket, random);
       else if (kind === 'writers')
         await this.#write(router, `${name}/${random.integer(8)}`, bucket);
-      else if (kind === 'auditors') await this.#audit(router, bucket, random);
+      else if (kind === 'auditors')
+        await this.#audit(router, bucket, random.fraction() * random.pick([5, 200, 1000]));
       else await this.#addUp(router);
     }
   }
 
-  async #pay(router: RouterService, bucket: number, random: SeededRandom): Promise<void> {
+  async #pay(router: BankRouter, bucket: number, random: SeededRandom): Promise<void> {
     const from = random.integer(ACCOUNTS);
     const payment: Payment = {
       ...{ from, to: from + 1 + random.integer(ACCOUNTS - 1), money: random.integer(50) },
@@ -84,7 +105,7 @@ export class BankClients {
   }
 
   /** Only this client writes the note, one value after the other; then it reads what it has written. */
-  async #write(router: RouterService, id: string, drawn: number): Promise<void> {
+  async #write(router: BankRouter, id: string, drawn: number): Promise<void> {
     const note = this.notes.get(id) ?? { bucket: drawn, least: 0, most: 0 };
     this.notes.set(id, note);
     const { bucket } = note;
@@ -105,20 +126,20 @@ export class BankClients {
     note.least = found;
   }
 
-  async #audit(router: RouterService, bucket: number, random: SeededRandom): Promise<void> {
-    const pauseMs = random.fraction() * random.pick([5, 200, 1000]);
+  /** Was there an answer? */
+  async #audit(router: BankRouter, bucket: number, pauseMs: number): Promise<boolean> {
     const audited = await this.#ask(router, 'read', 'audit', [bucket, pauseMs]);
-    if (typeof audited === 'string') return;
+    if (typeof audited === 'string') return false;
     for (const fault of audited.value as readonly string[]) {
       this.#options.violate(`an audit finds that ${fault}`);
     }
+    return true;
   }
 
-  async #addUp(router: RouterService): Promise<void> {
-    const call = { role: BANK, fn: 'total', args: [], timeoutMs: TIMEOUT_MS };
-    const found = await this.#outcome(router.whole.read(call));
+  async #addUp(router: BankRouter): Promise<void> {
+    const found = await this.#outcome(router.totals());
     if (typeof found === 'string') return;
-    const totals = [...(found.value as ReadonlyMap<string, Total>).values()];
+    const totals = found.value as readonly Total[];
     const accounts = totals.reduce((sum, total) => sum + total.accounts, 0);
     const money = totals.reduce((sum, total) => sum + total.money, 0);
     const wanted = totalOfBuckets(this.#options.bucketCount);
@@ -129,13 +150,12 @@ export class BankClients {
   }
 
   #ask(
-    router: RouterService,
+    router: BankRouter,
     mode: 'read' | 'write',
     fn: string,
     args: readonly [bucket: number, ...more: unknown[]],
   ): Promise<Outcome> {
-    const call = { bucketId: args[0], mode, role: BANK, fn, args, timeoutMs: TIMEOUT_MS };
-    return this.#outcome(router.call(call));
+    return this.#outcome(router.call(mode, fn, args));
   }
 
   async #outcome(asked: Promise<unknown>): Promise<Outcome> {
@@ -152,13 +172,5 @@ export class BankClients {
       this.#options.violate(`a client was told ${error.code}: ${error.message}`);
       return 'unknown';
     }
-  }
-
-  #router(name: string): RouterService {
-    const { clock, peersFor, topology, groups, leaderOf } = this.#options;
-    return new RouterService({
-      ...{ clock, leaderOf, peers: peersFor(name), ownUuid: name },
-      ...{ topology: () => topology, groups: () => groups, storesBuckets: () => true },
-    });
   }
 }

@@ -2,24 +2,26 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import type { InstanceStatus } from '@tonearm/runtime/contract';
-import type { AnyRole } from '@tonearm/runtime/role';
-import { silentLogger } from '../../runtime/src/foundation/logger.ts';
-import { Instance } from '../../runtime/src/instance.ts';
-import { readSettings } from '../../runtime/src/settings.ts';
-import { setUuid } from './first-config.ts';
-import { freePorts } from './ports.ts';
-import { waitUntil } from './wait-until.ts';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { InstanceStatus } from '../contract/instance-status.ts';
+import { silentLogger } from '../foundation/logger.ts';
+import type { Instance } from '../instance.ts';
+import type { AnyRole } from '../role/define-role.ts';
+import { freePorts } from './free-ports.ts';
 
 /** Also the password of the user `admin` of the binary protocol. */
 export const COOKIE = 'test-cookie';
 
-interface Answer {
+export interface Answer {
   readonly status: number;
   readonly body: unknown;
 }
 
-type Options = Readonly<Record<string, string | number>>;
+type Options = Readonly<Record<string, string | number | boolean>>;
+type Sections = Readonly<Record<string, unknown>>;
+
+const REPLICA_SET = '00000000-0000-4000-8000-00000000a000';
+const STATE_LIMIT_MS = 30_000;
 
 export class OneInstance implements AsyncDisposable {
   readonly #folder = mkdtempSync(path.join(tmpdir(), 'tonearm-one-'));
@@ -43,11 +45,12 @@ export class OneInstance implements AsyncDisposable {
     roles: readonly AnyRole[],
     enabled: readonly string[],
     options: Options = {},
+    sections: Sections = {},
   ): Promise<OneInstance> {
     const one = new OneInstance(roles, await freePorts(2), options);
     try {
       await one.run();
-      const answer = await one.enable(enabled);
+      const answer = await one.enable(enabled, sections);
       if (answer.status !== 200) throw new Error(JSON.stringify(answer.body));
       await one.comesTo('RolesConfigured');
       return one;
@@ -66,12 +69,21 @@ export class OneInstance implements AsyncDisposable {
     return `http://127.0.0.1:${this.#httpPort}`;
   }
 
+  get workdir(): string {
+    return path.join(this.#folder, 'data');
+  }
+
   async run(): Promise<void> {
-    const { options } = readSettings({
+    // Whoever wants nothing but a clock for his tests does not load all this.
+    const [{ Instance }, { readSettings }] = await Promise.all([
+      import('../instance.ts'),
+      import('../settings.ts'),
+    ]);
+    const { options, application } = readSettings({
       argv: [],
       environment: {},
       code: {
-        workdir: path.join(this.#folder, 'data'),
+        workdir: this.workdir,
         advertise_uri: `127.0.0.1:${this.#port}`,
         http_host: '127.0.0.1',
         http_port: this.#httpPort,
@@ -81,6 +93,7 @@ export class OneInstance implements AsyncDisposable {
     });
     this.#instance = await Instance.start({
       settings: options,
+      application,
       roles: this.#roles,
       logger: silentLogger,
       onEnd: (code) => this.ended.push(code),
@@ -95,26 +108,26 @@ export class OneInstance implements AsyncDisposable {
   }
 
   /** Those roles beside the one that keeps buckets. */
-  async enable(asked: readonly string[]): Promise<Answer> {
+  async enable(asked: readonly string[], sections: Sections = {}): Promise<Answer> {
     const roles = ['vshard-storage', ...asked];
     const { uuid } = await this.status();
     const own = {
       uri: `127.0.0.1:${this.#port}`,
       http_uri: `127.0.0.1:${this.#httpPort}`,
       alias: 'one',
-      replicaset_uuid: setUuid(0),
+      replicaset_uuid: REPLICA_SET,
     };
     const topology = {
       servers: { [uuid]: own },
-      replicasets: { [setUuid(0)]: { alias: 'set', roles, weight: 1, failover_priority: [uuid] } },
+      replicasets: { [REPLICA_SET]: { alias: 'set', roles, weight: 1, failover_priority: [uuid] } },
       failover: { mode: 'disabled' },
     };
-    const assignment = [{ replicaset_uuid: setUuid(0), first: 1, last: 30 }];
+    const assignment = [{ replicaset_uuid: REPLICA_SET, first: 1, last: 30 }];
     const group = { bucket_count: 30, bootstrapped: true, assignment };
-    return this.patch({ topology, vshard_groups: { default: group } });
+    return this.patch({ ...sections, topology, vshard_groups: { default: group } });
   }
 
-  patch(sections: Readonly<Record<string, unknown>>): Promise<Answer> {
+  patch(sections: Sections): Promise<Answer> {
     return this.request('PATCH', '/admin/config', { sections });
   }
 
@@ -141,10 +154,14 @@ export class OneInstance implements AsyncDisposable {
   }
 
   async comesTo(state: InstanceStatus['state']): Promise<InstanceStatus> {
-    return waitUntil(`the instance is in state ${state}`, async () => {
+    const endMs = performance.now() + STATE_LIMIT_MS;
+    for (;;) {
       const status = await this.status();
-      return status.state === state ? status : undefined;
-    });
+      if (status.state === state) return status;
+      if (performance.now() > endMs)
+        throw new Error(`the instance is in state ${status.state}: ${status.error}`);
+      await sleep(50);
+    }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

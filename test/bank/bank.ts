@@ -2,28 +2,27 @@
  * A bank whose branches are buckets. Each has a few accounts: their money stays in the bucket, and who recommends whom is a
  * ring. So whoever sees all rows of a bucket, and no other ones, can tell.
  */
-import type { Reader } from '../../../runtime/src/core/storage/engine.ts';
-import type { Clock } from '../../../runtime/src/foundation/clock.ts';
-import { type AnyRole, defineRole } from '../../../runtime/src/role/define-role.ts';
-import type { RoleContext, SpaceRow } from '../../../runtime/src/role/role-context.ts';
-import type { SpaceStorage } from '../../../runtime/src/services/space-access.ts';
+import type { Reader } from '../../runtime/src/core/storage/engine.ts';
+import type { Clock } from '../../runtime/src/foundation/clock.ts';
+import { type AnyRole, defineRole } from '../../runtime/src/role/define-role.ts';
+import type { RoleContext, SpaceRow } from '../../runtime/src/role/role-context.ts';
 
-export const BANK = 'bank';
+/** Of its role. */
+export const BANK = 'app.roles.storage';
 export const ACCOUNTS = 4;
 const MONEY = 100;
 const ALL = Number.POSITIVE_INFINITY;
 
 export interface BankOptions {
   readonly clock: Clock;
-  readonly storage: () => SpaceStorage;
-  readonly createBuckets: () => Promise<void>;
+  /** Where nobody else does it. */
+  readonly createBuckets?: () => Promise<void>;
 }
 
 const bucketId = { name: 'bucket_id', type: 'unsigned' } as const;
 const ofBucket = { name: 'bucket_id', parts: ['bucket_id'], unique: false } as const;
 
-export function bankRole({ clock, storage, createBuckets }: BankOptions): AnyRole {
-  const write: SpaceStorage['write'] = (work) => storage().write(work);
+export function bankRole({ clock, createBuckets }: BankOptions): AnyRole {
   return defineRole({
     name: BANK,
     async applyConfig(context, _config, { isLeader }) {
@@ -41,29 +40,29 @@ export function bankRole({ clock, storage, createBuckets }: BankOptions): AnyRol
         format: [{ name: 'id', type: 'string' }, bucketId, { name: 'value', type: 'unsigned' }],
         indexes: [{ name: 'pk', parts: ['id'] }, ofBucket],
       });
-      await createBuckets();
+      await createBuckets?.();
     },
     rpc: {
-      open: (_context, bucket: number) =>
-        write((transaction) => {
+      open: (context, bucket: number) =>
+        context.atomic((rows) => {
           for (let index = 0; index < ACCOUNTS; index++) {
             const next = accountOf(bucket, index + 1);
-            transaction.replace('accounts', [accountOf(bucket, index), bucket, MONEY, next]);
+            const account = { id: accountOf(bucket, index), bucket_id: bucket, money: MONEY, next };
+            rows.replace('accounts', account);
           }
         }),
       /** It takes a while before it writes: the bucket must still be here then. */
-      pay: async (_context, bucket: number, payment: Payment) => {
-        await clock.sleep(payment.afterMs);
-        await write((transaction) => {
-          const { from, to, money } = payment;
-          transaction.update('accounts', [accountOf(bucket, from)], [['-', 'money', money]]);
-          transaction.update('accounts', [accountOf(bucket, to)], [['+', 'money', money]]);
+      pay: async (context, bucket: number, { from, to, money, afterMs }: Payment) => {
+        await clock.sleep(afterMs);
+        await context.atomic((rows) => {
+          rows.update('accounts', [accountOf(bucket, from)], [['-', 'money', money]]);
+          rows.update('accounts', [accountOf(bucket, to)], [['+', 'money', money]]);
         });
       },
       /** Of four in a row, the two in the middle change places. */
-      turn: (_context, bucket: number, index: number) =>
-        write((transaction) => {
-          const next = (id: number): number => transaction.get('accounts', [id])?.[3] as number;
+      turn: (context, bucket: number, index: number) =>
+        context.atomic((rows) => {
+          const next = (id: number): number => rows.get('accounts', [id])?.['next'] as number;
           const first = accountOf(bucket, index);
           const second = next(first);
           const third = next(second);
@@ -73,13 +72,11 @@ export function bankRole({ clock, storage, createBuckets }: BankOptions): AnyRol
             [third, second],
             [second, fourth],
           ] as const) {
-            transaction.update('accounts', [id], [['=', 'next', to]]);
+            rows.update('accounts', [id], [['=', 'next', to]]);
           }
         }),
-      note: (_context, bucket: number, id: string, value: number) =>
-        write((transaction) => {
-          transaction.replace('notes', [id, bucket, value]);
-        }),
+      note: (context, bucket: number, id: string, value: number) =>
+        context.space('notes').replace({ id, bucket_id: bucket, value }),
       /** Twice, with a pause: what it sees must be whole both times. */
       audit: async (context, bucket: number, pauseMs: number) => {
         const before = await accountsIn(context, bucket);

@@ -1,8 +1,9 @@
 import { randomInt } from 'node:crypto';
 import { createServer, type Server } from 'node:net';
 
+/** Above 10080, the highest port that `fetch` and browsers refuse to call ("bad port"). */
+const LOWEST = 10_081;
 /** Below those that systems give to outgoing connections: one of these may take a port that is free now. */
-const LOWEST = 10_000;
 const HIGHEST = 32_000;
 
 /** Ports on loopback that nothing listens on now. */

@@ -1,0 +1,121 @@
+/**
+ * What was refused lately, by cluster, and what was accepted but stored as something else. It is forgotten with the
+ * process: then each is tried once more.
+ */
+import type { Clock, Logger } from '@tonearm/runtime/foundation';
+import type { KubeObject } from '../api/kube-object.ts';
+import { identifyRewritten, needsApply } from '../core/diff/needs-apply.ts';
+import type { RefusedAction } from '../core/snapshot.ts';
+import type { Action } from '../core/verdict.ts';
+import { identifyAction } from '../core/withhold-refused.ts';
+import { AdminApiError } from '../ports/admin-api.ts';
+import { KubeError } from '../ports/kube.ts';
+
+/** Invalid, forbidden by a policy or a quota, or not to be changed: repeating it at once would not help. */
+const REFUSED: readonly number[] = [400, 403, 422];
+const RETRY_MS = 60_000;
+
+interface Remembered extends Omit<RefusedAction, 'again'> {
+  readonly sinceMs: number;
+}
+
+export class RefusedActions {
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  readonly #remembered = new Map<string, readonly Remembered[]>();
+  /** By cluster and by object. */
+  readonly #rewritten = new Map<string, Map<string, string>>();
+
+  constructor(clock: Clock, logger: Logger) {
+    this.#clock = clock;
+    this.#logger = logger;
+  }
+
+  of(key: string): readonly RefusedAction[] {
+    const ages = (this.#remembered.get(key) ?? []).map((one) => ({
+      ...one,
+      age: this.#clock.monotonicMs() - one.sinceMs,
+    }));
+    // What is still wanted was refused again since then.
+    return ages
+      .filter(({ age }) => age < 2 * RETRY_MS)
+      .map(({ action, by, message, age }) => ({ action, by, message, again: age >= RETRY_MS }));
+  }
+
+  forget(key: string): void {
+    this.#remembered.delete(key);
+    this.#rewritten.delete(key);
+  }
+
+  rewrittenOf(key: string): ReadonlySet<string> {
+    return new Set(this.#rewritten.get(key)?.values());
+  }
+
+  /** Compares the server's answer to an apply with what was asked for. */
+  noteStored(
+    key: string,
+    { resource, intent }: Extract<Action, { kind: 'apply' }>,
+    stored: KubeObject,
+  ): void {
+    const object = `${resource}/${intent.metadata.name}`;
+    const rewritten = this.#rewritten.get(key) ?? new Map<string, string>();
+    this.#rewritten.set(key, rewritten);
+    if (!needsApply(intent, stored)) {
+      rewritten.delete(object);
+      return;
+    }
+    rewritten.set(object, identifyRewritten(intent, stored));
+    this.#logger.info(
+      { cluster: key, object },
+      'the server stores something else than was applied',
+    );
+  }
+
+  /** Carries the action out. False when it was refused; other errors are thrown on. */
+  async attempt(key: string, action: Action, run: () => Promise<void>): Promise<boolean> {
+    const id = identifyAction(action);
+    const others = (this.#remembered.get(key) ?? []).filter((one) => one.action !== id);
+    try {
+      await run();
+      if (others.length === 0) this.#remembered.delete(key);
+      else this.#remembered.set(key, others);
+      return true;
+    } catch (error) {
+      const refusal = explainRefusal(action, error);
+      if (refusal === undefined) throw error;
+      this.#logger.warn({ cluster: key, action: action.kind, error: refusal.message }, 'refused');
+      const sinceMs = this.#clock.monotonicMs();
+      this.#remembered.set(key, [...others, { action: id, ...refusal, sinceMs }]);
+      return false;
+    }
+  }
+}
+
+/** Nothing for a failure that is no refusal, and for actions that later ones rely on. Pods wait for their Secret. */
+function explainRefusal(
+  action: Action,
+  error: unknown,
+): Pick<RefusedAction, 'by' | 'message'> | undefined {
+  if (error instanceof AdminApiError) {
+    const name = 'address' in action ? action.address : '';
+    return { by: 'instance', message: `Instance ${name} refused it: ${error.message}` };
+  }
+  if (!(error instanceof KubeError) || !REFUSED.includes(error.status)) return undefined;
+  const object = nameObject(action);
+  if (object === undefined) return undefined;
+  return { by: 'kubernetes', message: `Kubernetes refused ${object}: ${error.message}` };
+}
+
+function nameObject(action: Action): string | undefined {
+  switch (action.kind) {
+    case 'apply':
+      return `${action.intent.kind} ${action.intent.metadata.name}`;
+    case 'create-cookie':
+    case 'publish-operator-key':
+      return `Secret ${action.name}`;
+    case 'resize-claim':
+      return `${action.size} for claim ${action.name}`;
+    default:
+      return undefined;
+  }
+}

@@ -1,0 +1,18 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import type { RebalancerView } from '@tonearm/runtime/contract';
+import { secondsLeftOf } from './bucket-progress.ts';
+
+describe('secondsLeftOf', () => {
+  const moving = { state: 'moving', left: 40, secondsLeft: 2 } as RebalancerView;
+  const cases: readonly (readonly [
+    name: string,
+    view: RebalancerView,
+    want: number | undefined,
+  ])[] = [
+    ['is known while buckets move', moving, 2],
+    ['is not when the last one has come', { ...moving, left: 0, secondsLeft: 0 }, undefined],
+    ['is not while moves are paused', { ...moving, state: 'paused' }, undefined],
+  ];
+  for (const [name, view, want] of cases) it(name, () => assert.equal(secondsLeftOf(view), want));
+});

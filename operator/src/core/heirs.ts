@@ -1,0 +1,60 @@
+/**
+ * A replica set that goes while others of its roles are still coming, as when its template has got another name, stays
+ * until one of them serves: without any there is no API, or nobody who appoints leaders.
+ */
+import type { ReplicaSet } from '../api/v1alpha1/replica-set.ts';
+import { acceptsLoss, drain } from './drain.ts';
+import { replicaSetUuidOf } from './identity.ts';
+import { isPresent, seatsOf } from './seats.ts';
+import type { ClusterSnapshot } from './snapshot.ts';
+import { readTopology } from './topology.ts';
+import { type Verdict, wait } from './verdict.ts';
+import { comingTemplated, isLeaving, memberSets } from './wanted-sets.ts';
+
+/** What is to be done, or waited for, before all instances of the replica set may be expelled; undefined: nothing. */
+export function prepareRemoval(
+  snapshot: ClusterSnapshot,
+  replicaSet: ReplicaSet,
+): Verdict | undefined {
+  return drain(snapshot, replicaSet) ?? awaitHeir(snapshot, replicaSet);
+}
+
+/** Are its instances expelled in this very round? Then no other rule may edit them. */
+export function isBeingExpelled(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): boolean {
+  const isGoing = isLeaving(snapshot, replicaSet) || replicaSet.spec.replicas === 0;
+  return isGoing && prepareRemoval(snapshot, replicaSet) === undefined;
+}
+
+function awaitHeir(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Verdict | undefined {
+  if (acceptsLoss(snapshot, replicaSet)) return undefined;
+  const orphaned = rolesOf(snapshot, replicaSet).find(
+    (role) => serves(snapshot, replicaSet, role) && isAwaited(snapshot, role),
+  );
+  if (orphaned === undefined) return undefined;
+  return wait(
+    'WaitingForInstances',
+    `ReplicaSet ${replicaSet.metadata.name} goes when another one serves with role ${orphaned}.`,
+  );
+}
+
+/** Is there to be another replica set with the role, and none that serves yet? */
+function isAwaited(snapshot: ClusterSnapshot, role: string): boolean {
+  const heirs = memberSets(snapshot)
+    .filter((each) => !isLeaving(snapshot, each) && each.spec.replicas > 0)
+    .filter(({ spec }) => spec.roles.includes(role));
+  const isComing = comingTemplated(snapshot).some(({ template }) => template.roles.includes(role));
+  if (heirs.length === 0 && !isComing) return false;
+  return !heirs.some((heir) => serves(snapshot, heir, role));
+}
+
+function serves(snapshot: ClusterSnapshot, replicaSet: ReplicaSet, role: string): boolean {
+  if (!rolesOf(snapshot, replicaSet).includes(role)) return false;
+  return seatsOf(snapshot, replicaSet).some(
+    (seat) => isPresent(seat) && seat.instance?.ready === true,
+  );
+}
+
+function rolesOf(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly string[] {
+  const uuid = replicaSetUuidOf(snapshot, replicaSet);
+  return readTopology(snapshot.config).replicasets[uuid]?.roles ?? [];
+}

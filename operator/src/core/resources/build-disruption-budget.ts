@@ -1,0 +1,42 @@
+/** One instance of a replica set at a time: when nodes are drained, the next pod waits until the one before serves. */
+import type { KubeObject } from '../../api/kube-object.ts';
+import type { Cluster } from '../../api/v1alpha1/cluster.ts';
+import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
+import type { Intent } from '../verdict.ts';
+import { etcdSelector } from './build-etcd.ts';
+import { type Component, clusterLabels, replicaSetSelector } from './labels.ts';
+import { etcdName, namespaceOf } from './names.ts';
+import { ownerReference } from './owner.ts';
+
+export function buildInstanceBudget(cluster: Cluster, replicaSet: ReplicaSet): Intent {
+  const { name } = replicaSet.metadata;
+  const matchLabels = replicaSetSelector(cluster.metadata.name, name);
+  return build(cluster, { name, component: 'instance', owner: replicaSet, matchLabels });
+}
+
+export function buildEtcdBudget(cluster: Cluster): Intent {
+  const name = etcdName(cluster.metadata.name);
+  const matchLabels = etcdSelector(cluster);
+  return build(cluster, { name, component: 'etcd', owner: cluster, matchLabels });
+}
+
+interface Budget {
+  readonly name: string;
+  readonly component: Component;
+  readonly owner: KubeObject;
+  readonly matchLabels: Readonly<Record<string, string>>;
+}
+
+function build(cluster: Cluster, { name, component, owner, matchLabels }: Budget): Intent {
+  return {
+    apiVersion: 'policy/v1',
+    kind: 'PodDisruptionBudget',
+    metadata: {
+      name,
+      namespace: namespaceOf(cluster),
+      labels: clusterLabels(cluster.metadata.name, component),
+      ownerReferences: [ownerReference(owner)],
+    },
+    spec: { maxUnavailable: 1, selector: { matchLabels } },
+  };
+}

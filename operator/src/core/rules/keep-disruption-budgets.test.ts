@@ -1,0 +1,61 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { buildCluster } from '../../testing/cluster-objects.ts';
+import { settledWorld } from '../../testing/snapshots.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
+import { keepDisruptionBudgets } from './keep-disruption-budgets.ts';
+
+const settled = settledWorld().snapshot();
+
+function applied(snapshot: ClusterSnapshot): readonly string[] {
+  const actions = keepDisruptionBudgets(snapshot).flatMap((verdict) =>
+    verdict.kind === 'act' ? verdict.actions : [],
+  );
+  return actions.flatMap((action) => (action.kind === 'apply' ? action.intent.metadata.name : []));
+}
+
+/** As many etcd as a cluster of that wish would get. */
+function withEtcd(replicas: number): ClusterSnapshot {
+  const managed = { stateProvider: { etcd: { managed: { replicas } } } };
+  const world = settledWorld();
+  const [any] = world.snapshot().statefulSets;
+  assert.ok(any !== undefined);
+  const etcd = {
+    ...any,
+    metadata: { ...any.metadata, name: 'employees-etcd' },
+    spec: { ...any.spec, replicas },
+  };
+  const { spec } = buildCluster({ failover: managed });
+  const cluster = { ...settled.cluster, spec };
+  return { ...settled, cluster, statefulSets: [...settled.statefulSets, etcd] };
+}
+
+describe('keepDisruptionBudgets', () => {
+  it('lets one instance of each replica set be away at a time', () => {
+    const budgets = settled.disruptionBudgets.map(({ metadata, spec }) => [metadata.name, spec]);
+    const budgetOf = (name: string): unknown => {
+      const matchLabels = { 'tonearm.dev/cluster': 'employees', 'tonearm.dev/replica-set': name };
+      return { maxUnavailable: 1, selector: { matchLabels } };
+    };
+    const names = ['employees-router-1', 'employees-storage-1', 'employees-storage-2'];
+    assert.deepEqual(
+      budgets.toSorted(),
+      names.map((name) => [name, budgetOf(name)]),
+    );
+    assert.deepEqual(applied(settled), []);
+  });
+
+  it('guards an etcd that can do without a member, and no smaller one', () => {
+    assert.deepEqual(applied(withEtcd(1)), []);
+    assert.deepEqual(applied(withEtcd(3)), ['employees-etcd']);
+  });
+
+  it('leaves the budget of somebody else as it is', () => {
+    const disruptionBudgets = settled.disruptionBudgets.map((budget) => ({
+      ...budget,
+      metadata: { name: budget.metadata.name, namespace: 'data', uid: 'foreign' },
+      spec: { ...budget.spec, maxUnavailable: 0 },
+    }));
+    assert.deepEqual(applied({ ...settled, disruptionBudgets }), []);
+  });
+});

@@ -1,0 +1,66 @@
+/**
+ * Volumes follow `volume.size`. Kubernetes never changes the claim templates of a StatefulSet, so the claims themselves
+ * are edited, also those of pods that come later. The storage class grows the volumes, mostly while they are used.
+ *
+ * A volume cannot shrink; but a size that was never reached can be taken back.
+ */
+import type { PersistentVolumeClaim } from '../../api/kube-object.ts';
+import { parseBytes } from '../../api/quantity.ts';
+import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
+import { claimName } from '../resources/names.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
+import type { Action, Verdict } from '../verdict.ts';
+import { act, wait } from '../verdict.ts';
+import { memberSets } from '../wanted-sets.ts';
+
+/** An event tells when a claim has changed. */
+const RESIZE_POLL_MS = 10_000;
+
+export function resizeVolumes(snapshot: ClusterSnapshot): readonly Verdict[] {
+  return memberSets(snapshot).flatMap((replicaSet) => resizeOf(snapshot, replicaSet));
+}
+
+function resizeOf(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly Verdict[] {
+  const { name } = replicaSet.metadata;
+  const size = replicaSet.spec.volume?.size;
+  if (size === undefined) return [];
+  const claims = snapshot.instances
+    .filter((instance) => instance.replicaSet === name)
+    .flatMap(({ podName }) => findClaim(snapshot, podName));
+  const larger = claims.find((claim) => judgeSize(claim, size) === 'larger');
+  if (larger !== undefined) {
+    const present = larger.status?.capacity?.['storage'] ?? '';
+    const message = `ReplicaSet ${name} asks for volumes of ${size}, and claim ${larger.metadata.name} has ${present}, which cannot shrink: set volume.size to that.`;
+    return [{ kind: 'refuse', reason: 'VolumeShrinkUnsupported', message }];
+  }
+  const actions = claims
+    .filter((claim) => judgeSize(claim, size) === 'other')
+    .map((claim): Action => ({ kind: 'resize-claim', name: claim.metadata.name, size }));
+  if (actions.length > 0) {
+    return [act(actions, 'ResizingVolumes', `The volumes of ReplicaSet ${name} get ${size}.`)];
+  }
+  const growing = claims.find((claim) => judgeSize(claim, size) === 'growing');
+  if (growing === undefined) return [];
+  const message = `The volume of claim ${growing.metadata.name} grows to ${size}: kubectl describe pvc/${growing.metadata.name} tells how far it is.`;
+  return [wait('ResizingVolumes', message, RESIZE_POLL_MS)];
+}
+
+/** Only what is bound can be resized. */
+function findClaim({ claims }: ClusterSnapshot, pod: string): readonly PersistentVolumeClaim[] {
+  return claims.filter(
+    ({ metadata, status }) => metadata.name === claimName(pod) && status?.phase === 'Bound',
+  );
+}
+
+function judgeSize(
+  { spec, status }: PersistentVolumeClaim,
+  size: string,
+): 'fits' | 'larger' | 'other' | 'growing' {
+  const wanted = parseBytes(size);
+  const asked = parseBytes(String(spec.resources?.requests?.['storage']));
+  const present = parseBytes(String(status?.capacity?.['storage']));
+  // A volume that was there before its claim may have more than was asked for.
+  if (asked <= wanted && present >= wanted) return 'fits';
+  if (asked > wanted && present > wanted) return 'larger';
+  return asked === wanted ? 'growing' : 'other';
+}

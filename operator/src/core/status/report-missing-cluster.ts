@@ -1,0 +1,28 @@
+/** What a ReplicaSet tells whose Cluster does not exist: most likely its name was mistyped, and it can never be changed. */
+import { sameJson } from '@tonearm/runtime/config';
+import { ANNOTATIONS } from '../../api/names.ts';
+import type { ReplicaSet, ReplicaSetStatus } from '../../api/v1alpha1/replica-set.ts';
+import { toJson } from '../config-draft.ts';
+import { controllerOf } from '../wanted-sets.ts';
+import { buildConditions, type Fact } from './conditions.ts';
+
+/** Nothing when it says so already, or goes with its Cluster. Its identity stays as it was recorded. */
+export function reportMissingCluster(
+  replicaSet: ReplicaSet,
+  nowMs: number,
+): ReplicaSetStatus | undefined {
+  const { metadata, spec, status } = replicaSet;
+  if (metadata.deletionTimestamp !== undefined || controllerOf(replicaSet) !== undefined) return;
+  if (metadata.annotations?.[ANNOTATIONS.paused] !== undefined) return;
+  const fact: Fact = {
+    type: 'Ready',
+    status: 'False',
+    reason: 'ClusterMissing',
+    message: `There is no Cluster ${spec.clusterName} in this namespace: make it, or delete this ReplicaSet and make it again with another clusterName.`,
+  };
+  const before = status?.conditions ?? [];
+  const context = { before, generation: metadata.generation ?? 0, nowMs };
+  const others = before.filter(({ type }) => type !== fact.type);
+  const conditions = [...buildConditions([fact], context), ...others];
+  return sameJson(toJson(before), toJson(conditions)) ? undefined : { ...status, conditions };
+}

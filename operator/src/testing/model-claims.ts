@@ -1,0 +1,34 @@
+/** The claims of a model world: made by StatefulSets, bound and grown at once, and kept whatever becomes of the pods. */
+import type { PersistentVolumeClaim, StatefulSet } from '../api/kube-object.ts';
+
+export class ModelClaims {
+  readonly #claims = new Map<string, PersistentVolumeClaim>();
+
+  list(): readonly PersistentVolumeClaim[] {
+    return [...this.#claims.values()];
+  }
+
+  has(pod: string): boolean {
+    return this.#claims.has(`data-${pod}`);
+  }
+
+  make(pod: string, set: StatefulSet | undefined): void {
+    const template = set?.spec.volumeClaimTemplates?.[0];
+    if (template === undefined || this.has(pod)) return;
+    const name = `data-${pod}`;
+    const metadata = { name, namespace: 'data', labels: template.metadata.labels };
+    this.#put({ apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata, spec: template.spec });
+  }
+
+  resize(name: string, size: string): void {
+    const claim = this.#claims.get(name);
+    if (claim === undefined) throw new Error(`there is no claim ${name}`);
+    this.#put({ ...claim, spec: { ...claim.spec, resources: { requests: { storage: size } } } });
+  }
+
+  #put(claim: PersistentVolumeClaim): void {
+    const { storage = '' } = claim.spec.resources?.requests ?? {};
+    const status = { phase: 'Bound', capacity: { storage: String(storage) } };
+    this.#claims.set(claim.metadata.name, { ...claim, status });
+  }
+}

@@ -1,0 +1,123 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import type { Appointment } from '../../contract/provider-records.ts';
+import {
+  type ConfiguredView,
+  hasLedLast,
+  type MemberReport,
+  type OtherMember,
+  type OwnView,
+  planConfigured,
+} from './configured-leader.ts';
+
+const [A, B, C] = ['a', 'b', 'c'];
+
+function report(term: number, sequence: number, more: Partial<MemberReport> = {}): MemberReport {
+  const position = { term, sequence };
+  return { position, promisedTerm: term, ledLast: false, configVersion: 3, ...more };
+}
+
+function other(uuid: string, answer?: MemberReport, isEnabled = true): OtherMember {
+  return { uuid, isEnabled, report: answer };
+}
+
+function own(answer: MemberReport, wasLast = answer.ledLast): OwnView {
+  return { uuid: A, wasLast, ...answer };
+}
+
+function plan(view: Pick<ConfiguredView, 'own' | 'others'> & Partial<ConfiguredView>): unknown {
+  return planConfigured({ wanted: A, isPatient: false, ...view });
+}
+
+describe('planConfigured', () => {
+  it('lets the configured leader lead, above all terms, and nobody else [FO-25]', () => {
+    const others = [other(B, report(4, 9, { promisedTerm: 6 })), other(C, report(4, 2))];
+    const view = { own: own(report(4, 9)), others };
+    assert.deepEqual(plan(view), { kind: 'lead', above: 6 });
+    assert.deepEqual(plan({ ...view, wanted: B }), { kind: 'wait', missing: [] });
+  });
+
+  it('follows whoever leads, until that one hands over', () => {
+    const others = [other(B, report(4, 9, { leads: 4 })), other(C, report(4, 2))];
+    assert.deepEqual(plan({ own: own(report(0, 0)), others }), {
+      ...{ kind: 'follow', uuid: B, term: 4 },
+    });
+  });
+
+  it('takes nothing from a disabled leader, which hands over when it has the new config', () => {
+    const others = [other(B, report(4, 9, { leads: 4 }), false)];
+    for (const sequence of [8, 9]) {
+      const follow = plan({ own: own(report(4, sequence)), others });
+      assert.deepEqual(follow, { kind: 'follow', uuid: B, term: 4 });
+    }
+  });
+
+  it('does not give its rows up for a disabled leader that may lack them', () => {
+    const others = [other(B, report(7, 9, { leads: 7 }), false)];
+    const leads = own(report(6, 90, { leads: 6, ledLast: true }));
+    assert.deepEqual(plan({ own: leads, others }), { kind: 'lead', above: 7 });
+    // Neither after a start, nor when its machine has lost the end of its log.
+    for (const ledLast of [true, false]) {
+      const started = own(report(6, 90, { ledLast }), true);
+      assert.deepEqual(plan({ own: started, others }), { kind: 'dispute', uuid: B });
+    }
+  });
+
+  it('gives way to a leader with a newer config, whoever is disabled there', () => {
+    const others = [other(B, report(7, 9, { leads: 7, configVersion: 4 }), false)];
+    const leads = own(report(6, 90, { leads: 6, ledLast: true }));
+    assert.deepEqual(plan({ own: leads, others }), { kind: 'follow', uuid: B, term: 7 });
+  });
+
+  it('does not begin without a row while anybody is silent, disabled or not', () => {
+    const view = { own: own(report(0, 0)), others: [other(B, undefined, false)] };
+    assert.deepEqual(plan(view), { kind: 'wait', missing: [B] });
+    assert.deepEqual(plan({ ...view, others: [other(B, report(0, 0))] }), {
+      kind: 'lead',
+      above: 0,
+    });
+  });
+
+  it('asks an instance with more rows to lead before', () => {
+    const others = [other(B, report(4, 9, { ledLast: true })), other(C, report(4, 2))];
+    assert.deepEqual(plan({ own: own(report(0, 0)), others }), { kind: 'ask', uuid: B, above: 4 });
+  });
+
+  it('waits for an enabled instance that may have led since', () => {
+    const view = { own: own(report(4, 9)), others: [other(B)] };
+    assert.deepEqual(plan(view), { kind: 'wait', missing: [B] });
+    const disabled = [other(B, undefined, false)];
+    assert.deepEqual(plan({ ...view, others: disabled }), { kind: 'lead', above: 4 });
+    const patient = plan({ ...view, others: disabled, isPatient: true });
+    assert.deepEqual(patient, { kind: 'wait', missing: [] });
+  });
+
+  it('leads without the others where it has led last, after it has given them time', () => {
+    const view = { own: own(report(4, 9, { ledLast: true })), others: [other(B)] };
+    assert.deepEqual(plan({ ...view, isPatient: true }), { kind: 'wait', missing: [] });
+    assert.deepEqual(plan(view), { kind: 'lead', above: 4 });
+  });
+
+  it('gives way to a higher term, and begins anew when one was promised', () => {
+    const leads = own(report(4, 9, { leads: 4 }));
+    const higher = [other(B, report(5, 9, { leads: 5 }))];
+    assert.deepEqual(plan({ own: leads, others: higher }), { kind: 'follow', uuid: B, term: 5 });
+    const lower = [other(B, report(3, 9, { leads: 3 }))];
+    assert.deepEqual(plan({ own: leads, others: lower }), { kind: 'stay' });
+    const promised = [other(B, report(3, 9, { promisedTerm: 7 }))];
+    assert.deepEqual(plan({ own: leads, others: promised }), { kind: 'lead', above: 7 });
+  });
+});
+
+describe('hasLedLast', () => {
+  const seat = { uuid: A, incarnation: 2 };
+  const last: Appointment = { v: 1, term: 4, leader: A, inSync: [seat], reason: '' };
+
+  it('is false once another has led, or rows were lost', () => {
+    assert.equal(hasLedLast(last, seat, 4), true);
+    assert.equal(hasLedLast(last, seat, 5), false);
+    assert.equal(hasLedLast({ ...last, leader: B }, seat, 4), false);
+    assert.equal(hasLedLast(last, { ...seat, incarnation: 3 }, 4), false);
+    assert.equal(hasLedLast(undefined, seat, 0), false);
+  });
+});

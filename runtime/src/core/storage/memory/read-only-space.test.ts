@@ -1,0 +1,43 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { attempt, transact } from '../../../testing/random-steps.ts';
+import type { Transaction } from '../engine.ts';
+import { MemoryEngine } from './memory-engine.ts';
+
+const writes: Readonly<Record<string, (tx: Transaction) => unknown>> = {
+  insert: (tx) => tx.insert('towns', [2, 'Paris']),
+  replace: (tx) => tx.replace('towns', [1, 'Paris']),
+  update: (tx) => tx.update('towns', [1], [['=', 'name', 'Paris']]),
+  upsert: (tx) => tx.upsert('towns', [1, 'Rome'], [['=', 'name', 'Paris']]),
+  delete: (tx) => tx.delete('towns', [1]),
+  truncate: (tx) => tx.truncate('towns'),
+};
+
+describe('a space that is read only', () => {
+  for (const [name, write] of Object.entries(writes)) {
+    it(`refuses to ${name} until it is released, or another leader has done so`, () => {
+      const [here, other] = [new MemoryEngine(), new MemoryEngine()];
+      transact(here, (tx) => {
+        const id = { name: 'id', type: 'unsigned' } as const;
+        tx.createSpace('towns', { format: [id, { name: 'name', type: 'string' }] });
+        tx.createIndex('towns', { name: 'pk', parts: ['id'] });
+        tx.insert('towns', [1, 'Rome']);
+      });
+      other.apply(here.rows.take().payload);
+      const transaction = here.begin();
+      const release = transaction.makeReadOnly('towns');
+      transaction.commit();
+
+      const tried = (): object => transact(here, (tx) => attempt(() => write(tx)), false) as object;
+      assert.deepEqual(tried(), { code: 'SCHEMA_STALE' });
+      release();
+      assert.ok('result' in tried());
+
+      here.begin().makeReadOnly('towns');
+      here.rollbackChanges();
+      transact(other, write);
+      here.apply(other.rows.take().payload);
+      assert.equal(here.catalog.find('towns')?.isReadOnly, false);
+    });
+  }
+});

@@ -1,0 +1,56 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { MsgpackWriter } from '../../msgpack/encode.ts';
+import { DateTime } from '../../schema/datetime.ts';
+import { decimal } from '../../schema/decimal.ts';
+import { fieldTypes, fieldValue } from '../../schema/field-types.ts';
+import type { SpaceDefinition } from '../../schema/space-definition.ts';
+import { encodeTuple } from '../../schema/tuple-bytes.ts';
+import type { Value } from '../../schema/values.ts';
+import { TupleCheck } from './tuple-check.ts';
+
+const values: Readonly<Record<string, Value>> = {
+  nil: null,
+  integer: 7,
+  'a negative integer': -7,
+  'a large integer': 2n ** 63n,
+  double: 1.5,
+  NaN: Number.NaN,
+  boolean: true,
+  text: 'text',
+  UUID: '00000000-0000-4000-8000-000000000001',
+  binary: new Uint8Array([1, 2]),
+  decimal: decimal('1.5'),
+  datetime: DateTime.of(1, 0) as DateTime,
+  array: [1],
+  map: { a: 1 },
+};
+
+function isAdmitted(check: () => unknown): boolean {
+  try {
+    check();
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+describe('a tuple in bytes', () => {
+  for (const type of fieldTypes) {
+    it(`may have the same in a field of type ${type} as one that a role gives`, () => {
+      const field = { name: 'field', type, isNullable: false };
+      const space: SpaceDefinition = { id: 512, name: 'space', format: [field], indexes: [] };
+      for (const [name, value] of Object.entries(values)) {
+        const isValue = isAdmitted(() => fieldValue(value, field));
+        const writer = new MsgpackWriter();
+        encodeTuple(isValue ? space : { ...space, format: [] }, [value], writer);
+        const check = new TupleCheck(space);
+        assert.equal(
+          isAdmitted(() => check.check(writer.bytes, 0, writer.length)),
+          isValue,
+          name,
+        );
+      }
+    });
+  }
+});

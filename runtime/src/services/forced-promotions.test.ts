@@ -1,0 +1,35 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import type { Appointment } from '../contract/provider-records.ts';
+import { SeededRandom } from '../testing/seeded-random.ts';
+import { SimulatedClock } from '../testing/simulated-clock.ts';
+import { SimulatedDisk } from '../testing/simulated-disk.ts';
+import { ForcedPromotions } from './forced-promotions.ts';
+
+const A = '00000000-0000-4000-8000-000000000001';
+const B = '00000000-0000-4000-8000-000000000002';
+
+function forcedIn(term: number): Appointment {
+  const forced = { term, command: 'promote', missing: [B] };
+  return { v: 1, term, leader: A, inSync: [{ uuid: A, incarnation: 1 }], reason: 'forced', forced };
+}
+
+describe('a forced promotion', () => {
+  it('is shown until its file was removed, also when it is heard of again after a start', async () => {
+    const clock = new SimulatedClock();
+    const disk = new SimulatedDisk({ clock, random: new SeededRandom(1), latencyMs: 0 });
+    const mounted = disk.mount();
+    const shown: (readonly string[])[] = [];
+    const start = async (...heard: readonly Appointment[]): Promise<void> => {
+      const forced = await ForcedPromotions.open(mounted, forcedIn(4));
+      for (const appointment of heard) await forced.learn(appointment);
+      shown.push(forced.issues().map(({ message }) => /forced-\d+/.exec(message)?.[0] ?? ''));
+    };
+    await (await ForcedPromotions.open(mounted, undefined)).learn(forcedIn(4));
+    await start(forcedIn(4));
+    await mounted.remove('lost/forced-4.json');
+    await start(forcedIn(4));
+    await start(forcedIn(4), forcedIn(6));
+    assert.deepEqual(shown, [['forced-4'], [], ['forced-6']]);
+  });
+});

@@ -1,0 +1,108 @@
+/**
+ * What a router needs the more replica sets there are: its memory, and how long one row takes, and a search on all of them.
+ * Clusters of growing size, one after the other; each storage is one instance, and all share the machine.
+ */
+import { readFileSync } from 'node:fs';
+import path from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { LocalCluster } from '../support/local-cluster.ts';
+import { COOKIE } from '../support/local-instance.ts';
+import { startStateboard } from '../support/stateboard.ts';
+import { waitUntil } from '../support/wait-until.ts';
+import type { Address, Load } from './client.ts';
+import { describe, type Session } from './session.ts';
+import { median } from './statistics.ts';
+
+export interface ShardsFigure {
+  readonly shards: number;
+  /** Resident memory of the router's process. */
+  readonly routerBytes: number;
+  /** One caller, one `crud.get` after the other. */
+  readonly getP50Ms: number;
+  readonly getP99Ms: number;
+  readonly getsPerSecond: number;
+  /** Ten employees by salary, whoever has them: each replica set is asked. */
+  readonly searchP50Ms: number;
+}
+
+const APPLICATION = path.join(import.meta.dirname, 'targets/sharded-application.ts');
+const SIZES = [1, 5, 10, 20];
+const BUCKETS = 3000;
+const ROWS = 10_000;
+const SEARCHES = 200;
+const START_MS = 300_000;
+/** Forty processes that start on two cores may not renew in the usual two. */
+const LEASE_SECONDS = 20;
+/** What begins with a cluster has ended by then. */
+const SETTLE_MS = 3000;
+
+export async function runShards(session: Session): Promise<readonly ShardsFigure[]> {
+  const figures: ShardsFigure[] = [];
+  for (const shards of SIZES) {
+    try {
+      const figure = await measure(session, shards);
+      session.say(JSON.stringify(figure));
+      figures.push(figure);
+    } catch (error) {
+      session.note(`${shards} replica sets: ${describe(error)}`);
+    }
+  }
+  return figures;
+}
+
+async function measure({ client, options }: Session, shards: number): Promise<ShardsFigure> {
+  await using running = new AsyncDisposableStack();
+  const stateboard = running.adopt(await startStateboard(), (started) => started.stop());
+  const starting = LocalCluster.start({
+    ...{ provider: stateboard.provider('/shards'), application: APPLICATION },
+    ...{ storages: Array.from({ length: shards }, () => 1), bucketCount: BUCKETS },
+    ...{ patienceMs: START_MS, environment: { TONEARM_LOG_LEVEL: 'info' } },
+    fencingTtlSeconds: LEASE_SECONDS,
+  });
+  const { router } = running.adopt(await starting, (started) => started.stop());
+  const address: Address = { port: router.port, user: 'admin', password: COOKIE };
+  const url = `http://127.0.0.1:${router.httpPort}`;
+  await waitUntil('all have employees', () => isSearched(url), START_MS);
+  const fill: Load = { operation: 'crud-insert', connections: 4, depth: 16, next: 0, count: ROWS };
+  await client.untilAnswered(address, { ...fill, count: 1 });
+  await client.run(address, { ...fill, next: 1 });
+  await delay(SETTLE_MS);
+  const alone = { operation: 'crud-get', connections: 1, keys: ROWS } as const;
+  const one = await client.run(address, { ...alone, depth: 1, seconds: options.seconds });
+  const many = await client.run(address, { ...alone, depth: 64, seconds: options.seconds });
+  const searches = await searchTimes(url);
+  return {
+    ...{ shards, routerBytes: residentBytes(router.dataPid) },
+    ...{ getP50Ms: one.p50Ms, getP99Ms: one.p99Ms, getsPerSecond: many.opsPerSecond },
+    searchP50Ms: median(searches),
+  };
+}
+
+/** Ten employees, whoever has them. */
+async function search(url: string): Promise<void> {
+  const answer = await fetch(`${url}/employees?salary=299700`);
+  if (!answer.ok) throw new Error(`a search was answered ${answer.status}`);
+  await answer.json();
+}
+
+function isSearched(url: string): Promise<boolean> {
+  return search(url).then(
+    () => true,
+    () => false,
+  );
+}
+
+async function searchTimes(url: string): Promise<readonly number[]> {
+  const times: number[] = [];
+  for (let count = 0; count < SEARCHES; count++) {
+    const beganMs = performance.now();
+    await search(url);
+    times.push(performance.now() - beganMs);
+  }
+  return times;
+}
+
+function residentBytes(pid: number): number {
+  const status = readFileSync(`/proc/${pid}/status`, 'utf8');
+  return Number(/VmRSS:\s+(\d+) kB/.exec(status)?.[1]) * 1024;
+}

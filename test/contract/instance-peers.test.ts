@@ -1,0 +1,37 @@
+/** Which way the calls of instances go: one instance with both ports, each of which says that it was asked. */
+import assert from 'node:assert/strict';
+import { it } from 'node:test';
+import { TcpDialer } from '../../runtime/src/adapters/tcp-dialer.ts';
+import { topologySchema } from '../../runtime/src/contract/cluster-config.ts';
+import { systemClock } from '../../runtime/src/foundation/clock.ts';
+import { InstancePeers } from '../../runtime/src/services/links/instance-peers.ts';
+import { Links } from '../../runtime/src/services/links/links.ts';
+import { overHttp, overLinks } from '../support/peer-transports.ts';
+import { waitUntil } from '../support/wait-until.ts';
+
+const INSTANCE = '00000000-0000-4000-8000-000000000001';
+const REPLICA_SET = '00000000-0000-4000-8000-000000000002';
+
+it('calls of instances go over a link while there is one, and else over HTTP at once', async () => {
+  await using running = new AsyncDisposableStack();
+  const who = (name: string): ReadonlyMap<string, () => Promise<string>> =>
+    new Map([['who', async () => name]]);
+  const http = running.adopt(await overHttp.serve(who('HTTP')), (server) => server.close());
+  const link = await overLinks.serve(who('link'));
+  const client = running.adopt(overHttp.open('same'), (opened) => opened.close());
+  const links = new Links({ dialer: new TcpDialer(), cookie: 'same', clock: systemClock });
+  running.defer(() => links.close());
+  const address = `127.0.0.1:${http.port}`;
+  const server = { alias: 'a', http_uri: address, replicaset_uuid: REPLICA_SET };
+  const topology = topologySchema.parse({
+    servers: { [INSTANCE]: { ...server, uri: `127.0.0.1:${link.port}` } },
+    replicasets: { [REPLICA_SET]: { alias: 'set', failover_priority: [INSTANCE] } },
+  });
+  const calls = new InstancePeers({ links, http: client.peers, topology: () => topology });
+  const ask = (): Promise<unknown> => calls.call(address, 'who', {}, { timeoutMs: 1000 });
+  assert.equal(await ask(), 'HTTP');
+  await waitUntil('a link is open', async () => (await ask()) === 'link');
+  await link.close();
+  await waitUntil('the link has ended', async () => (await ask().catch(() => '')) === 'HTTP');
+  assert.equal(await ask(), 'HTTP');
+});

@@ -1,0 +1,40 @@
+import assert from 'node:assert/strict';
+import { rmSync, statfsSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { describe, it } from 'node:test';
+import { reasonAgainstMounting } from '../support/small-disk.ts';
+import { waitUntil } from '../support/wait-until.ts';
+import { SmallDiskSet } from './small-disk-set.ts';
+
+/** An eighth of the small disk. */
+const RESERVE_BYTES = 3 * 1024 ** 2;
+
+describe('a disk on which no further snapshot fits', { skip: reasonAgainstMounting() }, () => {
+  it('stops no writes, and is shown until there is room', async () => {
+    await using full = await SmallDiskSet.start(1, { TONEARM_CHECKPOINT_INTERVAL: '1' });
+    const { first: instance, writers } = full;
+    const writeRows = async (count: number): Promise<void> => {
+      const load = await writers.load(instance);
+      await waitUntil('it takes rows', () => load.acknowledgements >= count);
+      await load.finish();
+      assert.deepEqual([...load.surprises, ...load.refusals], []);
+    };
+    await writeRows(3000);
+    const filler = path.join(instance.workdir, 'filler');
+    const { bavail, bsize } = statfsSync(instance.workdir);
+    writeFileSync(filler, new Uint8Array(bavail * bsize - RESERVE_BYTES));
+    await writeRows(100);
+    const issue = await waitUntil('it says that none fits', async () => {
+      const { issues } = await instance.status();
+      return issues.find(({ topic }) => topic === 'snapshot-failed');
+    });
+    assert.match(issue.message, /The disk is nearly full/);
+    await writeRows(100);
+
+    rmSync(filler);
+    const answer = await instance.request('POST', '/admin/snapshot', {});
+    assert.equal(answer.status, 200);
+    assert.deepEqual((await instance.status()).issues, []);
+    assert.deepEqual((await writers.check()).violations, []);
+  });
+});

@@ -1,0 +1,133 @@
+/** Two real instances without failover: the config says who leads, the other one has all rows. */
+import assert from 'node:assert/strict';
+import path from 'node:path';
+import { after, before, describe, it } from 'node:test';
+import { key, requestType } from '../../runtime/src/core/iproto/protocol.ts';
+import { setUuid } from '../support/first-config.ts';
+import type { LocalInstance } from '../support/local-instance.ts';
+import { ReplicaSet } from '../support/replica-set.ts';
+import { type Stateboard, startStateboard } from '../support/stateboard.ts';
+import { waitUntil } from '../support/wait-until.ts';
+
+const application = path.join(import.meta.dirname, 'fixtures/rows-application.ts');
+const SPACE = 'rows';
+const ROW_COUNT = 20;
+
+interface EditedTopology {
+  readonly servers: Record<string, object>;
+  readonly replicasets: Record<string, object>;
+  readonly failover: object;
+}
+
+describe('a replica set with failover disabled', () => {
+  let set: ReplicaSet;
+  let first: LocalInstance;
+  let second: LocalInstance;
+  let stateboard: Stateboard;
+  let rowCount = 0;
+
+  before(async () => {
+    stateboard = await startStateboard();
+    const failover = { mode: 'disabled', fencing_ttl: 1, state_provider: stateboard.provider('/') };
+    set = await ReplicaSet.start({ instances: 2, application, role: 'rows', failover });
+    [first, second] = set.instances as [LocalInstance, LocalInstance];
+  });
+  after(async () => {
+    await set.stop();
+    await stateboard.stop('SIGKILL');
+  });
+
+  async function write(to: LocalInstance): Promise<void> {
+    const client = await set.connect(to);
+    for (const end = rowCount + ROW_COUNT; rowCount < end; rowCount++) {
+      await client.request(requestType.INSERT, [
+        [key.SPACE_NAME, SPACE],
+        [key.TUPLE, [rowCount]],
+      ]);
+    }
+    client.close();
+  }
+
+  /** This one leads, and both have all rows. */
+  async function led(by: LocalInstance): Promise<void> {
+    const isLed = async (): Promise<boolean> => (await set.settled()) === by;
+    await waitUntil(`${by.name} leads`, isLed, 20_000);
+    for (const instance of set.instances) {
+      assert.equal((await set.rowsAt(instance, SPACE)).length, rowCount, instance.name);
+    }
+  }
+
+  async function edit(change: (topology: EditedTopology) => void): Promise<void> {
+    const { body } = await first.request('GET', '/admin/cluster-config?secrets=shown');
+    const { topology } = (body as { sections: { topology: EditedTopology } }).sections;
+    change(topology);
+    const answer = await first.request('PATCH', '/admin/config', { sections: { topology } });
+    assert.equal(answer.status, 200, JSON.stringify(answer.body));
+  }
+
+  async function prefer(...order: readonly LocalInstance[]): Promise<void> {
+    const statuses = await Promise.all(order.map((instance) => instance.status()));
+    const priority = { failover_priority: statuses.map(({ uuid }) => uuid) };
+    await edit(({ replicasets }) => Object.assign(replicasets[setUuid(0)] ?? {}, priority));
+  }
+
+  it('gives all rows of the leader to the other one, also after a start of either [FO-25]', async () => {
+    await write(first);
+    await led(first);
+    await second.crash();
+    await write(first);
+    second.start();
+    await led(first);
+    await first.crash();
+    assert.equal((await second.status()).replicaSet?.writable, false);
+    first.start();
+    await led(first);
+    await write(first);
+    await led(first);
+  });
+
+  it('moves leadership with the failover priority, and loses no row', async () => {
+    await prefer(second, first);
+    await led(second);
+    await write(second);
+    await led(second);
+    await second.stop();
+    second.start();
+    await led(second);
+  });
+
+  it('replaces a lost leader once that is disabled, and gives leadership back when it is enabled', async () => {
+    const { uuid } = await second.status();
+    const disable = (disabled: boolean): Promise<void> =>
+      edit(({ servers }) => Object.assign(servers[uuid] ?? {}, { disabled }));
+    await second.crash();
+    await disable(true);
+    assert.equal(await set.leader(), first);
+    await write(first);
+    second.start();
+    await led(first);
+    await disable(false);
+    await led(second);
+    // One that runs hears of it, and hands over.
+    await write(second);
+    await disable(true);
+    await led(first);
+    await disable(false);
+    await led(second);
+  });
+
+  it('goes over to mode stateful and back with all rows', async () => {
+    await edit((topology) => {
+      const roles = { roles: ['failover-coordinator', 'rows'] };
+      Object.assign(topology.replicasets[setUuid(0)] ?? {}, roles);
+      Object.assign(topology.failover, { mode: 'stateful' });
+    });
+    const leader = await set.settled();
+    await write(leader);
+    await led(leader);
+    await edit(({ failover }) => Object.assign(failover, { mode: 'disabled' }));
+    await led(second);
+    await write(second);
+    await led(second);
+  });
+});

@@ -1,0 +1,84 @@
+/** `docs/first-application.md`, done as it says, and the mistakes that come next. */
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { readFileSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { after, before, describe, it } from 'node:test';
+import { promisify } from 'node:util';
+import { findKubectl, TonearmUp } from '../support/tonearm-up.ts';
+
+const root = path.resolve(import.meta.dirname, '../..');
+const kubectl = findKubectl();
+const absent = kubectl === undefined && 'no kubectl on the PATH';
+
+describe("an application of one's own", { skip: absent }, () => {
+  const up = new TonearmUp(kubectl ?? '');
+  let router = '';
+  after(async () => {
+    await up.stop();
+    up.remove();
+  });
+
+  async function npm(...args: readonly string[]): Promise<string> {
+    return (await promisify(execFile)('npm', args, { cwd: up.folder })).stdout;
+  }
+
+  function edit(file: string, from: string, to: string): void {
+    const name = path.join(up.folder, file);
+    const text = readFileSync(name, 'utf8');
+    assert.ok(text.includes(from), from);
+    writeFileSync(name, text.replace(from, to));
+  }
+
+  async function find(): Promise<unknown> {
+    return (await fetch(`${router}/greetings/en`)).json();
+  }
+
+  before(() => {
+    const page = readFileSync(path.join(root, 'docs/first-application.md'), 'utf8');
+    const files = [...page.matchAll(/^`([\w.]+)`.*:\n\n```\w+\n([\s\S]*?)^```/gm)];
+    assert.equal(files.length, 3);
+    for (const [, name = '', text = ''] of files)
+      writeFileSync(path.join(up.folder, name), text.replaceAll('../tonearm', root));
+  });
+
+  it('starts, and takes a row', async () => {
+    await npm('install');
+    up.start();
+    router = await up.address('greetings-router');
+    assert.match(await npm('run', 'tonearm', '--', 'status', '--state', 'state'), /greetings/);
+    const headers = { 'content-type': 'application/json' };
+    const body = JSON.stringify({ id: 'en', text: 'Hello' });
+    const answer = await fetch(`${router}/greetings`, { method: 'POST', headers, body });
+    assert.equal(answer.status, 200);
+    assert.deepEqual(await find(), { id: 'en', text: 'Hello', bucket_id: 16_726 });
+  });
+
+  it('is told of an edit that is refused, where it runs', async () => {
+    edit('cluster.yaml', 'app.roles.api]', 'app.roles.ghost]');
+    await up.kubectl('apply', '-f', 'cluster.yaml');
+    await up.said(/greetings: .*app\.roles\.ghost/);
+    edit('cluster.yaml', 'app.roles.ghost]', 'app.roles.api]');
+    await up.kubectl('apply', '-f', 'cluster.yaml');
+    await up.said(/greetings: all is well again/);
+  });
+
+  it('has kubectl say that a kind does not exist', async () => {
+    edit('cluster.yaml', 'kind: Cluster', 'kind: Clutser');
+    const applied = up.kubectl('apply', '-f', 'cluster.yaml');
+    await assert.rejects(applied, /no matches for kind "Clutser"/);
+  });
+
+  it('runs changed code when its pods are deleted, and tells where that is wrong', async () => {
+    edit('main.ts', 'rows.get(params.id)', '({ changed: params.id })');
+    await up.kubectl('delete', 'pod', '--all');
+    await up.wait('the new code', async () => {
+      return JSON.stringify(await find().catch(() => '')) === '{"changed":"en"}';
+    });
+    edit('main.ts', 'const storage =', 'const storage = ;');
+    await up.kubectl('delete', 'pod', '--all');
+    const mistake = /greetings-\S+ has ended: \S+main\.ts:\d+: SyntaxError/;
+    await up.said(mistake);
+    assert.match(await up.tonearm('status'), mistake);
+  });
+});

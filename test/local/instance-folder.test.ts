@@ -1,0 +1,49 @@
+import assert from 'node:assert/strict';
+import { appendFileSync, readdirSync, statSync } from 'node:fs';
+import path from 'node:path';
+import { describe, it } from 'node:test';
+import type { ClusterConfig } from '@tonearm/runtime/contract';
+import { OneInstance } from '../../runtime/src/testing/one-instance.ts';
+import { waitUntil } from '../support/wait-until.ts';
+
+describe('the folder of an instance', () => {
+  it('is closed to other users of the machine, as are passwords in it', async () => {
+    await using instance = await OneInstance.start([], []);
+    for (const name of ['.', 'config/topology.yml']) {
+      assert.equal(statSync(path.join(instance.workdir, name)).mode & 0o077, 0, name);
+    }
+  });
+
+  it('has nothing but an archive when the instance was expelled, which starts as a new one', async () => {
+    await using instance = await OneInstance.start([], []);
+    const { uuid } = await instance.status();
+    const { body } = await instance.request('GET', '/admin/cluster-config?secrets=shown');
+    const config = body as ClusterConfig;
+    const topology = {
+      ...(config.sections['topology'] as object),
+      servers: { [uuid]: 'expelled' },
+    };
+    const wanted = { ...config, sections: { ...config.sections, topology } };
+    const answer = await instance.request('POST', '/admin/expelled', { config: wanted });
+    assert.equal(answer.status, 202, JSON.stringify(answer.body));
+    await waitUntil('it has ended', () => instance.ended.length > 0);
+    assert.deepEqual(instance.ended, [0]);
+    assert.deepEqual(readdirSync(instance.workdir), ['expelled']);
+
+    await instance.run();
+    assert.notEqual((await instance.comesTo('Unconfigured')).uuid, uuid);
+  });
+
+  it('is named when its config is damaged, by an instance that still answers [STATE-28]', async () => {
+    await using instance = await OneInstance.start([], []);
+    await instance.stop();
+    appendFileSync(path.join(instance.workdir, 'config/topology.yml'), 'other: 1\n');
+    await instance.run();
+
+    const status = await instance.comesTo('InitError');
+    assert.match(status.error ?? '', /config\/meta\.yml/);
+    assert.equal((await fetch(`${instance.url}/metrics`)).status, 200);
+    const answer = await instance.request('GET', `/admin/twophase/${'0'.repeat(64)}`);
+    assert.equal(answer.status, 409);
+  });
+});

@@ -1,0 +1,67 @@
+/** The manifest of `docs/rebalancing.md`: groups of replica sets that share their own buckets, and a lock. */
+import assert from 'node:assert/strict';
+import { readFileSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { after, describe, it } from 'node:test';
+import type { Cluster, ReplicaSet } from '@tonearm/operator/api';
+import { findKubectl, TonearmUp } from '../support/tonearm-up.ts';
+
+const kubectl = findKubectl();
+const absent = kubectl === undefined && 'no kubectl on the PATH';
+const root = path.resolve(import.meta.dirname, '../..');
+
+describe('groups of replica sets', { skip: absent }, () => {
+  const up = new TonearmUp(kubectl ?? '');
+  after(async () => {
+    await up.stop();
+    up.remove();
+  });
+
+  async function isUpToDate(): Promise<boolean> {
+    const { metadata, status } = await up.get<Cluster>('tcl/employees');
+    const condition = status?.conditions?.find(({ type }) => type === 'UpToDate');
+    return condition?.status === 'True' && condition.observedGeneration === metadata.generation;
+  }
+
+  /** Once all that was asked for is done and the storages have so many. */
+  async function buckets(want: Readonly<Record<string, number>>): Promise<void> {
+    await up.wait(`buckets ${JSON.stringify(want)}`, async () => {
+      const { items } = await up.get<{ readonly items: readonly ReplicaSet[] }>('trs');
+      const counts = new Map(items.map((one) => [one.metadata.name, one.status?.bucketCount]));
+      const isSo = Object.entries(want).every(
+        ([name, count]) => counts.get(`employees-${name}`) === count,
+      );
+      return isSo && (await isUpToDate());
+    });
+  }
+
+  async function patch(object: string, spec: unknown): Promise<void> {
+    await up.kubectl('patch', object, '--type=merge', '-p', JSON.stringify({ spec }));
+  }
+
+  it('have the buckets that the Cluster declares for them', async () => {
+    const page = readFileSync(path.join(root, 'docs/rebalancing.md'), 'utf8');
+    const manifest = /^```yaml\n([\s\S]*?)^```/m.exec(page)?.[1] ?? assert.fail('no manifest');
+    const file = path.join(up.folder, 'cluster.yaml');
+    writeFileSync(file, manifest);
+    up.start('-f', file, '--app', path.join(root, 'examples/employees'));
+    await buckets({ 'hot-1': 3000, 'cold-1': 300 });
+  });
+
+  it('share them among their own, but for a replica set that is locked', async () => {
+    await patch('trs/employees-hot-1', { locked: true });
+    const { spec } = await up.get<Cluster>('tcl/employees');
+    const replicaSets = spec.replicaSets.map((template) =>
+      template.name === 'hot' ? { ...template, count: 2 } : template,
+    );
+    await patch('tcl/employees', { replicaSets });
+    await buckets({ 'hot-1': 3000, 'hot-2': 0, 'cold-1': 300 });
+    // Not only because nobody has begun to move any.
+    assert.match(
+      await up.tonearm('rebalance', 'status'),
+      /employees-hot-1 \(locked\) +1 +3000 +3000/,
+    );
+    await patch('trs/employees-hot-1', { locked: false });
+    await buckets({ 'hot-1': 1500, 'hot-2': 1500, 'cold-1': 300 });
+  });
+});

@@ -1,0 +1,35 @@
+/** The router of a client in the simulation, as each instance has one. */
+import type { Topology, VshardGroups } from '../../../runtime/src/contract/cluster-config.ts';
+import type { Clock } from '../../../runtime/src/foundation/clock.ts';
+import type { Peers } from '../../../runtime/src/ports/peers.ts';
+import type { KnownLeader } from '../../../runtime/src/services/leadership-engine.ts';
+import { RouterService } from '../../../runtime/src/services/router-service.ts';
+import { BANK, type Total } from '../../bank/bank.ts';
+import { type BankRouter, BANK_TIMEOUT_MS as timeoutMs } from '../../bank/bank-clients.ts';
+
+export interface SimulatedRouterOptions {
+  readonly clock: Clock;
+  readonly peers: Peers;
+  readonly topology: Topology;
+  readonly groups: VshardGroups;
+  readonly leaderOf: (replicaSetUuid: string) => KnownLeader | undefined;
+}
+
+export function simulatedBankRouter(
+  name: string,
+  { topology, groups, ...options }: SimulatedRouterOptions,
+): BankRouter {
+  const router = new RouterService({
+    ...{ ...options, ownUuid: name, storesBuckets: () => true },
+    ...{ topology: () => topology, groups: () => groups },
+  });
+  void router.routes.run(new AbortController().signal);
+  return {
+    call: (mode, fn, args) =>
+      router.call({ bucketId: args[0], mode, role: BANK, fn, args, timeoutMs }),
+    async totals() {
+      const found = await router.whole.read({ role: BANK, fn: 'total', args: [], timeoutMs });
+      return [...(found as ReadonlyMap<string, Total>).values()];
+    },
+  };
+}

@@ -1,0 +1,172 @@
+/**
+ * Rounds in which buckets move between two replica sets whose leaders are killed, frozen or lost, while clients of a bank
+ * pay, write and audit through two routers. TTL 1 s.
+ *
+ * Money stays in its bucket, who recommends whom stays a ring, and nobody ever sees a bucket in part or twice; after each
+ * round every bucket is audited.
+ */
+import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { ClusterError, type ErrorCode } from '../../runtime/src/core/errors.ts';
+import { systemClock } from '../../runtime/src/foundation/clock.ts';
+import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
+import { BankClients, type BankRouter } from '../bank/bank-clients.ts';
+import { startEtcd } from '../support/etcd.ts';
+import { LeaderWatch } from '../support/leader-watch.ts';
+import { LocalCluster } from '../support/local-cluster.ts';
+import type { LocalInstance } from '../support/local-instance.ts';
+import { waitUntil } from '../support/wait-until.ts';
+import { count, type RealReport, type RealRounds } from './kill-round.ts';
+
+export interface MovingBucketsOptions {
+  readonly etcdBinary: string;
+  /** What must be ended when the soak is. */
+  readonly running: AsyncDisposableStack;
+}
+
+const APPLICATION = path.join(import.meta.dirname, 'fixtures/bank-application.ts');
+const BUCKETS = 120;
+const CLIENTS = ['payers', 'payers', 'writers', 'writers', 'auditors', 'auditors', 'surveyors'];
+const FAULTS = ['kill', 'crash', 'freeze'] as const;
+/** By round: everything goes there, and back. */
+const WEIGHTS = [
+  [0, 1],
+  [1, 0],
+  [1, 1],
+] as const;
+const LASTS_MS_MAX = 3000;
+const HTTP_LIMIT_MS = 10_000;
+const PATIENCE_MS = 60_000;
+
+export async function runMovingBuckets(
+  { etcdBinary, running }: MovingBucketsOptions,
+  rounds: RealRounds,
+): Promise<RealReport> {
+  const etcd = running.adopt(await startEtcd(etcdBinary), (started) => started.stop());
+  const starting = LocalCluster.start({
+    provider: { kind: 'etcd', endpoints: [etcd.endpoint], prefix: '/bank/' },
+    ...{ storages: [2, 2], routers: 2, bucketCount: BUCKETS, application: APPLICATION },
+  });
+  const cluster = running.adopt(await starting, (started) => started.stop());
+  const watch = new LeaderWatch(cluster);
+  const bank = new MovingBank(cluster, rounds.random);
+  try {
+    await bank.open();
+    for (let round = 0; rounds.goesOn(round); round++) {
+      rounds.tell(`round ${round}: ${await bank.round(round)}`);
+      if (bank.violations.length > 0) break;
+    }
+  } finally {
+    await bank.stop();
+    await watch.stop();
+  }
+  return { violations: [...bank.violations, ...watch.violations], counts: bank.counts };
+}
+
+class MovingBank {
+  readonly violations: string[] = [];
+  readonly counts: Record<string, number> = {};
+  readonly #cluster: LocalCluster;
+  readonly #random: SeededRandom;
+  readonly #clients: BankClients;
+  readonly #ended = new AbortController();
+  #running: readonly Promise<void>[] = [];
+
+  constructor(cluster: LocalCluster, random: SeededRandom) {
+    this.#cluster = cluster;
+    this.#random = random;
+    this.#clients = new BankClients({
+      ...{ clock: systemClock, bucketCount: BUCKETS },
+      routerOf: () => routerAt(random.pick(cluster.routers)),
+      violate: (message) => this.violations.push(message),
+      count: (what) => count(this.counts, what),
+    });
+  }
+
+  async open(): Promise<void> {
+    await this.#clients.open();
+    const { signal } = this.#ended;
+    this.#running = CLIENTS.map((kind, index) => {
+      const random = new SeededRandom(this.#random.integer(2 ** 31));
+      return this.#clients.run({ kind, name: `${kind}-${index}`, signal }, random);
+    });
+  }
+
+  async stop(): Promise<void> {
+    this.#ended.abort();
+    await Promise.all(this.#running);
+  }
+
+  /** What happened in it. */
+  async round(round: number): Promise<string> {
+    const weights = WEIGHTS[round % WEIGHTS.length]!;
+    const before = this.#clients.answers;
+    for (const set of [...weights.keys()].toSorted((a, b) => weights[b]! - weights[a]!))
+      await this.#cluster.weigh(set, weights[set]!);
+    const strikes = Array.from({ length: 1 + this.#random.integer(2) }, (_, index) =>
+      this.#strike((round + index) % weights.length),
+    );
+    const faults = await Promise.all(strikes);
+    const beganMs = performance.now();
+    for (const set of weights.keys()) await this.#cluster.settled(set);
+    const shares = weights.map((weight) => (BUCKETS * weight) / (weights[0] + weights[1]));
+    await waitUntil(
+      `replica sets have ${shares.join(' and ')} buckets`,
+      async () => {
+        const found = await Promise.all(shares.map((_, set) => this.#bucketsOf(set)));
+        return found.every((buckets, set) => buckets === shares[set]);
+      },
+      PATIENCE_MS,
+    );
+    await this.#clients.auditAll();
+    count(this.counts, 'rounds');
+    const answers = this.#clients.answers - before;
+    const tookMs = Math.round(performance.now() - beganMs);
+    return `${faults.join(', ')}; ${shares.join(' and ')} buckets after ${tookMs} ms; ${answers} answers`;
+  }
+
+  /** The leader, while its buckets go or others come. */
+  async #strike(set: number): Promise<string> {
+    const victim = await this.#cluster.leaderOf(set);
+    const kind = this.#random.pick(FAULTS);
+    const lastsMs = this.#random.integer(LASTS_MS_MAX);
+    await sleep(this.#random.integer(500));
+    count(this.counts, kind);
+    await inflict(kind, victim, lastsMs);
+    return `${kind} ${victim.name}`;
+  }
+
+  async #bucketsOf(set: number): Promise<number | undefined> {
+    const leader = await this.#cluster.leaderOf(set);
+    const status = await leader.status(2000).catch(() => undefined);
+    return status?.replicaSet?.bucketCount;
+  }
+}
+
+async function inflict(
+  kind: (typeof FAULTS)[number],
+  victim: LocalInstance,
+  lastsMs: number,
+): Promise<void> {
+  if (kind === 'freeze') {
+    victim.pause();
+    await sleep(lastsMs);
+    victim.resume();
+    return;
+  }
+  await (kind === 'kill' ? victim.killDataProcess() : victim.crash());
+  victim.start();
+}
+
+function routerAt(instance: LocalInstance): BankRouter {
+  const ask = async (method: string, body?: unknown): Promise<unknown> => {
+    const answer = await instance.request(method, '/bank', body, HTTP_LIMIT_MS);
+    if (answer.status === 200) return (answer.body as { readonly value: unknown }).value;
+    const { code, message } = answer.body as { readonly code: ErrorCode; readonly message: string };
+    throw new ClusterError(code, { message });
+  };
+  return {
+    call: (mode, fn, args) => ask('POST', { mode, fn, args }),
+    totals: () => ask('GET') as ReturnType<BankRouter['totals']>,
+  };
+}

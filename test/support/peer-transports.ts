@@ -1,0 +1,71 @@
+/** Both ways in which instances call each other, with a real server each: over HTTP and over links. */
+import { HttpListener } from '../../runtime/src/adapters/http-listener.ts';
+import { HttpPeers } from '../../runtime/src/adapters/http-peers.ts';
+import { IprotoListener } from '../../runtime/src/adapters/iproto-listener.ts';
+import { TcpDialer } from '../../runtime/src/adapters/tcp-dialer.ts';
+import { provesPassword } from '../../runtime/src/core/iproto/greeting.ts';
+import { systemClock } from '../../runtime/src/foundation/clock.ts';
+import { silentLogger } from '../../runtime/src/foundation/logger.ts';
+import { buildHttpApp } from '../../runtime/src/http/http-app.ts';
+import { internalRoutes } from '../../runtime/src/http/internal-routes.ts';
+import type { InternalHandler, InternalHandlers, Peers } from '../../runtime/src/ports/peers.ts';
+import { InternalCalls } from '../../runtime/src/services/internal-calls.ts';
+import { IprotoServer } from '../../runtime/src/services/iproto/iproto-server.ts';
+import { BinaryPeers } from '../../runtime/src/services/links/binary-peers.ts';
+import { Links } from '../../runtime/src/services/links/links.ts';
+import { ReferenceIprotoStorage } from '../../runtime/src/testing/reference-iproto-storage.ts';
+
+const logger = silentLogger;
+const host = '127.0.0.1';
+const calls = (handlers: InternalHandlers): InternalCalls =>
+  new InternalCalls({ handlers: () => handlers, logger });
+
+export interface PeersSetUp {
+  /** An instance with these methods, on a port of its own or on this one. */
+  serve(
+    handlers: ReadonlyMap<string, InternalHandler>,
+    port?: number,
+  ): Promise<{ readonly port: number; readonly close: () => Promise<void> }>;
+  /** Of an instance of the same cluster, or of another. */
+  open(cookie: 'same' | 'other'): { readonly peers: Peers; readonly close: () => Promise<void> };
+}
+
+export const overHttp: PeersSetUp = {
+  async serve(handlers, port = 0) {
+    const listener = new HttpListener(logger);
+    listener.swap(
+      await buildHttpApp({
+        ...{ logger, open: [], application: [] },
+        isAuthorized: (header) => header === 'same',
+        guarded: [internalRoutes(calls(handlers))],
+      }),
+    );
+    return { port: await listener.listen(host, port), close: () => listener.close(10) };
+  },
+  open(authorization) {
+    const peers = new HttpPeers({ authorization });
+    return { peers, close: () => peers.close() };
+  },
+};
+
+export const overLinks: PeersSetUp = {
+  async serve(handlers, port = 0) {
+    const server = new IprotoServer({
+      storage: new ReferenceIprotoStorage(),
+      listener: new IprotoListener({ host, port, logger }),
+      call: async () => undefined,
+      callInternally: calls(handlers).answer,
+      users: {
+        authenticate: (_user, salt, scramble) => provesPassword('same', salt, scramble),
+        ...{ mayRead: () => false, mayWrite: () => false, mayCall: () => false },
+      },
+      instance: { uuid: 'i', replicaSetUuid: 'r', id: 1 },
+      ...{ logger, clock: systemClock },
+    });
+    return { port: await server.listen(), close: () => server.close(10) };
+  },
+  open(cookie) {
+    const links = new Links({ dialer: new TcpDialer(), cookie, clock: systemClock });
+    return { peers: new BinaryPeers(links), close: async () => links.close() };
+  },
+};
