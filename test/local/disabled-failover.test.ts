@@ -65,6 +65,15 @@ describe('a replica set with failover disabled', () => {
     assert.equal(answer.status, 200, JSON.stringify(answer.body));
   }
 
+  /**
+   * A change is answered when the instance that was asked has applied it; the other one may lead on in the old mode for a
+   * moment. A change of nothing waits for that.
+   */
+  async function appliedByBoth(): Promise<void> {
+    const answer = await second.request('PATCH', '/admin/config', { sections: {} });
+    assert.equal(answer.status, 200, JSON.stringify(answer.body));
+  }
+
   async function prefer(...order: readonly LocalInstance[]): Promise<void> {
     const statuses = await Promise.all(order.map((instance) => instance.status()));
     const priority = { failover_priority: statuses.map(({ uuid }) => uuid) };
@@ -122,10 +131,12 @@ describe('a replica set with failover disabled', () => {
       Object.assign(topology.replicasets[setUuid(0)] ?? {}, roles);
       Object.assign(topology.failover, { mode: 'stateful' });
     });
+    await appliedByBoth();
     const leader = await set.settled();
     await write(leader);
     await led(leader);
     await edit(({ failover }) => Object.assign(failover, { mode: 'disabled' }));
+    await appliedByBoth();
     await led(second);
     await write(second);
     await led(second);
