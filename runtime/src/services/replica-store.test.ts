@@ -124,6 +124,27 @@ describe('a term in the log of a replica set', () => {
     assert.equal((await restarted(disk)).promise.promisedTerm, 5);
   });
 
+  it('takes further rows on leader and follower while the file is still being written', async () => {
+    const seats = ['a', 'b'].map((name) => ({ uuid: name, incarnation: 1 }));
+    const leader = await openUntil(givenDisk(), 5);
+    const follower = await openUntil(givenDisk(), 5);
+    await follower.saveInSync(4, seats);
+    await follower.promiseTerm(5, 'to follow');
+    const copy = async (): Promise<void> => {
+      const batches = [...(await leader.log.allBehind(follower.end.sequence))];
+      const inSync = seats.toReversed();
+      await follower.receive(follower.end, { kind: 'rows', term: 5, batches, ...known, inSync });
+    };
+    await leader.beginTerm(5, 'a', toLead);
+    await copy();
+    const transaction = leader.usableEngine().begin();
+    createSpace(transaction);
+    const sequence = leader.commit(transaction, 5);
+    await leader.drained();
+    await copy();
+    assert.deepEqual(follower.end, { term: 5, sequence });
+  });
+
   it('is not promised by one that died before its first row', async () => {
     const disk = givenDisk();
     await (await openUntil(disk, 5)).promiseTerm(5, 'to follow');

@@ -69,7 +69,7 @@ export class ReplicaStore {
     this.#engine = options.createEngine();
     this.#log = this.#createLog(new TermHistory());
     this.snapshots = new SnapshotFiles(options.disk);
-    this.#promise = new TermPromise(options.disk);
+    this.#promise = new TermPromise(options.disk, (error) => this.fail(error));
     this.lost = new LostRows(options.disk, new RowCodec());
   }
 
@@ -123,6 +123,7 @@ export class ReplicaStore {
 
   async close(): Promise<void> {
     if (!this.hasFailed) await this.drained();
+    await this.#promise.close();
     await this.#log.close();
     await this.#options.rowDatabase?.close();
   }
@@ -192,8 +193,7 @@ export class ReplicaStore {
       await this.#log.appendOwn(this.#nextBatch(term));
       this.#applied = this.end.sequence;
       this.newest.clear();
-      // Nobody waits for it: that row says it already, until it should be cut.
-      this.exclusively(() => this.#promise.save()).catch(() => undefined);
+      this.#promise.saveLater();
       return this.end.sequence;
     });
   }

@@ -7,7 +7,7 @@ import { SimulatedDisk } from '../testing/simulated-disk.ts';
 import { TermPromise } from './term-promise.ts';
 
 async function openPromise(disk: Disk): Promise<TermPromise> {
-  const promise = new TermPromise(disk);
+  const promise = new TermPromise(disk, assert.ifError);
   await promise.load();
   return promise;
 }

@@ -8,7 +8,9 @@
 import { z } from 'zod';
 import { type Seat, seatSchema } from '../contract/provider-records.ts';
 import { ClusterError } from '../core/errors.ts';
+import { sameSeats } from '../core/failover/seats.ts';
 import type { Disk } from '../ports/disk.ts';
+import { Exclusive } from './exclusive.ts';
 
 const promiseSchema = z.strictObject({
   v: z.literal(1),
@@ -35,11 +37,15 @@ const NOTHING: PromiseRecord = {
 
 export class TermPromise {
   readonly #disk: Disk;
+  readonly #onFailure: (error: unknown) => void;
+  readonly #writes = new Exclusive();
   #record = NOTHING;
   #onDisk = JSON.stringify(NOTHING);
 
-  constructor(disk: Disk) {
+  /** `onFailure`: of a write that nobody waits for. */
+  constructor(disk: Disk, onFailure: (error: unknown) => void) {
     this.#disk = disk;
+    this.#onFailure = onFailure;
   }
 
   get record(): PromiseRecord {
@@ -69,14 +75,26 @@ export class TermPromise {
   }
 
   /** Nothing is written when the file says it already. */
-  async save(change: Partial<Omit<PromiseRecord, 'v'>> = {}): Promise<void> {
-    const next: PromiseRecord = { ...this.#record, ...change };
-    const text = JSON.stringify(next);
-    if (text !== this.#onDisk) {
-      await this.#disk.writeAtomic(PATH, new TextEncoder().encode(`${text}\n`));
-      this.#onDisk = text;
-    }
-    this.#record = next;
+  save(change: Partial<Omit<PromiseRecord, 'v'>> = {}): Promise<void> {
+    return this.#writes.run(async () => {
+      const text = JSON.stringify({ ...this.#record, ...change });
+      if (text !== this.#onDisk) {
+        await this.#disk.writeAtomic(PATH, new TextEncoder().encode(`${text}\n`));
+        this.#onDisk = text;
+      }
+      // A higher term may be expected by now.
+      this.#record = { ...this.#record, ...change };
+    });
+  }
+
+  /** For what a row of the log says already: further rows do not wait for the file. */
+  saveLater(): void {
+    this.save().catch(this.#onFailure);
+  }
+
+  /** Resolves when nothing is being written any more. */
+  close(): Promise<void> {
+    return this.#writes.run(() => Promise.resolve());
   }
 
   /** False when this or a higher term was promised before. Whatever was promised is durable then. */
@@ -104,9 +122,14 @@ export class TermPromise {
     this.#record = { ...this.#record, promisedTerm: term, ledTerm: term };
   }
 
-  /** What is known of a term's in-sync members; older news changes nothing. */
+  /** What is known of a term's in-sync members; older news changes nothing. Only other members are waited for. */
   async saveInSync(term: number, seats: readonly Seat[]): Promise<void> {
-    if (term < this.#record.inSync.term) return;
-    await this.save({ inSync: { term, seats: [...seats] } });
+    const known = this.#record.inSync;
+    if (term < known.term) return;
+    const inSync = { term, seats: [...seats] };
+    if (!sameSeats(known.seats, seats)) return this.save({ inSync });
+    if (term === known.term) return;
+    this.#record = { ...this.#record, inSync };
+    this.saveLater();
   }
 }
