@@ -1,5 +1,3 @@
-import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises';
-
 /** Time, as services see it. Core code gets `nowMs` as an argument instead. */
 export interface Clock {
   /** Milliseconds from an arbitrary start; never goes back. Every timeout is measured on it. */
@@ -16,14 +14,20 @@ export interface Clock {
 export const systemClock: Clock = {
   monotonicMs: () => performance.now(),
   wallTime: () => new Date(),
-  async sleep(delayMs, signal) {
-    const options = signal === undefined ? {} : { signal };
-    try {
+  // Not `node:timers/promises`: most sleeps are ended early, and it makes an error with a stack for each of those.
+  sleep: (delayMs, signal) =>
+    new Promise((resolve, reject) => {
+      signal?.throwIfAborted();
+      const abort = (): void => {
+        timer[Symbol.dispose]();
+        reject(signal?.reason as Error);
+      };
+      const wake = (): void => {
+        signal?.removeEventListener('abort', abort);
+        resolve();
+      };
       // The shortest timer takes a whole millisecond.
-      if (delayMs <= 0) await nextTurn(undefined, options);
-      else await delay(delayMs, undefined, options);
-    } catch (error) {
-      throw signal?.aborted === true ? (signal.reason as Error) : error;
-    }
-  },
+      const timer = delayMs <= 0 ? setImmediate(wake) : setTimeout(wake, delayMs);
+      signal?.addEventListener('abort', abort, { once: true });
+    }),
 };

@@ -37,7 +37,7 @@ export class LeaderNews {
 
   /** What was answered before may not hold any more. */
   notify(): void {
-    for (const waiting of this.#waiting) waiting.abort();
+    for (const waiting of this.#waiting) waiting.abort('there is news');
     this.#waiting.clear();
   }
 

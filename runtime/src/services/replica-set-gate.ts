@@ -203,7 +203,7 @@ export class ReplicaSetGate {
     }
     const leftMs = deadlineMs - clock.monotonicMs();
     const ended = new AbortController();
-    const held: Held = { release: () => ended.abort() };
+    const held: Held = { release: () => ended.abort('released') };
     this.#held.add(held);
     budget.calls++;
     budget.bytes += bytes;

@@ -14,6 +14,6 @@ export async function within(
   try {
     return await Promise.race([work.then(() => true), late]);
   } finally {
-    ended.abort();
+    ended.abort('the work has ended');
   }
 }
