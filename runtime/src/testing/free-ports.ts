@@ -6,12 +6,15 @@ const LOWEST = 10_081;
 /** Below those that systems give to outgoing connections: one of these may take a port that is free now. */
 const HIGHEST = 32_000;
 
+/** One after the other: a port that was given may be free for long, as that of an instance until it has joined. */
+let next = randomInt(HIGHEST - LOWEST);
+
 /** Ports on loopback that nothing listens on now. */
 export async function freePorts(count: number): Promise<number[]> {
   const held = new Map<number, Server>();
   while (held.size < count) {
-    const port = randomInt(LOWEST, HIGHEST);
-    const server = held.has(port) ? undefined : await listenOn(port);
+    const port = LOWEST + (next++ % (HIGHEST - LOWEST));
+    const server = await listenOn(port);
     if (server !== undefined) held.set(port, server);
   }
   for (const server of held.values()) await new Promise((resolve) => server.close(resolve));
