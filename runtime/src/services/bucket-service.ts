@@ -221,10 +221,10 @@ export class BucketService {
     const { first, last, generation } = range;
     const isMissing = (row: BucketRow | undefined): boolean =>
       row === undefined || (row.status === 'gone' && row.generation < generation);
-    const ids = Array.from({ length: last - first + 1 }, (_, index) => first + index);
-    const missing = (await acknowledgedRows(storage, ids)).flatMap((row, index) =>
-      isMissing(row) ? [first + index] : [],
-    );
+    // Calls wait for this on every new leader: rows of buckets that are here are not read.
+    const ids = storage.buckets.absentIds(first, last);
+    const rows = await acknowledgedRows(storage, ids);
+    const missing = ids.filter((_id, index) => isMissing(rows[index]));
     if (missing.length === 0) return;
     const elsewhere = await askElsewhere(this.#options, missing);
     await changeBuckets(storage, missing, (row, id) => {

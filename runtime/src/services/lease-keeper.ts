@@ -12,6 +12,7 @@ import type { Lease } from '../contract/provider-records.ts';
 import {
   beginHold,
   deadlineOf,
+  isFresh,
   type LeaseEntry,
   type LeaseHold,
   type Moment,
@@ -193,6 +194,7 @@ export class LeaseKeeper {
       this.takePrepared(term, entry.lease.nonce, entry.revision);
       this.#begin(term, entry);
     }
+    if (this.#hold && isFresh(this.#hold, this.#options.ttlMs, this.#record.now())) return;
     await this.renew(signal);
   }
 

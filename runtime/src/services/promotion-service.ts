@@ -48,7 +48,8 @@ const STATUS_TIMEOUT_MS = 1000;
 /** Longer than a handover may take. */
 const HANDOVER_TIMEOUT_MS = 15_000;
 const WRITABLE_LIMIT_MS = 4000;
-const POLL_MS = 10;
+/** Questions hold up a new leader while all writes wait for it; its answer says since when it takes them. */
+const POLL_MS = 50;
 
 const leaderSchema = z.object({ uuid: z.string(), term: z.int() });
 
@@ -149,11 +150,11 @@ export class PromotionService {
     const endMs = clock.monotonicMs() + WRITABLE_LIMIT_MS;
     let said: WritableAnswer | undefined;
     while (clock.monotonicMs() < endMs) {
+      await clock.sleep(POLL_MS);
       said = await this.#writable(topology, leader.uuid);
       if (said?.writable === true && said.term >= leader.term) {
         return clock.monotonicMs() - said.forMs;
       }
-      await clock.sleep(POLL_MS);
     }
     const why = said === undefined ? 'it does not answer' : 'it does not take writes yet';
     throw new ClusterError('PROMOTION_PENDING', {

@@ -43,6 +43,8 @@ export const LARGEST_CLOCK_JUMP_MS = 200;
 
 /** Of the lease time. Two attempts fit into it, and a cluster that does nothing asks its provider for little. */
 const RENEWAL_PERIOD = 0.45;
+/** In lease times. With the period it stays below a half, so that one renewal may still be lost. */
+const FRESH = 0.025;
 
 /** From the beginning of one attempt to the next one. */
 export function renewalPeriodMs(ttlMs: number): number {
@@ -93,6 +95,12 @@ export function voidHold(hold: LeaseHold): LeaseHold {
 export function deadlineOf(hold: LeaseHold, ttlMs: number, now: Moment): number {
   const { confirmed } = hold;
   return confirmed === undefined ? Number.NEGATIVE_INFINITY : validUntilMs(confirmed, ttlMs, now);
+}
+
+/** Confirmed a moment ago, as by a handover: renewing it would gain nothing, and hold up the first writes. */
+export function isFresh(hold: LeaseHold, ttlMs: number, now: Moment): boolean {
+  const leftMs = deadlineOf(hold, ttlMs, now) - now.monotonicMs;
+  return hold.attempts.length === 0 && leftMs > (1 - FRESH) * ttlMs;
 }
 
 /** When what was sent then ends, after a time on its receiver's clock; -Infinity when the clocks disagree since. */

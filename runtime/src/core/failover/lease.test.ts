@@ -6,6 +6,7 @@ import {
   attemptSent,
   beginHold,
   deadlineOf,
+  isFresh,
   type LeaseEntry,
   type LeaseHold,
   type Moment,
@@ -38,6 +39,14 @@ function held(): LeaseHold {
 describe('the hold of a lease', () => {
   it('counts its deadline from sending, however late the answer comes', () => {
     assert.equal(deadlineOf(held(), TTL, at(900)), 2100);
+  });
+
+  it('needs no renewal for a moment after one, unless anything is in doubt', () => {
+    assert.equal(isFresh(held(), TTL, at(140)), true);
+    assert.equal(isFresh(held(), TTL, at(160)), false);
+    assert.equal(isFresh(held(), TTL, at(110, 900)), false);
+    assert.equal(isFresh(voidHold(held()), TTL, at(110)), false);
+    assert.equal(isFresh(attemptSent(held(), 'n2', at(105)), TTL, at(110)), false);
   });
 
   it('is not valid before its first success, nor after it was made void', () => {

@@ -88,11 +88,19 @@ export class BucketTable {
 
   /** In ascending order. */
   idsOf(...statuses: readonly BucketStatus[]): readonly number[] {
-    const wanted = new Set(statuses.map(codeOf));
+    const wanted = statuses.reduce((bits, status) => bits | (1 << codeOf(status)), 0);
+    const codes = this.#codes;
     const ids: number[] = [];
-    this.#codes.forEach((code, id) => {
-      if (wanted.has(code)) ids.push(id);
-    });
+    for (let id = 0; id < codes.length; id++) {
+      if ((wanted & (1 << (codes[id] as number))) !== 0) ids.push(id);
+    }
+    return ids;
+  }
+
+  /** Those from `first` to `last` that were never here, or are gone. */
+  absentIds(first: number, last: number): readonly number[] {
+    const ids: number[] = [];
+    for (let id = first; id <= last; id++) if ((this.#codes[id] ?? NONE) < ACTIVE) ids.push(id);
     return ids;
   }
 
