@@ -1,7 +1,8 @@
 /**
  * The one binary connection from this instance to another, which all callers share.
  *
- * What was asked within a tick leaves with one write. A request is sent when its bytes were given to the connection:
+ * What was asked within a tick leaves with one write; of many, a part leaves as soon as it is as large as what the peer
+ * has already, so that both work at the same time. A request is sent when its bytes were given to the connection:
  * whoever loses it before is told `not-sent`, and it never leaves; after that its outcome is unknown. There is no promise
  * and no timer for each: a request is an object that is told of its reply.
  *
@@ -56,6 +57,8 @@ const FIRST_OUTPUT = 4096;
 const LARGEST_KEPT = 1024 * 1024;
 /** So much is sent before the end of the tick. */
 const FLUSH_AT = 256 * 1024;
+/** So many requests are worth a write of their own. */
+const BATCH_LEAST = 32;
 const FOREIGN = 'who answers there is no instance';
 
 export class Link implements ByteSession {
@@ -70,6 +73,8 @@ export class Link implements ByteSession {
   #out = new MsgpackWriter(FIRST_OUTPUT);
   /** Bytes of requests that were given to the connection in all. */
   #sent = 0;
+  /** Requests that were not given to it yet. */
+  #gathered = 0;
   /** Since when it owes an answer and has sent nothing at all. */
   #silentSinceMs: number | undefined;
   #isRetired = false;
@@ -111,7 +116,9 @@ export class Link implements ByteSession {
     this.#open.framed(this.#sent + out.length);
     write(request, this.#open, out);
     this.#alarm.set(nowMs + timeoutMs);
-    if (out.length > FLUSH_AT) this.#flush();
+    this.#gathered += 1;
+    const isHalf = this.#gathered >= Math.max(BATCH_LEAST, this.#open.count / 2);
+    if (isHalf || out.length > FLUSH_AT) this.#flush();
     else this.#connection.wakeSoon();
   }
 
@@ -229,6 +236,7 @@ export class Link implements ByteSession {
     const out = this.#out;
     if (out.length === 0 || this.#state !== 'open') return;
     this.#sent += out.length;
+    this.#gathered = 0;
     this.#connection.send(out.bytes, 0, out.length);
     out.length = 0;
     if (out.bytes.length > LARGEST_KEPT) this.#out = new MsgpackWriter(FIRST_OUTPUT);
