@@ -66,7 +66,7 @@ export class HttpListener {
       return;
     }
     served.requestCount++;
-    response.once('close', () => {
+    response.on('close', () => {
       served.requestCount--;
       this.#closeWhenIdle(served);
     });

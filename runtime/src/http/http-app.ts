@@ -92,12 +92,11 @@ async function registerRoles(app: FastifyInstance, options: HttpAppOptions): Pro
   app.addHook('onRoute', (route) => {
     route.config = Object.assign({}, route.config, { role: registering });
   });
-  app.addHook('onRequest', async ({ routeOptions }) => {
+  app.addHook('onRequest', ({ routeOptions }, _reply, done) => {
     const { role } = routeOptions.config as { readonly role?: string };
-    if (role === undefined || options.isRunning?.(role) !== false) return;
-    throw new ClusterError('NOT_READY', {
-      message: `Role "${role}" has stopped here. Nothing was done; ask another instance.`,
-    });
+    if (role === undefined || options.isRunning?.(role) !== false) return done();
+    const message = `Role "${role}" has stopped here. Nothing was done; ask another instance.`;
+    done(new ClusterError('NOT_READY', { message }));
   });
   for (const { role, plugin } of options.application) {
     registering = role;

@@ -43,20 +43,32 @@ export function isSameSpace(a: CrudSpace, b: CrudSpace): boolean {
   return JSON.stringify(a, withoutId) === JSON.stringify(b, withoutId);
 }
 
+interface KnownHashes {
+  readonly sharding: Sharding;
+  readonly byIndex: Map<string, number>;
+}
+
 /** A definition is another object as soon as anything of it has changed. */
-const hashes = new WeakMap<SpaceDefinition, Map<string, number>>();
+const hashes = new WeakMap<SpaceDefinition, KnownHashes>();
 
 /**
  * Of everything on which a request depends: fields, primary key, what decides the bucket, and the index that it goes
  * along, if it names one. Other indexes may come and go.
  */
 export function schemaHash({ definition, sharding }: CrudSpace, indexName = ''): number {
-  const known = hashes.get(definition) ?? new Map<string, number>();
-  hashes.set(definition, known);
-  const name = [indexName, sharding.func, ...sharding.key].join('\n');
-  const hash = known.get(name) ?? computeHash({ definition, sharding }, indexName);
-  known.set(name, hash);
+  let known = hashes.get(definition);
+  if (known === undefined || !isSameSharding(known.sharding, sharding)) {
+    known = { sharding, byIndex: new Map() };
+    hashes.set(definition, known);
+  }
+  const hash = known.byIndex.get(indexName) ?? computeHash({ definition, sharding }, indexName);
+  known.byIndex.set(indexName, hash);
   return hash;
+}
+
+function isSameSharding(a: Sharding, b: Sharding): boolean {
+  if (a.func !== b.func || a.key.length !== b.key.length) return false;
+  return a.key.every((name, at) => name === b.key[at]);
 }
 
 function computeHash({ definition, sharding }: CrudSpace, indexName: string): number {

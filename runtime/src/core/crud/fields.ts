@@ -40,7 +40,7 @@ export function formatOf(
 ): readonly FieldFormat[] {
   return fields === undefined
     ? format
-    : fields.flatMap((field) => (format[field] === undefined ? [] : [format[field]]));
+    : fields.map((field) => format[field]).filter((field) => field !== undefined);
 }
 
 /** A field as connectors know it from the format of a space. */

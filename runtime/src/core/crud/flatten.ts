@@ -1,5 +1,6 @@
 /** Rows as objects by field name, and back. */
 import { ClusterError } from '../errors.ts';
+import { setKey } from '../msgpack/decode.ts';
 import type { FieldFormat } from '../schema/field-types.ts';
 import type { SpaceDefinition } from '../schema/space-definition.ts';
 import type { Value } from '../schema/values.ts';
@@ -40,7 +41,10 @@ export function unflatten(
   format: readonly Pick<FieldFormat, 'name'>[],
   tuple: readonly Value[],
 ): { readonly [key: string]: Value } {
-  return Object.fromEntries(format.map(({ name }, field) => [name, tuple[field] ?? null]));
+  const object: Record<string, Value> = {};
+  let field = 0;
+  for (const { name } of format) setKey(object, name, tuple[field++] ?? null);
+  return object;
 }
 
 function refusal(field: string, message: string): ClusterError {

@@ -4,7 +4,7 @@
  * Between two steps everything may change: a step begins behind the place of the last row that was looked at, whether
  * that is still there or not.
  */
-import { MsgpackWriter } from '../msgpack/encode.ts';
+import { encodeWith, MsgpackWriter } from '../msgpack/encode.ts';
 import { skip } from '../msgpack/skip.ts';
 import type { IndexDefinition, IndexPart, SpaceDefinition } from '../schema/space-definition.ts';
 import { encodeKey } from '../schema/tuple-bytes.ts';
@@ -47,9 +47,7 @@ export class RowScan {
     this.#options = options;
     this.#judge = rowJudge(options.filters);
     const { space, index, key } = options;
-    const writer = new MsgpackWriter();
-    encodeKey(index, key, writer);
-    this.#key = writer.take();
+    this.#key = encodeWith((writer) => encodeKey(index, key, writer));
     this.#order = [...index.parts, ...(space.indexes[0]?.parts ?? [])];
     this.#place = options.after;
     this.isLast = options.rowsMax <= 0;

@@ -17,6 +17,12 @@ export function decode(bytes: Uint8Array, at = 0): Value {
   return new MsgpackReader(bytes, at).value();
 }
 
+/** Whatever its name is: assigning `__proto__` would change the prototype instead of adding a key. */
+export function setKey(map: Record<string, Value>, name: string, value: Value): void {
+  if (name === '__proto__') Object.defineProperty(map, name, { ...OWN, value });
+  else map[name] = value;
+}
+
 /** Reads value after value; `reset` gives it other bytes. */
 export class MsgpackReader {
   position: number;
@@ -168,10 +174,7 @@ export class MsgpackReader {
     for (let index = 0; index < count; index++) {
       const key = this.value();
       const name = typeof key === 'string' ? key : keyText(key);
-      const value = this.value();
-      // Assigning it would change the prototype instead of adding a key.
-      if (name === '__proto__') Object.defineProperty(map, name, { ...OWN, value });
-      else map[name] = value;
+      setKey(map, name, this.value());
     }
     return map;
   }

@@ -24,9 +24,14 @@ let idle: MsgpackWriter | undefined;
 
 /** The value alone, in bytes of its own. */
 export function encode(value: Value | undefined): Uint8Array {
+  return encodeWith((writer) => writer.value(value));
+}
+
+/** What `write` writes, in bytes of its own; the writer is only lent. */
+export function encodeWith(write: (writer: MsgpackWriter) => void): Uint8Array {
   const writer = idle ?? new MsgpackWriter();
   idle = undefined;
-  writer.value(value);
+  write(writer);
   const bytes = writer.take();
   if (writer.bytes.length <= LARGEST_KEPT) idle = writer;
   return bytes;

@@ -17,6 +17,8 @@ export class BucketRoutes {
   readonly #owners: Uint16Array;
   readonly #sets: (string | undefined)[] = [undefined];
   readonly #counts: number[] = [];
+  /** Until a bucket moves: every select asks. */
+  #sorted: ReadonlyMap<string, number> | undefined;
 
   constructor({ bucket_count: count, assignment }: VshardGroup) {
     this.bucketCount = count;
@@ -43,6 +45,11 @@ export class BucketRoutes {
 
   /** Replica sets that have buckets, sorted, and how many. */
   owners(): ReadonlyMap<string, number> {
+    this.#sorted ??= this.#sortOwners();
+    return this.#sorted;
+  }
+
+  #sortOwners(): ReadonlyMap<string, number> {
     const owners = this.#sets.flatMap((uuid, place): [string, number][] => {
       const count = this.#countAt(place);
       return uuid === undefined || count === 0 ? [] : [[uuid, count]];
@@ -87,6 +94,7 @@ export class BucketRoutes {
   #set(bucketId: number, place: number): void {
     const before = this.#owners[bucketId] as number;
     if (before === place) return;
+    this.#sorted = undefined;
     this.#owners[bucketId] = place;
     (this.#counts[before] as number) -= 1;
     (this.#counts[place] as number) += 1;

@@ -9,7 +9,7 @@ import { changesKey, type LaneOperation, operationNamed } from '../../core/crud/
 import { copyFields } from '../../core/crud/scan-rows.ts';
 import type { Change, RowsResult, StorageAnswer } from '../../core/crud/storage-messages.ts';
 import type { LinkReply } from '../../core/iproto/link-frames.ts';
-import { MsgpackWriter } from '../../core/msgpack/encode.ts';
+import { encodeWith, type MsgpackWriter } from '../../core/msgpack/encode.ts';
 import { PeerError } from '../../ports/peers.ts';
 import type { Shortcut } from '../bucket-call.ts';
 import { CALL_BYTES_MAX } from '../links/binary-peers.ts';
@@ -107,8 +107,6 @@ class RowCall implements LinkRequest {
     const start = bodyAt + ROWS_AT;
     if (fields === 'none' || !hasRow(reply)) return new Uint8Array(0);
     if (fields === null) return bytes.slice(start, end);
-    const rows = new MsgpackWriter();
-    copyFields(rows, fields, { bytes, start, end });
-    return rows.take();
+    return encodeWith((rows) => copyFields(rows, fields, { bytes, start, end }));
   }
 }

@@ -41,7 +41,7 @@ export class SpaceCache {
   /** The last one of each group. */
   readonly #loads = new Map<string, Load>();
   /** When each space was last renewed, by group and name. */
-  readonly #renewedMs = new Map<string, number>();
+  readonly #renewedMs = new Map<string, Map<string, number>>();
   #renewals = 0;
 
   constructor(calls: StorageCalls, clock: Clock) {
@@ -109,10 +109,10 @@ export class SpaceCache {
   }
 
   #refresh(group: string, name: string, timeoutMs: number): void {
-    const key = `${group} ${name}`;
+    const renewedMs = this.#renewedMs.get(group) ?? new Map<string, number>();
     const nowMs = this.#clock.monotonicMs();
-    if (nowMs - (this.#renewedMs.get(key) ?? Number.NEGATIVE_INFINITY) < FRESH_MS) return;
-    this.#renewedMs.set(key, nowMs);
+    if (nowMs - (renewedMs.get(name) ?? Number.NEGATIVE_INFINITY) < FRESH_MS) return;
+    this.#renewedMs.set(group, renewedMs.set(name, nowMs));
     void this.#renew(group, name, timeoutMs);
   }
 
