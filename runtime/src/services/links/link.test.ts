@@ -160,6 +160,18 @@ describe('a link', () => {
     assert.equal(world.wires.length, 1);
   });
 
+  it('gives the peer parts of many requests to work on before the tick ends', () => {
+    const world = new World();
+    world.links.to('peer');
+    world.last.greet();
+    const asked = Array.from({ length: 200 }, () => world.ask(100));
+    const sizes = world.last.writes.slice(1).map(({ length }) => length);
+    assert.deepEqual(sizes, [32, 32, 64]);
+    world.last.break();
+    const outcomes = asked.map(({ outcome }) => outcome);
+    assert.deepEqual([outcomes.lastIndexOf('unknown'), outcomes.indexOf('not-sent')], [127, 128]);
+  });
+
   it('ends with a reply that comes in pieces, whatever is behind it', () => {
     const world = new World();
     const asked = world.ask(100);
