@@ -24,6 +24,8 @@ const APPLICATION = path.join(import.meta.dirname, 'targets/sharded-application.
 const SCRIPT = path.join(import.meta.dirname, 'targets/employees.lua');
 const BUCKETS = 3000;
 const HTTP_CALLERS = 64;
+/** Until its code is compiled a route is at about half of its speed, and wrk has no warm-up of its own. */
+const HTTP_WARM_UP_SECONDS = 8;
 /** So many employees have ids that are known to be there. */
 const KNOWN = 1000;
 const LOAD = { connections: 16, depth: 16 };
@@ -124,6 +126,7 @@ class Router {
   readonly #session: Session;
   readonly #cluster: LocalCluster;
   readonly #address: Address;
+  readonly #warm = new Set<string>();
   #next = 0;
   /** The first number of an employee that was not added over HTTP. */
   #nextEmployee = 0;
@@ -155,8 +158,12 @@ class Router {
   }
 
   async measure({ http, kind, connections, depth }: Measurement): Promise<number> {
-    if (http !== undefined) return this.#measureHttp(http);
     const { client, options } = this.#session;
+    if (http !== undefined) {
+      if (!this.#warm.has(http)) await this.#measureHttp(http, HTTP_WARM_UP_SECONDS);
+      this.#warm.add(http);
+      return this.#measureHttp(http, options.seconds);
+    }
     const operation: Operation = kind === 'get' ? 'crud-get' : 'crud-insert';
     const keys = { keys: options.rows, next: this.#next };
     const load = { operation, connections, depth, ...keys, seconds: options.seconds };
@@ -188,8 +195,7 @@ class Router {
     await Promise.all(Array.from({ length: 16 }, add));
   }
 
-  async #measureHttp(operation: 'post' | 'get' | 'range'): Promise<number> {
-    const { seconds } = this.#session.options;
+  async #measureHttp(operation: 'post' | 'get' | 'range', seconds: number): Promise<number> {
     await this.#addKnown();
     const url = `http://127.0.0.1:${this.#cluster.router.httpPort}`;
     const given = [operation, this.#nextEmployee, KNOWN, SALARIES.high].map(String);
