@@ -140,6 +140,20 @@ describe('leadership on a real etcd', { skip: absent }, () => {
     );
   });
 
+  it('waits for a new in-sync member at once, and names it as stored only when it is', async () => {
+    const [{ failover }] = instances;
+    const seats = [A, B].map((uuid) => ({ uuid, incarnation: 1 }));
+    await failover.proposeInSync(seats.slice(0, 1), 'test');
+    const seen = new Set<string>();
+    const stopListening = failover.onChange(() => {
+      const now = failover.current();
+      if (now.kind === 'leader') seen.add(`${now.storedInSync?.length} of ${now.inSync.length}`);
+    });
+    await failover.proposeInSync(seats, 'test');
+    stopListening();
+    assert.deepEqual([...seen].slice(-2), ['1 of 2', '2 of 2']);
+  });
+
   it('hands leadership over without waiting for a lease', async () => {
     const [a, b] = instances;
     assert.deepEqual(await a.failover.handover(B, 'test'), { uuid: B, term: 2 });

@@ -58,10 +58,10 @@ describe('a replica set whose leaders are killed', () => {
     environment.RELEASE = release;
     await instance.stop();
     instance.start();
-    // The leader counts a follower as soon as it wants to; the follower is told when that is stored.
     await waitUntil('both are in sync', async () => {
-      const statuses = await Promise.all(set.instances.map((each) => each.status()));
-      return statuses.every(({ replicaSet }) => replicaSet?.inSync.length === 2);
+      // Until it has asked for rows, the leader may be about to do without it.
+      const hasAsked = ((await instance.status()).replicaSet?.acknowledged.sequence ?? 0) > 0;
+      return hasAsked && (await other.status()).replicaSet?.inSync.length === 2;
     });
     await other.killDataProcess();
     await waitUntil('it leads', async () => (await instance.status()).replicaSet?.writable);

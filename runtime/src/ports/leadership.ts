@@ -20,6 +20,8 @@ export type Leadership =
       readonly byPeerLeases?: boolean;
       /** Seats whose appends acknowledge a write: while a change of them is under way, the union of old and new. */
       readonly inSync: readonly Seat[];
+      /** Those that the state provider is known to have, where there is one: only they can be appointed. */
+      readonly storedInSync?: readonly Seat[] | undefined;
       /**
        * `local`: a write is answered once the own log has it, as long as no space is synchronous. `majority`: once a
        * majority of the enabled instances has it. Left out: once all these seats have it.

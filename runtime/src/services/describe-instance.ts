@@ -95,8 +95,9 @@ function describeReplicaSet(replicaSet: DescribedReplicaSet): ReplicaSetView {
   const report = storage.report();
   const leader = failover.leaderOf(replicaSetUuid);
   const current = failover.current();
-  // A leader knows who acknowledges now; anyone else knows what it was told last.
-  const seats = current.kind === 'leader' ? current.inSync : report.inSync.seats;
+  // A leader knows who could follow it; anyone else knows what it was told last.
+  const seats =
+    current.kind === 'leader' ? (current.storedInSync ?? current.inSync) : report.inSync.seats;
   return {
     uuid: replicaSetUuid,
     leader: leader?.uuid ?? null,

@@ -132,7 +132,8 @@ export class StatefulLeadership implements LeadershipEngine {
       return { kind: 'none', term, reason: 'the lease is not held' };
     }
     const byPeerLeases = deadlineMs > this.#lease.deadlineMs();
-    return { kind: 'leader', term, deadlineMs, inSync, ...(byPeerLeases && { byPeerLeases }) };
+    const storedInSync = this.#inSync.stored?.appointment.inSync;
+    return { kind: 'leader', term, deadlineMs, inSync, storedInSync, byPeerLeases };
   }
 
   leaderOf(replicaSetUuid: string): KnownLeader | undefined {
