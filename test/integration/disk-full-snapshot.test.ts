@@ -20,6 +20,8 @@ describe('a disk on which no further snapshot fits', { skip: reasonAgainstMounti
       assert.deepEqual([...load.surprises, ...load.refusals], []);
     };
     await writeRows(3000);
+    // One that is under way would make room when it is done.
+    assert.equal((await instance.request('POST', '/admin/snapshot', {})).status, 200);
     const filler = path.join(instance.workdir, 'filler');
     const { bavail, bsize } = statfsSync(instance.workdir);
     writeFileSync(filler, new Uint8Array(bavail * bsize - RESERVE_BYTES));

@@ -50,7 +50,8 @@ describe('a cluster of real processes with a stateboard', () => {
   it('stops in order when the launcher and the instance get the same signal', async () => {
     const leader = await cluster.leaderOf(0);
     process.kill(leader.dataPid, 'SIGTERM');
-    await waitUntil('it stops', () => leader.log().includes('the instance stops'));
+    // At once: the launcher must not be ending already.
+    await waitUntil('it stops', () => leader.log().includes('the instance stops'), 30_000, 1);
     await leader.stop('SIGTERM');
     assert.equal(leader.exitCode, 0);
   });

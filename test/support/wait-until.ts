@@ -5,6 +5,7 @@ export async function waitUntil<T>(
   what: string,
   probe: () => Promise<T | undefined | false> | T | undefined | false,
   timeoutMs = 30_000,
+  everyMs = 50,
 ): Promise<T> {
   const deadline = Date.now() + timeoutMs;
   let last: unknown;
@@ -17,6 +18,6 @@ export async function waitUntil<T>(
     }
     if (Date.now() > deadline)
       throw new Error(`not within ${timeoutMs} ms: ${what}`, { cause: last });
-    await sleep(50);
+    await sleep(everyMs);
   }
 }
