@@ -75,7 +75,7 @@ export const sampledSeeds: readonly SampledSeeds[] = [
     scenario: 'disabled',
     shows:
       'a set that is led as the config says loses nothing acknowledged, whatever the config names when [FO-25]',
-    seeds: 16,
+    seeds: 24,
     least: {
       ...{ done: 8000, leaderships: 50, 'changes of the priority': 30, kill: 10 },
       'leaders disabled': 20,
