@@ -21,7 +21,7 @@ import { median } from './statistics.ts';
 interface Case extends RoundPlan {
   readonly title: string;
   readonly ttlSeconds: number;
-  /** Of the median. */
+  /** Of the worst round; of the median for a planned handover. */
   readonly goalMs: number;
 }
 
@@ -31,6 +31,8 @@ export interface FailoverFigure {
   readonly medianMs: number | null;
   readonly worstMs: number | null;
   readonly goalMs: number | null;
+  /** Which of the two the goal is for. */
+  readonly judged: 'medianMs' | 'worstMs';
   readonly acknowledged: number;
   /** Acknowledged ones, until the last answer. */
   readonly writesPerSecond: number;
@@ -84,7 +86,12 @@ const awayCases = [
   // 1.1 lease times and a second.
   { title: 'launcher and process killed while etcd is away', fault: 'crash', goalMs: 3200 },
 ] as const;
-const MANY = [5, 10, 20];
+const MANY = 20;
+/** A second more than for one. */
+const manyCases = [
+  { title: `${MANY} leaders killed at once`, fault: 'kill', goalMs: 1500 },
+  { title: `${MANY} leaders and their launchers killed`, fault: 'crash', goalMs: 3700 },
+] as const;
 const IDLE = 'idle';
 const IDLE_PROCESSES = [5, 20];
 const IDLE_SERVICES = [6, 50, 200];
@@ -99,9 +106,9 @@ export async function runFailover(session: Session): Promise<FailoverReport> {
     const lose = (etcd: RealEtcd): Promise<Round> => loseLeaderWhileAway(etcd, fault, rounds);
     failover.push(...(await suite.special(title, lose, goalMs)));
   }
-  for (const sets of MANY) {
-    const lose = (etcd: RealEtcd): Promise<Round> => loseManyLeaders(etcd, sets);
-    failover.push(...(await suite.special(`${sets} leaders killed at once`, lose, 1500)));
+  for (const { title, fault, goalMs } of manyCases) {
+    const lose = (etcd: RealEtcd): Promise<Round> => loseManyLeaders(etcd, fault, MANY);
+    failover.push(...(await suite.special(title, lose, goalMs)));
   }
   return { failover, idle: await suite.idle() };
 }
@@ -126,7 +133,8 @@ class FailoverSuite {
         for (const one of wanted) {
           const rounds = new Rounds(bed);
           const { done, isUsable } = await this.#repeat(rounds, one);
-          figures.push(this.#figure(one.title, one.goalMs, done));
+          const judged = one.fault === 'promote' ? 'medianMs' : 'worstMs';
+          figures.push({ ...this.#figure(one.title, one.goalMs, done), judged });
           if (isUsable) continue;
           await bed.cluster.stop();
           bed = await startBed(link, ttlSeconds);
@@ -208,7 +216,7 @@ class FailoverSuite {
     const acknowledged = sum((round) => round.acknowledged);
     const ranMs = sum((round) => round.ranMs);
     const figure = {
-      ...{ title, goalMs, rounds: rounds.length },
+      ...{ title, goalMs, rounds: rounds.length, judged: 'worstMs' as const },
       medianMs: gaps.length === 0 ? null : median(gaps),
       worstMs: gaps.length === 0 ? null : Math.max(...gaps),
       acknowledged,

@@ -78,11 +78,12 @@ export function renderFailover(figures: readonly FailoverFigure[]): string {
   return renderTable([header, ...rows], 1);
 }
 
-function renderFailoverVerdict({ medianMs, goalMs, missing }: FailoverFigure): string {
+function renderFailoverVerdict(figure: FailoverFigure): string {
+  const { goalMs, missing, [figure.judged]: gapMs } = figure;
   if (missing > 0) return 'ROWS ARE MISSING';
   if (goalMs === null) return '';
-  if (medianMs === null) return 'not measured';
-  return medianMs <= goalMs ? 'met' : 'MISSED';
+  if (gapMs === null) return 'not measured';
+  return gapMs <= goalMs ? 'met' : 'MISSED';
 }
 
 const BALANCED_SECONDS = 10;

@@ -9,7 +9,7 @@ import type { LocalInstance } from '../../support/local-instance.ts';
 import { waitUntil } from '../../support/wait-until.ts';
 import { type Bed, type Fault, type FaultName, faults } from './faults.ts';
 import { RouterLoad } from './router-load.ts';
-import { type Load, longestSilence, WriteLoad } from './write-load.ts';
+import { firstAcceptedMs, type Load, longestSilence, WriteLoad } from './write-load.ts';
 
 export interface RoundPlan {
   readonly fault: FaultName;
@@ -160,8 +160,10 @@ export async function missingOf(
   return load.acknowledged.filter(({ id }) => !stored.has(id)).length;
 }
 
-/** A leader that hands over still answers after the fault: there the longest time between two answers counts. */
+/** Where the old leader may still answer after the fault, the longest time between two answers tells when it ceased. */
 function gapOf(load: Load, name: FaultName, { set, atMs }: Struck, next?: Struck): number {
+  if (name === 'kill' || name === 'crash')
+    return firstAcceptedMs(load.acknowledged, set, atMs) - atMs;
   const untilMs = next?.set === set ? next.atMs : Number.POSITIVE_INFINITY;
   const times = load.acknowledged
     .filter((row) => row.set === set && row.atMs < untilMs)

@@ -46,7 +46,11 @@ export class RouterLoad implements Load {
     if (answer.status !== 200) throw new Error(`no end of the load: ${JSON.stringify(answer)}`);
     const report = answer.body as LoadReport;
     const { timeOrigin } = performance;
-    this.acknowledged = report.acknowledged.map((row) => ({ ...row, atMs: row.atMs - timeOrigin }));
+    this.acknowledged = report.acknowledged.map((row) => ({
+      ...row,
+      sentMs: row.sentMs - timeOrigin,
+      atMs: row.atMs - timeOrigin,
+    }));
     this.failed = new Map(report.failed);
     this.reasons = new Set(report.reasons);
     this.ranMs = report.ranMs;

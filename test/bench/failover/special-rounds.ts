@@ -6,7 +6,7 @@ import type { LocalInstance } from '../../support/local-instance.ts';
 import { waitUntil } from '../../support/wait-until.ts';
 import { faults } from './faults.ts';
 import { missingOf, type Round } from './rounds.ts';
-import { longestSilence, WriteLoad } from './write-load.ts';
+import { firstAcceptedMs, longestSilence, WriteLoad } from './write-load.ts';
 
 const AWAY_MS = 60_000;
 /** Dozens of processes start slowly on a small machine. */
@@ -18,6 +18,8 @@ const SETTLED_MS_PER_INSTANCE = 700;
 const MANY_SETS_PER_SECOND = 5;
 /** Writes before the fault: code that runs for the first time is slow. */
 const BEFORE_MS = 5000;
+/** At so few writes it takes this long until each set has had as many as the one set of other rounds. */
+const MANY_BEFORE_MS = 40_000;
 /** The provider is away for so long before a leader is lost, and for so long afterwards: each more than two leases. */
 const HALF_AWAY_MS = 6000;
 
@@ -97,24 +99,27 @@ async function firstRead({ endpoint }: RealEtcd): Promise<number> {
   }
 }
 
-/** As when a machine with many leaders is lost, but that the launchers live. */
-export async function loseManyLeaders(etcd: RealEtcd, setCount: number): Promise<Round> {
+/** As when a machine with many leaders is lost; after `kill` the launchers live. */
+export async function loseManyLeaders(
+  etcd: RealEtcd,
+  fault: 'kill' | 'crash',
+  setCount: number,
+): Promise<Round> {
   const storages = Array<number>(setCount).fill(2);
   return withCluster(etcd, storages, async (cluster) => {
     const sets = [...storages.keys()];
-    const victims = await Promise.all(sets.map((set) => cluster.leaderOf(set)));
-    const pids = victims.map(({ dataPid }) => dataPid);
     const perSecond = MANY_SETS_PER_SECOND * setCount;
     const load = new WriteLoad({ cluster, sets, salary: SALARY, perSecond });
-    await delay(BEFORE_MS);
+    await delay(MANY_BEFORE_MS);
+    const victims = await Promise.all(sets.map((set) => cluster.leaderOf(set)));
+    const pids = victims.flatMap(({ pid, dataPid }) =>
+      fault === 'kill' ? [dataPid] : [pid, dataPid],
+    );
     const atMs = performance.now();
     for (const pid of pids) process.kill(pid, 'SIGKILL');
     await delay(5000);
     return finish(cluster, load, () =>
-      sets.map((set) => {
-        const times = load.acknowledged.filter((row) => row.set === set).map((row) => row.atMs);
-        return longestSilence(times, atMs).endedMs - atMs;
-      }),
+      sets.map((set) => firstAcceptedMs(load.acknowledged, set, atMs) - atMs),
     );
   });
 }

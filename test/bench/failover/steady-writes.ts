@@ -5,6 +5,7 @@
 export interface Acknowledged {
   readonly id: string;
   readonly set: number;
+  readonly sentMs: number;
   readonly atMs: number;
 }
 
@@ -97,7 +98,7 @@ export class SteadyWrites {
     const { status, reason } = await write(ids.map((id) => ({ employee_id: id, salary, ...ROW })));
     if (status === CREATED) {
       const atMs = performance.now();
-      for (const id of ids) this.acknowledged.push({ id, set, atMs });
+      for (const id of ids) this.acknowledged.push({ id, set, sentMs, atMs });
       return;
     }
     this.failedSentMs.push(sentMs);

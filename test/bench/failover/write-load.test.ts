@@ -1,6 +1,19 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { longestSilence } from './write-load.ts';
+import { firstAcceptedMs, longestSilence } from './write-load.ts';
+
+describe('firstAcceptedMs', () => {
+  it('is of a write to that set that was sent after the moment, whatever pauses follow', () => {
+    const rows = [
+      { id: 'answered late', set: 0, sentMs: 99, atMs: 101 },
+      { id: 'of another', set: 1, sentMs: 102, atMs: 103 },
+      { id: 'first', set: 0, sentMs: 104, atMs: 300 },
+      { id: 'after a pause', set: 0, sentMs: 305, atMs: 4000 },
+    ];
+    assert.equal(firstAcceptedMs(rows, 0, 100), 300);
+    assert.equal(firstAcceptedMs(rows, 1, 200), Number.POSITIVE_INFINITY);
+  });
+});
 
 describe('longestSilence', () => {
   it('is the longest time between two answers from a moment on, with the last one before it', () => {

@@ -61,6 +61,16 @@ async function post(
   }
 }
 
+/** When a replica set first acknowledged a write that was sent after a moment; Infinity if it never did. */
+export function firstAcceptedMs(
+  acknowledged: readonly Acknowledged[],
+  set: number,
+  afterMs: number,
+): number {
+  const first = acknowledged.find((row) => row.set === set && row.sentMs > afterMs);
+  return first?.atMs ?? Number.POSITIVE_INFINITY;
+}
+
 /** The longest time without an acknowledgement after a moment, and when it ended. */
 export function longestSilence(
   timesMs: readonly number[],

@@ -69,7 +69,11 @@ async function addAll({ vshard }: RoleContext, employees: readonly Employee[]): 
 function reportOf({ acknowledged, failed, reasons, ranMs }: SteadyWrites): LoadReport {
   const { timeOrigin } = performance;
   return {
-    acknowledged: acknowledged.map((row) => ({ ...row, atMs: row.atMs + timeOrigin })),
+    acknowledged: acknowledged.map((row) => ({
+      ...row,
+      sentMs: row.sentMs + timeOrigin,
+      atMs: row.atMs + timeOrigin,
+    })),
     failed: [...failed],
     reasons: [...reasons],
     ranMs,
