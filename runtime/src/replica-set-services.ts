@@ -32,6 +32,7 @@ import { answerLaneSpace, LANE_SPACE_METHOD } from './services/crud/lane-space-a
 import { SchemaService } from './services/ddl/schema-service.ts';
 import { PAUSE_METHOD, pauseHandler } from './services/failover-pause.ts';
 import { FailoverService } from './services/failover-service.ts';
+import type { HeldLease } from './services/held-report.ts';
 import type { JoinedReplicaSet } from './services/instance-lifecycle.ts';
 import { MigrationService } from './services/migrations/migration-service.ts';
 import { PeerAbsence } from './services/peer-absence.ts';
@@ -83,13 +84,9 @@ export interface ReplicaSetServicesOptions {
 
 /** Tells the launcher what it must give back when this process is dead. */
 export interface LeadershipReporter {
-  leases(
-    held: readonly {
-      readonly replicaSetUuid: string;
-      readonly term: number;
-      readonly incarnation: number;
-    }[],
-  ): void;
+  /** What is held now, and where. */
+  report(): void;
+  leases(held: readonly HeldLease[]): void;
   lock(isHeld: boolean): void;
 }
 
@@ -210,6 +207,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     await this.storage.open();
     const config = this.#options.config();
     if (config !== undefined) await this.configure(config);
+    this.#options.reporter.report();
     await this.#options.onOpen();
   }
 
@@ -218,13 +216,13 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       this.buckets.leadershipChanged();
       this.#writable.changed();
       this.#absence.leads(isWritable);
-      this.rebalancer.wake();
+      this.rebalancer.leadersChanged();
       this.#options.onWritableChange();
     };
     this.storage.onWritableChange(changed);
     this.failover.onLeadersChange(() => {
       this.buckets.leadershipChanged();
-      this.rebalancer.wake();
+      this.rebalancer.leadersChanged();
       this.#options.onLeadersChange();
     });
     this.#options.tasks.run('follow the leader', (signal) => this.#replication.run(signal));

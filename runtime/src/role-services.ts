@@ -126,7 +126,7 @@ export class RoleServices {
   /** Of any replica set, perhaps. */
   leadersChanged(): void {
     this.router.leadersChanged();
-    this.#laneTargets.forget();
+    this.#laneTargets.leadersChanged();
   }
 
   #makeContext(scope: RoleScope): ReturnType<typeof makeRoleContext> {

@@ -19,12 +19,19 @@ it('calls of instances go over a link while there is one, and else over HTTP at 
   const http = running.adopt(await overHttp.serve(who('HTTP')), (server) => server.close());
   const link = await overLinks.serve(who('link'));
   const client = running.adopt(overHttp.open('same'), (opened) => opened.close());
-  const links = new Links({ dialer: new TcpDialer(), cookie: 'same', clock: systemClock });
+  let nowMs = 0;
+  const clock = { ...systemClock, monotonicMs: () => nowMs };
+  const links = new Links({ dialer: new TcpDialer(), cookie: 'same', clock });
   running.defer(() => links.close());
   const address = `127.0.0.1:${http.port}`;
-  const server = { alias: 'a', http_uri: address, replicaset_uuid: REPLICA_SET };
+  const server = {
+    alias: 'a',
+    uri: `127.0.0.1:${link.port}`,
+    http_uri: address,
+    replicaset_uuid: REPLICA_SET,
+  };
   const topology = topologySchema.parse({
-    servers: { [INSTANCE]: { ...server, uri: `127.0.0.1:${link.port}` } },
+    servers: { [INSTANCE]: server },
     replicasets: { [REPLICA_SET]: { alias: 'set', failover_priority: [INSTANCE] } },
   });
   const calls = new InstancePeers({ links, http: client.peers, topology: () => topology });
@@ -32,6 +39,8 @@ it('calls of instances go over a link while there is one, and else over HTTP at 
   assert.equal(await ask(), 'HTTP');
   await waitUntil('a link is open', async () => (await ask()) === 'link');
   await link.close();
-  await waitUntil('the link has ended', async () => (await ask().catch(() => '')) === 'HTTP');
+  await waitUntil('the cut is seen', () => Number.isFinite(links.sinceCutMs(server.uri)));
+  await assert.rejects(ask(), { kind: 'not-sent' }, 'who has just cut its link counts as dead');
+  nowMs = 2000;
   assert.equal(await ask(), 'HTTP');
 });

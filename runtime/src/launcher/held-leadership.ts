@@ -20,15 +20,16 @@ export class HeldLeadership {
 
   leases(held: readonly { readonly replicaSetUuid: string }[]): void {
     this.#leases = held.map(({ replicaSetUuid }) => replicaSetUuid);
-    this.#report();
+    this.report();
   }
 
   lock(isHeld: boolean): void {
     this.#hasLock = isHeld;
-    this.#report();
+    this.report();
   }
 
-  #report(): void {
+  /** Also before anything is held: the launcher tries whether it reaches the state provider. */
+  report(): void {
     const { launcher, identity, provider } = this.#options;
     launcher?.report({
       provider: provider() ?? null,

@@ -13,7 +13,10 @@
  * that a release needs, since a death may come with a broken disk.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
+import { writeSync } from 'node:fs';
 import { constants } from 'node:os';
+import type { StateProviderConfig } from '../contract/cluster-config.ts';
+import { providerKeys } from '../contract/provider-keys.ts';
 import { systemClock } from '../foundation/clock.ts';
 import { heapArguments } from './heap-arguments.ts';
 import { type Held, readHeld } from './held.ts';
@@ -27,8 +30,10 @@ import { releaseHeld } from './release.ts';
 const RELEASE_LIMIT_MS = 600_000;
 /** One that was told to end has less time: a pod that is deleted is killed after 30 s. */
 const TOLD_LIMIT_MS = 30_000;
+const REHEARSAL_LIMIT_MS = 5000;
 /** Names that a name server does not answer occupy some of them for seconds: syncs of the log need others. */
 const THREADS = '16';
+const STDOUT = 1;
 const FORWARDED = ['SIGTERM', 'SIGINT', 'SIGHUP'] as const;
 
 /** Runs the application's entry file with its arguments. Resolves to the exit code that this process should have. */
@@ -39,7 +44,8 @@ export async function launch(command: readonly string[]): Promise<number> {
     stdio: ['inherit', 'inherit', 'inherit', 'ipc'],
     env: { UV_THREADPOOL_SIZE: THREADS, ...env, TONEARM_LAUNCHER: '1' },
   });
-  const lastReport = reportsOf(child);
+  const died = new AbortController();
+  const lastReport = reportsOf(child, (provider) => void rehearse(provider, died.signal));
   const told: NodeJS.Signals[] = [];
   const forward = (signal: NodeJS.Signals): void => {
     told.push(signal);
@@ -50,6 +56,7 @@ export async function launch(command: readonly string[]): Promise<number> {
   const disconnected = new Promise<void>((resolve) => child.once('disconnect', resolve));
   const code = await exitCodeOf(child);
   await disconnected;
+  died.abort('the process is dead');
   const giveUp = new AbortController();
   const end = (): void => giveUp.abort();
   for (const signal of FORWARDED) process.off(signal, forward).on(signal, end);
@@ -61,12 +68,38 @@ export async function launch(command: readonly string[]): Promise<number> {
 }
 
 /** Each one is whole: the last counts. */
-function reportsOf(child: ChildProcess): () => Held | undefined {
+function reportsOf(
+  child: ChildProcess,
+  onProvider: (provider: StateProviderConfig) => void,
+): () => Held | undefined {
   let last: Held | undefined;
   child.on('message', (message) => {
+    const before = JSON.stringify(last?.provider);
     last = readHeld(message) ?? last;
+    if (last?.provider != null && JSON.stringify(last.provider) !== before)
+      onProvider(last.provider);
   });
   return () => last;
+}
+
+/**
+ * Reads a record as a release does. So it is known before a death that no release would get through; and the release is
+ * not the first request of this process, which takes several times as long as any other.
+ */
+async function rehearse(provider: StateProviderConfig, signal: AbortSignal): Promise<void> {
+  const beganMs = systemClock.monotonicMs();
+  try {
+    await openRecords(provider).read(providerKeys.lock, { timeoutMs: REHEARSAL_LIMIT_MS, signal });
+    const tookMs = Math.round(systemClock.monotonicMs() - beganMs);
+    log('info', { tookMs }, 'the state provider answers the launcher');
+  } catch (error) {
+    if (signal.aborted) return;
+    log(
+      'warn',
+      { error: String(error) },
+      'the state provider does not answer the launcher; while that lasts, a dead leader is followed only when its lease has run out',
+    );
+  }
 }
 
 function exitCodeOf(child: ChildProcess): Promise<number> {
@@ -99,5 +132,9 @@ async function release(held: Held, limitMs: number, signal: AbortSignal): Promis
 /** A line of the log as an instance writes it; the logger itself is larger than the launcher. */
 function log(level: 'info' | 'warn', fields: Readonly<Record<string, unknown>>, msg: string): void {
   const line = { level, time: new Date().toISOString(), service: 'launcher', ...fields, msg };
-  process.stdout.write(`${JSON.stringify(line)}\n`);
+  try {
+    writeSync(STDOUT, `${JSON.stringify(line)}\n`);
+  } catch {
+    // A log that nobody reads must not end the launcher, and the instance with it.
+  }
 }

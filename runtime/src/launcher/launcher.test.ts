@@ -19,6 +19,8 @@ const options = { timeoutMs: 5_000 };
 interface Launched {
   readonly launcher: ChildProcess;
   readonly childPid: number;
+  /** The first line of the launcher's own log. */
+  readonly said: Promise<string>;
   readonly ended: Promise<number | null>;
 }
 
@@ -56,11 +58,11 @@ describe('tonearm-instance', () => {
   const lock = (holder: string, released = false) =>
     ({ v: 1, holder, incarnation: 7, nonce: 'n', released }) as const;
 
-  async function launchChild(): Promise<Launched> {
+  async function launchChild(at = uri): Promise<Launched> {
     const parent = new URL('./parent.ts', import.meta.url).href;
     const entry = path.join(root, 'entry.mjs');
     const held = {
-      provider: { kind: 'stateboard', uri, prefix: '/c/', password: '' },
+      provider: { kind: 'stateboard', uri: at, prefix: '/c/', password: '' },
       holder: HOLDER,
       incarnation: 7,
       leases: [SET],
@@ -81,12 +83,27 @@ describe('tonearm-instance', () => {
       stdio: ['ignore', 'pipe', 'pipe'],
     });
     const ended = new Promise<number | null>((resolve) => launcher.once('exit', resolve));
-    for await (const line of createInterface({ input: launcher.stdout })) {
-      const pid = /^pid (\d+)$/.exec(line)?.[1];
-      if (pid !== undefined) return { launcher, childPid: Number(pid), ended };
-    }
-    throw new Error('the child did not start');
+    const lines = createInterface({ input: launcher.stdout });
+    const lineWith = (start: string): Promise<string> =>
+      new Promise((resolve) => {
+        lines.on('line', (line) => line.startsWith(start) && resolve(line));
+        lines.on('close', () => resolve(''));
+      });
+    const said = lineWith('{');
+    const [, pid] = (await lineWith('pid ')).split(' ');
+    assert.ok(pid, 'the child did not start');
+    return { launcher, childPid: Number(pid), said, ended };
   }
+
+  it('says while its child lives whether it reaches the state provider, and releases nothing', async (t) => {
+    await put(providerKeys.lock, lock(HOLDER));
+    const near = await launchChild();
+    const far = await launchChild('127.0.0.1:1');
+    t.after(() => [near, far].map(({ launcher }) => launcher.kill('SIGKILL')));
+    assert.match(await near.said, /"info".*the state provider answers/);
+    assert.match(await far.said, /"warn".*ECONNREFUSED.*does not answer/);
+    assert.deepEqual(await read(providerKeys.lock), lock(HOLDER));
+  });
 
   it('releases the lease and the lock of a child that was killed, and ends as it did', async () => {
     await put(providerKeys.lease(SET), lease(HOLDER));

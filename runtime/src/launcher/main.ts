@@ -9,5 +9,6 @@ if (command.length === 0) {
   process.stderr.write('usage: tonearm-instance ENTRY [arguments]\n');
   process.exitCode = 2;
 } else {
-  process.exitCode = await launch(command);
+  // At once: successors may need the processor that taking the heap apart would.
+  process.exit(await launch(command));
 }

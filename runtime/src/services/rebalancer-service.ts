@@ -54,6 +54,8 @@ const BUSY_MS = 500;
 /** A leader that did not answer may do so again without any news of it. */
 const WAITING_MS = 2000;
 const BALANCED_MS = 30_000;
+/** New leaders first take the writes that have waited for them; and many changes at once cost one round. */
+const NEW_LEADERS_MS = 500;
 
 const routesSchema = z.object({
   ranges: z.array(z.object({ first: z.int(), last: z.int() })),
@@ -63,13 +65,20 @@ export class RebalancerService {
   readonly #options: RebalancerServiceOptions;
   readonly #wakeUp: WakeUp;
   #work: RebalancerWork | undefined;
+  #hasNewLeaders = false;
 
   constructor(options: RebalancerServiceOptions) {
     this.#options = options;
     this.#wakeUp = new WakeUp(options.clock);
   }
 
-  /** The config, or who leads, may have changed. */
+  /** Who leads may have changed. */
+  leadersChanged(): void {
+    this.#hasNewLeaders = true;
+    this.wake();
+  }
+
+  /** The config may have changed. */
   wake(): void {
     this.#wakeUp.wake();
   }
@@ -78,6 +87,9 @@ export class RebalancerService {
     while (!signal.aborted) {
       const delayMs = await this.#round();
       await this.#wakeUp.sleep(delayMs, signal);
+      if (!this.#hasNewLeaders) continue;
+      await this.#options.clock.sleep(NEW_LEADERS_MS, signal).catch(() => undefined);
+      this.#hasNewLeaders = false;
     }
   }
 

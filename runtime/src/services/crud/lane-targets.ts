@@ -82,9 +82,12 @@ export class LaneTargets {
     return target?.isUsable === true ? target : undefined;
   }
 
-  /** Leaders may have changed. */
-  forget(): void {
-    this.#targets.clear();
+  /** Forgets those that lead no more. */
+  leadersChanged(): void {
+    for (const [uuid, { leader }] of this.#targets) {
+      const now = this.#options.gateOf(uuid).leader;
+      if (now?.uuid !== leader.uuid || now.term !== leader.term) this.#targets.delete(uuid);
+    }
   }
 
   /** Asks the storage how it calls the space. */

@@ -14,6 +14,9 @@ export interface InstancePeersOptions {
   readonly topology: () => Topology;
 }
 
+/** An instance that has just cut its link is dead, as a rule: one refused connection for each call is enough to learn it. */
+const JUST_CUT_MS = 2000;
+
 export class InstancePeers implements Peers {
   readonly #options: InstancePeersOptions;
   readonly #overLinks: Peers;
@@ -30,7 +33,7 @@ export class InstancePeers implements Peers {
     const { links, http } = this.#options;
     const uri = this.#uriOf(address);
     // Asking for it opens it.
-    return uri !== undefined && links.to(uri).isReady
+    return uri !== undefined && (links.to(uri).isReady || links.sinceCutMs(uri) < JUST_CUT_MS)
       ? this.#overLinks.call(uri, method, body, options)
       : http.call(address, method, body, options);
   }

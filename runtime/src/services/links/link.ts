@@ -50,6 +50,8 @@ export interface LinkOptions {
   readonly limits: LinkLimits;
   /** Nothing more is to be asked over it. `isSilent`: the peer does not answer what it was asked. */
   readonly onRetired: (isSilent: boolean) => void;
+  /** It was open, and has been ended by the other side. Told before those who wait for replies. */
+  readonly onCut?: () => void;
   readonly onClosed: () => void;
 }
 
@@ -172,6 +174,7 @@ export class Link implements ByteSession {
   }
 
   closed(why = 'the connection was closed'): void {
+    if (this.#state === 'open') this.#options.onCut?.();
     this.#close(why);
   }
 

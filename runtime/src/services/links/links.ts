@@ -18,6 +18,7 @@ export class Links {
   readonly #links = new Map<string, Link>();
   /** Those that are only waited for, too. */
   readonly #open = new Set<Link>();
+  readonly #cutMs = new Map<string, number>();
 
   constructor(options: LinksOptions) {
     this.#options = options;
@@ -27,6 +28,13 @@ export class Links {
   /** To the instance whose `uri` this is. To be asked for each request: a link may have retired since the last. */
   to(address: string): Link {
     return this.#links.get(address) ?? this.#dial(address);
+  }
+
+  /** Since the other side has last ended a link that was open; Infinity if it never has. */
+  sinceCutMs(address: string): number {
+    return (
+      this.#options.clock.monotonicMs() - (this.#cutMs.get(address) ?? Number.NEGATIVE_INFINITY)
+    );
   }
 
   close(): void {
@@ -41,6 +49,7 @@ export class Links {
       onRetired: () => {
         if (this.#links.get(address) === link) this.#links.delete(address);
       },
+      onCut: () => this.#cutMs.set(address, clock.monotonicMs()),
       onClosed: () => this.#open.delete(link),
     });
     this.#links.set(address, link);
