@@ -23,10 +23,10 @@ import type { ServedStorage } from './cluster-bugs.ts';
 
 /** The wall clock stands still with the monotonic one, so that a suspension is not seen. */
 export function suspensionUnseen(clock: Clock): Clock {
-  const offsetMs = clock.wallTime().getTime() - clock.monotonicMs();
+  const offsetMs = clock.wallMs() - clock.monotonicMs();
   return {
     monotonicMs: () => clock.monotonicMs(),
-    wallTime: () => new Date(clock.monotonicMs() + offsetMs),
+    wallMs: () => Math.trunc(clock.monotonicMs() + offsetMs),
     sleep: (delayMs, signal) => clock.sleep(delayMs, signal),
   };
 }

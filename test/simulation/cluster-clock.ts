@@ -20,8 +20,8 @@ export class MachineClock implements Clock {
     return this.#startMs + this.#world.monotonicMs() * this.#rate - this.#suspendedMs;
   }
 
-  wallTime(): Date {
-    return new Date(1_700_000_000_000 + this.#world.monotonicMs() * this.#rate);
+  wallMs(): number {
+    return Math.trunc(1_700_000_000_000 + this.#world.monotonicMs() * this.#rate);
   }
 
   sleep(delayMs: number, signal?: AbortSignal): Promise<void> {

@@ -53,7 +53,7 @@ export class Gate {
 export function gatedClock(clock: Clock, gate: Gate): Clock {
   return {
     monotonicMs: () => clock.monotonicMs(),
-    wallTime: () => clock.wallTime(),
+    wallMs: () => clock.wallMs(),
     async sleep(delayMs, signal) {
       await clock.sleep(delayMs, signal);
       if (!gate.isOpen) await gate.pass();

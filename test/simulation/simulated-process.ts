@@ -35,7 +35,7 @@ export class SimulatedProcess {
   clock(clock: Clock): Clock {
     return {
       monotonicMs: () => clock.monotonicMs(),
-      wallTime: () => clock.wallTime(),
+      wallMs: () => clock.wallMs(),
       sleep: (delayMs, signal) => this.#pass(() => clock.sleep(delayMs, signal)),
     };
   }

@@ -118,7 +118,7 @@ export class KubeEventRecorder implements EventRecorder {
       apiVersion: 'events.k8s.io/v1',
       kind: 'Event',
       metadata: { name, namespace: namespaceOf(regarding) },
-      eventTime: microTime(clock.wallTime()),
+      eventTime: microTime(new Date(clock.wallMs())),
       reportingController: CONTROLLER,
       reportingInstance: instance,
       regarding,
@@ -132,7 +132,7 @@ export class KubeEventRecorder implements EventRecorder {
 
   async #count(series: Series, name: string): Promise<void> {
     const { kube, clock } = this.#options;
-    const lastObservedTime = microTime(clock.wallTime());
+    const lastObservedTime = microTime(new Date(clock.wallMs()));
     await kube.patch(
       RESOURCES.events,
       { namespace: namespaceOf(series.event.regarding), name },

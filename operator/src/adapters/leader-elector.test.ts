@@ -253,8 +253,8 @@ class FreezableClock implements Clock {
     return this.#clock.monotonicMs() + this.skippedMs;
   }
 
-  wallTime(): Date {
-    return this.#clock.wallTime();
+  wallMs(): number {
+    return this.#clock.wallMs();
   }
 
   sleep(delayMs: number, signal?: AbortSignal): Promise<void> {

@@ -163,7 +163,7 @@ export class LeaderElector {
 
   #buildLease(found: Lease | undefined): Lease {
     const { lease, identity, clock } = this.#options;
-    const now = microTime(clock.wallTime());
+    const now = microTime(new Date(clock.wallMs()));
     const isRenewal = found?.spec.holderIdentity === identity;
     const transitions = found?.spec.leaseTransitions ?? 0;
     return {

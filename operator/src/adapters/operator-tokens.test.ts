@@ -23,7 +23,7 @@ function read(token: string): { readonly claims: unknown; readonly isSigned: boo
 describe('OperatorTokens', () => {
   it('signs a token of a minute for one cluster', () => {
     const clock = new SimulatedClock();
-    const issuedAt = Math.floor(clock.wallTime().getTime() / 1000);
+    const issuedAt = Math.floor(clock.wallMs() / 1000);
     const token = new OperatorTokens(keys.privateKey, clock).tokenFor('cluster-a');
     assert.deepEqual(read(token), {
       claims: {

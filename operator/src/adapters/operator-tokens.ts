@@ -41,7 +41,7 @@ export class OperatorTokens {
   }
 
   #sign(audience: string): string {
-    const issuedAt = Math.floor(this.#clock.wallTime().getTime() / 1000);
+    const issuedAt = Math.floor(this.#clock.wallMs() / 1000);
     const header = encode({ alg: 'EdDSA', typ: 'JWT' });
     const claims = encode({
       iss: 'tonearm-operator',

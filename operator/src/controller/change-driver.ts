@@ -153,7 +153,7 @@ export class ChangeDriver {
       patch: patchBetween(active?.sections ?? {}, action.sections),
       author: COORDINATOR,
       message: action.message,
-      time: this.#options.clock.wallTime().toISOString(),
+      time: new Date(this.#options.clock.wallMs()).toISOString(),
       missing: action.missing,
       coordinator: COORDINATOR,
       attempt: String(attempt),

@@ -103,7 +103,7 @@ export class ClusterController {
   async #reportMissing(key: string): Promise<void> {
     const { caches, applier, clock } = this.#options;
     for (const replicaSet of caches.replicaSets.byIndex(BY_CLUSTER, key)) {
-      const status = reportMissingCluster(replicaSet, clock.wallTime().getTime());
+      const status = reportMissingCluster(replicaSet, clock.wallMs());
       if (status !== undefined) await applier.tellReplicaSet(replicaSet, status);
     }
   }

@@ -80,7 +80,7 @@ export class ClusterObserver {
     const view = await this.#instances.observe(pods, clusterUuid);
     const nodes = view.instances.map(({ node }) => node);
     return {
-      nowMs: clock.wallTime().getTime(),
+      nowMs: clock.wallMs(),
       operator,
       cluster,
       ...objects,

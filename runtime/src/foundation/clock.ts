@@ -2,8 +2,8 @@
 export interface Clock {
   /** Milliseconds from an arbitrary start; never goes back. Every timeout is measured on it. */
   monotonicMs(): number;
-  /** For people to read, in logs and status. Never compare it with anything. */
-  wallTime(): Date;
+  /** Since 1970; it may jump. For people to read, and to notice that the machine was suspended: never for a timeout. */
+  wallMs(): number;
   /**
    * Resolves after `delayMs`; rejects with the signal's reason if that aborts first. 0 waits for no time: all that is
    * due by now gets its turn before.
@@ -11,9 +11,12 @@ export interface Clock {
   sleep(delayMs: number, signal?: AbortSignal): Promise<void>;
 }
 
+/** The global one is a getter, and the time is asked for with each request. */
+const { performance } = globalThis;
+
 export const systemClock: Clock = {
   monotonicMs: () => performance.now(),
-  wallTime: () => new Date(),
+  wallMs: () => Date.now(),
   // Not `node:timers/promises`: most sleeps are ended early, and it makes an error with a stack for each of those.
   sleep: (delayMs, signal) =>
     new Promise((resolve, reject) => {

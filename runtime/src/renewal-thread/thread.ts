@@ -11,7 +11,7 @@ const { target, provider, memory, port, clockStartMs } = workerData as ThreadDat
 const shared = new ThreadMemory(memory);
 const clock: Clock = {
   monotonicMs: () => clockStartMs + Number(process.hrtime.bigint()) / 1e6,
-  wallTime: () => new Date(),
+  wallMs: () => Date.now(),
   sleep: (delayMs, signal) => systemClock.sleep(delayMs, signal),
 };
 

@@ -229,7 +229,7 @@ export class ConfigService {
     const plan = (missing: readonly string[]): PlannedChange =>
       planChange({
         ...{ ...options, missing, patch, clusterUuid, active: before },
-        time: clock.wallTime().toISOString(),
+        time: new Date(clock.wallMs()).toISOString(),
         coordinator: uuid,
         self: uuid,
         attempt: random.uuid(),

@@ -12,7 +12,7 @@ const key = providerKeys.leader(REPLICA_SET);
 
 const clock: Clock = {
   monotonicMs: () => 0,
-  wallTime: () => new Date(0),
+  wallMs: () => 0,
   sleep: () => Promise.resolve(),
 };
 

@@ -95,7 +95,7 @@ export class LeaseRecord {
 
   now(): Moment {
     const { clock } = this.#options;
-    return { monotonicMs: clock.monotonicMs(), wallMs: clock.wallTime().getTime() };
+    return { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() };
   }
 
   async #readBack(slot: HoldSlot, term: number, signal: AbortSignal): Promise<void> {

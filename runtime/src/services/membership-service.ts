@@ -62,7 +62,7 @@ export class MembershipService implements Membership {
       incarnation: firstIncarnation(incarnation),
       cluster: clusterUuid,
       nowMs: clock.monotonicMs(),
-      wallMs: clock.wallTime().getTime(),
+      wallMs: clock.wallMs(),
     });
     datagrams.onDatagram((bytes, from) => {
       this.#step({ kind: 'datagram', bytes, from });
@@ -148,7 +148,7 @@ export class MembershipService implements Membership {
     const plannedMs = nextTickMs(this.#state);
     const step = stepGossip(this.#state, input, {
       nowMs: clock.monotonicMs(),
-      wallMs: clock.wallTime().getTime(),
+      wallMs: clock.wallMs(),
       chance: () => random.fraction(),
     });
     const before = this.#state;

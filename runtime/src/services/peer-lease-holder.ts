@@ -263,6 +263,6 @@ export class PeerLeaseHolder {
 
   #now(): Moment {
     const { clock } = this.#options;
-    return { monotonicMs: clock.monotonicMs(), wallMs: clock.wallTime().getTime() };
+    return { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() };
   }
 }

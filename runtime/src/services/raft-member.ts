@@ -56,7 +56,7 @@ export class RaftMember {
 
   now(): Moment {
     const { clock } = this.#options;
-    return { monotonicMs: clock.monotonicMs(), wallMs: clock.wallTime().getTime() };
+    return { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs() };
   }
 
   vote(request: VoteRequest): Promise<VoteAnswer> {

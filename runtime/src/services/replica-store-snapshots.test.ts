@@ -64,7 +64,7 @@ class Fixture {
       // Each pause between two slices is one in which others write.
       clock: {
         monotonicMs: () => 0,
-        wallTime: () => new Date(0),
+        wallMs: () => 0,
         sleep: whileReading,
       },
       acknowledged: () => store.end.sequence,

@@ -99,7 +99,7 @@ export class StorageRowAccess implements RowAccess {
     if (untilMs === Number.POSITIVE_INFINITY) return true;
     const { clock } = this.#options;
     if (clock.monotonicMs() >= untilMs) return false;
-    const wallMs = clock.wallTime().getTime();
+    const wallMs = clock.wallMs();
     return wallMs >= this.#wallFromMs && wallMs < this.#wallUntilMs;
   }
 
@@ -111,7 +111,7 @@ export class StorageRowAccess implements RowAccess {
     this.#leader = leader;
     this.#untilMs = current.deadlineMs;
     const { clock } = this.#options;
-    this.#wallFromMs = clock.wallTime().getTime();
+    this.#wallFromMs = clock.wallMs();
     this.#wallUntilMs = this.#wallFromMs + current.deadlineMs - clock.monotonicMs();
   }
 }

@@ -32,8 +32,8 @@ export class SimulatedClock implements Clock {
     return this.#nowMs;
   }
 
-  wallTime(): Date {
-    return new Date(1_700_000_000_000 + this.#nowMs);
+  wallMs(): number {
+    return Math.trunc(1_700_000_000_000 + this.#nowMs);
   }
 
   sleep(delayMs: number, signal?: AbortSignal): Promise<void> {

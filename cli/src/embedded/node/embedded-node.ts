@@ -102,7 +102,7 @@ export class EmbeddedNode {
   /** Pods of an earlier run start again, with their data and, where free, their ports. */
   static start(options: EmbeddedNodeOptions): EmbeddedNode {
     mkdirSync(options.directory, { recursive: true, mode: 0o700 });
-    const now = options.clock.wallTime().toISOString();
+    const now = new Date(options.clock.wallMs()).toISOString();
     registerNode(options.api, {
       now: now.replace(/\.\d+Z$/, 'Z'),
       version: VERSION.gitVersion,

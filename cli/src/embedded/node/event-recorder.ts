@@ -31,10 +31,7 @@ export class EventRecorder {
   }
 
   record(object: NodeObject, event: NodeEvent): void {
-    const now = this.#clock
-      .wallTime()
-      .toISOString()
-      .replace(/\.\d+Z$/, 'Z');
+    const now = new Date(this.#clock.wallMs()).toISOString().replace(/\.\d+Z$/, 'Z');
     const { namespace, name, uid } = object.metadata;
     const key = createHash('sha256').update([uid, event.reason, event.message].join('\n'));
     const eventName = { namespace, name: `${name}.${key.digest('hex').slice(0, 16)}` };
@@ -69,7 +66,7 @@ export class EventRecorder {
 
   /** Only with a new event: an idle cluster writes nothing. */
   #removeOld(): void {
-    const nowMs = this.#clock.wallTime().getTime();
+    const nowMs = this.#clock.wallMs();
     for (const event of this.#api.list(EVENTS) as readonly StoredEvent[]) {
       if (event.source?.component !== this.#component) continue;
       const last = event.lastTimestamp ?? event.metadata.creationTimestamp;

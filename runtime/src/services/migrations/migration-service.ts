@@ -156,7 +156,7 @@ export class MigrationService {
     const { name } = migration;
     const logger = this.#options.logger.child({ migration: name });
     const options = { ...this.#options, name, signal, logger };
-    const now = (): string => clock.wallTime().toISOString();
+    const now = (): string => new Date(clock.wallMs()).toISOString();
     try {
       const began = this.#viewOf(name).began ?? now();
       await this.#record(options, { state: 'running', began, ended: null });

@@ -334,10 +334,7 @@ export class PodWorker {
   }
 
   #now(): string {
-    return this.#parts.clock
-      .wallTime()
-      .toISOString()
-      .replace(/\.\d+Z$/, 'Z');
+    return new Date(this.#parts.clock.wallMs()).toISOString().replace(/\.\d+Z$/, 'Z');
   }
 }
 
