@@ -18,10 +18,10 @@ import { constants } from 'node:os';
 import type { StateProviderConfig } from '../contract/cluster-config.ts';
 import { providerKeys } from '../contract/provider-keys.ts';
 import { systemClock } from '../foundation/clock.ts';
-import { heapArguments } from './heap-arguments.ts';
 import { type Held, readHeld } from './held.ts';
 import { openRecords } from './open-records.ts';
 import { releaseHeld } from './release.ts';
+import { v8Arguments } from './v8-arguments.ts';
 
 /**
  * Until the records no longer name the dead process: while the state provider is away its replica set waits for that.
@@ -39,7 +39,7 @@ const FORWARDED = ['SIGTERM', 'SIGINT', 'SIGHUP'] as const;
 /** Runs the application's entry file with its arguments. Resolves to the exit code that this process should have. */
 export async function launch(command: readonly string[]): Promise<number> {
   const { execArgv, execPath, env } = process;
-  const nodeArguments = [...execArgv, ...heapArguments(execArgv, env['NODE_OPTIONS'])];
+  const nodeArguments = [...execArgv, ...v8Arguments(execArgv, env['NODE_OPTIONS'])];
   const child = spawn(execPath, [...nodeArguments, ...command], {
     stdio: ['inherit', 'inherit', 'inherit', 'ipc'],
     env: { UV_THREADPOOL_SIZE: THREADS, ...env, TONEARM_LAUNCHER: '1' },
