@@ -150,6 +150,8 @@ export class RebalancerService {
     const next = done.decision === work.decision ? done : { ...done, configVersion };
     this.#log(work, next, group);
     this.#work = next;
+    // Who begins to be waited for is mostly just applying the config that has brought this round.
+    if (next.decision?.state === 'waiting' && work.decision?.state !== 'waiting') return BUSY_MS;
     return pauseUntilNext(next, isResting);
   }
 

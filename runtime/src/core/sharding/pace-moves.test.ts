@@ -11,7 +11,7 @@ describe('the pace of moves', () => {
   ])[] = [
     ['begins small', undefined, 30_000, 4],
     ['grows while there are few rows', { buckets: 4, chunks: 1 }, 30_000, 8],
-    ['never takes more than a hundredth of what is here', { buckets: 12, chunks: 0 }, 1500, 15],
+    ['never takes more than a small share of what is here', { buckets: 12, chunks: 0 }, 1500, 6],
     ['shrinks when there are many', { buckets: 8, chunks: 48 }, 30_000, 4],
     ['moves a large one alone', { buckets: 1, chunks: 500 }, 30_000, 1],
     ['moves one of the last few', { buckets: 1, chunks: 1 }, 3, 1],
@@ -23,11 +23,11 @@ describe('the pace of moves', () => {
   it('leaves more time to a busy loop, and none to one that is idle', () => {
     const pauses: number[] = [];
     let pause = 0;
-    for (const lateMs of [0, 0.4, 3, 10, 10, 30, 0, 0, 0, 0, 0, 0]) {
+    for (const lateMs of [0, 0.3, 3, 10, 10, 30, 0, 0, 0, 0, 0, 0]) {
       pause = nextPause(pause, lateMs);
       pauses.push(pause);
     }
-    assert.deepEqual(pauses, [0, 0, 6, 20, 20, 40, 20, 10, 5, 2.5, 1.25, 0]);
+    assert.deepEqual(pauses, [0, 0, 9, 30, 30, 40, 20, 10, 5, 2.5, 1.25, 0]);
   });
 });
 

@@ -5,9 +5,9 @@
  * instance looks how late its event loop is, and leaves the time to those who wait for it.
  */
 
-/** Of all buckets here: what is less than a hundredth is not seen in the 99th percentile. */
-const SHARE_AT_ONCE = 0.01;
-/** Of rows, each of which is about a millisecond of work for the destination. */
+/** Of all buckets here: well below a hundredth, so that it leaves room in the 99th percentile. */
+const SHARE_AT_ONCE = 0.004;
+/** Of rows, each of which is about half a millisecond of work for the destination. */
 const CHUNKS_AT_ONCE = 24;
 const FIRST_BUCKETS = 4;
 
@@ -32,10 +32,10 @@ const PAUSE_MS_MAX = 40;
 
 /**
  * How long to leave the loop to others after the next step, when it was `lateMs` late after this one, be it for this step
- * or for what others do: at most a third of the time is taken.
+ * or for what others do: at most a quarter of the time is taken.
  */
 export function nextPause(pauseMs: number, lateMs: number): number {
-  const nextMs = Math.min(PAUSE_MS_MAX, Math.max(2 * lateMs, pauseMs / 2));
+  const nextMs = Math.min(PAUSE_MS_MAX, Math.max(3 * lateMs, pauseMs / 2));
   return nextMs < 1 ? 0 : nextMs;
 }
 

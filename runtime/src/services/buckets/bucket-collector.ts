@@ -11,8 +11,8 @@ export interface BucketCollectorOptions {
   readonly references: BucketReferences;
 }
 
-/** About a millisecond. */
-const ROWS_AT_ONCE = 100;
+/** About half a millisecond. */
+const ROWS_AT_ONCE = 40;
 /** Their own rows change too. */
 const BUCKETS_AT_ONCE = 100;
 

@@ -21,8 +21,8 @@ export interface BucketTransferOptions {
   readonly callLeader: CallLeader;
 }
 
-/** A destination applies as much in about a millisecond. */
-const CHUNK: ChunkLimits = { bytes: 16 * 1024, rows: 100 };
+/** A destination applies as much in about half a millisecond. */
+const CHUNK: ChunkLimits = { bytes: 16 * 1024, rows: 40 };
 /** So that neither side waits for the network. */
 const CHUNKS_UNDER_WAY = 4;
 

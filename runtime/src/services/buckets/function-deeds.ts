@@ -8,6 +8,35 @@ import { ClusterError } from '../../core/errors.ts';
 import type { RoleContext } from '../../role/role-context.ts';
 import { atomic, createSpace, openSpace, type SpaceStorage } from '../space-access.ts';
 
+const ACT = Symbol('act');
+
+type Reaching = 'rpc' | 'vshard' | 'crud' | 'schema';
+
+interface Acting {
+  /** Counts a deed, and gives the context to do it with. */
+  readonly [ACT]: () => RoleContext;
+}
+
+/**
+ * Parts of a context that reach other instances. All calls share these getters: V8 makes getters among its old objects,
+ * where those of one call would keep all of that call until the whole heap is collected.
+ */
+const REACHING: Record<Reaching, PropertyDescriptor> = {
+  rpc: counted('rpc'),
+  vshard: counted('vshard'),
+  crud: counted('crud'),
+  schema: counted('schema'),
+};
+
+function counted(part: Reaching): PropertyDescriptor {
+  return {
+    enumerable: true,
+    get(this: Acting) {
+      return this[ACT]()[part];
+    },
+  };
+}
+
 export class FunctionDeeds {
   /** Of this function alone. */
   readonly context: RoleContext;
@@ -25,33 +54,28 @@ export class FunctionDeeds {
   }
 
   #watch(context: RoleContext, own: SpaceStorage): RoleContext {
-    const act = <Part>(part: Part): Part => {
+    const act = (): RoleContext => {
       this.#count += 1;
-      return part;
+      return context;
     };
-    return {
-      ...context,
+    const { instance, logger, signal, http } = context;
+    const watched: Omit<RoleContext, Reaching> & Acting = {
+      instance,
+      logger,
+      signal,
+      http,
+      [ACT]: act,
       space: (name) => openSpace(own, name),
       atomic: (work, options) => atomic(own, work, options),
       createSpace: (definition) => createSpace(own, definition),
-      once: (key, fn) => act(context).once(key, fn),
+      once: (key, fn) => act().once(key, fn),
       config: {
         get: (section) => context.config.get(section),
-        patch: (sections, message) => act(context).config.patch(sections, message),
-      },
-      get rpc() {
-        return act(context.rpc);
-      },
-      get vshard() {
-        return act(context.vshard);
-      },
-      get crud() {
-        return act(context.crud);
-      },
-      get schema() {
-        return act(context.schema);
+        patch: (sections, message) => act().config.patch(sections, message),
       },
     };
+    return Object.defineProperties(watched, REACHING) as typeof watched &
+      Pick<RoleContext, Reaching>;
   }
 
   #watchRows(storage: SpaceStorage): SpaceStorage {
