@@ -22,7 +22,8 @@ export const api = defineRole({
         const employee = parse(employeeSchema, request.body, 'body');
         checkSalary(context, employee.salary);
         await staff.insert(employee, { timeoutMs, fields: [] });
-        return reply.code(201).send(employee);
+        reply.statusCode = 201;
+        return employee;
       });
 
       app.get<{ Params: { employee_id: string } }>('/employee/:employee_id', async (request) => {

@@ -92,9 +92,12 @@ async function registerRoles(app: FastifyInstance, options: HttpAppOptions): Pro
   app.addHook('onRoute', (route) => {
     route.config = Object.assign({}, route.config, { role: registering });
   });
-  app.addHook('onRequest', ({ routeOptions }, _reply, done) => {
-    const { role } = routeOptions.config as { readonly role?: string };
-    if (role === undefined || options.isRunning?.(role) !== false) return done();
+  const isRunning = (role: string): boolean => options.isRunning?.(role) !== false;
+  app.addHook('onRequest', (request, _reply, done) => {
+    // Fastify builds the options of a route anew whenever they are asked for.
+    if (options.application.every(({ role }) => isRunning(role))) return done();
+    const { role } = request.routeOptions.config as { readonly role?: string };
+    if (role === undefined || isRunning(role)) return done();
     const message = `Role "${role}" has stopped here. Nothing was done; ask another instance.`;
     done(new ClusterError('NOT_READY', { message }));
   });

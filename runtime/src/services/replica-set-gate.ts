@@ -9,6 +9,7 @@
 import { z } from 'zod';
 import { ClusterError } from '../core/errors.ts';
 import type { Clock } from '../foundation/clock.ts';
+import { LinkedList } from '../foundation/linked-list.ts';
 import type { Peers } from '../ports/peers.ts';
 import type { KnownLeader } from './leadership-engine.ts';
 import { WakeUp } from './wake-up.ts';
@@ -40,7 +41,7 @@ interface Held {
 export interface Flight {
   readonly leader: KnownLeader;
   readonly sentMs: number;
-  /** Called when another instance leads in a higher term: whoever was asked has no say any more. */
+  /** Called when another instance leads in a higher term: whoever was asked has no say any more. It may have landed. */
   readonly overtaken: (by: KnownLeader) => void;
   readonly mode: 'read' | 'write';
 }
@@ -74,7 +75,7 @@ export class ReplicaSetGate {
   readonly #held = new Set<Held>();
   /** Of its calls that wait. */
   #bytes = 0;
-  readonly #flights = new Set<Flight>();
+  readonly #flights = new LinkedList<Flight>();
   readonly #wakeUp: WakeUp;
   readonly #never = new AbortController().signal;
   #isOpen = true;
@@ -124,17 +125,13 @@ export class ReplicaSetGate {
     this.#moved();
   }
 
-  /**
-   * Resolves when a call may be sent, with what is to be called when it is over; with undefined at the deadline. Rejects
-   * when too many wait. Nothing was sent then.
-   */
-  async pass(deadlineMs: number, sizeOf: () => number): Promise<(() => void) | undefined> {
+  /** May a call be sent now? Else it is to be held. */
+  letsPass(): boolean {
     const { leader } = this;
     const { replicaSetUuid } = this.#options;
     if (leader === undefined) this.#close(`replica set ${replicaSetUuid} has no leader`);
     else if (this.#isSilent()) this.#close(`the leader ${leader.uuid} does not answer`);
-    if (this.#isOpen && this.#held.size === 0) return noop;
-    return this.#hold(deadlineMs, sizeOf());
+    return this.isCalm;
   }
 
   /** This leader takes no calls now; news of one that leads no more changes nothing. */
@@ -149,9 +146,9 @@ export class ReplicaSetGate {
     this.#releasedMax = RELEASED_AT_FIRST;
   }
 
+  /** Gives what is to be called when it was answered, or overtaken. */
   sent(flight: Flight): () => void {
-    this.#flights.add(flight);
-    return () => this.#flights.delete(flight);
+    return this.#flights.add(flight);
   }
 
   /** The leader has answered something. */
@@ -160,7 +157,7 @@ export class ReplicaSetGate {
   }
 
   #isSilent(): boolean {
-    const [oldest] = this.#flights;
+    const oldest = this.#flights.first;
     if (oldest === undefined || !this.#isOpen) return false;
     const sinceMs = Math.max(this.#heardMs, oldest.sentMs);
     return this.#options.clock.monotonicMs() - sinceMs > SILENCE_MS;
@@ -177,8 +174,8 @@ export class ReplicaSetGate {
     this.#wakeUp.wake();
     const { leader } = this;
     if (leader === undefined) return;
-    const overtaken = [...this.#flights].filter((flight) => flight.leader.term < leader.term);
-    for (const flight of overtaken) if (flight.mode === 'read') this.#overtake(flight, leader);
+    const overtaken = this.#flights.toArray().filter((flight) => flight.leader.term < leader.term);
+    for (const flight of overtaken) if (flight.mode === 'read') flight.overtaken(leader);
     if (overtaken.some(({ mode }) => mode === 'write')) void this.#giveUp(overtaken, leader);
   }
 
@@ -187,14 +184,14 @@ export class ReplicaSetGate {
     await clock.sleep(LATE_ANSWER_MS);
     // Another turn of the loop: what came while the timer was late is read before.
     await clock.sleep(1);
-    for (const flight of flights) this.#overtake(flight, leader);
+    for (const flight of flights) flight.overtaken(leader);
   }
 
-  #overtake(flight: Flight, leader: KnownLeader): void {
-    if (this.#flights.delete(flight)) flight.overtaken(leader);
-  }
-
-  async #hold(deadlineMs: number, bytes: number): Promise<(() => void) | undefined> {
+  /**
+   * Resolves when a call may be sent, with what is to be called when it is over; with undefined at the deadline. Rejects
+   * when too many wait. Nothing was sent then.
+   */
+  async hold(deadlineMs: number, bytes: number): Promise<(() => void) | undefined> {
     const { budget, clock } = this.#options;
     if (!this.#hasRoom(bytes)) {
       throw new ClusterError('NO_LEADER', {
@@ -314,8 +311,4 @@ export class ReplicaSetGate {
       return false;
     }
   }
-}
-
-function noop(): void {
-  // A call that did not wait holds nobody up.
 }

@@ -200,7 +200,8 @@ describe('a router without a leader that takes calls', () => {
         const seen = { count: 0 };
         for (let count = 0; count < 200; count++) {
           seen.count++;
-          gate.pass(1000, () => size).catch(() => seen.count--);
+          assert.equal(gate.letsPass(), false);
+          gate.hold(1000, size).catch(() => seen.count--);
         }
         return seen;
       });

@@ -65,6 +65,12 @@ const MOVES_AT_ONCE = 3;
 /** Of questions that no caller has asked. */
 const ASK_TIMEOUT_MS = 2000;
 
+interface Destination {
+  readonly gate: ReplicaSetGate;
+  readonly replicaSetUuid: string;
+  readonly deadlineMs: number;
+}
+
 export class RouterService {
   readonly routes: RouterRoutes;
   readonly whole: WholeCalls;
@@ -116,10 +122,8 @@ export class RouterService {
   }
 
   /** On the leader of the replica set that has the bucket. */
-  async call(call: BucketCall): Promise<unknown> {
-    const { group = DEFAULT_GROUP, bucketId } = call;
-    this.#requireBucket(group, bucketId);
-    return this.#retry(call, () => this.routes.of(group)?.ownerOf(bucketId));
+  call(call: BucketCall): Promise<unknown> {
+    return this.#retry(call, () => this.ownerOf(call.bucketId, call.group));
   }
 
   /** Any instance of the replica set may answer, with rows that may be a moment old. */
@@ -190,11 +194,11 @@ export class RouterService {
     return false;
   }
 
-  async #attempt(
+  #attempt(
     call: BucketCall,
     replicaSetUuid: string | undefined,
     deadlineMs: number,
-  ): Promise<Attempt> {
+  ): Attempt | Promise<Attempt> {
     if (replicaSetUuid === undefined) {
       const reason = `no replica set has said that it has bucket ${call.bucketId}`;
       return { kind: 'moved', to: undefined, reason };
@@ -202,24 +206,25 @@ export class RouterService {
     const gate = this.gateOf(replicaSetUuid);
     if (deadlineMs <= this.#options.clock.monotonicMs())
       return { kind: 'late', reason: gate.reason };
-    const over = await gate.pass(deadlineMs, () => estimateBytes(call.args));
+    const to = { gate, replicaSetUuid, deadlineMs };
+    return gate.letsPass() ? this.#send(call, to) : this.#sendLater(call, to);
+  }
+
+  async #sendLater(call: BucketCall, to: Destination): Promise<Attempt> {
+    const { gate, deadlineMs } = to;
+    const over = await gate.hold(deadlineMs, estimateBytes(call.args));
     if (over === undefined) return { kind: 'late', reason: gate.reason };
     try {
-      return await this.#send(call, { gate, replicaSetUuid, deadlineMs });
+      return await this.#send(call, to);
     } finally {
       over();
     }
   }
 
-  async #send(
+  #send(
     call: BucketCall,
-    to: {
-      readonly gate: ReplicaSetGate;
-      readonly replicaSetUuid: string;
-      readonly deadlineMs: number;
-    },
-  ): Promise<Attempt> {
-    const { gate, replicaSetUuid, deadlineMs } = to;
+    { gate, replicaSetUuid, deadlineMs }: Destination,
+  ): Attempt | Promise<Attempt> {
     const { leader } = gate;
     const address = leader && addressOf(this.#options.topology(), leader.uuid);
     if (leader === undefined || address === undefined) {
@@ -229,19 +234,24 @@ export class RouterService {
     const sentMs = this.#options.clock.monotonicMs();
     const { bucketId, mode, role, fn, args, requestTimeoutMs = call.timeoutMs } = call;
     const { peers, clock } = this.#options;
-    const leftMs = (): number =>
-      Math.max(1, Math.min(requestTimeoutMs, deadlineMs - clock.monotonicMs()));
+    const leftMs = (nowMs: number): number =>
+      Math.max(1, Math.min(requestTimeoutMs, deadlineMs - nowMs));
     const usual = (): Promise<unknown> => {
       const body = { replicaSetUuid, bucketId, mode, role, fn, args };
-      return peers.call(address, 'bucket.call', body, { timeoutMs: leftMs() });
+      return peers.call(address, 'bucket.call', body, { timeoutMs: leftMs(clock.monotonicMs()) });
     };
     return new Promise((resolve) => {
       const landed = gate.sent({
-        ...{ leader, sentMs, mode },
+        leader,
+        sentMs,
+        mode,
         // Whatever it answers now is not waited for.
-        overtaken: (by) => resolve(overtaken(call, leader, by)),
+        overtaken: (by) => {
+          landed();
+          resolve(overtaken(call, leader, by));
+        },
       });
-      const answer = call.shortcut?.(replicaSetUuid, leftMs(), usual) ?? usual();
+      const answer = call.shortcut?.(replicaSetUuid, leftMs(sentMs), usual) ?? usual();
       answer.then(
         (value) => {
           landed();

@@ -39,6 +39,8 @@ const operations: readonly LaneOperation[] = [
   operation('upsert_object', 'UpsertError', UPSERT, { ...ofObject, hasChanges: true }),
 ];
 
+const byName = new Map(operations.map((one) => [one.name.slice('crud.'.length), one]));
+
 function operation(name: string, errorClass: string, type: number, shape: Shape): LaneOperation {
   const out = new MsgpackWriter();
   out.text(`crud.${name}`);
@@ -55,7 +57,7 @@ function operation(name: string, errorClass: string, type: number, shape: Shape)
 
 /** The one that is given values as the storage takes them. */
 export function operationNamed(name: 'get' | Change): LaneOperation {
-  const found = operations.find((one) => one.name === `crud.${name}`);
+  const found = byName.get(name);
   assert(found !== undefined, 'there is an operation for each change');
   return found;
 }

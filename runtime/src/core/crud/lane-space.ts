@@ -6,6 +6,7 @@
 import { ReplyTemplate } from '../iproto/reply-template.ts';
 import { skip } from '../msgpack/skip.ts';
 import type { FieldType } from '../schema/field-types.ts';
+import { bucketOfCrc } from '../sharding/bucket-id.ts';
 import { DEFAULT_SHARDING_FUNCTION } from '../sharding/sharding-functions.ts';
 import { fieldCount, firstField, isNil } from '../storage/memory/raw-values.ts';
 import { bucketFieldOf, type CrudSpace, primaryOf } from './crud-space.ts';
@@ -75,7 +76,7 @@ export class LaneSpace {
       crc = this.#add(crc, bytes, at);
       if (crc === UNKNOWN_PART) return 0;
     }
-    return (crc % bucketCount) + 1;
+    return bucketOfCrc(crc, bucketCount);
   }
 
   /** Of this row, which must have nil in the place of its bucket. */
@@ -94,7 +95,7 @@ export class LaneSpace {
       crc = this.#add(crc, bytes, positions[field] as number);
       if (crc === UNKNOWN_PART) return 0;
     }
-    return (crc % bucketCount) + 1;
+    return bucketOfCrc(crc, bucketCount);
   }
 }
 

@@ -70,9 +70,9 @@ export function placeKey(
   if (key.length !== parts.length) throw notExact(space, key.length);
   const place = parts.findIndex(({ field }) => field === bucketField);
   const bucketId =
-    namedBucket('key', key[place], options) ??
+    namedBucket('key', place === -1 ? undefined : key[place], options) ??
     bucketOfKey(space, shardingKeyIn(space, key), options.bucketCount);
-  return { key: place in key ? withField(key, place, bucketId) : key, bucketId };
+  return { key: place === -1 ? key : withField(key, place, bucketId), bucketId };
 }
 
 function notExact(space: CrudSpace, given: number): ClusterError {

@@ -96,7 +96,7 @@ export function storable(value: unknown, field: string): Value {
     case 'bigint':
       return storableInteger(value, field);
     case 'string':
-      if (!/\p{Surrogate}/u.test(value)) return value;
+      if (value.isWellFormed()) return value;
       throw new ClusterError('TUPLE_INVALID', {
         field,
         message: `Field "${field}" has half of a surrogate pair, which UTF-8 cannot hold.`,

@@ -19,14 +19,19 @@ export function bucketIdStrCrc32(
   key: ShardKeyPart | readonly ShardKeyPart[],
   bucketCount: number,
 ): number {
-  return (strCrc32(partsOf(key)) % bucketCount) + 1;
+  return bucketOfCrc(strCrc32(partsOf(key)), bucketCount);
 }
 
 export function bucketIdMpCrc32(
   key: ShardKeyPart | readonly ShardKeyPart[],
   bucketCount: number,
 ): number {
-  return (mpCrc32(partsOf(key)) % bucketCount) + 1;
+  return bucketOfCrc(mpCrc32(partsOf(key)), bucketCount);
+}
+
+export function bucketOfCrc(crc: number, bucketCount: number): number {
+  // Not `%`, which is many times slower for numbers beyond 31 bits.
+  return crc - Math.floor(crc / bucketCount) * bucketCount + 1;
 }
 
 export function strCrc32(parts: readonly ShardKeyPart[]): number {

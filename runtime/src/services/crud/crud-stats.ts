@@ -89,21 +89,20 @@ export class CrudStats {
     this.#spaces.clear();
   }
 
-  async observe<Result>(
+  observe<Result>(
     operation: MeasuredOperation,
     space: string,
     work: () => Promise<Result>,
     isOk: (result: Result) => boolean = () => true,
   ): Promise<Result> {
+    if (!this.#config.stats) return work();
     const end = this.begin(operation, space);
-    try {
-      const result = await work();
-      end(isOk(result) ? 'ok' : 'error');
-      return result;
-    } catch (error) {
-      end('error');
-      throw error;
-    }
+    const working = work();
+    working.then(
+      (result) => end(isOk(result) ? 'ok' : 'error'),
+      () => end('error'),
+    );
+    return working;
   }
 
   /** The operation ends when what it gives is called. */

@@ -25,7 +25,10 @@ export interface PlaceOptions extends Pick<CrudOptions, 'bucketId' | 'skipsNulla
 export function placeGivenRow(space: CrudSpace, row: GivenRow, options: PlaceOptions): Placed {
   const given = isTuple(row)
     ? row
-    : flatten(space.definition, row, { ...options, bucketField: bucketFieldOf(space) });
+    : flatten(space.definition, row, {
+        skipsNullability: options.skipsNullability,
+        bucketField: bucketFieldOf(space),
+      });
   const { bucketId, tuple } = placeTuple(space, toValues(given, 'tuple'), options);
   return { bucketId, values: tuple };
 }

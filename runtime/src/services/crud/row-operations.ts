@@ -49,7 +49,9 @@ export class RowOperations {
     const make: MakeRequest<RowsResult> = (space) => {
       const { bucketId, values } = placeGivenKey(space, key, this.#placing(options));
       const request: GetRequest = {
-        ...{ space: name, hash: schemaHash(space), key: encode(values) },
+        space: name,
+        hash: schemaHash(space),
+        key: encode(values),
         fields: fieldNumbers(space.definition, options.fields) ?? null,
       };
       const { fields } = request;
@@ -61,8 +63,9 @@ export class RowOperations {
         changes: null,
         fields,
       } as const;
-      const call = { fn: 'get', mode, request, options, shortcut: this.#shortcut(row) };
-      return (timeoutMs) => this.#calls.ofBucket(bucketId, { ...call, timeoutMs });
+      const shortcut = this.#shortcut(row);
+      return (timeoutMs) =>
+        this.#calls.ofBucket(bucketId, { fn: 'get', mode, request, options, shortcut, timeoutMs });
     };
     const { space, result } = await this.#requests.run(name, options, make);
     return rowsOf(space, result.rows, fieldNumbers(space.definition, options.fields));
@@ -115,7 +118,10 @@ export class RowOperations {
     const make: MakeRequest<RowsResult> = (space) => {
       const { bucketId, values } = place(space, this.#placing(options));
       const request: WriteRequest = {
-        ...{ space: name, hash: schemaHash(space), change, values: encode(values) },
+        space: name,
+        hash: schemaHash(space),
+        change,
+        values: encode(values),
         operations: operations === undefined ? null : encode(toValues(operations, 'operations')),
         fields: returnedFields(space, options),
       };
@@ -131,8 +137,15 @@ export class RowOperations {
       // A plain request does not know of fields that decide the bucket beside the primary key.
       const isPlain = changes === null || isFoundByKey(space);
       const shortcut = isPlain ? this.#shortcut(row) : undefined;
-      const call = { fn: 'write', mode: 'write', request, options, shortcut } as const;
-      return (timeoutMs) => this.#calls.ofBucket(bucketId, { ...call, timeoutMs });
+      return (timeoutMs) =>
+        this.#calls.ofBucket(bucketId, {
+          fn: 'write',
+          mode: 'write',
+          request,
+          options,
+          shortcut,
+          timeoutMs,
+        });
     };
     const { space, result } = await this.#requests.run(name, options, make);
     return rowsOf(space, result.rows, fieldNumbers(space.definition, options.fields));
@@ -142,9 +155,8 @@ export class RowOperations {
     return this.#targets && rowShortcut(this.#targets, row);
   }
 
-  #placing(options: CrudOptions): PlaceOptions {
-    const { group = DEFAULT_GROUP } = options;
-    return { ...options, bucketCount: this.#calls.bucketCount(group) };
+  #placing({ group = DEFAULT_GROUP, bucketId, skipsNullability }: CrudOptions): PlaceOptions {
+    return { bucketId, skipsNullability, bucketCount: this.#calls.bucketCount(group) };
   }
 }
 

@@ -119,7 +119,7 @@ export class SelectCursor {
 
   async #fetch(scan: Scan, timeoutMs: number): Promise<StorageAnswer<null>> {
     const { awaited } = scan.merge;
-    const asked = awaited.flatMap((at) => scan.sources[at] ?? []);
+    const asked = awaited.map((at) => scan.sources[at]).filter((source) => source !== undefined);
     const answers = await Promise.all(asked.map((source) => this.#ask(scan, source, timeoutMs)));
     const results: SelectResult[] = [];
     for (const { answer } of answers) {
@@ -167,7 +167,7 @@ export class SelectCursor {
     return { space, plan, sources, merge: new RowMerge(rowOrderOf(plan), sources.length) };
   }
 
-  async #ask(
+  #ask(
     { space, plan }: Scan,
     { replicaSet, after, seen }: Source,
     timeoutMs: number,
@@ -177,7 +177,9 @@ export class SelectCursor {
     const left = plan.limit === undefined ? this.#batchRows : plan.limit - this.#told;
     const terms = { mode: options.mode ?? 'read', timeoutMs, options };
     const request: SelectRequest = {
-      ...{ ...scan, after, fields: plan.fields ?? null },
+      ...scan,
+      after,
+      fields: plan.fields ?? null,
       seenMax: scan.seenMax && scan.seenMax - seen,
       rowsMax: Math.max(1, Math.min(this.#batchRows, left)),
       // The rest comes with the next request: also a second follower, which has less time, is to answer.
@@ -185,7 +187,9 @@ export class SelectCursor {
     };
     const call = { fn: 'select', request, ...terms };
     if (replicaSet !== null) return calls.ofReplicaSet(replicaSet, call);
-    return { answer: await calls.ofBucket(plan.bucketId ?? 0, call), cover: null };
+    return calls
+      .ofBucket<SelectResult>(plan.bucketId ?? 0, call)
+      .then((answer) => ({ answer, cover: null }));
   }
 
   /** Were the rows made of each bucket once, and of the same ones as before? */

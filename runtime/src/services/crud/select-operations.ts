@@ -95,7 +95,7 @@ export class SelectOperations {
   #open(name: string, conditions: readonly Condition[], options: CrudOptions): SelectCursor {
     const { requests, calls, stats } = this.#options;
     const query = { ...options, conditions };
-    return new SelectCursor({ ...{ name, query, options }, requests, calls, stats });
+    return new SelectCursor({ name, query, options, requests, calls, stats });
   }
 }
 

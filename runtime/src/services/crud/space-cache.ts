@@ -49,12 +49,16 @@ export class SpaceCache {
     this.#clock = clock;
   }
 
-  async open(group: string, name: string, timeoutMs: number): Promise<CrudSpace> {
+  /** What `open` gives, where nobody has to be asked first. */
+  openKnown(group: string, name: string, timeoutMs: number): CrudSpace | undefined {
     const known = this.#known.get(group)?.get(name);
-    if (known !== undefined) {
-      this.#refresh(group, name, timeoutMs);
-      return known;
-    }
+    if (known !== undefined) this.#refresh(group, name, timeoutMs);
+    return known;
+  }
+
+  async open(group: string, name: string, timeoutMs: number): Promise<CrudSpace> {
+    const known = this.openKnown(group, name, timeoutMs);
+    if (known !== undefined) return known;
     await this.load(group, timeoutMs, name);
     const found = this.#known.get(group)?.get(name);
     if (found !== undefined) return found;

@@ -37,39 +37,36 @@ export class SpaceRequests {
   }
 
   /** `make` is called anew for each attempt, with the space as it is known then. */
-  async run<Result>(
+  run<Result>(
     name: string,
     options: CrudOptions,
     make: MakeRequest<Result>,
   ): Promise<SpaceOutcome<Result>> {
     const { group = DEFAULT_GROUP } = options;
     return this.repeat(options, async (timeoutMs) => {
-      const { space, send } = await this.#make(group, name, { make, timeoutMs });
+      const spaces = this.#spaces;
+      let space =
+        spaces.openKnown(group, name, timeoutMs) ?? (await spaces.open(group, name, timeoutMs));
+      let send: SendRequest<Result>;
+      try {
+        send = make(space);
+      } catch {
+        space = await spaces.latest(group, name, timeoutMs);
+        send = make(space);
+      }
       try {
         const answer = await send(timeoutMs);
-        if (answer.kind === 'stale') this.#spaces.learn(group, name, answer.space);
-        return answer.kind === 'done' ? { kind: 'done', result: { space, ...answer } } : answer;
+        if (answer.kind === 'stale') spaces.learn(group, name, answer.space);
+        return answer.kind === 'done'
+          ? { kind: 'done', result: { space, result: answer.result } }
+          : answer;
       } catch (error) {
         const isLongScan = error instanceof ClusterError && error.field === 'fullscan';
-        const latest = isLongScan ? await this.#spaces.latest(group, name, timeoutMs) : space;
+        const latest = isLongScan ? await spaces.latest(group, name, timeoutMs) : space;
         if (latest === space) throw error;
         return { kind: 'stale', space: latest };
       }
     });
-  }
-
-  async #make<Result>(
-    group: string,
-    name: string,
-    { make, timeoutMs }: { readonly make: MakeRequest<Result>; readonly timeoutMs: number },
-  ): Promise<{ readonly space: CrudSpace; readonly send: SendRequest<Result> }> {
-    const known = await this.#spaces.open(group, name, timeoutMs);
-    try {
-      return { space: known, send: make(known) };
-    } catch {
-      const space = await this.#spaces.latest(group, name, timeoutMs);
-      return { space, send: make(space) };
-    }
   }
 
   async repeat<Result>(

@@ -4,7 +4,7 @@ import type { CrudOptions } from '../../core/crud/call-options.ts';
 import type { Refused, StorageAnswer } from '../../core/crud/storage-messages.ts';
 import type { ReplicaChoice } from '../../core/routing/order-replicas.ts';
 import { type BucketCover, coversAll } from '../../core/sharding/bucket-cover.ts';
-import { requireBuckets, type Shortcut } from '../bucket-call.ts';
+import { type BucketCall, requireBuckets, type Shortcut } from '../bucket-call.ts';
 import type { RouterService } from '../router-service.ts';
 
 export { DEFAULT_GROUP } from '../bucket-call.ts';
@@ -54,18 +54,16 @@ export class StorageCalls {
     this.#router.routes.moved(group, bucketId, to);
   }
 
-  async ofBucket<Result>(bucketId: number, call: StorageCall): Promise<StorageAnswer<Result>> {
-    const { group } = call.options;
-    const request = { group, bucketId, ...toRoleCall(call), shortcut: call.shortcut };
+  ofBucket<Result>(bucketId: number, call: StorageCall): Promise<StorageAnswer<Result>> {
+    const request = toRoleCall(call, bucketId);
     const choice = replicasFor(call);
-    const answer = await (choice === undefined
-      ? this.#router.call(request)
-      : this.#router.readReplica(request, choice));
-    return answer as StorageAnswer<Result>;
+    const answer =
+      choice === undefined ? this.#router.call(request) : this.#router.readReplica(request, choice);
+    return answer as Promise<StorageAnswer<Result>>;
   }
 
   async ofReplicaSet<Result>(uuid: string, call: StorageCall): Promise<CoveredAnswer<Result>> {
-    const request = toRoleCall(call);
+    const request = toRoleCall(call, 0);
     const choice = replicasFor(call);
     const { value, cover } = await (choice === undefined
       ? this.#router.callWhole(uuid, request)
@@ -144,9 +142,22 @@ export function patienceFor(terms: CallTerms): number {
   return share * Math.min(timeoutMs, requestTimeoutMs);
 }
 
-function toRoleCall({ fn, request, mode, timeoutMs, options }: StorageCall) {
+function toRoleCall(
+  { fn, request, mode, timeoutMs, options, shortcut }: StorageCall,
+  bucketId: number,
+): BucketCall {
   const requestTimeoutMs = mode === 'read' ? options.requestTimeoutMs : undefined;
-  return { role: CRUD_STORAGE, fn, mode, args: [request], timeoutMs, requestTimeoutMs };
+  return {
+    group: options.group,
+    bucketId,
+    role: CRUD_STORAGE,
+    fn,
+    mode,
+    args: [request],
+    timeoutMs,
+    requestTimeoutMs,
+    shortcut,
+  };
 }
 
 /** Undefined: only the leader may answer. */

@@ -1,0 +1,25 @@
+import assert from 'node:assert/strict';
+import { it } from 'node:test';
+import fc from 'fast-check';
+import { LinkedList } from './linked-list.ts';
+
+it('a linked list holds what a set does, whatever is removed and however often', () => {
+  fc.assert(
+    fc.property(fc.array(fc.option(fc.nat(6), { freq: 2 }), { size: 'medium' }), (steps) => {
+      const list = new LinkedList<number>();
+      const model = new Set<number>();
+      const removals: (() => void)[] = [];
+      for (const removed of steps) {
+        if (removed === null) {
+          model.add(removals.length);
+          removals.push(list.add(removals.length));
+        } else {
+          model.delete(removed);
+          removals[removed]?.();
+        }
+        assert.deepEqual(list.toArray(), [...model]);
+        assert.equal(list.first, [...model][0]);
+      }
+    }),
+  );
+});
