@@ -8,14 +8,13 @@ it('a linked list holds what a set does, whatever is removed and however often',
     fc.property(fc.array(fc.option(fc.nat(6), { freq: 2 }), { size: 'medium' }), (steps) => {
       const list = new LinkedList<number>();
       const model = new Set<number>();
-      const removals: (() => void)[] = [];
+      const removals: (() => boolean)[] = [];
       for (const removed of steps) {
         if (removed === null) {
           model.add(removals.length);
           removals.push(list.add(removals.length));
         } else {
-          model.delete(removed);
-          removals[removed]?.();
+          assert.equal(removals[removed]?.() ?? false, model.delete(removed));
         }
         assert.deepEqual(list.toArray(), [...model]);
         assert.equal(list.first, [...model][0]);

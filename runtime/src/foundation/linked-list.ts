@@ -16,8 +16,8 @@ export class LinkedList<T> {
     return this.#first?.value;
   }
 
-  /** Gives what removes it again, which may be called more than once. */
-  add(value: T): () => void {
+  /** Gives what removes it again, and says whether it was still there. */
+  add(value: T): () => boolean {
     const node: Node<T> = { value, previous: this.#last, next: undefined };
     if (this.#last === undefined) this.#first = node;
     else this.#last.next = node;
@@ -31,13 +31,14 @@ export class LinkedList<T> {
     return values;
   }
 
-  #remove(node: Node<T>): void {
+  #remove(node: Node<T>): boolean {
     const { previous, next } = node;
-    if (previous === undefined && node !== this.#first) return;
+    if (previous === undefined && node !== this.#first) return false;
     if (previous === undefined) this.#first = next;
     else previous.next = next;
     if (next === undefined) this.#last = previous;
     else next.previous = previous;
     node.previous = node.next = undefined;
+    return true;
   }
 }

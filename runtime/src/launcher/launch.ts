@@ -13,7 +13,6 @@
  * that a release needs, since a death may come with a broken disk.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { writeSync } from 'node:fs';
 import { constants } from 'node:os';
 import type { StateProviderConfig } from '../contract/cluster-config.ts';
 import { providerKeys } from '../contract/provider-keys.ts';
@@ -30,10 +29,12 @@ import { v8Arguments } from './v8-arguments.ts';
 const RELEASE_LIMIT_MS = 600_000;
 /** One that was told to end has less time: a pod that is deleted is killed after 30 s. */
 const TOLD_LIMIT_MS = 30_000;
+/** Each at the next endpoint. */
+const REHEARSALS = 5;
+const REHEARSAL_PAUSE_MS = 500;
 const REHEARSAL_LIMIT_MS = 5000;
 /** Names that a name server does not answer occupy some of them for seconds: syncs of the log need others. */
 const THREADS = '16';
-const STDOUT = 1;
 const FORWARDED = ['SIGTERM', 'SIGINT', 'SIGHUP'] as const;
 
 /** Runs the application's entry file with its arguments. Resolves to the exit code that this process should have. */
@@ -87,19 +88,23 @@ function reportsOf(
  * not the first request of this process, which takes several times as long as any other.
  */
 async function rehearse(provider: StateProviderConfig, signal: AbortSignal): Promise<void> {
-  const beganMs = systemClock.monotonicMs();
-  try {
-    await openRecords(provider).read(providerKeys.lock, { timeoutMs: REHEARSAL_LIMIT_MS, signal });
-    const tookMs = Math.round(systemClock.monotonicMs() - beganMs);
-    log('info', { tookMs }, 'the state provider answers the launcher');
-  } catch (error) {
+  const records = openRecords(provider);
+  let failure: unknown;
+  for (let attempt = 0; attempt < REHEARSALS; attempt++) {
+    try {
+      await records.read(providerKeys.lock, { timeoutMs: REHEARSAL_LIMIT_MS, signal });
+      return;
+    } catch (error) {
+      failure = error;
+    }
+    await systemClock.sleep(REHEARSAL_PAUSE_MS, signal).catch(() => undefined);
     if (signal.aborted) return;
-    log(
-      'warn',
-      { error: String(error) },
-      'the state provider does not answer the launcher; while that lasts, a dead leader is followed only when its lease has run out',
-    );
   }
+  log(
+    'warn',
+    { error: String(failure) },
+    'the state provider does not answer the launcher; while that lasts, a dead leader is followed only when its lease has run out',
+  );
 }
 
 function exitCodeOf(child: ChildProcess): Promise<number> {
@@ -132,9 +137,6 @@ async function release(held: Held, limitMs: number, signal: AbortSignal): Promis
 /** A line of the log as an instance writes it; the logger itself is larger than the launcher. */
 function log(level: 'info' | 'warn', fields: Readonly<Record<string, unknown>>, msg: string): void {
   const line = { level, time: new Date().toISOString(), service: 'launcher', ...fields, msg };
-  try {
-    writeSync(STDOUT, `${JSON.stringify(line)}\n`);
-  } catch {
-    // A log that nobody reads must not end the launcher, and the instance with it.
-  }
+  // A log that nobody reads must not end the launcher, and the instance with it.
+  process.stdout.once('error', () => undefined).write(`${JSON.stringify(line)}\n`);
 }

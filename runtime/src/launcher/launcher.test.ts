@@ -95,14 +95,15 @@ describe('tonearm-instance', () => {
     return { launcher, childPid: Number(pid), said, ended };
   }
 
-  it('says while its child lives whether it reaches the state provider, and releases nothing', async (t) => {
+  it('says while its child lives if it cannot reach the state provider, and releases nothing', async (t) => {
     await put(providerKeys.lock, lock(HOLDER));
     const near = await launchChild();
     const far = await launchChild('127.0.0.1:1');
     t.after(() => [near, far].map(({ launcher }) => launcher.kill('SIGKILL')));
-    assert.match(await near.said, /"info".*the state provider answers/);
     assert.match(await far.said, /"warn".*ECONNREFUSED.*does not answer/);
     assert.deepEqual(await read(providerKeys.lock), lock(HOLDER));
+    near.launcher.kill('SIGKILL');
+    assert.equal(await near.said, '');
   });
 
   it('releases the lease and the lock of a child that was killed, and ends as it did', async () => {

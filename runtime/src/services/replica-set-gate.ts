@@ -146,8 +146,8 @@ export class ReplicaSetGate {
     this.#releasedMax = RELEASED_AT_FIRST;
   }
 
-  /** Gives what is to be called when it was answered, or overtaken. */
-  sent(flight: Flight): () => void {
+  /** Gives what is to be called when it was answered, or overtaken: true the first time. */
+  sent(flight: Flight): () => boolean {
     return this.#flights.add(flight);
   }
 

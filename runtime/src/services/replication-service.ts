@@ -57,8 +57,6 @@ interface Asked {
   readonly answer: Promise<PullAnswer | undefined>;
 }
 
-/** Steep: most leaders that fail twice are dead, and news of the next one ends the wait. */
-const BACKOFF_GROWTH = 4;
 const PIECE_ATTEMPTS = 10;
 const PIECE_BACKOFF_MS = 100;
 
@@ -213,7 +211,7 @@ export class ReplicationService {
 
   async #backOff(signal: AbortSignal): Promise<void> {
     const delayMs = this.#backoffMs;
-    this.#backoffMs = Math.min(delayMs * BACKOFF_GROWTH, this.#limits.lastBackoffMs);
+    this.#backoffMs = Math.min(delayMs * 2, this.#limits.lastBackoffMs);
     // It ends early when leadership changes, or when the loop ends.
     await this.#options.clock.sleep(delayMs, signal).catch(() => undefined);
   }

@@ -241,17 +241,16 @@ export class RouterService {
       return peers.call(address, 'bucket.call', body, { timeoutMs: leftMs(clock.monotonicMs()) });
     };
     return new Promise((resolve) => {
+      const answer = call.shortcut?.(replicaSetUuid, leftMs(sentMs), usual) ?? usual();
       const landed = gate.sent({
         leader,
         sentMs,
         mode,
         // Whatever it answers now is not waited for.
         overtaken: (by) => {
-          landed();
-          resolve(overtaken(call, leader, by));
+          if (landed()) resolve(overtaken(call, leader, by));
         },
       });
-      const answer = call.shortcut?.(replicaSetUuid, leftMs(sentMs), usual) ?? usual();
       answer.then(
         (value) => {
           landed();

@@ -1,7 +1,8 @@
 /**
  * Calls to the instances of the cluster, over links: these cost a fraction of what a request over HTTP does. As long as
  * there is none, calls go over HTTP, so that nobody waits until one is open: instances that have not joined yet, or that
- * stop and have to be followed to their end, take no links.
+ * stop and have to be followed to their end, take no links. Only just after the other side has cut one, calls wait
+ * for the next.
  */
 import type { Topology } from '../../contract/cluster-config.ts';
 import type { PeerCallOptions, Peers } from '../../ports/peers.ts';
