@@ -130,7 +130,11 @@ describe('the typed client', () => {
 
   it('loses no write and does none twice when a leader is killed, and then a router', async () => {
     const staff = client.space(employees);
-    const counters = Array.from({ length: 16 }, (_, at) => new Counter(client, `counter-${at}`));
+    await using direct = await connect({ addresses: addresses(), password: COOKIE, direct: true });
+    const counters = Array.from(
+      { length: 16 },
+      (_, at) => new Counter(at % 2 === 0 ? client : direct, `counter-${at}`),
+    );
     await staff.replaceMany(counters.map(({ id }) => employee(id, 0)));
     const counting = counters.map((counter) => counter.run());
     const progress = async (what: string): Promise<void> => {

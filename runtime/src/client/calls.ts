@@ -23,6 +23,8 @@ export interface Call extends CallKind {
   readonly options?: Readonly<Record<string, Value>>;
   /** It is for one row. Without options an instance passes it on as it is, which is much faster. */
   readonly isForRow?: boolean;
+  /** Open now, and better than any other: for the first attempt. */
+  readonly nearest?: Entrance | undefined;
 }
 
 const FIRST_DELAY_MS = 10;
@@ -90,7 +92,9 @@ export class Calls {
     let delayMs = FIRST_DELAY_MS;
     let last: ClusterError | undefined;
     for (;;) {
-      const entrance = await this.#enter(time, last);
+      time.signal?.throwIfAborted();
+      const nearest = last === undefined ? call.nearest : undefined;
+      const entrance = nearest ?? (await this.#enter(time, last));
       const { outcome, link } = await this.#ask(entrance, call, time);
       const verdict = judgeOutcome(outcome, call);
       if (verdict.kind !== 'elsewhere') entrance.served();
@@ -106,7 +110,6 @@ export class Calls {
 
   /** Where the call may be asked next. When the time is up, what went wrong last says more than that. */
   async #enter({ deadlineMs, signal }: Time, last: ClusterError | undefined): Promise<Entrance> {
-    signal?.throwIfAborted();
     const entrances = this.#entrances;
     if (last !== undefined && this.#clock.monotonicMs() >= deadlineMs) throw last;
     const entrance = entrances.find() ?? (await entrances.wait(deadlineMs, signal));

@@ -3,6 +3,7 @@ import type { Crud } from '../role/crud.ts';
 import type { DefinedSpace } from '../role/define-space.ts';
 import { type TypedSpace, typedSpace } from '../role/typed-space.ts';
 import type { CallOptions, Calls } from './calls.ts';
+import type { DirectRoutes } from './direct-routes.ts';
 import type { Entrances } from './entrances.ts';
 import { callFrame } from './question.ts';
 import { remoteCrud } from './remote-crud.ts';
@@ -17,12 +18,14 @@ export type ClientSpace<S extends DefinedSpace> = TypedSpace<S, Pick<CallOptions
 export class Client implements AsyncDisposable {
   readonly #entrances: Entrances;
   readonly #calls: Calls;
+  readonly #routes: DirectRoutes | undefined;
   readonly #crud: Crud;
 
-  constructor(entrances: Entrances, calls: Calls) {
+  constructor(entrances: Entrances, calls: Calls, routes?: DirectRoutes) {
+    this.#routes = routes;
     this.#entrances = entrances;
     this.#calls = calls;
-    this.#crud = remoteCrud(calls);
+    this.#crud = remoteCrud(calls, routes);
   }
 
   /** The rows of a space, with the types of its declaration. */
@@ -47,7 +50,9 @@ export class Client implements AsyncDisposable {
 
   /** Waits for what is under way, and leaves the cluster. */
   async close(): Promise<void> {
+    this.#routes?.stop();
     await this.#calls.close();
+    this.#routes?.close();
     this.#entrances.close();
   }
 

@@ -5,6 +5,7 @@ import { systemRandom } from '../foundation/random.ts';
 import { readAddresses } from './addresses.ts';
 import { Calls } from './calls.ts';
 import { Client } from './client.ts';
+import { DirectRoutes } from './direct-routes.ts';
 import { Entrances } from './entrances.ts';
 
 export interface ConnectOptions {
@@ -19,6 +20,11 @@ export interface ConnectOptions {
   readonly password?: string | undefined;
   /** Milliseconds that each operation may take, with all that is tried again. Default 5000. */
   readonly timeoutMs?: number | undefined;
+  /**
+   * The client may connect to the leaders of the storages, at the addresses that they advertise, and send calls for one
+   * row there. What it cannot reach goes by `addresses`. Default false.
+   */
+  readonly direct?: boolean | undefined;
 }
 
 const TIMEOUT_MS_DEFAULT = 5000;
@@ -29,14 +35,15 @@ const TIMEOUT_MS_DEFAULT = 5000;
  */
 export async function connect(options: ConnectOptions): Promise<Client> {
   const { addresses, user = 'admin', password, timeoutMs = TIMEOUT_MS_DEFAULT } = options;
-  const entrances = new Entrances(readAddresses(addresses), {
+  const ways = {
     ...{ dialer: new TcpDialer(), clock: systemClock, random: systemRandom },
     login: {
       proof: password === undefined ? undefined : { user, password },
       features: [feature.ERROR_EXTENSION],
       watchesShutdown: true,
     },
-  });
+  };
+  const entrances = new Entrances(readAddresses(addresses), ways);
   try {
     const isOpen = await entrances.wait(systemClock.monotonicMs() + timeoutMs, undefined);
     if (isOpen === undefined) throw entrances.unreachable();
@@ -44,5 +51,7 @@ export async function connect(options: ConnectOptions): Promise<Client> {
     entrances.close();
     throw error;
   }
-  return new Client(entrances, new Calls(entrances, systemClock, timeoutMs));
+  const calls = new Calls(entrances, systemClock, timeoutMs);
+  const routes = options.direct === true ? new DirectRoutes(calls, ways) : undefined;
+  return new Client(entrances, calls, routes);
 }

@@ -134,6 +134,11 @@ export class Entrance {
     link.retire();
   }
 
+  /** The connection ends with its last request. */
+  retire(): void {
+    this.#link?.retire();
+  }
+
   close(): void {
     this.#pulse.clear();
     this.#link?.destroy('the client was closed');

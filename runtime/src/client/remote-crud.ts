@@ -6,6 +6,7 @@ import type { Crud, CrudManyOptions, CrudManyResult, CrudPlan } from '../role/cr
 import { renderOperations } from '../services/crud/update-operations.ts';
 import type { Call, CallOptions, Calls } from './calls.ts';
 import { rowErrorsIn, rowsIn } from './crud-results.ts';
+import type { DirectRoutes } from './direct-routes.ts';
 import type { CallKind } from './judge-outcome.ts';
 import { pagesOf } from './pages.ts';
 import { callFrame } from './question.ts';
@@ -25,14 +26,19 @@ type Kind = Pick<Call, keyof CallKind | 'isForRow'>;
 const reads: Kind = { isRead: true, isWhole: true, isCrud: true };
 const writes: Kind = { isRead: false, isWhole: true, isCrud: true };
 
-export function remoteCrud(calls: Calls): Crud {
+export function remoteCrud(calls: Calls, routes?: DirectRoutes): Crud {
   const asking =
     (kind: Kind): Ask =>
     async (name, args, { timeoutMs, signal, ...options } = {}) => {
+      const { space, row, key } = args;
+      const { group, bucketId, preferReplica, balance } = options;
+      const isForLeader =
+        kind.isForRow === true && group === undefined && preferReplica !== true && balance !== true;
       const call = {
         ...kind,
         frame: callFrame(`crud.${name}`, args),
         options: renderOptions(options),
+        nearest: isForLeader ? routes?.find(space as string, { row, key, bucketId }) : undefined,
       };
       return calls.run(call, { timeoutMs, signal });
     };

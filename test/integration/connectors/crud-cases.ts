@@ -270,6 +270,8 @@ const tellsOf: readonly CrudCase[] = [
     }),
   },
   { call: ['schema', 'nothings'], gives: error('SchemaError', 'SCHEMA_MISSING') },
+  { call: ['routes', S], gives: value({ sharding_key: ['id'], ranges: [{ first: 1 }] }) },
+  { call: ['routes', 'nothings'], gives: error('RoutesError', 'SCHEMA_MISSING') },
   {
     call: ['storage_info'],
     gives: value({ 'storage-1-0': { status: 'running', is_master: true } }),

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { optionSchemas } from '../../core/crud/call-options.ts';
 import { type DescribedSpace, writeSpace } from '../../core/crud/describe-space.ts';
+import { spaceRoutesSchema } from '../../core/crud/space-routes.ts';
 import { EncodedValue } from '../../core/iproto/call-result.ts';
 import { MsgpackWriter } from '../../core/msgpack/encode.ts';
 import { argument, type CrudFunction, crudFunction } from './crud-function.ts';
@@ -22,6 +23,15 @@ export const infoFunctions: Readonly<Record<string, CrudFunction>> = {
       const space = await crud.info.schema(args.space, options);
       const encoded = encode((writer) => writeSpace(space, writer));
       return { kind: 'value', value: { ...space }, encoded };
+    },
+  }),
+  routes: crudFunction({
+    summary: 'Tell how rows of a space find their buckets, and which leaders have these',
+    errorClass: 'RoutesError',
+    gives: spaceRoutesSchema,
+    args: { space: argument.space, opts: optionSchemas.common.optional() },
+    async run(crud, { space }, options) {
+      return { kind: 'value', value: await crud.info.routes(space, options) };
     },
   }),
   storage_info: crudFunction({

@@ -1,7 +1,9 @@
 /** What clients may want to know of spaces and storages. */
 import type { CrudOptions } from '../../core/crud/call-options.ts';
-import type { CrudSpace } from '../../core/crud/crud-space.ts';
+import { type CrudSpace, primaryOf } from '../../core/crud/crud-space.ts';
 import { type DescribedSpace, describeSpace } from '../../core/crud/describe-space.ts';
+import { rangesOf, type SpaceRoutes } from '../../core/crud/space-routes.ts';
+import { addressOf } from '../../core/routing/instance-address.ts';
 import { isOwnSpace } from '../../core/schema/own-spaces.ts';
 import type { SpaceCache } from './space-cache.ts';
 import { TIMEOUT_MS_DEFAULT } from './space-requests.ts';
@@ -36,6 +38,25 @@ export class InfoOperations {
     if (!cached || this.#spaces.all(group).size === 0) await this.#spaces.load(group, timeoutMs);
     const shown = [...this.#spaces.all(group)].filter(([name]) => !isOwnSpace(name));
     return new Map(shown.map(([name, space]) => [name, describeSpace(space)]));
+  }
+
+  /** As this instance knows them. */
+  async routes(name: string, options: CrudOptions): Promise<SpaceRoutes> {
+    const { group = DEFAULT_GROUP } = options;
+    const space = await this.space(name, options);
+    const bucketCount = this.#calls.bucketCount(group);
+    const uris = new Map<string | undefined, string | undefined>();
+    for (const [owner, leader] of this.#calls.leaders(group))
+      uris.set(owner, leader && addressOf(this.#options.topology(), leader));
+    return {
+      bucket_count: bucketCount,
+      sharding_func: space.sharding.func,
+      sharding_key: [...space.sharding.key],
+      primary_key: primaryOf(space).parts.map(
+        ({ field }) => space.definition.format[field]?.name ?? '',
+      ),
+      ranges: rangesOf(bucketCount, (id) => uris.get(this.#calls.ownerOf(group, id))),
+    };
   }
 
   storages(options: CrudOptions): Promise<ReadonlyMap<string, InstanceInfo>> {

@@ -45,6 +45,12 @@ export class StorageCalls {
     return this.#router.owners(group);
   }
 
+  /** By replica set. Buckets are looked for from then on, though no call may come by here to find them gone. */
+  leaders(group: string): ReadonlyMap<string, string | undefined> {
+    this.#router.routes.want(group);
+    return new Map(this.owners(group).map((owner) => [owner, this.#router.leaderOf(owner)]));
+  }
+
   ownerOf(group: string, bucketId: number): string | undefined {
     return this.#router.routes.of(group)?.ownerOf(bucketId);
   }
