@@ -52,3 +52,44 @@ it('a direct client needs only the leader of a row, also after its bucket has mo
   );
   assert.equal((await staff.get(id))?.salary, raises);
 });
+
+it('a direct client fails no write while leaders are stopped, one after the other', async () => {
+  await using running = new AsyncDisposableStack();
+  const board = running.adopt(await startStateboard(), (started) => started.stop());
+  const starting = LocalCluster.start({
+    provider: board.provider('/direct'),
+    storages: [3],
+    fencingTtlSeconds: 10,
+  });
+  const cluster = running.adopt(await starting, (started) => started.stop());
+  await cluster.settled(0);
+  const addresses = `127.0.0.1:${cluster.router.port}`;
+  const client = await connect({ addresses, password: COOKIE, direct: true, timeoutMs: 20_000 });
+  const staff = running.use(client).space(employees);
+  await staff.insert({ employee_id: 'ann', name: 'Ann', department: '', position: '', salary: 0 });
+
+  const raises = { done: 0, failed: [] as unknown[], isOver: false };
+  const raising = Array.from({ length: 16 }, async () => {
+    while (!raises.isOver) {
+      await staff.update('ann', [['+', 'salary', 1]]).then(
+        () => raises.done++,
+        (error: unknown) => raises.failed.push(error),
+      );
+      // A busy client hears late that an instance leaves.
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2);
+    }
+  });
+  try {
+    for (let stops = 0; stops < 2; stops++) {
+      // More than two seconds of them: the routes are new by then.
+      const goal = raises.done + 1100;
+      await waitUntil('writes go on', () => raises.done > goal, 60_000);
+      await (await cluster.leaderOf(0)).stop();
+    }
+  } finally {
+    raises.isOver = true;
+    await Promise.all(raising);
+  }
+  assert.deepEqual(raises.failed, []);
+  assert.equal((await staff.get('ann'))?.salary, raises.done);
+});

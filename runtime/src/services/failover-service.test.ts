@@ -98,3 +98,12 @@ describe('what an instance says of itself', () => {
     }
   });
 });
+
+describe('an instance that stops', () => {
+  it('still knows who leads, for the calls that it has yet to pass on', async () => {
+    const [, follower = assert.fail()] = await start({ mode: 'disabled', running: 3 });
+    await follower.close();
+    assert.equal(follower.leaderOf(SET)?.uuid, UUIDS[0]);
+    assert.equal(follower.current().kind, 'none');
+  });
+});

@@ -118,6 +118,8 @@ export class FailoverService implements LeadershipPort {
   #replicaSetUuid: string | undefined;
   readonly #changes: AutomaticChanges;
   #running: Running | undefined;
+  /** Calls that are under way when the instance stops go to the leaders that were known last. */
+  #closed: LeadershipEngine | undefined;
 
   constructor(options: FailoverServiceOptions) {
     this.#options = options;
@@ -157,7 +159,7 @@ export class FailoverService implements LeadershipPort {
   }
 
   leaderOf(replicaSetUuid: string): KnownLeader | undefined {
-    return this.#running?.engine.leaderOf(replicaSetUuid);
+    return (this.#running?.engine ?? this.#closed)?.leaderOf(replicaSetUuid);
   }
 
   onChange(listener: () => void): () => void {
@@ -205,7 +207,10 @@ export class FailoverService implements LeadershipPort {
 
   /** While the internal server and the storage still run: a successor must be able to catch up. */
   async close(): Promise<void> {
-    await this.#configuring.run(() => this.#stop());
+    await this.#configuring.run(() => {
+      this.#closed ??= this.#running?.engine;
+      return this.#stop();
+    });
   }
 
   #start(topology: Topology, replicaSetUuid: string, key: string): void {
