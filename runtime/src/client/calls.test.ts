@@ -172,6 +172,17 @@ describe('calls of a client', () => {
     assert.equal(await world.outcome(writing), 'a');
   });
 
+  it('read elsewhere when a frozen instance is left before it was found silent', async () => {
+    await world.serve('a');
+    await world.outcome(world.ask(read));
+    world.network.host('a').freeze();
+    const reading = world.ask(read);
+    await world.clock.advance(100);
+    world.entrances.find()?.retire();
+    await world.serve('b');
+    assert.equal(await world.outcome(reading), 'b');
+  });
+
   it('connect anew where who answers cannot serve: behind a service there may be another', async () => {
     world = new World(['service']);
     const unknown = new ClusterError('ROLE_FUNCTION_UNKNOWN');

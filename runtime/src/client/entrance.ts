@@ -134,9 +134,9 @@ export class Entrance {
     link.retire();
   }
 
-  /** The connection ends with its last request. */
+  /** Who answers there was replaced, and may be frozen: reads are asked elsewhere, and it ends with its last write. */
   retire(): void {
-    this.#link?.retire();
+    this.#link?.retire(true);
   }
 
   close(): void {
