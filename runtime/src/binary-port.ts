@@ -33,6 +33,7 @@ export function binaryPort(options: BinaryPortOptions): IprotoServer {
     call: callRole(roles),
     callInternally: internalCalls.answer,
     lane,
+    limits: { connections: settings.connectionsLimit },
     users: usersOf(settings),
     listener: new IprotoListener({ host: settings.httpHost, port, logger }),
     instance: { uuid, replicaSetUuid: replicaSet.replicaSetUuid, id: 1 },

@@ -22,8 +22,11 @@ export type BucketKey = string | number | bigint | boolean | readonly BucketKeyP
 export type BucketKeyPart = string | number | bigint | boolean;
 
 export interface MapWriteOptions extends CallOptions {
-  /** Only the replica sets that have these. Left out: all. */
-  readonly bucketIds?: readonly number[];
+  /**
+   * Only the replica sets that have these. Left out: all. With a map, the function gets one more argument: the pairs of
+   * bucket and value that are of its replica set (RTR-11).
+   */
+  readonly bucketIds?: readonly number[] | ReadonlyMap<number, unknown>;
 }
 
 /** Runs a function of a role, `<role>.<function>`, with `args` after its context. */

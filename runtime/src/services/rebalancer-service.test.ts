@@ -137,6 +137,19 @@ class World {
 }
 
 describe('the rebalancer', () => {
+  it('leaves new leaders a moment before it gives orders', async () => {
+    const world = new World({ [A]: 100, [B]: 100 });
+    const rebalancer = world.rebalancer(A);
+    await world.pass(1000);
+    world.weigh(B, 0);
+    rebalancer.leadersChanged();
+    await world.pass(400);
+    assert.equal(world.orders.length, 0);
+    await world.pass(200);
+    assert.deepEqual(world.orders, ['b>a 100']);
+    world.end();
+  });
+
   it('gives each source one order, and tells how far it is', async () => {
     const world = new World({ [A]: 300, [B]: 0, [C]: 0 });
     const rebalancer = world.rebalancer(A);

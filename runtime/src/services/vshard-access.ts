@@ -1,10 +1,11 @@
 /** What roles use of the router: names and defaults of the ancestor's calls. */
 import { ClusterError } from '../core/errors.ts';
 import { bucketIdMpCrc32, bucketIdStrCrc32 } from '../core/sharding/bucket-id.ts';
-import type { BucketKey, CallMode, CallOptions, Vshard } from '../role/vshard.ts';
+import type { BucketKey, CallMode, CallOptions, MapWriteOptions, Vshard } from '../role/vshard.ts';
 import { DEFAULT_GROUP, requireBuckets } from './bucket-call.ts';
 import { describeRouter } from './describe-router.ts';
 import type { RouterService } from './router-service.ts';
+import type { WholeWrite } from './whole-writes.ts';
 
 const CALL_TIMEOUT_MS_DEFAULT = 5000;
 
@@ -39,7 +40,7 @@ export function makeVshard(router: RouterService, group = DEFAULT_GROUP): Vshard
       router.whole.read({ ...{ group, args }, ...named(fn), timeoutMs: timeoutOf(options) }),
     mapCallrw: async (fn, args, options) =>
       router.wholeWrites.write({
-        ...{ group, args, bucketIds: options?.bucketIds },
+        ...{ group, args, ...bucketsOf(options?.bucketIds) },
         ...named(fn),
         timeoutMs: timeoutOf(options),
       }),
@@ -48,6 +49,13 @@ export function makeVshard(router: RouterService, group = DEFAULT_GROUP): Vshard
     info: () => describeRouter(router, group),
     group: (name) => makeVshard(router, name),
   };
+}
+
+function bucketsOf(
+  given: MapWriteOptions['bucketIds'],
+): Pick<WholeWrite, 'bucketIds' | 'byBucket'> {
+  if (given === undefined || !('get' in given)) return { bucketIds: given };
+  return { bucketIds: [...given.keys()], byBucket: given };
 }
 
 function timeoutOf(options: CallOptions | undefined): number {

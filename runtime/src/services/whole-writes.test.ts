@@ -20,6 +20,7 @@ class Storage {
   readonly holds: BucketHolds;
   readonly ids: Set<number>;
   runs = 0;
+  args: unknown;
   fails: Error | undefined;
   /** So long it takes to promise anything. */
   stallsMs = 0;
@@ -49,7 +50,8 @@ class Storage {
   async answer(method: string, body: unknown): Promise<unknown> {
     if (method === 'bucket.hold' && this.stallsMs > 0) await this.#clock.sleep(this.stallsMs);
     if (method !== 'bucket.call') return this.holds.handlers().get(method)?.(body);
-    const { hold } = body as { hold: string };
+    const { hold, args } = body as { hold: string; args: unknown };
+    this.args = args;
     this.holds.require(hold);
     assert.deepEqual(this.heldIds.length > 0, true);
     this.runs++;
@@ -143,6 +145,20 @@ describe('a function that writes on all replica sets', () => {
     const world = new World({ a: [1, 2], b: [3, 4] });
     assert.deepEqual(await world.write({ bucketIds: [3, 4, 3] }), [['b', 2]]);
     assert.equal(world.sets['a']?.runs, 0);
+  });
+
+  it('gives each the values of the buckets that it holds, wherever they were before', async () => {
+    const world = new World({ a: [1, 2], b: [3, 4] });
+    const { a, b } = world.sets;
+    a?.ids.delete(2);
+    b?.ids.add(2);
+    const byBucket = new Map([
+      [1, 'one'],
+      [2, 'two'],
+    ]);
+    await world.write({ args: ['all'], bucketIds: [1, 2], byBucket });
+    assert.deepEqual(a?.args, ['all', [[1, 'one']]]);
+    assert.deepEqual(b?.args, ['all', [[2, 'two']]]);
   });
 
   it('begins nowhere while a bucket is on its way', async () => {

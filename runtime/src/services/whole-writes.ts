@@ -17,6 +17,8 @@ import { within } from './within.ts';
 export interface WholeWrite extends WholeCall {
   /** Only the replica sets that have these; undefined: all. */
   readonly bucketIds?: readonly number[] | undefined;
+  /** A value for each of them, which only its owner is sent. */
+  readonly byBucket?: ReadonlyMap<number, unknown>;
 }
 
 /** What it needs of the router. */
@@ -35,10 +37,13 @@ const LEAST_SHARE_LEFT = 0.1;
 
 const heldSchema = z.object({ hold: z.string(), cover: bucketCoverSchema });
 
-/** Names of holds by replica set; or why there are none. */
-type Held =
-  | { readonly holds: ReadonlyMap<string, string> }
-  | { readonly holds: undefined; readonly reason: ClusterError };
+/** By replica set: the name of its hold, and its buckets; null: all that it has. */
+interface Holds {
+  readonly holds: ReadonlyMap<string, string>;
+  readonly wanted: ReadonlyMap<string, readonly number[] | null>;
+}
+
+type Held = Holds | { readonly holds: undefined; readonly reason: ClusterError };
 
 export class WholeWrites {
   readonly #router: HeldReplicaSets;
@@ -56,7 +61,7 @@ export class WholeWrites {
     let delayMs = RETRY_DELAY_MS;
     for (;;) {
       const held = await this.#hold(call, leftMs);
-      if (held.holds !== undefined) return this.#run(call, held.holds, leftMs());
+      if (held.holds !== undefined) return this.#run(call, held, leftMs());
       if (leftMs() <= delayMs) {
         refuseLost(this.#router.routes, call, call.bucketIds);
         throw new ClusterError(held.reason.code, {
@@ -90,7 +95,7 @@ export class WholeWrites {
     const isWhole = bucketIds !== undefined || coversAll(covers, bucketCount);
     const isHeld = holds.size === wanted.size && isWhole;
     const isLate = leftMs() < LEAST_SHARE_LEFT * call.timeoutMs;
-    if (isHeld && !isLate) return { holds };
+    if (isHeld && !isLate) return { holds, wanted };
     const failures = answers.flatMap((answer): readonly unknown[] =>
       answer.status === 'rejected' ? [answer.reason] : [],
     );
@@ -99,11 +104,7 @@ export class WholeWrites {
     return { holds: undefined, reason: isHeld ? tooLate() : reasonOf(failures[0]) };
   }
 
-  /** Buckets by replica set; null: all that it has. */
-  #wanted(
-    group: string,
-    bucketIds: readonly number[] | undefined,
-  ): ReadonlyMap<string, readonly number[] | null> {
+  #wanted(group: string, bucketIds: readonly number[] | undefined): Holds['wanted'] {
     if (bucketIds === undefined)
       return new Map(this.#router.owners(group).map((owner) => [owner, null]));
     const wanted = new Map<string, number[]>();
@@ -118,13 +119,15 @@ export class WholeWrites {
   }
 
   async #run(
-    { role, fn, args }: WholeWrite,
-    holds: ReadonlyMap<string, string>,
+    { role, fn, args: common, byBucket }: WholeWrite,
+    { holds, wanted }: Holds,
     timeoutMs: number,
   ): Promise<ReadonlyMap<string, unknown>> {
     const results = new Map<string, unknown>();
     const failures = new Map<string, ClusterError>();
     const running = [...holds].map(async ([replicaSetUuid, hold]) => {
+      const own = byBucket && wanted.get(replicaSetUuid)?.map((id) => [id, byBucket.get(id)]);
+      const args = own === undefined ? common : [...common, own];
       const call = { replicaSetUuid, bucketId: 0, mode: 'write', role, fn, args, hold };
       try {
         const answer = await this.#router.ask(replicaSetUuid, 'bucket.call', call, timeoutMs);

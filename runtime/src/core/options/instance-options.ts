@@ -45,6 +45,8 @@ const definitions = {
   memtx_memory: { type: 'number', default: 268_435_456 },
   /** What a connection to the binary port may do without a password: `none`, `read` or `write`. */
   guest_access: { type: 'string', default: 'none' },
+  /** Connections to the binary port, those of other instances among them; more are closed (CFG-45). */
+  connections_limit: { type: 'number', default: 10_000 },
   /** Seconds between two snapshots, if anything was written; 0 for none. */
   checkpoint_interval: { type: 'number', default: 3600 },
   /** How many snapshots are kept. */
@@ -77,6 +79,7 @@ export interface InstanceOptions {
   readonly logMode: 'write' | 'fsync';
   readonly memoryBytes: number;
   readonly guestAccess: GuestAccess;
+  readonly connectionsLimit: number;
   readonly snapshots: {
     readonly intervalMs: number;
     readonly count: number;
@@ -137,6 +140,7 @@ export function buildInstanceOptions(given: ReadonlyMap<string, OptionValue>): I
     logMode: readOneOf('wal_mode', read.text('wal_mode'), ['write', 'fsync']),
     memoryBytes: readAtLeast(read, 'memtx_memory', 32 * 1024 * 1024),
     guestAccess: readOneOf('guest_access', read.text('guest_access'), ['none', 'read', 'write']),
+    connectionsLimit: readAtLeast(read, 'connections_limit', 1),
     snapshots: {
       intervalMs: 1000 * readAtLeast(read, 'checkpoint_interval', 0),
       count: readAtLeast(read, 'checkpoint_count', 1),
