@@ -2,14 +2,22 @@
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import path from 'node:path';
-import { after, before, describe, it } from 'node:test';
+import { after, before, describe, it, type TestContext } from 'node:test';
+import { HttpPeers } from '../../runtime/src/adapters/http-peers.ts';
 import { key, requestType } from '../../runtime/src/core/iproto/protocol.ts';
+import { bucketRowsSchema } from '../../runtime/src/core/sharding/transfer-messages.ts';
 import { IprotoClient } from '../support/iproto-client.ts';
 import { LocalCluster } from '../support/local-cluster.ts';
-import { COOKIE } from '../support/local-instance.ts';
+import { COOKIE, type LocalInstance } from '../support/local-instance.ts';
 import { startStateboard } from '../support/stateboard.ts';
 import { waitUntil } from '../support/wait-until.ts';
-import { type CrudCase, crudCases, type ErrorSeen, type Outcome } from './connectors/crud-cases.ts';
+import {
+  type CrudCase,
+  crudCases,
+  type ErrorSeen,
+  faultCases,
+  type Outcome,
+} from './connectors/crud-cases.ts';
 import { type Connector, callerNames, findCaller } from './connectors/install.ts';
 
 interface Answer {
@@ -27,20 +35,24 @@ interface ErrorText {
 /** Tells the names of instances instead of what else they are called by. */
 async function callAll(
   { command, args }: Connector,
-  cluster: LocalCluster,
+  { port, names }: { readonly port: number; readonly names: ReadonlyMap<string, string> },
+  cases: readonly CrudCase[],
 ): Promise<readonly Answer[]> {
-  const calls = crudCases.map(({ call: [name, ...given] }) => [`crud.${name}`, given]);
+  const calls = cases.map(({ call: [name, ...given] }) => [`crud.${name}`, given]);
   const text = await new Promise<string>((resolve, reject) => {
-    const port = String(cluster.router.port);
-    const child = execFile(command, [...args, port], { timeout: 60_000 }, (error, stdout) => {
-      if (error === null) resolve(stdout);
-      else reject(new Error(`${command} failed`, { cause: error }));
-    });
+    const child = execFile(
+      command,
+      [...args, String(port)],
+      { timeout: 60_000 },
+      (error, stdout) => {
+        if (error === null) resolve(stdout);
+        else reject(new Error(`${command} failed`, { cause: error }));
+      },
+    );
     child.stdin?.end(JSON.stringify(calls));
   });
   let named = text;
-  for (const instance of cluster.storages.flat())
-    named = named.replaceAll((await instance.status()).uuid, instance.name);
+  for (const [uuid, name] of names) named = named.replaceAll(uuid, name);
   return JSON.parse(named) as readonly Answer[];
 }
 
@@ -81,6 +93,7 @@ function checkError({ err = /./, ...expected }: ErrorSeen, error: unknown): void
 
 describe('clients of crud', () => {
   const running = new AsyncDisposableStack();
+  const names = new Map<string, string>();
   let cluster: LocalCluster;
 
   before(async () => {
@@ -91,6 +104,7 @@ describe('clients of crud', () => {
       application: path.join(import.meta.dirname, '../local/fixtures/crud-application.ts'),
     });
     cluster = running.adopt(await starting, (started) => started.stop());
+    for (const one of cluster.storages.flat()) names.set((await one.status()).uuid, one.name);
     const login = { user: 'admin', password: COOKIE };
     const client = await IprotoClient.connect(cluster.router.port, login);
     running.defer(() => client.close());
@@ -116,27 +130,77 @@ describe('clients of crud', () => {
     assert.partialDeepStrictEqual(body, { rows: [object] });
   });
 
+  const seeIn = async (
+    test: TestContext,
+    name: (typeof callerNames)[number],
+    cases: readonly CrudCase[],
+  ): Promise<void> => {
+    const connector = findCaller(name);
+    if (connector === undefined) return test.skip(`what ${name} needs is not here`);
+    const answers = await callAll(connector, { port: cluster.router.port, names }, cases);
+    assert.equal(answers.length, cases.length);
+    for (const [at, one] of cases.entries()) {
+      const { call } = one;
+      await test.test(`crud.${call[0]} ${JSON.stringify(call.slice(1))}`, () => {
+        check(one, answers[at]!);
+        if (name === 'go') checkTyped(one, answers[at]!);
+      });
+    }
+  };
+  const crud = (name: string, args: object = {}): Promise<{ readonly status: number }> =>
+    cluster.router.request('POST', `/crud/${name}`, { space: 'customers', ...args });
+  const answers = (bucketId: number): Promise<unknown> =>
+    waitUntil(
+      `bucket ${bucketId} is read`,
+      async () => (await crud('get', { key: 0, opts: { bucket_id: bucketId } })).status === 200,
+    );
+
   for (const name of callerNames) {
-    it(`see in ${name} what the table says`, async (test) => {
-      const connector = findCaller(name);
-      if (connector === undefined) {
-        test.skip(`what ${name} needs is not here`);
-        return;
-      }
-      const answers = await callAll(connector, cluster);
-      for (const [at, answer] of answers.entries()) {
-        const one = crudCases[at];
-        assert(one !== undefined, 'there are as many answers as calls');
-        const { call } = one;
-        await test.test(`crud.${call[0]} ${JSON.stringify(call.slice(1))}`, () => {
-          check(one, answer);
-          if (name === 'go') checkTyped(one, answer);
-        });
-      }
-      assert.equal(answers.length, crudCases.length);
-    });
+    it(`see in ${name} what the table says`, (test) => seeIn(test, name, crudCases));
   }
+
+  it('are refused a long scan', async (test) => {
+    for (let first = 1; first <= 210_000; first += 5000) {
+      const tuples = Array.from({ length: 5000 }, (_, at) => [first + at, null, 'Ann']);
+      const answer = await crud('replace_many', { tuples, opts: { noreturn: true, timeout: 30 } });
+      assert.equal(answer.status, 200, JSON.stringify(answer).slice(0, 500));
+    }
+    for (const name of callerNames) await seeIn(test, name, faultCases.large);
+  });
+
+  it('are told that a write to a frozen leader may have been done', async (test) => {
+    const second = await cluster.leaderOf(1);
+    for (const name of callerNames) {
+      second.pause();
+      await seeIn(test, name, faultCases.frozen).finally(() => second.resume());
+      await answers(300);
+    }
+  });
+
+  it('are told that nothing was done where a replica set has died in a move', async (test) => {
+    await dieInMove(await cluster.leaderOf(0), await cluster.leaderOf(1));
+    await answers(150);
+    for (const name of callerNames) await seeIn(test, name, faultCases.dead);
+  });
 });
+
+/** The source comes back, and has nobody to ask what has become of its last bucket. */
+async function dieInMove(source: LocalInstance, destination: LocalInstance): Promise<void> {
+  const to = (await destination.status()).replicaSet?.uuid;
+  const peers = new HttpPeers({ authorization: `Basic ${btoa(`admin:${COOKIE}`)}` });
+  const ask = (method: string, body: object): Promise<unknown> =>
+    peers.call(`127.0.0.1:${source.httpPort}`, method, body, { timeoutMs: 5000 });
+  const replicaSetUuid = (await source.status()).replicaSet?.uuid;
+  destination.pause();
+  await ask('bucket.send', { to, count: 1 });
+  await waitUntil('the log has it that the bucket is being sent', async () => {
+    const [row] = bucketRowsSchema.parse(await ask('bucket.rows', { replicaSetUuid, ids: [150] }));
+    return row?.status === 'sending';
+  });
+  await source.crash();
+  await Promise.all([destination.crash(), peers.close()]);
+  source.start();
+}
 
 /** The module's own client reads the same rows and errors. */
 function checkTyped({ gives }: CrudCase, { rows, error, returned }: Answer): void {

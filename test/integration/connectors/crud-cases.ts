@@ -293,4 +293,51 @@ const tellsOf: readonly CrudCase[] = [
   { call: ['nothing'], gives: raised(/no function "nothing"/) },
 ];
 
+const soon = { timeout: 0.3 };
+/** Of 300 buckets: the last of the first replica set, and one of the second. */
+const moving = { bucket_id: 150 };
+const away = { bucket_id: 300, ...soon };
+
+/** What is seen while something is the matter with the cluster. */
+export const faultCases = {
+  /** Each replica set has more rows than a scan may pass. */
+  large: [
+    {
+      call: [
+        'select',
+        S,
+        [
+          ['>=', 'id', 0],
+          ['==', 'name', 'Nobody'],
+        ],
+        { timeout: 30 },
+      ],
+      gives: error('SelectError', 'REQUEST_INVALID', /fullscan/),
+    },
+    {
+      call: ['count', S, [['>=', 'id', 0]], { timeout: 30 }],
+      gives: error('CountError', 'REQUEST_INVALID', /fullscan/),
+    },
+  ],
+  /** The second is frozen, and nobody knows yet. */
+  frozen: [
+    {
+      call: ['replace', S, [0, null, 'Ann'], away],
+      gives: error('ReplaceError', 'OUTCOME_UNKNOWN'),
+    },
+  ],
+  /** The second has died while a bucket was on its way there. */
+  dead: [
+    {
+      call: ['insert', S, [0, null, 'Ann'], away],
+      gives: error('InsertError', 'NO_LEADER', /safe to try again/),
+    },
+    { call: ['get', S, 0, away], gives: error('GetError', 'NO_LEADER') },
+    { call: ['select', S, null, { first: 1, ...soon }], gives: error('SelectError', 'NO_LEADER') },
+    { call: ['truncate', S, soon], gives: error('TruncateError', 'NO_LEADER') },
+    { call: ['insert', S, [0, null, 'Ann'], moving], gives: error('InsertError', 'BUCKET_MOVING') },
+    { call: ['get', S, 0, moving], gives: rows() },
+  ],
+} satisfies Record<string, readonly CrudCase[]>;
+
 export const crudCases: readonly CrudCase[] = [...writes, ...manyWrites, ...reads, ...tellsOf];
