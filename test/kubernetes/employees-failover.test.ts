@@ -33,7 +33,7 @@ describe('the leader of a replica set on Kubernetes', () => {
     how: string,
     hit: (leader: string) => Promise<void>,
     mend: () => Promise<void> = () => Promise.resolve(),
-  ): Promise<void> => {
+  ): Promise<Writer> => {
     const writer = new Writer(employees, 'failover');
     try {
       await writer.goesOn(kubernetes);
@@ -58,12 +58,14 @@ describe('the leader of a replica set on Kubernetes', () => {
     process.stdout.write(
       `  ${how}: ${acknowledged.length} writes, longest pause ${longestGapMs} ms\n`,
     );
+    return writer;
   };
 
-  it('is followed by another when its pod is deleted', async () => {
-    await survive('pod deleted', async (leader) => {
+  it('is followed by another when its pod is deleted, and no write fails', async () => {
+    const { failed } = await survive('pod deleted', async (leader) => {
       await employees.kubectl('delete', 'pod', leader, '--wait=false');
     });
+    assert.deepEqual(failed, []);
   });
 
   it('is followed by another when its pod is deleted by force', async () => {

@@ -105,24 +105,40 @@ describe('the size of a cluster on Kubernetes', () => {
     await employees.patch({ replicaSets });
   };
 
-  it('grows by a replica set that gets its share of the buckets', async () => {
+  it('gives all buckets to one replica set', async () => {
+    await setStorages({ count: 1 });
+    assert.deepEqual(await shares(), { 1: 3000 });
+    await goneFromKubernetes('employees-storage-2-0');
+  });
+
+  it('grows by replica sets that get their share of the buckets', async () => {
     await setStorages({ count: 3 });
     assert.deepEqual(await shares(), { 1: 1000, 2: 1000, 3: 1000 });
     await writer.goesOn(kubernetes);
   });
 
   it('gives a replica set up when others have its buckets, and keeps its volumes', async () => {
-    await setStorages({ count: 1 });
-    assert.deepEqual(await shares(), { 1: 3000 });
+    await setStorages({ count: 2 });
+    assert.deepEqual(await shares(), { 1: 1500, 2: 1500 });
     await goneFromKubernetes('employees-storage-3-0');
     const claims = await employees.kubectl('get', 'pvc', '-o', 'name');
     assert.match(claims, /data-employees-storage-3-0$/m);
     await writer.goesOn(kubernetes);
   });
 
-  it('changes its mind about a replica set that is being drained', async () => {
-    await setStorages({ count: 2 });
+  it('shares the buckets by weight, also when that is changed', async () => {
+    const { replicaSets } = (await employees.cluster())!.spec;
+    const storage = replicaSets.find(({ name }) => name === 'storage');
+    const large = { ...storage, name: 'large', count: 1, initialReplicas: 1, weight: 1 };
+    await employees.patch({ replicaSets: [...replicaSets, large] });
+    assert.deepEqual(await shares(), { 1: 1000, 2: 1000 });
+    await employees.patch({ replicaSets: [...replicaSets, { ...large, weight: 2 }] });
+    assert.deepEqual(await shares(), { 1: 750, 2: 750 });
+    await employees.patch({ replicaSets });
     assert.deepEqual(await shares(), { 1: 1500, 2: 1500 });
+  });
+
+  it('changes its mind about a replica set that is being drained', async () => {
     const uidOfSecond = async (): Promise<string> =>
       employees.kubectl('get', 'trs/employees-storage-2', '-o', 'jsonpath={.metadata.uid}');
     const before = await uidOfSecond();
@@ -148,8 +164,9 @@ describe('the size of a cluster on Kubernetes', () => {
     await employees.settled();
   });
 
-  it('has lost no acknowledged write by all of that', async () => {
+  it('has failed no write, and lost none, by all of that', async () => {
     await writer.stop();
     assert.deepEqual(await writer.lost(kubernetes), []);
+    assert.deepEqual(writer.failed, []);
   });
 });
