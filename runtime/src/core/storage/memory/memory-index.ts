@@ -134,7 +134,8 @@ export class MemoryIndex {
 
   remove(handle: number): void {
     this.order.probeHandle(handle);
-    if (this.#isTreeDue || this.tree.remove()) this.#hash?.remove(this.order.hashOfProbe(), handle);
+    if (this.#isTreeDue || this.tree.remove(handle))
+      this.#hash?.remove(this.order.hashOfProbe(), handle);
   }
 
   /** Puts a tuple whose fields begin at `positions` in the place of another. */
@@ -142,7 +143,7 @@ export class MemoryIndex {
     const { order } = this;
     order.probeTuple(bytes, positions);
     if (order.compare(from) === 0) {
-      if (this.#isTreeDue || this.tree.exchange(to))
+      if (this.#isTreeDue || this.tree.exchange(from, to))
         this.#hash?.exchange(order.hashOfProbe(), from, to);
       return;
     }

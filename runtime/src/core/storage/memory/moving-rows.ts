@@ -44,6 +44,9 @@ export interface ChunkLimits {
   readonly rows: number;
 }
 
+/** One for all chunks: V8 looks through its whole heap after each 64 MiB of new buffers. */
+const writer = new MsgpackWriter();
+
 export class MovingRows {
   readonly #engine: MemoryRows;
   readonly #touched: Set<number>;
@@ -140,7 +143,7 @@ export class MovingRows {
     { from, limits }: { readonly from: MovingCursor | undefined; readonly limits: ChunkLimits },
   ): { readonly rows: Uint8Array; readonly rowCount: number; readonly next?: MovingCursor } {
     const { arena } = this.#engine.memory;
-    const writer = new MsgpackWriter(limits.bytes);
+    writer.length = 0;
     const taken = { rowCount: 0, isFull: false, last: 0 };
     for (const bucketId of bucketIds.slice(Math.max(0, bucketIds.indexOf(from?.bucketId ?? 0)))) {
       const after = bucketId === from?.bucketId ? from.after : undefined;

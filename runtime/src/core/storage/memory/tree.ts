@@ -138,9 +138,9 @@ export class Tree {
   }
 
   /** Puts another handle in the place of the one that was probed: both must be equal in this order. */
-  exchange(handle: number): boolean {
+  exchange(probed: number, handle: number): boolean {
     const leaf = this.#descend(true);
-    const slot = this.#slotOfProbe(leaf);
+    const slot = this.#slotOf(leaf, probed);
     if (slot === NONE) return false;
     setHandle(this.#leaves, leaf, slot, handle);
     if (slot === 0) this.#renewSeparator(this.#leaves, leaf, this.#levels);
@@ -148,9 +148,9 @@ export class Tree {
   }
 
   /** Takes out what was probed; false when it is not here. */
-  remove(): boolean {
+  remove(probed: number): boolean {
     const leaf = this.#descend(true);
-    const slot = this.#slotOfProbe(leaf);
+    const slot = this.#slotOf(leaf, probed);
     if (slot === NONE) return false;
     this.#size -= 1;
     this.#take(this.#leaves, leaf, slot);
@@ -160,11 +160,11 @@ export class Tree {
     return true;
   }
 
-  /** A separator that is equal to the probe leads to the right, where the entry is. */
-  #slotOfProbe(leaf: number): number {
-    const slot = this.#search(this.#leaves, leaf, 0, true) - 1;
-    if (slot < 0) return NONE;
-    return this.#order.compare(handleIn(this.#leaves, leaf, slot)) === 0 ? slot : NONE;
+  /** Handles lie side by side; tuples, which a search by key would compare, are all over the memory. */
+  #slotOf(leaf: number, handle: number): number {
+    let slot = (this.#leaves.counts[leaf] as number) - 1;
+    while (slot >= 0 && handleIn(this.#leaves, leaf, slot) !== handle) slot -= 1;
+    return slot < 0 ? NONE : slot;
   }
 
   /** Fills an empty tree with entries in order. */
