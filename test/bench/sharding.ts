@@ -20,7 +20,6 @@ import { describe, type Session } from './session.ts';
 import type { Subject } from './subject.ts';
 
 const run = promisify(execFile);
-const APPLICATION = path.join(import.meta.dirname, 'targets/sharded-application.ts');
 const SCRIPT = path.join(import.meta.dirname, 'targets/employees.lua');
 const BUCKETS = 3000;
 const HTTP_CALLERS = 64;
@@ -142,7 +141,7 @@ class Router {
     const stateboard = running.adopt(await startStateboard(), (started) => started.stop());
     const starting = LocalCluster.start({
       ...{ provider: stateboard.provider('/sharding'), storages: [1], bucketCount: BUCKETS },
-      ...{ application: APPLICATION, environment: { TONEARM_MEMTX_MEMORY: String(4 * 1024 ** 3) } },
+      environment: { TONEARM_MEMTX_MEMORY: String(4 * 1024 ** 3) },
     });
     const cluster = running.adopt(await starting, (started) => started.stop());
     await cluster.settled(0);

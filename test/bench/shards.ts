@@ -3,7 +3,6 @@
  * Clusters of growing size, one after the other; each storage is one instance, and all share the machine.
  */
 import { readFileSync } from 'node:fs';
-import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { LocalCluster } from '../support/local-cluster.ts';
 import { COOKIE } from '../support/local-instance.ts';
@@ -25,7 +24,6 @@ export interface ShardsFigure {
   readonly searchP50Ms: number;
 }
 
-const APPLICATION = path.join(import.meta.dirname, 'targets/sharded-application.ts');
 const SIZES = [1, 5, 10, 20];
 const BUCKETS = 3000;
 const ROWS = 10_000;
@@ -54,7 +52,7 @@ async function measure({ client, options }: Session, shards: number): Promise<Sh
   await using running = new AsyncDisposableStack();
   const stateboard = running.adopt(await startStateboard(), (started) => started.stop());
   const starting = LocalCluster.start({
-    ...{ provider: stateboard.provider('/shards'), application: APPLICATION },
+    provider: stateboard.provider('/shards'),
     ...{ storages: Array.from({ length: shards }, () => 1), bucketCount: BUCKETS },
     ...{ patienceMs: START_MS, environment: { TONEARM_LOG_LEVEL: 'info' } },
     fencingTtlSeconds: LEASE_SECONDS,
