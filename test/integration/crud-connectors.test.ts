@@ -136,7 +136,10 @@ describe('clients of crud', () => {
     cases: readonly CrudCase[],
   ): Promise<void> => {
     const connector = findCaller(name);
-    if (connector === undefined) return test.skip(`what ${name} needs is not here`);
+    if (connector === undefined) {
+      test.skip(`what ${name} needs is not here`);
+      return;
+    }
     const answers = await callAll(connector, { port: cluster.router.port, names }, cases);
     assert.equal(answers.length, cases.length);
     for (const [at, one] of cases.entries()) {

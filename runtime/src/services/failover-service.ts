@@ -207,10 +207,8 @@ export class FailoverService implements LeadershipPort {
 
   /** While the internal server and the storage still run: a successor must be able to catch up. */
   async close(): Promise<void> {
-    await this.#configuring.run(() => {
-      this.#closed ??= this.#running?.engine;
-      return this.#stop();
-    });
+    this.#closed ??= this.#running?.engine;
+    await this.#configuring.run(() => this.#stop());
   }
 
   #start(topology: Topology, replicaSetUuid: string, key: string): void {
