@@ -207,6 +207,6 @@ describe('crud over HTTP', () => {
         },
       },
     });
-    assert.equal(Object.keys(paths).length, 27);
+    assert.equal(Object.keys(paths).length, 28);
   });
 });
