@@ -7,6 +7,8 @@ import { ClusterError } from '../../core/errors.ts';
 import type { ByteConnection, ByteListener, ByteSession } from '../../core/iproto/connection.ts';
 import { describeError, type ProtocolError } from '../../core/iproto/describe-error.ts';
 import { greeting, SALT_SIZE } from '../../core/iproto/greeting.ts';
+import { key } from '../../core/iproto/protocol.ts';
+import { eventHead } from '../../core/iproto/reply.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import type { HeldReplies, IprotoStorage } from '../../ports/iproto-storage.ts';
@@ -39,6 +41,12 @@ export interface IprotoServerOptions {
   readonly clock: Clock;
   readonly limits?: Partial<IprotoLimits>;
 }
+
+/** Links are told it without watching. */
+const SHUTDOWN = [
+  [key.EVENT_KEY, statusKeys.shutdown],
+  [key.EVENT_DATA, true],
+] as const;
 
 export class IprotoServer {
   readonly #options: IprotoServerOptions;
@@ -142,7 +150,7 @@ export class IprotoServer {
     await this.#end(({ isLink }) => !isLink, graceMs);
   }
 
-  /** The same, with the links. */
+  /** The same, with the links. Their other sides close them: a write may be on the wire, and needs its refusal. */
   async close(graceMs: number): Promise<void> {
     if (!this.#isClosing) await this.closeClients(graceMs);
     await this.#end(() => true, graceMs);
@@ -152,7 +160,10 @@ export class IprotoServer {
   async #end(isMeant: (session: SessionHandle) => boolean, graceMs: number): Promise<void> {
     const meant = (): readonly IprotoSession[] =>
       [...(this.#sessions as Set<IprotoSession>)].filter(isMeant);
-    for (const session of meant()) if (!session.isShutdownWatched) session.end();
+    for (const session of meant()) {
+      if (session.isLink) session.body(eventHead, SHUTDOWN);
+      else if (!session.isShutdownWatched) session.end();
+    }
     const over = new AbortController();
     const late = this.#options.clock.sleep(graceMs, over.signal).catch(() => undefined);
     const gone = new Promise<void>((resolve) => {

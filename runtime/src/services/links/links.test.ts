@@ -1,0 +1,54 @@
+/** Links to a real server of the protocol. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { encodeInternal } from '../../core/routing/internal-codec.ts';
+import { silentLogger } from '../../foundation/logger.ts';
+import { PeerError } from '../../ports/peers.ts';
+import { MemoryNetwork } from '../../testing/memory-network.ts';
+import { ReferenceIprotoStorage } from '../../testing/reference-iproto-storage.ts';
+import { SimulatedClock } from '../../testing/simulated-clock.ts';
+import { IprotoServer } from '../iproto/iproto-server.ts';
+import { usersOf } from '../iproto/iproto-users.ts';
+import { BinaryPeers } from './binary-peers.ts';
+import { Links } from './links.ts';
+
+describe('a link to an instance that stops', () => {
+  it('leaves no outcome unknown: what is on the wire is answered, and no more is sent', async () => {
+    const clock = new SimulatedClock();
+    const network = new MemoryNetwork();
+    const server = new IprotoServer({
+      ...{ clock, logger: silentLogger, listener: network.host('a') },
+      storage: new ReferenceIprotoStorage(),
+      call: () => assert.fail('peers call no functions of clients'),
+      callInternally: async (method) => {
+        if (method === 'slow') await clock.sleep(100);
+        return encodeInternal({ ok: true, value: 'answered' });
+      },
+      users: usersOf({ clusterCookie: 'c', guestAccess: 'none' }),
+      instance: { uuid: 'a', replicaSetUuid: 'the-set', id: 1 },
+    });
+    await server.listen();
+    const peers = new BinaryPeers(new Links({ dialer: network, cookie: 'c', clock }));
+    const ask = (method: string): Promise<unknown> =>
+      peers
+        .call('a', method, {}, { timeoutMs: 500 })
+        .catch((error: unknown) => (error instanceof PeerError ? error.kind : error));
+
+    const before = ask('slow');
+    for (let step = 0; step < 20; step++) await clock.advance(1);
+    let isClosed = false;
+    void server.close(2000).then(() => {
+      isClosed = true;
+    });
+    const meanwhile = ask('quick');
+    await clock.advance(10);
+    const after = ask('quick');
+    for (let step = 0; step < 60; step++) await clock.advance(10);
+    assert.deepEqual(await Promise.all([before, meanwhile, after]), [
+      'answered',
+      'answered',
+      'not-sent',
+    ]);
+    assert.equal(isClosed, true);
+  });
+});
