@@ -32,7 +32,7 @@ const PAUSE_MS_MAX = 40;
 
 /**
  * How long to leave the loop to others after the next step, when it was `lateMs` late after this one, be it for this step
- * or for what others do: at most a quarter of the time is taken.
+ * or for what others do: three times as long, unless that is less than any timer takes.
  */
 export function nextPause(pauseMs: number, lateMs: number): number {
   const nextMs = Math.min(PAUSE_MS_MAX, Math.max(3 * lateMs, pauseMs / 2));
