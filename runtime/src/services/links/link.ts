@@ -50,7 +50,7 @@ export interface LinkOptions {
   readonly limits: LinkLimits;
   /** Nothing more is to be asked over it. `isSilent`: the peer does not answer what it was asked. */
   readonly onRetired: (isSilent: boolean) => void;
-  /** It was open, and has been ended by the other side. Told before those who wait for replies. */
+  /** It was open, and the other side has ended it or says that it stops. Told before those who wait for replies. */
   readonly onCut?: () => void;
   readonly onClosed: () => void;
 }
@@ -226,8 +226,13 @@ export class Link implements ByteSession {
     const request = this.#open.take(reply);
     if (request !== undefined) request.answered(reply);
     else if (reply.code !== requestType.EVENT) return;
-    else if (tellsOfShutdown(reply)) this.retire();
+    else if (tellsOfShutdown(reply)) this.#leave();
     else this.#watch();
+  }
+
+  #leave(): void {
+    this.#options.onCut?.();
+    this.retire();
   }
 
   #watch(): void {

@@ -30,7 +30,7 @@ export class Links {
     return this.#links.get(address) ?? this.#dial(address);
   }
 
-  /** Since the other side has last ended a link that was open; Infinity if it never has. */
+  /** Since the other side has last ended a link that was open, or said that it stops; Infinity if it never has. */
   sinceCutMs(address: string): number {
     return (
       this.#options.clock.monotonicMs() - (this.#cutMs.get(address) ?? Number.NEGATIVE_INFINITY)
