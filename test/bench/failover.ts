@@ -38,6 +38,8 @@ export interface FailoverFigure {
   readonly writesPerSecond: number;
   /** Answered that nothing was done, or without an answer. */
   readonly failed: number;
+  /** False where no leader is lost. */
+  readonly mayFail: boolean;
   readonly missing: number;
 }
 
@@ -53,6 +55,7 @@ const TTL_2 = { ttlSeconds: 2, writesPerSecond: SLOW };
 const TTL_1 = { ttlSeconds: 1, writesPerSecond: SLOW };
 /** 1.1 lease times and half a second. */
 const LEASE_GOAL_MS = 2700;
+const PLANNED = { judged: 'medianMs', mayFail: false } as const;
 
 const cases: readonly Case[] = [
   { title: 'process killed, launcher lives', fault: 'kill', ...TTL_2, goalMs: 500 },
@@ -93,14 +96,15 @@ const manyCases = [
   { title: `${MANY} leaders and their launchers killed`, fault: 'crash', goalMs: 3700 },
 ] as const;
 const IDLE = 'idle';
-const IDLE_PROCESSES = [5, 20];
+const IDLE_PROCESSES = [5, 20, 50];
 const IDLE_SERVICES = [6, 50, 200];
 
 export async function runFailover(session: Session): Promise<FailoverReport> {
   const suite = new FailoverSuite(session);
   const failover: FailoverFigure[] = [];
   for (const ttlSeconds of [2, 1]) failover.push(...(await suite.cases(ttlSeconds)));
-  failover.push(...(await suite.special(STOPPED, stopProvider, null)));
+  for (const figure of await suite.special(STOPPED, stopProvider, null))
+    failover.push({ ...figure, mayFail: false });
   const rounds = Math.min(session.options.rounds, AWAY_ROUNDS_MAX);
   for (const { title, fault, goalMs } of awayCases) {
     const lose = (etcd: RealEtcd): Promise<Round> => loseLeaderWhileAway(etcd, fault, rounds);
@@ -133,8 +137,8 @@ class FailoverSuite {
         for (const one of wanted) {
           const rounds = new Rounds(bed);
           const { done, isUsable } = await this.#repeat(rounds, one);
-          const judged = one.fault === 'promote' ? 'medianMs' : 'worstMs';
-          figures.push({ ...this.#figure(one.title, one.goalMs, done), judged });
+          const figure = this.#figure(one.title, one.goalMs, done);
+          figures.push(one.fault === 'promote' ? { ...figure, ...PLANNED } : figure);
           if (isUsable) continue;
           await bed.cluster.stop();
           bed = await startBed(link, ttlSeconds);
@@ -216,7 +220,7 @@ class FailoverSuite {
     const acknowledged = sum((round) => round.acknowledged);
     const ranMs = sum((round) => round.ranMs);
     const figure = {
-      ...{ title, goalMs, rounds: rounds.length, judged: 'worstMs' as const },
+      ...{ title, goalMs, rounds: rounds.length, judged: 'worstMs' as const, mayFail: true },
       medianMs: gaps.length === 0 ? null : median(gaps),
       worstMs: gaps.length === 0 ? null : Math.max(...gaps),
       acknowledged,

@@ -74,26 +74,29 @@ insert / Redis              1.00×  0.80×  0.80×  WORSE
 });
 
 describe('the table of failover', () => {
-  it('marks gaps above their goal, and rows that are missing', () => {
+  it('marks gaps above their goal, rows that are missing, and writes that must not fail', () => {
     const figure = {
       ...{ title: 'frozen', rounds: 3, medianMs: 2500, worstMs: 3100, goalMs: 2700 },
       ...{
         acknowledged: 900,
         writesPerSecond: 200.4,
         failed: 4,
+        mayFail: true,
         missing: 0,
         judged: 'medianMs' as const,
       },
     };
     const late = { ...figure, title: 'cut', judged: 'worstMs' as const };
     const lost = { ...figure, title: 'killed', missing: 1 };
+    const planned = { ...figure, title: 'handed', mayFail: false };
     assert.equal(
-      renderFailover([figure, late, lost, { ...figure, medianMs: null, worstMs: null }]),
+      renderFailover([figure, late, lost, planned, { ...figure, medianMs: null, worstMs: null }]),
       `\
 fault   rounds      median       worst       goal  written  writes/s  failed  missing
 frozen       3  2500.00 ms  3100.00 ms  ≤ 2700 ms      900       200       4        0  met
 cut          3  2500.00 ms  3100.00 ms  ≤ 2700 ms      900       200       4        0  MISSED
 killed       3  2500.00 ms  3100.00 ms  ≤ 2700 ms      900       200       4        1  ROWS ARE MISSING
+handed       3  2500.00 ms  3100.00 ms  ≤ 2700 ms      900       200       4        0  WRITES FAILED
 frozen       3           –           –  ≤ 2700 ms      900       200       4        0  not measured
 `,
     );

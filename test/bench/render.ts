@@ -79,9 +79,10 @@ export function renderFailover(figures: readonly FailoverFigure[]): string {
 }
 
 function renderFailoverVerdict(figure: FailoverFigure): string {
-  const { goalMs, missing, [figure.judged]: gapMs } = figure;
+  const { goalMs, missing, failed, mayFail, [figure.judged]: gapMs } = figure;
   if (missing > 0) return 'ROWS ARE MISSING';
-  if (goalMs === null) return '';
+  if (failed > 0 && !mayFail) return 'WRITES FAILED';
+  if (goalMs === null) return 'met';
   if (gapMs === null) return 'not measured';
   return gapMs <= goalMs ? 'met' : 'MISSED';
 }

@@ -6,13 +6,20 @@ import path from 'node:path';
 import { after, afterEach, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { StateProviderConfig } from '@tonearm/runtime/contract';
+import { key, requestType } from '../../runtime/src/core/iproto/protocol.ts';
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { ROWS } from '../soak/crash-rounds.ts';
 import { type Loads, RowWriters } from '../soak/row-writers.ts';
-import { type EtcdMember, findEtcd, startEtcdCluster } from '../support/etcd.ts';
+import {
+  type EtcdMember,
+  findEtcd,
+  type RealEtcd,
+  startEtcd,
+  startEtcdCluster,
+} from '../support/etcd.ts';
 import type { LocalInstance } from '../support/local-instance.ts';
 import { ProcessLink } from '../support/process-link.ts';
-import { ReplicaSet } from '../support/replica-set.ts';
+import { ReplicaSet, type ReplicaSetOptions } from '../support/replica-set.ts';
 import { startStateboardIn } from '../support/stateboard.ts';
 import { waitUntil } from '../support/wait-until.ts';
 
@@ -26,10 +33,13 @@ afterEach(async () => {
   await Promise.all(started.splice(0).map((set) => set.stop()));
 });
 
-async function startSet(provider: StateProviderConfig): Promise<ReplicaSet> {
-  const environment = { TONEARM_LOG_LEVEL: 'info' };
-  const options = { instances: 2, application: ROWS, role: 'soak.rows', environment, provider };
-  const set = await ReplicaSet.start(options);
+async function startSet(
+  provider: StateProviderConfig,
+  more: Partial<ReplicaSetOptions> = {},
+): Promise<ReplicaSet> {
+  const environment = { TONEARM_LOG_LEVEL: 'info', ...more.environment };
+  const options = { instances: 2, application: ROWS, role: 'soak.rows', provider };
+  const set = await ReplicaSet.start({ ...options, ...more, environment });
   started.push(set);
   await set.settled();
   return set;
@@ -38,6 +48,16 @@ async function startSet(provider: StateProviderConfig): Promise<ReplicaSet> {
 async function startOneEtcd(): Promise<EtcdMember> {
   const etcd = running.adopt(await startEtcdCluster(binary!, 1), (cluster) => cluster.stop());
   return etcd.members[0]!;
+}
+
+async function startEtcdBehindLink(): Promise<{
+  readonly etcd: RealEtcd;
+  readonly link: ProcessLink;
+  readonly provider: StateProviderConfig;
+}> {
+  const etcd = running.adopt(await startEtcd(binary!), (server) => server.stop());
+  const link = running.adopt(await ProcessLink.open(etcd.endpoint), (opened) => opened.close());
+  return { etcd, link, provider: { kind: 'etcd', endpoints: [link.endpoint], prefix: '/cut/' } };
 }
 
 const etcdProvider = (member: EtcdMember): StateProviderConfig => ({
@@ -110,16 +130,63 @@ describe('a leader whose state provider is away', () => {
   it('is followed by another when it alone is cut off, and follows that one', {
     skip: absent,
   }, async () => {
-    const etcd = await startOneEtcd();
-    const link = await ProcessLink.open(etcd.endpoint);
-    running.defer(() => link.close());
-    const set = await startSet({ kind: 'etcd', endpoints: [link.endpoint], prefix: '/cut/' });
+    const { link, provider } = await startEtcdBehindLink();
+    const set = await startSet(provider);
     const leader = await set.leader();
     link.cut([leader.pid, leader.dataPid]);
     await waitUntil('another leads', async () => (await set.leader()) !== leader);
     // It cannot read who leads, and is in sync all the same.
     assert.notEqual(await set.settled(), leader);
     link.heal();
+  });
+
+  it('is followed by one that has missed revisions which were compacted meanwhile', {
+    skip: absent,
+  }, async () => {
+    const { etcd, link, provider } = await startEtcdBehindLink();
+    const set = await startSet(provider);
+    const leader = await set.leader();
+    const follower = set.instances.find((instance) => instance !== leader)!;
+    link.cut([follower.dataPid]);
+    // Leases are renewed meanwhile.
+    await sleep(3000);
+    await etcd.compact();
+    link.heal();
+    await set.settled();
+    await (await set.leader()).killDataProcess();
+    const { replicaSet } = await (await set.leader()).status();
+    assert.ok((replicaSet?.term ?? 0) > 1);
+  });
+
+  it('loses of a local space only what no other had, and counts it', { skip: absent }, async () => {
+    const { link, provider } = await startEtcdBehindLink();
+    const set = await startSet(provider, { environment: { SOAK_ACK: 'local' }, ttlSeconds: 10 });
+    const leader = await set.leader();
+    const follower = set.instances.find((instance) => instance !== leader)!;
+    const client = running.adopt(await set.connect(leader), (opened) => opened.close());
+    const insert = (version: number): Promise<unknown> =>
+      client.request(requestType.INSERT, [
+        [key.SPACE_NAME, 'row'],
+        [key.TUPLE, [`row-${version}`, 1, version, `label-${version}`, 1, null, 0, '']],
+      ]);
+    await insert(1);
+    await set.settled();
+    // So the follower stays an in-sync member.
+    link.cut([leader.dataPid]);
+    await follower.killDataProcess();
+    await Promise.all([2, 3, 4].map(insert));
+    await leader.killDataProcess();
+    follower.start();
+    assert.equal(await set.leader(), follower);
+    leader.start();
+    await set.settled();
+    for (const instance of set.instances)
+      assert.deepEqual(
+        (await set.rowsAt(instance, 'row')).map(([id]) => id),
+        ['row-1'],
+      );
+    const lost = (await leader.status()).issues.filter(({ topic }) => topic === 'lost-rows');
+    assert.match(lost.map(({ message }) => message).join(), /^3 rows of term 1 .* told of success/);
   });
 
   it('writes on while the stateboard is frozen', async () => {

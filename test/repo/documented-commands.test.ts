@@ -185,9 +185,9 @@ const tested: readonly TestedCommand[] = [
     words: ["'--from=5000', '--runs="],
   },
   {
-    command: 'npm run simulate -- --scenario=cluster --runs=10000 --jobs=2',
+    command: "npm run simulate -- --scenario='{cluster,raft}*' --runs=750 --jobs=2",
     test: SIMULATE,
-    words: ["'--runs=3', '--jobs=2'"],
+    words: ["'--scenario={config,raft-c}*', '--runs=1', '--jobs=2'"],
   },
   {
     command: 'npm run simulate -- --hours=8 --jobs=2',

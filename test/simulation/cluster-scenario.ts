@@ -123,6 +123,7 @@ class ClusterRun {
   }
 
   async run(): Promise<ScenarioRun> {
+    if (this.#script.spaces === 'sync') this.#count('runs with synchronous spaces');
     const records = new RecordChecker(this.#store, (message) => this.#violate(message));
     this.#store.subscribe(() => {
       records.changed();

@@ -30,6 +30,12 @@ describe('npm run simulate', { concurrency: 4 }, () => {
     assert.equal(lines.at(-1), '3 seeds, 0 failed');
   });
 
+  it('plays the scenarios whose names fit a pattern', async () => {
+    const lines = await simulate('--scenario={config,raft-c}*', '--runs=1', '--jobs=2');
+    const names = lines.flatMap((line) => /^([a-z-]+): 1 seeds/.exec(line)?.[1] ?? []);
+    assert.deepEqual(names.toSorted(), ['config', 'raft-calm', 'raft-crossed', 'raft-cuts']);
+  });
+
   it('plays all scenarios for a time', async () => {
     const lines = await simulate('--hours=0.0002', '--jobs=2');
     assert.deepEqual(

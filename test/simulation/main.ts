@@ -1,4 +1,5 @@
 /** Plays scenarios of the simulation (`npm run simulate -- --help`). */
+import { matchesGlob } from 'node:path';
 import { parseArgs } from 'node:util';
 import { playNight } from './night.ts';
 import type { Scenario } from './scenario.ts';
@@ -13,6 +14,7 @@ const USAGE = `Plays scenarios of the simulation, seed by seed.
   npm run simulate -- --scenario=cluster --seed=17 --script='…'  plays the script that was found then
   npm run simulate -- --scenario=config --runs=5000              runs seeds 1 to 5000
   npm run simulate -- --scenario=config --from=7 --runs=9        runs seeds 7 to 15
+  npm run simulate -- --scenario='raft*' --runs=50               runs 50 seeds of each whose name fits
   npm run simulate -- --hours=8 --jobs=2                         runs all scenarios for that long, from a seed of the clock
 
 Without --scenario all are played: ${scenarios.map(({ name }) => name).join(', ')}.
@@ -61,11 +63,11 @@ function readNumber(name: string, text: string): number {
   process.exit(2);
 }
 
-function chooseScenarios(name: string | undefined): readonly Scenario[] {
-  const chosen = scenarios.filter((scenario) => name === undefined || scenario.name === name);
+function chooseScenarios(pattern = '*'): readonly Scenario[] {
+  const chosen = scenarios.filter(({ name }) => matchesGlob(name, pattern));
   if (chosen.length > 0) return chosen;
   const names = scenarios.map((scenario) => scenario.name).join(', ');
-  process.stderr.write(`--scenario is one of ${names}, not "${name ?? ''}"\n`);
+  process.stderr.write(`--scenario is one of ${names}, not "${pattern}"\n`);
   process.exit(2);
 }
 

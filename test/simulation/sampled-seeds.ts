@@ -14,13 +14,13 @@ const RAFT =
   'sets that elect their leaders never have two, lose nothing acknowledged, and become whole again';
 const VOTES = { done: 250, leaderships: 40, votes: 90, histories: 80 };
 
-/** Those of clusters, in every mode with linearizable writes, are 300 together: see the test. */
+/** Of those of clusters, in every mode with linearizable writes, 300 have synchronous spaces: see the test. */
 export const sampledSeeds: readonly SampledSeeds[] = [
   {
     scenario: 'cluster',
     shows:
       'clusters never have two writable leaders, lose nothing acknowledged, are linearizable, and become whole again',
-    seeds: 130,
+    seeds: 230,
     least: {
       ...{ done: 6500, unknown: 130, reads: 1600, leaderships: 300, overtaken: 15 },
       histories: 650,

@@ -8,7 +8,7 @@ import { availableParallelism } from 'node:os';
 import { after, describe, it } from 'node:test';
 import { knownSeeds } from './known-seeds.ts';
 import { plantedBugs } from './planted-bugs.ts';
-import { sampledSeeds } from './sampled-seeds.ts';
+import { type SampledSeeds, sampledSeeds } from './sampled-seeds.ts';
 import { explainFailures, findBug, runSeeds, type Scenario } from './scenario.ts';
 import { scenarios } from './scenarios.ts';
 import { SeedPool } from './seed-pool.ts';
@@ -21,9 +21,17 @@ describe('the simulation', { concurrency: 1000 }, () => {
   const pool = new SeedPool({ jobs: JOBS });
   after(() => pool.close());
 
-  for (const { scenario: name, shows, seeds, least = {} } of sampledSeeds) {
+  const samples = new Map<string, ReturnType<typeof runSeeds>>();
+  const play = ({ scenario: name, seeds }: SampledSeeds): ReturnType<typeof runSeeds> => {
+    const played = samples.get(name) ?? runSeeds(pool.subject(name), 1, seeds, JOBS);
+    samples.set(name, played);
+    return played;
+  };
+
+  for (const sample of sampledSeeds) {
+    const { scenario: name, shows, least = {} } = sample;
     it(`${name}: ${shows}`, async () => {
-      const { failed, counts } = await runSeeds(pool.subject(name), 1, seeds, JOBS);
+      const { failed, counts } = await play(sample);
       assert.equal(failed.length, 0, explainFailures(scenarioNamed(name), failed));
       const rare = Object.entries(least).filter(([what, count]) => (counts[what] ?? 0) < count);
       assert.deepEqual(rare, [], JSON.stringify(counts));
@@ -31,11 +39,13 @@ describe('the simulation', { concurrency: 1000 }, () => {
     });
   }
 
-  it('plays some of every scenario, and 300 whose histories must be linearizable', () => {
+  it('plays some of every scenario, and 300 whose synchronous spaces must be linearizable', async () => {
     const names = sampledSeeds.map(({ scenario }) => scenario);
     assert.deepEqual(names.toSorted(), scenarios.map(({ name }) => name).toSorted());
-    const ofClusters = sampledSeeds.filter(({ scenario }) => /^(cluster|raft)/.test(scenario));
-    assert.ok(ofClusters.reduce((sum, { seeds }) => sum + seeds, 0) >= 300);
+    const runs = (await Promise.all(sampledSeeds.map(play)))
+      .map(({ counts }) => counts['runs with synchronous spaces'] ?? 0)
+      .reduce((sum, count) => sum + count);
+    assert.ok(runs >= 300, `only ${runs}`);
   });
 
   for (const { scenario: name, seed, reason } of knownSeeds()) {

@@ -61,7 +61,8 @@ export class LostRows {
       topic: 'lost-rows',
       message:
         `${count} rows of term ${term} were never acknowledged by the in-sync members and are not ` +
-        `in the data: their leader was deposed. They are kept in ${FOLDER}/${term}.xlog; remove ` +
+        'in the data: their leader was deposed. Who wrote without waiting for them (ack: local, failover ' +
+        `mode eventual) may have been told of success. They are kept in ${FOLDER}/${term}.xlog; remove ` +
         'the file when it is not needed.',
     }));
   }

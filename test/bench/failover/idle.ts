@@ -28,6 +28,11 @@ export interface IdleRow {
 }
 
 const SETTLE_MS = 5000;
+/** What a start leaves to be done later, such as compiling, is not the cost of being idle. */
+const SETTLE_MS_PER_INSTANCE = 1000;
+const START_MS = 240_000;
+/** With its launcher. */
+const INSTANCE_BYTES = 300 * 1024 ** 2;
 const TICK_MS = 10;
 const CLUSTER = '00000000-0000-4000-8000-00000000000c';
 
@@ -37,13 +42,17 @@ export async function idleProcesses(
   instances: number,
   seconds: number,
 ): Promise<IdleRow> {
+  if (process.availableMemory() < instances * INSTANCE_BYTES)
+    throw new Error('this machine has not enough free memory for them');
   const routers = instances % 2 === 0 ? 2 : 1;
   const cluster = await LocalCluster.start({
     provider: { kind: 'etcd', endpoints: [etcd.endpoint], prefix: `/idle-${instances}/` },
     ...{ routers, storages: Array<number>((instances - routers) / 2).fill(2) },
     ...{ fencingTtlSeconds: 2, environment: { TONEARM_LOG_LEVEL: 'info' } },
+    patienceMs: START_MS,
   });
   try {
+    await delay(instances * SETTLE_MS_PER_INSTANCE);
     const pids = cluster.instances.flatMap(({ pid, dataPid }) => [pid, dataPid]);
     const cpuMs = (): number => pids.reduce((sum, pid) => sum + cpuOf(pid), 0);
     return { instances, what: 'real processes', ...(await sample(etcd, cpuMs, seconds)) };
