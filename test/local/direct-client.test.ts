@@ -34,8 +34,9 @@ it('a direct client needs only the leader of a row, also after its bucket has mo
 
   let raises = 0;
   const isAnsweredWithout = async (others: readonly LocalInstance[]): Promise<boolean> => {
-    await staff.update(id, [['+', 'salary', 1]]);
+    // Counted before: `waitUntil` would swallow a failure.
     raises += 1;
+    await staff.update(id, [['+', 'salary', 1]]);
     return whileFrozen(others, () => staff.get(id, { timeoutMs: 300 }).then(Boolean, () => false));
   };
   const [first = [], second = []] = cluster.storages;

@@ -4,80 +4,12 @@ import { afterEach, beforeEach, describe, it } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { ClusterError, type ErrorCode } from '../core/errors.ts';
 import { ReturnedValues } from '../core/iproto/call-result.ts';
-import { feature } from '../core/iproto/protocol.ts';
-import { silentLogger } from '../foundation/logger.ts';
 import type { CallFunction } from '../services/iproto/iproto-context.ts';
-import { IprotoServer } from '../services/iproto/iproto-server.ts';
-import { MemoryNetwork } from '../testing/memory-network.ts';
-import { ReferenceIprotoStorage } from '../testing/reference-iproto-storage.ts';
-import { SimulatedClock } from '../testing/simulated-clock.ts';
-import { type CallOptions, Calls } from './calls.ts';
-import { Entrances } from './entrances.ts';
+import { ClientWorld } from '../testing/client-world.ts';
 import type { CallKind } from './judge-outcome.ts';
 
 const read: CallKind = { isRead: true, isWhole: true, isCrud: true };
 const write: CallKind = { isRead: false, isWhole: true, isCrud: true };
-
-class World {
-  readonly clock = new SimulatedClock();
-  readonly network = new MemoryNetwork();
-  readonly entrances: Entrances;
-  readonly calls: Calls;
-  /** Addresses in the order in which their functions were called. */
-  readonly called: string[] = [];
-
-  constructor(addresses: readonly string[]) {
-    const { network: dialer, clock } = this;
-    const random = { fraction: () => 0.5, uuid: () => '' };
-    const login = { proof: undefined, features: [feature.ERROR_EXTENSION], watchesShutdown: true };
-    this.entrances = new Entrances(addresses, { dialer, clock, random, login });
-    this.calls = new Calls(this.entrances, clock, 5000);
-  }
-
-  /** A server whose every function does the same. */
-  async serve(
-    address: string,
-    run: CallFunction = async () => done(address),
-  ): Promise<IprotoServer> {
-    const server = new IprotoServer({
-      storage: new ReferenceIprotoStorage(),
-      listener: this.network.host(address),
-      clock: this.clock,
-      logger: silentLogger,
-      call: (...args) => {
-        this.called.push(address);
-        return run(...args);
-      },
-      users: {
-        authenticate: () => false,
-        ...{ mayRead: () => true, mayWrite: () => true, mayCall: () => true },
-      },
-      instance: { uuid: address, replicaSetUuid: 'the-set', id: 1 },
-    });
-    await server.listen();
-    return server;
-  }
-
-  /** What it returned, or the code of its error. */
-  async ask(kind: CallKind, options: CallOptions = {}): Promise<unknown> {
-    const frame = { name: 'crud.get', args: new Uint8Array(), argCount: 0 };
-    try {
-      return (await this.calls.run({ ...kind, frame, options: {} }, options))[0];
-    } catch (error) {
-      return error instanceof ClusterError ? error.code : error;
-    }
-  }
-
-  /** Lets time go on until it is answered. */
-  async outcome(asked: Promise<unknown>): Promise<unknown> {
-    let answer: { readonly value: unknown } | undefined;
-    void asked.then((value) => {
-      answer = { value };
-    });
-    while (answer === undefined) await this.clock.advance(10);
-    return answer.value;
-  }
-}
 
 function done(value: string): ReturnedValues {
   return new ReturnedValues(value, null);
@@ -91,9 +23,9 @@ function refusal(code: ErrorCode): ReturnedValues {
 const never: CallFunction = () => new Promise(() => undefined);
 
 describe('calls of a client', () => {
-  let world: World;
+  let world: ClientWorld;
   beforeEach(() => {
-    world = new World(['a', 'b']);
+    world = new ClientWorld(['a', 'b']);
   });
   afterEach(() => world.entrances.close());
 
@@ -106,7 +38,7 @@ describe('calls of a client', () => {
 
   it('reach an address whose first answer came too late', async () => {
     world.entrances.close();
-    world = new World(['a']);
+    world = new ClientWorld(['a']);
     await world.serve('a');
     const host = world.network.host('a');
     host.freeze();
@@ -184,7 +116,7 @@ describe('calls of a client', () => {
   });
 
   it('connect anew where who answers cannot serve: behind a service there may be another', async () => {
-    world = new World(['service']);
+    world = new ClientWorld(['service']);
     const unknown = new ClusterError('ROLE_FUNCTION_UNKNOWN');
     let isReady = false;
     await world.serve('service', async () => (isReady ? done('ready') : Promise.reject(unknown)));
@@ -197,7 +129,7 @@ describe('calls of a client', () => {
   });
 
   it('leave it once, however many were refused there', async () => {
-    world = new World(['service']);
+    world = new ClientWorld(['service']);
     const unknown = new ClusterError('ROLE_FUNCTION_UNKNOWN');
     const { connections: none } = world.network.host('service');
     const isNew = (): boolean => world.network.host('service').connections > none + 1;

@@ -16,6 +16,8 @@ import { callFrame } from './question.ts';
 
 /** Routes of a space are asked for so often while it is used. */
 const REFRESH_MS = 2000;
+/** Those of a space that was not used for so long may name a leader that is frozen, and was replaced long ago. */
+const FORGET_MS = 2 * REFRESH_MS;
 
 export class DirectRoutes {
   readonly #calls: Calls;
@@ -55,6 +57,8 @@ export class DirectRoutes {
   #refresh(space: string): void {
     const nowMs = this.#options.clock.monotonicMs();
     if (nowMs < (this.#askedMs.get(space) ?? Number.NEGATIVE_INFINITY) + REFRESH_MS) return;
+    for (const [name, askedMs] of this.#askedMs)
+      if (nowMs - askedMs > FORGET_MS) this.#routes.delete(name);
     this.#askedMs.set(space, nowMs);
     // What is known stays; the calls themselves tell what is wrong.
     this.#learn(space).catch(() => undefined);

@@ -1,0 +1,77 @@
+/** A client, and real servers of the protocol whose functions, deaths and pauses are the test's. */
+import { type CallOptions, Calls } from '../client/calls.ts';
+import type { EntranceOptions } from '../client/entrance.ts';
+import { Entrances } from '../client/entrances.ts';
+import type { CallKind } from '../client/judge-outcome.ts';
+import { ClusterError } from '../core/errors.ts';
+import { ReturnedValues } from '../core/iproto/call-result.ts';
+import { feature } from '../core/iproto/protocol.ts';
+import { silentLogger } from '../foundation/logger.ts';
+import type { CallFunction } from '../services/iproto/iproto-context.ts';
+import { IprotoServer } from '../services/iproto/iproto-server.ts';
+import { MemoryNetwork } from './memory-network.ts';
+import { ReferenceIprotoStorage } from './reference-iproto-storage.ts';
+import { SimulatedClock } from './simulated-clock.ts';
+
+export class ClientWorld {
+  readonly clock = new SimulatedClock();
+  readonly network = new MemoryNetwork();
+  readonly dialing: Omit<EntranceOptions, 'onChange'>;
+  readonly entrances: Entrances;
+  readonly calls: Calls;
+  /** Addresses in the order in which their functions were called. */
+  readonly called: string[] = [];
+
+  constructor(addresses: readonly string[]) {
+    const { network: dialer, clock } = this;
+    const random = { fraction: () => 0.5, uuid: () => '' };
+    const login = { proof: undefined, features: [feature.ERROR_EXTENSION], watchesShutdown: true };
+    this.dialing = { dialer, clock, random, login };
+    this.entrances = new Entrances(addresses, this.dialing);
+    this.calls = new Calls(this.entrances, clock, 5000);
+  }
+
+  /** A server whose every function does the same. */
+  async serve(
+    address: string,
+    run: CallFunction = async () => new ReturnedValues(address, null),
+  ): Promise<IprotoServer> {
+    const server = new IprotoServer({
+      storage: new ReferenceIprotoStorage(),
+      listener: this.network.host(address),
+      clock: this.clock,
+      logger: silentLogger,
+      call: (...args) => {
+        this.called.push(address);
+        return run(...args);
+      },
+      users: {
+        authenticate: () => false,
+        ...{ mayRead: () => true, mayWrite: () => true, mayCall: () => true },
+      },
+      instance: { uuid: address, replicaSetUuid: 'the-set', id: 1 },
+    });
+    await server.listen();
+    return server;
+  }
+
+  /** What it returned, or the code of its error. */
+  async ask(kind: CallKind, options: CallOptions = {}): Promise<unknown> {
+    const frame = { name: 'crud.get', args: new Uint8Array(), argCount: 0 };
+    try {
+      return (await this.calls.run({ ...kind, frame, options: {} }, options))[0];
+    } catch (error) {
+      return error instanceof ClusterError ? error.code : error;
+    }
+  }
+
+  /** Lets time go on until it is answered. */
+  async outcome(asked: Promise<unknown>): Promise<unknown> {
+    let answer: { readonly value: unknown } | undefined;
+    void asked.then((value) => {
+      answer = { value };
+    });
+    while (answer === undefined) await this.clock.advance(10);
+    return answer.value;
+  }
+}
