@@ -6,7 +6,7 @@ import { COOKIE } from '../support/local-instance.ts';
 import { startStateboard } from '../support/stateboard.ts';
 import { waitUntil } from '../support/wait-until.ts';
 
-it('a router takes no more than connections_limit, and another when one has gone [CFG-45]', async () => {
+it('a router takes as many clients as connections_limit says, and another when one has gone [CFG-45]', async () => {
   await using running = new AsyncDisposableStack();
   const board = running.adopt(await startStateboard(), (started) => started.stop());
   const environment = { TONEARM_CONNECTIONS_LIMIT: '10' };
@@ -21,8 +21,9 @@ it('a router takes no more than connections_limit, and another when one has gone
       (client) => running.adopt(client, () => client.close()),
       () => undefined,
     );
-  const taken = (await Promise.all(Array.from({ length: 12 }, connect))).filter(Boolean);
-  assert.ok(taken.length > 0 && taken.length <= 10, `${taken.length} were taken`);
-  for (const client of taken) client?.close();
+  const taken: IprotoClient[] = [];
+  while (taken.length < 10) taken.push(await waitUntil('it is taken', connect));
+  assert.equal(await connect(), undefined);
+  taken[0]?.close();
   await waitUntil('another is taken', async () => (await connect()) !== undefined);
 });

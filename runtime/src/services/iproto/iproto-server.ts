@@ -178,10 +178,10 @@ export class IprotoServer {
   }
 
   #accept(connection: ByteConnection): ByteSession {
-    const { limits, logger, instance } = this.#context;
+    const { logger, instance } = this.#context;
     const salt = this.#options.listener.randomBytes(SALT_SIZE);
     const session = new IprotoSession(this.#context, connection, salt);
-    if (this.#isClosing || this.#sessions.size >= limits.connections) {
+    if (this.#isClosing || this.#isFull()) {
       const { peer } = connection;
       logger.warn({ peer, connections: this.#sessions.size }, 'a client was refused');
       connection.destroy();
@@ -191,6 +191,13 @@ export class IprotoServer {
     const bytes = greeting(instance.uuid, salt);
     connection.send(bytes, 0, bytes.length);
     return session;
+  }
+
+  /** Links do not count: how many there are is up to the size of the cluster. */
+  #isFull(): boolean {
+    const { connections } = this.#context.limits;
+    if (this.#sessions.size < connections) return false;
+    return [...this.#sessions].filter(({ isLink }) => !isLink).length >= connections;
   }
 
   #forget(session: SessionHandle): void {
