@@ -45,7 +45,7 @@ Suites
   failover      gaps, failed and lost writes after faults; what an idle cluster costs
   rebalance     how long a second replica set takes until it has its share of 1500 buckets, under load
   sharding      rows through a router, by crud.* and over HTTP, beside Tarantool without one
-  shards        memory and latency of a router in front of 1 to 20 replica sets
+  shards        memory and latency of a router in front of 1 to 40 replica sets
   start         how long \`npm start\` takes until the first write
 
 Options

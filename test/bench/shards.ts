@@ -24,12 +24,12 @@ export interface ShardsFigure {
   readonly searchP50Ms: number;
 }
 
-const SIZES = [1, 5, 10, 20];
+const SIZES = [1, 5, 10, 20, 40];
 const BUCKETS = 3000;
 const ROWS = 10_000;
 const SEARCHES = 200;
 const START_MS = 300_000;
-/** Forty processes that start on two cores may not renew in the usual two. */
+/** Eighty processes that start on two cores may not renew in the usual two. */
 const LEASE_SECONDS = 20;
 /** What begins with a cluster has ended by then. */
 const SETTLE_MS = 3000;

@@ -94,13 +94,17 @@ function checkError({ err = /./, ...expected }: ErrorSeen, error: unknown): void
 describe('clients of crud', () => {
   const running = new AsyncDisposableStack();
   const names = new Map<string, string>();
+  let callers: ReadonlyMap<string, Connector | undefined>;
   let cluster: LocalCluster;
 
   before(async () => {
+    callers = new Map(callerNames.map((name) => [name, findCaller(name)]));
     const stateboard = running.adopt(await startStateboard(), (started) => started.stop());
     const starting = LocalCluster.start({
       provider: stateboard.provider('/crud'),
       storages: [1, 1],
+      // A frozen leader is not missed before a connector has started.
+      fencingTtlSeconds: 5,
       application: path.join(import.meta.dirname, '../local/fixtures/crud-application.ts'),
     });
     cluster = running.adopt(await starting, (started) => started.stop());
@@ -135,7 +139,7 @@ describe('clients of crud', () => {
     name: (typeof callerNames)[number],
     cases: readonly CrudCase[],
   ): Promise<void> => {
-    const connector = findCaller(name);
+    const connector = callers.get(name);
     if (connector === undefined) {
       test.skip(`what ${name} needs is not here`);
       return;

@@ -168,6 +168,25 @@ const manyWrites: readonly CrudCase[] = [
       ],
     },
   },
+  // Both are of one bucket. The count below shows that the first is not there.
+  {
+    call: [
+      'insert_many',
+      S,
+      [
+        [95, null, 'L'],
+        [10, null, 'K'],
+      ],
+      { rollback_on_error: true },
+    ],
+    gives: {
+      value: null,
+      errors: [
+        failed('InsertManyError', 'DUPLICATE_KEY', [10, 269, 'K']),
+        failed('NotPerformedError', 'REQUEST_INVALID', [95, 269, 'L']),
+      ],
+    },
+  },
   { call: ['replace_many', S, [[10, null, 'Jo']]], gives: rows([10, 269, 'Jo']) },
   {
     call: ['replace_object_many', S, [{ id: 11, name: 'Ko' }], { noreturn: true }],
