@@ -1,8 +1,8 @@
 /**
  * A client of the state provider that a cluster config names.
  *
- * The client of etcd is by far the largest package of an instance: it is loaded when there is an etcd to talk to, and
- * a cluster on a stateboard starts without it.
+ * Only the client that is needed is loaded: that of etcd is by far the largest package of an instance, and the thread that
+ * renews a lease loads its own, soon after each change of leader.
  */
 import type { StateProviderConfig } from '../contract/cluster-config.ts';
 import {
@@ -16,17 +16,16 @@ import {
   type ProviderTransaction,
   type StateProvider,
 } from '../ports/state-provider.ts';
-import { StateboardStateProvider } from './stateboard-state-provider.ts';
 
 export function createStateProvider(config: StateProviderConfig): StateProvider {
-  return config.kind === 'stateboard'
-    ? new StateboardStateProvider(config)
-    : new LoadingStateProvider(openEtcd(config));
+  return new LoadingStateProvider(open(config));
 }
 
-async function openEtcd(
-  config: Extract<StateProviderConfig, { readonly kind: 'etcd' }>,
-): Promise<StateProvider> {
+async function open(config: StateProviderConfig): Promise<StateProvider> {
+  if (config.kind === 'stateboard') {
+    const { StateboardStateProvider } = await import('./stateboard-state-provider.ts');
+    return new StateboardStateProvider(config);
+  }
   const { EtcdStateProvider } = await import('./etcd-state-provider.ts');
   const { endpoints, prefix, username, password } = config;
   return new EtcdStateProvider({
@@ -44,7 +43,7 @@ class LoadingStateProvider implements StateProvider {
   constructor(client: Promise<StateProvider>) {
     this.#client = client.catch((cause: unknown) => {
       const why = cause instanceof Error ? cause.message : String(cause);
-      throw new ProviderError('refused', `the client of etcd cannot be loaded: ${why}`, { cause });
+      throw new ProviderError('refused', `its client cannot be loaded: ${why}`, { cause });
     });
     // Each call tells; there may be none.
     this.#client.catch(() => undefined);
