@@ -12,6 +12,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { findEtcd, type RealEtcd, startEtcd } from '../support/etcd.ts';
 import { LocalCluster } from '../support/local-cluster.ts';
 import { ProcessLink } from '../support/process-link.ts';
+import type { Bed } from './failover/faults.ts';
 import { type IdleRow, idleProcesses, idleServices } from './failover/idle.ts';
 import { type Round, type RoundPlan, Rounds } from './failover/rounds.ts';
 import { loseLeaderWhileAway, loseManyLeaders, stopProvider } from './failover/special-rounds.ts';
@@ -49,6 +50,8 @@ export interface FailoverReport {
 }
 
 const APPLICATION = path.join(import.meta.dirname, 'targets/employees-application.ts');
+/** Three seconds after a start all leaders load the threads of their leases at once, which takes both processors. */
+const STARTED_MS = 8000;
 const SLOW = 200;
 const FAST = 5000;
 const TTL_2 = { ttlSeconds: 2, writesPerSecond: SLOW };
@@ -102,7 +105,8 @@ const IDLE_SERVICES = [6, 50, 200];
 export async function runFailover(session: Session): Promise<FailoverReport> {
   const suite = new FailoverSuite(session);
   const failover: FailoverFigure[] = [];
-  for (const ttlSeconds of [2, 1]) failover.push(...(await suite.cases(ttlSeconds)));
+  const byBed = Map.groupBy(cases, ({ ttlSeconds, fault }) => `${ttlSeconds} ${fault === 'cut'}`);
+  for (const alike of byBed.values()) failover.push(...(await suite.cases(alike)));
   for (const figure of await suite.special(STOPPED, stopProvider, null))
     failover.push({ ...figure, mayFail: false });
   const rounds = Math.min(session.options.rounds, AWAY_ROUNDS_MAX);
@@ -124,14 +128,18 @@ class FailoverSuite {
     this.#session = session;
   }
 
-  async cases(ttlSeconds: number): Promise<readonly FailoverFigure[]> {
-    const wanted = cases.filter(
-      (one) => one.ttlSeconds === ttlSeconds && this.#isWanted(one.title),
-    );
-    if (wanted.length === 0) return [];
+  /** On one cluster. It has a proxy before etcd only where links are cut: that runs beside the load, and is slow. */
+  async cases(alike: readonly Case[]): Promise<readonly FailoverFigure[]> {
+    const wanted = alike.filter(({ title }) => this.#isWanted(title));
+    const [first] = wanted;
+    if (first === undefined) return [];
     return this.#withEtcd(async (etcd) => {
-      const link = await ProcessLink.open(etcd.endpoint);
-      let bed = await startBed(link, ttlSeconds);
+      const link = first.fault === 'cut' ? await ProcessLink.open(etcd.endpoint) : undefined;
+      const start = async (): Promise<Bed> => ({
+        cluster: await startCluster((link ?? etcd).endpoint, first.ttlSeconds),
+        link,
+      });
+      let bed = await start();
       const figures: FailoverFigure[] = [];
       try {
         for (const one of wanted) {
@@ -141,11 +149,11 @@ class FailoverSuite {
           figures.push(one.fault === 'promote' ? { ...figure, ...PLANNED } : figure);
           if (isUsable) continue;
           await bed.cluster.stop();
-          bed = await startBed(link, ttlSeconds);
+          bed = await start();
         }
       } finally {
         await bed.cluster.stop();
-        await link.close();
+        await link?.close();
       }
       return figures;
     });
@@ -243,17 +251,14 @@ class FailoverSuite {
   }
 }
 
-async function startBed(
-  link: ProcessLink,
-  ttlSeconds: number,
-): Promise<{ readonly cluster: LocalCluster; readonly link: ProcessLink }> {
+async function startCluster(endpoint: string, ttlSeconds: number): Promise<LocalCluster> {
   const prefix = `/bench-${Date.now()}/`;
   const cluster = await LocalCluster.start({
-    provider: { kind: 'etcd', endpoints: [link.endpoint], prefix },
+    provider: { kind: 'etcd', endpoints: [endpoint], prefix },
     ...{ routers: 2, storages: [2, 2], fencingTtlSeconds: ttlSeconds },
     application: APPLICATION,
     environment: { TONEARM_LOG_LEVEL: 'info' },
   });
-  await delay(3000);
-  return { cluster, link };
+  await delay(STARTED_MS);
+  return cluster;
 }

@@ -7,7 +7,7 @@ import type { ProcessLink } from '../../support/process-link.ts';
 
 export interface Bed {
   readonly cluster: LocalCluster;
-  readonly link?: ProcessLink;
+  readonly link?: ProcessLink | undefined;
 }
 
 export interface Fault {
