@@ -10,6 +10,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
+import { killAtExit } from './processes.ts';
 
 export interface RealEtcd {
   readonly endpoint: string;
@@ -161,6 +162,7 @@ async function startMember(
   const child = spawn(binary, ['--log-level', 'error', ...options], {
     stdio: ['ignore', 'ignore', 'pipe'],
   });
+  killAtExit(child);
   let log = '';
   child.stderr.on('data', (chunk: Buffer) => {
     log = (log + chunk.toString()).slice(-4000);

@@ -43,6 +43,11 @@ export function processesIn(folder: string): readonly number[] {
 export function endWithTheTest(child: ChildProcess): void {
   child.unref();
   for (const stream of [child.stdout, child.stderr]) (stream as Socket | null)?.unref();
+  killAtExit(child);
+}
+
+/** Also of a run that was given up with Ctrl-C. */
+export function killAtExit(child: ChildProcess): void {
   const kill = (): void => void child.kill('SIGKILL');
   process.once('exit', kill);
   child.once('exit', () => process.off('exit', kill));
