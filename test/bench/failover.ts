@@ -105,8 +105,8 @@ const IDLE_SERVICES = [6, 50, 200];
 export async function runFailover(session: Session): Promise<FailoverReport> {
   const suite = new FailoverSuite(session);
   const failover: FailoverFigure[] = [];
-  const byBed = Map.groupBy(cases, ({ ttlSeconds, fault }) => `${ttlSeconds} ${fault === 'cut'}`);
-  for (const alike of byBed.values()) failover.push(...(await suite.cases(alike)));
+  for (const bed of new Set(cases.map(bedOf)))
+    failover.push(...(await suite.cases(cases.filter((one) => bedOf(one) === bed))));
   for (const figure of await suite.special(STOPPED, stopProvider, null))
     failover.push({ ...figure, mayFail: false });
   const rounds = Math.min(session.options.rounds, AWAY_ROUNDS_MAX);
@@ -119,6 +119,11 @@ export async function runFailover(session: Session): Promise<FailoverReport> {
     failover.push(...(await suite.special(title, lose, goalMs)));
   }
   return { failover, idle: await suite.idle() };
+}
+
+/** Equal for cases that can share a cluster. */
+function bedOf({ ttlSeconds, fault }: Case): string {
+  return `${ttlSeconds} ${fault === 'cut'}`;
 }
 
 class FailoverSuite {
