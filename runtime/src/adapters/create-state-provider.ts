@@ -43,7 +43,11 @@ class LoadingStateProvider implements StateProvider {
   constructor(client: Promise<StateProvider>) {
     this.#client = client.catch((cause: unknown) => {
       const why = cause instanceof Error ? cause.message : String(cause);
-      throw new ProviderError('refused', `its client cannot be loaded: ${why}`, { cause });
+      throw new ProviderError(
+        'refused',
+        `the client of the state provider cannot be loaded: ${why}`,
+        { cause },
+      );
     });
     // Each call tells; there may be none.
     this.#client.catch(() => undefined);
