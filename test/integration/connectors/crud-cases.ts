@@ -120,6 +120,33 @@ const failed = (class_name: string, code: string, operation_data: unknown): Erro
   ...{ class_name, code, operation_data },
 });
 
+type Named = readonly [id: number, name: string];
+
+/** Two rows of bucket 269, of which one is there already: by the option the other is not inserted either. */
+function undoneBy(
+  option: string,
+  first: Named,
+  second: Named,
+  known: 'first' | 'second',
+): CrudCase {
+  const [duplicate, other] = known === 'first' ? [first, second] : [second, first];
+  const tuple = ([id, name]: Named, bucket: number | null): readonly unknown[] => [
+    id,
+    bucket,
+    name,
+  ];
+  return {
+    call: ['insert_many', S, [tuple(first, null), tuple(second, null)], { [option]: true }],
+    gives: {
+      value: null,
+      errors: [
+        failed('InsertManyError', 'DUPLICATE_KEY', tuple(duplicate, 269)),
+        failed('NotPerformedError', 'REQUEST_INVALID', tuple(other, 269)),
+      ],
+    },
+  };
+}
+
 const manyWrites: readonly CrudCase[] = [
   {
     call: [
@@ -150,43 +177,9 @@ const manyWrites: readonly CrudCase[] = [
     call: ['insert_object_many', S, [{ id: 14 }]],
     gives: { value: null, errors: [failed('InsertManyError', 'TUPLE_INVALID', { id: 14 })] },
   },
-  {
-    call: [
-      'insert_many',
-      S,
-      [
-        [10, null, 'J'],
-        [10, null, 'K'],
-      ],
-      { stop_on_error: true },
-    ],
-    gives: {
-      value: null,
-      errors: [
-        failed('InsertManyError', 'DUPLICATE_KEY', [10, 269, 'J']),
-        failed('NotPerformedError', 'REQUEST_INVALID', [10, 269, 'K']),
-      ],
-    },
-  },
-  // Both are of one bucket. The count below shows that the first is not there.
-  {
-    call: [
-      'insert_many',
-      S,
-      [
-        [95, null, 'L'],
-        [10, null, 'K'],
-      ],
-      { rollback_on_error: true },
-    ],
-    gives: {
-      value: null,
-      errors: [
-        failed('InsertManyError', 'DUPLICATE_KEY', [10, 269, 'K']),
-        failed('NotPerformedError', 'REQUEST_INVALID', [95, 269, 'L']),
-      ],
-    },
-  },
+  undoneBy('stop_on_error', [10, 'J'], [10, 'K'], 'first'),
+  // The count below shows that the first is not there.
+  undoneBy('rollback_on_error', [95, 'L'], [10, 'K'], 'second'),
   { call: ['replace_many', S, [[10, null, 'Jo']]], gives: rows([10, 269, 'Jo']) },
   {
     call: ['replace_object_many', S, [{ id: 11, name: 'Ko' }], { noreturn: true }],
