@@ -22,8 +22,8 @@ export const sampledSeeds: readonly SampledSeeds[] = [
       'clusters never have two writable leaders, lose nothing acknowledged, are linearizable, and become whole again',
     seeds: 230,
     least: {
-      ...{ done: 6500, unknown: 130, reads: 1600, leaderships: 300, overtaken: 15 },
-      histories: 650,
+      ...{ done: 11_500, unknown: 230, reads: 2850, leaderships: 535, overtaken: 27 },
+      histories: 1150,
     },
   },
   { scenario: 'cluster-forgets', shows: CLUSTER, seeds: 15 },
