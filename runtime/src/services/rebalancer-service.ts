@@ -179,7 +179,7 @@ export class RebalancerService {
   ): Promise<RebalancerWork> {
     const nowMs = this.#options.clock.monotonicMs();
     const miscountedMs = nowMs - (work.miscount?.sinceMs ?? nowMs);
-    const decided = decideRebalance({ group, replicaSets, miscountedMs });
+    const decided = decideRebalance({ group, replicaSets, miscountedMs, before: work.decision });
     const refused = await this.#order(decided?.orders ?? [], replicaSets);
     const decision = decided ?? work.decision;
     const miscount = await this.#judgeMiscount(work, group, replicaSets);
@@ -237,7 +237,7 @@ export class RebalancerService {
       ({ uuid, buckets }) => buckets !== undefined && !work.atRest.includes(uuid),
     );
     const lastError = await this.#order(withdrawOrders(heard), replicaSets);
-    const decided = decideRebalance({ group, replicaSets, miscountedMs: 0 });
+    const decided = decideRebalance({ group, replicaSets, miscountedMs: 0, before: work.decision });
     const decision = decided ?? work.decision;
     return {
       ...{ ...work, decision, miscount: undefined, lastError },

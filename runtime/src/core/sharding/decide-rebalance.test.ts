@@ -7,6 +7,7 @@ import {
   decideRebalance,
   findMiscount,
   type ObservedReplicaSet,
+  type RebalanceDecision,
 } from './decide-rebalance.ts';
 
 type Moves = Readonly<Record<string, number>>;
@@ -26,12 +27,17 @@ function storage(
   return { ...{ uuid, name: uuid, weight: 1, isLocked: false }, buckets: view };
 }
 
-function ordersOf(
+function decide(
   replicaSets: readonly ObservedReplicaSet[],
   options: Partial<VshardGroup> = {},
-): readonly BucketOrder[] | undefined {
+  before?: RebalanceDecision,
+): RebalanceDecision | undefined {
   const group = { bucket_count: 100, bootstrapped: true, assignment: [], ...options };
-  return decideRebalance({ group, replicaSets, miscountedMs: 0 })?.orders;
+  return decideRebalance({ group, replicaSets, miscountedMs: 0, before });
+}
+
+function ordersOf(...given: Parameters<typeof decide>): readonly BucketOrder[] | undefined {
+  return decide(...given)?.orders;
 }
 
 describe('decideRebalance', () => {
@@ -84,5 +90,23 @@ describe('decideRebalance', () => {
     assert.deepEqual(ordersOf([storage('a', { active: 53 }, { b: 9 }), other], options), [
       { from: 'a', to: 'b', buckets: 3 },
     ]);
+  });
+
+  it('brings back the buckets that were on their way when their order was taken back', () => {
+    const options = { rebalancer_disbalance_threshold: 10 };
+    const round = (before: RebalanceDecision | undefined, ...sets: ObservedReplicaSet[]) =>
+      decide(sets, options, before);
+    const half = { active: 50 };
+    const withdrawn = round(undefined, storage('a', half, { b: 50 }), storage('b', half));
+    assert.deepEqual(withdrawn?.orders, [{ from: 'a', to: 'b', buckets: 0 }]);
+    const underWay = round(withdrawn, storage('a', { active: 48, sending: 2 }), storage('b', half));
+    assert.deepEqual([withdrawn.state, underWay?.state, underWay?.left], ['moving', 'moving', 2]);
+    const silent = round(underWay, storage('a', { active: 48 }), storage('b', undefined));
+    const off = [storage('a', { active: 48 }), storage('b', { active: 52 })];
+    const back = round(silent, ...off);
+    assert.deepEqual(back?.orders, [{ from: 'b', to: 'a', buckets: 2 }]);
+    const done = round(back, storage('a', half), storage('b', half));
+    assert.equal(done?.state, 'balanced');
+    assert.deepEqual(round(done, ...off)?.orders, []);
   });
 });

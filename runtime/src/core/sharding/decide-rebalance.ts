@@ -28,6 +28,8 @@ export interface GroupSnapshot {
   readonly replicaSets: readonly ObservedReplicaSet[];
   /** For how long the number of buckets has been wrong. */
   readonly miscountedMs: number;
+  /** What this rebalancer has decided last. */
+  readonly before: RebalanceDecision | undefined;
 }
 
 /** There are too many buckets or too few. */
@@ -49,6 +51,7 @@ const PATIENCE_MS_WHILE_MOVING = 60_000;
  * busy destination would not answer in time.
  */
 const SOURCES_AT_ONCE = 3;
+const MOVING = { state: 'moving', reason: 'buckets move' } as const;
 
 export interface RebalanceDecision {
   readonly state: Exclude<RebalancerView['state'], 'paused' | 'off'>;
@@ -56,6 +59,8 @@ export interface RebalanceDecision {
   readonly plan: readonly PlannedMove[];
   readonly left: number;
   readonly orders: readonly BucketOrder[];
+  /** Buckets were ordered to move, and not all have their exact shares since. */
+  readonly isUnfinished: boolean;
 }
 
 /** `buckets` are still to go from one replica set to the other, whatever it was told before. */
@@ -67,17 +72,30 @@ export interface BucketOrder {
 
 /** Undefined while the numbers do not add up. */
 export function decideRebalance(snapshot: GroupSnapshot): RebalanceDecision | undefined {
-  const { group, replicaSets, miscountedMs } = snapshot;
+  const { group, replicaSets, miscountedMs, before } = snapshot;
   const miscount = findMiscount(replicaSets, group.bucket_count);
   if (miscount !== undefined && miscountedMs < miscount.patienceMs) return undefined;
-  const plan = planRebalance(loadsOf(replicaSets, group.bucket_count), rulesOf(group, replicaSets));
+  const underWay = countUnderWay(replicaSets);
+  const hasBegun = underWay > 0 || before?.isUnfinished === true;
+  const plan = planRebalance(loadsOf(replicaSets, group.bucket_count), rulesOf(group, hasBegun));
   const moves = plan.kind === 'move' ? plan.moves : [];
+  const ordered = { plan: moves, orders: changedOrders(replicaSets, moves) };
+  // An order that is taken back does not stop the buckets that have left: where they end up is seen in a later round.
+  if (plan.kind === 'balanced' && underWay > 0) {
+    return { ...MOVING, ...ordered, left: underWay, isUnfinished: true };
+  }
   return {
-    ...describePlan(plan, replicaSets),
-    plan: moves,
+    ...{ ...describePlan(plan, replicaSets), ...ordered },
     left: plan.kind === 'balanced' ? 0 : plan.left,
-    orders: changedOrders(replicaSets, moves),
+    isUnfinished: hasBegun && plan.kind !== 'balanced',
   };
+}
+
+/** Buckets that sources are sending, or are still to send. */
+function countUnderWay(replicaSets: readonly ObservedReplicaSet[]): number {
+  const ordered = ordersOf(replicaSets).reduce((sum, { buckets }) => sum + buckets, 0);
+  const sending = replicaSets.reduce((sum, { buckets }) => sum + (buckets?.counts.sending ?? 0), 0);
+  return Math.max(ordered, sending);
 }
 
 /** Takes every order back. */
@@ -131,8 +149,7 @@ export function loadsOf(
 }
 
 /** The threshold is for beginning; what has begun goes on to the end, or the last buckets would go to and fro. */
-function rulesOf(group: VshardGroup, replicaSets: readonly ObservedReplicaSet[]): RebalanceRules {
-  const hasBegun = ordersOf(replicaSets).length > 0;
+function rulesOf(group: VshardGroup, hasBegun: boolean): RebalanceRules {
   return {
     thresholdPercent: hasBegun ? 0 : (group.rebalancer_disbalance_threshold ?? 1),
     receivingMax: group.rebalancer_max_receiving ?? Number.POSITIVE_INFINITY,
@@ -172,7 +189,7 @@ export function describePlan(
   replicaSets: readonly ObservedReplicaSet[],
 ): Pick<RebalanceDecision, 'state' | 'reason'> {
   if (plan.kind === 'balanced') return { state: 'balanced', reason: 'balanced' };
-  if (plan.kind === 'move') return { state: 'moving', reason: 'buckets move' };
+  if (plan.kind === 'move') return MOVING;
   const names = plan.waitsFor
     .map((uuid) => replicaSets.find((replicaSet) => replicaSet.uuid === uuid)?.name ?? uuid)
     .join(', ');
