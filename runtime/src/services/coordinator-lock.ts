@@ -50,6 +50,9 @@ export class CoordinatorLockKeeper {
   #seenRevision = 0;
   #isReleased = false;
   #holder: string | undefined;
+  /** A renewal changes the revision that transactions compare: they wait for it, and it for them. */
+  #renewal: Promise<unknown> | undefined;
+  readonly #transactions = new Set<Promise<unknown>>();
 
   constructor(options: CoordinatorLockOptions) {
     this.#options = options;
@@ -70,6 +73,15 @@ export class CoordinatorLockKeeper {
 
   /** Takes or renews the lock, if it may. */
   async ensure(signal: AbortSignal): Promise<void> {
+    const renewal = Promise.allSettled(this.#transactions).then(() => this.#takeOrRenew(signal));
+    this.#renewal = Promise.allSettled([renewal]).then(() => {
+      this.#renewal = undefined;
+    });
+    await this.#renewal;
+    return renewal;
+  }
+
+  async #takeOrRenew(signal: AbortSignal): Promise<void> {
     const revision = this.#held?.revision ?? (await this.#freeRevision(signal));
     if (revision === undefined) return;
     this.#options.onHeld(true);
@@ -89,8 +101,12 @@ export class CoordinatorLockKeeper {
     writes: readonly ProviderWrite[],
     signal: AbortSignal,
   ): Promise<number | undefined> {
+    while (this.#renewal !== undefined) await this.#renewal;
     const lock = this.compare();
-    return lock && this.#transact([lock, ...compare], writes, signal);
+    if (lock === undefined) return undefined;
+    const transaction = this.#transact([lock, ...compare], writes, signal);
+    this.#transactions.add(transaction);
+    return transaction.finally(() => this.#transactions.delete(transaction));
   }
 
   async release(signal: AbortSignal): Promise<void> {

@@ -46,9 +46,11 @@ function givenCoordinator(cookieHash?: string, clock = new SimulatedClock(), pro
   const store = new SimulatedStore();
   const network = new SimulatedNetwork({ clock, random });
   const position = { term: 0, sequence: 0 };
+  const asked: number[] = [];
   for (const uuid of [A, B]) {
     const promise = async (body: unknown) => {
       const { term: promisedTerm } = body as { readonly term: number };
+      asked.push(promisedTerm);
       return { position, promisedTerm, logIncarnation: 1 };
     };
     network.listen(`${uuid}:2`, new Map([['leadership.promise', promise]]));
@@ -80,7 +82,16 @@ function givenCoordinator(cookieHash?: string, clock = new SimulatedClock(), pro
     const value = JSON.stringify(record);
     store.transact({ compare: [], writes: [{ kind: 'put', key, value }] });
   };
-  return { clock, changes, coordinator, appointment, store, put, network, providers };
+  return { clock, changes, coordinator, appointment, store, put, network, providers, asked };
+}
+
+/** Gives the lease of term 1, which nobody renews. */
+function letALead(put: (key: string, record: object) => void): object {
+  const inSync = [A, B].map((uuid) => ({ uuid, incarnation: 1 }));
+  put(providerKeys.leader(SET), { v: 1, term: 1, leader: A, inSync, reason: '' });
+  const lease = { v: 1, term: 1, holder: A, incarnation: 1, nonce: 'x', released: false };
+  put(providerKeys.lease(SET), lease);
+  return lease;
 }
 
 describe('AutomaticChanges', () => {
@@ -190,10 +201,7 @@ describe('the coordinator', () => {
 
   it('hears at once of a release that came while its watch was broken', async () => {
     const { clock, coordinator, appointment, put, providers } = givenCoordinator();
-    const inSync = [A, B].map((uuid) => ({ uuid, incarnation: 1 }));
-    put(providerKeys.leader(SET), { v: 1, term: 1, leader: A, inSync, reason: '' });
-    const lease = { v: 1, term: 1, holder: A, incarnation: 1, nonce: 'x', released: false };
-    put(providerKeys.lease(SET), lease);
+    const lease = letALead(put);
     await coordinator.configure(topology);
     await clock.advance(300);
     assert.equal(appointment()?.term, 1);
@@ -206,10 +214,7 @@ describe('the coordinator', () => {
 
   it('appoints another in place of a leader that lets its leases run out, though it can be reached', async () => {
     const { clock, coordinator, appointment, put } = givenCoordinator();
-    const inSync = [A, B].map((uuid) => ({ uuid, incarnation: 1 }));
-    put(providerKeys.leader(SET), { v: 1, term: 1, leader: A, inSync, reason: '' });
-    const lease = { v: 1, term: 1, holder: A, incarnation: 1, nonce: 'x', released: false };
-    put(providerKeys.lease(SET), lease);
+    letALead(put);
     const failover = { ...topology.failover, enable_failover_suppressing: false };
     await coordinator.configure({ ...topology, failover });
     const leaders: string[] = [];
@@ -318,6 +323,47 @@ describe('the coordinator', () => {
   });
 
   const X = '00000000-0000-4000-8000-0000000000ab';
+
+  it('appoints for one replica set at once while it waits for a frozen instance of another', async () => {
+    const { clock, coordinator, appointment, put, network } = givenCoordinator();
+    let asked = 0;
+    const frozen = (): Promise<never> => new Promise(() => asked++);
+    network.listen(`${X}:2`, new Map([['leadership.promise', frozen]]));
+    const lease = letALead(put);
+    const server = { uri: `${X}:1`, http_uri: `${X}:2`, alias: X, replicaset_uuid: X };
+    const other = { alias: 'other', roles: [], failover_priority: [X] };
+    await coordinator.configure(
+      topologySchema.parse({
+        failover: topology.failover,
+        servers: { ...topology.servers, [X]: server },
+        replicasets: { ...topology.replicasets, [X]: other },
+      }),
+    );
+    await clock.advance(50);
+    put(providerKeys.lease(SET), { ...lease, released: true });
+    await clock.advance(50);
+    assert.deepEqual([appointment()?.term, asked], [2, 1]);
+    // What has happened meanwhile may concern that set too: it is looked at as soon as it is free.
+    await clock.advance(TTL_MS / 4 - 50);
+    assert.equal(asked, 2);
+  });
+
+  it('loses no appointment to a renewal of its own lock', async () => {
+    for (let afterMs = 0; afterMs < 150; afterMs += 5) {
+      const given = givenCoordinator(undefined, new SimulatedClock(), 20);
+      const { clock, coordinator, appointment, put, asked } = given;
+      const lease = letALead(put);
+      await coordinator.configure(topology);
+      await clock.advance(400);
+      put(providerKeys.lease(SET), { ...lease, released: true });
+      await clock.advance(afterMs);
+      // Each round begins with a renewal.
+      await coordinator.configure(topology);
+      await clock.advance(500);
+      assert.deepEqual([appointment()?.term, asked], [2, [2, 2]], `a round after ${afterMs} ms`);
+    }
+  });
+
   const head = { v: 1, config: { version: 2, checksum: '' }, changeId: 'added' };
 
   it('forgets no replica set that a config has added which it does not have yet', async () => {

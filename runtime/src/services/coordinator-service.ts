@@ -174,20 +174,20 @@ export class CoordinatorService {
     const provider = openProvider(config);
     const shared = { ...this.#options, provider, config, ttlMs, changes: this.#changes };
     const lock = new CoordinatorLockKeeper({ ...shared, onHeld: onLockHeld });
+    const tasks = new TaskRegistry(logger, onFatal);
     const running: Running = {
-      ...{ key, ttlMs, provider, lock },
+      ...{ key, ttlMs, provider, lock, tasks },
       session: new CoordinatorSession({
-        ...{ ...shared, lock, cookieHash, onUnhealthy: () => this.#wake() },
+        ...{ ...shared, lock, cookieHash, tasks, onDue: () => this.#wake() },
       }),
-      tasks: new TaskRegistry(logger, onFatal),
       wakeUp: new WakeUp(clock),
       isDue: true,
       check: new ProviderCheck({ provider, clock, isMine: () => lock.compare() !== undefined }),
       trouble: undefined,
     };
     this.#running = running;
-    running.tasks.run('coordinator', (signal) => this.#rounds(running, signal));
-    const { tasks, session } = running;
+    tasks.run('coordinator', (signal) => this.#rounds(running, signal));
+    const { session } = running;
     tasks.run('coordinator watch', (signal) => {
       const onSeen = (changes: readonly ProviderChange[]): void => session.seen(changes);
       return this.#watch(running, providerKeys.leases, onSeen, signal);
@@ -196,7 +196,7 @@ export class CoordinatorService {
       const onSeen = (changes: readonly ProviderChange[]): void => lock.seen(changes);
       return this.#watch(running, providerKeys.lock, onSeen, signal);
     });
-    running.tasks.run('provider check', (signal) => running.check.run(signal));
+    tasks.run('provider check', (signal) => running.check.run(signal));
   }
 
   async #stop(): Promise<void> {

@@ -15,7 +15,6 @@ import {
   type ReplicaSetSnapshot,
   reliesOnMembers,
 } from '../core/failover/appointments.ts';
-import type { PromiseReport } from '../core/failover/candidate.ts';
 import { type Standing, standings } from '../core/failover/candidate-order.ts';
 import type { Health } from '../core/failover/instance-health.ts';
 import { type Lapses, NO_LAPSES, noteLapse } from '../core/failover/lapses.ts';
@@ -30,20 +29,22 @@ import {
 import type { Clock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
 import type { Random } from '../foundation/random.ts';
+import type { TaskRegistry } from '../foundation/task-registry.ts';
 import type { Peers } from '../ports/peers.ts';
 import type { ProviderChange, StateProvider } from '../ports/state-provider.ts';
 import type { AutomaticChanges } from './automatic-changes.ts';
 import type { CoordinatorLockKeeper } from './coordinator-lock.ts';
 import { type Outcome, outcomeOf } from './coordinator-outcome.ts';
-import { promiseReportSchema, readView, type View } from './coordinator-view.ts';
+import { CoordinatorPromises, callTimeoutMs } from './coordinator-promises.ts';
+import { readView, type View } from './coordinator-view.ts';
 import { InstanceProbes } from './instance-probes.ts';
 import type { KnownLeader } from './leadership-engine.ts';
 import { ManualPromotions, type PromotionRequest } from './manual-promotions.ts';
 import { ProviderOwner } from './provider-owner.ts';
+import { SetsUnderWay } from './sets-under-way.ts';
 import { parseRecord } from './stored-records.ts';
 import { tellAppointment } from './tell-appointment.ts';
 import { VoluntaryHandovers } from './voluntary-handovers.ts';
-import { within } from './within.ts';
 
 export interface CoordinatorSessionOptions {
   readonly provider: StateProvider;
@@ -58,8 +59,9 @@ export interface CoordinatorSessionOptions {
   readonly lock: CoordinatorLockKeeper;
   readonly changes: AutomaticChanges;
   readonly cookieHash: string | undefined;
+  readonly tasks: TaskRegistry;
   /** A full round has something to look at. */
-  readonly onUnhealthy: () => void;
+  readonly onDue: () => void;
 }
 
 /** What the coordinator was configured with; a newer config may have been committed without this instance. */
@@ -77,25 +79,29 @@ interface Observed {
 
 /** A refused promise names a higher term; so often it is asked for again within one round. */
 const ASKINGS = 3;
+const UNDER_WAY: Outcome = { isQuiet: false };
 
 export class CoordinatorSession {
   readonly #options: CoordinatorSessionOptions;
   readonly #observed = new Map<string, Observed>();
-  readonly #highestPromise = new Map<string, number>();
+  readonly #promises: CoordinatorPromises;
   readonly #lapses = new Map<string, Lapses>();
   readonly #reasons = new Map<string, string>();
   readonly #probes: InstanceProbes;
   readonly #handovers: VoluntaryHandovers;
   readonly #promotions: ManualPromotions;
   readonly #owner: ProviderOwner;
+  readonly #underWay: SetsUnderWay;
   /** In the last round the state provider did not answer. */
   #hasMissed = false;
 
   constructor(options: CoordinatorSessionOptions) {
     this.#options = options;
+    this.#promises = new CoordinatorPromises(options);
     this.#probes = new InstanceProbes({
       ...options,
-      onPromise: (uuid, term) => this.#learnPromise(uuid, term),
+      onUnhealthy: options.onDue,
+      onPromise: (uuid, term) => this.#promises.learn(uuid, term),
     });
     this.#handovers = new VoluntaryHandovers({
       ...options,
@@ -103,6 +109,7 @@ export class CoordinatorSession {
     });
     this.#promotions = new ManualPromotions(options);
     this.#owner = new ProviderOwner(options);
+    this.#underWay = new SetsUnderWay(options);
   }
 
   /** Done by the next rounds; rejects with the reason why it cannot be done. */
@@ -141,12 +148,13 @@ export class CoordinatorSession {
     this.#goOn(hasMissed);
     if (lock.compare() === undefined) this.close();
     if (lock.compare() === undefined || (wasActive && !isFull)) return true;
+    const busy = this.#underWay.passOver();
     const view = await readView(this.#options, configVersion, signal);
     if (!(await this.#owner.isUs(topology, view, signal))) return true;
     this.#probes.start(topology, signal);
     const uuids = Object.keys(topology.replicasets).sort();
-    const outcomes = await Promise.all(
-      uuids.map((uuid) => this.#decide(topology, view, uuid, signal)),
+    const outcomes = uuids.map((uuid) =>
+      busy.has(uuid) ? UNDER_WAY : this.#look(topology, view, uuid, signal),
     );
     const led = outcomes.flatMap((outcome) => outcome.led ?? []);
     const isMoving = this.#handovers.consider(topology, led, signal);
@@ -181,35 +189,47 @@ export class CoordinatorSession {
     return Math.min(...ends) - nowMs;
   }
 
-  async #decide(
+  #look(topology: Topology, view: View, uuid: string, signal: AbortSignal): Outcome {
+    const set = this.#snapshot(topology, view, uuid);
+    if (set.members.length === 0) return { isQuiet: true };
+    const { changes } = this.#options;
+    if (changes.leavesAlone(set, topology.failover)) return { isQuiet: changes.isPaused };
+    const decision = this.#plan(set);
+    if (decision === undefined) return { isQuiet: true };
+    if (decision.kind !== 'keep') {
+      this.#underWay.start(uuid, () => this.#elect(topology, view, set, signal));
+      return UNDER_WAY;
+    }
+    this.#logChange(decision);
+    this.#promotions.decided({ topology, set, decision, isApplied: false }, signal);
+    return outcomeOf(set, decision, this.#promotions.wishFor(uuid) !== undefined);
+  }
+
+  async #elect(
     topology: Topology,
     view: View,
-    uuid: string,
+    seen: ReplicaSetSnapshot,
     signal: AbortSignal,
-  ): Promise<Outcome> {
-    let snapshot = this.#snapshot(topology, view, uuid);
-    if (snapshot.members.length === 0) return { isQuiet: true };
-    const { changes } = this.#options;
-    if (changes.leavesAlone(snapshot, topology.failover)) return { isQuiet: changes.isPaused };
-    let decision = this.#plan(snapshot);
+  ): Promise<void> {
+    let set = seen;
+    let decision = this.#plan(set);
     for (let asking = 0; decision?.kind === 'ask' && asking < ASKINGS; asking++) {
-      if (this.#options.lock.compare() === undefined) return { isQuiet: false };
+      if (this.#options.lock.compare() === undefined) return;
       const { term } = decision;
-      const reports = await this.#ask(topology, snapshot, term, signal);
-      snapshot = {
-        ...snapshot,
-        standings: this.#standings(topology, view, snapshot),
-        highestPromise: this.#highestPromise.get(uuid) ?? 0,
+      const reports = await this.#promises.ask(topology, set, term, signal);
+      set = {
+        ...set,
+        standings: this.#standings(topology, view, set),
+        highestPromise: this.#promises.highest(set.uuid),
         round: { term, reports },
       };
-      decision = this.#plan(snapshot);
+      decision = this.#plan(set);
     }
-    if (decision === undefined) return { isQuiet: true };
+    if (decision === undefined) return;
     this.#logChange(decision);
     const isApplied =
       decision.kind === 'appoint' && (await this.#appoint(topology, decision, view, signal));
-    this.#promotions.decided({ topology, set: snapshot, decision, isApplied }, signal);
-    return outcomeOf(snapshot, decision, this.#promotions.wishFor(uuid) !== undefined);
+    this.#promotions.decided({ topology, set, decision, isApplied }, signal);
   }
 
   #standings(
@@ -253,64 +273,9 @@ export class CoordinatorSession {
       wish: this.#promotions.wishFor(uuid),
       acknowledged: this.#probes.acknowledged(uuid),
       ...{ appointment, lease, observation, lapses },
-      highestPromise: this.#highestPromise.get(uuid) ?? 0,
+      highestPromise: this.#promises.highest(uuid),
       round: undefined,
     };
-  }
-
-  /**
-   * Asks every instance of the set, and keeps the answers of those that answer in time. A leader whose lease is void is
-   * not waited for much longer than for the others: it is mostly frozen, and it is missed as if it were dead.
-   */
-  async #ask(
-    topology: Topology,
-    set: ReplicaSetSnapshot,
-    term: number,
-    signal: AbortSignal,
-  ): Promise<ReadonlyMap<string, PromiseReport>> {
-    const { clock, ttlMs } = this.#options;
-    const answers = new Map<string, PromiseReport>();
-    const body = { replicaSetUuid: set.uuid, term };
-    const ask = async ({ uuid }: { readonly uuid: string }): Promise<void> => {
-      const report = await this.#call(topology, uuid, 'leadership.promise', body, signal).catch(
-        (error: unknown) => this.#learnRefusal(set.uuid, error),
-      );
-      const parsed = promiseReportSchema.safeParse(report);
-      if (parsed.success) answers.set(uuid, parsed.data);
-    };
-    const isVoid =
-      judgeRecord(set.observation, set.lease, ttlMs, clock.monotonicMs()).kind !== 'held';
-    const former = isVoid ? set.appointment?.leader : undefined;
-    const asked = set.members.filter(({ uuid }) => uuid === former).map(ask);
-    await Promise.all(set.members.filter(({ uuid }) => uuid !== former).map(ask));
-    await within(clock, ttlMs / 40, Promise.all(asked));
-    return new Map(answers);
-  }
-
-  #learnRefusal(replicaSetUuid: string, error: unknown): void {
-    if (!(error instanceof ClusterError) || error.code !== 'STALE_TERM') return;
-    const promised = error.details?.['promisedTerm'];
-    if (typeof promised === 'number') this.#learnPromise(replicaSetUuid, promised);
-  }
-
-  #learnPromise(replicaSetUuid: string, term: number): void {
-    const known = this.#highestPromise.get(replicaSetUuid) ?? 0;
-    this.#highestPromise.set(replicaSetUuid, Math.max(known, term));
-  }
-
-  async #call(
-    topology: Topology,
-    uuid: string,
-    method: string,
-    ...[body, signal]: readonly [unknown, AbortSignal]
-  ): Promise<unknown> {
-    const address = addressOf(topology, uuid);
-    if (address === undefined) return undefined;
-    return this.#options.peers.call(address, method, body, { timeoutMs: this.#callMs, signal });
-  }
-
-  get #callMs(): number {
-    return Math.min(this.#options.ttlMs / 4, 1000);
   }
 
   async #appoint(
@@ -356,7 +321,8 @@ export class CoordinatorSession {
     const members = leaderOrder(topology, uuid).flatMap(
       (one) => addressOf(topology, one.uuid) ?? [],
     );
-    void tellAppointment(members, stored, { ...this.#options, timeoutMs: this.#callMs, signal });
+    const timeoutMs = callTimeoutMs(this.#options.ttlMs);
+    void tellAppointment(members, stored, { ...this.#options, timeoutMs, signal });
     return true;
   }
 
@@ -370,7 +336,7 @@ export class CoordinatorSession {
     const removed = [...known].filter((uuid) => topology.replicasets[uuid] === undefined);
     for (const uuid of removed) {
       this.#observed.delete(uuid);
-      this.#highestPromise.delete(uuid);
+      this.#promises.forget(uuid);
       this.#lapses.delete(uuid);
       this.#reasons.delete(uuid);
       this.#handovers.forget(uuid);

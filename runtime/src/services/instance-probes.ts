@@ -17,6 +17,7 @@ import { addressOf } from '../core/failover/leader-order.ts';
 import { comparePositions } from '../core/failover/seats.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { Peers } from '../ports/peers.ts';
+import { callTimeoutMs } from './coordinator-promises.ts';
 
 export interface InstanceProbesOptions {
   readonly peers: Peers;
@@ -87,7 +88,7 @@ export class InstanceProbes {
 
   async #ask(topology: Topology, uuid: string, signal: AbortSignal): Promise<void> {
     const { peers, ttlMs, onPromise } = this.#options;
-    const timeoutMs = Math.min(ttlMs / 4, 1000);
+    const timeoutMs = callTimeoutMs(ttlMs);
     const address = addressOf(topology, uuid) ?? '';
     const answer = await peers
       .call(address, 'status', {}, { timeoutMs, signal })
