@@ -14,7 +14,9 @@ async function simulate(...args: readonly string[]): Promise<readonly string[]> 
   });
   const [printed] = await Promise.all([text(child.stdout), once(child, 'exit')]);
   assert.equal(child.exitCode, 0, printed);
-  return printed.trimEnd().split('\n');
+  const lines = printed.trimEnd().split('\n');
+  // On a slow machine even few seeds take long enough for a line of progress.
+  return lines.filter((line) => !/^after \d+ s:/.test(line));
 }
 
 describe('npm run simulate', { concurrency: 4 }, () => {
