@@ -107,13 +107,21 @@ describe('the size of a cluster on Kubernetes', () => {
 
   it('gives all buckets to one replica set', async () => {
     await setStorages({ count: 1 });
+    await kubernetes.waitUntil('the other to tell how many are left', async () =>
+      (await employees.replicaSets()).some(({ status }) => (status?.draining?.left ?? 0) > 0),
+    );
     assert.deepEqual(await shares(), { 1: 3000 });
     await goneFromKubernetes('employees-storage-2-0');
   });
 
   it('grows by replica sets that get their share of the buckets', async () => {
     await setStorages({ count: 3 });
+    await kubernetes.waitUntil(
+      'the Cluster to tell how many are left',
+      async () => ((await employees.cluster())?.status?.rebalancing?.left ?? 0) > 0,
+    );
     assert.deepEqual(await shares(), { 1: 1000, 2: 1000, 3: 1000 });
+    assert.equal((await employees.cluster())?.status?.rebalancing, undefined);
     await writer.goesOn(kubernetes);
   });
 
