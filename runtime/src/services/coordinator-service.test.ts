@@ -324,28 +324,59 @@ describe('the coordinator', () => {
 
   const X = '00000000-0000-4000-8000-0000000000ab';
 
+  /** With more replica sets, each of one instance that takes so long to say that it promises nothing. */
+  function withSlowSets(given: ReturnType<typeof givenCoordinator>, delaysMs: readonly number[]) {
+    const { servers, replicasets, failover } = structuredClone(topology);
+    const slow = { servers: { ...servers }, replicasets: { ...replicasets }, failover };
+    const asked: string[] = [];
+    for (const [index, delayMs] of delaysMs.entries()) {
+      const uuid = `${X.slice(0, -1)}${index}`;
+      const promise = async (): Promise<void> => {
+        asked.push(uuid);
+        await given.clock.sleep(delayMs);
+      };
+      given.network.listen(`${uuid}:2`, new Map([['leadership.promise', promise]]));
+      const server = { uri: `${uuid}:1`, http_uri: `${uuid}:2`, alias: uuid };
+      Object.assign(slow.servers, { [uuid]: { ...server, replicaset_uuid: uuid } });
+      Object.assign(slow.replicasets, {
+        [uuid]: { alias: uuid, roles: [], failover_priority: [uuid] },
+      });
+    }
+    return { slow: topologySchema.parse(slow), asked };
+  }
+
   it('appoints for one replica set at once while it waits for a frozen instance of another', async () => {
-    const { clock, coordinator, appointment, put, network } = givenCoordinator();
-    let asked = 0;
-    const frozen = (): Promise<never> => new Promise(() => asked++);
-    network.listen(`${X}:2`, new Map([['leadership.promise', frozen]]));
+    const given = givenCoordinator();
+    const { clock, coordinator, appointment, put } = given;
+    const { slow, asked } = withSlowSets(given, [60_000]);
     const lease = letALead(put);
-    const server = { uri: `${X}:1`, http_uri: `${X}:2`, alias: X, replicaset_uuid: X };
-    const other = { alias: 'other', roles: [], failover_priority: [X] };
-    await coordinator.configure(
-      topologySchema.parse({
-        failover: topology.failover,
-        servers: { ...topology.servers, [X]: server },
-        replicasets: { ...topology.replicasets, [X]: other },
-      }),
-    );
+    await coordinator.configure(slow);
     await clock.advance(50);
     put(providerKeys.lease(SET), { ...lease, released: true });
     await clock.advance(50);
-    assert.deepEqual([appointment()?.term, asked], [2, 1]);
-    // What has happened meanwhile may concern that set too: it is looked at as soon as it is free.
-    await clock.advance(TTL_MS / 4 - 50);
-    assert.equal(asked, 2);
+    assert.deepEqual([appointment()?.term, asked.length], [2, 1]);
+  });
+
+  it('keeps its pace while several replica sets find no leader', async () => {
+    const given = givenCoordinator(undefined, new SimulatedClock(), 2);
+    const { slow, asked } = withSlowSets(given, [30, 47, 73]);
+    await given.coordinator.configure(slow);
+    await given.clock.advance(40);
+    await given.coordinator.configure(slow);
+    await given.clock.advance(2 * TTL_MS);
+    assert.ok(asked.length > 10 && asked.length < 40, `asked ${asked.length} times`);
+  });
+
+  it('looks again at once when a lease has changed while it asked', async () => {
+    const { clock, coordinator, appointment, put, network } = givenCoordinator();
+    network.listen(`${B}:2`, new Map([['leadership.promise', () => clock.sleep(20)]]));
+    const released = { ...letALead(put), released: true };
+    put(providerKeys.lease(SET), released);
+    await coordinator.configure(topology);
+    await clock.advance(10);
+    put(providerKeys.lease(SET), { ...released, nonce: 'y' });
+    await clock.advance(TTL_MS / 10);
+    assert.equal(appointment()?.term, 2);
   });
 
   it('loses no appointment to a renewal of its own lock', async () => {

@@ -41,7 +41,6 @@ import { InstanceProbes } from './instance-probes.ts';
 import type { KnownLeader } from './leadership-engine.ts';
 import { ManualPromotions, type PromotionRequest } from './manual-promotions.ts';
 import { ProviderOwner } from './provider-owner.ts';
-import { SetsUnderWay } from './sets-under-way.ts';
 import { parseRecord } from './stored-records.ts';
 import { tellAppointment } from './tell-appointment.ts';
 import { VoluntaryHandovers } from './voluntary-handovers.ts';
@@ -91,7 +90,8 @@ export class CoordinatorSession {
   readonly #handovers: VoluntaryHandovers;
   readonly #promotions: ManualPromotions;
   readonly #owner: ProviderOwner;
-  readonly #underWay: SetsUnderWay;
+  /** Replica sets that get a leader beside the rounds, so that none waits for the silent instances of another. */
+  readonly #underWay = new Set<string>();
   /** In the last round the state provider did not answer. */
   #hasMissed = false;
 
@@ -109,7 +109,6 @@ export class CoordinatorSession {
     });
     this.#promotions = new ManualPromotions(options);
     this.#owner = new ProviderOwner(options);
-    this.#underWay = new SetsUnderWay(options);
   }
 
   /** Done by the next rounds; rejects with the reason why it cannot be done. */
@@ -148,7 +147,8 @@ export class CoordinatorSession {
     this.#goOn(hasMissed);
     if (lock.compare() === undefined) this.close();
     if (lock.compare() === undefined || (wasActive && !isFull)) return true;
-    const busy = this.#underWay.passOver();
+    // Before the read: what that says of them may be overtaken when it is here.
+    const busy = new Set(this.#underWay);
     const view = await readView(this.#options, configVersion, signal);
     if (!(await this.#owner.isUs(topology, view, signal))) return true;
     this.#probes.start(topology, signal);
@@ -197,7 +197,7 @@ export class CoordinatorSession {
     const decision = this.#plan(set);
     if (decision === undefined) return { isQuiet: true };
     if (decision.kind !== 'keep') {
-      this.#underWay.start(uuid, () => this.#elect(topology, view, set, signal));
+      this.#options.tasks.run('appoint a leader', () => this.#attend(topology, view, set, signal));
       return UNDER_WAY;
     }
     this.#logChange(decision);
@@ -205,16 +205,33 @@ export class CoordinatorSession {
     return outcomeOf(set, decision, this.#promotions.wishFor(uuid) !== undefined);
   }
 
+  async #attend(
+    topology: Topology,
+    view: View,
+    set: ReplicaSetSnapshot,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { uuid, wish } = set;
+    const revision = this.#observed.get(uuid)?.revision;
+    this.#underWay.add(uuid);
+    const isApplied = await this.#elect(topology, view, set, signal);
+    this.#underWay.delete(uuid);
+    // The round that such news has started has passed this set over.
+    const isOvertaken = !isApplied && this.#observed.get(uuid)?.revision !== revision;
+    if (isOvertaken || (this.#promotions.wishFor(uuid) ?? wish) !== wish) this.#options.onDue();
+  }
+
+  /** True when an appointment was stored. */
   async #elect(
     topology: Topology,
     view: View,
     seen: ReplicaSetSnapshot,
     signal: AbortSignal,
-  ): Promise<void> {
+  ): Promise<boolean> {
     let set = seen;
     let decision = this.#plan(set);
     for (let asking = 0; decision?.kind === 'ask' && asking < ASKINGS; asking++) {
-      if (this.#options.lock.compare() === undefined) return;
+      if (this.#options.lock.compare() === undefined) return false;
       const { term } = decision;
       const reports = await this.#promises.ask(topology, set, term, signal);
       set = {
@@ -225,11 +242,12 @@ export class CoordinatorSession {
       };
       decision = this.#plan(set);
     }
-    if (decision === undefined) return;
+    if (decision === undefined) return false;
     this.#logChange(decision);
     const isApplied =
       decision.kind === 'appoint' && (await this.#appoint(topology, decision, view, signal));
     this.#promotions.decided({ topology, set, decision, isApplied }, signal);
+    return isApplied;
   }
 
   #standings(
