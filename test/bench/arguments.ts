@@ -59,7 +59,7 @@ Options
   --json=FILE      write the results there as well
   --compare=FILE   show how the ratios have changed since an earlier --json
   --folder=DIR     where servers keep their data (a temporary folder)
-  --install        install Debian's redis-server when it is missing (needs root)
+  --install        install Debian's redis-server, for sharding wrk, when it is missing (needs root)
   --cold           start: with an empty cache of compiled code each time
 `;
 

@@ -6,7 +6,7 @@ import { type BenchOptions, help, parseArguments } from './arguments.ts';
 import { compareRuns, type EarlierRatio, type SuiteResult } from './comparison.ts';
 import { type FailoverReport, runFailover } from './failover.ts';
 import { runGrowth } from './growth.ts';
-import { installRedis } from './install-redis.ts';
+import { installMissing } from './install-missing.ts';
 import { runJoin } from './join.ts';
 import { type Pause, runPauses } from './pauses.ts';
 import { type RebalanceFigure, runRebalance } from './rebalance.ts';
@@ -118,7 +118,7 @@ function readEarlier(file: string): readonly EarlierRatio[] {
 }
 
 async function run(options: BenchOptions): Promise<void> {
-  if (options.install) installRedis();
+  if (options.install) installMissing(options.suite);
   const earlier = options.compare === undefined ? undefined : readEarlier(options.compare);
   if (options.suite === 'start') {
     await runStart(options);

@@ -8,6 +8,7 @@
 import { execFile } from 'node:child_process';
 import path from 'node:path';
 import { promisify } from 'node:util';
+import { isOnPath } from '../support/is-on-path.ts';
 import { LocalCluster } from '../support/local-cluster.ts';
 import { COOKIE } from '../support/local-instance.ts';
 import { startStateboard } from '../support/stateboard.ts';
@@ -62,7 +63,7 @@ export async function runSharding(session: Session): Promise<SuiteResult> {
   const tarantool = target && (await session.open(target));
   await tarantool?.load(session.options.rows);
   const samples = new Map<string, { readonly ours: number[]; readonly theirs: number[] }>();
-  for (const measurement of measurements.filter(({ name }) => isAsked(session, name))) {
+  for (const measurement of chosen(session)) {
     const figures = { ours: [] as number[], theirs: [] as number[] };
     samples.set(measurement.name, figures);
     for (let round = 0; round < session.options.rounds; round++) {
@@ -92,6 +93,14 @@ export async function runSharding(session: Session): Promise<SuiteResult> {
     ];
   });
   return { comparisons, samples: Object.fromEntries(samples) };
+}
+
+function chosen(session: Session): readonly Measurement[] {
+  const asked = measurements.filter(({ name }) => isAsked(session, name));
+  const binary = asked.filter(({ http }) => http === undefined);
+  if (binary.length === asked.length || isOnPath('wrk')) return asked;
+  session.note('wrk is not installed, and HTTP was left out; --install installs it');
+  return binary;
 }
 
 function isAsked({ options }: Session, name: string): boolean {

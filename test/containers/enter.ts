@@ -6,13 +6,14 @@
  * from the repository and loaded; nothing is pulled, unless `EMPLOYEES_IMAGE`, `ETCD_IMAGE` or `NODE_IMAGE` name others.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
+import { mkdirSync, readdirSync, rmSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { sweepCgroups } from '../kubernetes/box/cgroups.ts';
 import { run } from '../kubernetes/box/processes.ts';
 import { findEtcd } from '../support/etcd.ts';
+import { isOnPath } from '../support/is-on-path.ts';
 import { isAlive } from '../support/processes.ts';
 import { cgroupName, isEngineThere } from './engine.ts';
 
@@ -76,11 +77,6 @@ async function missingNeeds(): Promise<string | undefined> {
   } catch (error) {
     return `installing ${[...packages].join(', ')} failed: ${(error as Error).message}`;
   }
-}
-
-function isOnPath(command: string): boolean {
-  const folders = (process.env['PATH'] ?? '').split(path.delimiter);
-  return folders.some((folder) => existsSync(path.join(folder, command)));
 }
 
 async function enter(etcdBinary: string): Promise<void> {

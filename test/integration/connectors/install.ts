@@ -8,6 +8,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import path from 'node:path';
+import { isOnPath } from '../../support/is-on-path.ts';
 
 /** A program that is given the port of the server, or those of all servers of a pool, as its last arguments. */
 export interface Connector {
@@ -124,10 +125,4 @@ function installWithApt(name: string): void {
   } catch {
     // The caller looks whether it is there.
   }
-}
-
-function isOnPath(command: string): boolean {
-  return (process.env['PATH'] ?? '')
-    .split(path.delimiter)
-    .some((folder) => existsSync(path.join(folder, command)));
 }

@@ -1,15 +1,20 @@
-/** Installs Debian's Redis without letting the package start its service: the measurement starts a process of its own. */
+/** Installs the programs of a suite from Debian without letting a package start its service: a measurement starts its own. */
 import { execFileSync } from 'node:child_process';
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
+import { isOnPath } from '../support/is-on-path.ts';
+import type { SuiteName } from './arguments.ts';
 
 /** Asked by every package that wants to start a service; 101 forbids it. */
 const POLICY = '/usr/sbin/policy-rc.d';
 
-export function installRedis(): void {
+export function installMissing(suite: SuiteName): void {
+  // Each is in the package of its name.
+  const program = suite === 'sharding' ? 'wrk' : 'redis-server';
+  if (isOnPath(program)) return;
   const isOurs = !existsSync(POLICY);
   if (isOurs) writeFileSync(POLICY, '#!/bin/sh\nexit 101\n', { mode: 0o755 });
   try {
-    execFileSync('apt-get', ['install', '-y', '--no-install-recommends', 'redis-server'], {
+    execFileSync('apt-get', ['install', '-y', '--no-install-recommends', program], {
       stdio: ['ignore', 'ignore', 'inherit'],
       env: { ...process.env, DEBIAN_FRONTEND: 'noninteractive' },
     });
