@@ -86,6 +86,8 @@ export interface SessionHandle {
   fail(upTo: number, error: { readonly write: ProtocolError; readonly read: ProtocolError }): void;
 }
 
+export type Identified = Pick<SessionHandle, 'isLink'>;
+
 export interface IprotoContext {
   readonly storage: IprotoStorage;
   readonly call: CallFunction;
@@ -105,5 +107,7 @@ export interface IprotoContext {
   /** Around the work on what was received: the storage may settle replies within it, which then waits. */
   enter(): void;
   leave(): void;
+  /** It has said whether it is a link. */
+  identified(session: Identified): void;
   forget(session: SessionHandle): void;
 }

@@ -19,6 +19,7 @@ import { Events } from './events.ts';
 import {
   type CallFunction,
   defaultLimits,
+  type Identified,
   type InstanceIdentity,
   type InternalCall,
   type IprotoContext,
@@ -52,6 +53,8 @@ export class IprotoServer {
   readonly #options: IprotoServerOptions;
   readonly #context: IprotoContext;
   readonly #sessions = new Set<SessionHandle>();
+  /** Those among them that are links. */
+  readonly #links = new Set<Identified>();
   readonly #counters = { requests: 0, errors: 0 };
   readonly #deferred = new DeferredReplies();
   #release: (() => void) | undefined;
@@ -81,6 +84,7 @@ export class IprotoServer {
       counters: this.#counters,
       enter: () => deferred.enter(),
       leave: () => deferred.leave(),
+      identified: (session) => this.#identified(session),
       forget: (session) => this.#forget(session),
     };
     this.#context.events.publish(statusKeys.id, boxId(instance));
@@ -195,13 +199,18 @@ export class IprotoServer {
 
   /** Links do not count: how many there are is up to the size of the cluster. */
   #isFull(): boolean {
-    const { connections } = this.#context.limits;
-    if (this.#sessions.size < connections) return false;
-    return [...this.#sessions].filter(({ isLink }) => !isLink).length >= connections;
+    return this.#sessions.size - this.#links.size >= this.#context.limits.connections;
+  }
+
+  #identified(session: Identified): void {
+    const open: ReadonlySet<Identified> = this.#sessions;
+    if (session.isLink && open.has(session)) this.#links.add(session);
+    else this.#links.delete(session);
   }
 
   #forget(session: SessionHandle): void {
     this.#sessions.delete(session);
+    this.#links.delete(session);
     this.#onForgotten();
   }
 }

@@ -149,6 +149,7 @@ export class SessionRequests implements Watcher {
       const wanted = this.#value(request, request.featuresAt) as readonly Value[];
       this.#session.hasStack = wanted.includes(feature.ERROR_EXTENSION);
       this.#session.isLink = this.#session.user === 'admin' && wanted.includes(LINK_FEATURE);
+      this.#context.identified(this.#session);
     }
     // The type of a reply is not that of its request.
     const { syncHigh, syncLow } = request;

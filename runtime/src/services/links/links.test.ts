@@ -17,6 +17,7 @@ interface World {
   readonly clock: SimulatedClock;
   readonly network: MemoryNetwork;
   readonly server: IprotoServer;
+  readonly links: Links;
   readonly ask: (method: string) => Promise<unknown>;
 }
 
@@ -35,17 +36,18 @@ async function start(limits: Partial<IprotoLimits> = {}): Promise<World> {
     instance: { uuid: 'a', replicaSetUuid: 'the-set', id: 1 },
   });
   await server.listen();
-  const peers = new BinaryPeers(new Links({ dialer: network, cookie: 'c', clock }));
+  const links = new Links({ dialer: network, cookie: 'c', clock });
+  const peers = new BinaryPeers(links);
   const ask = (method: string): Promise<unknown> =>
     peers
       .call('a', method, {}, { timeoutMs: 500 })
       .catch((error: unknown) => (error instanceof PeerError ? error.kind : error));
-  return { clock, network, server, ask };
+  return { clock, network, server, links, ask };
 }
 
 describe('a link', () => {
   it('leaves the room for connections to clients [CFG-45]', async () => {
-    const { clock, network, server, ask } = await start({ connections: 1 });
+    const { clock, network, server, links, ask } = await start({ connections: 1 });
     const asked = ask('quick');
     for (let step = 0; step < 20; step++) await clock.advance(1);
     assert.equal(await asked, 'answered');
@@ -54,6 +56,11 @@ describe('a link', () => {
     for (let count = 0; count < 2; count++) network.dial('a', client);
     await clock.advance(10);
     assert.equal(server.connections, 2, 'the link and one of two clients');
+    links.close();
+    await clock.advance(10);
+    network.dial('a', client);
+    await clock.advance(10);
+    assert.equal(server.connections, 1, 'a link that has gone makes no room');
   });
 });
 
