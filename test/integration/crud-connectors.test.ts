@@ -6,10 +6,15 @@ import { after, before, describe, it, type TestContext } from 'node:test';
 import { HttpPeers } from '../../runtime/src/adapters/http-peers.ts';
 import { key, requestType } from '../../runtime/src/core/iproto/protocol.ts';
 import { bucketRowsSchema } from '../../runtime/src/core/sharding/transfer-messages.ts';
+import { setUuid } from '../support/first-config.ts';
 import { IprotoClient } from '../support/iproto-client.ts';
-import { LocalCluster } from '../support/local-cluster.ts';
+import {
+  type EditedTopology,
+  LocalCluster,
+  type LocalClusterOptions,
+} from '../support/local-cluster.ts';
 import { COOKIE, type LocalInstance } from '../support/local-instance.ts';
-import { startStateboard } from '../support/stateboard.ts';
+import { type Stateboard, startStateboard } from '../support/stateboard.ts';
 import { waitUntil } from '../support/wait-until.ts';
 import {
   type CrudCase,
@@ -97,14 +102,13 @@ describe('clients of crud', () => {
   let callers: ReadonlyMap<string, Connector | undefined>;
   let cluster: LocalCluster;
 
-  before(async () => {
-    callers = new Map(callerNames.map((name) => [name, findCaller(name)]));
+  const start = async (
+    shape: Pick<LocalClusterOptions, 'storages' | 'fencingTtlSeconds'>,
+  ): Promise<Stateboard> => {
     const stateboard = running.adopt(await startStateboard(), (started) => started.stop());
     const starting = LocalCluster.start({
+      ...shape,
       provider: stateboard.provider('/crud'),
-      storages: [1, 1],
-      // A frozen leader is not missed before a connector has started.
-      fencingTtlSeconds: 5,
       application: path.join(import.meta.dirname, '../local/fixtures/crud-application.ts'),
     });
     cluster = running.adopt(await starting, (started) => started.stop());
@@ -119,6 +123,13 @@ describe('clients of crud', () => {
       ]);
       return error === null;
     });
+    return stateboard;
+  };
+
+  before(async () => {
+    callers = new Map(callerNames.map((name) => [name, findCaller(name)]));
+    // A frozen leader is not missed before a connector has started.
+    await start({ storages: [1, 1], fencingTtlSeconds: 5 });
   });
   after(() => running.disposeAsync());
 
@@ -189,6 +200,26 @@ describe('clients of crud', () => {
     await answers(150);
     for (const name of callerNames) await seeIn(test, name, faultCases.dead);
   });
+
+  it('are told that no replica set has a bucket whose owner was given up', async (test) => {
+    await giveUp(cluster, setUuid(2));
+    await waitUntil('the router has looked for it everywhere', async () => {
+      const answer = await crud('get', { key: 0, opts: { bucket_id: 300 } });
+      return JSON.stringify(answer).includes('NO_ROUTE_TO_BUCKET');
+    });
+    for (const name of callerNames) await seeIn(test, name, faultCases.lost);
+  });
+
+  it('are told that a truncation is done in part', async (test) => {
+    await cluster.stop();
+    // No lease ends in this test.
+    const stateboard = await start({ storages: [1, 2], fencingTtlSeconds: 120 });
+    const leader = await cluster.settled(1);
+    // Without a state provider the leader cannot stop waiting for its follower.
+    await stateboard.stop();
+    cluster.storages[1]?.find((instance) => instance !== leader)?.pause();
+    for (const name of callerNames) await seeIn(test, name, faultCases.unacknowledged);
+  });
 });
 
 /** The source comes back, and has nobody to ask what has become of its last bucket. */
@@ -207,6 +238,27 @@ async function dieInMove(source: LocalInstance, destination: LocalInstance): Pro
   await source.crash();
   await Promise.all([destination.crash(), peers.close()]);
   source.start();
+}
+
+/** Takes a dead replica set out of the config, whatever buckets it has. */
+async function giveUp(cluster: LocalCluster, uuid: string): Promise<void> {
+  const { router } = cluster;
+  let members: readonly string[] = [];
+  await cluster.editTopology(({ servers, replicasets }) => {
+    const replicaSet = replicasets[uuid] as { weight: number; failover_priority: string[] };
+    replicaSet.weight = 0;
+    members = replicaSet.failover_priority;
+    for (const member of members) Object.assign(servers[member] as object, { disabled: true });
+  });
+  const { body } = await router.request('GET', '/admin/cluster-config?secrets=shown');
+  const { topology, vshard_groups } = (
+    body as { sections: { topology: EditedTopology; vshard_groups: unknown } }
+  ).sections;
+  for (const member of members) topology.servers[member] = 'expelled';
+  Reflect.deleteProperty(topology.replicasets, uuid);
+  const released: unknown = JSON.parse(JSON.stringify(vshard_groups).replaceAll(uuid, 'expelled'));
+  const answer = await cluster.patch(router, { topology, vshard_groups: released });
+  assert.equal(answer.status, 200, JSON.stringify(answer.body));
 }
 
 /** The module's own client reads the same rows and errors. */

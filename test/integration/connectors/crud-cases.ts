@@ -350,6 +350,22 @@ export const faultCases = {
     { call: ['insert', S, [0, null, 'Ann'], moving], gives: error('InsertError', 'BUCKET_MOVING') },
     { call: ['get', S, 0, moving], gives: rows() },
   ],
+  /** The second was given up with its buckets. */
+  lost: [
+    {
+      call: ['insert', S, [0, null, 'Ann'], away],
+      gives: error('InsertError', 'NO_ROUTE_TO_BUCKET', /bucket 300\. .* remake/),
+    },
+    { call: ['get', S, 0, away], gives: error('GetError', 'NO_ROUTE_TO_BUCKET') },
+    { call: ['truncate', S, soon], gives: error('TruncateError', 'NO_ROUTE_TO_BUCKET') },
+  ],
+  /** The leader of the second answers, but no write of it is acknowledged. */
+  unacknowledged: [
+    {
+      call: ['truncate', S],
+      gives: error('TruncateError', 'PARTLY_DONE', /succeeded on 1 replica sets and failed on 1/),
+    },
+  ],
 } satisfies Record<string, readonly CrudCase[]>;
 
 export const crudCases: readonly CrudCase[] = [...writes, ...manyWrites, ...reads, ...tellsOf];
