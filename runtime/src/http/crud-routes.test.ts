@@ -51,6 +51,20 @@ const steps: readonly Step[] = [
     answer: { rows: [{ id: 1, bucket_id: 477, ...none, price: '0.5' }] },
   },
   {
+    name: 'refuses to compare with a map, which would be equal to all maps',
+    call: 'count',
+    body: { space: 'things', conditions: [['=', 'tags', { b: 2 }]] },
+    status: 400,
+    answer: { code: 'REQUEST_INVALID', field: 'conditions[0]' },
+  },
+  {
+    name: 'refuses to compare a value within a field with a list',
+    call: 'count',
+    body: { space: 'things', conditions: [['=', 'tags.a', [[2]]]] },
+    status: 400,
+    answer: { code: 'REQUEST_INVALID', field: 'conditions[0]' },
+  },
+  {
     name: 'gets a row by such a key',
     call: 'get',
     body: { space: 'things', key: GREAT, opts: { fields: ['photo'] } },

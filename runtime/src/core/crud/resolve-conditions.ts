@@ -137,8 +137,10 @@ function comparedPart(
   const { type, value } = typed(part.type, compared, bounds);
   const isTime = type === 'datetime' && typeof value === 'string';
   const given = isTime ? (DateTime.parse(value) ?? value) : value;
+  // Arrays and maps have no order: each would be equal to all others.
+  const format = { name, type: type === 'any' ? 'scalar' : type, isNullable: true } as const;
   try {
-    return { part: { ...part, type }, value: fieldValue(given, { name, type, isNullable: true }) };
+    return { part: { ...part, type }, value: fieldValue(given, format) };
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
     throw refusal(field, `"${name}" cannot be compared with this value: ${error.message}`);
