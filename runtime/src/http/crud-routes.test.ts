@@ -65,6 +65,13 @@ const steps: readonly Step[] = [
     answer: { code: 'REQUEST_INVALID', field: 'conditions[0]' },
   },
   {
+    name: 'refuses a bucket beyond 2^53',
+    call: 'insert',
+    body: { space: 'things', tuple: [2, GREAT] },
+    status: 400,
+    answer: { code: 'REQUEST_INVALID', field: 'bucket_id' },
+  },
+  {
     name: 'gets a row by such a key',
     call: 'get',
     body: { space: 'things', key: GREAT, opts: { fields: ['photo'] } },

@@ -32,6 +32,7 @@ describe('parseConditions', () => {
       'conditions[1]',
     ],
     ['the name of an inherited property', [['toString', 'a', 1]], 'conditions[0]'],
+    ['a great number as the operator', [[2n ** 60n, 'a', 1]], 'conditions[0]'],
     ['a field by its number', [['=', 1, 1]], 'conditions[0]'],
   ];
   for (const [name, given, field] of refused) {

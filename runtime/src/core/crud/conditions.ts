@@ -1,5 +1,7 @@
 /** Conditions of select and count as callers write them: `[operator, field or index, value or list of values]`. */
+
 import { ClusterError } from '../errors.ts';
+import { showValue } from '../schema/show-value.ts';
 
 export const operators = ['=', '>', '>=', '<', '<='] as const;
 export type Operator = (typeof operators)[number];
@@ -34,7 +36,7 @@ function parseCondition(given: unknown, position: number): Condition {
     typeof sign === 'string' && Object.hasOwn(spellings, sign) ? spellings[sign] : undefined;
   if (operator === undefined) {
     const known = operators.join(' ');
-    throw refusal(field, `has the operator ${JSON.stringify(sign)}; operators are ${known}`);
+    throw refusal(field, `has the operator ${showValue(sign)}; operators are ${known}`);
   }
   if (typeof operand !== 'string') throw refusal(field, 'must name a field or an index');
   if (given.length === 2) return { operator, operand, values: [] };

@@ -4,11 +4,13 @@
  * Keys that an index takes for equal must give one bucket, however they are written: 5 and 5.0, a BigInt, a decimal
  * with zeros behind it. So parts are brought to one form before they are hashed.
  */
+
 import { ClusterError } from '../errors.ts';
 import { errorNumber } from '../iproto/error-numbers.ts';
 import { Extension, extensionType, writeUuid } from '../msgpack/extension.ts';
 import { DateTime } from '../schema/datetime.ts';
 import { Decimal } from '../schema/decimal.ts';
+import { showValue } from '../schema/show-value.ts';
 import type { Value } from '../schema/values.ts';
 import type { ShardKeyPart } from '../sharding/bucket-id.ts';
 import { DEFAULT_SHARDING_FUNCTION, shardingFunction } from '../sharding/sharding-functions.ts';
@@ -141,7 +143,7 @@ export function givenBucket(
   if (typeof given === 'number' && Number.isInteger(given) && given >= 1 && given <= bucketCount)
     return given;
   throw bucketRefusal(
-    `The bucket in ${where} must be a whole number from 1 to ${bucketCount}, not ${JSON.stringify(given)}.`,
+    `The bucket in ${where} must be a whole number from 1 to ${bucketCount}, not ${showValue(given)}.`,
   );
 }
 

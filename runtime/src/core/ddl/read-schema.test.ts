@@ -130,6 +130,11 @@ describe('a schema', () => {
       '.temporary: spaces that are lost with the process are not supported: leave it out, or keep the rows in a role',
     ],
     [
+      'a great number as the engine',
+      { ...PLAIN, engine: 2n ** 60n },
+      '.engine: engines are memtx, vinyl, memory, disk, not 1152921504606846976',
+    ],
+    [
       'an unknown engine',
       { ...PLAIN, engine: 'rocks' },
       '.engine: engines are memtx, vinyl, memory, disk, not "rocks"',

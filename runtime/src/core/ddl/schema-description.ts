@@ -4,9 +4,11 @@
  * Only the form is checked. What this engine does not have is refused here with its reason, so that nobody finds out
  * later that a part of the schema was passed over.
  */
+
 import { z } from 'zod';
 import { collations } from '../schema/collations.ts';
 import { fieldTypes } from '../schema/field-types.ts';
+import { showValue } from '../schema/show-value.ts';
 
 /** A key of the original that cannot be kept: it is refused with the reason, whatever its value. */
 function refused(reason: string): z.ZodOptional<z.ZodNever> {
@@ -27,7 +29,7 @@ function oneOf<const T extends readonly string[]>(
 ): z.ZodEnum<{ [Name in T[number]]: Name }> {
   return z.enum(known, {
     error: ({ input }) =>
-      reasons[String(input)] ?? `${what} are ${known.join(', ')}, not ${JSON.stringify(input)}`,
+      reasons[String(input)] ?? `${what} are ${known.join(', ')}, not ${showValue(input)}`,
   });
 }
 

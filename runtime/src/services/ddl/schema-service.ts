@@ -5,6 +5,7 @@
  * transaction that is taken back. Leaders apply it, in one transaction, whenever they begin to lead and whenever it
  * changes. What a migration has changed since is no reason to stop: it is an issue until the schema says so too.
  */
+
 import { z } from 'zod';
 import type { Issue } from '../../contract/instance-status.ts';
 import type { Json } from '../../contract/json.ts';
@@ -21,6 +22,7 @@ import {
 import { parseSchema, readSchema, type WantedSchema } from '../../core/ddl/read-schema.ts';
 import { createMissing, readExisting, readSharding } from '../../core/ddl/schema-rows.ts';
 import { ClusterError } from '../../core/errors.ts';
+import { showValue } from '../../core/schema/show-value.ts';
 import type { Value } from '../../core/schema/values.ts';
 import type { InternalHandlers } from '../../ports/peers.ts';
 import type { SpaceStorage } from '../space-access.ts';
@@ -122,7 +124,7 @@ export class SchemaService {
       return sharding && { definition, sharding };
     });
     if (space === undefined) {
-      const message = `There is no sharded space ${JSON.stringify(name)} here.`;
+      const message = `There is no sharded space ${showValue(name)} here.`;
       throw new ClusterError('REQUEST_INVALID', { field: 'space', message });
     }
     if (bucketCount === 0) {

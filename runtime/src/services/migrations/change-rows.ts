@@ -4,11 +4,13 @@
  * Others get as much time as it takes. Rows that come meanwhile behind the place are met; those before it are in the
  * form that their writer knows.
  */
+
 import { placeOf } from '../../core/crud/scan-rows.ts';
 import { ClusterError } from '../../core/errors.ts';
 import type { StepRecord } from '../../core/migrations/migration-record.ts';
 import { decode } from '../../core/msgpack/decode.ts';
 import { encode } from '../../core/msgpack/encode.ts';
+import { showValue } from '../../core/schema/show-value.ts';
 import type { SpaceDefinition } from '../../core/schema/space-definition.ts';
 import type { Tuple, Value } from '../../core/schema/values.ts';
 import type { Transaction } from '../../core/storage/engine.ts';
@@ -121,5 +123,5 @@ function store(
 function ofRow(error: unknown, space: SpaceDefinition, key: readonly Value[]): unknown {
   if (error instanceof ClusterError && error.code === 'BUCKET_MOVING') return error;
   const reason = error instanceof Error ? error.message : String(error);
-  return new Error(`row ${JSON.stringify(key)} of "${space.name}": ${reason}`, { cause: error });
+  return new Error(`row ${showValue(key)} of "${space.name}": ${reason}`, { cause: error });
 }

@@ -139,6 +139,21 @@ describe('migrations', () => {
     );
   });
 
+  it('tell why one failed for a row with a key beyond 2^53', async () => {
+    const storage = await storageOfBefore();
+    await storage.write((transaction) => transaction.insert('people', [2n ** 60n, 0]));
+    const picky = defineMigration({
+      name: '0000-picky',
+      up: (context) =>
+        context.changeRows('people', ({ salary }) => {
+          if (salary === 0) throw new Error('too little');
+          return undefined;
+        }),
+    });
+    const [issue] = (await migrate(storage, picky)).issues();
+    assert.match(issue?.message ?? '', /row \[1152921504606846976\] of "people": too little/);
+  });
+
   it('tell why one failed, keep later ones from running, and are tried again with a new config', async () => {
     const storage = await storageOfBefore();
     let limit = 100 + 5;
