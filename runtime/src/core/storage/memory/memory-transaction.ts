@@ -300,6 +300,7 @@ export class MemoryTransaction implements OpenTransaction {
     const writer = this.#writer;
     writer.length = 0;
     encodeTuple(space.definition, tuple, writer);
+    space.check.checkSize(writer.length);
     space.check.locate(writer.bytes, 0);
     return writer;
   }

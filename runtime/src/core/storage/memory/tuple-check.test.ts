@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { EngineStorage } from '../../../testing/engine-storage.ts';
 import { MsgpackWriter } from '../../msgpack/encode.ts';
 import { DateTime } from '../../schema/datetime.ts';
 import { decimal } from '../../schema/decimal.ts';
@@ -7,6 +8,7 @@ import { fieldTypes, fieldValue } from '../../schema/field-types.ts';
 import type { SpaceDefinition } from '../../schema/space-definition.ts';
 import { encodeTuple } from '../../schema/tuple-bytes.ts';
 import type { Value } from '../../schema/values.ts';
+import { TUPLE_BYTES_MAX } from './arena.ts';
 import { TupleCheck } from './tuple-check.ts';
 
 const values: Readonly<Record<string, Value>> = {
@@ -53,4 +55,17 @@ describe('a tuple in bytes', () => {
       }
     });
   }
+
+  it('is refused for its size also when a role gives it', async () => {
+    const storage = new EngineStorage();
+    await storage.write((transaction) => {
+      transaction.createSpace('space', { format: [{ name: 'id', type: 'unsigned' }] });
+      transaction.createIndex('space', { name: 'pk', parts: ['id'] });
+    });
+    const tuple = [1, new Uint8Array(TUPLE_BYTES_MAX)];
+    await assert.rejects(
+      storage.write((transaction) => transaction.insert('space', tuple)),
+      { code: 'TUPLE_INVALID', message: /are the most/ },
+    );
+  });
 });

@@ -62,7 +62,7 @@ export class TupleCheck {
     const { positions } = this;
     const count = fieldCount(bytes, at);
     if (count < this.#needed) this.#refuseMissing(count);
-    if (end - at > TUPLE_BYTES_MAX) this.#refuseSize(end - at);
+    this.checkSize(end - at);
     const known = positions.length;
     let position = firstField(bytes, at);
     for (let field = 0; field < known; field++) {
@@ -76,6 +76,10 @@ export class TupleCheck {
       positions[field] = position;
       position = skip(bytes, position);
     }
+  }
+
+  checkSize(size: number): void {
+    if (size > TUPLE_BYTES_MAX) this.#refuseSize(size);
   }
 
   #refuseType(field: number, bytes: Uint8Array, at: number): never {
