@@ -207,6 +207,17 @@ describe('crud over HTTP', () => {
     });
   }
 
+  it('refuses nesting that would use up the stack', async () => {
+    const deep = `${'['.repeat(100_000)}${']'.repeat(100_000)}`;
+    const got = await app.inject({
+      method: 'POST',
+      url: '/crud/insert_object_many',
+      headers: { authorization: 'right', 'content-type': 'application/json' },
+      payload: `{"space":"things","objects":[{"id":7,"tags":${deep}}]}`,
+    });
+    assert.partialDeepStrictEqual(got.json(), { code: 'REQUEST_INVALID', field: 'objects' });
+  });
+
   it('needs the cookie', async () => {
     const calls = [
       { method: 'POST', url: '/crud/len', payload: { space: 'things' } },

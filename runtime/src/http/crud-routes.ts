@@ -3,10 +3,12 @@
  *
  * Rows are objects here, in both directions; `crud-json-values.ts` says how values are written that JSON has not.
  */
+
 import type { FastifyPluginAsync } from 'fastify';
 import type { Json } from '../contract/json.ts';
 import { toOptions } from '../core/crud/call-options.ts';
 import { ClusterError } from '../core/errors.ts';
+import { DEEPEST } from '../core/msgpack/skip.ts';
 import type { Value } from '../core/schema/values.ts';
 import { type CrudAnswer, formatMap } from '../services/crud/crud-answers.ts';
 import { clusterFunctions, parseArguments } from '../services/crud/crud-calls.ts';
@@ -51,9 +53,24 @@ async function callWithJson(
     readonly space?: string;
     readonly opts?: Parameters<typeof toOptions>[0];
   };
+  refuseNesting(given);
   if (given.space === undefined) return definition.run(crud, given);
   const { definition: space } = await crud.info.space(given.space, toOptions(given.opts ?? {}));
   return definition.run(crud, argumentsFromJson(space, given));
+}
+
+/** As the binary port does, so that nobody who recurses over values runs out of stack. */
+function refuseNesting(given: object): void {
+  for (const [field, value] of Object.entries(given)) {
+    if (!isDeeper(value, DEEPEST)) continue;
+    const message = `${field} has arrays and maps nested beyond ${DEEPEST} levels.`;
+    throw new ClusterError('REQUEST_INVALID', { field, message });
+  }
+}
+
+function isDeeper(value: unknown, levels: number): boolean {
+  if (typeof value !== 'object' || value === null) return false;
+  return levels === 0 || Object.values(value).some((item) => isDeeper(item, levels - 1));
 }
 
 function answerToJson(answer: CrudAnswer): Json {

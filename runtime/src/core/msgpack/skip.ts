@@ -9,7 +9,7 @@ import { dateTimeFromBytes } from '../schema/datetime.ts';
 import { decimalFromBytes } from '../schema/decimal.ts';
 import { extensionType } from './extension.ts';
 
-const DEEPEST = 128;
+export const DEEPEST = 128;
 
 const SIZES_FROM_C0: readonly number[] = [
   // c0: nil, never, false, true, bin 8/16/32, ext 8/16/32, float 32/64, uint 8/16/32/64
