@@ -72,6 +72,13 @@ const steps: readonly Step[] = [
     answer: { code: 'REQUEST_INVALID', field: 'bucket_id' },
   },
   {
+    name: 'names the field of an object that holds what no row can',
+    call: 'insert_object',
+    body: { space: 'things', object: { id: 2, tags: ['\ud800'] } },
+    status: 400,
+    answer: { code: 'TUPLE_INVALID', field: 'tags[0]' },
+  },
+  {
     name: 'gets a row by such a key',
     call: 'get',
     body: { space: 'things', key: GREAT, opts: { fields: ['photo'] } },

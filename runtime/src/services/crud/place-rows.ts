@@ -3,7 +3,7 @@ import type { CrudOptions } from '../../core/crud/call-options.ts';
 import { bucketFieldOf, type CrudSpace } from '../../core/crud/crud-space.ts';
 import { flatten, type RowObject } from '../../core/crud/flatten.ts';
 import { placeKey, placeTuple } from '../../core/crud/sharding-key.ts';
-import type { Tuple } from '../../core/schema/values.ts';
+import { storable, type Tuple } from '../../core/schema/values.ts';
 import type { UpdateOperation } from '../../core/storage/engine.ts';
 import { toValues } from './crud-rows.ts';
 
@@ -23,14 +23,15 @@ export interface PlaceOptions extends Pick<CrudOptions, 'bucketId' | 'skipsNulla
 }
 
 export function placeGivenRow(space: CrudSpace, row: GivenRow, options: PlaceOptions): Placed {
-  const given = isTuple(row)
-    ? row
-    : flatten(space.definition, row, {
-        skipsNullability: options.skipsNullability,
-        bucketField: bucketFieldOf(space),
-      });
-  const { bucketId, tuple } = placeTuple(space, toValues(given, 'tuple'), options);
+  const given = isTuple(row) ? toValues(row, 'tuple') : tupleOf(space, row, options);
+  const { bucketId, tuple } = placeTuple(space, given, options);
   return { bucketId, values: tuple };
+}
+
+function tupleOf(space: CrudSpace, row: RowObject, { skipsNullability }: PlaceOptions): Tuple {
+  const { definition } = space;
+  const values = flatten(definition, row, { skipsNullability, bucketField: bucketFieldOf(space) });
+  return definition.format.map(({ name }, at) => storable(values[at], name));
 }
 
 export function placeGivenKey(space: CrudSpace, given: unknown, options: PlaceOptions): Placed {
