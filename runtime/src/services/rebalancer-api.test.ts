@@ -122,4 +122,9 @@ describe('the admin API of rebalancing', () => {
       [['cold'], { rebalancer_paused: null }],
     ]);
   });
+
+  it('takes no inherited property for a group', async () => {
+    const preview = api([]).preview({ group: 'constructor', weights: {} });
+    await assert.rejects(preview, { code: 'NOT_FOUND', field: 'group' });
+  });
 });

@@ -89,7 +89,7 @@ export function findGroup(
   groups: Readonly<Record<string, VshardGroup>>,
   name: string,
 ): VshardGroup {
-  const group = groups[name];
+  const group = Object.hasOwn(groups, name) ? groups[name] : undefined;
   if (group !== undefined) return group;
   const known = Object.keys(groups).join(', ') || 'none';
   throw new ClusterError('NOT_FOUND', {
