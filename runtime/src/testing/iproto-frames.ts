@@ -22,6 +22,12 @@ export function requestFrame(
   return out.take();
 }
 
+/** Where a text has `~~`, it gets two bytes that are no UTF-8: a string of JavaScript cannot give those. */
+export function spoilText(frame: Uint8Array): Uint8Array {
+  const at = frame.findIndex((byte, index) => byte === 0x7e && frame[index + 1] === 0x7e);
+  return at < 0 ? frame : frame.fill(0xff, at, at + 2);
+}
+
 export interface ReceivedReply {
   readonly code: number;
   readonly sync: number;

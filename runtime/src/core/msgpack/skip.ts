@@ -99,6 +99,18 @@ function checkedLong(bytes: Uint8Array, range: Range, first: number, depth: numb
     : -1;
 }
 
+/** The position of the next first byte: within an array or a map, behind anything else. */
+export function step(bytes: Uint8Array, at: number): number {
+  const first = bytes[at] as number;
+  const isEntered = FIXED_SIZES[first] === 0 && isContainer(first);
+  return isEntered ? contentAt(bytes, at) : skip(bytes, at);
+}
+
+/** Behind the header of a value that has a length or values within. */
+export function contentAt(bytes: Uint8Array, at: number): number {
+  return at + (HEADER_SIZES[bytes[at] as number] as number);
+}
+
 function isContainer(first: number): boolean {
   return first < 0xa0 || first >= 0xdc;
 }

@@ -13,7 +13,7 @@ import { BucketRoutes } from '../../core/routing/bucket-routes.ts';
 import type { SpaceDefinition } from '../../core/schema/space-definition.ts';
 import type { Value } from '../../core/schema/values.ts';
 import { ReferenceEngine } from '../../core/storage/reference-engine.ts';
-import { readReplies, requestFrame } from '../../testing/iproto-frames.ts';
+import { readReplies, requestFrame, spoilText } from '../../testing/iproto-frames.ts';
 import type { LaneCaller } from '../iproto/call-lane.ts';
 import type { Link } from '../links/link.ts';
 import type { LinkRequest } from '../links/link-request.ts';
@@ -74,6 +74,7 @@ class World {
       [key.FUNCTION_NAME, name],
       [key.TUPLE, args],
     ]);
+    spoilText(frame);
     const request = new IprotoRequest();
     request.read(frame, lengthSize(frame[0] ?? 0), frame.length);
     const isTaken = this.lane.take(request, this.#caller());
@@ -155,6 +156,7 @@ describe('the fast lane', () => {
     ['another function', ['crud.select', 'goods', []]],
     ['an unknown space', ['crud.get', 'others', 1]],
     ['a row with a bucket of its own', ['crud.insert', 'goods', [1, 5]]],
+    ['a text that is not UTF-8', ['crud.update', 'goods', 1, [['=', 3, 'a~~']]]],
     ['too little', ['crud.get', 'goods']],
     ['what is no key', ['crud.get', 'goods', null]],
   ];

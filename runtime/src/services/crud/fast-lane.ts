@@ -9,6 +9,7 @@ import type { CrudSpace } from '../../core/crud/crud-space.ts';
 import { isSame, type LaneOperation, operationAt } from '../../core/crud/lane-operations.ts';
 import { isArrayAt, LaneSpace } from '../../core/crud/lane-space.ts';
 import type { IprotoRequest } from '../../core/iproto/request.ts';
+import { hasOnlyUtf8 } from '../../core/msgpack/check-texts.ts';
 import { encode, MsgpackWriter } from '../../core/msgpack/encode.ts';
 import { skip, skipMany } from '../../core/msgpack/skip.ts';
 import { fieldCount, firstField } from '../../core/storage/memory/raw-values.ts';
@@ -69,6 +70,7 @@ export class FastLane implements CallLane {
     const space = this.#spaceOf(request, operation);
     const routes = this.#options.routes.of(DEFAULT_GROUP);
     if (space === undefined || routes === undefined) return false;
+    if (!hasOnlyUtf8(request.bytes, request.tupleAt, request.tupleEnd)) return false;
     const bucketId = this.#place(request, { operation, space, bucketCount: routes.bucketCount });
     const target = this.#targetOf(
       bucketId === 0 ? undefined : routes.ownerOf(bucketId),

@@ -7,111 +7,29 @@ import { key, requestType } from '../../core/iproto/protocol.ts';
 import { encode } from '../../core/msgpack/encode.ts';
 import type { Value } from '../../core/schema/values.ts';
 import { silentLogger } from '../../foundation/logger.ts';
-import { type Fields, type ReceivedReply, requestFrame } from '../../testing/iproto-frames.ts';
+import {
+  type Fields,
+  type ReceivedReply,
+  requestFrame,
+  spoilText,
+} from '../../testing/iproto-frames.ts';
+import {
+  call,
+  inStream,
+  insert,
+  ping,
+  replace,
+  SPACE,
+  select,
+  settled,
+  summary,
+  world,
+} from '../../testing/iproto-world.ts';
 import { type MemoryConnection, MemoryListener } from '../../testing/memory-listener.ts';
 import { ReferenceIprotoStorage } from '../../testing/reference-iproto-storage.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
 import type { CallFunction, IprotoLimits } from './iproto-context.ts';
 import { IprotoServer } from './iproto-server.ts';
-
-interface World {
-  readonly server: IprotoServer;
-  readonly storage: ReferenceIprotoStorage;
-  readonly listener: MemoryListener;
-  readonly clock: SimulatedClock;
-  readonly connection: MemoryConnection;
-}
-
-interface WorldOptions {
-  readonly call?: CallFunction;
-  readonly limits?: Partial<IprotoLimits>;
-  readonly guestMay?: boolean;
-}
-
-const SPACE = 512;
-
-async function world(options: WorldOptions = {}): Promise<World> {
-  const storage = new ReferenceIprotoStorage();
-  storage.change((transaction) => {
-    transaction.createSpace('numbers', {
-      format: [
-        { name: 'id', type: 'unsigned' },
-        { name: 'text', type: 'string', isNullable: true },
-      ],
-    });
-    transaction.createIndex('numbers', { name: 'primary', parts: ['id'] });
-  });
-  const listener = new MemoryListener();
-  const clock = new SimulatedClock();
-  const may = (user: string): boolean => options.guestMay !== false || user === 'admin';
-  const server = new IprotoServer({
-    storage,
-    listener,
-    clock,
-    logger: silentLogger,
-    call: options.call ?? (async () => undefined),
-    users: {
-      authenticate: (user, salt, scramble) =>
-        user === 'admin' && Buffer.from(chapSha1('secret', salt)).equals(Buffer.from(scramble)),
-      mayRead: may,
-      mayWrite: may,
-      mayCall: may,
-    },
-    instance: { uuid: 'the-instance', replicaSetUuid: 'the-set', id: 1 },
-    ...(options.limits === undefined ? {} : { limits: options.limits }),
-  });
-  await server.listen();
-  return { server, storage, listener, clock, connection: listener.connect() };
-}
-
-const insert = (sync: number, tuple: Value, more: Fields = []): Uint8Array =>
-  requestFrame(
-    requestType.INSERT,
-    sync,
-    [
-      [key.SPACE_ID, SPACE],
-      [key.TUPLE, tuple],
-    ],
-    more,
-  );
-
-const replace = (sync: number, tuple: Value, more: Fields = []): Uint8Array =>
-  requestFrame(
-    requestType.REPLACE,
-    sync,
-    [
-      [key.SPACE_ID, SPACE],
-      [key.TUPLE, tuple],
-    ],
-    more,
-  );
-
-const select = (sync: number, id: Value, more: Fields = []): Uint8Array =>
-  requestFrame(
-    requestType.SELECT,
-    sync,
-    [
-      [key.SPACE_ID, SPACE],
-      [key.LIMIT, 10],
-      [key.KEY, id],
-    ],
-    more,
-  );
-
-const ping = (sync: number): Uint8Array => requestFrame(requestType.PING, sync, []);
-const inStream = (id: number): Fields => [[key.STREAM_ID, id]];
-const call = (sync: number, name: string, more: Fields = []): Uint8Array =>
-  requestFrame(requestType.CALL, sync, [[key.FUNCTION_NAME, name]], more);
-
-/** What matters of a reply: its request, and data or the number of the error. */
-function summary(replies: readonly ReceivedReply[]): readonly unknown[] {
-  return replies.map(({ code, sync, body }) => [
-    sync,
-    code === 0 ? (body[String(key.DATA)] ?? 'ok') : `error ${code & 0x7fff}`,
-  ]);
-}
-
-const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 describe('the IPROTO server', () => {
   it('answers all of one read with one write', async () => {
@@ -322,6 +240,22 @@ describe('the IPROTO server', () => {
       [2, 'error 1'],
       [3, 'ok'],
     ]);
+  });
+
+  it('calls no function with a text that is not UTF-8, which would get another', async () => {
+    const given: unknown[] = [];
+    const { connection } = await world({ call: async (_name, args) => void given.push(args) });
+    const calling = (sync: number, text: string): Uint8Array =>
+      requestFrame(requestType.CALL, sync, [
+        [key.FUNCTION_NAME, 'f'],
+        [key.TUPLE, [Uint8Array.of(0xff), { name: [300, text] }]],
+      ]);
+    const good = `ä\uFFFD${'x'.repeat(300)}`;
+    connection.give(spoilText(calling(1, 'a~~')), calling(2, good));
+    await settled();
+    const replies = connection.take();
+    assert.deepEqual(given, [[Uint8Array.of(0xff), { name: [300, good] }]]);
+    assert.match(JSON.stringify(replies), /Argument 2 of f has a text that is not UTF-8/);
   });
 
   it('accepts as many connections as it may', async () => {

@@ -15,6 +15,7 @@ import {
 } from '../../core/iproto/protocol.ts';
 import { eventHead, REPLY_DATA_AT, type ReplyHead } from '../../core/iproto/reply.ts';
 import { type IprotoRequest, rawContent } from '../../core/iproto/request.ts';
+import { hasOnlyUtf8 } from '../../core/msgpack/check-texts.ts';
 import { decode, MsgpackReader } from '../../core/msgpack/decode.ts';
 import { skip } from '../../core/msgpack/skip.ts';
 import type { Value } from '../../core/schema/values.ts';
@@ -176,11 +177,23 @@ export class SessionRequests implements Watcher {
         message: 'A transaction of a stream does not support CALL: its function could not see it.',
       });
     }
-    const args =
-      request.tupleAt < 0 ? [] : (this.#value(request, request.tupleAt) as readonly Value[]);
+    const args = request.tupleAt < 0 ? [] : this.#arguments(request, name);
     const { syncHigh, syncLow, type } = request;
     const busy = stream === undefined ? undefined : this.#session.streams.occupy(stream);
     void this.#run({ syncHigh, syncLow, type, name, args, busy });
+  }
+
+  #arguments({ bytes, tupleAt }: IprotoRequest, name: string): readonly Value[] {
+    const reader = this.#reader;
+    reader.reset(bytes, tupleAt);
+    return Array.from({ length: reader.arrayHeader() }, (_, index) => {
+      const at = reader.position;
+      const value = reader.value();
+      if (hasOnlyUtf8(bytes, at, reader.position)) return value;
+      throw new ClusterError('REQUEST_INVALID', {
+        message: `Argument ${index + 1} of ${name} has a text that is not UTF-8. Send such bytes as binary, for a field of type varbinary.`,
+      });
+    });
   }
 
   /** With a method and its body. Whether there is such a method, and what went wrong in it, stands in the answer. */

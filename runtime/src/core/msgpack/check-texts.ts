@@ -1,0 +1,32 @@
+/** Clients in Lua, Go and C can send any bytes as a text; a string of JavaScript would have U+FFFD in their place. */
+import { contentAt, step } from './skip.ts';
+
+const strict = new TextDecoder('utf-8', { fatal: true });
+
+/** Are all texts UTF-8 in the values from `at` to `end`, however deep? The bytes are known to be valid. */
+export function hasOnlyUtf8(bytes: Uint8Array, at: number, end: number): boolean {
+  let position = at;
+  while (position < end) {
+    const next = step(bytes, position);
+    if (isText(bytes[position] as number) && !isUtf8(bytes, contentAt(bytes, position), next))
+      return false;
+    position = next;
+  }
+  return true;
+}
+
+function isText(first: number): boolean {
+  return (first >= 0xa0 && first < 0xc0) || (first >= 0xd9 && first <= 0xdb);
+}
+
+function isUtf8(bytes: Uint8Array, start: number, end: number): boolean {
+  let at = start;
+  while (at < end && (bytes[at] as number) < 0x80) at++;
+  if (at === end) return true;
+  try {
+    strict.decode(bytes.subarray(at, end));
+    return true;
+  } catch {
+    return false;
+  }
+}

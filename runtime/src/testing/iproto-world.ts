@@ -1,0 +1,115 @@
+/** An IPROTO server on connections in memory, with one space, and requests for it. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { ClusterError } from '../core/errors.ts';
+import { EncodedValue } from '../core/iproto/call-result.ts';
+import { chapSha1 } from '../core/iproto/greeting.ts';
+import { key, requestType } from '../core/iproto/protocol.ts';
+import { encode } from '../core/msgpack/encode.ts';
+import type { Value } from '../core/schema/values.ts';
+import { silentLogger } from '../foundation/logger.ts';
+import type { CallFunction, IprotoLimits } from '../services/iproto/iproto-context.ts';
+import { IprotoServer } from '../services/iproto/iproto-server.ts';
+import { type Fields, type ReceivedReply, requestFrame, spoilText } from './iproto-frames.ts';
+import { type MemoryConnection, MemoryListener } from './memory-listener.ts';
+import { ReferenceIprotoStorage } from './reference-iproto-storage.ts';
+import { SimulatedClock } from './simulated-clock.ts';
+
+interface World {
+  readonly server: IprotoServer;
+  readonly storage: ReferenceIprotoStorage;
+  readonly listener: MemoryListener;
+  readonly clock: SimulatedClock;
+  readonly connection: MemoryConnection;
+}
+
+interface WorldOptions {
+  readonly call?: CallFunction;
+  readonly limits?: Partial<IprotoLimits>;
+  readonly guestMay?: boolean;
+}
+
+export const SPACE = 512;
+
+export async function world(options: WorldOptions = {}): Promise<World> {
+  const storage = new ReferenceIprotoStorage();
+  storage.change((transaction) => {
+    transaction.createSpace('numbers', {
+      format: [
+        { name: 'id', type: 'unsigned' },
+        { name: 'text', type: 'string', isNullable: true },
+      ],
+    });
+    transaction.createIndex('numbers', { name: 'primary', parts: ['id'] });
+  });
+  const listener = new MemoryListener();
+  const clock = new SimulatedClock();
+  const may = (user: string): boolean => options.guestMay !== false || user === 'admin';
+  const server = new IprotoServer({
+    storage,
+    listener,
+    clock,
+    logger: silentLogger,
+    call: options.call ?? (async () => undefined),
+    users: {
+      authenticate: (user, salt, scramble) =>
+        user === 'admin' && Buffer.from(chapSha1('secret', salt)).equals(Buffer.from(scramble)),
+      mayRead: may,
+      mayWrite: may,
+      mayCall: may,
+    },
+    instance: { uuid: 'the-instance', replicaSetUuid: 'the-set', id: 1 },
+    ...(options.limits === undefined ? {} : { limits: options.limits }),
+  });
+  await server.listen();
+  return { server, storage, listener, clock, connection: listener.connect() };
+}
+
+export const insert = (sync: number, tuple: Value, more: Fields = []): Uint8Array =>
+  requestFrame(
+    requestType.INSERT,
+    sync,
+    [
+      [key.SPACE_ID, SPACE],
+      [key.TUPLE, tuple],
+    ],
+    more,
+  );
+
+export const replace = (sync: number, tuple: Value, more: Fields = []): Uint8Array =>
+  requestFrame(
+    requestType.REPLACE,
+    sync,
+    [
+      [key.SPACE_ID, SPACE],
+      [key.TUPLE, tuple],
+    ],
+    more,
+  );
+
+export const select = (sync: number, id: Value, more: Fields = []): Uint8Array =>
+  requestFrame(
+    requestType.SELECT,
+    sync,
+    [
+      [key.SPACE_ID, SPACE],
+      [key.LIMIT, 10],
+      [key.KEY, id],
+    ],
+    more,
+  );
+
+export const ping = (sync: number): Uint8Array => requestFrame(requestType.PING, sync, []);
+export const inStream = (id: number): Fields => [[key.STREAM_ID, id]];
+export const call = (sync: number, name: string, more: Fields = []): Uint8Array =>
+  requestFrame(requestType.CALL, sync, [[key.FUNCTION_NAME, name]], more);
+
+/** What matters of a reply: its request, and data or the number of the error. */
+export function summary(replies: readonly ReceivedReply[]): readonly unknown[] {
+  return replies.map(({ code, sync, body }) => [
+    sync,
+    code === 0 ? (body[String(key.DATA)] ?? 'ok') : `error ${code & 0x7fff}`,
+  ]);
+}
+
+export const settled = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
