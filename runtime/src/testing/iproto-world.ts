@@ -1,16 +1,11 @@
 /** An IPROTO server on connections in memory, with one space, and requests for it. */
-import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
-import { ClusterError } from '../core/errors.ts';
-import { EncodedValue } from '../core/iproto/call-result.ts';
 import { chapSha1 } from '../core/iproto/greeting.ts';
 import { key, requestType } from '../core/iproto/protocol.ts';
-import { encode } from '../core/msgpack/encode.ts';
 import type { Value } from '../core/schema/values.ts';
 import { silentLogger } from '../foundation/logger.ts';
 import type { CallFunction, IprotoLimits } from '../services/iproto/iproto-context.ts';
 import { IprotoServer } from '../services/iproto/iproto-server.ts';
-import { type Fields, type ReceivedReply, requestFrame, spoilText } from './iproto-frames.ts';
+import { type Fields, type ReceivedReply, requestFrame } from './iproto-frames.ts';
 import { type MemoryConnection, MemoryListener } from './memory-listener.ts';
 import { ReferenceIprotoStorage } from './reference-iproto-storage.ts';
 import { SimulatedClock } from './simulated-clock.ts';

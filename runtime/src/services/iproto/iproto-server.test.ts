@@ -5,14 +5,7 @@ import { EncodedValue } from '../../core/iproto/call-result.ts';
 import { chapSha1 } from '../../core/iproto/greeting.ts';
 import { key, requestType } from '../../core/iproto/protocol.ts';
 import { encode } from '../../core/msgpack/encode.ts';
-import type { Value } from '../../core/schema/values.ts';
-import { silentLogger } from '../../foundation/logger.ts';
-import {
-  type Fields,
-  type ReceivedReply,
-  requestFrame,
-  spoilText,
-} from '../../testing/iproto-frames.ts';
+import { type Fields, requestFrame, spoilText } from '../../testing/iproto-frames.ts';
 import {
   call,
   inStream,
@@ -25,11 +18,6 @@ import {
   summary,
   world,
 } from '../../testing/iproto-world.ts';
-import { type MemoryConnection, MemoryListener } from '../../testing/memory-listener.ts';
-import { ReferenceIprotoStorage } from '../../testing/reference-iproto-storage.ts';
-import { SimulatedClock } from '../../testing/simulated-clock.ts';
-import type { CallFunction, IprotoLimits } from './iproto-context.ts';
-import { IprotoServer } from './iproto-server.ts';
 
 describe('the IPROTO server', () => {
   it('answers all of one read with one write', async () => {
