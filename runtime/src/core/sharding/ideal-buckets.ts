@@ -3,6 +3,7 @@
  *
  * Pinned buckets stay where they are: who has more of them than its share keeps them, and the others share the rest.
  */
+import { fairShareAmong } from './fair-share.ts';
 
 export interface IdealLoad {
   readonly uuid: string;
@@ -32,12 +33,11 @@ export function idealBuckets(loads: readonly IdealLoad[]): ReadonlyMap<string, n
  * bucket moves for the sake of a fraction, and that nothing changes once every share is reached.
  */
 function shareByWeight(loads: readonly IdealLoad[], total: number): ReadonlyMap<string, number> {
-  const weightTotal = loads.reduce((sum, { weight }) => sum + weight, 0);
+  const fairShare = fairShareAmong(loads, total);
   let rest = total;
   const shares = loads.map(({ uuid, weight, buckets }) => {
-    const fair = weight === 0 ? 0 : (total * weight) / weightTotal;
     // Weights are fractions of all sizes: their shares may add up to a trifle too much.
-    const whole = Math.min(Math.floor(fair), rest);
+    const whole = Math.min(Math.floor(fairShare(weight)), rest);
     rest -= whole;
     return { uuid, whole, takesRest: weight > 0, hasMore: buckets > whole };
   });

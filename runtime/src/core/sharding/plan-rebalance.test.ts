@@ -41,6 +41,11 @@ const balanced: RebalancePlan = { kind: 'balanced' };
 
 const cases: readonly Case[] = [
   {
+    name: 'shares by weights whose sum no number holds',
+    loads: loads({ a: [90, 1e308], b: [0, 1e308], c: [0, Number.MIN_VALUE] }),
+    want: move(45, ['a', 'b', 45]),
+  },
+  {
     name: 'fills a new, empty replica set',
     loads: loads({ a: [90, 1], b: [0, 1] }),
     want: move(45, ['a', 'b', 45]),

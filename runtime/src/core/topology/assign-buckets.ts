@@ -5,6 +5,7 @@
  * taken by UUID and the remainder goes to the largest fractions, ties by UUID: the same topology always gives the
  * same ranges.
  */
+
 import type {
   BucketRange,
   Topology,
@@ -13,6 +14,7 @@ import type {
 } from '../../contract/cluster-config.ts';
 import type { Refusal } from '../../contract/two-phase.ts';
 import { assert } from '../../foundation/assert.ts';
+import { fairShareAmong } from '../sharding/fair-share.ts';
 
 export type BootstrappedGroup =
   | { readonly kind: 'bootstrapped'; readonly groups: VshardGroups }
@@ -77,9 +79,9 @@ export function assignBuckets(
     .filter(([, replicaSet]) => replicaSet.vshard_group === group && replicaSet.weight > 0)
     .map(([uuid, replicaSet]) => ({ uuid, weight: replicaSet.weight }))
     .toSorted((a, b) => (a.uuid < b.uuid ? -1 : 1));
-  const weightTotal = owners.reduce((sum, owner) => sum + owner.weight, 0);
+  const fairShare = fairShareAmong(owners, bucketCount);
   const shares = owners.map((owner) => {
-    const fair = (bucketCount * owner.weight) / weightTotal;
+    const fair = fairShare(owner.weight);
     return { uuid: owner.uuid, whole: Math.floor(fair), fraction: fair - Math.floor(fair) };
   });
   const rest = bucketCount - shares.reduce((sum, share) => sum + share.whole, 0);

@@ -135,6 +135,14 @@ describe('editFailover', () => {
 });
 
 describe('assignBuckets', () => {
+  it('shares by weights whose sum no number holds', () => {
+    const options = { group: 'default', bucketCount: 10 };
+    assert.deepEqual(
+      assignBuckets(weighted([1e308, 1e308]), options),
+      assignBuckets(weighted([1, 1]), options),
+    );
+  });
+
   it('splits by weight, the remainder to the largest fractions', () => {
     const ranges = assignBuckets(weighted([1, 0, 1, 1]), { group: 'default', bucketCount: 10 });
     assert.deepEqual(
