@@ -290,7 +290,11 @@ export function wrongArgument(operator: number, wanted: string): ClusterError {
 }
 
 export function noSuchField(field: number): ClusterError {
-  return invalid('NO_SUCH_FIELD_NO', `The tuple has no field ${field} that could be updated.`);
+  const counted = field < 0 ? 'from its end' : 'from 1';
+  return invalid(
+    'NO_SUCH_FIELD_NO',
+    `The tuple has no field ${field}, counted ${counted}, that could be updated.`,
+  );
 }
 
 export function outOfBound(): ClusterError {

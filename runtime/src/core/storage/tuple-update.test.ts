@@ -118,6 +118,17 @@ describe('updates of tuples as bytes', () => {
     });
   });
 
+  it('are refused by a number that counts from 1 where there is no such field', () => {
+    assert.throws(() => updated([1], [['=', 98, 1]]), {
+      field: '[99]',
+      message: /^The tuple has no field 99, counted from 1,/,
+    });
+    assert.throws(() => updated([1], [['=', -5, 1]]), {
+      field: '[-5]',
+      message: /^The tuple has no field -5, counted from its end,/,
+    });
+  });
+
   it('are checked without a tuple as far as that can be', () => {
     const check = (operations: Value): void =>
       checkOperations({ bytes: encode(operations), at: 0, indexBase: 0 }, () => undefined);

@@ -230,7 +230,7 @@ class TupleUpdate {
     const place = placeOf(operation.field, items.length);
     const item = items[place] as Item;
     if (item.isChanged && this.#fields?.canRepeat !== true) {
-      throw invalid('UPDATE_FIELD', `Field ${operation.field} is changed twice by one update.`);
+      throw invalid('UPDATE_FIELD', 'A field is changed twice by one update.');
     }
     scratch.length = 0;
     writeChanged(operation, { bytes: item.bytes, at: item.start }, this.#operationBytes, scratch);
@@ -257,7 +257,7 @@ class TupleUpdate {
     if (!(error instanceof ClusterError)) throw error;
     if (isUpsert) return;
     const { code, message, protocolNumber } = error;
-    const name = this.#fields?.nameOf?.(field) ?? `[${field}]`;
+    const name = this.#fields?.nameOf?.(field) ?? `[${fromOne(field)}]`;
     throw new ClusterError(code, {
       field: name,
       message: `${message} The field is "${name}".`,
@@ -275,5 +275,10 @@ class TupleUpdate {
 function placeOf(field: number, size: number): number {
   const place = field < 0 ? field + size : field;
   if (place >= 0 && place < size) return place;
-  throw noSuchField(field);
+  throw noSuchField(fromOne(field));
+}
+
+/** Errors count fields from 1, as paths do, however the request has counted them. */
+function fromOne(field: number): number {
+  return field < 0 ? field : field + 1;
 }
