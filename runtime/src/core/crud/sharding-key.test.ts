@@ -43,6 +43,16 @@ describe('placeTuple', () => {
     assert.deepEqual(placeTuple(plain, [1], { bucketCount }), { tuple: [1, 477], bucketId: 477 });
   });
 
+  it('names the field of the sharding key that is a map or an array', () => {
+    const byBoth = space(['id', 'name']);
+    for (const value of [{ a: 1 }, [1]]) {
+      assert.throws(() => placeTuple(byBoth, [1, null, value], { bucketCount }), {
+        code: 'REQUEST_INVALID',
+        field: 'name',
+      });
+    }
+  });
+
   it('takes the bucket that the caller names', () => {
     const own = { tuple: [1, 5], bucketId: 5 };
     assert.deepEqual(placeTuple(plain, [1, null], { bucketCount, bucketId: 5 }), own);

@@ -126,8 +126,8 @@ export function bucketOfKey(space: CrudSpace, key: readonly Value[], bucketCount
   const { func } = space.sharding;
   const fields = shardingFieldsOf(space);
   const parts = key.map((value, at) => {
-    const isUuid = space.definition.format[fields[at] ?? 0]?.type === 'uuid';
-    if (!isUuid || typeof value !== 'string') return shardKeyPart(value);
+    const { name = 'key', type } = space.definition.format[fields[at] ?? 0] ?? {};
+    if (type !== 'uuid' || typeof value !== 'string') return shardKeyPart(value, name);
     return func === DEFAULT_SHARDING_FUNCTION ? value.toLowerCase() : uuidExtension(value);
   });
   return shardingFunction(func)(parts, bucketCount);
@@ -167,9 +167,9 @@ function shardingKeyIn(space: CrudSpace, key: readonly Value[]): readonly Value[
 const MISSING_PART = 'cdata<void *>: NULL';
 
 /** Equal values have one form. */
-function shardKeyPart(value: Value): ShardKeyPart {
+function shardKeyPart(value: Value, field: string): ShardKeyPart {
   if (value === null) return MISSING_PART;
-  if (value instanceof Decimal) return decimalPart(value);
+  if (value instanceof Decimal) return decimalPart(value, field);
   if (typeof value === 'number') {
     return Number.isInteger(value) && !Number.isSafeInteger(value) ? BigInt(value) : value;
   }
@@ -177,14 +177,14 @@ function shardKeyPart(value: Value): ShardKeyPart {
   if (value instanceof DateTime) return String(DateTime.of(value.seconds, value.nanoseconds));
   if (value instanceof Uint8Array || typeof value !== 'object') return value;
   throw new ClusterError('REQUEST_INVALID', {
-    field: 'key',
-    message: 'Arrays and maps cannot be part of a sharding key.',
+    field,
+    message: `Field "${field}" is part of the sharding key: it cannot be an array or a map.`,
   });
 }
 
-function decimalPart(value: Decimal): ShardKeyPart {
+function decimalPart(value: Decimal, field: string): ShardKeyPart {
   const nearest = value.toNumber();
-  if (value.compare(nearest) === 0) return shardKeyPart(nearest);
+  if (value.compare(nearest) === 0) return shardKeyPart(nearest, field);
   const [whole = '', fraction = ''] = value.toString().split('.');
   const digits = fraction.replace(/0+$/, '');
   return digits === '' ? BigInt(whole) : `${whole}.${digits}`;
