@@ -18,7 +18,8 @@ export class MemoryIndex {
   readonly definition: IndexDefinition;
   readonly order: KeyOrder;
   readonly tree: Tree;
-  readonly keys: KeyCheck;
+  /** Made anew when its space is altered: its errors have the name of that. */
+  keys: KeyCheck;
   /** Does a full key name one tuple? */
   readonly isExact: boolean;
   readonly #hash: KeyHash | undefined;

@@ -23,7 +23,7 @@ import { FormatCheck } from './format-check.ts';
 import { IndexBuild } from './index-build.ts';
 import { type IndexMemory, MemoryIndex } from './memory-index.ts';
 import { bucketFieldOf, ShardedRows } from './sharded-rows.ts';
-import { TupleCheck } from './tuple-check.ts';
+import { KeyCheck, TupleCheck } from './tuple-check.ts';
 
 export interface SpaceMemory extends IndexMemory {
   readonly buckets: BucketTable;
@@ -156,6 +156,8 @@ export class MemorySpace {
   /** Only what its indexes say of fields stays. Rows were looked at before. */
   alter({ name, format }: Pick<SpaceDefinition, 'name' | 'format'>): void {
     this.#setIndexes({ ...this.#definition, name, format }, this.#indexes);
+    for (const index of this.#indexes)
+      index.keys = new KeyCheck(this.#definition, index.definition);
     this.fields = namedFields(this.#definition);
     this.repeatableFields = { ...this.fields, canRepeat: true };
   }
