@@ -1,10 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
+import { decode } from '../msgpack/decode.ts';
+import { encode } from '../msgpack/encode.ts';
 import { compareTexts } from './collations.ts';
 import { DateTime, dateTimeBytes, dateTimeFromBytes } from './datetime.ts';
 import { Decimal, decimal, decimalBytes, decimalFromBytes } from './decimal.ts';
-import { compareValues, type Value } from './values.ts';
+import { compareValues, storable, type Value } from './values.ts';
 
 const anyDecimal = fc
   .tuple(fc.bigInt(-(10n ** 20n), 10n ** 20n), fc.integer({ min: -10, max: 38 }))
@@ -224,5 +226,14 @@ describe('collations', () => {
         [false, false, false],
       ],
     );
+  });
+});
+
+describe('storable', () => {
+  it('keeps keys of maps that mean something to JavaScript', () => {
+    const text = '{"__proto__":{"a":1},"constructor":null}';
+    const stored = storable(JSON.parse(text), 'tags');
+    assert.equal(Object.getPrototypeOf(stored), Object.prototype);
+    assert.equal(JSON.stringify(decode(encode(stored))), text);
   });
 });

@@ -135,9 +135,10 @@ function storableObject(value: object, field: string): Value {
   if (prototype !== Object.prototype && prototype !== null) throw notStorable(value, field);
   const copy: Record<string, Value> = {};
   for (const [key, item] of Object.entries(value)) {
+    const stored = storable(item, `${field}.${key}`);
     // Assigning it would change the prototype instead of adding a key.
-    if (key === '__proto__') throw notStorable(value, `${field}.__proto__`);
-    copy[storable(key, field) as string] = storable(item, `${field}.${key}`);
+    if (key === '__proto__') Object.defineProperty(copy, key, { enumerable: true, value: stored });
+    else copy[storable(key, field) as string] = stored;
   }
   return Object.freeze(copy);
 }

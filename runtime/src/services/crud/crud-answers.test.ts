@@ -2,11 +2,10 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { encode } from '../../core/msgpack/encode.ts';
 import { returnedBy } from './crud-answers.ts';
-import type { GivenRow } from './place-rows.ts';
 
 describe('answers of crud', () => {
   it('tell what was written beside a row that cannot be sent back', () => {
-    const row = JSON.parse('[2, null, { "__proto__": 1 }]') as GivenRow;
+    const row = [2, null, 2n ** 64n];
     const error = { ...{ at: 1, row, tuple: undefined, field: undefined }, message: 'No.' };
     const written = { format: [], rows: encode([1, 5]) };
     const errors = [{ ...error, kind: 'failed', code: 'TUPLE_INVALID' }] as const;
