@@ -19,12 +19,19 @@ const readers: Partial<Record<FieldType, (text: string) => Value | undefined>> =
   decimal: (text) => Decimal.parse(text),
   datetime: (text) => DateTime.parse(text),
   varbinary: fromBase64,
-  ...{ unsigned: integerOf, integer: integerOf, number: integerOf },
+  ...{ unsigned: integerOf, integer: integerOf, number: numberOf, double: numberOf },
 };
 
 export function valueFromJson(type: FieldType | undefined, json: unknown): unknown {
   if (type === 'decimal' && typeof json === 'number') return Decimal.fromNumber(json) ?? json;
   return (type && typeof json === 'string' ? readers[type]?.(json) : undefined) ?? json;
+}
+
+/** Fields of these types hold decimals too, and answers have them as texts: as `after` they come back. */
+function numberOf(text: string): bigint | Decimal | undefined {
+  const whole = integerOf(text);
+  const fits = whole !== undefined && whole >= -(2n ** 63n) && whole < 2n ** 64n;
+  return fits ? whole : Decimal.parse(text);
 }
 
 function integerOf(text: string): bigint | undefined {
