@@ -35,7 +35,7 @@ export function chooseBucket(
     return { bucketId, isBound: true, reason: `bucket_id asks for bucket ${bucketId} alone` };
   const equal = equalFields(conditions);
   const named = equal.get(bucketFieldOf(space));
-  if (typeof named === 'number' && named >= 1 && named <= bucketCount) {
+  if (typeof named === 'number' && Number.isInteger(named) && named >= 1 && named <= bucketCount) {
     const reason = `a condition on "${BUCKET_ID}" asks for bucket ${named} alone`;
     return { bucketId: named, isBound: true, reason };
   }

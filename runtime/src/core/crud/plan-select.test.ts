@@ -165,6 +165,11 @@ describe('planSelect', () => {
       ['pk EQ', [1], [['=', ['bucket_id'], [7]]], 7],
     ],
     [
+      'takes no fraction for a bucket',
+      { conditions: [['=', 'bucket_id', 1.5]] },
+      ['bucket_id GE', [], [['=', ['bucket_id'], [1.5]]], null],
+    ],
+    [
       'honours it beside a range of buckets',
       { conditions: [['>=', 'bucket_id', 3]], bucketId: 7 },
       ['bucket_id GE', [3], [['=', ['bucket_id'], [7]]], 7],
