@@ -379,6 +379,30 @@ describe('the coordinator', () => {
     assert.equal(appointment()?.term, 2);
   });
 
+  it('obeys a promotion that is asked for while it appoints another', async () => {
+    const { clock, coordinator, appointment, put, network } = givenCoordinator();
+    const promise = async () => {
+      await clock.sleep(20);
+      return { position: { term: 0, sequence: 0 }, promisedTerm: 2, logIncarnation: 1 };
+    };
+    const handover = async () => ({ uuid: B, term: 3 });
+    const handlers = { 'leadership.promise': promise, 'leadership.handover': handover };
+    for (const uuid of [A, B]) network.listen(`${uuid}:2`, new Map(Object.entries(handlers)));
+    const lease = letALead(put);
+    put(providerKeys.lease(SET), { ...lease, released: true });
+    await coordinator.configure(topology);
+    await clock.advance(10);
+    const promoted = coordinator
+      .handlers()
+      .get('coordinator.promote')?.({ replicaSetUuid: SET, to: B, reason: '' })
+      .catch((error: unknown) => error);
+    await clock.advance(TTL_MS / 10);
+    assert.equal(appointment()?.leader, A);
+    put(providerKeys.lease(SET), { ...lease, term: 2 });
+    await clock.advance(TTL_MS / 2);
+    assert.deepEqual(await promoted, { uuid: B, term: 3 });
+  });
+
   it('loses no appointment to a renewal of its own lock', async () => {
     for (let afterMs = 0; afterMs < 150; afterMs += 5) {
       const given = givenCoordinator(undefined, new SimulatedClock(), 20);

@@ -83,7 +83,7 @@ export class ManualPromotions {
     const pending = this.#pending.get(set.uuid);
     if (pending === undefined || pending.isAsking) return;
     if (decision.kind === 'appoint') {
-      if (outcome.isApplied) this.#appointed(pending, decision);
+      if (outcome.isApplied) this.#appointed(pending, set, decision);
       return;
     }
     const reason = decision.kind === 'keep' ? decision.reason : undefined;
@@ -100,11 +100,18 @@ export class ManualPromotions {
     for (const pending of [...this.#pending.values()]) this.#end(pending).reject(error);
   }
 
-  #appointed(pending: Pending, decision: Extract<Decision, { kind: 'appoint' }>): void {
+  #appointed(
+    pending: Pending,
+    set: ReplicaSetSnapshot,
+    decision: Extract<Decision, { kind: 'appoint' }>,
+  ): void {
     const { leader, term } = decision.appointment;
     const { to, replicaSetUuid } = pending.request;
+    const isMet = to === undefined || to === leader;
+    // What was asked for after the election had begun is left to the next round.
+    if (!isMet && set.wish !== pending.request) return;
     const { resolve, reject } = this.#end(pending);
-    if (to === undefined || to === leader) {
+    if (isMet) {
       resolve({ uuid: leader, term });
       return;
     }
