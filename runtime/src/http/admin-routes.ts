@@ -30,7 +30,14 @@ const forceSchema = {
 };
 const promoteOneSchema = wantedLeaderSchema.extend(forceSchema);
 const promoteManySchema = z.strictObject({
-  leaders: z.array(wantedLeaderSchema).min(1).max(1000),
+  leaders: z
+    .array(wantedLeaderSchema)
+    .min(1)
+    .max(1000)
+    .refine(
+      (leaders) => new Set(leaders.map((one) => one.replicaSetUuid)).size === leaders.length,
+      'names a replica set twice: it has one leader',
+    ),
   ...forceSchema,
 });
 const reseedSchema = z.strictObject({ force: z.boolean().default(false) });

@@ -151,6 +151,14 @@ describe('buildHttpApp', () => {
     assert.equal(answer.json<{ field: string }>().field, 'replicaSetUuid');
   });
 
+  it('promotes nobody when a replica set is named twice', async () => {
+    const app = await appWith({});
+    const replicaSetUuid = '00000000-0000-4000-8000-0000000000aa';
+    const payload = { leaders: [{ replicaSetUuid }, { replicaSetUuid }] };
+    const answer = await app.inject({ method: 'POST', url: '/admin/promote', headers, payload });
+    assert.deepEqual([answer.statusCode, answer.json<{ field: string }>().field], [400, 'leaders']);
+  });
+
   it('answers 400 for broken JSON, 404 for an unknown route, 500 without details for a bug', async () => {
     const app = await appWith({});
     const broken = await app.inject({
