@@ -77,6 +77,9 @@ describe('a replica set in mode eventual', () => {
     // Two periods of gossip: it would have handed over by then.
     await sleep(2500);
     assert.equal(await set.settled(), second);
+    const refused = await second.request('PATCH', '/admin/failover', { mode: 'disabled' });
+    assert.equal(refused.status, 409);
+    assert.match(JSON.stringify(refused.body), /Failover is paused/);
     const resumed = await second.request('POST', '/admin/failover/resume');
     assert.equal(resumed.status, 200);
     const isBack = async (): Promise<boolean> => (await set.settled()) === first;

@@ -23,7 +23,7 @@ import type { InternalHandlers, Peers } from '../ports/peers.ts';
 import { appliedHere } from './applied-here.ts';
 import type { ConfigService } from './config-service.ts';
 import { failoverOverview } from './failover-overview.ts';
-import { type PauseAnswer, pauseFailover } from './failover-pause.ts';
+import { type PauseAnswer, pauseFailover, refuseModeWhilePaused } from './failover-pause.ts';
 import { type PromoteRequest, type Promotion, PromotionService } from './promotion-service.ts';
 import { type RebalancerApi, rebalancerApi } from './rebalancer-api.ts';
 import type { RebalancerService } from './rebalancer-service.ts';
@@ -114,6 +114,7 @@ export function buildAdminApi(options: AdminServiceOptions): AdminApi {
     },
     editFailover: async (patch) => {
       if (config.active === undefined) throw new ClusterError('CONFIG_MISSING');
+      refuseModeWhilePaused(topology(), patch, (await options.status()).isFailoverPaused);
       const edited = editFailover(config.active.sections['topology'] ?? {}, patch);
       await change({ topology: edited }, 'the parameters of failover were changed');
       return topologyOf(withoutSecrets(config.active)).failover;

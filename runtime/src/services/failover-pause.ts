@@ -3,6 +3,7 @@ import { z } from 'zod';
 import type { Topology } from '../contract/cluster-config.ts';
 import { enabledServers } from '../core/config/read-sections.ts';
 import { ClusterError } from '../core/errors.ts';
+import type { FailoverPatch } from '../core/topology/edit-topology.ts';
 import type { InternalHandler, Peers } from '../ports/peers.ts';
 import type { AutomaticChanges } from './automatic-changes.ts';
 
@@ -21,6 +22,20 @@ export function pauseHandler(changes: AutomaticChanges): InternalHandler {
     changes.pause(pauseSchema.parse(body).isPaused);
     return {};
   };
+}
+
+/** Leaders end with their mode, and while failover is paused nobody would take their place. */
+export function refuseModeWhilePaused(
+  { failover }: Topology,
+  { mode }: FailoverPatch,
+  isPaused: boolean,
+): void {
+  if (!isPaused || mode === undefined || (mode ?? 'disabled') === failover.mode) return;
+  throw new ClusterError('STATE_FORBIDS', {
+    field: 'mode',
+    message:
+      'Failover is paused, and leadership begins anew in another mode: resume it first, with "tonearm failover resume" or POST /admin/failover/resume.',
+  });
 }
 
 /** Resuming is never refused: the mode may have changed since. */
