@@ -403,6 +403,30 @@ describe('the coordinator', () => {
     assert.deepEqual(await promoted, { uuid: B, term: 3 });
   });
 
+  it('does not do what it has refused when it lost the lock for a moment', async () => {
+    const { clock, coordinator, appointment, put, network, changes } = givenCoordinator();
+    const slowly = async (): Promise<object> => {
+      await clock.sleep(100);
+      return { position: { term: 0, sequence: 0 }, promisedTerm: 2, logIncarnation: 1 };
+    };
+    network.listen(`${B}:2`, new Map([['leadership.promise', slowly]]));
+    put(providerKeys.lease(SET), { ...letALead(put), released: true });
+    changes.pause(true);
+    await coordinator.configure(topology);
+    await clock.advance(10);
+    const promote = coordinator.handlers().get('coordinator.promote');
+    const asked = promote?.({ replicaSetUuid: SET, to: B, reason: '' }) ?? Promise.resolve();
+    const refused = assert.rejects(asked, { code: 'NO_COORDINATOR' });
+    for (const released of [false, true]) {
+      await clock.advance(10);
+      put(providerKeys.lock, { v: 1, holder: B, incarnation: 1, nonce: 'x', released });
+      await coordinator.configure(topology);
+    }
+    await clock.advance(TTL_MS);
+    await refused;
+    assert.deepEqual([coordinator.active, appointment()?.term], [true, 1]);
+  });
+
   it('loses no appointment to a renewal of its own lock', async () => {
     for (let afterMs = 0; afterMs < 150; afterMs += 5) {
       const given = givenCoordinator(undefined, new SimulatedClock(), 20);

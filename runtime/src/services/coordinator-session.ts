@@ -242,12 +242,17 @@ export class CoordinatorSession {
       };
       decision = this.#plan(set);
     }
-    if (decision === undefined) return false;
+    if (decision === undefined || this.#isCalledOff(set)) return false;
     this.#logChange(decision);
     const isApplied =
       decision.kind === 'appoint' && (await this.#appoint(topology, decision, view, signal));
     this.#promotions.decided({ topology, set, decision, isApplied }, signal);
     return isApplied;
+  }
+
+  /** Whoever asked has been refused meanwhile, as when the lock was lost for a moment. */
+  #isCalledOff({ uuid, wish }: ReplicaSetSnapshot): boolean {
+    return wish !== undefined && this.#promotions.wishFor(uuid) !== wish;
   }
 
   #standings(
