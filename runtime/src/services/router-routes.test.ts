@@ -5,6 +5,8 @@ import { type Topology, topologySchema, type VshardGroups } from '../contract/cl
 import { ClusterError } from '../core/errors.ts';
 import { PeerError } from '../ports/peers.ts';
 import { SimulatedClock } from '../testing/simulated-clock.ts';
+import { SpaceCache } from './crud/space-cache.ts';
+import { StorageCalls } from './crud/storage-calls.ts';
 import { RouterService } from './router-service.ts';
 import { makeVshard } from './vshard-access.ts';
 
@@ -85,6 +87,12 @@ class World {
     return this.#end(bucketIds ? wholeWrites.write({ ...call, bucketIds }) : whole.read(call));
   }
 
+  /** What `crud` does before its first request. */
+  loadSpaces(): Promise<unknown> {
+    const spaces = new SpaceCache(new StorageCalls(this.router), this.clock);
+    return this.#end(spaces.load('default', call.timeoutMs));
+  }
+
   async #end(done: Promise<unknown>): Promise<unknown> {
     const settled = done.then(
       () => true,
@@ -101,7 +109,7 @@ class World {
     if (method === 'bucket.routes') return this.#routes(buckets, body as { version: string });
     const { bucketId } = body as { bucketId: number };
     this.asked.push(`${bucketId} ${address.charAt(0)}`);
-    if (bucketId === 0) return { value: null, cover: null };
+    if (bucketId === 0) return { value: { kind: 'done', result: [] }, cover: null };
     const found = buckets.get(bucketId);
     if (found === 'here') return nameOf(uuid);
     const isMoving = found === 'moving';
@@ -164,6 +172,23 @@ describe('a router of buckets that move', () => {
     for (let id = 1; id <= 5; id++) world.put(C, id, 'here');
     assert.equal(await world.call(2), 'c');
     assert.equal(world.router.routes.of('default')?.unknownCount, 0);
+  });
+
+  it('finds whom to ask for spaces when all first owners have left the cluster', async () => {
+    const world = new World({ default: groupOf(range('expelled', 1, 10)) }, [C]);
+    for (let id = 1; id <= 10; id++) world.put(C, id, 'here');
+    // The router has nothing to look for, and sleeps.
+    await world.clock.advance(100);
+    await world.loadSpaces();
+    assert.deepEqual(world.asked, ['0 c']);
+  });
+
+  it('says so when there is nobody to ask for spaces, and finds who comes later', async () => {
+    const world = new World({ default: groupOf(range('expelled', 1, 10)) }, [C]);
+    await assert.rejects(world.loadSpaces(), { code: 'NOT_READY', message: /group "default"/ });
+    void world.clock.sleep(300).then(() => world.put(C, 1, 'here'));
+    await world.loadSpaces();
+    assert.deepEqual(world.asked, ['0 c']);
   });
 
   it('finds those that went through a replica set which has left before it was started', async () => {

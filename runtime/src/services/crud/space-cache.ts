@@ -154,10 +154,26 @@ export class SpaceCache {
     return this.#clock.monotonicMs();
   }
 
+  /** A router knows none at first when those that had the buckets at the bootstrap have all left. */
+  async #findOwners(group: string, timeoutMs: number): Promise<readonly string[]> {
+    const deadlineMs = this.#clock.monotonicMs() + timeoutMs;
+    for (;;) {
+      const owners = this.#calls.owners(group);
+      if (owners.length > 0) return owners;
+      if (this.#clock.monotonicMs() >= deadlineMs) {
+        throw new ClusterError('NOT_READY', {
+          message: `No replica set has said within ${timeoutMs} ms that it has buckets of group "${group}": see "tonearm rebalance status".`,
+        });
+      }
+      await this.#clock.sleep(PAUSE_MS);
+    }
+  }
+
   async #ask(group: string, { names, timeoutMs }: Load): Promise<void> {
     const answers: Spaces[] = [];
     const failures: unknown[] = [];
-    const asked = this.#calls.owners(group).map(async (owner) => {
+    const owners = await this.#findOwners(group, timeoutMs);
+    const asked = owners.map(async (owner) => {
       try {
         answers.push(await this.#spacesOf(owner, null, timeoutMs));
       } catch (error) {

@@ -42,7 +42,10 @@ export class StorageCalls {
   /** Replica sets that have buckets of a group. */
   owners(group: string): readonly string[] {
     this.bucketCount(group);
-    return this.#router.owners(group);
+    const owners = this.#router.owners(group);
+    // All that were known have left: nobody is there to refuse a call, and so to have the buckets looked for.
+    if (owners.length === 0) this.#router.routes.doubt(group);
+    return owners;
   }
 
   /** By replica set. Buckets are looked for from then on, though no call may come by here to find them gone. */
