@@ -185,6 +185,14 @@ describe('buildHttpApp', () => {
     assert.ok(!bug.body.includes('secret detail'));
   });
 
+  it('answers INTERNAL when a route is rejected without a reason', async () => {
+    const app = await roleApp(async (scope) => {
+      scope.get('/nothing', () => Promise.reject(undefined as unknown as Error));
+    });
+    const answer = await app.inject('/nothing');
+    assert.deepEqual([answer.statusCode, answer.json<{ code: string }>().code], [500, 'INTERNAL']);
+  });
+
   it('checks what a route of a role asks for in schemas, with header names in any case', async () => {
     const app = await roleApp(
       async (scope) => {

@@ -153,8 +153,9 @@ function judgeMissing(what: string, reason: string): ClusterError {
   });
 }
 
-/** A refusal of Fastify itself has a status of its own. */
-function asAnswer(error: Error & { readonly statusCode?: number }): ClusterError {
+/** A refusal of Fastify itself has a status of its own. A route may throw anything, also nothing. */
+function asAnswer(error: FastifyError | null | undefined): ClusterError {
+  if (error === undefined || error === null) return asClusterError(error);
   const status = error.statusCode ?? 500;
   const isOfFastify = !(error instanceof ClusterError) && status >= 400 && status < 500;
   if (!isOfFastify) return asClusterError(error);
