@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
@@ -109,6 +109,26 @@ describe('tonearm up with an empty manifest', () => {
     folder.write('empty.yaml', '# later\n');
     const output = 'tonearm: empty.yaml has no manifest\n';
     assert.deepEqual(await folder.run('up', '-f', 'empty.yaml'), { exitCode: 1, output });
+  });
+});
+
+describe('tonearm up --state with a folder that has other files', () => {
+  it('does not make it a state directory, which a purge would delete with them', async (test) => {
+    const folder = new Folder(test);
+    folder.write('refused.yaml', REFUSED);
+    folder.write('mine/notes.txt', '');
+    const { exitCode, output } = await folder.run('up', '-f', 'refused.yaml', '--state', 'mine');
+    assert.equal(exitCode, 1);
+    assert.match(output, /mine has other files, .*: name a new or empty folder with --state\n$/);
+    assert.deepEqual(readdirSync(path.join(folder.path, 'mine')), ['notes.txt']);
+  });
+
+  it('takes one that a start has left which was killed at once', async (test) => {
+    const folder = new Folder(test);
+    folder.write('refused.yaml', REFUSED);
+    folder.write('.tonearm/tonearm.pid', '');
+    const { output } = await folder.run('up', '-f', 'refused.yaml');
+    assert.match(output, /refused.yaml was refused: /);
   });
 });
 

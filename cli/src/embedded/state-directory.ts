@@ -71,9 +71,16 @@ export class StateDirectory {
     return path.join(this.root, program);
   }
 
-  /** Made for this user alone: it holds passwords and keys. */
+  /** Made for this user alone: it holds passwords and keys. Refuses a folder with other files: `purge` deletes all. */
   create(): void {
     mkdirSync(this.root, { recursive: true, mode: 0o700 });
+    const files = readdirSync(this.root).map((name) => path.join(this.root, name));
+    const firstFiles = [this.#pidFile, `${this.#memoryFile}.new`];
+    if (files.includes(this.#memoryFile) || files.every((file) => firstFiles.includes(file)))
+      return;
+    throw new Error(
+      `${this.root} has other files, which "tonearm down --purge" would delete: name a new or empty folder with --state`,
+    );
   }
 
   lock(): LockVerdict {
