@@ -1,4 +1,5 @@
 /** `tonearm down`: ends the process that owns a state directory, and waits until it has. */
+import { existsSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { CommandError } from '../command-error.ts';
 import type { Console } from '../console.ts';
@@ -19,7 +20,7 @@ export async function runDown(options: DownOptions, console: Console): Promise<v
   const pid = state.runningPid();
   if (pid === undefined) console.line(`Nothing runs in ${state.root}.`);
   else await end(state, pid, console);
-  if (options.purge !== true) return;
+  if (options.purge !== true || !existsSync(state.root)) return;
   state.purge();
   console.line(`Deleted ${state.root}.`);
 }

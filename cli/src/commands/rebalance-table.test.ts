@@ -51,6 +51,15 @@ describe('renderGroups', () => {
     ]);
   });
 
+  it('sorts replica sets by their names', () => {
+    const [first] =
+      rebalancerOverviewSchema.parse({ groups: [moving] }).groups[0]?.replicaSets ?? [];
+    assert.ok(first);
+    const replicaSets = ['storage-10', 'storage-2'].map((name) => ({ ...first, name }));
+    const names = render({ replicaSets }).map((line) => line.split(' ')[0]);
+    assert.deepEqual(names.slice(-2), ['storage-2', 'storage-10']);
+  });
+
   it('says when nothing is balanced, and why', () => {
     const nobody = { rebalancer: null, view: null };
     assert.equal(render(nobody)[1], 'State   nobody keeps it balanced');

@@ -20,7 +20,7 @@ export function renderGroups(
 
 function renderReplicaSets(group: BalancedGroup): readonly string[] {
   if (group.replicaSets.length === 0) return [];
-  const rows = group.replicaSets.map((replicaSet) => rowOf(replicaSet, group));
+  const rows = byName(group.replicaSets).map((replicaSet) => rowOf(replicaSet, group));
   return ['', ...renderTable([['REPLICA SET', 'WEIGHT', 'BUCKETS', 'SHARE', 'GIVES'], ...rows])];
 }
 
@@ -38,7 +38,7 @@ function factsOf({
   if (rebalancer === null) return [...facts, ['State', 'nobody keeps it balanced']];
   if (view === null) return [...facts, ['State', `${rebalancer.name} has not told yet`]];
   const { state, reason, moved, left, bytes, secondsLeft, lastError } = view;
-  facts.push(['State', state === 'waiting' ? `waiting: ${reason}` : state]);
+  facts.push(['State', state === 'waiting' ? reason : state]);
   facts.push(['Kept by', rebalancer.name]);
   if (moved > 0) facts.push(['Moved', `${moved} buckets, ${renderBytes(bytes)}`]);
   if (left > 0) {
@@ -68,7 +68,7 @@ function rowOf(
 export function renderPreview({ moves, replicaSets, reason }: RebalancePreview): readonly string[] {
   const nameOf = (wanted: string): string =>
     replicaSets.find(({ uuid }) => uuid === wanted)?.name ?? wanted;
-  const sets = replicaSets.map(({ name, weight, buckets, then }) => {
+  const sets = byName(replicaSets).map(({ name, weight, buckets, then }) => {
     return [name, `${weight}`, `${buckets}`, `${then}`];
   });
   const rows = moves.map(({ from, to, buckets, bytes }) => {
@@ -81,6 +81,11 @@ export function renderPreview({ moves, replicaSets, reason }: RebalancePreview):
       ? [`Nothing would move: ${reason}.`]
       : renderTable([['FROM', 'TO', 'BUCKETS', 'ABOUT'], ...rows])),
   ];
+}
+
+/** As people count: `storage-2` before `storage-10`. */
+function byName<T extends { readonly name: string }>(replicaSets: readonly T[]): readonly T[] {
+  return replicaSets.toSorted((a, b) => a.name.localeCompare(b.name, 'en', { numeric: true }));
 }
 
 const UNITS = ['B', 'kB', 'MB', 'GB', 'TB'];

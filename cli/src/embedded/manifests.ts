@@ -1,5 +1,5 @@
 /** Reads the manifests that `tonearm up` applies, and finds the application behind their images. */
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { parseAllDocuments } from 'yaml';
 import { isObject, type JsonObject, textAt } from './api/json.ts';
@@ -17,6 +17,8 @@ export interface Manifest {
 
 export function readManifests(file: string): Manifest[] {
   if (!existsSync(file)) throw new Error(`${file} does not exist: -f names a file of manifests`);
+  if (statSync(file).isDirectory())
+    throw new Error(`${file} is a folder: -f names a file of manifests, or several`);
   const documents = parseAllDocuments(readFileSync(file, 'utf8'));
   const manifests = documents.flatMap((document, index) => {
     const [error] = document.errors;

@@ -10,6 +10,7 @@ import {
   readFileSync,
   renameSync,
   rmSync,
+  statSync,
   unlinkSync,
   writeFileSync,
 } from 'node:fs';
@@ -73,6 +74,8 @@ export class StateDirectory {
 
   /** Made for this user alone: it holds passwords and keys. Refuses a folder with other files: `purge` deletes all. */
   create(): void {
+    if (existsSync(this.root) && !statSync(this.root).isDirectory())
+      throw new Error(`${this.root} is a file: --state names a folder`);
     mkdirSync(this.root, { recursive: true, mode: 0o700 });
     const files = readdirSync(this.root).map((name) => path.join(this.root, name));
     const firstFiles = [this.#pidFile, `${this.#memoryFile}.new`];
