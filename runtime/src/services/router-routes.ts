@@ -115,7 +115,7 @@ export class RouterRoutes {
   }
 
   async #discover(group: string): Promise<readonly string[]> {
-    const storages = this.#storagesOf(group);
+    const storages = this.storagesOf(group);
     const answers = await Promise.all(storages.map((uuid) => this.#ask(uuid)));
     const routes = this.of(group);
     answers.forEach((told, index) => {
@@ -142,7 +142,7 @@ export class RouterRoutes {
     return told;
   }
 
-  #storagesOf(group: string): readonly string[] {
+  storagesOf(group: string): readonly string[] {
     const { topology, storesBuckets } = this.#options;
     return Object.entries(topology().replicasets)
       .filter(([, { vshard_group: of, roles }]) => of === group && storesBuckets(roles))

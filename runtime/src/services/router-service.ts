@@ -103,6 +103,8 @@ export class RouterService {
 
   /** Replica sets that have buckets of the group, as far as is known. */
   owners(group = DEFAULT_GROUP): readonly string[] {
+    // One that has given its buckets away and is down refuses no call: only the others can tell.
+    this.routes.want(group);
     return [...(this.routes.of(group)?.owners().keys() ?? [])];
   }
 

@@ -1,5 +1,6 @@
 /** What roles use of the router: names and defaults of the ancestor's calls. */
 import { ClusterError } from '../core/errors.ts';
+import type { BucketRoutes } from '../core/routing/bucket-routes.ts';
 import { bucketIdMpCrc32, bucketIdStrCrc32 } from '../core/sharding/bucket-id.ts';
 import type { BucketKey, CallMode, CallOptions, MapWriteOptions, Vshard } from '../role/vshard.ts';
 import { DEFAULT_GROUP, requireBuckets } from './bucket-call.ts';
@@ -22,6 +23,11 @@ export function makeVshard(router: RouterService, group = DEFAULT_GROUP): Vshard
         : router.call({ ...request, mode });
     };
   const strCrc32 = (key: BucketKey): number => bucketIdStrCrc32(key, requireBuckets(router, group));
+  const routes = (): BucketRoutes | undefined => {
+    const known = router.routes.of(group);
+    if (known !== undefined) router.routes.want(group);
+    return known;
+  };
   return {
     get bucketCount() {
       return router.bucketCount(group);
@@ -44,8 +50,8 @@ export function makeVshard(router: RouterService, group = DEFAULT_GROUP): Vshard
         ...named(fn),
         timeoutMs: timeoutOf(options),
       }),
-    route: (bucketId) => router.routes.of(group)?.ownerOf(bucketId),
-    routeAll: () => router.routes.of(group)?.owners() ?? new Map<string, number>(),
+    route: (bucketId) => routes()?.ownerOf(bucketId),
+    routeAll: () => routes()?.owners() ?? new Map<string, number>(),
     info: () => describeRouter(router, group),
     group: (name) => makeVshard(router, name),
   };

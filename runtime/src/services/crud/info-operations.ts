@@ -61,7 +61,6 @@ export class InfoOperations {
 
   storages(options: CrudOptions): Promise<ReadonlyMap<string, InstanceInfo>> {
     const { group = DEFAULT_GROUP, timeoutMs = TIMEOUT_MS_DEFAULT } = options;
-    this.#calls.bucketCount(group);
-    return storageInfo(this.#options, this.#calls.owners(group), timeoutMs);
+    return storageInfo(this.#options, this.#calls.storages(group), timeoutMs);
   }
 }

@@ -48,9 +48,14 @@ export class StorageCalls {
     return owners;
   }
 
-  /** By replica set. Buckets are looked for from then on, though no call may come by here to find them gone. */
+  /** Replica sets of a group, with buckets or without. */
+  storages(group: string): readonly string[] {
+    this.bucketCount(group);
+    return this.#router.routes.storagesOf(group);
+  }
+
+  /** By replica set. */
   leaders(group: string): ReadonlyMap<string, string | undefined> {
-    this.#router.routes.want(group);
     return new Map(this.owners(group).map((owner) => [owner, this.#router.leaderOf(owner)]));
   }
 
