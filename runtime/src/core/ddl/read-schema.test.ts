@@ -109,6 +109,21 @@ describe('a schema', () => {
       'spaces._bucket: names that begin with "_" belong to the runtime',
     ],
     [
+      'a space named __proto__',
+      { spaces: { ['__proto__']: PLAIN } },
+      'spaces.__proto__: names that begin with "_" belong to the runtime',
+    ],
+    [
+      'a sequence named __proto__',
+      { spaces: {}, sequences: { ['__proto__']: {} } },
+      'sequences.__proto__: names that begin with "_" belong to the runtime',
+    ],
+    [
+      'a field named __proto__',
+      { spaces: { s: { ...PLAIN, format: [{ name: '__proto__', type: 'string' }] } } },
+      'spaces.s: A field cannot be named "__proto__": rows as objects would lose it.',
+    ],
+    [
       'a sequence without a step',
       { spaces: {}, sequences: { ids: { step: 0 } } },
       'sequences.ids: Sequence "ids" must have a step.',

@@ -124,14 +124,23 @@ const sequenceSchema = z.strictObject({
   cycle: z.boolean().default(false),
 });
 
+const OWN_NAMES = 'names that begin with "_" belong to the runtime';
+
 const nameSchema = z
   .string()
   .min(1)
-  .refine((name) => !name.startsWith('_'), 'names that begin with "_" belong to the runtime');
+  .refine((name) => !name.startsWith('_'), OWN_NAMES);
+
+/** A record passes over this key without a word. */
+function refuseProto(given: unknown, context: z.RefinementCtx): unknown {
+  if (typeof given === 'object' && given !== null && Object.hasOwn(given, '__proto__'))
+    context.addIssue({ code: 'custom', path: ['__proto__'], message: OWN_NAMES });
+  return given;
+}
 
 export const schemaDescriptionSchema = z.strictObject({
-  spaces: z.record(nameSchema, spaceSchema),
-  sequences: z.record(nameSchema, sequenceSchema).default({}),
+  spaces: z.preprocess(refuseProto, z.record(nameSchema, spaceSchema)),
+  sequences: z.preprocess(refuseProto, z.record(nameSchema, sequenceSchema)).default({}),
   functions: refused(NO_FUNCTIONS),
 });
 

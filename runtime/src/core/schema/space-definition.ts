@@ -101,6 +101,10 @@ export function spaceFormat(
   return fields.map((field, index) => {
     const path = `${space}.format[${index}]`;
     if (field.name === '') throw invalid(`${path}.name`, 'A field needs a name.');
+    if (field.name === '__proto__') {
+      const message = 'A field cannot be named "__proto__": rows as objects would lose it.';
+      throw invalid(`${path}.name`, message);
+    }
     if (seen.has(field.name)) {
       throw invalid(`${path}.name`, `Two fields of "${space}" are named "${field.name}".`);
     }
