@@ -51,6 +51,12 @@ const steps: readonly Step[] = [
     answer: { rows: [{ id: 1, bucket_id: 477, ...none, price: '0.5' }] },
   },
   {
+    name: 'gives an empty list of rows where none are wanted',
+    call: 'replace',
+    body: { space: 'things', tuple: [1, null, 0.5], opts: { noreturn: true } },
+    answer: { rows: [] },
+  },
+  {
     name: 'refuses to compare with a map, which would be equal to all maps',
     call: 'count',
     body: { space: 'things', conditions: [['=', 'tags', { b: 2 }]] },

@@ -38,7 +38,7 @@ export function crudRoutes({ crud, isAuthorized }: CrudRoutesOptions): FastifyPl
       app.post(`/crud/${name}`, { bodyLimit: ADMIN_BODY_BYTES_MAX }, async (request, reply) => {
         const answer = await callWithJson(crud(), definition, request.body ?? {});
         const isPartial = answer.kind === 'many' && answer.outcome.errors.length > 0;
-        return reply.code(isPartial ? MULTI_STATUS : 200).send(answerToJson(answer));
+        return reply.code(isPartial ? MULTI_STATUS : 200).send(answerToJson(answer, definition));
       });
     }
   };
@@ -73,7 +73,7 @@ function isDeeper(value: unknown, levels: number): boolean {
   return levels === 0 || Object.values(value).some((item) => isDeeper(item, levels - 1));
 }
 
-function answerToJson(answer: CrudAnswer): Json {
+function answerToJson(answer: CrudAnswer, { gives }: CrudFunction): Json {
   switch (answer.kind) {
     case 'rows':
       return rowsToJson(answer.rows);
@@ -85,6 +85,8 @@ function answerToJson(answer: CrudAnswer): Json {
       return { ...rowsToJson(written), errors: told };
     }
     default:
+      // With `noreturn`: the answer keeps the form that OpenAPI tells.
+      if (gives === 'rows') return { rows: [], metadata: [] };
       return { value: valueToJson(answer.value) };
   }
 }
