@@ -484,3 +484,48 @@ describe('the coordinator', () => {
     assert.deepEqual([appointment()?.leader, coordinator.issues()], [A, []]);
   });
 });
+
+describe('a replica set in which nobody can be appointed', () => {
+  const withB = (fields: object): typeof topology => ({
+    ...topology,
+    servers: { ...topology.servers, [B]: Object.assign({}, topology.servers[B], fields) },
+  });
+  const silentB = { http_uri: 'nowhere:2' };
+  const onlyBInSync = { v: 1, term: 1, leader: B, inSync: [{ uuid: B, incarnation: 1 }], reason: '' };
+
+  it('is an issue after a while, until the disabled instance answers that it waits for', async () => {
+    const { clock, coordinator, appointment } = givenCoordinator();
+    await coordinator.configure(withB({ ...silentB, disabled: true }));
+    await clock.advance(10_000);
+    assert.deepEqual([appointment(), coordinator.issues().length], [undefined, 0]);
+    await clock.advance(10_000);
+    const [issue] = coordinator.issues();
+    assert.deepEqual([issue?.level, issue?.topic], ['critical', 'failover']);
+    assert.match(issue?.message ?? '', new RegExp(`set has no leader.* waits for ${B} .*expel`));
+    await coordinator.configure(withB({ disabled: true }));
+    await clock.advance(2000);
+    assert.deepEqual([appointment()?.leader, coordinator.issues()], [A, []]);
+  });
+
+  for (const [name, fields, want] of [
+    ['is silent', silentB, `was in sync: ${B} .*--force`],
+    ['may not lead', { electable: false }, `${B}\\) may not lead`],
+  ] as const) {
+    it(`names the in-sync member that ${name}`, async () => {
+      const { clock, coordinator, put } = givenCoordinator();
+      put(providerKeys.leader(SET), onlyBInSync);
+      await coordinator.configure(withB(fields));
+      await clock.advance(30_000);
+      assert.match(coordinator.issues()[0]?.message ?? '', new RegExp(want));
+    });
+  }
+
+  it('is no issue of its own while failover is paused', async () => {
+    const { clock, coordinator, changes } = givenCoordinator();
+    await coordinator.configure(withB(silentB));
+    await clock.advance(20_000);
+    changes.pause(true);
+    await clock.advance(2000);
+    assert.deepEqual(coordinator.issues(), []);
+  });
+});

@@ -43,6 +43,7 @@ import { ManualPromotions, type PromotionRequest } from './manual-promotions.ts'
 import { ProviderOwner } from './provider-owner.ts';
 import { parseRecord } from './stored-records.ts';
 import { tellAppointment } from './tell-appointment.ts';
+import { Vacancies } from './vacancies.ts';
 import { VoluntaryHandovers } from './voluntary-handovers.ts';
 
 export interface CoordinatorSessionOptions {
@@ -90,6 +91,7 @@ export class CoordinatorSession {
   readonly #handovers: VoluntaryHandovers;
   readonly #promotions: ManualPromotions;
   readonly #owner: ProviderOwner;
+  readonly #vacancies: Vacancies;
   /** Replica sets that get a leader beside the rounds, so that none waits for the silent instances of another. */
   readonly #underWay = new Set<string>();
   /** In the last round the state provider did not answer. */
@@ -109,6 +111,7 @@ export class CoordinatorSession {
     });
     this.#promotions = new ManualPromotions(options);
     this.#owner = new ProviderOwner(options);
+    this.#vacancies = new Vacancies(options);
   }
 
   /** Done by the next rounds; rejects with the reason why it cannot be done. */
@@ -117,12 +120,13 @@ export class CoordinatorSession {
   }
 
   issues(): readonly Issue[] {
-    return this.#owner.issues();
+    return [...this.#owner.issues(), ...this.#vacancies.issues()];
   }
 
   /** Nothing that was asked for is done any more. */
   close(): void {
     this.#promotions.close(new ClusterError('NO_COORDINATOR'));
+    this.#vacancies.keepOnly([]);
   }
 
   /**
@@ -153,6 +157,7 @@ export class CoordinatorSession {
     if (!(await this.#owner.isUs(topology, view, signal))) return true;
     this.#probes.start(topology, signal);
     const uuids = Object.keys(topology.replicasets).sort();
+    this.#vacancies.keepOnly(uuids.filter((uuid) => this.#options.changes.allows(uuid)));
     const outcomes = uuids.map((uuid) =>
       busy.has(uuid) ? UNDER_WAY : this.#look(topology, view, uuid, signal),
     );
@@ -201,6 +206,7 @@ export class CoordinatorSession {
       return UNDER_WAY;
     }
     this.#logChange(decision);
+    this.#vacancies.forget(uuid);
     this.#promotions.decided({ topology, set, decision, isApplied: false }, signal);
     return outcomeOf(set, decision, this.#promotions.wishFor(uuid) !== undefined);
   }
@@ -246,6 +252,7 @@ export class CoordinatorSession {
     this.#logChange(decision);
     const isApplied =
       decision.kind === 'appoint' && (await this.#appoint(topology, decision, view, signal));
+    this.#vacancies.decided({ topology, set, decision, isApplied });
     this.#promotions.decided({ topology, set, decision, isApplied }, signal);
     return isApplied;
   }

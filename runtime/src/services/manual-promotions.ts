@@ -163,7 +163,7 @@ function isRefusal(error: unknown): boolean {
   return error instanceof ClusterError && error.code !== 'NOT_LEADER';
 }
 
-function nameIn(topology: Topology): (uuid: string) => string {
+export function nameIn(topology: Topology): (uuid: string) => string {
   return (uuid) => {
     const server = topology.servers[uuid];
     return server === undefined || server === 'expelled' ? uuid : `${server.alias} (${uuid})`;

@@ -1,0 +1,38 @@
+/** Says whom a replica set without a leader waits for, and what to do. */
+import type { Decision, ReplicaSetSnapshot } from './appointments.ts';
+
+const FORCE =
+  '"tonearm failover promote --force", or POST /admin/promote with force, gives up the rows that only they have';
+
+/**
+ * Undefined when the set is led, is about to be, or is not meant to be.
+ *
+ * @param nameOf how people call an instance
+ */
+export function explainVacancy(
+  set: ReplicaSetSnapshot,
+  { kind, reason }: Decision,
+  nameOf: (uuid: string) => string,
+): string | undefined {
+  if (kind !== 'keep' || set.members.every(({ disabled }) => disabled)) return undefined;
+  if (reason !== 'waiting-for-all-members' && reason !== 'no-healthy-candidates') return undefined;
+  const seated = set.members.filter(({ uuid }) =>
+    set.appointment?.inSync.some((seat) => seat.uuid === uuid),
+  );
+  const needsAll = reason === 'waiting-for-all-members' || seated.length === 0;
+  const silent = (needsAll ? set.members : seated)
+    .filter(({ uuid }) => set.round?.reports.has(uuid) !== true)
+    .map(({ uuid }) => nameOf(uuid))
+    .join(', ');
+  if (needsAll && silent !== '') {
+    return `It is not known who has all acknowledged rows, so all its instances must answer, disabled ones too. The coordinator waits for ${silent}. Start them; or expel those that are lost for good, with the rows that only they have.`;
+  }
+  const barred = (silent === '' ? set.members : seated)
+    .filter(({ electable, disabled }) => disabled || !electable)
+    .map(({ uuid }) => nameOf(uuid))
+    .join(', ');
+  const allow = `${barred} may not lead: make one that was in sync electable and enabled.`;
+  if (silent === '') return allow;
+  const start = `The coordinator waits for an instance that was in sync: ${silent}. Start one of them. If they are lost for good, ${FORCE}.`;
+  return barred === '' ? start : `${start} ${allow}`;
+}
