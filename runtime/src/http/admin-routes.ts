@@ -15,6 +15,7 @@ import {
 } from '../contract/two-phase.ts';
 import { withoutSecrets } from '../core/config/secrets.ts';
 import { ClusterError } from '../core/errors.ts';
+import type { ForceWish } from '../core/failover/forced-appointment.ts';
 import type { AdminApi } from '../services/admin-service.ts';
 import { ADMIN_BODY_BYTES_MAX } from './http-app.ts';
 import { parseBody } from './parse-body.ts';
@@ -102,13 +103,24 @@ async function promote(api: AdminApi, body: unknown): Promise<unknown> {
   const isMany = typeof body === 'object' && body !== null && 'leaders' in body;
   if (!isMany) {
     const { force, stopped, ...wanted } = parseBody(promoteOneSchema, body);
-    const forced = force ? { force: { command, stopped } } : {};
+    const forced = forceOf(command, force, stopped);
     const [promoted] = await api.promote({ leaders: [wanted], ...forced });
     return promoted;
   }
   const { force, stopped, leaders } = parseBody(promoteManySchema, body);
-  const forced = force ? { force: { command, stopped } } : {};
+  const forced = forceOf(command, force, stopped);
   return { promoted: await api.promote({ leaders, ...forced }) };
+}
+
+function forceOf(
+  command: string,
+  force: boolean,
+  stopped: string[],
+): { readonly force?: ForceWish } {
+  if (force) return { force: { command, stopped } };
+  if (stopped.length === 0) return {};
+  const message = 'stopped: says something only together with "force": true';
+  throw new ClusterError('REQUEST_INVALID', { field: 'stopped', message });
 }
 
 /** `GET` and `PUT /admin/config`: all user sections as one YAML map; JSON is YAML as well. */

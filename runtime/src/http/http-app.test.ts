@@ -159,6 +159,19 @@ describe('buildHttpApp', () => {
     assert.deepEqual([answer.statusCode, answer.json<{ field: string }>().field], [400, 'leaders']);
   });
 
+  it('promotes nobody when instances are named as stopped without force', async () => {
+    const app = await appWith({});
+    const uuid = '00000000-0000-4000-8000-0000000000aa';
+    for (const wanted of [{ replicaSetUuid: uuid }, { leaders: [{ replicaSetUuid: uuid }] }]) {
+      const payload = { ...wanted, stopped: [uuid] };
+      const answer = await app.inject({ method: 'POST', url: '/admin/promote', headers, payload });
+      assert.deepEqual(
+        [answer.statusCode, answer.json<{ field: string }>().field],
+        [400, 'stopped'],
+      );
+    }
+  });
+
   it('answers 400 for broken JSON, 404 for an unknown route, 500 without details for a bug', async () => {
     const app = await appWith({});
     const broken = await app.inject({

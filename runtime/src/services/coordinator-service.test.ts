@@ -491,7 +491,13 @@ describe('a replica set in which nobody can be appointed', () => {
     servers: { ...topology.servers, [B]: Object.assign({}, topology.servers[B], fields) },
   });
   const silentB = { http_uri: 'nowhere:2' };
-  const onlyBInSync = { v: 1, term: 1, leader: B, inSync: [{ uuid: B, incarnation: 1 }], reason: '' };
+  const onlyBInSync = {
+    v: 1,
+    term: 1,
+    leader: B,
+    inSync: [{ uuid: B, incarnation: 1 }],
+    reason: '',
+  };
 
   it('is an issue after a while, until the disabled instance answers that it waits for', async () => {
     const { clock, coordinator, appointment } = givenCoordinator();

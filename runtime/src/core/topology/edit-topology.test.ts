@@ -132,6 +132,10 @@ describe('editFailover', () => {
     });
     assert.deepEqual(editFailover({}, { mode: 'raft' }), { failover: { mode: 'raft' } });
   });
+
+  it('leaves null for a field that is no parameter to validation', () => {
+    assert.deepEqual(editFailover({}, { foo: null }), { failover: { foo: null } });
+  });
 });
 
 describe('assignBuckets', () => {

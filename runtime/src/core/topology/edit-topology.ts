@@ -3,7 +3,12 @@
  *
  * What an edit may not do by itself it refuses; what the result may not be is for `validate-config.ts`.
  */
-import type { ReplicaSetConfig, Server, Topology } from '../../contract/cluster-config.ts';
+import {
+  failoverSchema,
+  type ReplicaSetConfig,
+  type Server,
+  type Topology,
+} from '../../contract/cluster-config.ts';
 import type { Json } from '../../contract/json.ts';
 import type { Refusal } from '../../contract/two-phase.ts';
 
@@ -163,7 +168,10 @@ export function editReplicaSet(
 export function editFailover(topology: Json, patch: FailoverPatch): Json {
   const { failover, ...rest } = topology as Readonly<Record<string, Json>>;
   const fields = { ...(failover as Readonly<Record<string, Json>> | undefined), ...patch };
-  const given = Object.entries(fields).filter(([, value]) => value !== null);
+  // What is no parameter has no default to go back to: it stays, to be refused.
+  const given = Object.entries(fields).filter(
+    ([name, value]) => value !== null || !Object.hasOwn(failoverSchema.shape, name),
+  );
   return { ...rest, failover: Object.fromEntries(given) };
 }
 
