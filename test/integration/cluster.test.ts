@@ -265,7 +265,7 @@ describe('a cluster of real processes with a real etcd', { skip: absent }, () =>
       ({ message }) => !earlier.some((known) => known.message === message),
     );
     assert.equal(lost.length, 1, JSON.stringify(lost));
-    assert.match(lost[0]?.message ?? '', /^1 rows of term \d+ were never acknowledged/);
+    assert.match(lost[0]?.message ?? '', /^1 rows of term \d+ are not in the data/);
     const file = /kept in (lost\/\d+\.xlog)/.exec(lost[0]?.message ?? '')?.[1] ?? '';
     assert.ok(existsSync(path.join(leader.workdir, 'data', file)));
   });

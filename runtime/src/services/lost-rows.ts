@@ -1,7 +1,8 @@
 /**
  * Rows of deposed leaders that were cut from this log: kept in `lost/<term>.xlog` for people, never read back.
  *
- * No in-sync members have acknowledged them; their leader alone may have, where a space or a request asked for no more.
+ * No in-sync members have acknowledged them, unless the next leader was promoted by force; their leader alone may have,
+ * where a space or a request asked for no more.
  * They are stored before they are cut, so that a crash between the two keeps them.
  */
 import type { Issue } from '../contract/instance-status.ts';
@@ -60,10 +61,10 @@ export class LostRows {
       level: 'warning',
       topic: 'lost-rows',
       message:
-        `${count} rows of term ${term} were never acknowledged by the in-sync members and are not ` +
-        'in the data: their leader was deposed. Who wrote without waiting for them (ack: local, failover ' +
-        `mode eventual) may have been told of success. They are kept in ${FOLDER}/${term}.xlog; remove ` +
-        'the file when it is not needed.',
+        `${count} rows of term ${term} are not in the data: their leader was deposed, and the next ` +
+        'did not have them. Writers may have been told of success if that one was promoted by force, ' +
+        'or if they did not wait for the in-sync members (ack: local, failover mode eventual). ' +
+        `They are kept in ${FOLDER}/${term}.xlog; remove the file when it is not needed.`,
     }));
   }
 
