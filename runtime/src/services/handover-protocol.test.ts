@@ -277,7 +277,10 @@ describe('a planned handover', () => {
   it('is refused to an instance that could not keep its lease', async () => {
     const { clock, leader, providerOf } = await givenLeader(1);
     providerOf(B).faults.reach = 'refused';
-    const outcome = assert.rejects(leader.handover(B, 'asked for'), { code: 'STATE_FORBIDS' });
+    const outcome = assert.rejects(leader.handover(B, 'asked for'), {
+      code: 'STATE_FORBIDS',
+      message: /cannot take over/,
+    });
     await clock.advance(300);
     await outcome;
     assert.equal(leader.current().kind, 'leader');

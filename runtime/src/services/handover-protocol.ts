@@ -144,9 +144,10 @@ export class HandoverProtocol {
         if (early !== undefined) return [successor, early];
       }
     }
-    const wanted = request.target === undefined ? 'No instance' : `Instance ${request.target}`;
+    const wanted =
+      request.target === undefined ? 'No instance can' : `Instance ${request.target} cannot`;
     throw new ClusterError('STATE_FORBIDS', {
-      message: `${wanted} can take over now: it must be enabled, in sync and reachable, and reach the state provider.`,
+      message: `${wanted} take over now: it must be enabled, electable, in sync and reachable, and reach the state provider.`,
     });
   }
 

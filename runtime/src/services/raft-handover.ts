@@ -95,9 +95,9 @@ export class RaftHandover {
       if (report === undefined || known === undefined || !sameSeat(known, report.seat)) continue;
       return { seat: known, address };
     }
-    const wanted = target === undefined ? 'No instance' : `Instance ${target}`;
+    const wanted = target === undefined ? 'No instance can' : `Instance ${target} cannot`;
     throw new ClusterError('STATE_FORBIDS', {
-      message: `${wanted} can take over now: it must be enabled, electable and reachable.`,
+      message: `${wanted} take over now: it must be enabled, electable and reachable.`,
     });
   }
 
