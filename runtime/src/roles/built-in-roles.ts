@@ -1,9 +1,9 @@
 /** The roles that come with the runtime. An application's roles name them as dependencies. */
 import type { VshardGroups } from '../contract/cluster-config.ts';
+import { COORDINATOR_ROLE } from '../core/failover/coordinator-role.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { type AnyRole, defineRole } from '../role/define-role.ts';
 import type { BucketService } from '../services/bucket-service.ts';
-import { COORDINATOR_ROLE } from '../services/coordinator-service.ts';
 import { CRUD_STORAGE } from '../services/crud/storage-calls.ts';
 import { crudStorageFunctions } from '../services/crud/storage-functions.ts';
 import type { SpaceStorage } from '../services/space-access.ts';

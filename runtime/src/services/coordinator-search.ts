@@ -2,9 +2,9 @@
 import { z } from 'zod';
 import type { Topology } from '../contract/cluster-config.ts';
 import { ClusterError } from '../core/errors.ts';
+import { COORDINATOR_ROLE } from '../core/failover/coordinator-role.ts';
 import { addressOf } from '../core/failover/leader-order.ts';
 import { PeerError, type Peers } from '../ports/peers.ts';
-import { COORDINATOR_ROLE } from './coordinator-service.ts';
 import type { KnownLeader } from './leadership-engine.ts';
 import { type PromotionRequest, promotionLimitMs } from './manual-promotions.ts';
 import { handoverTimeoutMs } from './voluntary-handovers.ts';

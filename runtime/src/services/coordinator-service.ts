@@ -8,6 +8,7 @@ import type { InstanceIdentity } from '../contract/identity.ts';
 import type { Issue } from '../contract/instance-status.ts';
 import { providerKeys } from '../contract/provider-records.ts';
 import { ClusterError } from '../core/errors.ts';
+import { COORDINATOR_ROLE } from '../core/failover/coordinator-role.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
 import type { Random } from '../foundation/random.ts';
@@ -63,8 +64,6 @@ const BUSY_PERIOD = 1 / 5;
 const IDLE_PERIOD = 5;
 /** How soon it is tried again while the state provider is away: when it is back, there may be a leader to appoint. */
 const RETRY_PERIOD = 1 / 20;
-
-export const COORDINATOR_ROLE = 'failover-coordinator';
 
 const promoteSchema = z.strictObject({
   replicaSetUuid: uuidSchema,

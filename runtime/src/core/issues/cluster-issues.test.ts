@@ -35,6 +35,22 @@ function topics(view: Partial<ClusterView>): readonly string[] {
 }
 
 describe('clusterIssues', () => {
+  it('says that nobody appoints leaders in mode stateful without a coordinator', () => {
+    const withRoles = (roles: readonly string[]): ClusterView['topology'] =>
+      topologySchema.parse({
+        servers: topology.servers,
+        replicasets: Object.fromEntries(
+          SETS.map((uuid) => [uuid, { ...topology.replicasets[uuid], roles }]),
+        ),
+        failover: {
+          mode: 'stateful',
+          state_provider: { kind: 'stateboard', uri: 'board:1', prefix: '/' },
+        },
+      });
+    assert.deepEqual(topics({ topology: withRoles([]) }), ['warning failover']);
+    assert.deepEqual(topics({ topology: withRoles(['failover-coordinator']) }), []);
+  });
+
   it('names a replica set of which no enabled instance is healthy [ISS-28]', () => {
     const b2 = heard('b2');
     const dead = heard('b1', { status: 'dead' });

@@ -2,6 +2,7 @@
 import type { Topology } from '../../contract/cluster-config.ts';
 import type { GossipView, Issue } from '../../contract/instance-status.ts';
 import { enabledServers } from '../config/read-sections.ts';
+import { COORDINATOR_ROLE } from '../failover/coordinator-role.ts';
 
 export interface ClusterView {
   readonly topology: Topology;
@@ -18,7 +19,12 @@ const CLOCK_DELTA_MAX_MS = 5000;
 const BROKEN_STATES: readonly (string | null)[] = ['InitError', 'BootError'];
 
 export function clusterIssues(view: ClusterView): readonly Issue[] {
-  return [...deadReplicaSets(view), ...fullMemory(view), ...differentClocks(view)];
+  return [
+    ...deadReplicaSets(view),
+    ...noCoordinator(view),
+    ...fullMemory(view),
+    ...differentClocks(view),
+  ];
 }
 
 /** Those of a replica set tell of each other; nobody is left to tell when all are gone (ISS-28). */
@@ -40,6 +46,16 @@ function deadReplicaSets({ topology, membership }: ClusterView): readonly Issue[
 
 function isGone(status: GossipView['status']): boolean {
   return status === 'dead' || status === 'left';
+}
+
+function noCoordinator({ topology }: ClusterView): readonly Issue[] {
+  if (topology.failover.mode !== 'stateful') return [];
+  const hasOne = enabledServers(topology).some(([, server]) =>
+    topology.replicasets[server.replicaset_uuid]?.roles.includes(COORDINATOR_ROLE),
+  );
+  if (hasOne) return [];
+  const message = `No enabled instance has the role ${COORDINATOR_ROLE}, so a replica set that has no leader gets none: add it to the roles of a replica set.`;
+  return [{ level: 'warning', topic: 'failover', message }];
 }
 
 /** ISS-15 */
