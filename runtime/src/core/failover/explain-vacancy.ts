@@ -3,6 +3,8 @@ import type { Decision, ReplicaSetSnapshot } from './appointments.ts';
 
 const FORCE =
   '"tonearm failover promote --force", or POST /admin/promote with force, gives up the rows that only they have';
+const NONE_IS_FIT =
+  'Its instances answer, but none is fit to lead: see their issues in "tonearm failover status". "tonearm failover promote --force" appoints one all the same, and may give up rows.';
 
 /**
  * Undefined when the set is led, is about to be, or is not meant to be.
@@ -32,7 +34,7 @@ export function explainVacancy(
     .map(({ uuid }) => nameOf(uuid))
     .join(', ');
   const allow = `${barred} may not lead: make one that was in sync electable and enabled.`;
-  if (silent === '') return allow;
+  if (silent === '') return barred === '' ? NONE_IS_FIT : allow;
   const start = `The coordinator waits for an instance that was in sync: ${silent}. Start one of them. If they are lost for good, ${FORCE}.`;
   return barred === '' ? start : `${start} ${allow}`;
 }
