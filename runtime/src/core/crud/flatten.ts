@@ -1,9 +1,8 @@
 /** Rows as objects by field name, and back. */
 import { ClusterError } from '../errors.ts';
-import { setKey } from '../msgpack/decode.ts';
 import type { FieldFormat } from '../schema/field-types.ts';
 import type { SpaceDefinition } from '../schema/space-definition.ts';
-import type { Value } from '../schema/values.ts';
+import { setKey, type Value } from '../schema/values.ts';
 
 export type RowObject = Readonly<Record<string, unknown>>;
 

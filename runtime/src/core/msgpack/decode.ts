@@ -6,7 +6,7 @@
  */
 import { DateTime, dateTimeFromBytes } from '../schema/datetime.ts';
 import { Decimal, decimalFromBytes } from '../schema/decimal.ts';
-import type { Value } from '../schema/values.ts';
+import { setKey, type Value } from '../schema/values.ts';
 import { Extension, extensionType, uuidText } from './extension.ts';
 
 const utf8 = new TextDecoder('utf-8', { ignoreBOM: true });
@@ -15,12 +15,6 @@ const SHORT_TEXT = 24;
 
 export function decode(bytes: Uint8Array, at = 0): Value {
   return new MsgpackReader(bytes, at).value();
-}
-
-/** Whatever its name is: assigning `__proto__` would change the prototype instead of adding a key. */
-export function setKey(map: Record<string, Value>, name: string, value: Value): void {
-  if (name === '__proto__') Object.defineProperty(map, name, { ...OWN, value });
-  else map[name] = value;
 }
 
 /** Reads value after value; `reset` gives it other bytes. */
@@ -212,8 +206,6 @@ export class MsgpackReader {
     return this.#view;
   }
 }
-
-const OWN = { enumerable: true, configurable: true, writable: true } as const;
 
 /** Arrays and maps as keys have no text of their own. */
 function keyText(key: Value): string {

@@ -124,6 +124,14 @@ function storableInteger(value: bigint, field: string): Value {
   return Number.isSafeInteger(exact) ? exact : value;
 }
 
+const OWN = { enumerable: true, configurable: true, writable: true } as const;
+
+/** Whatever its name is: assigning `__proto__` would change the prototype instead of adding a key. */
+export function setKey(map: Record<string, Value>, name: string, value: Value): void {
+  if (name === '__proto__') Object.defineProperty(map, name, { ...OWN, value });
+  else map[name] = value;
+}
+
 function storableObject(value: object, field: string): Value {
   if (value instanceof Uint8Array) return Uint8Array.from(value);
   if (value instanceof Decimal || value instanceof DateTime) return value;
@@ -135,10 +143,7 @@ function storableObject(value: object, field: string): Value {
   if (prototype !== Object.prototype && prototype !== null) throw notStorable(value, field);
   const copy: Record<string, Value> = {};
   for (const [key, item] of Object.entries(value)) {
-    const stored = storable(item, `${field}.${key}`);
-    // Assigning it would change the prototype instead of adding a key.
-    if (key === '__proto__') Object.defineProperty(copy, key, { enumerable: true, value: stored });
-    else copy[storable(key, field) as string] = stored;
+    setKey(copy, storable(key, field) as string, storable(item, `${field}.${key}`));
   }
   return Object.freeze(copy);
 }
