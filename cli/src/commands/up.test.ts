@@ -123,6 +123,14 @@ describe('tonearm up --state with a folder that has other files', () => {
     assert.deepEqual(readdirSync(path.join(folder.path, 'mine')), ['notes.txt']);
   });
 
+  it('says so when it is a file, and when -f names a folder', async (test) => {
+    const folder = new Folder(test);
+    folder.write('refused.yaml', REFUSED);
+    const file = await folder.run('up', '-f', 'refused.yaml', '--state', 'refused.yaml');
+    assert.match(file.output, /refused.yaml is a file: --state names a folder\n$/);
+    assert.match((await folder.run('up', '-f', '.')).output, / is a folder: -f names a file /);
+  });
+
   it('takes one that a start has left which was killed at once', async (test) => {
     const folder = new Folder(test);
     folder.write('refused.yaml', REFUSED);

@@ -60,27 +60,21 @@ export async function world(options: WorldOptions = {}): Promise<World> {
   return { server, storage, listener, clock, connection: listener.connect() };
 }
 
-export const insert = (sync: number, tuple: Value, more: Fields = []): Uint8Array =>
-  requestFrame(
-    requestType.INSERT,
-    sync,
-    [
-      [key.SPACE_ID, SPACE],
-      [key.TUPLE, tuple],
-    ],
-    more,
-  );
+const writing =
+  (type: number) =>
+  (sync: number, tuple: Value, more: Fields = []): Uint8Array =>
+    requestFrame(
+      type,
+      sync,
+      [
+        [key.SPACE_ID, SPACE],
+        [key.TUPLE, tuple],
+      ],
+      more,
+    );
 
-export const replace = (sync: number, tuple: Value, more: Fields = []): Uint8Array =>
-  requestFrame(
-    requestType.REPLACE,
-    sync,
-    [
-      [key.SPACE_ID, SPACE],
-      [key.TUPLE, tuple],
-    ],
-    more,
-  );
+export const insert = writing(requestType.INSERT);
+export const replace = writing(requestType.REPLACE);
 
 export const select = (sync: number, id: Value, more: Fields = []): Uint8Array =>
   requestFrame(
