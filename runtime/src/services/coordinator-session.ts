@@ -220,7 +220,7 @@ export class CoordinatorSession {
     const { uuid, wish } = set;
     const revision = this.#observed.get(uuid)?.revision;
     this.#underWay.add(uuid);
-    const isApplied = await this.#elect(topology, view, set, signal);
+    const isApplied = await this.#askAndAppoint(topology, view, set, signal);
     this.#underWay.delete(uuid);
     // The round that such news has started has passed this set over.
     const isOvertaken = !isApplied && this.#observed.get(uuid)?.revision !== revision;
@@ -228,7 +228,7 @@ export class CoordinatorSession {
   }
 
   /** True when an appointment was stored. */
-  async #elect(
+  async #askAndAppoint(
     topology: Topology,
     view: View,
     seen: ReplicaSetSnapshot,

@@ -108,7 +108,7 @@ export class ManualPromotions {
     const { leader, term } = decision.appointment;
     const { to, replicaSetUuid } = pending.request;
     const isMet = to === undefined || to === leader;
-    // What was asked for after the election had begun is left to the next round.
+    // What was asked for while the members were being asked is left to the next round.
     if (!isMet && set.wish !== pending.request) return;
     const { resolve, reject } = this.#end(pending);
     if (isMet) {

@@ -3,7 +3,8 @@
  * many buckets are still to go where. They move them by themselves, as fast as their load permits.
  *
  * It runs in every instance, and works where `choose-rebalancer.ts` says. Nothing has to survive it: what is ordered
- * stands in the answers of the sources, what is wanted in the cluster config.
+ * stands in the answers of the sources, what is wanted in the cluster config. Who takes over after an order was taken
+ * back only does not know that the threshold no longer counts.
  */
 import { z } from 'zod';
 import type { Topology, VshardGroup, VshardGroups } from '../contract/cluster-config.ts';
