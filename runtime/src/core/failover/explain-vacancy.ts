@@ -33,6 +33,11 @@ export function explainVacancy(
     .filter(({ electable, disabled }) => disabled || !electable)
     .map(({ uuid }) => nameOf(uuid))
     .join(', ');
+  return advise(silent, barred);
+}
+
+/** Each is a list of names, or empty. */
+function advise(silent: string, barred: string): string {
   const allow = `${barred} may not lead: make one that was in sync electable and enabled.`;
   if (silent === '') return barred === '' ? NONE_IS_FIT : allow;
   const start = `The coordinator waits for an instance that was in sync: ${silent}. Start one of them. If they are lost for good, ${FORCE}.`;
