@@ -52,8 +52,7 @@ import { InstanceLifecycle } from './services/instance-lifecycle.ts';
 import { InternalCalls } from './services/internal-calls.ts';
 import type { IprotoServer } from './services/iproto/iproto-server.ts';
 import { BinaryPeers } from './services/links/binary-peers.ts';
-import { InstancePeers } from './services/links/instance-peers.ts';
-import { Links } from './services/links/links.ts';
+import { InstanceLinks } from './services/links/instance-links.ts';
 import type { RoleHost } from './services/role-host.ts';
 import { within } from './services/within.ts';
 
@@ -79,10 +78,7 @@ export class Instance {
   readonly #identity: InstanceIdentity;
   readonly #credentials: Credentials;
   readonly #peers: HttpPeers;
-  readonly #links: Links;
-  /** Of their own, so that leadership, rows and calls of roles do not wait for each other. */
-  readonly #controlLinks: Links;
-  readonly #pullLinks: Links;
+  readonly #links: InstanceLinks;
   readonly #internalCalls: InternalCalls;
   readonly #disk: NodeDisk;
   readonly #lock: DirectoryLock;
@@ -125,11 +121,11 @@ export class Instance {
       clusterUuid: () => this.#identity.clusterUuid,
     });
     this.#peers = new HttpPeers({ authorization: this.#credentials.ownHeader });
-    const { clusterCookie: cookie } = this.#settings;
-    const ofLinks = { dialer: new TcpDialer(), clock: systemClock, cookie };
-    this.#links = new Links(ofLinks);
-    this.#controlLinks = new Links(ofLinks);
-    this.#pullLinks = new Links(ofLinks);
+    this.#links = new InstanceLinks({
+      ...{ dialer: new TcpDialer(), clock: systemClock, http: this.#peers },
+      cookie: this.#settings.clusterCookie,
+      topology: () => topologyOf(this.#config.active),
+    });
     this.#internalCalls = new InternalCalls({
       handlers: () => this.#handlers(),
       logger: this.#logger,
@@ -147,7 +143,7 @@ export class Instance {
       options: options.application ?? new Map(),
       roles: options.roles,
       logger: this.#logger,
-      ...{ peers: new BinaryPeers(this.#links), links: this.#links },
+      ...{ peers: new BinaryPeers(this.#links.calls), links: this.#links.calls },
       config: () => this.#config,
       isAuthorized: (header) => this.#credentials.accepts(header),
       replicaSet: () => this.#replicaSet,
@@ -177,7 +173,7 @@ export class Instance {
     await this.#replicaSet?.close();
     await this.#membership.close();
     await this.#config.close();
-    for (const links of [this.#links, this.#controlLinks, this.#pullLinks]) links.close();
+    this.#links.close();
     await this.#peers.close();
     await last?.();
     await this.#lock.release();
@@ -258,8 +254,9 @@ export class Instance {
       ...{ clock: systemClock, random: systemRandom, logger: this.#logger },
       identity: this.#identity,
       disk: this.#disk,
-      peers: this.#over(this.#controlLinks),
-      pullPeers: this.#over(this.#pullLinks),
+      peers: this.#links.control,
+      pullPeers: this.#links.pulls,
+      bucketPeers: this.#links.buckets,
       httpPeers: this.#peers,
       membership: this.#membership.service,
       cookieHash: this.#credentials.cookieHash,
@@ -285,13 +282,6 @@ export class Instance {
     this.#methods = undefined;
     this.#tasks.run('find buckets', (signal) => this.#services.router.routes.run(signal));
     return replicaSet;
-  }
-
-  #over(links: Links): Peers {
-    return new InstancePeers({
-      ...{ links, http: this.#peers },
-      topology: () => topologyOf(this.#config.active),
-    });
   }
 
   async #openBinaryPort(replicaSet: ReplicaSetServices): Promise<void> {

@@ -56,6 +56,8 @@ export interface ReplicaSetServicesOptions {
   readonly peers: Peers;
   /** By which a follower asks for rows: they and other calls do not wait for each other. */
   readonly pullPeers: Peers;
+  /** By which other replica sets are asked about buckets. */
+  readonly bucketPeers: Peers;
   readonly httpPeers: Peers;
   readonly membership: Membership;
   /** SHA-256 of the cluster's cookie, hex. */
@@ -240,7 +242,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
   }
 
   #buildSurvey(): BucketSurvey {
-    const { peers, config, roles } = this.#options;
+    const { bucketPeers: peers, config, roles } = this.#options;
     return new BucketSurvey({
       peers,
       topology: () => topologyOf(config()),

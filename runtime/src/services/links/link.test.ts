@@ -10,6 +10,7 @@ import { writeError, writeOk } from '../../core/iproto/reply.ts';
 import { frameLength, IprotoRequest } from '../../core/iproto/request.ts';
 import { MsgpackWriter } from '../../core/msgpack/encode.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
+import type { LinkLimits } from './link.ts';
 import type { LinkRequest, Loss } from './link-request.ts';
 import { Links } from './links.ts';
 
@@ -112,7 +113,11 @@ class World implements ByteDialer {
   readonly wires: Wire[] = [];
   /** Of the request that was lost last. */
   why = '';
-  readonly links = new Links({ dialer: this, cookie: 'c', clock: this.clock });
+  readonly links: Links;
+
+  constructor(limits: Partial<LinkLimits> = {}) {
+    this.links = new Links({ dialer: this, cookie: 'c', clock: this.clock, limits });
+  }
 
   dial(_address: string, session: ByteSession): ByteConnection {
     const wire = new Wire(session);
@@ -255,6 +260,26 @@ describe('a link', () => {
     }
     world.ask(300);
     assert.equal(world.wires.length, 2);
+  });
+
+  it('ends when nothing was asked for a while, but not before its last answer', async () => {
+    const world = new World({ idleMs: 5000 });
+    world.ask(1000);
+    world.last.greet();
+    world.last.answer();
+    await world.clock.advance(4000);
+    const long = world.ask(9000);
+    world.last.turn();
+    await world.clock.advance(6000);
+    assert.equal(world.last.isClosed, false);
+    world.last.answer();
+    assert.deepEqual([long.outcome, world.last.isClosed], ['answered 0', true]);
+    world.ask(1000);
+    world.last.greet();
+    world.last.answer();
+    await world.clock.advance(5010);
+    assert.deepEqual([world.wires.length, world.last.isClosed], [2, true]);
+    assert.equal(world.links.sinceCutMs('peer'), Number.POSITIVE_INFINITY);
   });
 
   it('keeps a connection on which one call takes long while others are answered', async () => {

@@ -34,12 +34,15 @@ export interface LinkLimits {
   readonly silenceMs: number;
   /** What the peer has not taken yet: over it nothing more is asked. */
   readonly unsentBytes: number;
+  /** When nothing was asked for so long, it ends with its last request. */
+  readonly idleMs: number;
 }
 
 export const defaultLinkLimits: LinkLimits = {
   connectMs: 1000,
   silenceMs: 1000,
   unsentBytes: 64 * 1024 * 1024,
+  idleMs: Number.POSITIVE_INFINITY,
 };
 
 export interface LinkOptions {
@@ -79,12 +82,13 @@ export class Link implements ByteSession {
   #gathered = 0;
   /** Since when it owes an answer and has sent nothing at all. */
   #silentSinceMs: number | undefined;
+  #askedMs: number;
   #isRetired = false;
 
   constructor(options: LinkOptions) {
     const { address, dialer, clock, limits } = options;
     this.#options = options;
-    this.#openedMs = this.#silentSinceMs = clock.monotonicMs();
+    this.#openedMs = this.#askedMs = this.#silentSinceMs = clock.monotonicMs();
     this.#alarm = new Alarm(clock, () => void this.#expire());
     this.#alarm.set(this.#openedMs + limits.connectMs);
     this.#connection = dialer.dial(address, this);
@@ -114,6 +118,7 @@ export class Link implements ByteSession {
     const out = this.#out;
     const nowMs = this.#options.clock.monotonicMs();
     this.#silentSinceMs ??= nowMs;
+    this.#askedMs = nowMs;
     this.#open.add(request, nowMs + timeoutMs);
     this.#open.framed(this.#sent + out.length);
     write(request, this.#open, out);
@@ -280,7 +285,14 @@ export class Link implements ByteSession {
     }
     this.#alarm.set(nextMs);
     if (isSilent) this.retire(isSilent);
+    this.#retireUnused(nowMs);
     this.#endWhenIdle();
+  }
+
+  #retireUnused(nowMs: number): void {
+    const endMs = this.#askedMs + this.#options.limits.idleMs;
+    if (endMs <= nowMs) this.retire();
+    else if (!this.#isRetired) this.#alarm.set(endMs);
   }
 
   #lose(place: number, why: string): void {
