@@ -38,6 +38,7 @@ import { type Outcome, outcomeOf } from './coordinator-outcome.ts';
 import { CoordinatorPromises, callTimeoutMs } from './coordinator-promises.ts';
 import { readView, type View } from './coordinator-view.ts';
 import { InstanceProbes } from './instance-probes.ts';
+import { JointTransactions } from './joint-transactions.ts';
 import type { KnownLeader } from './leadership-engine.ts';
 import { ManualPromotions, type PromotionRequest } from './manual-promotions.ts';
 import { ProviderOwner } from './provider-owner.ts';
@@ -92,6 +93,7 @@ export class CoordinatorSession {
   readonly #promotions: ManualPromotions;
   readonly #owner: ProviderOwner;
   readonly #vacancies: Vacancies;
+  readonly #appointments: JointTransactions;
   /** Replica sets that get a leader beside the rounds, so that none waits for the silent instances of another. */
   readonly #underWay = new Set<string>();
   /** In the last round the state provider did not answer. */
@@ -112,6 +114,7 @@ export class CoordinatorSession {
     this.#promotions = new ManualPromotions(options);
     this.#owner = new ProviderOwner(options);
     this.#vacancies = new Vacancies(options);
+    this.#appointments = new JointTransactions(options);
   }
 
   /** Done by the next rounds; rejects with the reason why it cannot be done. */
@@ -327,18 +330,16 @@ export class CoordinatorSession {
       released: false,
       ttlMs: this.#options.ttlMs,
     };
-    const revision = await this.#options.lock.transact(
-      [
-        { key: providerKeys.leader(uuid), revision: view.leaders.get(uuid)?.revision ?? 0 },
-        { key: providerKeys.lease(uuid), revision: view.leases.get(uuid)?.revision ?? 0 },
-        ...config,
-      ],
-      [
-        { kind: 'put', key: providerKeys.leader(uuid), value: JSON.stringify(appointment) },
-        { kind: 'put', key: providerKeys.lease(uuid), value: JSON.stringify(lease) },
-      ],
-      signal,
-    );
+    const compare = [
+      { key: providerKeys.leader(uuid), revision: view.leaders.get(uuid)?.revision ?? 0 },
+      { key: providerKeys.lease(uuid), revision: view.leases.get(uuid)?.revision ?? 0 },
+      ...config,
+    ];
+    const writes = [
+      { kind: 'put', key: providerKeys.leader(uuid), value: JSON.stringify(appointment) },
+      { kind: 'put', key: providerKeys.lease(uuid), value: JSON.stringify(lease) },
+    ] as const;
+    const revision = await this.#appointments.transact({ compare, writes }, signal);
     const fields = { replicaSetUuid: uuid, ...appointment };
     if (revision === undefined) {
       logger.info(fields, 'an appointment was not stored; looking again');
