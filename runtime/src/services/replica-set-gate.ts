@@ -10,7 +10,7 @@ import { z } from 'zod';
 import { ClusterError } from '../core/errors.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { LinkedList } from '../foundation/linked-list.ts';
-import type { Peers } from '../ports/peers.ts';
+import { PeerError, type Peers } from '../ports/peers.ts';
 import type { KnownLeader } from './leadership-engine.ts';
 import { WakeUp } from './wake-up.ts';
 
@@ -87,12 +87,16 @@ export class ReplicaSetGate {
   /** Heard from an instance of the set; counts until the map moves. */
   #learnt: KnownLeader | undefined;
   #mapped: KnownLeader | undefined;
+  /** The leader of whom all who wait were told last. */
+  #told: KnownLeader | undefined;
   #heardMs = Number.NEGATIVE_INFINITY;
+  /** Until the leader is asked again. */
+  #delayMs = FIRST_DELAY_MS;
 
   constructor(options: GateOptions) {
     this.#options = options;
     this.#wakeUp = new WakeUp(options.clock);
-    this.#mapped = options.mappedLeader();
+    this.#told = this.#mapped = options.mappedLeader();
   }
 
   get leader(): KnownLeader | undefined {
@@ -113,8 +117,7 @@ export class ReplicaSetGate {
 
   /** The map of leaders may have changed. */
   leadersChanged(): void {
-    this.#readMap();
-    this.#moved();
+    if (this.leader !== this.#told) this.#moved();
   }
 
   /** What a refusal or an answer has told about who leads. */
@@ -173,6 +176,7 @@ export class ReplicaSetGate {
   #moved(): void {
     this.#wakeUp.wake();
     const { leader } = this;
+    this.#told = leader;
     if (leader === undefined) return;
     const overtaken = this.#flights.toArray().filter((flight) => flight.leader.term < leader.term);
     for (const flight of overtaken) if (flight.mode === 'read') flight.overtaken(leader);
@@ -262,7 +266,7 @@ export class ReplicaSetGate {
 
   /** For as long as anybody waits. */
   async #askUntilOpen(): Promise<void> {
-    let delayMs = FIRST_DELAY_MS;
+    this.#delayMs = FIRST_DELAY_MS;
     while (this.#held.size > 0 && !this.#isOpen) {
       const asked = this.leader;
       if (asked !== undefined && (await this.#takesCalls(asked))) {
@@ -271,11 +275,12 @@ export class ReplicaSetGate {
         return;
       }
       if (this.leader?.term !== asked?.term) {
-        delayMs = FIRST_DELAY_MS;
+        this.#delayMs = FIRST_DELAY_MS;
         continue;
       }
-      await this.#wakeUp.sleep(delayMs, this.#never);
-      delayMs = Math.min(delayMs * 2, LAST_DELAY_MS);
+      await this.#wakeUp.sleep(this.#delayMs, this.#never);
+      const isSame = this.leader?.term === asked?.term;
+      this.#delayMs = isSame ? Math.min(this.#delayMs * 2, LAST_DELAY_MS) : FIRST_DELAY_MS;
     }
   }
 
@@ -308,6 +313,8 @@ export class ReplicaSetGate {
       return answer.takesCalls && this.leader?.uuid === leader.uuid;
     } catch (error) {
       this.#reason = error instanceof Error ? error.message : String(error);
+      // It is dead, as a rule, and news of another leader ends the wait.
+      if (error instanceof PeerError && error.kind === 'not-sent') this.#delayMs = LAST_DELAY_MS;
       return false;
     }
   }

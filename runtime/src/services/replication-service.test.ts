@@ -4,15 +4,15 @@ import { it } from 'node:test';
 import { ClusterError } from '../core/errors.ts';
 import type { PullAnswer } from '../core/replication/messages.ts';
 import { silentLogger } from '../foundation/logger.ts';
+import { PeerError, type Peers } from '../ports/peers.ts';
 import { SimulatedClock } from '../testing/simulated-clock.ts';
 import { ReplicationService } from './replication-service.ts';
 import type { StorageService } from './storage-service.ts';
 
-it('rows that are too many for a link come over HTTP', async () => {
-  const position = { term: 1, sequence: 5 };
-  const rows: PullAnswer = {
-    ...{ kind: 'rows', term: 1, acknowledged: position, inSync: [], batches: [] },
-  };
+const position = { term: 1, sequence: 5 };
+
+/** Follows for so long, or until rows have come. Gives those. */
+async function follow(forMs: number, peers: Peers, http: Peers = peers): Promise<unknown[]> {
   const clock = new SimulatedClock();
   const ended = new AbortController();
   const received: unknown[] = [];
@@ -32,12 +32,30 @@ it('rows that are too many for a link come over HTTP', async () => {
       proposeInSync: async () => 'unknown',
     },
     addressOf: () => 'leader',
-    peers: { call: () => Promise.reject(new ClusterError('ANSWER_NOT_SENT')) },
-    http: { call: async () => rows },
+    ...{ peers, http },
   });
   const running = service.run(ended.signal);
-  await clock.advance(100);
+  await clock.advance(forMs);
   ended.abort();
   await running;
-  assert.deepEqual(received, [rows]);
+  return received;
+}
+
+it('rows that are too many for a link come over HTTP', async () => {
+  const rows: PullAnswer = {
+    ...{ kind: 'rows', term: 1, acknowledged: position, inSync: [], batches: [] },
+  };
+  const link = { call: () => Promise.reject(new ClusterError('ANSWER_NOT_SENT')) };
+  assert.deepEqual(await follow(100, link, { call: async () => rows }), [rows]);
 });
+
+for (const [kind, what, times] of [
+  ['unknown', 'whose answer was lost is asked again soon', 4],
+  ['not-sent', 'that takes no connection is asked seldom', 1],
+] as const) {
+  it(`a leader ${what}`, async (context) => {
+    const call = context.mock.fn(() => Promise.reject(new PeerError(kind, 'no rows')));
+    await follow(200, { call });
+    assert.equal(call.mock.callCount(), times);
+  });
+}

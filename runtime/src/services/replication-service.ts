@@ -39,6 +39,8 @@ export interface ReplicationLimits {
   readonly waitMs: number;
   readonly timeoutMs: number;
   readonly firstBackoffMs: number;
+  /** At least, when the leader takes no connection: it is dead, as a rule, and a new one ends the wait. */
+  readonly refusedBackoffMs: number;
   readonly lastBackoffMs: number;
 }
 
@@ -46,6 +48,7 @@ export const defaultReplicationLimits: ReplicationLimits = {
   waitMs: 1000,
   timeoutMs: 3000,
   firstBackoffMs: 20,
+  refusedBackoffMs: 250,
   // A peer that is not reachable is asked again every second (REPL-03).
   lastBackoffMs: 1000,
 };
@@ -189,6 +192,8 @@ export class ReplicationService {
       .then((body) => pullAnswerSchema.parse(body))
       .catch((error: unknown) => {
         if (signal.aborted) return undefined;
+        if (error instanceof PeerError && error.kind === 'not-sent')
+          this.#backoffMs = Math.max(this.#backoffMs, this.#limits.refusedBackoffMs);
         // A leader that is away is nothing new every second; an answer that cannot be read is.
         const level = error instanceof PeerError ? 'debug' : 'warn';
         logger[level]({ leader, error }, 'the leader gave no rows');

@@ -168,6 +168,20 @@ describe('a router without a leader that takes calls', () => {
     assert.deepEqual([call.outcome, fixture.clock.monotonicMs()], ['done', 0]);
   });
 
+  it('asks a dead leader seldom, whatever becomes of other sets, and its successor at once', async () => {
+    const fixture = new Fixture();
+    const refused = new PeerError('not-sent', 'the connection was refused');
+    fixture.call();
+    (await fixture.take('bucket.call')).fail(refused);
+    (await fixture.take('bucket.leader')).fail(refused);
+    await fixture.clock.advance(100);
+    fixture.moveTo({ uuid: A, term: 1 });
+    await fixture.clock.advance(100);
+    assert.deepEqual(await fixture.asked(), []);
+    fixture.moveTo({ uuid: B, term: 2 });
+    assert.deepEqual(await fixture.asked(), ['bucket.leader B']);
+  });
+
   it('says at the deadline that nothing was done, and holds no more than it may', async () => {
     const fixture = new Fixture({ heldCalls: 2 });
     fixture.leader = undefined;
