@@ -58,6 +58,10 @@ describe('tonearm failover', () => {
     await cluster.storages[0]?.[1]?.crash();
     const isSilent = async (): Promise<boolean> => (await storage()).state === 'silent';
     await waitUntil('the leader is missed', isSilent);
+    const dead = await tonearm(['promote', 'storage-1-1']);
+    assert.equal(dead.exitCode, 1);
+    assert.equal(await isSilent(), true, dead.problems);
+    assert.match(dead.problems, /storage-1-1 .* does not answer.* nobody else was appointed/);
     const promoted = await tonearm(['promote', 'storage-1-0', '-o', 'json']);
     assert.equal(promoted.exitCode, 0, promoted.problems);
     const { state, leader } = await storage();

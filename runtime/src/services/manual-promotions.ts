@@ -88,7 +88,10 @@ export class ManualPromotions {
     }
     const reason = decision.kind === 'keep' ? decision.reason : undefined;
     if (reason === 'current-leader-healthy') this.#handOver(pending, outcome, signal);
-    const isFinal = reason === 'force-not-needed' || reason === 'force-needs-stopped';
+    const isFinal =
+      reason === 'force-not-needed' ||
+      reason === 'force-needs-stopped' ||
+      reason === 'only-as-asked';
     if (isFinal || this.#isLate(pending)) {
       const refusal = explainPromotion(set, reason, nameIn(outcome.topology));
       this.#end(pending).reject(new ClusterError(refusal.code, { message: refusal.message }));

@@ -32,6 +32,8 @@ export interface ReplicaSetSnapshot {
   readonly lapses?: Lapses;
   /** Somebody has asked for another leader. */
   readonly wish?: Wish | undefined;
+  /** Failover is paused or suppressed here: a wish that names an instance is met, or nothing is done. */
+  readonly isLeftAlone?: boolean;
   /** The end of what was acknowledged, as far as it was heard of. */
   readonly acknowledged?: Position | undefined;
 }
@@ -47,6 +49,8 @@ export type KeepReason =
   | 'no-healthy-candidates'
   | 'waiting-for-all-members'
   | 'promises-refused'
+  /** Another one could lead, but nobody has asked for that one and leadership may not move by itself. */
+  | 'only-as-asked'
   /** Somebody wants to force an appointment, and these rules do not let him. */
   | 'force-not-needed'
   | 'force-needs-stopped';
@@ -98,7 +102,13 @@ function planAppointment(set: ReplicaSetSnapshot, ttlMs: number, nowMs: number):
   );
   if (promised.size < round.reports.size) return keep(set, 'promises-refused');
   const decision = choose(set, promised, verdict) ?? keep(set, 'no-healthy-candidates');
-  return forceWhereStuck(decision, set, promised, verdict);
+  return onlyAsAsked(forceWhereStuck(decision, set, promised, verdict), set);
+}
+
+function onlyAsAsked(decision: Decision, set: ReplicaSetSnapshot): Decision {
+  const to = set.wish?.to;
+  if (set.isLeftAlone !== true || to === undefined || decision.kind !== 'appoint') return decision;
+  return decision.appointment.leader === to ? decision : keep(set, 'only-as-asked');
 }
 
 /** Only what has no other way out is forced: wherever an in-sync member is present, nothing has to be given up. */

@@ -49,11 +49,18 @@ export function explainPromotion(
         'NOT_IN_SYNC',
         `the state provider has forgotten who was in sync, and ${list(silentMembers(set), nameOf)} did not answer. Start it; or, if its rows are lost for good, use force: what only it has is given up.`,
       );
+    case 'only-as-asked':
+      return refuse('NOT_IN_SYNC', explainLeftAlone(set));
     case 'promises-refused':
       return refuse('STATE_FORBIDS', 'instances have promised higher terms meanwhile. Ask again.');
     default:
       return refuse('NOT_IN_SYNC', explainMissing(set, nameOf));
   }
+}
+
+function explainLeftAlone({ round, wish }: ReplicaSetSnapshot): string {
+  const why = round?.reports.has(wish?.to ?? '') === true ? 'is not in sync' : 'does not answer';
+  return `it ${why}. Failover is paused or suppressed, so nobody else was appointed, and the replica set has no leader. Promote an instance that is in sync, or name none.`;
 }
 
 function explainMissing(set: ReplicaSetSnapshot, nameOf: (uuid: string) => string): string {
