@@ -68,6 +68,13 @@ describe('tonearm failover', () => {
     assert.deepEqual([state, leader?.name], ['writable', 'storage-1-0']);
   });
 
+  it('keeps its mode while it is paused, by whichever route another is asked for', async () => {
+    const { status } = await cluster.router.request('PATCH', '/admin/failover', { mode: null });
+    assert.equal(status, 409);
+    const edit = cluster.editTopology((topology) => Object.assign(topology, { failover: {} }));
+    await assert.rejects(edit, /STATE_FORBIDS.*Failover is paused/);
+  });
+
   it('resumes on those that answer, and fails because of the others', async () => {
     const { exitCode, problems } = await tonearm(['resume']);
     assert.equal(exitCode, 1);

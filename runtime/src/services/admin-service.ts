@@ -1,9 +1,10 @@
 /** The admin API of an instance, over its services. */
-import type {
-  ClusterConfig,
-  ConfigVersion,
-  FailoverConfig,
-  Topology,
+import {
+  type ClusterConfig,
+  type ConfigVersion,
+  type FailoverConfig,
+  type Topology,
+  topologySchema,
 } from '../contract/cluster-config.ts';
 import type { FailoverOverview } from '../contract/failover-overview.ts';
 import type { InstanceStatus } from '../contract/instance-status.ts';
@@ -14,6 +15,7 @@ import type {
   PrepareAnswer,
   PrepareRequest,
 } from '../contract/two-phase.ts';
+import { patchSections } from '../core/config/apply-patch.ts';
 import { topologyOf } from '../core/config/read-sections.ts';
 import { withoutSecrets, withStoredSecrets } from '../core/config/secrets.ts';
 import { ClusterError } from '../core/errors.ts';
@@ -91,6 +93,7 @@ export function buildAdminApi(options: AdminServiceOptions): AdminApi {
   };
   const change: AdminApi['patch'] = async (patch, message, base) => {
     const wanted = withStoredSecrets(patch, config.active?.sections ?? {});
+    await refuseHarm(options, wanted);
     const made = base === undefined ? {} : { base };
     const { config: version } = await config.patch(wanted, { author: 'admin', message, ...made });
     await appliedHere(options);
@@ -114,7 +117,6 @@ export function buildAdminApi(options: AdminServiceOptions): AdminApi {
     },
     editFailover: async (patch) => {
       if (config.active === undefined) throw new ClusterError('CONFIG_MISSING');
-      refuseModeWhilePaused(topology(), patch, (await options.status()).isFailoverPaused);
       const edited = editFailover(config.active.sections['topology'] ?? {}, patch);
       await change({ topology: edited }, 'the parameters of failover were changed');
       return topologyOf(withoutSecrets(config.active)).failover;
@@ -145,6 +147,20 @@ export function buildAdminApi(options: AdminServiceOptions): AdminApi {
     snapshot: () => ofReplicaSet('storage.snapshot', {}),
     reseed: (request) => ofReplicaSet('storage.reseed', request),
   };
+}
+
+/** What a valid topology would do to the cluster as it runs now. One that is not valid is refused by the change itself. */
+async function refuseHarm(options: AdminServiceOptions, patch: ConfigPatch): Promise<void> {
+  const { active } = options.config;
+  if (active === undefined) return;
+  const patched = patchSections(active.sections, patch);
+  if (patched.kind === 'refused') return;
+  const section = patched.sections['topology'];
+  if (section === active.sections['topology']) return;
+  const { data: wanted } = topologySchema.safeParse(section);
+  if (wanted === undefined) return;
+  const present = topologyOf(active);
+  refuseModeWhilePaused(present, wanted, (await options.status()).isFailoverPaused);
 }
 
 /** Only a newer config of the own cluster that names this instance as expelled is believed. */

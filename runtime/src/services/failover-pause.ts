@@ -3,7 +3,6 @@ import { z } from 'zod';
 import type { Topology } from '../contract/cluster-config.ts';
 import { enabledServers } from '../core/config/read-sections.ts';
 import { ClusterError } from '../core/errors.ts';
-import type { FailoverPatch } from '../core/topology/edit-topology.ts';
 import type { InternalHandler, Peers } from '../ports/peers.ts';
 import type { AutomaticChanges } from './automatic-changes.ts';
 
@@ -26,11 +25,11 @@ export function pauseHandler(changes: AutomaticChanges): InternalHandler {
 
 /** Leaders end with their mode, and while failover is paused nobody would take their place. */
 export function refuseModeWhilePaused(
-  { failover }: Topology,
-  { mode }: FailoverPatch,
+  present: Topology,
+  wanted: Topology,
   isPaused: boolean,
 ): void {
-  if (!isPaused || mode === undefined || (mode ?? 'disabled') === failover.mode) return;
+  if (!isPaused || wanted.failover.mode === present.failover.mode) return;
   throw new ClusterError('STATE_FORBIDS', {
     field: 'mode',
     message:
