@@ -33,6 +33,9 @@ export interface StateboardStateProviderOptions {
   readonly password: string;
 }
 
+const WRONG_PASSWORD =
+  'refused the call: the password of the stateboard is wrong; the config needs the one that it was started with';
+
 export class StateboardStateProvider extends EpochGuard {
   constructor(options: StateboardStateProviderOptions) {
     super(new StateboardClient(options), randomUUID);
@@ -153,11 +156,9 @@ class StateboardClient implements ProviderStore {
       return schema.parse(value);
     } catch (cause) {
       const refused = call !== 'transact' || (status >= 400 && status < 500) || notSent(cause);
-      throw new ProviderError(
-        refused ? 'refused' : 'unknown',
-        `the stateboard at ${this.#uri} did not answer: ${messageOf(cause)}`,
-        { cause },
-      );
+      const what = status === 401 ? WRONG_PASSWORD : `did not answer: ${messageOf(cause)}`;
+      const message = `the stateboard at ${this.#uri} ${what}`;
+      throw new ProviderError(refused ? 'refused' : 'unknown', message, { cause });
     }
   }
 

@@ -164,7 +164,9 @@ describe('tonearm-stateboard', () => {
   it('answers only those who know the password [STB-03]', async () => {
     const { child, uri } = await startProcess(folder());
     const stranger = new StateboardStateProvider({ uri, prefix: '/c1/', password: 'wrong' });
-    await assert.rejects(stranger.get('lock', { timeoutMs: 5_000 }), /password of the stateboard/);
+    await assert.rejects(stranger.get('lock', { timeoutMs: 5_000 }), {
+      message: `the stateboard at ${uri} refused the call: the password of the stateboard is wrong; the config needs the one that it was started with`,
+    });
     await assert.rejects(
       stranger.watch('', 1, () => undefined, new AbortController().signal),
       /password of the stateboard/,
