@@ -29,6 +29,7 @@ import { type PauseAnswer, pauseFailover, refuseModeWhilePaused } from './failov
 import { type PromoteRequest, type Promotion, PromotionService } from './promotion-service.ts';
 import { type RebalancerApi, rebalancerApi } from './rebalancer-api.ts';
 import type { RebalancerService } from './rebalancer-service.ts';
+import { refuseExpulsion } from './refuse-expulsion.ts';
 import type { RoleHost } from './role-host.ts';
 import { planReplacement, renderUserSections } from './user-sections.ts';
 import { type VshardGroupsApi, vshardGroupsApi } from './vshard-groups.ts';
@@ -161,6 +162,7 @@ async function refuseHarm(options: AdminServiceOptions, patch: ConfigPatch): Pro
   if (wanted === undefined) return;
   const present = topologyOf(active);
   refuseModeWhilePaused(present, wanted, (await options.status()).isFailoverPaused);
+  await refuseExpulsion(options.peers, present, wanted);
 }
 
 /** Only a newer config of the own cluster that names this instance as expelled is believed. */

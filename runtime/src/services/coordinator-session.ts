@@ -304,6 +304,7 @@ export class CoordinatorSession {
       uuid,
       members: leaderOrder(topology, uuid),
       wish: this.#promotions.wishFor(uuid),
+      hasWeight: (topology.replicasets[uuid]?.weight ?? 0) > 0,
       isLeftAlone: !this.#options.changes.allows(uuid),
       acknowledged: this.#probes.acknowledged(uuid),
       ...{ appointment, lease, observation, lapses },

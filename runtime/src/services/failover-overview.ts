@@ -22,7 +22,10 @@ export async function failoverOverview(
   return describeFailover(topology, new Map(answers.flat()));
 }
 
-async function askStatus(peers: Peers, address: string): Promise<InstanceStatus | undefined> {
+export async function askStatus(
+  peers: Peers,
+  address: string,
+): Promise<InstanceStatus | undefined> {
   try {
     const answer = await peers.call(address, 'status', {}, { timeoutMs: TIMEOUT_MS });
     return instanceStatusSchema.safeParse(answer).data;

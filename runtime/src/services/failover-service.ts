@@ -136,6 +136,7 @@ export class FailoverService implements LeadershipPort {
 
   /** The config that is applied now. Resolves when the engine obeys it. */
   configure(topology: Topology): Promise<void> {
+    this.#forced?.configure(topology);
     return this.#configuring.run(async () => {
       const server = topology.servers[this.#options.identity.uuid];
       const own = server === undefined || server === 'expelled' ? undefined : server;

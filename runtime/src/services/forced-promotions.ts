@@ -1,11 +1,14 @@
 /**
- * `lost/forced-<term>.json`: that acknowledged rows were given up by a forced promotion, kept by every instance of the
- * set that learns of it, and shown as an issue until somebody removes the file.
+ * `lost/forced-<term>.json`: that acknowledged rows were given up by a forced promotion, or with the last in-sync members
+ * that were expelled; kept by every instance of the set that learns of it, and shown until somebody removes the file.
  */
 import { z } from 'zod';
+import type { Topology } from '../contract/cluster-config.ts';
 import type { Issue } from '../contract/instance-status.ts';
 import { type Appointment, appointmentSchema } from '../contract/provider-records.ts';
+import { EXPULSION } from '../core/failover/forced-appointment.ts';
 import type { Disk } from '../ports/disk.ts';
+import { nameIn } from './manual-promotions.ts';
 
 const recordSchema = z.strictObject({
   v: z.literal(1),
@@ -22,6 +25,7 @@ export class ForcedPromotions {
   /** Known before this start: if it has no file, somebody has removed that. */
   readonly #knownTerm: number | undefined;
   #records: readonly ForcedRecord[] = [];
+  #nameOf: (uuid: string) => string = String;
 
   private constructor(disk: Disk, knownTerm: number | undefined) {
     this.#disk = disk;
@@ -49,15 +53,24 @@ export class ForcedPromotions {
     await this.#disk.writeAtomic(`${FOLDER}/forced-${forced.term}.json`, bytes);
   }
 
+  /** Instances are called by their names in this topology. */
+  configure(topology: Topology): void {
+    this.#nameOf = nameIn(topology);
+  }
+
   issues(): readonly Issue[] {
-    return this.#records.map(({ leader, forced }) => ({
-      level: 'critical',
-      topic: 'forced-promotion',
-      message:
-        `${lossOf(forced)} given up when ${leader} was made the leader of term ${forced.term} by force ` +
-        `(${forced.command}), without ${forced.missing.join(', ')}. Where these come back, their rows go to ` +
-        `${FOLDER}/. Remove ${FOLDER}/forced-${forced.term}.json and restart when this is dealt with.`,
-    }));
+    const nameOf = this.#nameOf;
+    return this.#records.map(({ leader, forced }) => {
+      const missing = forced.missing.map(nameOf).join(', ');
+      const how =
+        forced.command === EXPULSION
+          ? `because all in-sync members were expelled: ${missing}. Their rows are in their data folders alone`
+          : `by force (${forced.command}), without ${missing}. Where these come back, their rows go to ${FOLDER}/`;
+      const message =
+        `${lossOf(forced)} given up when ${nameOf(leader)} was made the leader of term ${forced.term} ${how}. ` +
+        `Remove ${FOLDER}/forced-${forced.term}.json and restart when this is dealt with.`;
+      return { level: 'critical', topic: 'forced-promotion', message };
+    });
   }
 }
 

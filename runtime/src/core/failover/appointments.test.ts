@@ -305,6 +305,27 @@ const table: readonly [string, ReplicaSetSnapshot, string][] = [
   ],
 ];
 
+describe('an appointment after every seat was expelled', () => {
+  function givenUp(hasWeight: boolean, position: readonly [number, number]): unknown {
+    const set = expired({
+      ...{ members: [member(B)], appointment: appointed(3, A, [A]), hasWeight },
+      ...{ acknowledged: { term: 3, sequence: 9 }, round: round(4, { b: report(4, position) }) },
+    });
+    const [decision] = planAppointments({ ttlMs: TTL, replicaSets: [set] }, NOW);
+    return decision?.kind === 'appoint' ? decision.appointment.forced : assert.fail();
+  }
+
+  it('tells what was given up', () => {
+    const told = { term: 4, command: 'expulsion', missing: [A] };
+    assert.deepEqual(givenUp(false, [3, 5]), { ...told, rowsLost: 4 });
+    assert.deepEqual(givenUp(true, [0, 0]), { ...told, rowsLost: 9 });
+  });
+
+  it('tells nothing of a set without buckets that begins anew', () => {
+    assert.equal(givenUp(false, [0, 0]), undefined);
+  });
+});
+
 describe('planAppointments', () => {
   for (const [name, set, wanted] of table) {
     it(name, () => {

@@ -9,7 +9,12 @@ import type { Position } from '../../contract/instance-status.ts';
 import type { Appointment, Lease, Seat } from '../../contract/provider-records.ts';
 import type { Candidate, PromiseReport } from './candidate.ts';
 import type { Standing } from './candidate-order.ts';
-import { type ForceVerdict, judgeForce, type Wish } from './forced-appointment.ts';
+import {
+  type ForceVerdict,
+  givenUpByExpulsion,
+  judgeForce,
+  type Wish,
+} from './forced-appointment.ts';
 import { type Lapses, NO_LAPSES } from './lapses.ts';
 import { judgeRecord, type Observation, type RecordVerdict } from './lease-observer.ts';
 import { comparePositions, sameSeat, unionOfSeats } from './seats.ts';
@@ -36,6 +41,8 @@ export interface ReplicaSetSnapshot {
   readonly isLeftAlone?: boolean;
   /** The end of what was acknowledged, as far as it was heard of. */
   readonly acknowledged?: Position | undefined;
+  /** It has a share of the buckets. */
+  readonly hasWeight?: boolean;
 }
 
 export interface FailoverSnapshot {
@@ -64,7 +71,7 @@ export type AppointReason =
   | 'higher-term-promised'
   | 'provider-had-forgotten'
   | 'all-seats-lost'
-  /** Rows that only these had were given up when they were expelled, so nothing is lost by this appointment. */
+  /** Rows that only these had were given up when they were expelled; the appointment tells of it. */
   | 'all-seats-expelled';
 
 /** Whoever is in sync and present may lead, whatever the config says; the others rely on who the members are. */
@@ -213,9 +220,22 @@ function fromSeats(
   // One that had fallen behind may have more now than what is left to those that were in sync.
   const seats = members.flatMap((uuid) => seatOf(uuid, promised) ?? []);
   const leader = longestLog(set, seats, promised);
-  return (
-    leader && appoint(set, [leader], former.length > 0 ? 'all-seats-lost' : 'all-seats-expelled')
-  );
+  if (leader === undefined) return undefined;
+  if (former.length > 0) return appoint(set, [leader], 'all-seats-lost');
+  return afterExpulsion(set, promised, inSync, leader);
+}
+
+function afterExpulsion(
+  set: ReplicaSetSnapshot,
+  promised: Reports,
+  expelled: readonly Seat[],
+  leader: Seat,
+): Decision {
+  const givenUp = givenUpByExpulsion({
+    ...{ term: set.round?.term ?? 1, expelled, hasWeight: set.hasWeight ?? false },
+    ...{ kept: promised.get(leader.uuid)?.position.sequence ?? 0, acknowledged: set.acknowledged },
+  });
+  return appoint(set, [leader], 'all-seats-expelled', givenUp);
 }
 
 function isPresent(seat: Seat, promised: Reports): boolean {

@@ -74,6 +74,27 @@ export function judgeForce(
   };
 }
 
+/** Stands for the command where nobody was promoted, but all in-sync members were expelled. */
+export const EXPULSION = 'expulsion';
+
+export interface Expulsion {
+  readonly term: number;
+  readonly expelled: readonly Seat[];
+  readonly hasWeight: boolean;
+  /** How far the log of the next leader goes. */
+  readonly kept: number;
+  readonly acknowledged: Position | undefined;
+}
+
+/** Undefined for a set without buckets that begins anew with empty instances, as routers without volumes do at each start. */
+export function givenUpByExpulsion(expulsion: Expulsion): Forced | undefined {
+  const { term, expelled, hasWeight, kept, acknowledged } = expulsion;
+  if (!hasWeight && kept === 0) return undefined;
+  const rowsLost = (acknowledged?.sequence ?? 0) - kept;
+  const missing = expelled.map(({ uuid }) => uuid);
+  return { term, command: EXPULSION, missing, ...(rowsLost > 0 ? { rowsLost } : {}) };
+}
+
 /** Instances of the set that may hold a lease or go on without, and have not promised the new term. */
 export function possibleWriters(situation: ForceSituation): readonly string[] {
   const { members, appointment, verdict, promised } = situation;

@@ -1,0 +1,52 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { type Topology, topologySchema } from '../../contract/cluster-config.ts';
+import { checkExpulsion, shrinkingSets, type Views } from './check-expulsion.ts';
+
+const SET = '00000000-0000-4000-8000-0000000000aa';
+const UUIDS = ['a', 'b', 'c'].map((end) => `00000000-0000-4000-8000-00000000000${end}`);
+const [A = '', B = '', C = ''] = UUIDS;
+
+function topologyOf(members: readonly string[], expelled: readonly string[] = []): Topology {
+  const server = (uuid: string): object => {
+    return { uri: `${uuid}:1`, http_uri: `${uuid}:2`, alias: uuid.slice(-1), replicaset_uuid: SET };
+  };
+  const set = { alias: 'set', roles: [], failover_priority: members };
+  return topologySchema.parse({
+    servers: Object.fromEntries([
+      ...members.map((uuid) => [uuid, server(uuid)] as const),
+      ...expelled.map((uuid) => [uuid, 'expelled'] as const),
+    ] as readonly (readonly [string, unknown])[]),
+    replicasets: members.length === 0 ? {} : { [SET]: set },
+  });
+}
+
+/** Each that answers, with whom it believes in sync under leader A. */
+function said(...answers: readonly (readonly [string, readonly string[]])[]): Views {
+  return new Map(
+    answers.map(([uuid, seats]) => [uuid, { term: 2, leader: A, inSync: [...seats] }]),
+  );
+}
+
+const withoutA = topologyOf([B], [A]);
+const table: readonly [string, Topology, Views, boolean][] = [
+  ['lets a leader go whose follower is in sync', withoutA, said([A, [A, B]]), false],
+  ['keeps the last in-sync member', withoutA, said([A, [A]]), true],
+  ['believes the leader, not who fell behind', withoutA, said([B, [A, B]], [A, [A]]), true],
+  ['keeps all that are replaced at once', topologyOf([C], [A, B]), said([B, [A, B]]), true],
+  ['lets the last in-sync member go when it is lost', withoutA, said([B, [A]]), false],
+  ['lets a whole replica set go', topologyOf([], [A, B]), said([A, [A, B]]), false],
+  ['lets any go where nobody has led', withoutA, said([A, []], [B, []]), false],
+];
+
+describe('checkExpulsion', () => {
+  for (const [name, wanted, views, isRefused] of table) {
+    it(name, () => {
+      const check = (): void => {
+        for (const set of shrinkingSets(topologyOf([A, B]), wanted)) checkExpulsion(set, views);
+      };
+      if (isRefused) assert.throws(check, { code: 'NOT_IN_SYNC' });
+      else check();
+    });
+  }
+});

@@ -1,0 +1,68 @@
+/** Expelling by hand the only instance that has all acknowledged rows: real processes and a stateboard. */
+import assert from 'node:assert/strict';
+import path from 'node:path';
+import { after, before, describe, it } from 'node:test';
+import { setUuid } from '../support/first-config.ts';
+import { LocalCluster } from '../support/local-cluster.ts';
+import type { LocalInstance } from '../support/local-instance.ts';
+import { startStateboard } from '../support/stateboard.ts';
+import { waitUntil } from '../support/wait-until.ts';
+
+describe('the last in-sync member of a replica set', () => {
+  const running = new AsyncDisposableStack();
+  let cluster: LocalCluster;
+  let leader: LocalInstance;
+  let behind: LocalInstance;
+  let leaderUuid = '';
+
+  before(async () => {
+    const stateboard = running.adopt(await startStateboard(), (started) => started.stop());
+    const starting = LocalCluster.start({
+      ...{ provider: stateboard.provider('/expel'), storages: [2], bucketCount: 10 },
+      application: path.join(import.meta.dirname, 'fixtures/calls-application.ts'),
+    });
+    cluster = running.adopt(await starting, (started) => started.stop());
+    leader = await cluster.settled(0);
+    leaderUuid = (await leader.status()).uuid;
+    behind = cluster.storages[0]?.find((one) => one !== leader) ?? assert.fail();
+    await behind.crash();
+    await waitUntil('a row is acknowledged without the follower', async () => {
+      const row = { space: 'notes', object: { id: 1 } };
+      return (await cluster.router.request('POST', '/crud/replace_object', row)).status === 200;
+    });
+  });
+  after(() => running.disposeAsync());
+
+  /** A change needs every instance that is enabled. */
+  const expelLeader = (isOtherDown: boolean): Promise<void> =>
+    cluster.editTopology(({ servers, replicasets }) => {
+      servers[leaderUuid] = 'expelled';
+      const set = replicasets[setUuid(1)] as { failover_priority: string[] };
+      set.failover_priority = set.failover_priority.filter((uuid) => uuid !== leaderUuid);
+      for (const uuid of set.failover_priority) {
+        Object.assign(servers[uuid] as object, { disabled: isOtherDown });
+      }
+    });
+
+  it('is not expelled while it answers', async () => {
+    await assert.rejects(expelLeader(true), /NOT_IN_SYNC.*Nothing was changed.*set-1.*storage-1-0/);
+    assert.equal((await leader.status()).replicaSet?.writable, true);
+  });
+
+  it('is expelled when it is lost, and an issue tells what that has cost', async () => {
+    await leader.crash();
+    behind.start();
+    await waitUntil('the follower is back', async () => {
+      return (await behind.status()).state === 'RolesConfigured';
+    });
+    await expelLeader(false);
+    assert.equal(await cluster.leaderOf(0), behind);
+    const { level, message } = await waitUntil(
+      'the loss is an issue',
+      async () => (await behind.status()).issues.find(({ topic }) => topic === 'forced-promotion'),
+      5000,
+    );
+    assert.equal(level, 'critical');
+    assert.match(message, /given up when storage-1-1 .* all in-sync members were expelled/);
+  });
+});
