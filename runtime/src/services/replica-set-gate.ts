@@ -34,7 +34,9 @@ export interface HoldBudget {
 }
 
 interface Held {
-  readonly release: () => void;
+  readonly end: (why: 'released' | 'rerouted') => void;
+  /** Do the routes lead elsewhere by now? */
+  readonly isElsewhere: () => boolean;
 }
 
 /** A call that was sent and not answered. */
@@ -120,6 +122,15 @@ export class ReplicaSetGate {
     if (this.leader !== this.#told) this.#moved();
   }
 
+  /** Buckets may have other owners: who waits here for one of those is let go. */
+  routesChanged(): void {
+    for (const held of this.#held) {
+      if (!held.isElsewhere()) continue;
+      this.#held.delete(held);
+      held.end('rerouted');
+    }
+  }
+
   /** What a refusal or an answer has told about who leads. */
   learn(leader: KnownLeader): void {
     const known = this.leader;
@@ -192,10 +203,14 @@ export class ReplicaSetGate {
   }
 
   /**
-   * Resolves when a call may be sent, with what is to be called when it is over; with undefined at the deadline. Rejects
-   * when too many wait. Nothing was sent then.
+   * Resolves when a call may be sent, with what is to be called when it is over; else with why it is not to be sent
+   * here. Rejects when too many wait. Nothing was sent then.
    */
-  async hold(deadlineMs: number, bytes: number): Promise<(() => void) | undefined> {
+  async hold(
+    deadlineMs: number,
+    bytes: number,
+    isElsewhere: () => boolean,
+  ): Promise<(() => void) | 'late' | 'rerouted'> {
     const { budget, clock } = this.#options;
     if (!this.#hasRoom(bytes)) {
       throw new ClusterError('NO_LEADER', {
@@ -204,7 +219,7 @@ export class ReplicaSetGate {
     }
     const leftMs = deadlineMs - clock.monotonicMs();
     const ended = new AbortController();
-    const held: Held = { release: () => ended.abort('released') };
+    const held: Held = { end: (why) => ended.abort(why), isElsewhere };
     this.#held.add(held);
     budget.calls++;
     budget.bytes += bytes;
@@ -220,9 +235,10 @@ export class ReplicaSetGate {
     budget.calls--;
     budget.bytes -= bytes;
     this.#bytes -= bytes;
+    if (ended.signal.reason === 'rerouted') return 'rerouted';
     if (!isLate) return () => this.#landed();
     this.#held.delete(held);
-    return undefined;
+    return 'late';
   }
 
   #hasRoom(bytes: number): boolean {
@@ -251,7 +267,7 @@ export class ReplicaSetGate {
       if (this.#released >= this.#releasedMax) return;
       this.#released++;
       this.#held.delete(held);
-      held.release();
+      held.end('released');
     }
   }
 

@@ -215,7 +215,7 @@ describe('a router without a leader that takes calls', () => {
         for (let count = 0; count < 200; count++) {
           seen.count++;
           assert.equal(gate.letsPass(), false);
-          gate.hold(1000, size).catch(() => seen.count--);
+          gate.hold(1000, size, () => false).catch(() => seen.count--);
         }
         return seen;
       });

@@ -265,3 +265,51 @@ describe('a router of buckets that move', () => {
     assert.throws(() => vshard.bucketIdMpCrc32('x'), refused);
   });
 });
+
+describe('a router that holds calls for a dead replica set whose buckets have left', () => {
+  function givenDrained(): World {
+    const world = new World({ default: groupOf(range(A, 1, 10)) });
+    for (let id = 1; id <= 10; id++) world.move(id, A, B);
+    world.buckets.delete(A);
+    return world;
+  }
+
+  it('sends them to the new owner as soon as it is found, once', async () => {
+    const world = givenDrained();
+    const answer = world.router.call({ ...call, mode: 'write', bucketId: 3 });
+    await world.clock.advance(100);
+    assert.deepEqual(world.asked, ['3 b']);
+    assert.equal(await answer, 'b');
+  });
+
+  it('lets go those whose bucket is said to have moved, and no others', async () => {
+    const world = new World({ default: groupOf(range(A, 1, 10)) });
+    world.buckets.delete(A);
+    const stays = world.router.call({ ...call, mode: 'write', bucketId: 4 });
+    const refused = assert.rejects(stays, { code: 'NO_LEADER' });
+    void world.router.call({ ...call, mode: 'write', bucketId: 3 });
+    await world.clock.advance(500);
+    world.put(B, 3, 'here');
+    world.router.routes.moved('default', 3, B);
+    await world.clock.advance(0);
+    assert.deepEqual(world.asked, ['3 b']);
+    await world.clock.advance(500);
+    await refused;
+  });
+
+  it('has calls for all replica sets go to those that have the buckets', async () => {
+    const world = givenDrained();
+    // The storages of this world never say that their answers are whole.
+    await assert.rejects(world.whole(), { code: 'BUCKET_MOVING' });
+    assert.equal(world.asked[0], '0 b');
+  });
+
+  it('has crud ask the new owners for their spaces', async () => {
+    const world = givenDrained();
+    const spaces = new SpaceCache(new StorageCalls(world.router), world.clock);
+    const loaded = spaces.load('default', call.timeoutMs);
+    await world.clock.advance(100);
+    assert.deepEqual(world.asked, ['0 b']);
+    await loaded;
+  });
+});

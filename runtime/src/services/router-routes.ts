@@ -18,6 +18,8 @@ export interface RouterRoutesOptions {
   /** Does a replica set with these roles store buckets? */
   readonly storesBuckets: (roles: readonly string[]) => boolean;
   readonly callLeader: (replicaSetUuid: string, method: string, body: unknown) => Promise<unknown>;
+  /** Buckets may have other owners than before. */
+  readonly onChanged: () => void;
 }
 
 /** While somebody asks for a bucket that nobody has (RTR-06). */
@@ -77,9 +79,18 @@ export class RouterRoutes {
   /** Somebody says where a bucket went. False: that replica set is not in the topology, so it is looked for. */
   moved(group: string, bucketId: number, to: string): boolean {
     const isThere = this.#options.topology().replicasets[to] !== undefined;
-    if (isThere) this.of(group)?.moved(bucketId, to);
-    else this.doubt(group);
+    const routes = this.of(group);
+    if (!isThere) this.doubt(group);
+    else if (routes !== undefined && routes.ownerOf(bucketId) !== to) {
+      routes.moved(bucketId, to);
+      this.#options.onChanged();
+    }
     return isThere;
+  }
+
+  /** In any group, as far as is known. */
+  hasBuckets(replicaSetUuid: string): boolean {
+    return this.groups.some((group) => this.of(group)?.owners().has(replicaSetUuid) === true);
   }
 
   /** What is known of the group was wrong, or is not enough. */
@@ -125,6 +136,7 @@ export class RouterRoutes {
     this.#lost.set(group, lost);
     const owned = answers.map((told) => (told?.isReceiving === false ? told.ranges : undefined));
     lost.heard(owned, routes?.bucketCount ?? 0);
+    this.#options.onChanged();
     return storages.filter((_uuid, index) => answers[index] === undefined);
   }
 

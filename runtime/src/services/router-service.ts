@@ -4,7 +4,7 @@
  *
  * A writing call is sent again only after an answer which proves that nothing was executed: the connection was
  * refused, or the instance said that it did not enter the function. Without an answer it is OUTCOME_UNKNOWN. Calls that
- * were not sent yet are held meanwhile, as `ReplicaSetGate` says.
+ * were not sent yet are held meanwhile, as `ReplicaSetGate` says, or until the routes lead elsewhere.
  */
 import type { Topology, VshardGroups } from '../contract/cluster-config.ts';
 import { ClusterError } from '../core/errors.ts';
@@ -65,6 +65,9 @@ const MOVES_AT_ONCE = 3;
 /** Of questions that no caller has asked. */
 const ASK_TIMEOUT_MS = 2000;
 
+/** For a replica set that has no buckets any more and cannot say so itself: whoever asks all has to ask anew. */
+const DRAINED: WholeAnswer = { value: null, cover: null };
+
 interface Destination {
   readonly gate: ReplicaSetGate;
   readonly replicaSetUuid: string;
@@ -87,6 +90,9 @@ export class RouterService {
     this.routes = new RouterRoutes({
       ...options,
       callLeader: (replicaSetUuid, method, body) => this.ask(replicaSetUuid, method, body),
+      onChanged: () => {
+        for (const gate of this.#gates.values()) gate.routesChanged();
+      },
     });
     this.whole = new WholeCalls(this, options.clock);
     this.wholeWrites = new WholeWrites(this, options.clock);
@@ -137,7 +143,7 @@ export class RouterService {
     );
   }
 
-  /** One replica set, whatever its buckets: with the answer comes of which buckets it was made. */
+  /** One replica set, whatever its buckets: with the answer comes of which buckets it was made. Or `DRAINED`. */
   async callWhole(
     replicaSetUuid: string,
     call: Omit<BucketCall, 'bucketId'>,
@@ -213,9 +219,19 @@ export class RouterService {
   }
 
   async #sendLater(call: BucketCall, to: Destination): Promise<Attempt> {
-    const { gate, deadlineMs } = to;
-    const over = await gate.hold(deadlineMs, estimateBytes(call.args));
-    if (over === undefined) return { kind: 'late', reason: gate.reason };
+    const { gate, replicaSetUuid, deadlineMs } = to;
+    const { group = DEFAULT_GROUP, bucketId } = call;
+    const isWhole = bucketId === 0;
+    const isElsewhere = isWhole
+      ? () => !this.routes.hasBuckets(replicaSetUuid)
+      : () => this.routes.of(group)?.ownerOf(bucketId) !== replicaSetUuid;
+    if (isWhole && isElsewhere()) return { kind: 'answered', value: DRAINED };
+    const over = await gate.hold(deadlineMs, estimateBytes(call.args), isElsewhere);
+    if (over === 'late') return { kind: 'late', reason: gate.reason };
+    if (over === 'rerouted')
+      return isWhole
+        ? { kind: 'answered', value: DRAINED }
+        : { kind: 'again', reason: gate.reason };
     try {
       return await this.#send(call, to);
     } finally {

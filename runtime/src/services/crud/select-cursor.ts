@@ -123,6 +123,9 @@ export class SelectCursor {
     const answers = await Promise.all(asked.map((source) => this.#ask(scan, source, timeoutMs)));
     const results: SelectResult[] = [];
     for (const { answer } of answers) {
+      // Who was asked may have no buckets any more.
+      if (answer.kind === 'refused' && answer.code === 'BUCKET_MOVING')
+        this.#scan = this.#begin(scan.space, scan.plan);
       if (answer.kind !== 'done') return answer;
       results.push(answer.result);
     }

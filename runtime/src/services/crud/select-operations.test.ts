@@ -9,6 +9,7 @@ import type { Tuple } from '../../core/schema/values.ts';
 import { systemClock } from '../../foundation/clock.ts';
 import type { SpaceDefinition } from '../../role/role-context.ts';
 import { ShardedStorages } from '../../testing/sharded-storages.ts';
+import { SimulatedClock } from '../../testing/simulated-clock.ts';
 import type { CrudRouter } from './crud-router.ts';
 import { tuplesOf } from './crud-rows.ts';
 import { SCANNED_ROWS_MAX } from './scan-requests.ts';
@@ -130,6 +131,32 @@ describe('select', () => {
       assert.ok(patienceMs < limitMs, `${patienceMs} ms`);
     });
   }
+
+  it('asks the new owners when a replica set has no buckets any more', async () => {
+    const { spaces, stats } = (await start(1)).crud;
+    const asked: string[] = [];
+    const result = { rows: new Uint8Array(), isLast: true, place: null, seen: 0 };
+    const calls = {
+      ...{ bucketCount: () => BUCKETS, isWhole: () => true },
+      owners: () => [asked.length === 0 ? 'drained' : 'new'],
+      ofReplicaSet: async (set: string) => {
+        asked.push(set);
+        return set === 'new'
+          ? { answer: { kind: 'done', result }, cover: { count: BUCKETS, sum: 0 } }
+          : { answer: { kind: 'refused', code: 'BUCKET_MOVING', message: '' }, cover: null };
+      },
+    } as unknown as StorageCalls;
+    const clock = new SimulatedClock();
+    const requests = new SpaceRequests(spaces, clock);
+    const selected = new SelectOperations({ requests, spaces, calls, stats }).select(
+      'goods',
+      [],
+      {},
+    );
+    await clock.advance(500);
+    assert.deepEqual(asked, ['drained', 'new']);
+    await selected;
+  });
 
   it('refuses to give more at once than a reply may have, forwards and backwards', async () => {
     const { spaces, stats } = (await start(0)).crud;

@@ -169,10 +169,27 @@ export class SpaceCache {
     }
   }
 
-  async #ask(group: string, { names, timeoutMs }: Load): Promise<void> {
+  async #ask(group: string, load: Load): Promise<void> {
+    const deadlineMs = this.#clock.monotonicMs() + load.timeoutMs;
+    const owners = await this.#findOwners(group, load.timeoutMs);
+    try {
+      await this.#askThese(owners, group, load);
+    } catch (error) {
+      const timeoutMs = deadlineMs - this.#clock.monotonicMs();
+      const areOthers = this.#calls.owners(group).some((owner) => !owners.includes(owner));
+      if (timeoutMs <= 0 || !areOthers) throw error;
+      // The routes were stale.
+      await this.#ask(group, { ...load, timeoutMs });
+    }
+  }
+
+  async #askThese(
+    owners: readonly string[],
+    group: string,
+    { names, timeoutMs }: Load,
+  ): Promise<void> {
     const answers: Spaces[] = [];
     const failures: unknown[] = [];
-    const owners = await this.#findOwners(group, timeoutMs);
     const asked = owners.map(async (owner) => {
       try {
         answers.push(await this.#spacesOf(owner, null, timeoutMs));

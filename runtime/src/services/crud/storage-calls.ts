@@ -82,7 +82,8 @@ export class StorageCalls {
     const { value, cover } = await (choice === undefined
       ? this.#router.callWhole(uuid, request)
       : this.#router.readWholeReplica(uuid, request, choice));
-    return { answer: value as StorageAnswer<Result>, cover };
+    // Null: it was not asked, for it has no leader and its buckets have left.
+    return { answer: (value as StorageAnswer<Result> | null) ?? movedMeanwhile, cover };
   }
 
   /** Answers of all replica sets; refused where they were not made of each bucket once, because some moved. */
