@@ -198,6 +198,37 @@ describe('buildHttpApp', () => {
     assert.ok(!bug.body.includes('secret detail'));
   });
 
+  for (const [payload, field] of [
+    ['{"__proto__":{}}', '__proto__'],
+    ['\ufeff{"rows":[{},{"\\u005f_proto__":1}]}', 'rows.1.__proto__'],
+    ['{"a":{"constructor":{"prototype":1}}}', 'a.constructor.prototype'],
+  ] as const) {
+    it(`names the key ${field} of a body that is refused for it`, async () => {
+      const app = await appWith({});
+      const json = { 'content-type': 'Application/JSON; charset=utf-8' };
+      const answer = await app.inject({ method: 'POST', url: '/thing', headers: json, payload });
+      const error = answer.json<{ code: string; field: string; message: string }>();
+      assert.deepEqual(
+        [answer.statusCode, error.code, error.field],
+        [400, 'REQUEST_INVALID', field],
+      );
+      assert.ok(error.message.startsWith(`${field}: a body must not have this key`));
+    });
+  }
+
+  it('lets a role read JSON in its own way', async () => {
+    const app = await roleApp(async (scope) => {
+      scope.addContentTypeParser(
+        'application/json',
+        { parseAs: 'string' },
+        (_request, text, done) => done(null, text),
+      );
+      scope.post('/raw', async (request) => ({ got: request.body }));
+    });
+    const answer = await app.inject({ method: 'POST', url: '/raw', payload: { a: 1 } });
+    assert.deepEqual(answer.json(), { got: '{"a":1}' });
+  });
+
   it('answers INTERNAL when a route is rejected without a reason', async () => {
     const app = await roleApp(async (scope) => {
       scope.get('/nothing', () => Promise.reject(undefined as unknown as Error));

@@ -9,6 +9,7 @@ import fastify, {
 import { ClusterError, renderError } from '../core/errors.ts';
 import type { Logger } from '../foundation/logger.ts';
 import { asClusterError } from '../services/internal-calls.ts';
+import { readJsonBodies } from './json-bodies.ts';
 import { lazyCompilers } from './lazy-compilers.ts';
 
 export interface HttpAppOptions {
@@ -59,6 +60,7 @@ async function assemble(
   app.addHook('onRoute', ({ schema }) => {
     checksHeaders ||= schema?.headers !== undefined;
   });
+  readJsonBodies(app);
   answerErrors(app, options);
   try {
     await register(app, options);
