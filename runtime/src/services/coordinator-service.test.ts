@@ -212,6 +212,27 @@ describe('the coordinator', () => {
     assert.equal(appointment()?.term, 2);
   });
 
+  it('hears of a release that was compacted away, and of the next one by a new watch', async () => {
+    const { clock, coordinator, appointment, put, providers, store } = givenCoordinator();
+    const lease = letALead(put);
+    await coordinator.configure(topology);
+    await clock.advance(300);
+    for (const provider of providers) provider.breakWatches();
+    await clock.advance(1);
+    put(providerKeys.lease(SET), { ...lease, released: true });
+    store.compact();
+    assert.equal(appointment()?.term, 1);
+    // Both times long before a lease would expire.
+    await clock.advance(200);
+    assert.equal(appointment()?.term, 2);
+    const held = { ...lease, term: 2, holder: appointment()?.leader };
+    put(providerKeys.lease(SET), held);
+    await clock.advance(300);
+    put(providerKeys.lease(SET), { ...held, released: true });
+    await clock.advance(10);
+    assert.equal(appointment()?.term, 3);
+  });
+
   it('appoints another in place of a leader that lets its leases run out, though it can be reached', async () => {
     const { clock, coordinator, appointment, put } = givenCoordinator();
     letALead(put);
