@@ -19,35 +19,27 @@ export interface AskElsewhereOptions {
 
 /** When a group begins, its leaders are appointed within moments of each other. */
 const PATIENCE_MS = 3000;
-const RETRY_MS = 50;
+const FIRST_RETRY_MS = 50;
+const LAST_RETRY_MS = 400;
 
 /** As rows of buckets that have gone there. Rejects when not all replica sets answer in time. */
 export async function askElsewhere(
   options: AskElsewhereOptions,
   ids: readonly number[],
 ): Promise<ReadonlyMap<number, BucketRow>> {
-  const { clock, storage } = options;
+  const { clock, callLeader, otherReplicaSets, isConfigNewest } = options;
   const endMs = clock.monotonicMs() + PATIENCE_MS;
-  for (;;) {
-    try {
-      return await askAll(options, ids);
-    } catch (error) {
-      if (!storage.isWritable || clock.monotonicMs() >= endMs) throw error;
-    }
-    await clock.sleep(RETRY_MS);
-  }
-}
-
-async function askAll(
-  { callLeader, otherReplicaSets, isConfigNewest }: AskElsewhereOptions,
-  ids: readonly number[],
-): Promise<ReadonlyMap<number, BucketRow>> {
-  if (!(await isConfigNewest())) throw new Error('this instance may not know all replica sets yet');
+  await untilAnswered(options, endMs, async () => {
+    if (!(await isConfigNewest()))
+      throw new Error('this instance may not know all replica sets yet');
+  });
   const gone = new Map<number, BucketRow>();
   await Promise.all(
     otherReplicaSets().map(async (peer) => {
-      const body = { replicaSetUuid: peer, ids };
-      const answer = await callLeader(peer, 'bucket.rows', body).catch((cause: unknown) => {
+      const ask = (): Promise<unknown> =>
+        callLeader(peer, 'bucket.rows', { replicaSetUuid: peer, ids });
+      // Each by itself: all ask all at once, so one late leader must not make them do so again.
+      const answer = await untilAnswered(options, endMs, ask).catch((cause: unknown) => {
         const message = `Replica set ${peer} does not say which buckets it has.`;
         throw new ClusterError('NO_LEADER', { message, cause });
       });
@@ -58,4 +50,19 @@ async function askAll(
     }),
   );
   return gone;
+}
+
+async function untilAnswered<T>(
+  { clock, storage }: AskElsewhereOptions,
+  endMs: number,
+  ask: () => Promise<T>,
+): Promise<T> {
+  for (let delayMs = FIRST_RETRY_MS; ; delayMs = Math.min(2 * delayMs, LAST_RETRY_MS)) {
+    try {
+      return await ask();
+    } catch (error) {
+      if (!storage.isWritable || clock.monotonicMs() >= endMs) throw error;
+    }
+    await clock.sleep(delayMs);
+  }
 }
