@@ -36,7 +36,7 @@ import type { InstanceMembership } from './instance-membership.ts';
 import { HeldLeadership } from './launcher/held-leadership.ts';
 import { connectToLauncher } from './launcher/parent.ts';
 import { type OpenedInstance, openInstance } from './open-instance.ts';
-import type { InternalHandlers, Peers } from './ports/peers.ts';
+import type { InternalHandlers } from './ports/peers.ts';
 import { ThreadRenewals } from './renewal-thread/thread-renewals.ts';
 import { ReplicaSetServices } from './replica-set-services.ts';
 import type { Migration } from './role/define-migration.ts';
