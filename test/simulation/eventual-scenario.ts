@@ -227,8 +227,12 @@ class EventualRun {
     await this.#clock.sleep(this.#random.fraction() * 1000);
     this.#outdated.delete(leader.uuid);
     await leader.process?.failover.configure(this.#topology);
+    // Before it finds out who leads in its place. One that leads and is cut off would go on beside that one.
+    const leads = leader.process?.failover.current().kind === 'leader';
+    const isCutOff = !leads && this.#random.chance(0.3);
+    if (isCutOff) for (const one of others) this.#cut(leader, one);
     await this.#clock.sleep(this.#random.fraction() * 3000);
-    this.#note(`${nameOf(leader.uuid)} is enabled`);
+    this.#note(`${nameOf(leader.uuid)} is enabled${isCutOff ? ', and is cut off' : ''}`);
     await this.#disable(leader, false);
   }
 

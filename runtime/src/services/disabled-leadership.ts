@@ -17,6 +17,7 @@ import {
   type OtherMember,
   type OwnView,
   planConfigured,
+  whyNotLeading,
 } from '../core/failover/configured-leader.ts';
 import { nextTermOf } from '../core/failover/eventual-term.ts';
 import { gossipedLeader } from '../core/failover/gossiped-leader.ts';
@@ -125,6 +126,7 @@ export class DisabledLeadership implements LeadershipEngine {
     const before = this.#topology;
     this.#topology = topology;
     if (this.#wanted === undefined) this.#own.end();
+    await this.#forgetLeading(topology);
     // Alone it has nobody to wait for.
     if (this.#others(topology).length === 0) await this.#look();
     if (before !== topology) {
@@ -181,22 +183,9 @@ export class DisabledLeadership implements LeadershipEngine {
       const message = `This instance leads until ${this.#nameOf(wanted)}, the first of the failover priority, has all rows.`;
       return [{ level: 'warning', topic: 'failover', message }];
     }
-    const message = isWanted ? this.#whyNot() : undefined;
+    const nameOf = (uuid: string): string => this.#nameOf(uuid);
+    const message = isWanted ? whyNotLeading(this.#step, this.#isPatient, nameOf) : undefined;
     return message === undefined ? [] : [{ level: 'critical', topic: 'failover', message }];
-  }
-
-  /** Why this instance does not lead, although it should. */
-  #whyNot(): string | undefined {
-    const step = this.#step;
-    if (step.kind === 'dispute') {
-      const name = this.#nameOf(step.uuid);
-      return `${name} leads, although it is disabled in the config, and may lack rows that were written here. Stop it, and this instance leads with the rows that it has; or enable it to go on with the rows of ${name}. Those of the other one are kept in lost/.`;
-    }
-    const asked = step.kind === 'ask' ? [step.uuid] : [];
-    const missing = step.kind === 'wait' ? step.missing : asked;
-    if (missing.length === 0 || this.#isPatient) return undefined;
-    const names = missing.map((uuid) => this.#nameOf(uuid)).join(', ');
-    return `This instance is to lead, but waits: ${names} may have rows that it lacks, and does not give them. Start what is missing; to do without its rows disable it in the config, which takes a state provider, or expel it if it is disabled already.`;
   }
 
   async run(signal: AbortSignal): Promise<void> {
@@ -212,6 +201,15 @@ export class DisabledLeadership implements LeadershipEngine {
   async release(): Promise<void> {
     this.#isLeaving = true;
     await this.#work.run(async () => this.#own.end());
+  }
+
+  /** Another may lead in the place of one that is disabled, unheard of: enabled again, this one did not lead last. */
+  async #forgetLeading({ servers }: Topology): Promise<void> {
+    const { identity, storage, file } = this.#options;
+    const server = servers[identity.uuid];
+    if (server === 'expelled' || server?.disabled !== true || this.#wanted === undefined) return;
+    const { leads, ledLast } = this.#view;
+    if (ledLast && leads === undefined) await storage.promise((file.last?.term ?? 0) + 1);
   }
 
   /** True when somebody leads whom the config wants. */

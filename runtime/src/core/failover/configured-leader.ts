@@ -125,3 +125,20 @@ function begin(
   if (longest.uuid === own.uuid) return { kind: 'lead', above };
   return { kind: 'ask', uuid: longest.uuid, above };
 }
+
+/** Why the configured leader does not lead, although it should. */
+export function whyNotLeading(
+  step: ConfiguredStep,
+  isPatient: boolean,
+  nameOf: (uuid: string) => string,
+): string | undefined {
+  if (step.kind === 'dispute') {
+    const name = nameOf(step.uuid);
+    return `${name} leads, although it is disabled in the config, and may lack rows that were written here. Stop it, and this instance leads with the rows that it has; or enable it to go on with the rows of ${name}. Those of the other one are kept in lost/.`;
+  }
+  const asked = step.kind === 'ask' ? [step.uuid] : [];
+  const missing = step.kind === 'wait' ? step.missing : asked;
+  if (missing.length === 0 || isPatient) return undefined;
+  const names = missing.map(nameOf).join(', ');
+  return `This instance is to lead, but waits: ${names} may have rows that it lacks, and does not give them. Start what is missing; to do without its rows disable it in the config, which takes a state provider, or expel it if it is disabled already.`;
+}
