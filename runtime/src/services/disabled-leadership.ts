@@ -321,6 +321,8 @@ export class DisabledLeadership implements LeadershipEngine {
     this.#own.end();
     // For the next time that it leads.
     this.#options.storage.thaw();
+    // It did not lead last, though it may never hear of its successor again.
+    await this.#options.storage.promise(Math.max(taken.term, led.term + 1));
     this.#wakeUp.wake();
   }
 
