@@ -227,6 +227,10 @@ class EventualRun {
     await this.#clock.sleep(this.#random.fraction() * 1000);
     this.#outdated.delete(leader.uuid);
     await leader.process?.failover.configure(this.#topology);
+    await this.#enableAgain(leader, others);
+  }
+
+  async #enableAgain(leader: Machine, others: readonly Machine[]): Promise<void> {
     // Before it finds out who leads in its place. One that leads and is cut off would go on beside that one.
     const leads = leader.process?.failover.current().kind === 'leader';
     const isCutOff = !leads && this.#random.chance(0.3);
