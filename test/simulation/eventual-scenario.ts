@@ -15,21 +15,16 @@ import {
 } from '../../runtime/src/contract/cluster-config.ts';
 import { ClusterError } from '../../runtime/src/core/errors.ts';
 import type { Transaction } from '../../runtime/src/core/storage/engine.ts';
-import type { Disk } from '../../runtime/src/ports/disk.ts';
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { SimulatedClock } from '../../runtime/src/testing/simulated-clock.ts';
 import { SimulatedNetwork } from '../../runtime/src/testing/simulated-peers.ts';
 import { SimulatedStore } from '../../runtime/src/testing/simulated-store.ts';
 import { type ClusterWorld, Machine, type MoreServices } from './cluster-machine.ts';
+import { type EventualBug, plant } from './eventual-bugs.ts';
 import { EventualChecker } from './eventual-checker.ts';
 import { Gossip } from './eventual-gossip.ts';
 import type { Scenario, ScenarioRun } from './scenario.ts';
 
-/**
- * `one-slot`: two instances take the same terms. `no-freeze`: a leader that hands over goes on writing. `rows-dropped`:
- * rows that are cut are kept nowhere. `never-yields`: a leader does not hear that a higher term was promised.
- */
-export type EventualBug = 'one-slot' | 'no-freeze' | 'rows-dropped' | 'never-yields';
 const SET = '00000000-0000-4000-8000-000000000a00';
 const FAILOVER_TIMEOUT_MS = 1000;
 const GENTLE_STEPS = 3;
@@ -333,28 +328,6 @@ const SAME_SLOT = [
   '00000000-0000-4000-8000-0000000000a3',
   '00000000-0000-4000-8000-0000000000a4',
 ];
-
-function plant(bug: EventualBug | undefined): Partial<ClusterWorld> {
-  if (bug === 'no-freeze') {
-    return {
-      storageFor: (storage) => ({ ...storage, freeze: async () => storage.report().position }),
-    };
-  }
-  if (bug === 'never-yields') {
-    // What tells a leader that it is not the only one is not heard.
-    return { storageFor: (storage) => ({ ...storage, seenTerm: () => 0 }) };
-  }
-  if (bug === 'rows-dropped') return { diskFor: (disk) => ({ ...disk, ...withoutLost(disk) }) };
-  return {};
-}
-
-function withoutLost(disk: Disk): Pick<Disk, 'writeAtomic'> {
-  return {
-    writeAtomic: async (file, bytes) => {
-      if (!file.startsWith('lost/')) await disk.writeAtomic(file, bytes);
-    },
-  };
-}
 
 function uriOf(uuid: string): string {
   return `i${uuid.slice(-4)}:1`;
