@@ -6,7 +6,8 @@
  * Then no acknowledged row may be missing. After that processes are killed and paused and links are cut, and two may
  * lead: no term may have two leaders, and a row that is missing afterwards must be among those kept in `lost/`. When
  * all is well again, the first of the priority leads and all logs are equal. In mode `disabled` the priority changes among
- * the faults too, leaders are disabled, which they hear of last, and no acknowledged row may be missing even then.
+ * the faults too, leaders are disabled, which they hear of last, one dies while it hands over, and no acknowledged row may
+ * be missing even then.
  */
 import {
   type Server,
@@ -131,8 +132,25 @@ class EventualRun {
     this.#note('all faults have ended');
     await this.#converge('after all faults');
     this.#checker.everythingIsAccountedFor();
+    if (this.#mode !== 'disabled') return;
+    await this.#dieInHandover();
     // Rows are acknowledged by all that are in sync there, and nobody leads who may lack them.
-    if (this.#mode === 'disabled') this.#checker.nothingIsMissing('acknowledged');
+    this.#checker.nothingIsMissing('acknowledged');
+  }
+
+  /** Before it hears that its successor has taken over. It comes back cut off, and is named again. */
+  async #dieInHandover(): Promise<void> {
+    const leader = this.#machines.find(({ isWritable }) => isWritable) as Machine;
+    const next = this.#machines.find((machine) => machine !== leader) as Machine;
+    await this.#prefer(next);
+    while (next.process?.failover.current().kind !== 'leader') await this.#clock.sleep(1);
+    leader.kill(false);
+    for (const one of this.#machines) this.#cut(leader, one);
+    await this.#start(leader);
+    await this.#prefer(leader);
+    await this.#clock.sleep(3 * FAILOVER_TIMEOUT_MS);
+    this.#healCuts();
+    await this.#converge('after a death in a handover');
   }
 
   async #start(machine: Machine): Promise<void> {

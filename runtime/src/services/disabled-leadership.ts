@@ -126,7 +126,7 @@ export class DisabledLeadership implements LeadershipEngine {
     const before = this.#topology;
     this.#topology = topology;
     if (this.#wanted === undefined) this.#own.end();
-    await this.#forgetLeading(topology);
+    await this.#forgetLeading();
     // Alone it has nobody to wait for.
     if (this.#others(topology).length === 0) await this.#look();
     if (before !== topology) {
@@ -203,11 +203,10 @@ export class DisabledLeadership implements LeadershipEngine {
     await this.#work.run(async () => this.#own.end());
   }
 
-  /** Another may lead in the place of one that is disabled, unheard of: enabled again, this one did not lead last. */
-  async #forgetLeading({ servers }: Topology): Promise<void> {
+  /** Whom the config names may lead, unheard of: when it names this one again, this one did not lead last. */
+  async #forgetLeading(): Promise<void> {
     const { identity, storage, file } = this.#options;
-    const server = servers[identity.uuid];
-    if (server === 'expelled' || server?.disabled !== true || this.#wanted === undefined) return;
+    if (this.#wanted === undefined || this.#wanted === identity.uuid) return;
     const { leads, ledLast } = this.#view;
     if (ledLast && leads === undefined) await storage.promise((file.last?.term ?? 0) + 1);
   }
