@@ -69,6 +69,12 @@ describe('planConfigured', () => {
     assert.deepEqual(plan({ own: leads, others }), { kind: 'follow', uuid: B, term: 7 });
   });
 
+  it('does not begin by a config of which another has a newer one', () => {
+    const others = [other(B, report(6, 90, { configVersion: 4 }))];
+    const view = { own: own(report(6, 90, { ledLast: true })), others };
+    assert.deepEqual(plan(view), { kind: 'wait', missing: [] });
+  });
+
   it('does not begin without a row while anybody is silent, disabled or not', () => {
     const view = { own: own(report(0, 0)), others: [other(B, undefined, false)] };
     assert.deepEqual(plan(view), { kind: 'wait', missing: [B] });

@@ -108,7 +108,9 @@ function begin(
   heard: readonly Heard[],
   above: number,
 ): ConfiguredStep {
-  if (wanted !== own.uuid) return { kind: 'wait', missing: [] };
+  // A newer config may name another, which begins at this very moment.
+  const isOutdated = heard.some(({ configVersion }) => configVersion > own.configVersion);
+  if (wanted !== own.uuid || isOutdated) return { kind: 'wait', missing: [] };
   const [longest = own] = [own, ...heard].toSorted((a, b) =>
     comparePositions(b.position, a.position),
   );
