@@ -16,6 +16,9 @@ export function v8Arguments(
     // through all of the heap twice a second under load, and every request would wait for that.
     '--initial-old-space-size=64',
     '--heap-growing-percent=100',
+    // What a request makes is garbage at once. V8 would let it fill up to 128 MB, and keep them: the kernel has to take
+    // all memory of a killed leader apart before its launcher hears of the death.
+    '--max-semi-space-size=8',
     // Rows are outside of the heap. What V8 would take for long-lived are requests that wait for an answer.
     '--no-allocation-site-pretenuring',
     // What a change of leader needs runs seldom, and would be compiled again while all writes wait.
