@@ -28,6 +28,13 @@ export class Alarm {
     );
   }
 
+  /** If it is set at all. */
+  ringNow(): void {
+    if (this.#atMs === Number.POSITIVE_INFINITY) return;
+    this.clear();
+    this.#ring();
+  }
+
   clear(): void {
     this.#atMs = Number.POSITIVE_INFINITY;
     this.#sleep.abort('not needed any more');

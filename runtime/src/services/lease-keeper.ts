@@ -67,6 +67,8 @@ export interface LeaseKeeperOptions {
 }
 
 const RELEASE_ATTEMPTS = 5;
+/** Who hands over tells of the prepared lease in this time, as a rule: reading it as well would delay the first write. */
+const TOLD_MS = 20;
 /** Of the lease time: a new leader has other things to do first, and may not lead for long. */
 const DELEGATE_AFTER_TTLS = 1.5;
 /** After renewals that have failed, or were late. */
@@ -187,6 +189,8 @@ export class LeaseKeeper {
 
   /** Takes the lease of an appointment, or renews it. To be called within `exclusive`. */
   async takeOrRenew(term: number, mayTake: () => boolean, signal: AbortSignal): Promise<void> {
+    if (this.#prepared?.term === term)
+      await this.#options.clock.sleep(TOLD_MS, signal).catch(() => undefined);
     if (this.#hold?.term !== term) {
       const entry = await this.#record.read(signal);
       if (entry === undefined || entry.lease.term !== term || !mayTake()) return;

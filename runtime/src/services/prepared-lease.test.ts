@@ -40,10 +40,14 @@ function givenSuccessor(incarnation = INCARNATION) {
     store.transact({ writes: [{ kind: 'put', key: KEY, value }] });
     return (await provider.get(KEY, { timeoutMs: 100 }))?.revision ?? 0;
   };
-  const round = (term: number): Promise<void> =>
+  const begin = (term: number): Promise<void> =>
     keeper.exclusive(() => keeper.takeOrRenew(term, yes, signal));
+  /** With the time in which it may be told. */
+  const round = async (term: number): Promise<void> => {
+    await Promise.all([begin(term), clock.advance(20)]);
+  };
   const record = (): Lease => leaseSchema.parse(JSON.parse(store.get(KEY)?.value ?? ''));
-  return { clock, keeper, held, apply, round, record };
+  return { clock, keeper, provider, held, apply, begin, round, record };
 }
 
 const handed = (term: number, prepared: PreparedLease): Partial<Lease> => ({ term, ...prepared });
@@ -69,6 +73,19 @@ describe('a lease that was prepared for a handover', () => {
     assert.deepEqual([keeper.term, keeper.isKnown], [3, true]);
     assert.equal(keeper.deadlineMs(), clock.monotonicMs() + TTL_MS);
     assert.notEqual(record().nonce, prepared.nonce);
+  });
+
+  it('is not read when it is told of right after the appointment was seen', async (t) => {
+    const { clock, keeper, provider, apply, begin } = givenSuccessor();
+    const prepared = keeper.prepare(3);
+    const revision = await apply(handed(3, prepared));
+    const reads = t.mock.method(provider, 'get');
+    const round = begin(3);
+    await clock.advance(5);
+    keeper.takePrepared(3, prepared.nonce, revision);
+    await clock.advance(20);
+    await round;
+    assert.deepEqual([keeper.term, reads.mock.callCount()], [3, 0]);
   });
 
   it('is taken once', async () => {

@@ -69,7 +69,7 @@ export class ReplicaStore {
     this.#engine = options.createEngine();
     this.#log = this.#createLog(new TermHistory());
     this.snapshots = new SnapshotFiles(options.disk);
-    this.#promise = new TermPromise(options.disk, (error) => this.fail(error));
+    this.#promise = new TermPromise(options, (error) => this.fail(error));
     this.lost = new LostRows(options.disk, new RowCodec());
   }
 

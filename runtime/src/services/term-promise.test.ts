@@ -6,8 +6,8 @@ import { SimulatedClock } from '../testing/simulated-clock.ts';
 import { SimulatedDisk } from '../testing/simulated-disk.ts';
 import { TermPromise } from './term-promise.ts';
 
-async function openPromise(disk: Disk): Promise<TermPromise> {
-  const promise = new TermPromise(disk, assert.ifError);
+async function openPromise(disk: Disk, clock = new SimulatedClock()): Promise<TermPromise> {
+  const promise = new TermPromise({ disk, clock }, assert.ifError);
   await promise.load();
   return promise;
 }
@@ -42,11 +42,29 @@ describe('a promise of a term', () => {
     assert.equal((await openPromise(disk.mount())).record.promisedTerm, 5);
   });
 
+  it('is saved a moment after the first row of its term, and at once when the instance stops', async () => {
+    const files = givenDisk().mount();
+    const clock = new SimulatedClock();
+    const promise = await openPromise(files, clock);
+    const onDisk = async (): Promise<string> =>
+      new TextDecoder().decode(await files.read('promised.json'));
+    promise.lead(5);
+    promise.saveLater();
+    await clock.advance(100);
+    assert.equal(await onDisk(), '');
+    await clock.advance(200);
+    assert.match(await onDisk(), /"ledTerm":5/);
+    promise.lead(6);
+    promise.saveLater();
+    await promise.close();
+    assert.match(await onDisk(), /"ledTerm":6/);
+  });
+
   it('is durable with whatever is saved after it', async () => {
     const disk = givenDisk();
     const promise = await openPromise(disk.mount());
     promise.expect(5);
-    await promise.saveInSync(1, []);
+    await promise.save({ logIncarnation: 2 });
     assert.equal((await openPromise(disk.mount())).record.promisedTerm, 5);
   });
 });

@@ -9,7 +9,9 @@ import { z } from 'zod';
 import { type Seat, seatSchema } from '../contract/provider-records.ts';
 import { ClusterError } from '../core/errors.ts';
 import { sameSeats } from '../core/failover/seats.ts';
+import type { Clock } from '../foundation/clock.ts';
 import type { Disk } from '../ports/disk.ts';
+import { Alarm } from './alarm.ts';
 import { Exclusive } from './exclusive.ts';
 
 const promiseSchema = z.strictObject({
@@ -26,6 +28,8 @@ const promiseSchema = z.strictObject({
 export type PromiseRecord = Readonly<z.infer<typeof promiseSchema>>;
 
 const PATH = 'promised.json';
+/** A new term begins with the writes that have waited for it: they need the processors and the disk first. */
+const LATER_MS = 200;
 
 const NOTHING: PromiseRecord = {
   v: 1,
@@ -37,15 +41,20 @@ const NOTHING: PromiseRecord = {
 
 export class TermPromise {
   readonly #disk: Disk;
-  readonly #onFailure: (error: unknown) => void;
+  readonly #clock: Clock;
+  readonly #later: Alarm;
   readonly #writes = new Exclusive();
   #record = NOTHING;
   #onDisk = JSON.stringify(NOTHING);
 
   /** `onFailure`: of a write that nobody waits for. */
-  constructor(disk: Disk, onFailure: (error: unknown) => void) {
+  constructor(
+    { disk, clock }: { readonly disk: Disk; readonly clock: Clock },
+    onFailure: (error: unknown) => void,
+  ) {
     this.#disk = disk;
-    this.#onFailure = onFailure;
+    this.#clock = clock;
+    this.#later = new Alarm(clock, () => void this.save().catch(onFailure));
   }
 
   get record(): PromiseRecord {
@@ -89,11 +98,12 @@ export class TermPromise {
 
   /** For what a row of the log says already: further rows do not wait for the file. */
   saveLater(): void {
-    this.save().catch(this.#onFailure);
+    this.#later.set(this.#clock.monotonicMs() + LATER_MS);
   }
 
-  /** Resolves when nothing is being written any more. */
+  /** Resolves when nothing is being written any more, nor will be. */
   close(): Promise<void> {
+    this.#later.ringNow();
     return this.#writes.run(() => Promise.resolve());
   }
 

@@ -257,6 +257,7 @@ class DeferredReplies {
       this.#failures.push({ upTo, why });
       return;
     }
+    if (this.waiting.size === 0) return;
     const error: { write: ProtocolError; read: ProtocolError } = {
       write: describeError(new ClusterError('OUTCOME_UNKNOWN', { message: why })),
       read: describeError(new ClusterError('NO_LEADER', { message: why })),
