@@ -146,6 +146,15 @@ describe('a router of buckets that move', () => {
     assert.deepEqual(world.asked, ['3 a', '3 b', '3 b', '4 a']);
   });
 
+  it('learns from one refusal of all that went to the same replica set', async () => {
+    const world = new World({ default: groupOf(range(A, 1, 5), range(B, 6, 10)) });
+    await world.call(1);
+    await world.clock.advance(1000);
+    for (const id of [3, 4, 5]) world.move(id, A, B);
+    for (const id of [3, 4, 5, 2]) await world.call(id);
+    assert.deepEqual(world.asked, ['1 a', '3 a', '3 b', '4 b', '5 b', '2 a']);
+  });
+
   it('waits for one that is on its way', async () => {
     const world = new World({ default: groupOf(range(A, 1, 5), range(B, 6, 10)) });
     world.put(A, 1, 'moving');

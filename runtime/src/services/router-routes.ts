@@ -2,7 +2,8 @@
  * Where the buckets of each group are, as this router knows it.
  *
  * Storages are asked only while calls come, and tell no more than that nothing has changed if that is so. In between, a
- * refusal says where a bucket went. What is known outlives every change of the config (RTR-16).
+ * refusal says where a bucket went, and that replica set is asked what else it has got. What is known outlives every
+ * change of the config (RTR-16).
  */
 import { z } from 'zod';
 import type { Topology, VshardGroups } from '../contract/cluster-config.ts';
@@ -49,6 +50,8 @@ export class RouterRoutes {
   readonly #lost = new Map<string, LostBuckets>();
   readonly #rounds = new Map<string, Promise<readonly string[]>>();
   readonly #wanted = new Set<string>();
+  /** By replica set: from when on it may be asked again what it has got. */
+  readonly #restsUntilMs = new Map<string, number>();
   readonly #wakeUp: WakeUp;
   #groups: VshardGroups | undefined;
   #topology: Topology | undefined;
@@ -84,8 +87,21 @@ export class RouterRoutes {
     else if (routes !== undefined && routes.ownerOf(bucketId) !== to) {
       routes.moved(bucketId, to);
       this.#options.onChanged();
+      void this.#askDestination(group, to);
     }
     return isThere;
+  }
+
+  /** A bucket seldom moves alone, and each of the others would cost a call its refusal. */
+  async #askDestination(group: string, uuid: string): Promise<void> {
+    const { clock, onChanged } = this.#options;
+    if (clock.monotonicMs() < (this.#restsUntilMs.get(uuid) ?? 0)) return;
+    this.#restsUntilMs.set(uuid, Number.POSITIVE_INFINITY);
+    const told = await this.#ask(uuid);
+    this.#restsUntilMs.set(uuid, clock.monotonicMs() + PAUSE_MS);
+    if (told === undefined || !this.storagesOf(group).includes(uuid)) return;
+    this.of(group)?.told(uuid, told.ranges);
+    onChanged();
   }
 
   /** In any group, as far as is known. */
@@ -184,6 +200,7 @@ export class RouterRoutes {
     this.#topology = topology;
     for (const uuid of gone) {
       this.#told.delete(uuid);
+      this.#restsUntilMs.delete(uuid);
       for (const routes of this.#routes.values()) routes.forget(uuid);
     }
   }

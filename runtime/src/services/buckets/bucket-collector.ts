@@ -26,10 +26,10 @@ export class BucketCollector {
   /** Until nothing is left that may go now. Rejects when this instance does not lead any more. */
   async collect(signal: AbortSignal): Promise<void> {
     const { storage, pace } = this.#options;
-    while (this.#ids().length > 0) {
+    while (storage.buckets.countOf('garbage') > 0) {
       await pace.turn(signal);
-      // Some may have come back meanwhile.
       const ids = this.#ids();
+      if (ids.length === 0) return;
       await storage.write((transaction) => this.#step(transaction, ids));
     }
   }
