@@ -171,7 +171,7 @@ export class ConfigParticipant {
     previous: ClusterConfig | undefined,
   ): Promise<Refusal | undefined> {
     try {
-      return refuseUnkeepable(next) ?? (await this.#options.validate(next, previous));
+      return refuseUnkeepable(next, previous) ?? (await this.#options.validate(next, previous));
     } catch (error) {
       // A role that throws refuses; the message is for the one who wanted the change.
       const reason = error instanceof Error ? error.message : String(error);
@@ -189,8 +189,8 @@ export class ConfigParticipant {
 }
 
 /** Before anything is stored: a config that does not come back from the disk would be the end of every instance. */
-function refuseUnkeepable(next: ClusterConfig): Refusal | undefined {
-  const name = findUnkeepable(next);
+function refuseUnkeepable(next: ClusterConfig, previous?: ClusterConfig): Refusal | undefined {
+  const name = findUnkeepable(next, previous);
   if (name === undefined) return undefined;
   return {
     code: 'CONFIG_INVALID',

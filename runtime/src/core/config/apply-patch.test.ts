@@ -182,6 +182,7 @@ describe('config files', () => {
     it(`are told beforehand not to keep ${what}, by the section`, () => {
       const found = findUnkeepable(config({ before: { a: 1 }, bad: value, other: 'text' }));
       assert.equal(found, 'bad');
+      assert.equal(findUnkeepable(config({ bad: value }), config({ bad: 'good before' })), 'bad');
     });
   }
 

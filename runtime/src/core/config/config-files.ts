@@ -43,9 +43,15 @@ export function renderConfigFiles(config: ClusterConfig): ConfigFiles {
   return files;
 }
 
-/** The name of the first section that its file would not give back as it is: with it no config may be stored. */
-export function findUnkeepable(config: ClusterConfig): string | undefined {
-  const unkeepable = Object.entries(config.sections).find(([name, value]) => !isKept(name, value));
+/**
+ * The name of the first section that its file would not give back as it is: with it no config may be stored. Those that
+ * are as in `stored` were looked at before.
+ */
+export function findUnkeepable(config: ClusterConfig, stored?: ClusterConfig): string | undefined {
+  const before = new Map(Object.entries(stored?.sections ?? {}));
+  const unkeepable = Object.entries(config.sections).find(
+    ([name, value]) => !sameJson(before.get(name), value) && !isKept(name, value),
+  );
   return unkeepable?.[0];
 }
 
