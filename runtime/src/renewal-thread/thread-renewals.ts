@@ -23,7 +23,7 @@ import { PublishedRenewals } from '../services/published-renewals.ts';
 import type { RenewalNews } from '../services/renewal-loop.ts';
 import { type ThreadData, ThreadMemory } from './thread-data.ts';
 
-/** Enough for a client of etcd with its messages, several times. */
+/** Enough for a client of etcd with its messages, several times. The launcher's size of the young generation goes before. */
 const RESOURCE_LIMITS = { maxOldGenerationSizeMb: 64, maxYoungGenerationSizeMb: 2, stackSizeMb: 1 };
 /** As this file: from sources or from what was compiled. */
 const THREAD_FILE = new URL(`./thread${path.extname(import.meta.url)}`, import.meta.url);

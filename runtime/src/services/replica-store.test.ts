@@ -82,18 +82,18 @@ describe('a term in the log of a replica set', () => {
   const givenDisk = (): SimulatedDisk =>
     new SimulatedDisk({ clock: new SimulatedClock(), random: new SeededRandom(1), latencyMs: 0 });
 
+  const clock = new SimulatedClock();
+
   /** Its process dies before it has written a promise of this or a higher term. */
   const openUntil = (disk: SimulatedDisk, term: number): Promise<ReplicaStore> => {
     const mounted = disk.mount();
-    return openReplicaStore({
-      ...mounted,
-      writeAtomic: (file, bytes) => {
-        const text = file === 'promised.json' ? new TextDecoder().decode(bytes) : '{}';
-        const { promisedTerm = 0 } = JSON.parse(text) as { readonly promisedTerm?: number };
-        if (promisedTerm >= term) return new Promise(() => undefined);
-        return mounted.writeAtomic(file, bytes);
-      },
-    });
+    const writeAtomic: typeof mounted.writeAtomic = (file, bytes) => {
+      const text = file === 'promised.json' ? new TextDecoder().decode(bytes) : '{}';
+      const { promisedTerm = 0 } = JSON.parse(text) as { readonly promisedTerm?: number };
+      if (promisedTerm >= term) return new Promise(() => undefined);
+      return mounted.writeAtomic(file, bytes);
+    };
+    return openReplicaStore({ ...mounted, writeAtomic }, { clock });
   };
   const restarted = (disk: SimulatedDisk): Promise<ReplicaStore> => {
     disk.unmount();
@@ -137,6 +137,7 @@ describe('a term in the log of a replica set', () => {
     };
     await leader.beginTerm(5, 'a', toLead);
     await copy();
+    await clock.advance(1000);
     const transaction = leader.usableEngine().begin();
     createSpace(transaction);
     const sequence = leader.commit(transaction, 5);
