@@ -53,6 +53,7 @@ import { InternalCalls } from './services/internal-calls.ts';
 import type { IprotoServer } from './services/iproto/iproto-server.ts';
 import { BinaryPeers } from './services/links/binary-peers.ts';
 import { InstanceLinks } from './services/links/instance-links.ts';
+import { refuseHarm } from './services/refuse-harm.ts';
 import type { RoleHost } from './services/role-host.ts';
 import { within } from './services/within.ts';
 
@@ -145,6 +146,10 @@ export class Instance {
       logger: this.#logger,
       ...{ peers: new BinaryPeers(this.#links.calls), links: this.#links.calls },
       config: () => this.#config,
+      refuseHarm: (patch) => {
+        const status = () => this.#status();
+        return refuseHarm({ config: this.#config, peers: this.#peers, status }, patch);
+      },
       isAuthorized: (header) => this.#credentials.accepts(header),
       replicaSet: () => this.#replicaSet,
     });

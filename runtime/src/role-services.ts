@@ -1,5 +1,6 @@
 /** Wires what roles stand on: their host, and calls to buckets and to functions of roles on other instances. */
 import type { MigrationsOverview } from './contract/migrations.ts';
+import type { ConfigPatch } from './contract/two-phase.ts';
 import { topologyOf, vshardGroupsOf } from './core/config/read-sections.ts';
 import type { OptionValue } from './core/options/parse-options.ts';
 import { systemClock } from './foundation/clock.ts';
@@ -35,6 +36,8 @@ export interface RoleServicesOptions {
   readonly peers: Peers;
   readonly links: Links;
   readonly config: () => ConfigService;
+  /** Rejects where a change of the config would harm the cluster as it runs. */
+  readonly refuseHarm: (patch: ConfigPatch) => Promise<void>;
   /** Judges the header `Authorization`. */
   readonly isAuthorized: (header: string | undefined) => boolean;
   /** Undefined before the instance has joined one. */
@@ -130,7 +133,7 @@ export class RoleServices {
   }
 
   #makeContext(scope: RoleScope): ReturnType<typeof makeRoleContext> {
-    const { uuid, name, options, config } = this.#options;
+    const { uuid, name, options, config, refuseHarm } = this.#options;
     const { replicaSetUuid, buckets, storage } = this.#requireReplicaSet();
     return makeRoleContext(
       {
@@ -141,7 +144,10 @@ export class RoleServices {
         crud: this.crud,
         schema: this.schema,
         config: () => config().active,
-        patchConfig: (patch, message) => config().patch(patch, { author: scope.role, message }),
+        patchConfig: async (patch, message) => {
+          await refuseHarm(patch);
+          return config().patch(patch, { author: scope.role, message });
+        },
         rpcCall: (role, fn, args, call) => this.rpc.call(role, fn, args, call),
       },
       scope,

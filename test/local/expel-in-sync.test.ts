@@ -34,7 +34,7 @@ describe('the last in-sync member of a replica set', () => {
   after(() => running.disposeAsync());
 
   /** A change needs every instance that is enabled. */
-  const expelLeader = (isOtherDown: boolean): Promise<void> =>
+  const expelLeader = (isOtherDown: boolean, by?: string): Promise<void> =>
     cluster.editTopology(({ servers, replicasets }) => {
       servers[leaderUuid] = 'expelled';
       const set = replicasets[setUuid(1)] as { failover_priority: string[] };
@@ -42,12 +42,18 @@ describe('the last in-sync member of a replica set', () => {
       for (const uuid of set.failover_priority) {
         Object.assign(servers[uuid] as object, { disabled: isOtherDown });
       }
-    });
+    }, by);
 
-  it('is not expelled while it answers', async () => {
-    await assert.rejects(expelLeader(true), /NOT_IN_SYNC.*Nothing was changed.*set-1.*storage-1-0/);
-    assert.equal((await leader.status()).replicaSet?.writable, true);
-  });
+  for (const [who, by] of [
+    ['an administrator', '/admin/config'],
+    ['a role', '/config'],
+  ]) {
+    it(`is not expelled by ${who} while it answers`, async () => {
+      const refusal = /NOT_IN_SYNC.*Nothing was changed.*set-1.*storage-1-0/;
+      await assert.rejects(expelLeader(true, by), refusal);
+      assert.equal((await leader.status()).replicaSet?.writable, true);
+    });
+  }
 
   it('is expelled when it is lost, and an issue tells what that has cost', async () => {
     await leader.crash();

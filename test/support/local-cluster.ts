@@ -144,13 +144,16 @@ export class LocalCluster {
     });
   }
 
-  /** Changes the present topology in place, and then that of the cluster. */
-  async editTopology(edit: (topology: EditedTopology) => void): Promise<void> {
+  /** Changes the present topology in place, and then that of the cluster, by this route of the router. */
+  async editTopology(
+    edit: (topology: EditedTopology) => void,
+    by = '/admin/config',
+  ): Promise<void> {
     const url = '/admin/cluster-config?secrets=shown';
     const { body } = await this.router.request('GET', url);
     const { topology } = (body as { sections: { topology: EditedTopology } }).sections;
     edit(topology);
-    const answer = await this.patch(this.router, { topology });
+    const answer = await this.router.request('PATCH', by, { sections: { topology } });
     if (answer.status !== 200) throw new Error(`no change: ${JSON.stringify(answer.body)}`);
   }
 

@@ -140,7 +140,10 @@ export interface RoleContext {
   readonly config: {
     /** A section of the cluster config, or undefined. Frozen. */
     get(section: string): Json | undefined;
-    /** One two-phase change of sections; `null` removes one. Resolves when it is committed. */
+    /**
+     * One two-phase change of sections; `null` removes one. Resolves when it is committed. A topology is refused as by
+     * `PATCH /admin/config`: NOT_IN_SYNC where it would give up rows, STATE_FORBIDS for another mode while failover is paused.
+     */
     patch(sections: Readonly<Record<string, Json>>, message?: string): Promise<void>;
   };
 }

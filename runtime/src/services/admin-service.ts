@@ -1,10 +1,9 @@
 /** The admin API of an instance, over its services. */
-import {
-  type ClusterConfig,
-  type ConfigVersion,
-  type FailoverConfig,
-  type Topology,
-  topologySchema,
+import type {
+  ClusterConfig,
+  ConfigVersion,
+  FailoverConfig,
+  Topology,
 } from '../contract/cluster-config.ts';
 import type { FailoverOverview } from '../contract/failover-overview.ts';
 import type { InstanceStatus } from '../contract/instance-status.ts';
@@ -15,7 +14,6 @@ import type {
   PrepareAnswer,
   PrepareRequest,
 } from '../contract/two-phase.ts';
-import { patchSections } from '../core/config/apply-patch.ts';
 import { topologyOf } from '../core/config/read-sections.ts';
 import { withoutSecrets, withStoredSecrets } from '../core/config/secrets.ts';
 import { ClusterError } from '../core/errors.ts';
@@ -25,11 +23,11 @@ import type { InternalHandlers, Peers } from '../ports/peers.ts';
 import { appliedHere } from './applied-here.ts';
 import type { ConfigService } from './config-service.ts';
 import { failoverOverview } from './failover-overview.ts';
-import { type PauseAnswer, pauseFailover, refuseModeWhilePaused } from './failover-pause.ts';
+import { type PauseAnswer, pauseFailover } from './failover-pause.ts';
 import { type PromoteRequest, type Promotion, PromotionService } from './promotion-service.ts';
 import { type RebalancerApi, rebalancerApi } from './rebalancer-api.ts';
 import type { RebalancerService } from './rebalancer-service.ts';
-import { refuseExpulsion } from './refuse-expulsion.ts';
+import { refuseHarm } from './refuse-harm.ts';
 import type { RoleHost } from './role-host.ts';
 import { planReplacement, renderUserSections } from './user-sections.ts';
 import { type VshardGroupsApi, vshardGroupsApi } from './vshard-groups.ts';
@@ -148,21 +146,6 @@ export function buildAdminApi(options: AdminServiceOptions): AdminApi {
     snapshot: () => ofReplicaSet('storage.snapshot', {}),
     reseed: (request) => ofReplicaSet('storage.reseed', request),
   };
-}
-
-/** What a valid topology would do to the cluster as it runs now. One that is not valid is refused by the change itself. */
-async function refuseHarm(options: AdminServiceOptions, patch: ConfigPatch): Promise<void> {
-  const { active } = options.config;
-  if (active === undefined) return;
-  const patched = patchSections(active.sections, patch);
-  if (patched.kind === 'refused') return;
-  const section = patched.sections['topology'];
-  if (section === active.sections['topology']) return;
-  const { data: wanted } = topologySchema.safeParse(section);
-  if (wanted === undefined) return;
-  const present = topologyOf(active);
-  refuseModeWhilePaused(present, wanted, (await options.status()).isFailoverPaused);
-  await refuseExpulsion(options.peers, present, wanted);
 }
 
 /** Only a newer config of the own cluster that names this instance as expelled is believed. */
