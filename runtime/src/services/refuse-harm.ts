@@ -34,8 +34,8 @@ export async function refuseHarm(cluster: RunningCluster, patch: ConfigPatch): P
   // Silent members take their time: the patch would undo what was changed meanwhile.
   const now = cluster.config.active;
   if (sameJson(now?.sections['topology'], active.sections['topology'])) return;
-  const { code, message } = staleBase(versionOf(now), versionOf(active));
-  throw new ClusterError(code, { message });
+  const { message } = staleBase(versionOf(now), versionOf(active));
+  throw new ClusterError('CONFIG_STALE_BASE', { message });
 }
 
 /** Asks the replica sets that a change makes smaller who is in sync. */
