@@ -55,7 +55,8 @@ describe('tonearm failover', () => {
     assert.match(paused.output, /^Failover is paused on 3 instances\. /);
     const { output } = await tonearm(['status']);
     assert.match(output, /^Paused +on all 3 instances: "tonearm failover resume" ends that$/m);
-    await cluster.storages[0]?.[1]?.crash();
+    // Its lease is released: while that holds, nobody knows that it does not lead.
+    await cluster.storages[0]?.[1]?.killDataProcess();
     const isSilent = async (): Promise<boolean> => (await storage()).state === 'silent';
     await waitUntil('the leader is missed', isSilent);
     const dead = await tonearm(['promote', 'storage-1-1']);

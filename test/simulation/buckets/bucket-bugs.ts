@@ -80,7 +80,7 @@ export const bucketBugs: readonly BucketBug[] = [
   {
     name: 'active-before-sent',
     rule: 'the destination is told only when the mark of the source is acknowledged',
-    ...{ from: 566, finding: TWO_OWNERS },
+    ...{ from: 20, finding: TWO_OWNERS },
     plant: ({ storage }) => ({
       changed: (options) => ({ ...options, storage: unacknowledgedWhenSent(storage) }),
     }),
