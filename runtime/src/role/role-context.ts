@@ -142,7 +142,8 @@ export interface RoleContext {
     get(section: string): Json | undefined;
     /**
      * One two-phase change of sections; `null` removes one. Resolves when it is committed. A topology is refused as by
-     * `PATCH /admin/config`: NOT_IN_SYNC where it would give up rows, STATE_FORBIDS for another mode while failover is paused.
+     * `PATCH /admin/config`: NOT_IN_SYNC where it would give up rows, STATE_FORBIDS for another mode while failover is paused,
+     * CONFIG_STALE_BASE when another topology was committed meanwhile.
      */
     patch(sections: Readonly<Record<string, Json>>, message?: string): Promise<void>;
   };
