@@ -128,6 +128,18 @@ describe('EtcdStateProvider with three members', { skip: absent }, () => {
     follower.stop();
   });
 
+  it('gives no call to another silent member once a call has had no answer [ETCD-02]', async () => {
+    await stored(clientOf(etcd.endpoints), 'a', '1');
+    const silent = await Promise.all([0, 1].map(() => slowLink(etcd.endpoints[0]!, 60_000)));
+    try {
+      const provider = clientOf([...silent.map(({ endpoint }) => endpoint), etcd.endpoints[0]!]);
+      await assert.rejects(put(provider, 'a', '2', { timeoutMs: 1500 }), /no answer in time/);
+      assert.equal((await provider.get('a', patient))?.value, '1');
+    } finally {
+      for (const link of silent) link.close();
+    }
+  });
+
   it('goes on when another member becomes the leader of etcd', async () => {
     const leader = await etcd.leader();
     const others = etcd.endpoints.filter((_, index) => index !== leader);
@@ -187,6 +199,18 @@ describe('EtcdStateProvider with three members', { skip: absent }, () => {
     slow.close();
   });
 
+  it('keeps a member over a slow link, when a call had too little time left for it', async () => {
+    const slow = await Promise.all(etcd.endpoints.map((endpoint) => slowLink(endpoint, 150)));
+    try {
+      const provider = clientOf(slow.map(({ endpoint }) => endpoint));
+      await stored(provider, 'a', '1');
+      await assert.rejects(provider.get('a', { timeoutMs: 50 }), /no answer in time/);
+      await eventually('it answers again', () => provider.get('a', renewal));
+    } finally {
+      for (const link of slow) link.close();
+    }
+  });
+
   it('asks for another token when its own has expired, and names a wrong password [ETCD-05]', async () => {
     await etcd.enableAuthentication('secret');
     const user = { username: 'root', password: 'secret' };
@@ -216,7 +240,7 @@ async function slowLink(
   const sockets = new Set<Socket>();
   const pass = (from: Socket, to: Socket): void => {
     sockets.add(from);
-    from.on('data', (bytes) => setTimeout(() => to.writable && to.write(bytes), delayMs));
+    from.on('data', (bytes) => setTimeout(() => to.writable && to.write(bytes), delayMs).unref());
     from.on('error', () => to.destroy());
     from.on('close', () => to.destroy());
   };

@@ -3,10 +3,15 @@
  *
  * The package's own fault handling is switched off: it would send a transaction again whose answer was lost, and
  * report `conflict` for one that was applied. Here a call is sent once; its outcome is known or it is not.
+ *
+ * While etcd elects a leader, members that live are silent too, and the next endpoint may be the dead one. So after a
+ * silence calls go to the first that tells its status, which a member does without the others.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3, type IOptions } from 'etcd3';
 import type { EtcdAnswer } from '../core/failover/etcd-members.ts';
-import { explainEtcdError } from './etcd-errors.ts';
+import { endingWith } from './ending-with.ts';
+import { explainEtcdError, isSilence } from './etcd-errors.ts';
 
 export interface EtcdEndpoints {
   readonly endpoints: readonly string[];
@@ -16,6 +21,11 @@ export interface EtcdEndpoints {
 
 /** With one endpoint a single failure may be the network's; with several, the next one is tried at once. */
 const FAILURES_OF_ONE_ENDPOINT = 2;
+
+/** The lead of each endpoint over the one after it: of those that live, each has its turn. */
+const HEAD_START_MS = 100;
+/** When none has told its status in this time, the next one is used all the same. */
+const SEARCH_MS = 1000;
 
 type Policy = NonNullable<NonNullable<IOptions['faultHandling']>['global']>;
 
@@ -42,6 +52,7 @@ export class EtcdConnection {
   #next = 0;
   #failures = 0;
   #current: Opened | undefined;
+  #search: Promise<void> | undefined;
 
   constructor(options: EtcdEndpoints) {
     this.#options = options;
@@ -52,17 +63,24 @@ export class EtcdConnection {
     return this.#closing.signal;
   }
 
-  /** Runs one call; the client that it uses stays open until it has ended. */
-  async use<T>(call: (connection: Connection) => Promise<T>): Promise<T> {
-    const connection = (this.#current ??= this.#open());
+  /**
+   * Runs one call; the client that it uses stays open until it has ended. The signal ends the wait for an endpoint.
+   */
+  async use<T>(signal: AbortSignal, call: (connection: Connection) => Promise<T>): Promise<T> {
+    const hasWaited = this.#search !== undefined;
+    while (this.#search !== undefined) await endingWith(signal, async () => this.#search);
+    // Else it would count against an endpoint that was not asked.
+    signal.throwIfAborted();
+    const connection = (this.#current ??= this.#open(this.#next++));
     connection.calls += 1;
     try {
       const result = await call(connection);
       this.#failures = 0;
       return result;
     } catch (error) {
-      // Another endpoint would refuse it as well.
-      if (!explainEtcdError(error).isRefusal) this.#failed(connection);
+      // Another endpoint would refuse it as well, or need longer than what the search has left of its time.
+      const isBlameless = explainEtcdError(error).isRefusal || (hasWaited && isSilence(error));
+      if (!isBlameless) this.#failed(connection, error);
       throw error;
     } finally {
       connection.calls -= 1;
@@ -75,22 +93,12 @@ export class EtcdConnection {
     return Promise.all(
       this.#options.endpoints.map(async (endpoint): Promise<EtcdAnswer> => {
         const client = this.#client(endpoint);
-        const limit = new AbortController();
-        const late = new Promise<never>((_, reject) => {
-          const timer = setTimeout(() => reject(new Error('Deadline exceeded')), timeoutMs);
-          limit.signal.addEventListener('abort', () => clearTimeout(timer), { once: true });
-        });
         try {
-          const status = client.maintenance.status({ deadline: new Date(Date.now() + timeoutMs) });
-          status.catch(() => undefined);
-          return {
-            kind: 'status',
-            status: memberStatus(endpoint, await Promise.race([status, late])),
-          };
+          const status = await statusOf(client, timeoutMs, this.closed);
+          return { kind: 'status', status: memberStatus(endpoint, status) };
         } catch (error) {
           return { kind: 'silent', endpoint, reason: explainEtcdError(error).message };
         } finally {
-          limit.abort();
           client.close();
         }
       }),
@@ -102,11 +110,38 @@ export class EtcdConnection {
     this.#retire();
   }
 
-  #failed(connection: Opened): void {
+  #failed(connection: Opened, error: unknown): void {
     if (connection !== this.#current) return;
     this.#failures += 1;
-    const limit = this.#options.endpoints.length > 1 ? 1 : FAILURES_OF_ONE_ENDPOINT;
-    if (this.#failures >= limit) this.#retire();
+    const hasChoice = this.#options.endpoints.length > 1;
+    if (hasChoice || this.#failures >= FAILURES_OF_ONE_ENDPOINT) this.#retire();
+    if (!hasChoice || !isSilence(error)) return;
+    this.#search = this.#findLiving().finally(() => {
+      this.#search = undefined;
+    });
+  }
+
+  /** The first that answers becomes the current one. Never rejects. */
+  async #findLiving(): Promise<void> {
+    const found = new AbortController();
+    const over = AbortSignal.any([found.signal, this.closed]);
+    const first = this.#next;
+    const ask = async (_: string, turn: number): Promise<void> => {
+      await sleep(turn * HEAD_START_MS, undefined, { signal: over });
+      const connection = this.#open(first + turn);
+      const lives = await statusOf(connection.client, SEARCH_MS, over).then(
+        () => true,
+        (error: unknown) => explainEtcdError(error).isRefusal,
+      );
+      if (!lives || over.aborted) {
+        connection.client.close();
+        return;
+      }
+      found.abort();
+      this.#current = connection;
+      this.#next = first + turn + 1;
+    };
+    await Promise.allSettled(this.#options.endpoints.map(ask));
   }
 
   #retire(): void {
@@ -118,10 +153,9 @@ export class EtcdConnection {
     closeWhenIdle(connection);
   }
 
-  #open(): Opened {
+  #open(turn: number): Opened {
     const { endpoints } = this.#options;
-    const endpoint = endpoints[this.#next % endpoints.length] ?? '';
-    this.#next += 1;
+    const endpoint = endpoints[turn % endpoints.length] ?? '';
     const given = new AbortController();
     return {
       ...{ client: this.#client(endpoint), endpoint, calls: 0 },
@@ -148,6 +182,12 @@ export class EtcdConnection {
 }
 
 type Status = Awaited<ReturnType<Etcd3['maintenance']['status']>>;
+
+function statusOf(client: Etcd3, timeoutMs: number, signal: AbortSignal): Promise<Status> {
+  const deadline = new Date(Date.now() + timeoutMs);
+  const end = AbortSignal.any([AbortSignal.timeout(Math.ceil(timeoutMs)), signal]);
+  return endingWith(end, () => client.maintenance.status({ deadline }));
+}
 
 function memberStatus(
   endpoint: string,

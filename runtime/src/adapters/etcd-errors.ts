@@ -5,6 +5,8 @@ export interface EtcdReason {
   readonly isRefusal: boolean;
 }
 
+const SILENCE = /DEADLINE_EXCEEDED|[Dd]eadline exceeded|aborted due to timeout/;
+
 /** As etcd and its client word them; the last column tells whether another endpoint is worth a try. */
 const reasons: readonly (readonly [RegExp, string, 'refusal' | 'trouble'])[] = [
   [
@@ -50,11 +52,16 @@ const reasons: readonly (readonly [RegExp, string, 'refusal' | 'trouble'])[] = [
   [/ECONNREFUSED|No connection established/, 'nothing listens there', 'trouble'],
   [/ENOTFOUND|EAI_AGAIN|Name resolution failed/, 'its name cannot be resolved', 'trouble'],
   [
-    /DEADLINE_EXCEEDED|[Dd]eadline exceeded|aborted due to timeout/,
+    SILENCE,
     'there was no answer in time: the member is frozen, slow or cut off, or most members are away',
     'trouble',
   ],
 ];
+
+/** The time of a call has passed, and nothing was heard. */
+export function isSilence(error: unknown): boolean {
+  return error instanceof Error && SILENCE.test(error.message);
+}
 
 export function explainEtcdError(error: unknown): EtcdReason {
   const text = error instanceof Error ? error.message : String(error);

@@ -22,9 +22,10 @@ import {
   ProviderError,
   type ProviderOutcome,
 } from '../ports/state-provider.ts';
+import { endingWith } from './ending-with.ts';
 import { EpochGuard } from './epoch-guard.ts';
 import { EtcdConnection, type EtcdEndpoints } from './etcd-connection.ts';
-import { explainEtcdError } from './etcd-errors.ts';
+import { explainEtcdError, isSilence } from './etcd-errors.ts';
 import { watchEtcd } from './etcd-watch.ts';
 
 export interface EtcdStateProviderOptions extends EtcdEndpoints {
@@ -110,9 +111,9 @@ class EtcdStore implements ProviderStore {
     listener: WatchListener,
     signal: AbortSignal,
   ): Promise<void> {
-    const { closed } = this.#connection;
+    const end = AbortSignal.any([signal, this.#connection.closed]);
     try {
-      await this.#connection.use(({ client, givenUp }) =>
+      await this.#connection.use(end, ({ client, givenUp }) =>
         watchEtcd(client, {
           key: this.#key(prefix),
           rangeEnd: this.#end(prefix),
@@ -120,7 +121,7 @@ class EtcdStore implements ProviderStore {
           listener,
           relative: (key) => this.#relative(key),
           idleMs: this.#watchIdleMs,
-          signal: AbortSignal.any([signal, closed]),
+          signal: end,
           givenUp,
         }),
       );
@@ -151,9 +152,16 @@ class EtcdStore implements ProviderStore {
       try {
         return await read({ ...options, timeoutMs: endMs - performance.now() });
       } catch (error) {
-        const isOver = performance.now() >= endMs || options.signal?.aborted === true;
-        const isRefusal = error instanceof ProviderError && explainEtcdError(error.cause).isRefusal;
-        if (left === 0 || isOver || isRefusal || this.#connection.closed.aborted) throw error;
+        const cause = error instanceof ProviderError ? error.cause : error;
+        // By its own clock the client may end a call a moment early: the next endpoint would be given up unasked.
+        const isOver = isSilence(cause) || performance.now() >= endMs || options.signal?.aborted;
+        if (
+          left === 0 ||
+          isOver ||
+          explainEtcdError(cause).isRefusal ||
+          this.#connection.closed.aborted
+        )
+          throw error;
       }
     }
   }
@@ -173,7 +181,7 @@ class EtcdStore implements ProviderStore {
     try {
       await endingWith(end, () => (this.#surveyed ??= this.#survey()));
       const seen = this.#seenRevision;
-      return await this.#connection.use(async ({ client, endpoint }) => {
+      return await this.#connection.use(end, async ({ client, endpoint }) => {
         asked = ` at ${endpoint}`;
         const answer = await endingWith(end, () => call(client, deadline));
         this.#believe(answer.header, seen);
@@ -251,20 +259,5 @@ class EtcdStore implements ProviderStore {
 
   #relative(key: Buffer): string {
     return key.toString().slice(this.#prefix.length);
-  }
-}
-
-/** Rejects when the signal aborts, even if the call never ends. */
-async function endingWith<T>(signal: AbortSignal, call: () => Promise<T>): Promise<T> {
-  signal.throwIfAborted();
-  let give: () => void = () => undefined;
-  const aborted = new Promise<never>((_, reject) => {
-    give = () => reject(signal.reason as Error);
-    signal.addEventListener('abort', give, { once: true });
-  });
-  try {
-    return await Promise.race([call(), aborted]);
-  } finally {
-    signal.removeEventListener('abort', give);
   }
 }
