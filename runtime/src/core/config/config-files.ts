@@ -15,6 +15,7 @@ import {
 import type { Json } from '../../contract/json.ts';
 import { checksumSections, parseYamlValue } from './apply-patch.ts';
 import { sameJson } from './canonical-json.ts';
+import { isPlainValue } from './plain-value.ts';
 
 /** File name → text. */
 export type ConfigFiles = ReadonlyMap<string, string>;
@@ -58,6 +59,8 @@ export function findUnkeepable(config: ClusterConfig, stored?: ClusterConfig): s
 function isKept(name: string, value: Json): boolean {
   const { file, text } = renderSection(name, value);
   if (file === META_FILE) return false;
+  if (typeof value !== 'string' && isPlainValue(value))
+    return sectionNameSchema.safeParse(name).success;
   // A file holds UTF-8, which has no half characters.
   const parsed = parseSection(file, decoder.decode(encoder.encode(text)));
   return parsed.kind === 'section' && parsed.name === name && sameJson(parsed.value, value);
@@ -85,6 +88,7 @@ export function renderYaml(value: Json): string {
 function renderAnew(value: Json): string {
   const options = { lineWidth: 0, aliasDuplicateObjects: false, schema: 'core' } as const;
   const yaml = stringify(value, options);
+  if (isPlainValue(value)) return yaml;
   const parsed = parseYamlValue(yaml);
   if (parsed.kind === 'value' && sameJson(parsed.value, value)) return yaml;
   // Texts are best read as blocks of lines, but a block does not give blank lines back as they were.
