@@ -4,11 +4,11 @@ import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { failoverOverviewSchema, type LedReplicaSet } from '@tonearm/runtime/contract';
+import { setUuid } from '../support/first-config.ts';
 import { LocalCluster } from '../support/local-cluster.ts';
 import { COOKIE } from '../support/local-instance.ts';
 import { startStateboard } from '../support/stateboard.ts';
 import { type CommandAnswer, runTonearm } from '../support/tonearm-command.ts';
-import { waitUntil } from '../support/wait-until.ts';
 
 describe('tonearm failover', () => {
   const running = new AsyncDisposableStack();
@@ -55,13 +55,14 @@ describe('tonearm failover', () => {
     assert.match(paused.output, /^Failover is paused on 3 instances\. /);
     const { output } = await tonearm(['status']);
     assert.match(output, /^Paused +on all 3 instances: "tonearm failover resume" ends that$/m);
-    // Its lease is released: while that holds, nobody knows that it does not lead.
-    await cluster.storages[0]?.[1]?.killDataProcess();
-    const isSilent = async (): Promise<boolean> => (await storage()).state === 'silent';
-    await waitUntil('the leader is missed', isSilent);
+    const wanted = { replicaSetUuid: setUuid(1), to: (await storage()).leader?.uuid };
+    await cluster.storages[0]?.[1]?.crash();
+    // At once, while its lease still holds.
+    const early = await cluster.router.request('POST', '/admin/promote', wanted);
+    assert.match(JSON.stringify(early.body), /does not answer.* nobody else was appointed/);
     const dead = await tonearm(['promote', 'storage-1-1']);
     assert.equal(dead.exitCode, 1);
-    assert.equal(await isSilent(), true, dead.problems);
+    assert.equal((await storage()).state, 'silent', dead.problems);
     assert.match(dead.problems, /storage-1-1 .* does not answer.* nobody else was appointed/);
     const promoted = await tonearm(['promote', 'storage-1-0', '-o', 'json']);
     assert.equal(promoted.exitCode, 0, promoted.problems);

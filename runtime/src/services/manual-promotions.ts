@@ -13,6 +13,7 @@ import { addressOf } from '../core/failover/leader-order.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
 import type { Peers } from '../ports/peers.ts';
+import { callTimeoutMs } from './coordinator-promises.ts';
 import type { KnownLeader } from './leadership-engine.ts';
 import { handoverTimeoutMs } from './voluntary-handovers.ts';
 
@@ -126,24 +127,39 @@ export class ManualPromotions {
     const { request } = pending;
     const { appointment } = outcome.set;
     if (appointment === undefined) return;
-    if (appointment.leader === request.to) {
-      this.#end(pending).resolve({ uuid: appointment.leader, term: appointment.term });
-      return;
-    }
-    const { replicaSetUuid, to, reason } = request;
     const address = addressOf(outcome.topology, appointment.leader) ?? '';
-    const body = { replicaSetUuid, reason, ...(to === undefined ? {} : { to }) };
-    const timeoutMs = handoverTimeoutMs(this.#options.ttlMs);
+    const present = { uuid: appointment.leader, term: appointment.term };
     pending.isAsking = true;
-    this.#options.peers
-      .call(address, 'leadership.handover', body, { timeoutMs, signal })
-      .then((leader) => this.#end(pending).resolve(leader as KnownLeader))
+    this.#askLeader(request, { address, present }, signal)
+      .then((leader) => this.#end(pending).resolve(leader))
       .catch((error: unknown) => {
         pending.isAsking = false;
         // A leader that cannot be reached may be about to lose its lease: the next rounds will tell.
         if (!isRefusal(error) && !this.#isLate(pending)) return;
         this.#end(pending).reject(error instanceof Error ? error : new Error(String(error)));
       });
+  }
+
+  /** Resolves with who leads afterwards. */
+  async #askLeader(
+    { replicaSetUuid, to, reason }: PromotionRequest,
+    { address, present }: { readonly address: string; readonly present: KnownLeader },
+    signal: AbortSignal,
+  ): Promise<KnownLeader> {
+    const { peers, ttlMs } = this.#options;
+    if (present.uuid === to) {
+      // A lease outlasts its holder: only one that answers is said to lead.
+      await peers.call(
+        address,
+        'leadership.writable',
+        {},
+        { timeoutMs: callTimeoutMs(ttlMs), signal },
+      );
+      return present;
+    }
+    const body = { replicaSetUuid, reason, ...(to === undefined ? {} : { to }) };
+    const options = { timeoutMs: handoverTimeoutMs(ttlMs), signal };
+    return (await peers.call(address, 'leadership.handover', body, options)) as KnownLeader;
   }
 
   #isLate({ untilMs }: Pending): boolean {
