@@ -1,11 +1,6 @@
 /**
  * Long rounds of what `npm test` runs briefly: fresh seeds of every scenario of the simulation, every planted bug, and
  * real processes that are killed.
- *
- *     npm run soak                       for an hour
- *     npm run soak -- --minutes=480      for a night
- *     npm run soak -- --sample           what CI runs: a few minutes
- *     npm run soak -- --real=crash-write --seed=7   one kind of real rounds, with the faults of a seed
  */
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
@@ -16,14 +11,39 @@ import { SeedPool } from './simulation/seed-pool.ts';
 import { type RealSuite, realSuites, runRealSuite } from './soak/real-rounds.ts';
 import { findEtcd } from './support/etcd.ts';
 
-const { values } = parseArgs({
-  options: {
-    sample: { type: 'boolean', default: false },
-    minutes: { type: 'string', default: '60' },
-    real: { type: 'string' },
-    seed: { type: 'string' },
-  },
-});
+const USAGE = `npm run soak                       for an hour
+npm run soak -- --minutes=480      for a night
+npm run soak -- --sample           what CI runs: a few minutes
+npm run soak -- --real=crash-write --seed=7   one kind of real rounds, with the faults of a seed
+
+Kinds of real rounds:
+${realSuites.map(({ name }) => `  ${name}\n`).join('')}`;
+
+function readArguments() {
+  try {
+    const { values: given } = parseArgs({
+      options: {
+        help: { type: 'boolean', default: false },
+        sample: { type: 'boolean', default: false },
+        minutes: { type: 'string', default: '60' },
+        real: { type: 'string' },
+        seed: { type: 'string' },
+      },
+    });
+    if (given.real === undefined || realSuites.some(({ name }) => name === given.real))
+      return given;
+    throw new Error(`--real: there are no rounds "${given.real}"`);
+  } catch (error) {
+    process.stderr.write(`${error instanceof Error ? error.message : String(error)}\n\n${USAGE}`);
+    return process.exit(2);
+  }
+}
+
+const values = readArguments();
+if (values.help) {
+  process.stdout.write(USAGE);
+  process.exit(0);
+}
 
 /** Of one cycle; a long soak runs cycles until its time is up. */
 const seconds = { scenario: 300, real: values.sample ? 25 : 300 };
