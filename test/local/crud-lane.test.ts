@@ -114,6 +114,19 @@ describe('crud over the binary port', () => {
     });
   }
 
+  it('answers gets that come together each by itself', async () => {
+    const rowsOf = ([result]: readonly Value[]): unknown =>
+      (result as { rows: Value[][] } | null)?.rows.map(([id]) => id);
+    const ids = Array.from({ length: 600 }, (_, index) => 1000 + index);
+    await Promise.all(ids.map((id) => ask('replace', 'here', [id, null, `many ${id}`])));
+    const asked = ids.flatMap((id) => [
+      ask('get', 'here', id),
+      ...(id % 7 === 0 ? [ask('get', 'there', id), ask('get', 'here', String(id))] : []),
+    ]);
+    const wanted = ids.flatMap((id) => [[id], ...(id % 7 === 0 ? [[], undefined] : [])]);
+    assert.deepEqual((await Promise.all(asked)).map(rowsOf), wanted);
+  });
+
   it('an upsert counts on a field as often as it says, whichever way it takes', async () => {
     const counting = [
       ['=', 'age', 1],

@@ -20,7 +20,7 @@ export interface DataRequest {
   bucketId: number;
   space: number;
   index: number;
-  /** As the protocol counts them: 0 EQ, 1 REQ, 2 ALL, 3 LT, 4 LE, 5 GE, 6 GT. */
+  /** As the protocol counts them: 0 EQ, 1 REQ, 2 ALL, 3 LT, 4 LE, 5 GE, 6 GT; or that of `core/iproto/each-key.ts`. */
   iterator: number;
   limit: number;
   offset: number;

@@ -5,6 +5,7 @@
  * from what is here, and its reply waits for the newest row of its space, so that nothing is told that may be lost.
  */
 import { ClusterError } from '../core/errors.ts';
+import { EACH_KEY } from '../core/iproto/each-key.ts';
 import { errorNumber } from '../core/iproto/error-numbers.ts';
 import { decode } from '../core/msgpack/decode.ts';
 import { MsgpackWriter } from '../core/msgpack/encode.ts';
@@ -29,8 +30,8 @@ import type {
   IprotoStorage,
   TupleSink,
 } from '../ports/iproto-storage.ts';
-
 import { areLocal } from './local-spaces.ts';
+import { selectEach } from './select-each.ts';
 
 /** Rows of a disk space that a select may pass over: all are read, in one step, about a second for so many. */
 const DISK_OFFSET_MAX = 100_000;
@@ -96,6 +97,12 @@ export class RequestStorage implements IprotoStorage {
   }
 
   select(request: DataRequest, sink: TupleSink): number {
+    return request.iterator === EACH_KEY
+      ? this.#selectEach(request, sink)
+      : this.#select(request, sink);
+  }
+
+  #select(request: DataRequest, sink: TupleSink): number {
     const { bucketId } = request;
     const engine = bucketId === 0 ? this.#access.readable() : this.#leading(bucketId, 'read');
     const space = engine.catalog.byId(request.space);
@@ -197,6 +204,13 @@ export class RequestStorage implements IprotoStorage {
     const number = decode(tuple, locateField(tuple, 0, sequenceField)) as Integer;
     const sequence = definition.indexes[0]?.sequence ?? '';
     this.#atomically(() => new MemorySchema(engine).setSequence(sequence, number));
+  }
+
+  #selectEach(request: DataRequest, sink: TupleSink): number {
+    const engine = this.#access.writable();
+    const space = engine.catalog.byId(request.space);
+    selectEach(engine, space, request, sink);
+    return this.#read(space);
   }
 
   /** What leads; throws also where the bucket is not here, or not for this. */

@@ -17,10 +17,23 @@ export class OpenRequests<T> implements Ticket {
   #turns = new Uint32Array(FIRST_CAPACITY);
   #dueMs = new Float64Array(FIRST_CAPACITY);
   #frames = new Float64Array(FIRST_CAPACITY);
+  #joined = new Uint32Array(FIRST_CAPACITY);
+  #allJoined = 0;
   readonly #free: number[] = [];
 
   get count(): number {
     return this.#requests.length - this.#free.length;
+  }
+
+  /** With those that have joined a request. */
+  get calls(): number {
+    return this.count + this.#allJoined;
+  }
+
+  /** The request that was added last stands for one more call. */
+  join(): void {
+    this.#joined[this.place] = (this.#joined[this.place] as number) + 1;
+    this.#allJoined += 1;
   }
 
   add(request: T, dueMs: number): void {
@@ -49,6 +62,8 @@ export class OpenRequests<T> implements Ticket {
     const request = this.#requests[place];
     if (request === undefined) return undefined;
     this.#requests[place] = undefined;
+    this.#allJoined -= this.#joined[place] as number;
+    this.#joined[place] = 0;
     this.#free.push(place);
     return request;
   }
@@ -77,6 +92,7 @@ export class OpenRequests<T> implements Ticket {
     const capacity = 2 * this.#turns.length;
     this.#turns = copied(this.#turns, new Uint32Array(capacity));
     this.#dueMs = copied(this.#dueMs, new Float64Array(capacity));
+    this.#joined = copied(this.#joined, new Uint32Array(capacity));
     this.#frames = copied(this.#frames, new Float64Array(capacity));
   }
 }

@@ -45,11 +45,18 @@ class World {
   readonly lane: FastLane;
   readonly target = new LaneTarget({ isCalm: true } as ReplicaSetGate, { uuid: 'u', term: 1 }, {
     send: (request: LinkRequest) => this.#send(request),
+    gather: (request: LinkRequest) => {
+      this.leave();
+      this.#gathering = request;
+    },
+    isGathering: (request: LinkRequest) => this.#gathering === request,
+    joined: () => undefined,
   } as Partial<Link> as Link);
   isServed = true;
   /** That the storage has got last, by the keys of the protocol. */
   body: unknown;
   readonly #out = new MsgpackWriter();
+  #gathering: LinkRequest | undefined;
 
   constructor() {
     const group = { bucket_count: 10, bootstrapped: true };
@@ -83,6 +90,14 @@ class World {
     return isTaken;
   }
 
+  /** What has gathered leaves: the last request. */
+  leave(): LinkRequest | undefined {
+    const request = this.#gathering;
+    this.#gathering = undefined;
+    if (request !== undefined) this.#send(request);
+    return this.sent.at(-1);
+  }
+
   answer(rows: readonly Value[], version = VERSION): void {
     const reply = new ReplyWriter(1e6);
     reply.open(this.#out, { syncHigh: 0, syncLow: 0 }, version);
@@ -98,6 +113,7 @@ class World {
   }
 
   #send(request: LinkRequest): void {
+    this.leave();
     const out = new MsgpackWriter();
     request.writeBody(out);
     this.body = decode(out.take());
@@ -108,7 +124,7 @@ class World {
     const bytes = this.#out.take();
     const reply = new LinkReply();
     assert.ok(reply.read(bytes, 0, bytes.length));
-    this.sent.at(-1)?.answered(reply);
+    this.leave()?.answered(reply);
   }
 
   #caller(): LaneCaller {
@@ -164,7 +180,7 @@ describe('the fast lane', () => {
     it(`leaves ${what} to the general way`, () => {
       const world = new World();
       assert.equal(world.call(...call), false);
-      assert.deepEqual([world.sent, world.told], [[], []]);
+      assert.deepEqual([world.leave(), world.told], [undefined, []]);
     });
   }
 
@@ -184,8 +200,8 @@ describe('the fast lane', () => {
     ['is refused', (world) => world.refuse(TUPLE_FOUND), 'again', 'again'],
     ['comes to who does not lead', (world) => world.refuse(READONLY), 'again', 'again'],
     ['may have happened', (world) => world.refuse(TIMEOUT), 'again', unknown],
-    ['was not sent', (world) => world.sent.at(-1)?.lost('not-sent', 'x'), 'again', 'again'],
-    ['is not answered', (world) => world.sent.at(-1)?.lost('unknown', 'x'), 'again', unknown],
+    ['was not sent', (world) => world.leave()?.lost('not-sent', 'x'), 'again', 'again'],
+    ['is not answered', (world) => world.leave()?.lost('unknown', 'x'), 'again', unknown],
   ];
   for (const [what, happen, ofRead, ofWrite] of outcomes) {
     it(`makes a call again that ${what} only if nothing was written`, () => {
@@ -194,7 +210,7 @@ describe('the fast lane', () => {
       happen(world);
       world.call('crud.replace', 'goods', [1, null]);
       happen(world);
-      const get = ofRead === 'again' ? again('crud.get', 'goods', 1) : ofRead;
+      const get = ofRead === 'again' ? again('crud.get', 'goods', [1]) : ofRead;
       const put = ofWrite === 'again' ? again('crud.replace', 'goods', [1, null]) : ofWrite;
       assert.deepEqual(world.told, [get, put]);
     });
@@ -210,19 +226,47 @@ describe('the fast lane', () => {
   it('asks for the space anew when the schema of the storage has changed', async () => {
     const world = new World();
     world.call('crud.get', 'goods', 1);
-    world.answer([], VERSION + 1);
+    world.answer([null], VERSION + 1);
     await turn();
     assert.equal(world.told.length, 1);
     assert.equal(world.target.spaces.size, 0);
   });
 
+  it('sends gets that come together as one request, and makes again only what is refused', async () => {
+    const world = new World();
+    for (const id of [1, [2], 3]) world.call('crud.get', 'goods', id);
+    world.answer([[1, 4], false, null]);
+    await turn();
+    const keys = (world.body as Record<number, unknown[]>)[key.KEY]?.filter(Array.isArray);
+    assert.deepEqual([world.sent.length, keys], [1, [[1], [2], [3]]]);
+    const [refused, ...answered] = world.told as [unknown, ...[number, [{ rows: unknown }]][]];
+    assert.deepEqual(refused, again('crud.get', 'goods', [2]));
+    assert.deepEqual(
+      answered.map(([, [{ rows }]]) => rows),
+      [[[1, 4]], []],
+    );
+  });
+
+  it('lets no get overtake a write, and sends no more than 256 as one', () => {
+    const world = new World();
+    world.call('crud.get', 'goods', 1);
+    world.call('crud.delete', 'goods', 1);
+    for (let id = 0; id < 257; id++) world.call('crud.get', 'goods', id);
+    world.leave();
+    const { SELECT, DELETE } = requestType;
+    assert.deepEqual(
+      world.sent.map(({ type }) => type),
+      [SELECT, DELETE, SELECT, SELECT],
+    );
+  });
+
   it('keeps the arguments of calls apart that are under way together', () => {
     const world = new World();
-    for (const id of [1, 2, 3]) world.call('crud.get', 'goods', id);
+    for (const id of [1, 2, 3]) world.call('crud.delete', 'goods', id);
     for (const request of world.sent) request.lost('not-sent', 'x');
-    for (const id of [4, 5]) world.call('crud.get', 'goods', id);
+    for (const id of [4, 5]) world.call('crud.delete', 'goods', id);
     for (const request of world.sent.slice(3)) request.lost('not-sent', 'x');
-    const wanted = [1, 2, 3, 4, 5].map((id) => again('crud.get', 'goods', id));
+    const wanted = [1, 2, 3, 4, 5].map((id) => again('crud.delete', 'goods', id));
     assert.deepEqual(world.told, wanted);
   });
 });

@@ -5,20 +5,21 @@
  * It takes a call only when everything is as usual: the space and its storage are known, the leader takes calls, there
  * are no options. All others go the general way, which does the same, and so do those that the storage refuses.
  */
-import type { CrudSpace } from '../../core/crud/crud-space.ts';
 import { isSame, type LaneOperation, operationAt } from '../../core/crud/lane-operations.ts';
 import { isArrayAt, LaneSpace } from '../../core/crud/lane-space.ts';
 import type { IprotoRequest } from '../../core/iproto/request.ts';
 import { hasOnlyUtf8 } from '../../core/msgpack/check-texts.ts';
 import { encode, MsgpackWriter } from '../../core/msgpack/encode.ts';
 import { skip, skipMany } from '../../core/msgpack/skip.ts';
+import type { BucketRoutes } from '../../core/routing/bucket-routes.ts';
 import { fieldCount, firstField } from '../../core/storage/memory/raw-values.ts';
 import { DEFAULT_GROUP } from '../bucket-call.ts';
 import type { CallLane, LaneCaller } from '../iproto/call-lane.ts';
 import type { RouterRoutes } from '../router-routes.ts';
 import { ArgumentBuffers, BUFFER_BYTES_MAX } from './argument-buffers.ts';
 import { type LaneBody, LaneCall, type LaneJourney } from './lane-call.ts';
-import type { LaneTarget, LaneTargets } from './lane-targets.ts';
+import { LaneGets } from './lane-gets.ts';
+import type { LaneTargets } from './lane-targets.ts';
 import type { SpaceCache } from './space-cache.ts';
 
 export interface FastLaneOptions {
@@ -44,6 +45,13 @@ interface Placing {
   readonly bucketCount: number;
 }
 
+interface Placed {
+  readonly operation: LaneOperation;
+  readonly space: LaneSpace;
+  readonly owner: string;
+  readonly bucketId: number;
+}
+
 export class FastLane implements CallLane {
   readonly #options: FastLaneOptions;
   readonly #buffers = new ArgumentBuffers();
@@ -59,6 +67,11 @@ export class FastLane implements CallLane {
   };
   #spaces: NamedSpace[] = [];
   #spacesVersion = -1;
+  /** Undefined where nothing is served. */
+  #routes: BucketRoutes | undefined;
+  /** The last that were sent to each replica set, and to any. */
+  readonly #gets = new Map<string, LaneGets>();
+  #lastGets: LaneGets | undefined;
 
   constructor(options: FastLaneOptions) {
     this.#options = options;
@@ -66,18 +79,46 @@ export class FastLane implements CallLane {
 
   take(request: IprotoRequest, caller: LaneCaller): boolean {
     const operation = operationAt(request.bytes, request.functionAt);
-    if (operation === undefined || !this.#options.isServed()) return false;
-    const space = this.#spaceOf(request, operation);
-    const routes = this.#options.routes.of(DEFAULT_GROUP);
-    if (space === undefined || routes === undefined) return false;
-    if (!hasOnlyUtf8(request.bytes, request.tupleAt, request.tupleEnd)) return false;
+    if (operation === undefined) return false;
+    const routes = this.#routesFor(operation);
+    const space = routes && this.#spaceOf(request, operation);
+    if (routes === undefined || space === undefined) return false;
     const bucketId = this.#place(request, { operation, space, bucketCount: routes.bucketCount });
-    const target = this.#targetOf(
-      bucketId === 0 ? undefined : routes.ownerOf(bucketId),
-      space.source,
-    );
-    const known = target?.spaces.get(space.source);
-    if (target === undefined || known === undefined) return false;
+    const owner = bucketId === 0 ? undefined : routes.ownerOf(bucketId);
+    if (owner === undefined) return false;
+    const gets = operation.isWrite ? undefined : this.#gets.get(owner);
+    if (gets?.space !== space || !gets.isOpen) {
+      return this.#carry(request, caller, { operation, space, owner, bucketId });
+    }
+    gets.add(request, caller, bucketId, this.#body);
+    gets.target.link.joined();
+    return true;
+  }
+
+  /** What was found for a get that has not left yet does for the next one: the storage checks all of it. */
+  #routesFor({ isWrite }: LaneOperation): BucketRoutes | undefined {
+    if (!isWrite && this.#lastGets?.isOpen === true) return this.#routes;
+    const { routes, spaces, isServed } = this.#options;
+    this.#routes = isServed() ? routes.of(DEFAULT_GROUP) : undefined;
+    if (spaces.version !== this.#spacesVersion) this.#readSpaces();
+    return this.#routes;
+  }
+
+  #carry(request: IprotoRequest, caller: LaneCaller, placed: Placed): boolean {
+    const { operation, space, owner, bucketId } = placed;
+    const { targets } = this.#options;
+    const target = targets.of(owner);
+    if (target === undefined) return false;
+    if (!target.spaces.has(space.source)) targets.learn(target, space.source);
+    const known = target.spaces.get(space.source);
+    if (known === undefined) return false;
+    if (!operation.isWrite) {
+      const gets = new LaneGets({ target, space, known, bucketId }, this.#buffers);
+      this.#gets.set(owner, (this.#lastGets = gets));
+      gets.add(request, caller, bucketId, this.#body);
+      target.link.gather(gets, READ_TIMEOUT_MS);
+      return true;
+    }
     const journey: LaneJourney = {
       syncHigh: request.syncHigh,
       syncLow: request.syncLow,
@@ -91,8 +132,7 @@ export class FastLane implements CallLane {
       args: this.#keep(request),
     };
     caller.callBegan();
-    const timeoutMs = operation.isWrite ? WRITE_TIMEOUT_MS : READ_TIMEOUT_MS;
-    target.link.send(new LaneCall(journey, this.#buffers), timeoutMs);
+    target.link.send(new LaneCall(journey, this.#buffers), WRITE_TIMEOUT_MS);
     return true;
   }
 
@@ -108,8 +148,6 @@ export class FastLane implements CallLane {
       count === wanted ||
       (count === wanted + 1 && isNothing(bytes, skipMany(bytes, nameAt, wanted)));
     if (!isPlain) return undefined;
-    const { spaces } = this.#options;
-    if (spaces.version !== this.#spacesVersion) this.#readSpaces();
     for (const { name, space } of this.#spaces) if (isSame(bytes, nameAt, name)) return space;
     return undefined;
   }
@@ -126,6 +164,7 @@ export class FastLane implements CallLane {
     body.bucketAt = -1;
     body.changesAt = end;
     body.changesEnd = operation.hasChanges ? skip(bytes, end) : end;
+    if (!hasOnlyUtf8(bytes, at, body.changesEnd)) return 0;
     if (operation.given === 'key') return space.bucketOfKey(bytes, at, bucketCount);
     if (operation.given === 'object' && !this.#flatten(space, body)) return 0;
     if (!isArrayAt(body.bytes, body.at)) return 0;
@@ -156,13 +195,6 @@ export class FastLane implements CallLane {
     this.#spaces = [...spaces.all(DEFAULT_GROUP)].map(([name, source]) => {
       return before.get(source) ?? { name: encode(name), space: LaneSpace.of(source) };
     });
-  }
-
-  #targetOf(owner: string | undefined, space: CrudSpace): LaneTarget | undefined {
-    const { targets } = this.#options;
-    const target = owner === undefined ? undefined : targets.of(owner);
-    if (target !== undefined && !target.spaces.has(space)) targets.learn(target, space);
-    return target;
   }
 
   /** The bytes of a request are only lent. */

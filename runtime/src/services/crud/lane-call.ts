@@ -1,5 +1,5 @@
 /**
- * One call on the fast lane: a request to a storage whose reply becomes that of the call.
+ * One write on the fast lane: a request to a storage whose reply becomes that of the call.
  *
  * Whatever is not a plain answer goes the general way, if it proves that nothing was written: so the arguments are kept
  * until there is an answer.
@@ -75,7 +75,7 @@ export class LaneCall implements LinkRequest {
   }
 
   answered(reply: LinkReply): void {
-    const { target, space, caller, operation } = this.#journey;
+    const { target, space, caller } = this.#journey;
     target.hear(reply, space.source, this.schemaVersion);
     if (reply.code === 0) {
       const out = caller.callOver();
@@ -83,13 +83,12 @@ export class LaneCall implements LinkRequest {
       const row = { bytes: reply.bytes, start: reply.bodyAt + ROWS_AT, end: reply.end };
       if (out !== undefined) template.write(out, this.#journey, caller.schemaVersion, row);
       this.#buffers.giveBack(this.#journey.args);
-    } else if (operation.isWrite && isUnclear(reply)) this.#giveUp(reasonIn(reply));
+    } else if (isUnclear(reply)) this.#giveUp(reasonIn(reply));
     else this.#callAgain();
   }
 
   lost(loss: Loss, why: string): void {
-    const { operation } = this.#journey;
-    if (operation.isWrite && loss === 'unknown') this.#giveUp(why);
+    if (loss === 'unknown') this.#giveUp(why);
     else this.#callAgain();
   }
 

@@ -2,10 +2,11 @@
 import { errorNumber } from '../../core/iproto/error-numbers.ts';
 import type { LinkReply } from '../../core/iproto/link-frames.ts';
 import { ERROR_FLAG, key } from '../../core/iproto/protocol.ts';
+import { readUint32 } from '../../core/iproto/uint32.ts';
 import { decode } from '../../core/msgpack/decode.ts';
 
 /** Behind the head of a reply: a map, the key of the data, and the number of rows in 32 bits. */
-const LAST_OF_COUNT = 6;
+const COUNT_AT = 3;
 export const ROWS_AT = 7;
 
 /** Numbers of errors that do not prove that a write did not happen. */
@@ -19,8 +20,12 @@ const unclear: ReadonlySet<number> = new Set([
 const leaderless: ReadonlySet<number> = new Set([errorNumber.READONLY, errorNumber.LOADING]);
 
 /** Of a reply that is no error. */
-export function hasRow({ bytes, bodyAt }: LinkReply): boolean {
-  return bytes[bodyAt + LAST_OF_COUNT] !== 0;
+export function rowCount({ bytes, bodyAt }: LinkReply): number {
+  return readUint32(bytes, bodyAt + COUNT_AT);
+}
+
+export function hasRow(reply: LinkReply): boolean {
+  return rowCount(reply) !== 0;
 }
 
 /** Of an error: may something have been written? */

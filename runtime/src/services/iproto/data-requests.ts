@@ -4,6 +4,7 @@
  * Rights are checked here, before anything is read: everybody may read the schema, rows need the right.
  */
 import { ClusterError } from '../../core/errors.ts';
+import { EACH_KEY } from '../../core/iproto/each-key.ts';
 import { errorNumber } from '../../core/iproto/error-numbers.ts';
 import { fromBase64 } from '../../core/iproto/greeting.ts';
 import { requestType } from '../../core/iproto/protocol.ts';
@@ -75,7 +76,9 @@ export class DataRequests {
   }
 
   #select(request: IprotoRequest, reply: ReplyWriter, user: string): number {
-    if (request.iterator > LAST_ITERATOR) {
+    const isEach =
+      request.iterator === EACH_KEY && request.bucketId !== 0 && request.space >= FIRST_USER_SPACE;
+    if (request.iterator > LAST_ITERATOR && !isEach) {
       throw new ClusterError('REQUEST_INVALID', {
         field: 'iterator',
         message: `Unknown iterator type '${request.iterator}'`,

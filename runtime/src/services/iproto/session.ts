@@ -234,7 +234,7 @@ export class IprotoSession implements ByteSession, SessionHandle, SessionReplies
     while (!this.#isStalled && !this.#isEnding) {
       const length = frameLength(bytes, at, end);
       if (length === -1) break;
-      if (length < 0 || length > this.#limits.requestBytes) {
+      if (length < 0 || length > this.#limits().requestBytes) {
         this.#refuseFrame(length);
         break;
       }
@@ -331,7 +331,7 @@ export class IprotoSession implements ByteSession, SessionHandle, SessionReplies
   }
 
   #refuseFrame(length: number): void {
-    const { requestBytes } = this.#limits;
+    const { requestBytes } = this.#limits();
     const message =
       length < 0
         ? 'Invalid MsgPack - packet length'
@@ -342,21 +342,21 @@ export class IprotoSession implements ByteSession, SessionHandle, SessionReplies
     this.#isEnding = true;
   }
 
-  /** All callers of another instance share one link. */
-  get #limits(): SessionLimits {
+  /** All callers of another instance share one link. Not a getter: V8 calls private ones by way of its runtime. */
+  #limits(): SessionLimits {
     const { limits } = this.#context;
     return this.isLink ? limits.link : limits;
   }
 
   #mustStall(): boolean {
-    const { requestsInFlight, outputBytes } = this.#limits;
+    const { requestsInFlight, outputBytes } = this.#limits();
     if (this.requestsInFlight >= requestsInFlight) return true;
     if (this.#held.byteLength > outputBytes) return true;
     return this.#out.length === 0 && this.#connection.unsentBytes > outputBytes;
   }
 
   #mayGoOn(): boolean {
-    const { requestsInFlight, outputBytes } = this.#limits;
+    const { requestsInFlight, outputBytes } = this.#limits();
     return (
       this.requestsInFlight < requestsInFlight &&
       this.#held.byteLength <= outputBytes &&

@@ -147,7 +147,18 @@ class World implements ByteDialer {
   }
 }
 
-const { CALL, PING, AUTH, ID } = requestType;
+const { CALL, PING, AUTH, ID, SELECT } = requestType;
+
+function gathering(): LinkRequest & { loss?: Loss } {
+  return {
+    type: SELECT,
+    writeBody: (out) => out.mapHeader(0),
+    answered: () => undefined,
+    lost(loss) {
+      this.loss = loss;
+    },
+  };
+}
 
 describe('a link', () => {
   it('sends what was asked in a tick with one write, once the peer knows who it is', () => {
@@ -175,6 +186,39 @@ describe('a link', () => {
     world.last.break();
     const outcomes = asked.map(({ outcome }) => outcome);
     assert.deepEqual([outcomes.lastIndexOf('unknown'), outcomes.indexOf('not-sent')], [127, 128]);
+  });
+
+  it('lets calls join a request until another is asked, or as many as a part have gathered', () => {
+    const world = new World();
+    const link = world.links.to('peer');
+    world.last.greet();
+    const [first, second] = [gathering(), gathering()];
+    link.gather(first, 100);
+    link.joined();
+    assert.equal(link.isGathering(first), true);
+    world.ask(100);
+    assert.equal(link.isGathering(first), false);
+    link.gather(second, 100);
+    while (link.isGathering(second)) link.joined();
+    assert.deepEqual(world.last.writes.slice(1), [[SELECT, CALL, SELECT]]);
+    assert.equal(link.requestsInFlight, 32);
+    world.last.answer(3);
+    assert.equal(link.requestsInFlight, 0);
+  });
+
+  it('lets no call join a request that was given up, or whose connection broke', async () => {
+    const world = new World();
+    const link = world.links.to('peer');
+    world.last.greet();
+    const [late, cut] = [gathering(), gathering()];
+    link.gather(late, 100);
+    await world.clock.advance(101);
+    assert.equal(link.isGathering(late), false);
+    world.last.turn();
+    assert.deepEqual(world.last.writes.slice(1), [[PING]]);
+    link.gather(cut, 100);
+    world.last.break();
+    assert.deepEqual([link.isGathering(cut), late.loss, cut.loss], [false, 'not-sent', 'not-sent']);
   });
 
   it('ends with a reply that comes in pieces, whatever is behind it', () => {

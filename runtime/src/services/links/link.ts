@@ -78,8 +78,11 @@ export class Link implements ByteSession {
   #out = new MsgpackWriter(FIRST_OUTPUT);
   /** Bytes of requests that were given to the connection in all. */
   #sent = 0;
-  /** Requests that were not given to it yet. */
+  /** Calls that were not given to it yet. */
   #gathered = 0;
+  /** The last request, while it has no body yet, and where it begins. */
+  #unfinished: LinkRequest | undefined;
+  #unfinishedAt = 0;
   /** Since when it owes an answer and has sent nothing at all. */
   #silentSinceMs: number | undefined;
   #askedMs: number;
@@ -95,7 +98,7 @@ export class Link implements ByteSession {
   }
 
   get requestsInFlight(): number {
-    return this.#open.count;
+    return this.#open.calls;
   }
 
   /** Nothing more is to be asked over it. */
@@ -115,17 +118,55 @@ export class Link implements ByteSession {
 
   /** Not over one that has retired. */
   send(request: LinkRequest, timeoutMs: number): void {
+    this.#begin(request, timeoutMs);
+    this.#finish();
+    this.#count();
+  }
+
+  /**
+   * The same over one that is ready, but the body is written only when it leaves, or another is asked: until then calls may
+   * join it.
+   */
+  gather(request: LinkRequest, timeoutMs: number): void {
+    this.#begin(request, timeoutMs);
+    this.#count();
+  }
+
+  isGathering(request: LinkRequest): boolean {
+    return this.#unfinished === request;
+  }
+
+  /** One more call has joined the request that is gathering. */
+  joined(): void {
+    this.#open.join();
+    this.#count();
+  }
+
+  #begin(request: LinkRequest, timeoutMs: number): void {
+    this.#finish();
     const out = this.#out;
     const nowMs = this.#options.clock.monotonicMs();
     this.#silentSinceMs ??= nowMs;
     this.#askedMs = nowMs;
     this.#open.add(request, nowMs + timeoutMs);
     this.#open.framed(this.#sent + out.length);
-    write(request, this.#open, out);
+    this.#unfinished = request;
+    this.#unfinishedAt = openRequest(out, request, this.#open);
     this.#alarm.set(nowMs + timeoutMs);
+  }
+
+  #finish(): void {
+    const request = this.#unfinished;
+    if (request === undefined) return;
+    this.#unfinished = undefined;
+    request.writeBody(this.#out);
+    closeRequest(this.#out, this.#unfinishedAt);
+  }
+
+  #count(): void {
     this.#gathered += 1;
-    const isHalf = this.#gathered >= Math.max(BATCH_LEAST, this.#open.count / 2);
-    if (isHalf || out.length > FLUSH_AT) this.#flush();
+    const isHalf = this.#gathered >= Math.max(BATCH_LEAST, this.#open.calls / 2);
+    if (isHalf || this.#out.length > FLUSH_AT) this.#flush();
     else this.#connection.wakeSoon();
   }
 
@@ -140,6 +181,7 @@ export class Link implements ByteSession {
   retire(isSilent = false): void {
     if (!this.#isRetired) {
       this.#isRetired = true;
+      this.#finish();
       this.#options.onRetired(isSilent);
     }
     if (this.#open.count === 0) this.#close('nobody uses it any more');
@@ -246,6 +288,7 @@ export class Link implements ByteSession {
   }
 
   #flush(): void {
+    this.#finish();
     const out = this.#out;
     if (out.length === 0 || this.#state !== 'open') return;
     this.#sent += out.length;
@@ -296,6 +339,7 @@ export class Link implements ByteSession {
   }
 
   #lose(place: number, why: string): void {
+    this.#finish();
     const frameAt = this.#open.frameAt(place) - this.#sent;
     const request = this.#open.takeAt(place);
     if (frameAt >= 0) voidRequest(this.#out, frameAt);
@@ -309,6 +353,7 @@ export class Link implements ByteSession {
   #close(why: string, loss?: Loss): void {
     if (this.#state === 'closed') return;
     this.#state = 'closed';
+    this.#unfinished = undefined;
     this.#alarm.clear();
     this.retire();
     this.#options.onClosed();

@@ -1,0 +1,52 @@
+/** The storage's side of `core/iproto/each-key.ts`. */
+import { isArrayAt } from '../core/crud/lane-space.ts';
+import { ClusterError } from '../core/errors.ts';
+import { NO_ROW, REFUSED_ROW } from '../core/iproto/each-key.ts';
+import { readUint } from '../core/iproto/request.ts';
+import { skip } from '../core/msgpack/skip.ts';
+import type { MemoryEngine } from '../core/storage/memory/memory-engine.ts';
+import type { MemoryIndex } from '../core/storage/memory/memory-index.ts';
+import type { MemorySpace } from '../core/storage/memory/memory-space.ts';
+import { fieldCount, firstField } from '../core/storage/memory/raw-values.ts';
+import type { DataRequest, TupleSink } from '../ports/iproto-storage.ts';
+
+const NO_ROW_BYTES = Uint8Array.of(NO_ROW);
+const REFUSED_ROW_BYTES = Uint8Array.of(REFUSED_ROW);
+
+export function selectEach(
+  { buckets, memory: { arena } }: MemoryEngine,
+  space: MemorySpace,
+  { bytes, keyAt: listAt }: Pick<DataRequest, 'bytes' | 'keyAt'>,
+  sink: TupleSink,
+): void {
+  const index = space.indexById(0);
+  let at = firstField(bytes, listAt);
+  for (let left = fieldCount(bytes, listAt); left > 1; left -= 2) {
+    const isHere = buckets.isThere && buckets.isReadable(readUint(bytes, at));
+    const keyAt = skip(bytes, at);
+    at = skip(bytes, keyAt);
+    if (!isHere || !namesOneRow(index, bytes, keyAt)) {
+      sink.tuple(REFUSED_ROW_BYTES, 0, 1);
+      continue;
+    }
+    space.overlay?.warmKey(index, bytes, keyAt);
+    const handle = index.findKey(bytes, keyAt);
+    if (handle === 0 || space.sharding?.isHidden(handle) === true) {
+      sink.tuple(NO_ROW_BYTES, 0, 1);
+      continue;
+    }
+    const start = arena.startOf(handle);
+    sink.tuple(arena.chunkOf(handle), start, start + arena.sizeOf(handle));
+  }
+}
+
+/** One caller's wrong key is not the others' business. */
+function namesOneRow(index: MemoryIndex, bytes: Uint8Array, keyAt: number): boolean {
+  if (!index.isExact || !isArrayAt(bytes, keyAt)) return false;
+  try {
+    return index.keys.check(bytes, keyAt) === index.order.ownParts;
+  } catch (error) {
+    if (error instanceof ClusterError) return false;
+    throw error;
+  }
+}
