@@ -211,6 +211,24 @@ describe('EtcdStateProvider with three members', { skip: absent }, () => {
     }
   });
 
+  it('leaves a near member that was silent, although it tells its status sooner', async () => {
+    const slow = await Promise.all(etcd.endpoints.map((endpoint) => slowLink(endpoint, 150)));
+    try {
+      const provider = clientOf([etcd.endpoints[0]!, ...slow.slice(1).map((one) => one.endpoint)]);
+      await stored(provider, 'a', '1');
+      // Nobody answers in no time.
+      const silence = () => provider.get('a', { timeoutMs: 0 }).then(() => '', String);
+      await waitUntil('it is silent', async () => (await silence()).includes(etcd.endpoints[0]!));
+      await eventually('it answers again', () => provider.get('a', patient));
+      await waitUntil('another is silent', async () => {
+        const said = await silence();
+        return slow.some(({ endpoint }) => said.includes(endpoint));
+      });
+    } finally {
+      for (const link of slow) link.close();
+    }
+  });
+
   it('asks for another token when its own has expired, and names a wrong password [ETCD-05]', async () => {
     await etcd.enableAuthentication('secret');
     const user = { username: 'root', password: 'secret' };

@@ -5,7 +5,7 @@
  * report `conflict` for one that was applied. Here a call is sent once; its outcome is known or it is not.
  *
  * While etcd elects a leader, members that live are silent too, and the next endpoint may be the dead one. So after a
- * silence calls go to the first that tells its status, which a member does without the others.
+ * silence calls go to the first of the others that tells its status, for which a member needs no leader (a user's token does).
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3, type IOptions } from 'etcd3';
@@ -24,8 +24,12 @@ const FAILURES_OF_ONE_ENDPOINT = 2;
 
 /** The lead of each endpoint over the one after it: of those that live, each has its turn. */
 const HEAD_START_MS = 100;
-/** When none has told its status in this time, the next one is used all the same. */
+/** When none has told its status in this time, the one that was silent has its turn again. */
 const SEARCH_MS = 1000;
+/** A call that has waited longer for a search has too little time left to tell anything of its endpoint. */
+const WAIT_MS_MAX = 2 * HEAD_START_MS;
+/** The package asks for a token over a connection of its own, which stays as long as that call. */
+const TOKEN_MS = 10_000;
 
 type Policy = NonNullable<NonNullable<IOptions['faultHandling']>['global']>;
 
@@ -67,8 +71,9 @@ export class EtcdConnection {
    * Runs one call; the client that it uses stays open until it has ended. The signal ends the wait for an endpoint.
    */
   async use<T>(signal: AbortSignal, call: (connection: Connection) => Promise<T>): Promise<T> {
-    const hasWaited = this.#search !== undefined;
+    const beganMs = performance.now();
     while (this.#search !== undefined) await endingWith(signal, async () => this.#search);
+    const hasWaited = performance.now() - beganMs > WAIT_MS_MAX;
     // Else it would count against an endpoint that was not asked.
     signal.throwIfAborted();
     const connection = (this.#current ??= this.#open(this.#next++));
@@ -113,20 +118,24 @@ export class EtcdConnection {
   #failed(connection: Opened, error: unknown): void {
     if (connection !== this.#current) return;
     this.#failures += 1;
-    const hasChoice = this.#options.endpoints.length > 1;
-    if (hasChoice || this.#failures >= FAILURES_OF_ONE_ENDPOINT) this.#retire();
-    if (!hasChoice || !isSilence(error)) return;
-    this.#search = this.#findLiving().finally(() => {
+    const others = this.#options.endpoints.length - 1;
+    if (others > 0 || this.#failures >= FAILURES_OF_ONE_ENDPOINT) this.#retire();
+    if (others < 2 || !isSilence(error)) return;
+    this.#search = this.#findLiving(others).finally(() => {
       this.#search = undefined;
     });
   }
 
-  /** The first that answers becomes the current one. Never rejects. */
-  async #findLiving(): Promise<void> {
+  /**
+   * The first that answers becomes the current one. Not the one that was silent: it may be near and cut off from the others.
+   * Never rejects.
+   */
+  async #findLiving(others: number): Promise<void> {
     const found = new AbortController();
     const over = AbortSignal.any([found.signal, this.closed]);
     const first = this.#next;
-    const ask = async (_: string, turn: number): Promise<void> => {
+    this.#next += others;
+    const ask = async (turn: number): Promise<void> => {
       await sleep(turn * HEAD_START_MS, undefined, { signal: over });
       const connection = this.#open(first + turn);
       const lives = await statusOf(connection.client, SEARCH_MS, over).then(
@@ -141,7 +150,7 @@ export class EtcdConnection {
       this.#current = connection;
       this.#next = first + turn + 1;
     };
-    await Promise.allSettled(this.#options.endpoints.map(ask));
+    await Promise.allSettled(Array.from({ length: others }, (_, turn) => ask(turn)));
   }
 
   #retire(): void {
@@ -165,10 +174,11 @@ export class EtcdConnection {
   }
 
   #client(endpoint: string): Etcd3 {
-    const { username, password } = this.#options;
+    const { username, password = '' } = this.#options;
+    const callOptions = () => ({ deadline: new Date(Date.now() + TOKEN_MS) });
     return new Etcd3({
       hosts: [endpoint],
-      ...(username === undefined ? {} : { auth: { username, password: password ?? '' } }),
+      ...(username === undefined ? {} : { auth: { username, password, callOptions } }),
       faultHandling: { host: () => sendOnce, global: sendOnce },
       // No keepalive: etcd ends a connection that pings more than once in 5 s. A call has its deadline instead, and a
       // watch its own probe.

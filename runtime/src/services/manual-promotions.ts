@@ -167,7 +167,9 @@ export class ManualPromotions {
   }
 
   #end(pending: Pending): Pending {
-    this.#pending.delete(pending.request.replicaSetUuid);
+    const { replicaSetUuid } = pending.request;
+    // The answer to one that has ended may come when somebody has asked anew.
+    if (this.#pending.get(replicaSetUuid) === pending) this.#pending.delete(replicaSetUuid);
     return pending;
   }
 }

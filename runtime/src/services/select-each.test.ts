@@ -58,6 +58,12 @@ for (const kind of ['memory', 'disk'] as const) {
       assert.deepEqual(answers(kind, [1, [3]]), [null]);
     });
 
+    it('is given for 256 keys, and for no more', () => {
+      const list = (keys: number): Value[] => Array.from({ length: keys }, () => [1, [1]]).flat();
+      assert.equal(answers(kind, list(256)).length, 256);
+      assert.throws(() => answers(kind, list(257)), /at most 256 keys/);
+    });
+
     it('is refused for a wrong key alone', () => {
       const list = [1, ['x'], 1, [], 1, [1, 1], 1, 1, 1, [null], 1, [1], 1];
       assert.deepEqual(answers(kind, list), [false, false, false, false, false, [1, 1]]);

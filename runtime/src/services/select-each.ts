@@ -1,7 +1,7 @@
 /** The storage's side of `core/iproto/each-key.ts`. */
 import { isArrayAt } from '../core/crud/lane-space.ts';
 import { ClusterError } from '../core/errors.ts';
-import { NO_ROW, REFUSED_ROW } from '../core/iproto/each-key.ts';
+import { KEYS_MAX, NO_ROW, REFUSED_ROW } from '../core/iproto/each-key.ts';
 import { readUint } from '../core/iproto/request.ts';
 import { skip } from '../core/msgpack/skip.ts';
 import type { MemoryEngine } from '../core/storage/memory/memory-engine.ts';
@@ -20,8 +20,13 @@ export function selectEach(
   sink: TupleSink,
 ): void {
   const index = space.indexById(0);
+  const count = fieldCount(bytes, listAt);
+  if (count > 2 * KEYS_MAX) {
+    const message = `One request asks for the rows of at most ${KEYS_MAX} keys.`;
+    throw new ClusterError('REQUEST_INVALID', { field: 'key', message });
+  }
   let at = firstField(bytes, listAt);
-  for (let left = fieldCount(bytes, listAt); left > 1; left -= 2) {
+  for (let left = count; left > 1; left -= 2) {
     const isHere = buckets.isThere && buckets.isReadable(readUint(bytes, at));
     const keyAt = skip(bytes, at);
     at = skip(bytes, keyAt);

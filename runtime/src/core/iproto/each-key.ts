@@ -6,6 +6,9 @@
 /** Its iterator, far from those of the protocol. Only in a request that names a bucket. */
 export const EACH_KEY = 0x746f;
 
+/** Of one request: nobody else is served until all are looked up. */
+export const KEYS_MAX = 256;
+
 /** In the place of a row that is not there: nil. */
 export const NO_ROW = 0xc0;
 /** In the place of one whose bucket or key is not as it should be: false. Asked for alone, it is told why. */

@@ -5,7 +5,7 @@
  * A call that gets no plain answer goes the general way.
  */
 import { isArrayAt, type LaneSpace } from '../../core/crud/lane-space.ts';
-import { EACH_KEY, NO_ROW, REFUSED_ROW } from '../../core/iproto/each-key.ts';
+import { EACH_KEY, KEYS_MAX, NO_ROW, REFUSED_ROW } from '../../core/iproto/each-key.ts';
 import type { LinkReply } from '../../core/iproto/link-frames.ts';
 import { key, requestType } from '../../core/iproto/protocol.ts';
 import type { ReplyHead } from '../../core/iproto/reply.ts';
@@ -18,8 +18,7 @@ import type { LaneBody } from './lane-call.ts';
 import { ROWS_AT, rowCount } from './lane-reply.ts';
 import type { KnownSpace, LaneTarget } from './lane-targets.ts';
 
-/** So that no reply is long in the making. */
-const CALLS_MAX = 256;
+/** So that the buffer of keys can be used again. */
 const KEY_BYTES_MAX = 16 * 1024;
 
 interface GetsDestination {
@@ -60,7 +59,7 @@ export class LaneGets implements LinkRequest {
 
   /** May one more be added? */
   get isOpen(): boolean {
-    const hasRoom = this.#calls.length < CALLS_MAX && this.#keys.length < KEY_BYTES_MAX;
+    const hasRoom = this.#calls.length < KEYS_MAX && this.#keys.length < KEY_BYTES_MAX;
     return hasRoom && this.target.link.isGathering(this);
   }
 
