@@ -1,5 +1,6 @@
 /** The entry point of an application: `await runCluster({ roles })` in its `main.ts`. */
 
+import { flushCompileCache } from 'node:module';
 import { ClusterError } from './core/errors.ts';
 import { OptionError } from './core/options/cast-option.ts';
 import type { OptionValue } from './core/options/parse-options.ts';
@@ -66,6 +67,8 @@ export async function runCluster(options: ClusterOptions): Promise<void> {
     process.exit(1);
   });
   stopOnSignals(instance, logger);
+  // Node would keep what it has compiled in memory, and write it only when the process ends in order.
+  flushCompileCache();
 }
 
 function readOrExit(options: ClusterOptions): Settings {

@@ -4,6 +4,7 @@
  * Only the client that is needed is loaded: that of etcd is by far the largest package of an instance, and the thread that
  * renews a lease loads its own, soon after each change of leader.
  */
+import { flushCompileCache } from 'node:module';
 import type { StateProviderConfig } from '../contract/cluster-config.ts';
 import {
   type ProviderCallOptions,
@@ -18,7 +19,7 @@ import {
 } from '../ports/state-provider.ts';
 
 export function createStateProvider(config: StateProviderConfig): StateProvider {
-  return new LoadingStateProvider(open(config));
+  return new LoadingStateProvider(open(config).finally(flushCompileCache));
 }
 
 async function open(config: StateProviderConfig): Promise<StateProvider> {

@@ -11,10 +11,10 @@ import { optionsWithoutEffect, rebalancerOptions } from './vshard-options.ts';
 
 export const uuidSchema = z.uuid();
 
+export const HOST_PORT = /^(\[[0-9a-fA-F:]+\]|[A-Za-z0-9._-]+):\d{1,5}$/;
+
 /** `host:port`. */
-export const hostPortSchema = z
-  .string()
-  .regex(/^(\[[0-9a-fA-F:]+\]|[A-Za-z0-9._-]+):\d{1,5}$/, 'must be host:port');
+export const hostPortSchema = z.string().regex(HOST_PORT, 'must be host:port');
 
 /** A section is a file name: no path separators, no leading dot, no `..` (CONF-07). */
 export const sectionNameSchema = z

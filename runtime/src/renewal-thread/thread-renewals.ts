@@ -6,6 +6,7 @@
  * end: whatever it does, nothing is sent or published after that.
  */
 import path from 'node:path';
+import { setFlagsFromString } from 'node:v8';
 import {
   MessageChannel,
   type MessagePort,
@@ -23,7 +24,7 @@ import { PublishedRenewals } from '../services/published-renewals.ts';
 import type { RenewalNews } from '../services/renewal-loop.ts';
 import { type ThreadData, ThreadMemory } from './thread-data.ts';
 
-/** Enough for a client of etcd with its messages, several times. The launcher's size of the young generation goes before. */
+/** Enough for a client of etcd with its messages, several times. */
 const RESOURCE_LIMITS = { maxOldGenerationSizeMb: 64, maxYoungGenerationSizeMb: 2, stackSizeMb: 1 };
 /** As this file: from sources or from what was compiled. */
 const THREAD_FILE = new URL(`./thread${path.extname(import.meta.url)}`, import.meta.url);
@@ -56,6 +57,8 @@ class RenewalsInThread extends PublishedRenewals {
     const clockStartMs = performance.now() - Number(process.hrtime.bigint()) / 1e6;
     const memory = this.#memory.buffer;
     const workerData: ThreadData = { target, provider, memory, port: port2, clockStartMs };
+    // The launcher's size of the young generation would go before the limits: 12 MB more. The main thread keeps its own.
+    setFlagsFromString('--max-semi-space-size=0');
     this.#worker = new Worker(THREAD_FILE, {
       ...{ workerData, transferList: [port2], resourceLimits: RESOURCE_LIMITS, name: 'lease' },
     });

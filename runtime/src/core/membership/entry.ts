@@ -45,7 +45,8 @@ export function believed(known: GossipEntry | undefined, heard: GossipEntry): Go
   if (heard.incarnation < known.incarnation) return known;
   const status = isWorse(heard.status, known.status) ? heard.status : known.status;
   // Two payloads of one incarnation are a fault of somebody: all choose the same, until it is refuted.
-  const isOther = payloadText(heard.payload) > payloadText(known.payload);
+  const isOther =
+    !samePayload(heard, known) && payloadText(heard.payload) > payloadText(known.payload);
   if (status === known.status && !isOther) return known;
   return { ...known, status, payload: isOther ? heard.payload : known.payload };
 }
@@ -54,8 +55,9 @@ export function isWorse(a: GossipStatus, b: GossipStatus): boolean {
   return GOSSIP_STATUSES.indexOf(a) > GOSSIP_STATUSES.indexOf(b);
 }
 
-export function samePayload(a: GossipEntry, b: GossipEntry): boolean {
-  return a.payload === b.payload || payloadText(a.payload) === payloadText(b.payload);
+export function samePayload({ payload: a }: GossipEntry, { payload: b }: GossipEntry): boolean {
+  const keys = Object.keys(a);
+  return keys.length === Object.keys(b).length && keys.every((key) => a[key] === b[key]);
 }
 
 function payloadText(payload: GossipEntry['payload']): string {

@@ -10,7 +10,7 @@
  * All but the version is MessagePack; an entry is [uri, status, incarnation, payload]. A packet stays below what a
  * network carries whole. Whatever else comes in is refused with a reason, and never an error.
  */
-import { hostPortSchema } from '../../contract/cluster-config.ts';
+import { HOST_PORT } from '../../contract/cluster-config.ts';
 import { MsgpackReader } from '../msgpack/decode.ts';
 import { MsgpackWriter } from '../msgpack/encode.ts';
 import { checkedEnd } from '../msgpack/skip.ts';
@@ -157,8 +157,7 @@ function readEntry(value: Value | undefined): GossipEntry | undefined {
   const [uri, statusPlace, incarnation, map] = value as readonly Value[];
   const status = isCount(statusPlace) ? GOSSIP_STATUSES[statusPlace] : undefined;
   const payload = readPayload(map);
-  const isFit =
-    typeof uri === 'string' && hostPortSchema.safeParse(uri).success && isCount(incarnation);
+  const isFit = typeof uri === 'string' && HOST_PORT.test(uri) && isCount(incarnation);
   if (!isFit || incarnation > INCARNATION_MAX || status === undefined || payload === undefined)
     return undefined;
   return { uri, status, incarnation, payload };
