@@ -1,6 +1,6 @@
 /** An instance on loopback as the real processes of a pod: the launcher, and the application below it. */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { createWriteStream, mkdirSync, readFileSync } from 'node:fs';
+import { closeSync, mkdirSync, openSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import type { InstanceStatus } from '@tonearm/runtime/contract';
 import { shareCompileCache } from '../../cli/src/compile-cache.ts';
@@ -69,10 +69,10 @@ export class LocalInstance {
 
   start(): void {
     mkdirSync(this.workdir, { recursive: true });
-    const log = createWriteStream(`${this.workdir}.log`, { flags: 'a' });
+    const log = openSync(`${this.workdir}.log`, 'a');
     const launcher = path.join(root, 'runtime/src/launcher/main.ts');
     const child = spawn(process.execPath, ['--conditions=source', launcher, this.#application], {
-      stdio: ['ignore', 'pipe', 'pipe'],
+      stdio: ['ignore', log, log],
       env: {
         ...sharedEnvironment(),
         PATH: process.env['PATH'],
@@ -88,8 +88,7 @@ export class LocalInstance {
         ...this.#environment,
       },
     });
-    child.stdout.pipe(log);
-    child.stderr.pipe(log);
+    closeSync(log);
     endWithTheTest(child);
     this.#child = child;
   }

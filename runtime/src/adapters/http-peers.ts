@@ -40,6 +40,8 @@ export class HttpPeers implements Peers {
         lookup: this.#names.lookup,
       },
       keepAliveTimeout: 30_000,
+      // Whatever the peer offers: most calls go over links, once those are open.
+      keepAliveMaxTimeout: 30_000,
       // Every call has a deadline of its own.
       headersTimeout: 0,
       bodyTimeout: 0,

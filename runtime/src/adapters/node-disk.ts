@@ -4,15 +4,19 @@
  * What is durable when a call resolves is so by fsync of the file *and* of the folder that names it; a new file is
  * written beside its place and renamed, so that a crash leaves the old or the new one.
  */
-import { constants, statfsSync, writeSync } from 'node:fs';
+import fs, { closeSync, constants, openSync, statfsSync, writeFileSync, writeSync } from 'node:fs';
 import { type FileHandle, mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises';
 import path from 'node:path';
+import { promisify } from 'node:util';
 import type { AppendFile, Disk, DiskSpace } from '../ports/disk.ts';
 import { diskFailure } from './disk-failure.ts';
 
 const TEMPORARY_SUFFIX = '.tmp~';
 /** The config holds the password of the state provider. */
 const NEW_FILE_MODE = 0o600;
+
+const openDescriptor = promisify(fs.open);
+const fsync = promisify(fs.fsync);
 
 export class NodeDisk implements Disk {
   readonly #root: string;
@@ -30,15 +34,18 @@ export class NodeDisk implements Disk {
     return ignoreMissing(reading, undefined);
   }
 
+  /** A change of leader waits for several: only what may wait for the device leaves the main loop, and waits for its turn. */
   async writeAtomic(file: string, bytes: Uint8Array): Promise<void> {
     const target = this.#resolve(file);
-    await this.#makeFolder(path.dirname(target));
     const temporary = `${target}${TEMPORARY_SUFFIX}`;
     try {
-      await withFile(temporary, 'w', async (handle) => {
-        await handle.writeFile(bytes);
-        await handle.sync();
-      });
+      const descriptor = await this.#create(temporary);
+      try {
+        writeFileSync(descriptor, bytes);
+        await fsync(descriptor);
+      } finally {
+        closeSync(descriptor);
+      }
       await rename(temporary, target);
       await syncFolder(path.dirname(target));
     } catch (error) {
@@ -110,6 +117,13 @@ export class NodeDisk implements Disk {
       throw new RangeError(`${relative} is not inside the working directory`);
     }
     return resolved;
+  }
+
+  async #create(file: string): Promise<number> {
+    const descriptor = await ignoreMissing(openDescriptor(file, 'w', NEW_FILE_MODE), undefined);
+    if (descriptor !== undefined) return descriptor;
+    await this.#makeFolder(path.dirname(file));
+    return openDescriptor(file, 'w', NEW_FILE_MODE);
   }
 
   /** A new folder is durable only when the one that names it was synced. */
@@ -190,7 +204,12 @@ async function readFrom(handle: FileHandle, offset: number, length: number): Pro
 }
 
 async function syncFolder(folder: string): Promise<void> {
-  await withFile(folder, 'r', (handle) => handle.sync());
+  const descriptor = openSync(folder, 'r');
+  try {
+    await fsync(descriptor);
+  } finally {
+    closeSync(descriptor);
+  }
 }
 
 async function ignoreMissing<T, U>(reading: Promise<T>, otherwise: U): Promise<T | U> {
