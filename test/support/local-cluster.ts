@@ -93,13 +93,14 @@ export class LocalCluster {
 
   /** The instance of a storage replica set that is writable now. */
   async leaderOf(set: number): Promise<LocalInstance> {
-    return waitUntil(`storage ${set + 1} has a writable leader`, async () => {
+    const probe = async (): Promise<LocalInstance | undefined> => {
       for (const instance of this.storages[set] ?? []) {
         const status = await instance.status(2000).catch(() => undefined);
         if (status?.replicaSet?.writable === true) return instance;
       }
       return undefined;
-    });
+    };
+    return waitUntil(`storage ${set + 1} has a writable leader`, probe, this.#options.patienceMs);
   }
 
   async ready(): Promise<void> {
