@@ -102,6 +102,26 @@ describe('rows written by crud through a router', { skip: absent }, () => {
     assert.deepEqual(await missing(load.outcomes), []);
   });
 
+  it('are read by many at once, each its own, while the leader is killed', async () => {
+    const ids = Array.from({ length: 4 * AT_ONCE }, () => next++);
+    for (const id of ids) await call('insert', [id, null, `name ${id}`]);
+    const victim = await cluster.settled(0);
+    const read = async (id: number): Promise<unknown> => {
+      const [found, error] = await call('get', id);
+      return error ?? (found as { rows: readonly Value[][] }).rows[0]?.[2];
+    };
+    const names = ids.map((id) => `name ${id}`);
+    // Frozen first, so that gets are under way when it dies.
+    process.kill(victim.dataPid, 'SIGSTOP');
+    const underWay = Promise.all(ids.map(read));
+    await delay(100);
+    await victim.killDataProcess();
+    victim.start();
+    assert.deepEqual(await underWay, names);
+    assert.deepEqual(await Promise.all(ids.map(read)), names);
+    await cluster.ready();
+  });
+
   it('are of unknown outcome only where they were under way when the leader was killed', async () => {
     const load = write();
     await delay(500);

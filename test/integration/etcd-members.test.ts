@@ -248,6 +248,21 @@ describe('EtcdStateProvider with three members', { skip: absent }, () => {
     );
     await assert.rejects(clientOf(etcd.endpoints).get('a', patient), /demands a user name/);
   });
+
+  // Authentication is on since the test before.
+  it('finds the member that answers also when silent ones give no token [ETCD-02] [ETCD-05]', async () => {
+    const user = { username: 'root', password: 'secret' };
+    await stored(clientOf(etcd.endpoints, user), 'a', '1');
+    const silent = await Promise.all([0, 1].map(() => slowLink(etcd.endpoints[0]!, 60_000)));
+    try {
+      const endpoints = [...silent.map(({ endpoint }) => endpoint), etcd.endpoints[0]!];
+      const provider = clientOf(endpoints, user);
+      await assert.rejects(put(provider, 'a', '2', { timeoutMs: 1500 }), /no answer in time/);
+      assert.equal((await provider.get('a', patient))?.value, '1');
+    } finally {
+      for (const link of silent) link.close();
+    }
+  });
 });
 
 /** Bytes arrive later by so much, in both directions. */

@@ -351,7 +351,7 @@ describe('the coordinator', () => {
     const slow = { servers: { ...servers }, replicasets: { ...replicasets }, failover };
     const asked: string[] = [];
     for (const [index, delayMs] of delaysMs.entries()) {
-      const uuid = `${X.slice(0, -1)}${index}`;
+      const uuid = `${X.slice(0, -3)}${100 + index}`;
       const promise = async (): Promise<void> => {
         asked.push(uuid);
         await given.clock.sleep(delayMs);
@@ -376,6 +376,14 @@ describe('the coordinator', () => {
     put(providerKeys.lease(SET), { ...lease, released: true });
     await clock.advance(50);
     assert.deepEqual([appointment()?.term, asked.length], [2, 1]);
+  });
+
+  it('asks twenty replica sets without a leader at once, not one after another', async () => {
+    const given = givenCoordinator();
+    const { slow, asked } = withSlowSets(given, Array<number>(20).fill(100));
+    await given.coordinator.configure(slow);
+    await given.clock.advance(50);
+    assert.equal(new Set(asked).size, 20);
   });
 
   it('keeps its pace while several replica sets find no leader', async () => {

@@ -32,6 +32,7 @@ import type {
 } from '../ports/iproto-storage.ts';
 import { areLocal } from './local-spaces.ts';
 import { selectEach } from './select-each.ts';
+import { findVisible, give } from './stored-row.ts';
 
 /** Rows of a disk space that a select may pass over: all are read, in one step, about a second for so many. */
 const DISK_OFFSET_MAX = 100_000;
@@ -113,9 +114,8 @@ export class RequestStorage implements IprotoStorage {
     if (!isOne || request.afterAt >= 0)
       this.#walk(engine, request, sink, { space, index, keyParts });
     else if (request.limit > 0 && request.offset === 0) {
-      space.overlay?.warmKey(index, request.bytes, request.keyAt);
-      const handle = index.findKey(request.bytes, request.keyAt);
-      if (handle !== 0 && space.sharding?.isHidden(handle) !== true) give(engine, handle, sink);
+      const handle = findVisible(space, index, request.bytes, request.keyAt);
+      if (handle !== 0) give(engine, handle, sink);
     }
     return this.#read(space);
   }
@@ -387,9 +387,4 @@ function hasNil(bytes: Uint8Array, keyAt: number): boolean {
     at = skip(bytes, at);
   }
   return false;
-}
-
-function give({ memory: { arena } }: MemoryEngine, handle: number, sink: TupleSink): void {
-  const start = arena.startOf(handle);
-  sink.tuple(arena.chunkOf(handle), start, start + arena.sizeOf(handle));
 }

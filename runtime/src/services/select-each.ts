@@ -9,16 +9,18 @@ import type { MemoryIndex } from '../core/storage/memory/memory-index.ts';
 import type { MemorySpace } from '../core/storage/memory/memory-space.ts';
 import { fieldCount, firstField } from '../core/storage/memory/raw-values.ts';
 import type { DataRequest, TupleSink } from '../ports/iproto-storage.ts';
+import { findVisible, give } from './stored-row.ts';
 
 const NO_ROW_BYTES = Uint8Array.of(NO_ROW);
 const REFUSED_ROW_BYTES = Uint8Array.of(REFUSED_ROW);
 
 export function selectEach(
-  { buckets, memory: { arena } }: MemoryEngine,
+  engine: MemoryEngine,
   space: MemorySpace,
   { bytes, keyAt: listAt }: Pick<DataRequest, 'bytes' | 'keyAt'>,
   sink: TupleSink,
 ): void {
+  const { buckets } = engine;
   const index = space.indexById(0);
   const count = fieldCount(bytes, listAt);
   if (count > 2 * KEYS_MAX) {
@@ -34,14 +36,9 @@ export function selectEach(
       sink.tuple(REFUSED_ROW_BYTES, 0, 1);
       continue;
     }
-    space.overlay?.warmKey(index, bytes, keyAt);
-    const handle = index.findKey(bytes, keyAt);
-    if (handle === 0 || space.sharding?.isHidden(handle) === true) {
-      sink.tuple(NO_ROW_BYTES, 0, 1);
-      continue;
-    }
-    const start = arena.startOf(handle);
-    sink.tuple(arena.chunkOf(handle), start, start + arena.sizeOf(handle));
+    const handle = findVisible(space, index, bytes, keyAt);
+    if (handle === 0) sink.tuple(NO_ROW_BYTES, 0, 1);
+    else give(engine, handle, sink);
   }
 }
 

@@ -1,6 +1,6 @@
 /**
  * Values that YAML gives back for certain: names, addresses and numbers, as in a topology. They are not read back to see
- * whether it does, which takes longer than all else that a change of the config makes requests wait for.
+ * whether it does: requests would wait for that at every change of the config.
  */
 import type { Json } from '../../contract/json.ts';
 

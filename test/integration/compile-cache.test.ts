@@ -1,0 +1,29 @@
+/** What an instance has compiled serves its next start, however it ends. */
+import assert from 'node:assert/strict';
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { it } from 'node:test';
+import { freePorts } from '../../runtime/src/testing/free-ports.ts';
+import { LocalInstance } from '../support/local-instance.ts';
+import { waitUntil } from '../support/wait-until.ts';
+
+it('compiled code of the launcher and of the instance is there after kill -9', async () => {
+  await using running = new AsyncDisposableStack();
+  const folder = mkdtempSync(path.join(tmpdir(), 'tonearm-compiled-'));
+  running.defer(() => rmSync(folder, { recursive: true }));
+  const cache = path.join(folder, 'compiled');
+  const [httpPort = 0, port = 0] = await freePorts(2);
+  const instance = new LocalInstance({
+    ...{ name: 'alone', httpPort, port, workdir: path.join(folder, 'alone') },
+    environment: { NODE_COMPILE_CACHE: cache },
+  });
+  running.defer(() => instance.crash());
+  instance.start();
+  await waitUntil('it answers', () => instance.status());
+  await instance.crash();
+
+  // Node has a folder for each set of V8's flags: the launcher's are not the instance's.
+  const isFilled = (name: string): boolean => readdirSync(path.join(cache, name)).length > 0;
+  assert.deepEqual(readdirSync(cache).map(isFilled), [true, true]);
+});
