@@ -24,7 +24,7 @@ export function v8Arguments(
     // What a change of leader needs runs seldom, and would be compiled again while all writes wait.
     '--no-flush-bytecode',
     // Else a process that has little to do collects all of its heap twice, 100 s after the last time and so at the same
-    // moment as all that started with it: each takes 0.15 s of a processor, for a few MB.
+    // moment as all that started with it: each takes 0.15 s of a processor. The engine says when one is worth it.
     '--no-memory-reducer',
     // Compiling and collecting leave a core to the main loop.
     `--v8-pool-size=${Math.max(1, Math.min(HELPER_THREADS_MAX, cores - 1))}`,

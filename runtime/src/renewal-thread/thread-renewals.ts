@@ -12,6 +12,7 @@ import {
   type MessagePort,
   receiveMessageOnPort,
   Worker,
+  type WorkerOptions,
 } from 'node:worker_threads';
 import type { StateProviderConfig } from '../contract/cluster-config.ts';
 import type {
@@ -41,6 +42,17 @@ export class ThreadRenewals implements LeaseRenewals {
   }
 }
 
+/** A size of the young generation that the process was given would go before the limits: 12 MB more. */
+function startSmall(options: WorkerOptions): Worker {
+  const given = [process.env['NODE_OPTIONS'], ...process.execArgv].join(' ').replaceAll('_', '-');
+  const flag = given.match(/--max-semi-space-size=\d+/g)?.at(-1);
+  if (flag !== undefined) setFlagsFromString('--max-semi-space-size=0');
+  const worker = new Worker(THREAD_FILE, { ...options, resourceLimits: RESOURCE_LIMITS });
+  // V8 reads it when a thread starts: those of the application get it again.
+  if (flag !== undefined) worker.once('online', () => setFlagsFromString(flag));
+  return worker;
+}
+
 class RenewalsInThread extends PublishedRenewals {
   readonly #memory = new ThreadMemory();
   readonly #port: MessagePort;
@@ -57,11 +69,7 @@ class RenewalsInThread extends PublishedRenewals {
     const clockStartMs = performance.now() - Number(process.hrtime.bigint()) / 1e6;
     const memory = this.#memory.buffer;
     const workerData: ThreadData = { target, provider, memory, port: port2, clockStartMs };
-    // The launcher's size of the young generation would go before the limits: 12 MB more. The main thread keeps its own.
-    setFlagsFromString('--max-semi-space-size=0');
-    this.#worker = new Worker(THREAD_FILE, {
-      ...{ workerData, transferList: [port2], resourceLimits: RESOURCE_LIMITS, name: 'lease' },
-    });
+    this.#worker = startSmall({ workerData, transferList: [port2], name: 'lease' });
     port1.on('message', (news: RenewalNews) => this.#receive(news));
     port1.unref();
     this.#worker.unref();

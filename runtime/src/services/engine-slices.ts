@@ -2,6 +2,7 @@
 import type { Batch } from '../core/storage/log-format.ts';
 import type { MemoryEngine } from '../core/storage/memory/memory-engine.ts';
 import type { Clock } from '../foundation/clock.ts';
+import { collectSoon } from '../foundation/collect-soon.ts';
 import { INDEX_STEP_ROWS, type IndexBuildLimits } from './index-builds.ts';
 import { inSlices } from './slices.ts';
 
@@ -13,6 +14,8 @@ export interface EngineSliceOptions {
 /** Rows of the leader wait meanwhile: a pause only has to be long enough for everything else. */
 const SHORT_PAUSE_RATIO = 0.25;
 const FREE_EVERY_MS = 500;
+/** Worth a collection of the whole heap, which takes a tenth of a second of a processor. */
+const GARBAGE_BYTES_MAX = 32 * 1024 * 1024;
 
 /** Makes the indexes that the rows of these batches create, so that applying them does not take long. */
 export async function prepareIndexes(
@@ -57,8 +60,17 @@ export async function freeMemory(
 ): Promise<void> {
   const step = (): boolean => engine().collectGarbage();
   const sliceMs = limits.indexSliceMs;
+  let { budget } = engine().memory;
+  let garbageBytes = 0;
   for (;;) {
     await clock.sleep(FREE_EVERY_MS, signal);
     await inSlices(step, { clock, sliceMs, pauseRatio: 1, signal });
+    const before = budget;
+    ({ budget } = engine().memory);
+    // All of an engine is garbage when another has taken its place.
+    garbageBytes += before.takeDiscarded() + (before === budget ? 0 : before.usedBytes);
+    if (garbageBytes < GARBAGE_BYTES_MAX) continue;
+    garbageBytes = 0;
+    collectSoon();
   }
 }

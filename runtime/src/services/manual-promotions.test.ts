@@ -19,8 +19,8 @@ const healthy = {
 describe('ManualPromotions', () => {
   it('keeps a newer promotion when the answer to one that has ended comes late', async () => {
     const clock = new SimulatedClock();
-    const answer = Promise.withResolvers<unknown>();
-    const peers = { call: () => answer.promise, close: async () => undefined };
+    const call = () => clock.sleep(100).then(() => ({ uuid: B, term: 2 }));
+    const peers = { call, close: async () => undefined };
     const promotions = new ManualPromotions({ peers, clock, logger: silentLogger, ttlMs: 1000 });
     const first = promotions.ask({ replicaSetUuid: SET, to: B, reason: 'first' });
     promotions.decided(healthy, new AbortController().signal);
@@ -29,8 +29,7 @@ describe('ManualPromotions', () => {
 
     const second = { replicaSetUuid: SET, to: A, reason: 'second' };
     void promotions.ask(second);
-    answer.resolve({ uuid: B, term: 2 });
-    await clock.advance(1);
+    await clock.advance(200);
     assert.equal(promotions.wishFor(SET), second);
   });
 });

@@ -6,7 +6,7 @@
  * is a length of 4 bytes and the tuple. Chunks are never given back: pages are.
  *
  * Chunks, like the nodes of trees, are buffers that could be shared: V8 does not count those when it decides whether
- * to look for garbage, of which there is none in them.
+ * to look for garbage, of which there is none in them. It is told when they are garbage themselves (`freeMemory`).
  */
 import { assert } from '../../../foundation/assert.ts';
 import { ClusterError } from '../../errors.ts';

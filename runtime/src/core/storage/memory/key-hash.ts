@@ -56,7 +56,7 @@ export class KeyHash {
   }
 
   dispose(): void {
-    this.#budget.add(-this.#bytes);
+    this.#budget.discard(this.#bytes);
     this.#bytes = 0;
   }
 

@@ -14,6 +14,7 @@ export class MemoryBudget {
   readonly limitBytes: number;
   readonly #openBytes: number;
   #usedBytes = 0;
+  #discardedBytes = 0;
 
   constructor(limitBytes = Number.POSITIVE_INFINITY) {
     this.limitBytes = limitBytes;
@@ -26,6 +27,19 @@ export class MemoryBudget {
 
   add(bytes: number): void {
     this.#usedBytes += bytes;
+  }
+
+  /** Buffers that nobody uses any more: their memory is free once V8 has noticed. */
+  discard(bytes: number): void {
+    this.#usedBytes -= bytes;
+    this.#discardedBytes += bytes;
+  }
+
+  /** How much was discarded since the last call. */
+  takeDiscarded(): number {
+    const bytes = this.#discardedBytes;
+    this.#discardedBytes = 0;
+    return bytes;
   }
 
   hasRoomFor(bytes: number): boolean {

@@ -59,7 +59,7 @@ export class NodePool {
 
   /** Tells the budget that all of it is gone. */
   dispose(): void {
-    this.#budget.add(-this.#bytes);
+    this.#budget.discard(this.#bytes);
     this.#bytes = 0;
   }
 
