@@ -57,6 +57,9 @@ const WAITING_MS = 2000;
 const BALANCED_MS = 30_000;
 /** New leaders first take the writes that have waited for them; and many changes at once cost one round. */
 const NEW_LEADERS_MS = 500;
+/** A round asks every leader, and a new rebalancer has to connect to each: the more there are, the more that is in the way. */
+const NEW_LEADERS_MS_PER_SET = 100;
+const NEW_LEADERS_MS_MAX = 3000;
 
 const routesSchema = z.object({
   ranges: z.array(z.object({ first: z.int(), last: z.int() })),
@@ -89,7 +92,7 @@ export class RebalancerService {
       const delayMs = await this.#round();
       await this.#wakeUp.sleep(delayMs, signal);
       if (!this.#hasNewLeaders) continue;
-      await this.#options.clock.sleep(NEW_LEADERS_MS, signal).catch(() => undefined);
+      await this.#options.clock.sleep(this.#newLeadersMs(), signal).catch(() => undefined);
       this.#hasNewLeaders = false;
     }
   }
@@ -129,6 +132,11 @@ export class RebalancerService {
     const isFirst = survey.storagesOf(name)[0] === replicaSetUuid && this.#options.isLeader();
     if (!group.bootstrapped && isFirst) return [notBootstrapped(name)];
     return this.#work === undefined ? [] : issuesOfWork(this.#work, group, clock.monotonicMs());
+  }
+
+  #newLeadersMs(): number {
+    const sets = Object.keys(this.#options.topology().replicasets).length;
+    return Math.min(NEW_LEADERS_MS_MAX, Math.max(NEW_LEADERS_MS, sets * NEW_LEADERS_MS_PER_SET));
   }
 
   /** Resolves with the time until the next one. */
