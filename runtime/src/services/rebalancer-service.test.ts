@@ -150,6 +150,20 @@ describe('the rebalancer', () => {
     world.end();
   });
 
+  it('leaves them alone for longer where there are many', async () => {
+    const others = Array.from({ length: 18 }, (_, index) => `${A.slice(0, -3)}f${10 + index}`);
+    const world = new World(Object.fromEntries([A, B, ...others].map((uuid) => [uuid, 100])));
+    const rebalancer = world.rebalancer(A);
+    await world.pass(1000);
+    world.weigh(B, 0);
+    rebalancer.leadersChanged();
+    await world.pass(1900);
+    assert.equal(world.orders.length, 0);
+    await world.pass(200);
+    assert.notEqual(world.orders.length, 0);
+    world.end();
+  });
+
   it('gives each source one order, and tells how far it is', async () => {
     const world = new World({ [A]: 300, [B]: 0, [C]: 0 });
     const rebalancer = world.rebalancer(A);
