@@ -137,31 +137,27 @@ class World {
 }
 
 describe('the rebalancer', () => {
-  it('leaves new leaders a moment before it gives orders', async () => {
-    const world = new World({ [A]: 100, [B]: 100 });
+  /** The orders that follow a change of leader: none before so long, and those a moment later. */
+  async function ordersAfter(pauseMs: number, sets: readonly string[]): Promise<string[]> {
+    const world = new World(Object.fromEntries(sets.map((uuid) => [uuid, 100])));
     const rebalancer = world.rebalancer(A);
     await world.pass(1000);
     world.weigh(B, 0);
     rebalancer.leadersChanged();
-    await world.pass(400);
+    await world.pass(pauseMs - 100);
     assert.equal(world.orders.length, 0);
     await world.pass(200);
-    assert.deepEqual(world.orders, ['b>a 100']);
     world.end();
+    return world.orders;
+  }
+
+  it('leaves new leaders a moment before it gives orders', async () => {
+    assert.deepEqual(await ordersAfter(500, [A, B]), ['b>a 100']);
   });
 
   it('leaves them alone for longer where there are many', async () => {
     const others = Array.from({ length: 18 }, (_, index) => `${A.slice(0, -3)}f${10 + index}`);
-    const world = new World(Object.fromEntries([A, B, ...others].map((uuid) => [uuid, 100])));
-    const rebalancer = world.rebalancer(A);
-    await world.pass(1000);
-    world.weigh(B, 0);
-    rebalancer.leadersChanged();
-    await world.pass(1900);
-    assert.equal(world.orders.length, 0);
-    await world.pass(200);
-    assert.notEqual(world.orders.length, 0);
-    world.end();
+    assert.notEqual((await ordersAfter(2000, [A, B, ...others])).length, 0);
   });
 
   it('gives each source one order, and tells how far it is', async () => {
