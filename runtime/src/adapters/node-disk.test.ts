@@ -1,8 +1,11 @@
 import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtemp, readdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
 import type { Disk } from '../ports/disk.ts';
 import { SeededRandom } from '../testing/seeded-random.ts';
 import { SimulatedClock } from '../testing/simulated-clock.ts';
@@ -89,6 +92,29 @@ describe('NodeDisk on a file system', () => {
 
   it('refuses paths outside its folder', async () => {
     await assert.rejects(new NodeDisk(root).read('../secret'), RangeError);
+  });
+
+  it('has the old file or the new one, whole, when its process is killed at any moment', async () => {
+    const size = 1_000_000;
+    const writer = `
+      const { NodeDisk } = await import(${JSON.stringify(import.meta.resolve('./node-disk.ts'))});
+      const disk = new NodeDisk(${JSON.stringify(root)});
+      for (let turn = 0; ; turn++) {
+        await disk.writeAtomic('killed/file', new Uint8Array(${size}).fill(turn));
+        if (turn === 0) console.log('written');
+      }`;
+    const disk = new NodeDisk(root);
+    for (let afterMs = 0; afterMs < 10; afterMs++) {
+      const child = spawn(process.execPath, ['--input-type=module', '--eval', writer]);
+      const ended = once(child, 'exit');
+      await Promise.race([once(child.stdout, 'data'), ended]);
+      await delay(afterMs);
+      child.kill('SIGKILL');
+      assert.deepEqual(await ended, [null, 'SIGKILL']);
+      const found = (await disk.read('killed/file')) ?? new Uint8Array();
+      assert.deepEqual([found.length, new Set(found).size], [size, 1]);
+      assert.deepEqual(await disk.list('killed'), ['file']);
+    }
   });
 
   it('leaves no temporary file behind', async () => {
