@@ -34,7 +34,10 @@ export class NodeDisk implements Disk {
     return ignoreMissing(reading, undefined);
   }
 
-  /** A change of leader waits for several: only what may wait for the device leaves the main loop, and waits for its turn. */
+  /**
+   * For small files: the bytes go to the page cache on the main loop, as those of the log do. A change of leader waits
+   * for several, and each step that leaves the loop waits for its turn.
+   */
   async writeAtomic(file: string, bytes: Uint8Array): Promise<void> {
     const target = this.#resolve(file);
     const temporary = `${target}${TEMPORARY_SUFFIX}`;

@@ -11,6 +11,7 @@ import { optionsWithoutEffect, rebalancerOptions } from './vshard-options.ts';
 
 export const uuidSchema = z.uuid();
 
+/** A name, an IPv4 address or an IPv6 address in brackets, then a colon and a port. */
 export const HOST_PORT = /^(\[[0-9a-fA-F:]+\]|[A-Za-z0-9._-]+):\d{1,5}$/;
 
 /** `host:port`. */
