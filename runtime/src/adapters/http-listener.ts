@@ -13,10 +13,17 @@ interface Served {
   isRetired: boolean;
 }
 
+interface Arrived {
+  readonly served: Served;
+  readonly request: IncomingMessage;
+  readonly response: ServerResponse;
+}
+
 export class HttpListener {
   readonly #logger: Logger;
   readonly #server: Server;
   #served: Served | undefined;
+  #arrived: Arrived[] = [];
 
   constructor(logger: Logger) {
     this.#logger = logger;
@@ -70,7 +77,17 @@ export class HttpListener {
       served.requestCount--;
       this.#closeWhenIdle(served);
     });
-    served.app.routing(request, response);
+    if (this.#arrived.push({ served, request, response }) === 1) setImmediate(() => this.#route());
+  }
+
+  /**
+   * All that one turn of the loop has read, one after the other: between the reads of sockets each would find the
+   * processor's caches without the code of its route. Nobody waits for others to come.
+   */
+  #route(): void {
+    const arrived = this.#arrived;
+    this.#arrived = [];
+    for (const { served, request, response } of arrived) served.app.routing(request, response);
   }
 
   #closeWhenIdle({ app, isRetired, requestCount }: Served): void {

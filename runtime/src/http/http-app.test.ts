@@ -201,9 +201,10 @@ describe('buildHttpApp', () => {
   for (const [payload, field] of [
     ['{"__proto__":{}}', '__proto__'],
     ['\ufeff{"rows":[{},{"\\u005f_proto__":1}]}', 'rows.1.__proto__'],
+    ['{"__pr\\u006fto__":{}}', '__proto__'],
     ['{"a":{"constructor":{"prototype":1}}}', 'a.constructor.prototype'],
   ] as const) {
-    it(`names the key ${field} of a body that is refused for it`, async () => {
+    it(`names the key ${field} of a body that is refused for it: ${payload}`, async () => {
       const app = await appWith({});
       const json = { 'content-type': 'Application/JSON; charset=utf-8' };
       const answer = await app.inject({ method: 'POST', url: '/thing', headers: json, payload });

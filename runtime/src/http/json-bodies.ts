@@ -7,6 +7,8 @@ import { ClusterError } from '../core/errors.ts';
 
 /** A pattern: Fastify would let no role add a parser of its own for a type that has one by name. */
 const JSON_TYPE = /^application\/json(?:;|$)/;
+/** Each forbidden key has these letters, unless it is written with escapes. */
+const MAY_NAME_PROTOTYPE = /proto|\\u/;
 /** Of the path in an answer, whose end is kept: a body may be nested without bounds. */
 const PATH_LENGTH_MAX = 200;
 
@@ -14,10 +16,21 @@ export function readJsonBodies(app: FastifyInstance): void {
   const parse = app.getDefaultJsonParser('error', 'error');
   app.removeContentTypeParser('application/json');
   app.addContentTypeParser<string>(JSON_TYPE, { parseAs: 'string' }, (request, text, done) => {
+    const harmless = parseHarmless(text);
+    if (harmless !== undefined) return done(null, harmless);
     void parse(request, text, (error: Error | null, body?: unknown) => {
       done(error === null ? null : (refusalOfKey(text) ?? error), body);
     });
   });
+}
+
+/** Undefined where Fastify's parser has to judge it, which takes twice as long. */
+function parseHarmless(text: string): unknown {
+  try {
+    return MAY_NAME_PROTOTYPE.test(text) ? undefined : JSON.parse(text);
+  } catch {
+    return undefined;
+  }
 }
 
 /** Undefined: it is no JSON indeed. */
