@@ -12,6 +12,10 @@ import { Extension, extensionType, uuidText } from './extension.ts';
 const utf8 = new TextDecoder('utf-8', { ignoreBOM: true });
 /** Up to here a loop costs less than a call. */
 const SHORT_TEXT = 24;
+/** A text is made in one piece: one that grows by a sign at a time is copied as often. */
+const unitsBySize = Array.from({ length: SHORT_TEXT + 1 }, (_, size) =>
+  Array.from({ length: size }, () => 0),
+);
 
 export function decode(bytes: Uint8Array, at = 0): Value {
   return new MsgpackReader(bytes, at).value();
@@ -137,14 +141,10 @@ export class MsgpackReader {
     const start = this.#take(size);
     const end = start + size;
     if (size <= SHORT_TEXT) {
-      let text = '';
-      let at = start;
-      for (; at < end; at++) {
-        const byte = bytes[at] as number;
-        if (byte >= 0x80) break;
-        text += String.fromCharCode(byte);
-      }
-      if (at === end) return text;
+      const units = unitsBySize[size] as number[];
+      let all = 0;
+      for (let at = 0; at < size; at++) all |= units[at] = bytes[start + at] as number;
+      if (all < 0x80) return String.fromCharCode(...units);
     }
     return utf8.decode(bytes.subarray(start, end));
   }

@@ -9,8 +9,10 @@ import { DateTime, dateTimeBytes } from '../schema/datetime.ts';
 import { Decimal, decimalBytes } from '../schema/decimal.ts';
 import type { Value } from '../schema/values.ts';
 import { Extension, extensionType, writeUuid } from './extension.ts';
+import { IN_HEAP_BYTES, pooledCopy } from './pooled-copy.ts';
 
-const FIRST_CAPACITY = 512;
+/** A writer begins with what costs next to nothing, and has so much when that is not enough. */
+const GROWN_CAPACITY_MIN = 512;
 /** Up to here a loop costs less than a call. */
 const SHORT_TEXT = 48;
 const SHORT_BYTES = 64;
@@ -22,17 +24,18 @@ const LARGEST_KEPT = 64 * 1024;
 /** Making one costs more than writing a small value. Nothing while it is used: a getter may encode as well. */
 let idle: MsgpackWriter | undefined;
 
-/** The value alone, in bytes of its own. */
+/** The value alone, as a `pooledCopy`. */
 export function encode(value: Value | undefined): Uint8Array {
   return encodeWith((writer) => writer.value(value));
 }
 
-/** What `write` writes, in bytes of its own; the writer is only lent. */
+/** What `write` writes, as a `pooledCopy`; the writer is only lent. */
 export function encodeWith(write: (writer: MsgpackWriter) => void): Uint8Array {
   const writer = idle ?? new MsgpackWriter();
   idle = undefined;
   write(writer);
-  const bytes = writer.take();
+  const bytes = pooledCopy(writer.bytes, 0, writer.length);
+  writer.length = 0;
   if (writer.bytes.length <= LARGEST_KEPT) idle = writer;
   return bytes;
 }
@@ -44,7 +47,7 @@ export class MsgpackWriter {
   /** Made when it is first needed after a growth. */
   #lazyView: DataView | undefined;
 
-  constructor(capacity = FIRST_CAPACITY) {
+  constructor(capacity = IN_HEAP_BYTES) {
     this.bytes = new Uint8Array(capacity);
   }
 
@@ -215,7 +218,7 @@ export class MsgpackWriter {
   reserve(size: number): void {
     const needed = this.length + size;
     if (needed <= this.bytes.length) return;
-    const larger = new Uint8Array(Math.max(needed, 2 * this.bytes.length));
+    const larger = new Uint8Array(Math.max(needed, 2 * this.bytes.length, GROWN_CAPACITY_MIN));
     larger.set(this.bytes.subarray(0, this.length));
     this.bytes = larger;
     this.#lazyView = undefined;

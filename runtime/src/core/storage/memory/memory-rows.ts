@@ -49,6 +49,9 @@ const insertNew = { isInsert: true, isNew: true, isMoving: false } as const;
 const replaceNew = { isInsert: false, isNew: true, isMoving: false } as const;
 const insertMoving = { isInsert: true, isNew: true, isMoving: true } as const;
 
+/** A writer that has grown beyond it is not kept. */
+const LENT_BYTES_MAX = 64 * 1024;
+
 const WAITING_MOST = 16 * 1024 * 1024;
 const WAITING_SHARE = 8;
 
@@ -72,6 +75,7 @@ export class MemoryRows {
   schemaVersion = 1;
   readonly #keys = new MsgpackWriter();
   readonly #updated = new MsgpackWriter();
+  #lent = new MsgpackWriter();
   #open: OpenChanges | undefined;
   readonly #discarded: DiscardedTuples;
 
@@ -96,6 +100,12 @@ export class MemoryRows {
 
   get isOpen(): boolean {
     return this.#open !== undefined;
+  }
+
+  /** For the transaction that begins now: one of its own would cost more than most of them do. */
+  lendWriter(): MsgpackWriter {
+    if (this.#lent.bytes.length > LENT_BYTES_MAX) this.#lent = new MsgpackWriter();
+    return this.#lent;
   }
 
   beginChanges(): void {

@@ -41,12 +41,13 @@ export class MemoryTransaction implements OpenTransaction {
   seen = 0;
   readonly #engine: MemoryRows;
   readonly #schema: MemorySchema;
-  readonly #writer = new MsgpackWriter();
+  readonly #writer: MsgpackWriter;
   #ended = false;
 
   constructor(engine: MemoryRows) {
     this.#engine = engine;
     this.#schema = new MemorySchema(engine);
+    this.#writer = engine.lendWriter();
   }
 
   commit(): number {
