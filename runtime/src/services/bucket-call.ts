@@ -29,16 +29,4 @@ export interface BucketCall {
   readonly timeoutMs: number;
   /** Of each time that it is sent; the time that is left without it. */
   readonly requestTimeoutMs?: number | undefined;
-  /** To its leader. */
-  readonly shortcut?: Shortcut | undefined;
 }
-
-/**
- * A quicker way than the call, to the same answer. It makes the usual call where it cannot be taken, or was barred with
- * nothing done.
- */
-export type Shortcut = (
-  replicaSetUuid: string,
-  timeoutMs: number,
-  usual: () => Promise<unknown>,
-) => Promise<unknown>;

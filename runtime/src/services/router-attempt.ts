@@ -25,9 +25,11 @@ export type Attempt =
   | { readonly kind: 'late'; readonly reason: string }
   | { readonly kind: 'failed'; readonly error: Error };
 
+type CallTerms = Pick<BucketCall, 'mode' | 'requestTimeoutMs'>;
+
 export function judge(
   error: unknown,
-  call: BucketCall,
+  call: CallTerms,
   { gate, leader }: { readonly gate: ReplicaSetGate; readonly leader: KnownLeader },
 ): Attempt {
   if (error instanceof PeerError) return judgeSilence(error, call, { gate, leader });
@@ -47,7 +49,7 @@ export function judge(
 
 function judgeSilence(
   error: PeerError,
-  { mode, requestTimeoutMs }: BucketCall,
+  { mode, requestTimeoutMs }: CallTerms,
   { gate, leader }: { readonly gate: ReplicaSetGate; readonly leader: KnownLeader },
 ): Attempt {
   const isSafe = error.kind === 'not-sent' || mode === 'read';
@@ -59,7 +61,7 @@ function judgeSilence(
   return { kind: 'again', reason: error.message };
 }
 
-export function overtaken(call: BucketCall, leader: KnownLeader, by: KnownLeader): Attempt {
+export function overtaken(call: CallTerms, leader: KnownLeader, by: KnownLeader): Attempt {
   const reason = `instance ${leader.uuid} did not answer, and ${by.uuid} leads in term ${by.term}`;
   if (call.mode === 'read') return { kind: 'again', reason };
   return { kind: 'failed', error: outcomeUnknown(new Error(reason)) };

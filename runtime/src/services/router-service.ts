@@ -251,15 +251,10 @@ export class RouterService {
     }
     const sentMs = this.#options.clock.monotonicMs();
     const { bucketId, mode, role, fn, args, requestTimeoutMs = call.timeoutMs } = call;
-    const { peers, clock } = this.#options;
-    const leftMs = (nowMs: number): number =>
-      Math.max(1, Math.min(requestTimeoutMs, deadlineMs - nowMs));
-    const usual = (): Promise<unknown> => {
-      const body = { replicaSetUuid, bucketId, mode, role, fn, args };
-      return peers.call(address, 'bucket.call', body, { timeoutMs: leftMs(clock.monotonicMs()) });
-    };
+    const timeoutMs = Math.max(1, Math.min(requestTimeoutMs, deadlineMs - sentMs));
+    const body = { replicaSetUuid, bucketId, mode, role, fn, args };
     return new Promise((resolve) => {
-      const answer = call.shortcut?.(replicaSetUuid, leftMs(sentMs), usual) ?? usual();
+      const answer = this.#options.peers.call(address, 'bucket.call', body, { timeoutMs });
       const landed = gate.sent({
         leader,
         sentMs,

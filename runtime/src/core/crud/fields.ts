@@ -30,7 +30,11 @@ export function withHelpers(
   fields: readonly number[] | undefined,
   helpers: readonly IndexPart[],
 ): readonly number[] | undefined {
-  return fields && [...new Set([...fields, ...helpers.map(({ field }) => field)])];
+  if (fields === undefined) return undefined;
+  const all: number[] = [];
+  for (const field of fields) if (!all.includes(field)) all.push(field);
+  for (const { field } of helpers) if (!all.includes(field)) all.push(field);
+  return all;
 }
 
 /** The format of rows with these fields. */

@@ -5,6 +5,7 @@
  * known, so no more than a batch of each is held. Pure: who uses it fetches the batches that `awaited` names.
  */
 import { decode } from '../msgpack/decode.ts';
+import { encodeWith } from '../msgpack/encode.ts';
 import { skip } from '../msgpack/skip.ts';
 import type { Collation } from '../schema/collations.ts';
 import { compareValues, type Value } from '../schema/values.ts';
@@ -46,12 +47,12 @@ export class RowMerge {
   readonly #isSingle: boolean;
   /** The first row of each source that has one, the next to be told at the end. */
   readonly #heads: Head[] = [];
-  readonly #awaited: Set<number>;
+  readonly #awaited = new Set<number>();
 
   constructor(order: RowOrder, sourceCount: number) {
     this.#order = order;
     this.#isSingle = sourceCount === 1;
-    this.#awaited = new Set(Array.from({ length: sourceCount }, (_, source) => source));
+    for (let source = 0; source < sourceCount; source++) this.#awaited.add(source);
   }
 
   /** Sources whose next batch has to be added before the next row can be told. */
@@ -85,7 +86,9 @@ export class RowMerge {
     }
     const key = this.#isSingle ? [] : sortKey(this.#order, bytes, start);
     const head = { source, batch, bytes, start, end: skip(bytes, start), key };
-    this.#heads.splice(this.#placeOf(head), 0, head);
+    const place = this.#placeOf(head);
+    if (place === this.#heads.length) this.#heads.push(head);
+    else this.#heads.splice(place, 0, head);
   }
 
   #placeOf({ key }: Head): number {
@@ -99,6 +102,18 @@ export class RowMerge {
     }
     return low;
   }
+}
+
+/** Tuples one behind the other; all of one batch are not copied. */
+export function joinRows(rows: readonly RowSlice[]): Uint8Array {
+  const batch = rows[0]?.bytes;
+  const isInOrder = rows.every(({ bytes, start }, at) => {
+    return bytes === batch && start === (at === 0 ? 0 : rows[at - 1]?.end);
+  });
+  if (batch !== undefined && isInOrder && rows.at(-1)?.end === batch.length) return batch;
+  return encodeWith((writer) => {
+    for (const { bytes, start, end } of rows) writer.raw(bytes, start, end);
+  });
 }
 
 export function sortKey(order: RowOrder, bytes: Uint8Array, at: number): readonly Value[] {

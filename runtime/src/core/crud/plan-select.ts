@@ -79,7 +79,10 @@ export function planSelect(space: CrudSpace, query: SelectQuery, bucketCount: nu
     filters: [...filtered, ...bound].flatMap((one) => filterOf(one, scan.index, range.iterator)),
     after: query.after && behind(space, { after: query.after, fields, scan }),
     limit: query.first === undefined ? undefined : Math.abs(query.first),
-    ...{ isReversed, fields, order: scan.order, bucketId: bucket.bucketId },
+    isReversed,
+    fields,
+    order: scan.order,
+    bucketId: bucket.bucketId,
     isNarrow: isEquality(range.iterator) && range.key.length > 0,
     reasons: [scan.reason, bucket.reason],
   };
@@ -108,11 +111,11 @@ function chooseScan(
   if (condition?.index !== undefined) {
     const { index, operator, operand, values: key } = condition;
     const reason = `the condition on "${operand}" goes along the index "${index.name}"`;
-    const scan = { index, order: orderParts(index, primary), reason };
-    if (isKeyOf(index, condition)) return { ...scan, operator, key, condition };
+    const order = orderParts(index, primary);
+    if (isKeyOf(index, condition)) return { index, operator, key, condition, order, reason };
     // All rows in the same order, of which the condition is a filter.
     const direction = operator.startsWith('<') ? '<=' : '>=';
-    return { ...scan, operator: direction, key: [], condition: undefined };
+    return { index, operator: direction, key: [], condition: undefined, order, reason };
   }
   const order = orderParts(primary, primary);
   const byBucket = space.definition.indexes.find(({ name }) => name === BUCKET_ID);

@@ -44,7 +44,9 @@ export function resolveConditions(
       return comparedPart(parts[at] as ComparedPart, { value, bounds, field, name });
     });
     return {
-      ...{ operator, operand, index },
+      operator,
+      operand,
+      index,
       parts: compared.map(({ part }) => part),
       values: compared.map(({ value }) => value),
     };
@@ -140,7 +142,10 @@ function comparedPart(
   // Arrays and maps have no order: each would be equal to all others.
   const format = { name, type: type === 'any' ? 'scalar' : type, isNullable: true } as const;
   try {
-    return { part: { ...part, type }, value: fieldValue(given, format) };
+    return {
+      part: type === part.type ? part : { ...part, type },
+      value: fieldValue(given, format),
+    };
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
     throw refusal(field, `"${name}" cannot be compared with this value: ${error.message}`);

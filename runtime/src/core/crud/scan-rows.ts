@@ -10,7 +10,8 @@ import type { IndexDefinition, IndexPart, SpaceDefinition } from '../schema/spac
 import { encodeKey } from '../schema/tuple-bytes.ts';
 import type { Value } from '../schema/values.ts';
 import type { IteratorType, Reader } from '../storage/engine.ts';
-import { locateField, MISSING } from '../storage/memory/raw-values.ts';
+import { fieldCount, locateField, MISSING } from '../storage/memory/raw-values.ts';
+import type { RowSlice } from './merge-rows.ts';
 import { judgement, type RowFilter, type RowJudge, rowJudge } from './row-filters.ts';
 
 export interface RowScanOptions {
@@ -39,16 +40,16 @@ export class RowScan {
   readonly #options: RowScanOptions;
   readonly #judge: RowJudge;
   readonly #key: Uint8Array;
-  readonly #order: readonly IndexPart[];
-  readonly #rows = new MsgpackWriter();
+  /** Of each step that has copied any. */
+  readonly #rows: Uint8Array[] = [];
+  #byteLength = 0;
   #place: Uint8Array | undefined;
 
   constructor(options: RowScanOptions) {
     this.#options = options;
     this.#judge = rowJudge(options.filters);
-    const { space, index, key } = options;
+    const { index, key } = options;
     this.#key = encodeWith((writer) => encodeKey(index, key, writer));
-    this.#order = [...index.parts, ...(space.indexes[0]?.parts ?? [])];
     this.#place = options.after;
     this.isLast = options.rowsMax <= 0;
   }
@@ -56,12 +57,15 @@ export class RowScan {
   /** Has it all that was asked for? */
   get isOver(): boolean {
     const { rowsMax, bytesMax } = this.#options;
-    return this.isLast || this.taken >= rowsMax || this.#rows.length >= bytesMax;
+    return this.isLast || this.taken >= rowsMax || this.#byteLength >= bytesMax;
   }
 
   /** Tuples one behind the other. */
   get rows(): Uint8Array {
-    return this.#rows.bytes.slice(0, this.#rows.length);
+    if (this.#rows.length === 1) return this.#rows[0] as Uint8Array;
+    return encodeWith((all) => {
+      for (const rows of this.#rows) all.raw(rows, 0, rows.length);
+    });
   }
 
   /** Where it has come to; undefined before the first row. */
@@ -71,6 +75,11 @@ export class RowScan {
 
   /** Looks at no more than `limit` rows. */
   step(reader: Reader, limit: number): void {
+    const rows = encodeWith((writer) => this.#walk(reader, limit, writer));
+    if (rows.length > 0) this.#rows.push(rows);
+  }
+
+  #walk(reader: Reader, limit: number, rows: MsgpackWriter): void {
     const { space, index, iterator } = this.#options;
     const range = { index: index.name, iterator, key: this.#key, after: this.#place, limit };
     let looked = 0;
@@ -78,21 +87,24 @@ export class RowScan {
     reader.visit(space.name, range, (bytes, start, end) => {
       if (looked === last) return;
       looked += 1;
-      if (this.#endsWith(bytes, start, end)) last = looked;
-      if (looked === last) this.#place = placeOf(this.#order, bytes, start);
+      if (this.#endsWith({ bytes, start, end }, rows)) last = looked;
+      if (looked !== last) return;
+      this.#place = placeOf([...index.parts, ...(space.indexes[0]?.parts ?? [])], bytes, start);
     });
     if (looked < last) this.isLast = true;
   }
 
   /** Looks at a row. Is it the last that has to be looked at? */
-  #endsWith(bytes: Uint8Array, start: number, end: number): boolean {
+  #endsWith(row: RowSlice, rows: MsgpackWriter): boolean {
     this.seen += 1;
-    const judged = this.#judge(bytes, start);
+    const judged = this.#judge(row.bytes, row.start);
     if (judged === judgement.isOver) this.isLast = true;
     if (judged === judgement.taken) {
       this.taken += 1;
       const { fields } = this.#options;
-      if (fields !== 'none') copyFields(this.#rows, fields, { bytes, start, end });
+      const before = rows.length;
+      if (fields !== 'none') copyFields(rows, fields, row);
+      this.#byteLength += rows.length - before;
     }
     return this.isOver;
   }
@@ -119,18 +131,25 @@ export function placeOf(
 export function copyFields(
   writer: MsgpackWriter,
   fields: readonly number[] | undefined,
-  {
-    bytes,
-    start,
-    end,
-  }: { readonly bytes: Uint8Array; readonly start: number; readonly end: number },
+  { bytes, start, end }: RowSlice,
 ): void {
   if (fields === undefined) return writer.raw(bytes, start, end);
   writer.arrayHeader(fields.length);
-  for (const field of fields) copyValue(writer, bytes, locateField(bytes, start, field));
+  const count = fieldCount(bytes, start);
+  // Most ask for fields in their order: one begins where the one before has ended.
+  let next = -1;
+  let nextAt = 0;
+  for (const field of fields) {
+    const at = field === next && field < count ? nextAt : locateField(bytes, start, field);
+    nextAt = copyValue(writer, bytes, at);
+    next = field + 1;
+  }
 }
 
-function copyValue(writer: MsgpackWriter, bytes: Uint8Array, position: number): void {
-  if (position === MISSING) writer.nil();
-  else writer.raw(bytes, position, skip(bytes, position));
+/** Gives where it ends. */
+function copyValue(writer: MsgpackWriter, bytes: Uint8Array, position: number): number {
+  const end = position === MISSING ? MISSING : skip(bytes, position);
+  if (end === MISSING) writer.nil();
+  else writer.raw(bytes, position, end);
+  return end;
 }

@@ -99,8 +99,9 @@ function scans(selects: CrudRouter['selects'], whole: CrudRouter['whole']): Scan
   };
 }
 
-function selectOptions({ after, ...options }: CrudSelectOptions): CrudOptions {
-  return after === undefined ? options : { ...options, after: after as RowObject };
+/** A row of the caller's own type is an object by names. */
+function selectOptions(options: CrudSelectOptions): CrudOptions {
+  return options as CrudOptions;
 }
 
 function toMany(rows: readonly object[]): readonly ManyRow[] {

@@ -12,6 +12,7 @@ import {
   measuredWhole,
 } from './measured-operations.ts';
 import { RowOperations } from './row-operations.ts';
+import { RowShortcut } from './row-shortcut.ts';
 import { SelectOperations } from './select-operations.ts';
 import { SpaceCache } from './space-cache.ts';
 import { SpaceOperations } from './space-operations.ts';
@@ -37,14 +38,15 @@ export class CrudRouter {
   readonly stats: CrudStats;
 
   constructor(options: CrudRouterOptions) {
-    const { router, clock } = options;
+    const { router, clock, targets } = options;
     const calls = new StorageCalls(router);
     const spaces = new SpaceCache(calls, clock);
     this.spaces = spaces;
     const requests = new SpaceRequests(spaces, clock);
     const stats = new CrudStats(clock, (space) => spaces.has(space));
     this.stats = stats;
-    this.rows = measuredRows(new RowOperations(requests, calls, options.targets), stats);
+    const shortcut = targets && new RowShortcut({ router, targets, clock });
+    this.rows = measuredRows(new RowOperations(requests, calls, shortcut), stats);
     this.many = measuredMany(new ManyOperations(requests, calls), stats);
     this.selects = measuredSelects(new SelectOperations({ requests, spaces, calls, stats }), stats);
     this.whole = measuredWhole(new SpaceOperations(requests, calls), stats);

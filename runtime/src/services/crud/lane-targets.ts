@@ -35,14 +35,14 @@ export interface KnownSpace {
 
 /** The leader of a replica set, as long as it is the same over the same link. */
 export class LaneTarget {
+  readonly gate: ReplicaSetGate;
   readonly leader: KnownLeader;
   readonly link: Link;
   readonly spaces = new Map<CrudSpace, KnownSpace>();
   #isOver = false;
-  readonly #gate: ReplicaSetGate;
 
   constructor(gate: ReplicaSetGate, leader: KnownLeader, link: Link) {
-    this.#gate = gate;
+    this.gate = gate;
     this.leader = leader;
     this.link = link;
   }
@@ -53,7 +53,12 @@ export class LaneTarget {
   }
 
   get isUsable(): boolean {
-    return this.#gate.isCalm && this.link.isReady;
+    return this.gate.isCalm && this.link.isReady;
+  }
+
+  /** Would the gate let a call pass now, and to this leader? */
+  letsPass(): boolean {
+    return this.gate.letsPass() && this.gate.leader?.term === this.leader.term;
   }
 
   /** To a request that was made for this version of its schema. */

@@ -1,10 +1,15 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { systemClock } from '../../foundation/clock.ts';
 import type { SpaceDefinition } from '../../role/role-context.ts';
 import { ShardedStorages } from '../../testing/sharded-storages.ts';
 import { createSpace } from '../space-access.ts';
 import type { CrudRouter } from './crud-router.ts';
 import { type CrudRows, tuplesOf } from './crud-rows.ts';
+import { RowOperations } from './row-operations.ts';
+import type { RowShortcut } from './row-shortcut.ts';
+import { SpaceRequests } from './space-requests.ts';
+import { StorageCalls } from './storage-calls.ts';
 
 const customers: SpaceDefinition = {
   name: 'customers',
@@ -42,6 +47,19 @@ describe('operations on one row', () => {
     );
     assert.deepEqual(counts, [1, 1]);
     assert.deepEqual(await told(rows.get('customers', 3, {})), [ALL, [[3, 2804, 'Bob', null]]]);
+  });
+
+  it('send a row again as it was given, though its caller has changed it meanwhile', async () => {
+    const { storages, rows: usual } = await start();
+    await usual.get('customers', 1, {});
+    const take: RowShortcut['take'] = (_row, _options, again) => Promise.resolve(1000).then(again);
+    const requests = new SpaceRequests(storages.crud.spaces, systemClock);
+    const calls = new StorageCalls(storages.router);
+    const rows = new RowOperations(requests, calls, { take } as RowShortcut);
+    const row = { id: 1, name: 'Ann' };
+    const written = rows.put('insert', 'customers', row, {});
+    row.name = 'Bob';
+    assert.deepEqual(await told(written), [ALL, [[1, 477, 'Ann', null]]]);
   });
 
   type Step = (rows: CrudRouter['rows']) => Promise<CrudRows>;

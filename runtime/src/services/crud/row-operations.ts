@@ -3,72 +3,41 @@ import type { CrudOptions } from '../../core/crud/call-options.ts';
 import { type CrudSpace, schemaHash } from '../../core/crud/crud-space.ts';
 import { fieldNumbers } from '../../core/crud/fields.ts';
 import { isFoundByKey } from '../../core/crud/sharding-key.ts';
-import type {
-  Change,
-  GetRequest,
-  RowsResult,
-  WriteRequest,
-} from '../../core/crud/storage-messages.ts';
+import type { GetRequest, RowsResult, WriteRequest } from '../../core/crud/storage-messages.ts';
 import { encode } from '../../core/msgpack/encode.ts';
-import type { Shortcut } from '../bucket-call.ts';
-import { type CrudRows, returnedFields, rowsOf, toValues } from './crud-rows.ts';
-import type { LaneTargets } from './lane-targets.ts';
-import {
-  type GivenRow,
-  type Operations,
-  type Placed,
-  type PlaceOptions,
-  placeGivenKey,
-  placeGivenRow,
-} from './place-rows.ts';
-import { type RowRequest, rowShortcut } from './row-shortcut.ts';
-import type { MakeRequest, SpaceRequests } from './space-requests.ts';
+import { type CrudRows, rowsOf, toValues } from './crud-rows.ts';
+import { type GivenRow, type Operations, placeGivenKey, placeGivenRow } from './place-rows.ts';
+import type { RowRequest, RowShortcut } from './row-shortcut.ts';
+import type { SpaceRequests } from './space-requests.ts';
 import { DEFAULT_GROUP, type StorageCalls } from './storage-calls.ts';
 import { renderOperations } from './update-operations.ts';
 
-interface Write {
-  readonly change: Change;
-  readonly place: (space: CrudSpace, options: PlaceOptions) => Placed;
-  readonly operations?: Operations;
+interface Asked {
+  readonly change: RowRequest['change'];
+  /** A row, or a key. */
+  readonly given: unknown;
+  readonly operations: Operations | undefined;
+}
+
+interface Prepared extends RowRequest {
+  /** As `crud-storage` takes them. */
+  readonly operations: Uint8Array | null;
 }
 
 export class RowOperations {
   readonly #requests: SpaceRequests;
   readonly #calls: StorageCalls;
-  readonly #targets: LaneTargets | undefined;
+  readonly #shortcut: RowShortcut | undefined;
 
-  constructor(requests: SpaceRequests, calls: StorageCalls, targets?: LaneTargets) {
+  constructor(requests: SpaceRequests, calls: StorageCalls, shortcut?: RowShortcut) {
     this.#requests = requests;
     this.#calls = calls;
-    this.#targets = targets;
+    this.#shortcut = shortcut;
   }
 
   /** None or one row, by its primary key. */
-  async get(name: string, key: unknown, options: CrudOptions): Promise<CrudRows> {
-    const { mode = 'read' } = options;
-    const make: MakeRequest<RowsResult> = (space) => {
-      const { bucketId, values } = placeGivenKey(space, key, this.#placing(options));
-      const request: GetRequest = {
-        space: name,
-        hash: schemaHash(space),
-        key: encode(values),
-        fields: fieldNumbers(space.definition, options.fields) ?? null,
-      };
-      const { fields } = request;
-      const row = {
-        change: 'get',
-        space,
-        bucketId,
-        values: request.key,
-        changes: null,
-        fields,
-      } as const;
-      const shortcut = this.#shortcut(row);
-      return (timeoutMs) =>
-        this.#calls.ofBucket(bucketId, { fn: 'get', mode, request, options, shortcut, timeoutMs });
-    };
-    const { space, result } = await this.#requests.run(name, options, make);
-    return rowsOf(space, result.rows, fieldNumbers(space.definition, options.fields));
+  get(name: string, key: unknown, options: CrudOptions): Promise<CrudRows> {
+    return this.#run(name, { change: 'get', given: key, operations: undefined }, options);
   }
 
   /** Gives the row as it is stored. */
@@ -78,8 +47,7 @@ export class RowOperations {
     row: GivenRow,
     options: CrudOptions,
   ): Promise<CrudRows> {
-    const place: Write['place'] = (space, placing) => placeGivenRow(space, row, placing);
-    return this.#write(name, { change, place }, options);
+    return this.#run(name, { change, given: row, operations: undefined }, options);
   }
 
   /** Does the operations on the row that has the key of this one, or else inserts it; gives no row. */
@@ -89,8 +57,7 @@ export class RowOperations {
     operations: Operations,
     options: CrudOptions,
   ): Promise<CrudRows> {
-    const place: Write['place'] = (space, placing) => placeGivenRow(space, row, placing);
-    return this.#write(name, { change: 'upsert', place, operations }, options);
+    return this.#run(name, { change: 'upsert', given: row, operations }, options);
   }
 
   /** Gives the row as it is then; none where there was none. */
@@ -100,64 +67,85 @@ export class RowOperations {
     operations: Operations,
     options: CrudOptions,
   ): Promise<CrudRows> {
-    const place: Write['place'] = (space, placing) => placeGivenKey(space, key, placing);
-    return this.#write(name, { change: 'update', place, operations }, options);
+    return this.#run(name, { change: 'update', given: key, operations }, options);
   }
 
   /** Gives the row as it was. */
   delete(name: string, key: unknown, options: CrudOptions): Promise<CrudRows> {
-    const place: Write['place'] = (space, placing) => placeGivenKey(space, key, placing);
-    return this.#write(name, { change: 'delete', place }, options);
+    return this.#run(name, { change: 'delete', given: key, operations: undefined }, options);
   }
 
-  async #write(
-    name: string,
-    { change, place, operations }: Write,
-    options: CrudOptions,
-  ): Promise<CrudRows> {
-    const make: MakeRequest<RowsResult> = (space) => {
-      const { bucketId, values } = place(space, this.#placing(options));
-      const request: WriteRequest = {
-        space: name,
-        hash: schemaHash(space),
-        change,
-        values: encode(values),
-        operations: operations === undefined ? null : encode(toValues(operations, 'operations')),
-        fields: returnedFields(space, options),
-      };
-      const changes = operations === undefined ? null : encodeChanges(operations);
-      const row = {
-        change,
-        space,
-        bucketId,
-        values: request.values,
-        changes,
-        fields: request.fields,
-      };
-      // A plain request does not know of fields that decide the bucket beside the primary key.
-      const isPlain = changes === null || isFoundByKey(space);
-      const shortcut = isPlain ? this.#shortcut(row) : undefined;
-      return (timeoutMs) =>
-        this.#calls.ofBucket(bucketId, {
-          fn: 'write',
-          mode: 'write',
-          request,
-          options,
-          shortcut,
-          timeoutMs,
-        });
+  #run(name: string, asked: Asked, options: CrudOptions): Promise<CrudRows> {
+    const first = this.#prepareAtOnce(name, asked, options);
+    const usual = (terms: CrudOptions): Promise<CrudRows> =>
+      this.#call(name, terms, (space) =>
+        // The caller may have changed its objects since.
+        space === first?.space ? first : this.#prepare(space, asked, options),
+      );
+    // A plain request does not know of fields that decide the bucket beside the primary key.
+    const isPlain = first !== undefined && (first.changes === null || isFoundByKey(first.space));
+    const taken = isPlain
+      ? this.#shortcut?.take(first, options, (timeoutMs) => usual({ ...options, timeoutMs }))
+      : undefined;
+    return taken ?? usual(options);
+  }
+
+  /** Undefined where the space is not known, or does not allow it as it is known: the usual call finds out which. */
+  #prepareAtOnce(name: string, asked: Asked, options: CrudOptions): Prepared | undefined {
+    try {
+      const space = this.#requests.knownSpace(name, options);
+      return space && this.#prepare(space, asked, options);
+    } catch {
+      return undefined;
+    }
+  }
+
+  #prepare(space: CrudSpace, { change, given, operations }: Asked, options: CrudOptions): Prepared {
+    const { group = DEFAULT_GROUP, skipsNullability, noReturn = false } = options;
+    const bucketCount = this.#calls.bucketCount(group);
+    const placing = { bucketId: options.bucketId, skipsNullability, bucketCount };
+    const isOfKey = change === 'get' || change === 'update' || change === 'delete';
+    const { bucketId, values } = isOfKey
+      ? placeGivenKey(space, given, placing)
+      : placeGivenRow(space, given as GivenRow, placing);
+    return {
+      change,
+      space,
+      bucketId,
+      values: encode(values),
+      operations: operations === undefined ? null : encode(toValues(operations, 'operations')),
+      fields: fieldNumbers(space.definition, options.fields),
+      changes: operations === undefined ? null : encodeChanges(operations),
+      noReturn: noReturn && change !== 'get',
     };
-    const { space, result } = await this.#requests.run(name, options, make);
-    return rowsOf(space, result.rows, fieldNumbers(space.definition, options.fields));
   }
 
-  #shortcut(row: RowRequest): Shortcut | undefined {
-    return this.#targets && rowShortcut(this.#targets, row);
+  async #call(
+    name: string,
+    options: CrudOptions,
+    prepare: (space: CrudSpace) => Prepared,
+  ): Promise<CrudRows> {
+    let fields: readonly number[] | undefined;
+    const { space, result } = await this.#requests.run<RowsResult>(name, options, (known) => {
+      const prepared = prepare(known);
+      ({ fields } = prepared);
+      const isGet = prepared.change === 'get';
+      const fn = isGet ? 'get' : 'write';
+      const mode = isGet ? (options.mode ?? 'read') : 'write';
+      const request = storageRequest(prepared);
+      return (timeoutMs) =>
+        this.#calls.ofBucket(prepared.bucketId, { fn, mode, request, options, timeoutMs });
+    });
+    return rowsOf(space, result.rows, fields);
   }
+}
 
-  #placing({ group = DEFAULT_GROUP, bucketId, skipsNullability }: CrudOptions): PlaceOptions {
-    return { bucketId, skipsNullability, bucketCount: this.#calls.bucketCount(group) };
-  }
+function storageRequest(prepared: Prepared): GetRequest | WriteRequest {
+  const { change, values, operations, fields = null, noReturn } = prepared;
+  const space = prepared.space.definition.name;
+  const hash = schemaHash(prepared.space);
+  if (change === 'get') return { space, hash, key: values, fields };
+  return { space, hash, change, values, operations, fields: noReturn ? 'none' : fields };
 }
 
 /** Requests of the protocol count fields as clients do. */

@@ -1,21 +1,31 @@
 /**
- * Operations on one row whose values are known: the storage of the bucket is sent a plain request for rows, as the fast
- * lane does, instead of a call of the function of `crud-storage`.
+ * The first attempt of an operation on one row whose values are known: the storage of the bucket is sent a plain request
+ * for rows, as the fast lane does, instead of a call of the function of `crud-storage`.
  *
- * What the storage refuses is asked by the usual call, which knows why, if the refusal proves that nothing was written.
+ * Only while nothing would make a call wait. What gets no plain answer is asked by the usual call, which knows why and
+ * what to do about it, unless something may have been written.
  */
+import type { CrudOptions } from '../../core/crud/call-options.ts';
 import type { CrudSpace } from '../../core/crud/crud-space.ts';
 import { changesKey, type LaneOperation, operationNamed } from '../../core/crud/lane-operations.ts';
 import { copyFields } from '../../core/crud/scan-rows.ts';
-import type { Change, RowsResult, StorageAnswer } from '../../core/crud/storage-messages.ts';
+import type { Change } from '../../core/crud/storage-messages.ts';
 import type { LinkReply } from '../../core/iproto/link-frames.ts';
 import { encodeWith, type MsgpackWriter } from '../../core/msgpack/encode.ts';
+import { pooledCopy } from '../../core/msgpack/pooled-copy.ts';
+import type { Clock } from '../../foundation/clock.ts';
 import { PeerError } from '../../ports/peers.ts';
-import type { Shortcut } from '../bucket-call.ts';
+import { DEFAULT_GROUP } from '../bucket-call.ts';
+import type { KnownLeader } from '../leadership-engine.ts';
 import { CALL_BYTES_MAX } from '../links/binary-peers.ts';
 import type { LinkRequest, Loss } from '../links/link-request.ts';
+import type { Flight } from '../replica-set-gate.ts';
+import { type Attempt, judge, notDone, overtaken } from '../router-attempt.ts';
+import type { RouterService } from '../router-service.ts';
+import { type CrudRows, rowsOf } from './crud-rows.ts';
 import { hasRow, isUnclear, ROWS_AT, reasonIn } from './lane-reply.ts';
 import { headOf, type KnownSpace, type LaneTarget, type LaneTargets } from './lane-targets.ts';
+import { TIMEOUT_MS_DEFAULT } from './space-requests.ts';
 
 export interface RowRequest {
   readonly change: 'get' | Change;
@@ -25,62 +35,93 @@ export interface RowRequest {
   readonly values: Uint8Array;
   /** As clients send them. */
   readonly changes: Uint8Array | null;
-  /** Of the row that is given back; null: all. */
-  readonly fields: readonly number[] | null | 'none';
+  /** Of the row that is given back; undefined: all. */
+  readonly fields: readonly number[] | undefined;
+  readonly noReturn: boolean;
 }
 
-export function rowShortcut(targets: LaneTargets, request: RowRequest): Shortcut {
-  const byteLength = request.values.length + (request.changes?.length ?? 0);
-  return (replicaSetUuid, timeoutMs, usual) => {
-    // The storage would cut the link, which all share; the usual call is refused before it is sent.
-    if (byteLength > CALL_BYTES_MAX) return usual();
-    const target = targets.of(replicaSetUuid);
-    const known = target?.spaces.get(request.space);
-    if (target === undefined || known === undefined) {
-      if (target !== undefined) targets.learn(target, request.space);
-      return usual();
+export interface RowShortcutOptions {
+  readonly router: Pick<RouterService, 'ownerOf'>;
+  readonly targets: LaneTargets;
+  readonly clock: Clock;
+}
+
+/** Given the time that is left. */
+type UsualCall = (timeoutMs: number) => Promise<CrudRows>;
+
+export class RowShortcut {
+  readonly #options: RowShortcutOptions;
+
+  constructor(options: RowShortcutOptions) {
+    this.#options = options;
+  }
+
+  /** Undefined, with nothing sent, where it cannot be taken. */
+  take(request: RowRequest, options: CrudOptions, usual: UsualCall): Promise<CrudRows> | undefined {
+    const { router, targets, clock } = this.#options;
+    const { group = DEFAULT_GROUP, timeoutMs = TIMEOUT_MS_DEFAULT } = options;
+    const owner = isPlain(request, options) ? router.ownerOf(request.bucketId, group) : undefined;
+    const target = owner === undefined ? undefined : targets.of(owner);
+    if (target?.letsPass() !== true) return undefined;
+    const known = target.spaces.get(request.space);
+    if (known === undefined) {
+      targets.learn(target, request.space);
+      return undefined;
     }
     return new Promise((resolve, reject) => {
-      const settle = { resolve, reject, usual: () => void usual().then(resolve, reject) };
-      target.link.send(new RowCall(request, { target, known }, settle), timeoutMs);
+      const journey = { request, target, known, clock, timeoutMs, usual, resolve, reject };
+      target.link.send(new RowCall(journey), timeoutMs);
     });
-  };
+  }
 }
 
-interface Settle {
-  readonly resolve: (answer: StorageAnswer<RowsResult>) => void;
+function isPlain({ change, values, changes }: RowRequest, options: CrudOptions): boolean {
+  // The storage would cut the link, which all share; the usual call is refused before it is sent.
+  if (values.length + (changes?.length ?? 0) > CALL_BYTES_MAX) return false;
+  const { mode, preferReplica, balance, requestTimeoutMs } = options;
+  const isChoosy = preferReplica === true || balance === true || requestTimeoutMs !== undefined;
+  return change !== 'get' || mode === 'write' || !isChoosy;
+}
+
+interface Journey {
+  readonly request: RowRequest;
+  readonly target: LaneTarget;
+  readonly known: KnownSpace;
+  readonly clock: Clock;
+  readonly timeoutMs: number;
+  readonly usual: UsualCall;
+  readonly resolve: (rows: CrudRows | Promise<CrudRows>) => void;
   readonly reject: (error: Error) => void;
-  readonly usual: () => void;
 }
 
-class RowCall implements LinkRequest {
+class RowCall implements LinkRequest, Flight {
   readonly type: number;
   readonly bucketId: number;
   readonly schemaVersion: number;
-  readonly #request: RowRequest;
+  readonly leader: KnownLeader;
+  readonly sentMs: number;
+  readonly mode: 'read' | 'write';
+  readonly #journey: Journey;
   readonly #operation: LaneOperation;
-  readonly #target: LaneTarget;
-  readonly #known: KnownSpace;
-  readonly #settle: Settle;
+  /** True the first time: what comes after it was overtaken is not waited for. */
+  readonly #land: () => boolean;
 
-  constructor(
-    request: RowRequest,
-    { target, known }: { readonly target: LaneTarget; readonly known: KnownSpace },
-    settle: Settle,
-  ) {
+  constructor(journey: Journey) {
+    const { request, target, known, clock } = journey;
+    this.#journey = journey;
     this.#operation = operationNamed(request.change);
     this.type = this.#operation.type;
     this.bucketId = request.bucketId;
     this.schemaVersion = known.schemaVersion;
-    this.#request = request;
-    this.#target = target;
-    this.#known = known;
-    this.#settle = settle;
+    this.leader = target.leader;
+    this.sentMs = clock.monotonicMs();
+    this.mode = this.#operation.isWrite ? 'write' : 'read';
+    this.#land = target.gate.sent(this);
   }
 
   writeBody(out: MsgpackWriter): void {
-    const { values, changes } = this.#request;
-    const head = headOf(this.#known, this.#operation);
+    const { values, changes } = this.#journey.request;
+    const head = headOf(this.#journey.known, this.#operation);
     out.raw(head, 0, head.length);
     out.raw(values, 0, values.length);
     if (changes === null) return;
@@ -89,24 +130,50 @@ class RowCall implements LinkRequest {
   }
 
   answered(reply: LinkReply): void {
-    this.#target.hear(reply, this.#request.space, this.schemaVersion);
-    if (reply.code === 0)
-      this.#settle.resolve({ kind: 'done', result: { rows: this.#rows(reply) } });
-    else if (this.#operation.isWrite && isUnclear(reply)) this.lost('unknown', reasonIn(reply));
-    else this.#settle.usual();
+    const { request, target, resolve } = this.#journey;
+    target.hear(reply, request.space, this.schemaVersion);
+    if (reply.code !== 0 && this.mode === 'write' && isUnclear(reply))
+      return this.lost('unknown', reasonIn(reply));
+    target.gate.heard();
+    if (!this.#land()) return;
+    if (reply.code === 0) resolve(rowsOf(request.space, rowIn(reply, request), request.fields));
+    else this.#callAsUsual();
   }
 
   lost(loss: Loss, why: string): void {
-    if (loss === 'refused') this.#settle.usual();
-    else this.#settle.reject(new PeerError(loss, `instance ${this.#target.leader.uuid}: ${why}`));
+    if (!this.#land()) return;
+    if (loss === 'refused') return this.#callAsUsual();
+    const error = new PeerError(loss, `instance ${this.leader.uuid}: ${why}`);
+    this.#goOn(judge(error, this, this.#journey.target));
   }
 
-  #rows(reply: LinkReply): Uint8Array {
-    const { fields } = this.#request;
-    const { bytes, bodyAt, end } = reply;
-    const start = bodyAt + ROWS_AT;
-    if (fields === 'none' || !hasRow(reply)) return new Uint8Array(0);
-    if (fields === null) return bytes.slice(start, end);
-    return encodeWith((rows) => copyFields(rows, fields, { bytes, start, end }));
+  overtaken(by: KnownLeader): void {
+    if (this.#land()) this.#goOn(overtaken(this, this.leader, by));
   }
+
+  #goOn(attempt: Attempt): void {
+    const { reject, timeoutMs } = this.#journey;
+    if (attempt.kind === 'failed') reject(attempt.error);
+    else if ('reason' in attempt && this.#leftMs() <= 0) reject(notDone(attempt, timeoutMs));
+    else this.#callAsUsual();
+  }
+
+  /** Not at once: the link or the gate is still telling others. */
+  #callAsUsual(): void {
+    const { resolve, usual } = this.#journey;
+    resolve(Promise.resolve(Math.max(1, this.#leftMs())).then(usual));
+  }
+
+  #leftMs(): number {
+    const { clock, timeoutMs } = this.#journey;
+    return this.sentMs + timeoutMs - clock.monotonicMs();
+  }
+}
+
+function rowIn(reply: LinkReply, { fields, noReturn }: RowRequest): Uint8Array {
+  const { bytes, bodyAt, end } = reply;
+  const start = bodyAt + ROWS_AT;
+  if (noReturn || !hasRow(reply)) return new Uint8Array(0);
+  if (fields === undefined) return pooledCopy(bytes, start, end);
+  return encodeWith((rows) => copyFields(rows, fields, { bytes, start, end }));
 }

@@ -21,8 +21,12 @@ export function scanRequest(
 ): CountRequest {
   const { index, iterator, key, filters, isNarrow } = plan;
   return {
-    ...{ space: space.definition.name, hash: schemaHash(space, index.name), index: index.name },
-    ...{ iterator: iterator as CountRequest['iterator'], key: encode(key), yieldEvery },
+    space: space.definition.name,
+    hash: schemaHash(space, index.name),
+    index: index.name,
+    iterator: iterator as CountRequest['iterator'],
+    key: encode(key),
+    yieldEvery,
     filters: filters.map((filter) => ({
       ...filter,
       parts: [...filter.parts],

@@ -188,7 +188,7 @@ export class SelectCursor {
       // The rest comes with the next request: also a second follower, which has less time, is to answer.
       patienceMs: patienceFor(terms) / 2,
     };
-    const call = { fn: 'select', request, ...terms };
+    const call = { fn: 'select', request, mode: terms.mode, timeoutMs, options };
     if (replicaSet !== null) return calls.ofReplicaSet(replicaSet, call);
     return calls
       .ofBucket<SelectResult>(plan.bucketId ?? 0, call)

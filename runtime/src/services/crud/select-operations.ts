@@ -2,10 +2,9 @@
 import type { CrudOptions } from '../../core/crud/call-options.ts';
 import type { Condition } from '../../core/crud/conditions.ts';
 import { explainPlan, type PlanExplanation } from '../../core/crud/explain-plan.ts';
-import type { RowSlice } from '../../core/crud/merge-rows.ts';
+import { joinRows, type RowSlice } from '../../core/crud/merge-rows.ts';
 import { planSelect } from '../../core/crud/plan-select.ts';
 import { ClusterError } from '../../core/errors.ts';
-import { MsgpackWriter } from '../../core/msgpack/encode.ts';
 import { type CrudRows, rowsOf } from './crud-rows.ts';
 import type { CrudStats } from './crud-stats.ts';
 import { SelectCursor } from './select-cursor.ts';
@@ -38,8 +37,7 @@ export class SelectOperations {
     const cursor = this.#open(name, conditions, options);
     await cursor.fetch();
     const { space, plan } = cursor;
-    const rows = new MsgpackWriter();
-    const backwards: RowSlice[] = [];
+    const rows: RowSlice[] = [];
     let byteLength = 0;
     while (!cursor.isOver) {
       const row = cursor.next();
@@ -49,11 +47,9 @@ export class SelectOperations {
       }
       byteLength += row.end - row.start;
       if (byteLength > RESULT_BYTES_MAX) throw refuseSize(name);
-      if (plan.isReversed) backwards.push(row);
-      else rows.raw(row.bytes, row.start, row.end);
+      rows.push(row);
     }
-    for (const row of backwards.toReversed()) rows.raw(row.bytes, row.start, row.end);
-    return rowsOf(space, rows.take(), plan.fields);
+    return rowsOf(space, joinRows(plan.isReversed ? rows.toReversed() : rows), plan.fields);
   }
 
   /** A few rows at a time, however many there are. */

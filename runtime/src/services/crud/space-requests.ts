@@ -36,6 +36,12 @@ export class SpaceRequests {
     this.#clock = clock;
   }
 
+  /** Undefined where the storages have to be asked first. */
+  knownSpace(name: string, options: CrudOptions): CrudSpace | undefined {
+    const { group = DEFAULT_GROUP, timeoutMs = TIMEOUT_MS_DEFAULT } = options;
+    return this.#spaces.openKnown(group, name, timeoutMs);
+  }
+
   /** `make` is called anew for each attempt, with the space as it is known then. */
   run<Result>(
     name: string,

@@ -4,7 +4,7 @@ import type { CrudOptions } from '../../core/crud/call-options.ts';
 import type { Refused, StorageAnswer } from '../../core/crud/storage-messages.ts';
 import type { ReplicaChoice } from '../../core/routing/order-replicas.ts';
 import { type BucketCover, coversAll } from '../../core/sharding/bucket-cover.ts';
-import { type BucketCall, requireBuckets, type Shortcut } from '../bucket-call.ts';
+import { type BucketCall, requireBuckets } from '../bucket-call.ts';
 import type { RouterService } from '../router-service.ts';
 
 export { DEFAULT_GROUP } from '../bucket-call.ts';
@@ -17,8 +17,6 @@ export interface StorageCall {
   readonly request: unknown;
   readonly timeoutMs: number;
   readonly options: CrudOptions;
-  /** Of a call for one bucket. */
-  readonly shortcut?: Shortcut | undefined;
 }
 
 /** An answer of a whole replica set, and the buckets of which it was made. */
@@ -158,7 +156,7 @@ export function patienceFor(terms: CallTerms): number {
 }
 
 function toRoleCall(
-  { fn, request, mode, timeoutMs, options, shortcut }: StorageCall,
+  { fn, request, mode, timeoutMs, options }: StorageCall,
   bucketId: number,
 ): BucketCall {
   const requestTimeoutMs = mode === 'read' ? options.requestTimeoutMs : undefined;
@@ -171,7 +169,6 @@ function toRoleCall(
     args: [request],
     timeoutMs,
     requestTimeoutMs,
-    shortcut,
   };
 }
 
