@@ -3,10 +3,10 @@
 import type { CrudOptions } from '../../core/crud/call-options.ts';
 import type { CrudSpace } from '../../core/crud/crud-space.ts';
 import { fieldNumbers, formatOf } from '../../core/crud/fields.ts';
-import { unflatten } from '../../core/crud/flatten.ts';
 import { MsgpackReader } from '../../core/msgpack/decode.ts';
+import { skipMany } from '../../core/msgpack/skip.ts';
 import type { FieldFormat } from '../../core/schema/field-types.ts';
-import { storable, type Tuple, type Value } from '../../core/schema/values.ts';
+import { setKey, storable, type Tuple, type Value } from '../../core/schema/values.ts';
 
 export interface CrudRows {
   readonly format: readonly FieldFormat[];
@@ -22,15 +22,18 @@ export function rowsOf(
   return { format: formatOf(space.definition, fields), rows };
 }
 
-export function tuplesOf({ rows }: CrudRows): readonly Tuple[] {
+/** As `unflatten` makes them, without a tuple between. */
+export function objectsOf({ format, rows }: CrudRows): readonly Readonly<Record<string, Value>>[] {
   const reader = new MsgpackReader(rows);
-  const tuples: Tuple[] = [];
-  while (reader.position < rows.length) tuples.push(reader.value() as Tuple);
-  return tuples;
-}
-
-export function objectsOf(found: CrudRows): readonly { readonly [key: string]: Value }[] {
-  return tuplesOf(found).map((tuple) => unflatten(found.format, tuple));
+  const objects: Record<string, Value>[] = [];
+  while (reader.position < rows.length) {
+    const object: Record<string, Value> = {};
+    let left = reader.arrayHeader();
+    for (const { name } of format) setKey(object, name, left-- > 0 ? reader.value() : null);
+    reader.position = skipMany(rows, reader.position, left);
+    objects.push(object);
+  }
+  return objects;
 }
 
 /** Which fields of a written row are asked for. */

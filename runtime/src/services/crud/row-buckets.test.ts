@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { SpaceDefinition } from '../../role/role-context.ts';
+import { tuplesOf } from '../../testing/crud-tuples.ts';
 import { ShardedStorages } from '../../testing/sharded-storages.ts';
 import type { CrudRouter } from './crud-router.ts';
-import { tuplesOf } from './crud-rows.ts';
 
 const people: SpaceDefinition = {
   name: 'people',

@@ -11,12 +11,13 @@ import { ReplyWriter, writeError } from '../../core/iproto/reply.ts';
 import { decode } from '../../core/msgpack/decode.ts';
 import { encode, MsgpackWriter } from '../../core/msgpack/encode.ts';
 import { PeerError } from '../../ports/peers.ts';
+import { tuplesOf } from '../../testing/crud-tuples.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
 import { CALL_BYTES_MAX } from '../links/binary-peers.ts';
 import type { Link } from '../links/link.ts';
 import type { LinkRequest, Loss } from '../links/link-request.ts';
 import { ReplicaSetGate } from '../replica-set-gate.ts';
-import { type CrudRows, tuplesOf } from './crud-rows.ts';
+import { type CrudRows } from './crud-rows.ts';
 import { LaneTarget, type LaneTargets } from './lane-targets.ts';
 import { type RowRequest, RowShortcut } from './row-shortcut.ts';
 

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
 import { parseConditions } from '../../core/crud/conditions.ts';
 import type { SpaceDefinition } from '../../role/role-context.ts';
+import { tuplesOf } from '../../testing/crud-tuples.ts';
 import { ShardedStorages } from '../../testing/sharded-storages.ts';
 import type { CrudRouter } from './crud-router.ts';
-import { tuplesOf } from './crud-rows.ts';
 import { SCANNED_ROWS_MAX } from './scan-requests.ts';
 
 const format: SpaceDefinition['format'] = [
