@@ -1,6 +1,6 @@
 /**
- * Reads JSON bodies with Fastify's own parser, and says why one is refused that has a key which could change a prototype:
- * Fastify calls that "not valid JSON". Only a body that was refused is looked at again.
+ * Reads JSON bodies, those that may be harmful or broken with Fastify's own parser, and says why one is refused that has a
+ * key which could change a prototype: Fastify calls that "not valid JSON". Only a body that was refused is looked at again.
  */
 import type { FastifyInstance } from 'fastify';
 import { ClusterError } from '../core/errors.ts';
@@ -24,7 +24,7 @@ export function readJsonBodies(app: FastifyInstance): void {
   });
 }
 
-/** Undefined where Fastify's parser has to judge it, which takes twice as long. */
+/** Undefined where Fastify's parser has to judge it. */
 function parseHarmless(text: string): unknown {
   try {
     return MAY_NAME_PROTOTYPE.test(text) ? undefined : JSON.parse(text);

@@ -11,7 +11,7 @@ import type { Value } from '../schema/values.ts';
 import { Extension, extensionType, writeUuid } from './extension.ts';
 import { IN_HEAP_BYTES, pooledCopy } from './pooled-copy.ts';
 
-/** A writer begins with what costs next to nothing, and has so much when that is not enough. */
+/** Of a writer that grows: every size beyond its first is asked of the system. */
 const GROWN_CAPACITY_MIN = 512;
 /** Up to here a loop costs less than a call. */
 const SHORT_TEXT = 48;

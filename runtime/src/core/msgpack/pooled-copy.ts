@@ -4,8 +4,9 @@
  * buffers do, and whoever keeps one keeps all of its pool.
  */
 export const IN_HEAP_BYTES = 64;
-const POOL_BYTES = 16 * 1024;
-const POOLED_BYTES_MAX = POOL_BYTES / 8;
+/** Each call that waits for a leader may keep one: about as much as it takes besides. */
+const POOL_BYTES = 4096;
+const POOLED_BYTES_MAX = POOL_BYTES / 4;
 
 let pool = new ArrayBuffer(0);
 let used = 0;

@@ -22,6 +22,8 @@ interface Asked {
 interface Prepared extends RowRequest {
   /** As `crud-storage` takes them. */
   readonly operations: Uint8Array | null;
+  /** A plain request does not know of fields that decide the bucket beside the primary key. */
+  readonly isPlain: boolean;
 }
 
 export class RowOperations {
@@ -79,12 +81,10 @@ export class RowOperations {
     const first = this.#prepareAtOnce(name, asked, options);
     const usual = (terms: CrudOptions): Promise<CrudRows> =>
       this.#call(name, terms, (space) =>
-        // The caller may have changed its objects since.
+        // The caller may have changed its objects since: they are read again only for another schema.
         space === first?.space ? first : this.#prepare(space, asked, options),
       );
-    // A plain request does not know of fields that decide the bucket beside the primary key.
-    const isPlain = first !== undefined && (first.changes === null || isFoundByKey(first.space));
-    const taken = isPlain
+    const taken = first?.isPlain
       ? this.#shortcut?.take(first, options, (timeoutMs) => usual({ ...options, timeoutMs }))
       : undefined;
     return taken ?? usual(options);
@@ -117,6 +117,7 @@ export class RowOperations {
       fields: fieldNumbers(space.definition, options.fields),
       changes: operations === undefined ? null : encodeChanges(operations),
       noReturn: noReturn && change !== 'get',
+      isPlain: operations === undefined || isFoundByKey(space),
     };
   }
 

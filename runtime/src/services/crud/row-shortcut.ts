@@ -161,7 +161,7 @@ class RowCall implements LinkRequest, Flight {
   /** Not at once: the link or the gate is still telling others. */
   #callAsUsual(): void {
     const { resolve, usual } = this.#journey;
-    resolve(Promise.resolve(Math.max(1, this.#leftMs())).then(usual));
+    resolve(Promise.resolve(Math.max(1, Math.ceil(this.#leftMs()))).then(usual));
   }
 
   #leftMs(): number {

@@ -61,6 +61,14 @@ describe('select', () => {
     assert.deepEqual(ids(await select(crud, null, { batchSize: 1 })).length, 12);
   });
 
+  it('gives a page before a row forwards, in however many batches it was read', async () => {
+    const { crud } = await start(12);
+    for (const batchSize of [1, 2, 100]) {
+      const page = await select(crud, null, { first: -8, after: [11], batchSize });
+      assert.deepEqual(ids(page), [3, 4, 5, 6, 7, 8, 9, 10]);
+    }
+  });
+
   it('gives the fields that were asked for, and those that a next page needs [CRUD-36]', async () => {
     const { crud } = await start(5);
     const found = await crud.selects.select('goods', parseConditions([['>', 'price', 2]]), {

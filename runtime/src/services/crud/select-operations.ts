@@ -37,19 +37,20 @@ export class SelectOperations {
     const cursor = this.#open(name, conditions, options);
     await cursor.fetch();
     const { space, plan } = cursor;
-    const rows: RowSlice[] = [];
+    const parts: RowSlice[] = [];
     let byteLength = 0;
-    while (!cursor.isOver) {
-      const row = cursor.next();
-      if (row === undefined) {
-        await cursor.fetch();
-        continue;
-      }
-      byteLength += row.end - row.start;
+    for (;;) {
+      // Joined before more is fetched: as objects small rows take many times their bytes.
+      const rows: RowSlice[] = [];
+      for (let row = cursor.next(); row !== undefined; row = cursor.next()) rows.push(row);
+      const bytes = joinRows(plan.isReversed ? rows.toReversed() : rows);
+      byteLength += bytes.length;
       if (byteLength > RESULT_BYTES_MAX) throw refuseSize(name);
-      rows.push(row);
+      parts.push({ bytes, start: 0, end: bytes.length });
+      if (cursor.isOver) break;
+      await cursor.fetch();
     }
-    return rowsOf(space, joinRows(plan.isReversed ? rows.toReversed() : rows), plan.fields);
+    return rowsOf(space, joinRows(plan.isReversed ? parts.toReversed() : parts), plan.fields);
   }
 
   /** A few rows at a time, however many there are. */

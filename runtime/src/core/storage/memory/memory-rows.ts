@@ -49,7 +49,7 @@ const insertNew = { isInsert: true, isNew: true, isMoving: false } as const;
 const replaceNew = { isInsert: false, isNew: true, isMoving: false } as const;
 const insertMoving = { isInsert: true, isNew: true, isMoving: true } as const;
 
-/** A writer that has grown beyond it is not kept. */
+/** A writer that has grown beyond it is not lent again. */
 const LENT_BYTES_MAX = 64 * 1024;
 
 const WAITING_MOST = 16 * 1024 * 1024;
