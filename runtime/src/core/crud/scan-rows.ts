@@ -11,7 +11,7 @@ import { encodeKey } from '../schema/tuple-bytes.ts';
 import type { Value } from '../schema/values.ts';
 import type { IteratorType, Reader } from '../storage/engine.ts';
 import { fieldCount, locateField, MISSING } from '../storage/memory/raw-values.ts';
-import type { RowSlice } from './merge-rows.ts';
+import { joinRows, type RowSlice } from './merge-rows.ts';
 import { judgement, type RowFilter, type RowJudge, rowJudge } from './row-filters.ts';
 
 export interface RowScanOptions {
@@ -41,7 +41,7 @@ export class RowScan {
   readonly #judge: RowJudge;
   readonly #key: Uint8Array;
   /** Of each step that has copied any. */
-  readonly #rows: Uint8Array[] = [];
+  readonly #rows: RowSlice[] = [];
   #byteLength = 0;
   #place: Uint8Array | undefined;
 
@@ -62,10 +62,7 @@ export class RowScan {
 
   /** Tuples one behind the other. */
   get rows(): Uint8Array {
-    if (this.#rows.length === 1) return this.#rows[0] as Uint8Array;
-    return encodeWith((all) => {
-      for (const rows of this.#rows) all.raw(rows, 0, rows.length);
-    });
+    return joinRows(this.#rows);
   }
 
   /** Where it has come to; undefined before the first row. */
@@ -76,7 +73,7 @@ export class RowScan {
   /** Looks at no more than `limit` rows. */
   step(reader: Reader, limit: number): void {
     const rows = encodeWith((writer) => this.#walk(reader, limit, writer));
-    if (rows.length > 0) this.#rows.push(rows);
+    if (rows.length > 0) this.#rows.push({ bytes: rows, start: 0, end: rows.length });
   }
 
   #walk(reader: Reader, limit: number, rows: MsgpackWriter): void {

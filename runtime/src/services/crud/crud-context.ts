@@ -71,7 +71,7 @@ function scans(selects: CrudRouter['selects'], whole: CrudRouter['whole']): Scan
       conditions?: readonly CrudCondition[],
       options: CrudSelectOptions = {},
     ) {
-      const found = selects.select(space, parseConditions(conditions), selectOptions(options));
+      const found = selects.select(space, parseConditions(conditions), options as CrudOptions);
       return objectsOf(await found) as readonly Row[];
     },
     async *pairs<Row extends object>(
@@ -79,7 +79,7 @@ function scans(selects: CrudRouter['selects'], whole: CrudRouter['whole']): Scan
       conditions?: readonly CrudCondition[],
       options: CrudSelectOptions = {},
     ) {
-      const found = selects.pairs(space, parseConditions(conditions), selectOptions(options));
+      const found = selects.pairs(space, parseConditions(conditions), options as CrudOptions);
       for await (const row of found) yield first(row) as Row;
     },
     async min<Row extends object>(space: string, index?: string, options: CrudOptions = {}) {
@@ -95,13 +95,8 @@ function scans(selects: CrudRouter['selects'], whole: CrudRouter['whole']): Scan
       await whole.truncate(space, options);
     },
     explain: (space, conditions, options = {}) =>
-      selects.explain(space, parseConditions(conditions), selectOptions(options)),
+      selects.explain(space, parseConditions(conditions), options as CrudOptions),
   };
-}
-
-/** A row of the caller's own type is an object by names. */
-function selectOptions(options: CrudSelectOptions): CrudOptions {
-  return options as CrudOptions;
 }
 
 function toMany(rows: readonly object[]): readonly ManyRow[] {

@@ -60,7 +60,7 @@ export class RowShortcut {
   take(request: RowRequest, options: CrudOptions, usual: UsualCall): Promise<CrudRows> | undefined {
     const { router, targets, clock } = this.#options;
     const { group = DEFAULT_GROUP, timeoutMs = TIMEOUT_MS_DEFAULT } = options;
-    const owner = isPlain(request, options) ? router.ownerOf(request.bucketId, group) : undefined;
+    const owner = maySend(request, options) ? router.ownerOf(request.bucketId, group) : undefined;
     const target = owner === undefined ? undefined : targets.of(owner);
     if (target?.letsPass() !== true) return undefined;
     const known = target.spaces.get(request.space);
@@ -75,7 +75,7 @@ export class RowShortcut {
   }
 }
 
-function isPlain({ change, values, changes }: RowRequest, options: CrudOptions): boolean {
+function maySend({ change, values, changes }: RowRequest, options: CrudOptions): boolean {
   // The storage would cut the link, which all share; the usual call is refused before it is sent.
   if (values.length + (changes?.length ?? 0) > CALL_BYTES_MAX) return false;
   const { mode, preferReplica, balance, requestTimeoutMs } = options;
