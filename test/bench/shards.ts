@@ -31,6 +31,8 @@ const SEARCHES = 200;
 const START_MS = 300_000;
 /** Eighty processes that start on two cores may not renew in the usual two. */
 const LEASE_SECONDS = 20;
+/** Leaders start it one and a half leases after they began, so all at once: forty keep both cores busy for seconds. */
+const LEASE_THREAD = 'the lease is renewed beside the main loop';
 /** What begins with a cluster has ended by then. */
 const SETTLE_MS = 3000;
 
@@ -57,13 +59,15 @@ async function measure({ client, options }: Session, shards: number): Promise<Sh
     ...{ patienceMs: START_MS, environment: { TONEARM_LOG_LEVEL: 'info' } },
     fencingTtlSeconds: LEASE_SECONDS,
   });
-  const { router } = running.adopt(await starting, (started) => started.stop());
+  const { router, instances } = running.adopt(await starting, (started) => started.stop());
   const address: Address = { port: router.port, user: 'admin', password: COOKIE };
   const url = `http://127.0.0.1:${router.httpPort}`;
   await waitUntil('all have employees', () => isSearched(url), START_MS);
   const fill: Load = { operation: 'crud-insert', connections: 4, depth: 16, next: 0, count: ROWS };
   await client.untilAnswered(address, { ...fill, count: 1 });
   await client.run(address, { ...fill, next: 1 });
+  const hasThread = (): boolean => instances.every((one) => one.log().includes(LEASE_THREAD));
+  await waitUntil('all leaders have their lease thread', hasThread, START_MS, 1000);
   await delay(SETTLE_MS);
   const alone = { operation: 'crud-get', connections: 1, keys: ROWS } as const;
   const one = await client.run(address, { ...alone, depth: 1, seconds: options.seconds });
