@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ClusterError } from '../../core/errors.ts';
+import { PeerError } from '../../ports/peers.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
 import { askElsewhere } from './ask-elsewhere.ts';
 
@@ -33,5 +34,26 @@ describe('a replica set that is to make buckets', () => {
   it('makes none while one is silent', async () => {
     const { outcome } = await ask(Number.POSITIVE_INFINITY);
     assert.match(String(outcome), /Replica set late does not say which buckets it has/);
+  });
+
+  it('gets through where all ask all, and each answer takes the longer the more are asked for', async () => {
+    const clock = new SimulatedClock();
+    const peers = Array.from({ length: 40 }, (_, index) => `set-${index}`);
+    let freeMs = 0;
+    const options = {
+      ...{ clock, storage: { isWritable: true }, otherReplicaSets: () => peers },
+      isConfigNewest: async () => true,
+      // What is given up after two seconds is worked on all the same.
+      callLeader: async () => {
+        freeMs = Math.max(freeMs, clock.monotonicMs()) + 200;
+        const takesMs = freeMs - clock.monotonicMs();
+        await clock.sleep(Math.min(takesMs, 2000));
+        if (takesMs > 2000) throw new PeerError('unknown', 'no answer in time');
+        return [null];
+      },
+    };
+    const outcome = askElsewhere(options, [1]).then(({ size }) => size, String);
+    await clock.advance(60_000);
+    assert.equal(await outcome, 0);
   });
 });

@@ -17,52 +17,62 @@ export interface AskElsewhereOptions {
   readonly isConfigNewest: () => Promise<boolean>;
 }
 
-/** When a group begins, its leaders are appointed within moments of each other. */
+/** Since the last answer. When a group begins, its leaders are appointed within moments of each other. */
 const PATIENCE_MS = 3000;
 const FIRST_RETRY_MS = 50;
 const LAST_RETRY_MS = 400;
+/** All ask all then, over new connections: with all questions at once, on few processors, each would be answered too late. */
+const ASKED_AT_ONCE = 4;
 
 /** As rows of buckets that have gone there. Rejects when not all replica sets answer in time. */
 export async function askElsewhere(
   options: AskElsewhereOptions,
   ids: readonly number[],
 ): Promise<ReadonlyMap<number, BucketRow>> {
-  const { clock, callLeader, otherReplicaSets, isConfigNewest } = options;
-  const endMs = clock.monotonicMs() + PATIENCE_MS;
-  await untilAnswered(options, endMs, async () => {
+  const { callLeader, otherReplicaSets, isConfigNewest } = options;
+  const untilAnswered = patiently(options);
+  await untilAnswered(async () => {
     if (!(await isConfigNewest()))
       throw new Error('this instance may not know all replica sets yet');
   });
   const gone = new Map<number, BucketRow>();
-  await Promise.all(
-    otherReplicaSets().map(async (peer) => {
-      const ask = (): Promise<unknown> =>
-        callLeader(peer, 'bucket.rows', { replicaSetUuid: peer, ids });
-      // Each by itself: all ask all at once, so one late leader must not make them do so again.
-      const answer = await untilAnswered(options, endMs, ask).catch((cause: unknown) => {
-        const message = `Replica set ${peer} does not say which buckets it has.`;
+  const waiting = [...otherReplicaSets()];
+  const askOneByOne = async (): Promise<void> => {
+    for (let peer = waiting.shift(); peer !== undefined; peer = waiting.shift()) {
+      const body = { replicaSetUuid: peer, ids };
+      // Each by itself: one late leader must not make all ask all again.
+      const ask = (): Promise<unknown> => callLeader(body.replicaSetUuid, 'bucket.rows', body);
+      const answer = await untilAnswered(ask).catch((cause: unknown) => {
+        waiting.length = 0;
+        const message = `Replica set ${body.replicaSetUuid} does not say which buckets it has.`;
         throw new ClusterError('NO_LEADER', { message, cause });
       });
       for (const row of bucketRowsSchema.parse(answer)) {
         if (row === null || row.generation <= (gone.get(row.id)?.generation ?? 0)) continue;
         gone.set(row.id, { ...row, status: 'gone', peer });
       }
-    }),
-  );
+    }
+  };
+  await Promise.all(Array.from({ length: ASKED_AT_ONCE }, askOneByOne));
   return gone;
 }
 
-async function untilAnswered<T>(
-  { clock, storage }: AskElsewhereOptions,
-  endMs: number,
-  ask: () => Promise<T>,
-): Promise<T> {
-  for (let delayMs = FIRST_RETRY_MS; ; delayMs = Math.min(2 * delayMs, LAST_RETRY_MS)) {
-    try {
-      return await ask();
-    } catch (error) {
-      if (!storage.isWritable || clock.monotonicMs() >= endMs) throw error;
+/** Gives what asks again after a failure, for as long as any of its questions was answered lately. */
+function patiently({
+  clock,
+  storage,
+}: AskElsewhereOptions): (ask: () => Promise<unknown>) => Promise<unknown> {
+  let heardMs = clock.monotonicMs();
+  return async (ask) => {
+    for (let delayMs = FIRST_RETRY_MS; ; delayMs = Math.min(2 * delayMs, LAST_RETRY_MS)) {
+      try {
+        const answer = await ask();
+        heardMs = clock.monotonicMs();
+        return answer;
+      } catch (error) {
+        if (!storage.isWritable || clock.monotonicMs() >= heardMs + PATIENCE_MS) throw error;
+      }
+      await clock.sleep(delayMs);
     }
-    await clock.sleep(delayMs);
-  }
+  };
 }
