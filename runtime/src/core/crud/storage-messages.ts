@@ -18,6 +18,9 @@ const common = {
   hash: z.int().min(0),
 };
 
+/** Of a read that is good for other forms of the space as well. */
+const otherHashes = z.array(z.int().min(0)).readonly().optional();
+
 export const getRequestSchema = z.strictObject({
   ...common,
   key: bytesSchema,
@@ -61,6 +64,7 @@ const filterSchema = z.strictObject({
 });
 
 const scan = {
+  otherHashes,
   index: z.string(),
   iterator: z.enum(['EQ', 'REQ', 'GE', 'GT', 'LE', 'LT']),
   key: bytesSchema,
@@ -90,6 +94,7 @@ export type CountRequest = z.infer<typeof countRequestSchema>;
 
 export const borderRequestSchema = z.strictObject({
   ...common,
+  otherHashes,
   index: z.string(),
   border: z.enum(['min', 'max']),
   fields: fieldsSchema,

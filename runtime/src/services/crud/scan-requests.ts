@@ -1,6 +1,6 @@
 /** Plans of selects and counts as storages are asked for them. */
 import type { CrudOptions } from '../../core/crud/call-options.ts';
-import { type CrudSpace, schemaHash } from '../../core/crud/crud-space.ts';
+import { type CommonSpace, hashesOf } from '../../core/crud/common-space.ts';
 import type { SelectPlan } from '../../core/crud/plan-select.ts';
 import type { CountRequest } from '../../core/crud/storage-messages.ts';
 import { ClusterError } from '../../core/errors.ts';
@@ -15,14 +15,14 @@ export const SCANNED_ROWS_MAX = 100_000;
 const YIELD_EVERY_DEFAULT = 1000;
 
 export function scanRequest(
-  space: CrudSpace,
+  space: CommonSpace,
   plan: SelectPlan,
   { fullscan = false, yieldEvery = YIELD_EVERY_DEFAULT }: CrudOptions,
 ): CountRequest {
   const { index, iterator, key, filters, isNarrow } = plan;
   return {
     space: space.definition.name,
-    hash: schemaHash(space, index.name),
+    ...hashesOf(space, index.name),
     index: index.name,
     iterator: iterator as CountRequest['iterator'],
     key: encode(key),

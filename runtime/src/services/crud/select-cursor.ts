@@ -6,6 +6,7 @@
  * that was told.
  */
 import type { CrudOptions } from '../../core/crud/call-options.ts';
+import type { CommonSpace } from '../../core/crud/common-space.ts';
 import { type CrudSpace, schemaHash } from '../../core/crud/crud-space.ts';
 import { RowMerge, type RowSlice } from '../../core/crud/merge-rows.ts';
 import {
@@ -25,7 +26,7 @@ import type { BucketCover } from '../../core/sharding/bucket-cover.ts';
 import { assert } from '../../foundation/assert.ts';
 import type { CrudStats } from './crud-stats.ts';
 import { refuseLongScan, SCANNED_ROWS_MAX, scanRequest } from './scan-requests.ts';
-import type { SpaceRequests } from './space-requests.ts';
+import type { MakeRequest, SpaceRequests } from './space-requests.ts';
 import {
   type CoveredAnswer,
   DEFAULT_GROUP,
@@ -55,7 +56,7 @@ interface Source {
 }
 
 interface Scan {
-  readonly space: CrudSpace;
+  readonly space: CommonSpace;
   readonly plan: SelectPlan;
   sources: readonly Source[];
   merge: RowMerge;
@@ -103,10 +104,11 @@ export class SelectCursor {
   /** Afterwards it has a row to tell, or is over. */
   async fetch(): Promise<void> {
     const { name, options, requests } = this.#options;
-    await requests.run(name, options, (space) => {
+    const make: MakeRequest<null> = (space) => {
       const scan = this.#open(space);
       return (timeoutMs) => this.#fetch(scan, timeoutMs);
-    });
+    };
+    await requests.scan(name, options, make, this.#scan?.space);
     const { batchSize } = options;
     this.#batchRows = batchSize ?? Math.min(2 * this.#batchRows, BATCH_ROWS_MAX);
   }
@@ -141,7 +143,7 @@ export class SelectCursor {
     return { kind: 'done', result: null };
   }
 
-  #open(space: CrudSpace): Scan {
+  #open(space: CommonSpace): Scan {
     const { query, calls } = this.#options;
     const scan = this.#scan;
     const hasTold = this.#told > 0;
@@ -161,7 +163,7 @@ export class SelectCursor {
   }
 
   /** From the beginning, or from behind the last row that was told. */
-  #begin(space: CrudSpace, plan: SelectPlan): Scan {
+  #begin(space: CommonSpace, plan: SelectPlan): Scan {
     const last = this.#last;
     const told = last && placeOf(plan.order, last.bytes, last.start, plan.fields);
     const after = told ?? plan.after ?? null;

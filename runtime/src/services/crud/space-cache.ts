@@ -3,8 +3,10 @@
  * them when it is behind.
  *
  * All replica sets of a group have the same spaces. So one answer is enough, and who cannot answer is not waited for.
+ * While some have altered a space and others have not yet, it is known in its later form.
  * A space stays the same object until it is changed: others keep what they know of it by that.
  */
+import { isAlteredFrom, widestOf } from '../../core/crud/common-space.ts';
 import { type CrudSpace, isSameSpace } from '../../core/crud/crud-space.ts';
 import type { SpaceRequest } from '../../core/crud/storage-messages.ts';
 import { ClusterError } from '../../core/errors.ts';
@@ -86,6 +88,15 @@ export class SpaceCache {
 
   /** What a storage has said of a space; null: it has no such one. */
   learn(group: string, name: string, space: CrudSpace | null): void {
+    if (!this.#isEarlier(group, name, space)) this.#keep(group, name, space);
+  }
+
+  #isEarlier(group: string, name: string, space: CrudSpace | null): boolean {
+    const known = this.#known.get(group)?.get(name);
+    return known !== undefined && space !== null && isAlteredFrom(known, space);
+  }
+
+  #keep(group: string, name: string, space: CrudSpace | null): void {
     const spaces = this.#known.get(group);
     const latest = space === null ? undefined : this.#asKnown(group, space);
     if (latest === spaces?.get(name)) return;
@@ -126,11 +137,21 @@ export class SpaceCache {
       const owners = this.#calls.owners(group);
       this.#renewals += 1;
       const owner = owners[this.#renewals % owners.length] ?? '';
-      const spaces = await this.#spacesOf(owner, { space: name }, timeoutMs);
-      this.learn(group, name, spaces.get(name) ?? null);
+      const told = (await this.#spacesOf(owner, { space: name }, timeoutMs)).get(name) ?? null;
+      // Has anybody the later form still?
+      const forms = this.#isEarlier(group, name, told) ? await this.#formsOf(owners, name) : [];
+      this.#keep(group, name, widestOf(forms) ?? told);
     } catch {
       // What is known has to do.
     }
+  }
+
+  /** Of those that answer soon. */
+  async #formsOf(owners: readonly string[], name: string): Promise<readonly CrudSpace[]> {
+    const answers = await Promise.allSettled(
+      owners.map((owner) => this.#spacesOf(owner, { space: name }, OTHERS_MS)),
+    );
+    return answers.flatMap((one) => (one.status === 'fulfilled' ? [...one.value.values()] : []));
   }
 
   #loadAfter(last: Load | undefined, group: string): Load {

@@ -1,7 +1,8 @@
 /** Operations on all rows of a space, or all that fit conditions: numbers, ends, and emptying it. */
 import type { CrudOptions } from '../../core/crud/call-options.ts';
+import { hashesOf } from '../../core/crud/common-space.ts';
 import type { Condition } from '../../core/crud/conditions.ts';
-import { type CrudSpace, primaryOf, schemaHash } from '../../core/crud/crud-space.ts';
+import { type CrudSpace, primaryOf } from '../../core/crud/crud-space.ts';
 import { fieldNumbers, withHelpers } from '../../core/crud/fields.ts';
 import { compareKeys, type RowOrder, sortKey } from '../../core/crud/merge-rows.ts';
 import { planSelect } from '../../core/crud/plan-select.ts';
@@ -56,7 +57,7 @@ export class SpaceOperations {
         );
       };
     };
-    return (await this.#requests.run(name, options, make)).result;
+    return (await this.#requests.scan(name, options, make)).result;
   }
 
   /** How many rows there are. */
@@ -88,13 +89,13 @@ export class SpaceOperations {
     const make: MakeRequest<readonly RowsResult[]> = (space) => {
       const index = findIndex(space, indexId);
       const request: BorderRequest = {
-        ...{ space: name, hash: schemaHash(space, index.name), index: index.name, border },
+        ...{ space: name, ...hashesOf(space, index.name), index: index.name, border },
         fields: borderFields(space, index, options) ?? null,
       };
       const call = { fn: 'border', mode, request, options };
       return (timeoutMs) => this.#calls.ofAll(group, { ...call, timeoutMs });
     };
-    const { space, result } = await this.#requests.run(name, options, make);
+    const { space, result } = await this.#requests.scan(name, options, make);
     const index = findIndex(space, indexId);
     const given = borderFields(space, index, options);
     const columns = orderParts(index, primaryOf(space)).map(({ field, collation }) => {

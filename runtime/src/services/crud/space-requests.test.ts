@@ -2,9 +2,13 @@
 import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
 import { parseConditions } from '../../core/crud/conditions.ts';
+import type { FieldOptions } from '../../core/schema/space-definition.ts';
+import type { Crud } from '../../role/crud.ts';
 import type { SpaceDefinition } from '../../role/role-context.ts';
 import { tuplesOf } from '../../testing/crud-tuples.ts';
 import { ShardedStorages } from '../../testing/sharded-storages.ts';
+import { createSpace } from '../space-access.ts';
+import { crudContext } from './crud-context.ts';
 import type { CrudRouter } from './crud-router.ts';
 import { SCANNED_ROWS_MAX } from './scan-requests.ts';
 
@@ -83,5 +87,111 @@ describe('a request for what a space has got since the router has read it [CRUD-
     const rows = [{ row: red }, { row: { ...red, size: 1 } }];
     const { written, errors } = await crud.many.write('insert', 'goods', rows, {});
     assert.deepEqual([tuplesOf(written).length, errors.length], [1, 1]);
+  });
+});
+
+describe('a request while one replica set has altered a space, and another has not yet [CRUD-47]', () => {
+  const color = { name: 'color', type: 'string', isNullable: true } as const;
+  const ids = Array.from({ length: 40 }, (_, at) => at + 1);
+  /** The first replica set, which has the buckets up to 1500, is the altered one. */
+  const [ALTERED, EARLIER] = [{ bucketId: 1 }, { bucketId: 3000 }];
+  let storages: ShardedStorages;
+  let crud: Crud;
+  beforeEach(async () => {
+    storages = await ShardedStorages.start([goods]);
+    crud = crudContext(storages.crud);
+    await crud.insertMany(
+      'goods',
+      ids.map((id) => ({ id, price: 100 - id })),
+    );
+    await storages.sets[0]?.storage.write((transaction) => {
+      transaction.alterSpace('goods', [...format, color]);
+      transaction.createIndex('goods', { name: 'price', parts: ['price'], unique: false });
+    });
+  });
+  const idsOf = (rows: readonly object[]): unknown[] => rows.map((row) => Reflect.get(row, 'id'));
+
+  it('selects, counts and finds the ends of all rows', async () => {
+    assert.deepEqual(idsOf(await crud.select('goods', [], { batchSize: 3 })), ids);
+    // Along an index that all have.
+    assert.deepEqual(idsOf(await crud.select('goods', [['>', 'price', 97]])), [1, 2]);
+    assert.equal(await crud.count('goods', [['>', 'price', 90]]), 9);
+    const ends = [await crud.min('goods'), await crud.max('goods')];
+    assert.deepEqual(idsOf(ends as object[]), [1, 40]);
+  });
+
+  it('takes the new field for nil where it is not there yet', async () => {
+    await crud.insert('goods', { id: 41, price: 1, color: 'red' }, ALTERED);
+    assert.deepEqual(idsOf(await crud.select('goods', [['=', 'color', 'red']])), [41]);
+    const colors = await crud.select('goods', [], { fields: ['color'] });
+    assert.deepEqual(
+      colors.map((row) => Reflect.get(row, 'color')),
+      [...ids.map(() => null), 'red'],
+    );
+  });
+
+  it('is not disturbed by what others are told meanwhile', async () => {
+    const found: object[] = [];
+    for await (const row of crud.pairs('goods', [], { batchSize: 2 })) {
+      found.push(row);
+      await crud.get('goods', 1, found.length % 2 === 0 ? ALTERED : EARLIER);
+    }
+    assert.deepEqual(idsOf(found), ids);
+  });
+
+  it('writes the new field where it is, whoever was asked before', async () => {
+    await crud.get('goods', 1, ALTERED);
+    for (const id of [41, 42, 43]) {
+      await crud.get('goods', 1, EARLIER);
+      await crud.insert('goods', { id, price: 1, color: 'red' }, ALTERED);
+    }
+  });
+
+  it('is to be tried again when it needs what its replica set has not got yet', async () => {
+    await crud.get('goods', 1, ALTERED);
+    const red = crud.insert(
+      'goods',
+      { id: 41, price: 1, color: 'red' },
+      { ...EARLIER, timeoutMs: 80 },
+    );
+    await assert.rejects(red, { code: 'SCHEMA_STALE' });
+  });
+
+  it('waits for an index that it names, until all have it', async () => {
+    const index = { name: 'cheap', parts: ['price'], unique: false };
+    const [later = assert.fail(), earlier = assert.fail()] = storages.sets;
+    await later.storage.write((transaction) => transaction.createIndex('goods', index));
+    await crud.get('goods', 1, ALTERED);
+    await assert.rejects(crud.min('goods', 'cheap', { timeoutMs: 80 }), { code: 'SCHEMA_STALE' });
+    await earlier.storage.write((transaction) => transaction.createIndex('goods', index));
+    assert.deepEqual(idsOf([(await crud.min('goods', 'cheap')) ?? {}]), [40]);
+  });
+
+  it('is refused when it would look at too many rows', async () => {
+    await storages.sets[1]?.storage.write((transaction) => {
+      for (let id = 50; id <= SCANNED_ROWS_MAX + 50; id++)
+        transaction.insert('goods', [id, EARLIER.bucketId, 6]);
+    });
+    const none = crud.select('goods', [['=', 'color', 'red']], { timeoutMs: 20_000 });
+    await assert.rejects(none, { field: 'fullscan' });
+  });
+
+  it('forgets the new field when no replica set has it any more', async () => {
+    await crud.get('goods', 1, ALTERED);
+    const [{ storage } = assert.fail()] = storages.sets;
+    await storage.write((transaction) => transaction.dropSpace('goods'));
+    await createSpace(storage, goods);
+    const [row = {}] = await crud.select('goods', [], { first: 1 });
+    assert.deepEqual(Object.keys(row), ['id', 'bucket_id', 'price']);
+    const red = crud.insert('goods', { id: 41, price: 1, color: 'red' }, ALTERED);
+    await assert.rejects(red, { code: 'TUPLE_INVALID', field: 'color' });
+  });
+
+  it('does not merge rows whose fields mean other things', async () => {
+    const [{ storage } = assert.fail()] = storages.sets;
+    await storage.write((transaction) => transaction.dropSpace('goods'));
+    const [id, bucket, price] = format as [FieldOptions, FieldOptions, FieldOptions];
+    await createSpace(storage, { ...goods, format: [id, bucket, color, price] });
+    await assert.rejects(crud.select('goods', [], { timeoutMs: 80 }), { code: 'SCHEMA_STALE' });
   });
 });

@@ -5,7 +5,8 @@
  * What a router refuses by itself is held against the space as it is now: an index or a field may be new.
  */
 import type { CrudOptions } from '../../core/crud/call-options.ts';
-import type { CrudSpace } from '../../core/crud/crud-space.ts';
+import { type CommonSpace, withForm } from '../../core/crud/common-space.ts';
+import { type CrudSpace, isSameSpace } from '../../core/crud/crud-space.ts';
 import type { Refused, Stale, StorageAnswer } from '../../core/crud/storage-messages.ts';
 import { ClusterError } from '../../core/errors.ts';
 import type { Clock } from '../../foundation/clock.ts';
@@ -25,7 +26,22 @@ export interface SpaceOutcome<Result> {
 export type SendRequest<Result> = (timeoutMs: number) => Promise<StorageAnswer<Result>>;
 
 /** Makes a request from a space, and asks nobody yet. Throws where the space does not allow it. */
-export type MakeRequest<Result> = (space: CrudSpace) => SendRequest<Result>;
+export type MakeRequest<Result> = (space: CommonSpace) => SendRequest<Result>;
+
+interface Made<Result> {
+  readonly space: CommonSpace;
+  readonly send: SendRequest<Result>;
+}
+
+interface Run<Result> {
+  readonly name: string;
+  readonly options: CrudOptions;
+  readonly make: MakeRequest<Result>;
+  /** Undefined: as the router knows it. */
+  readonly first: CommonSpace | undefined;
+  /** What the next attempt is made for, when a storage has told its form. */
+  readonly follow: (told: CrudSpace) => CommonSpace;
+}
 
 export class SpaceRequests {
   readonly #spaces: SpaceCache;
@@ -42,35 +58,66 @@ export class SpaceRequests {
     return this.#spaces.openKnown(group, name, timeoutMs);
   }
 
-  /** `make` is called anew for each attempt, with the space as it is known then. */
+  /** `make` is called anew for each attempt, with the space as it is known then, or as the storage has told it. */
   run<Result>(
     name: string,
     options: CrudOptions,
     make: MakeRequest<Result>,
   ): Promise<SpaceOutcome<Result>> {
+    return this.#run({ name, options, make, first: undefined, follow: (told) => told });
+  }
+
+  /**
+   * The same for a read of several replica sets: where they tell different forms, it is made for what these have in common.
+   * `first`: what the read before this one was made for.
+   */
+  scan<Result>(
+    name: string,
+    options: CrudOptions,
+    make: MakeRequest<Result>,
+    first?: CommonSpace,
+  ): Promise<SpaceOutcome<Result>> {
+    // Of those alone that were told now: what the router knew may be nowhere any more.
+    let common: CommonSpace | undefined;
+    const follow = (told: CrudSpace): CommonSpace => {
+      common = withForm(common, told);
+      return common;
+    };
+    return this.#run({ name, options, make, first, follow });
+  }
+
+  #run<Result>({ name, options, make, first, follow }: Run<Result>): Promise<SpaceOutcome<Result>> {
     const { group = DEFAULT_GROUP } = options;
+    const spaces = this.#spaces;
+    // Not left to the cache, which other requests are telling of other replica sets.
+    let next = first;
+    let mayLackIndex = true;
+    const makeForLatest = async (timeoutMs: number): Promise<Made<Result>> => {
+      const space = await spaces.latest(group, name, timeoutMs);
+      // What needs an index that some lack waits for them.
+      return tryMaking(make, follow(space)) ?? { space, send: make(space) };
+    };
     return this.repeat(options, async (timeoutMs) => {
-      const spaces = this.#spaces;
-      let space =
-        spaces.openKnown(group, name, timeoutMs) ?? (await spaces.open(group, name, timeoutMs));
-      let send: SendRequest<Result>;
-      try {
-        send = make(space);
-      } catch {
-        space = await spaces.latest(group, name, timeoutMs);
-        send = make(space);
-      }
+      const known =
+        next ??
+        spaces.openKnown(group, name, timeoutMs) ??
+        (await spaces.open(group, name, timeoutMs));
+      const { space, send } = tryMaking(make, known) ?? (await makeForLatest(timeoutMs));
       try {
         const answer = await send(timeoutMs);
-        if (answer.kind === 'stale') spaces.learn(group, name, answer.space);
-        return answer.kind === 'done'
-          ? { kind: 'done', result: { space, result: answer.result } }
-          : answer;
+        if (answer.kind === 'done')
+          return { kind: 'done', result: { space, result: answer.result } };
+        if (answer.kind === 'stale') {
+          spaces.learn(group, name, answer.space);
+          next = answer.space === null ? undefined : follow(answer.space);
+        }
+        return answer;
       } catch (error) {
-        const isLongScan = error instanceof ClusterError && error.field === 'fullscan';
-        const latest = isLongScan ? await spaces.latest(group, name, timeoutMs) : space;
-        if (latest === space) throw error;
-        return { kind: 'stale', space: latest };
+        if (!mayLackIndex || !isLongScan(error)) throw error;
+        mayLackIndex = false;
+        next = await spaces.latest(group, name, timeoutMs);
+        if (isSameSpace(next, space)) throw error;
+        return { kind: 'stale', space: next };
       }
     });
   }
@@ -91,6 +138,21 @@ export class SpaceRequests {
       delayMs = Math.min(Math.max(RETRY_DELAY_MS, 2 * delayMs), RETRY_DELAY_MS_MAX);
     }
   }
+}
+
+function tryMaking<Result>(
+  make: MakeRequest<Result>,
+  space: CommonSpace,
+): Made<Result> | undefined {
+  try {
+    return { space, send: make(space) };
+  } catch {
+    return undefined;
+  }
+}
+
+function isLongScan(error: unknown): boolean {
+  return error instanceof ClusterError && error.field === 'fullscan';
 }
 
 function notDone(answer: Refused | Stale, timeoutMs: number): ClusterError {

@@ -20,7 +20,7 @@ import type { Tuple } from '../../core/schema/values.ts';
 import type { IteratorType, Reader } from '../../core/storage/engine.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import type { SpaceStorage } from '../space-access.ts';
-import { openCrudSpace } from './storage-spaces.ts';
+import { type MadeFor, openCrudSpace } from './storage-spaces.ts';
 
 export interface StorageReadsOptions {
   readonly storage: () => SpaceStorage;
@@ -136,7 +136,7 @@ export class StorageReads {
   }
 
   async #read<Result>(
-    request: { readonly space: string; readonly hash: number; readonly index?: string },
+    request: MadeFor,
     work: (reader: Reader, space: CrudSpace) => Result,
   ): Promise<Result | Stale> {
     const { storage } = this.#options;

@@ -16,15 +16,22 @@ export function shardedSpaces(reader: Reader, name?: string): readonly CrudSpace
   return definitions.flatMap((one) => (one && crudSpace(reader, one)) ?? []);
 }
 
-/** The space of a request, if the router knows it as it is; `index` is what the request goes along. */
-export function openCrudSpace(
-  reader: Reader,
-  request: { readonly space: string; readonly hash: number; readonly index?: string },
-): CrudSpace | Stale {
+/** What a request says of the space that it was made for. */
+export interface MadeFor {
+  readonly space: string;
+  readonly hash: number;
+  readonly otherHashes?: readonly number[] | undefined;
+  /** What it goes along. */
+  readonly index?: string;
+}
+
+/** The space of a request, if the router knows it as it is. */
+export function openCrudSpace(reader: Reader, request: MadeFor): CrudSpace | Stale {
   const definition = reader.space(request.space);
   const space = definition === undefined ? undefined : crudSpace(reader, definition);
   if (space === undefined) return { kind: 'stale', space: null };
-  const isKnown = schemaHash(space, request.index) === request.hash;
+  const hash = schemaHash(space, request.index);
+  const isKnown = hash === request.hash || request.otherHashes?.includes(hash) === true;
   return isKnown ? space : { kind: 'stale', space };
 }
 
