@@ -1,9 +1,9 @@
 /** Arguments of calls that came as JSON, with values as the fields of the space have them. */
-import type { FieldType } from '../core/schema/field-types.ts';
-import type { SpaceDefinition } from '../core/schema/space-definition.ts';
-import { valueFromJson } from './crud-json-values.ts';
+import type { IndexDefinition, SpaceDefinition } from '../core/schema/space-definition.ts';
+import { type NamedType, valueFromJson } from './crud-json-values.ts';
 
 type Arguments = Readonly<Record<string, unknown>>;
+type Types = readonly (NamedType | undefined)[];
 type Read = (given: unknown) => unknown;
 
 /** `given` has the shape that the call's schema asks for. */
@@ -21,7 +21,7 @@ export function argumentsFromJson(space: SpaceDefinition, given: Arguments): Arg
   };
   const condition = ([operator, operand, ...values]: readonly unknown[]): readonly unknown[] => {
     const index = indexes.find(({ name }) => name === operand);
-    const parts = index?.parts ?? [{ type: typeOf(space, operand) }];
+    const parts = index === undefined ? [typeOf(space, operand)] : typesOf(space, index);
     return [operator, operand, ...values.map((value) => keyOf(parts, value))];
   };
   const row: Read = (value) => (Array.isArray(value) ? tuple(value) : object(value));
@@ -33,7 +33,7 @@ export function argumentsFromJson(space: SpaceDefinition, given: Arguments): Arg
     objects: (rows) => (rows as readonly unknown[]).map(object),
     tuples_operation_data: changes,
     objects_operation_data: changes,
-    key: (key) => keyOf(indexes[0]?.parts ?? [], key),
+    key: (key) => keyOf(typesOf(space, indexes[0]), key),
     conditions: (list) => (list as readonly (readonly unknown[])[]).map(condition),
     opts: (options) => mapEntries(options as Arguments, (name) => (name === 'after' ? row : same)),
   };
@@ -53,10 +53,12 @@ function ofField(space: SpaceDefinition, name: string): Read {
   return (value) => valueFromJson(type, value);
 }
 
-function typeOf({ format }: SpaceDefinition, field: unknown): FieldType | undefined {
-  return typeof field === 'number'
-    ? format[field]?.type
-    : format.find(({ name }) => name === field)?.type;
+function typeOf({ format }: SpaceDefinition, field: unknown): NamedType | undefined {
+  return typeof field === 'number' ? format[field] : format.find(({ name }) => name === field);
+}
+
+function typesOf({ format }: SpaceDefinition, index: IndexDefinition | undefined): Types {
+  return (index?.parts ?? []).map(({ field, type }) => ({ name: format[field]?.name ?? '', type }));
 }
 
 /** Callers count fields from 1, or from the end with -1: of a row that may be shorter, but then a type is a guess. */
@@ -65,13 +67,10 @@ function fromOne(count: number, field: unknown): unknown {
   return field < 0 ? count + field : field - 1;
 }
 
-function keyOf(parts: readonly { readonly type: FieldType | undefined }[], key: unknown): unknown {
-  return Array.isArray(key) ? typed(parts, key) : valueFromJson(parts[0]?.type, key);
+function keyOf(parts: Types, key: unknown): unknown {
+  return Array.isArray(key) ? typed(parts, key) : valueFromJson(parts[0], key);
 }
 
-function typed(
-  types: readonly { readonly type: FieldType | undefined }[],
-  values: readonly unknown[],
-): readonly unknown[] {
-  return values.map((value, at) => valueFromJson(types[at]?.type, value));
+function typed(types: Types, values: readonly unknown[]): readonly unknown[] {
+  return values.map((value, at) => valueFromJson(types[at], value));
 }

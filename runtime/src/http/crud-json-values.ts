@@ -5,12 +5,15 @@
  * refuses it, and names the field.
  */
 import type { Json } from '../contract/json.ts';
+import { ClusterError } from '../core/errors.ts';
 import { base64, fromBase64 } from '../core/iproto/greeting.ts';
 import { Extension } from '../core/msgpack/extension.ts';
 import { DateTime } from '../core/schema/datetime.ts';
 import { Decimal } from '../core/schema/decimal.ts';
-import type { FieldType } from '../core/schema/field-types.ts';
+import type { FieldFormat, FieldType } from '../core/schema/field-types.ts';
 import type { Value } from '../core/schema/values.ts';
+
+export type NamedType = Pick<FieldFormat, 'name' | 'type'>;
 
 const INTEGER = /^-?\d{1,20}$/;
 
@@ -22,9 +25,19 @@ const readers: Partial<Record<FieldType, (text: string) => Value | undefined>> =
   ...{ unsigned: integerOf, integer: integerOf, number: numberOf, double: numberOf },
 };
 
-export function valueFromJson(type: FieldType | undefined, json: unknown): unknown {
-  if (type === 'decimal' && typeof json === 'number') return Decimal.fromNumber(json) ?? json;
-  return (type && typeof json === 'string' ? readers[type]?.(json) : undefined) ?? json;
+export function valueFromJson(field: NamedType | undefined, json: unknown): unknown {
+  if (field?.type === 'decimal' && typeof json === 'number') return decimalOf(json, field.name);
+  return (field && typeof json === 'string' ? readers[field.type]?.(json) : undefined) ?? json;
+}
+
+/** A number with more digits than JSON's are sure to keep may have been another one when it was sent. */
+function decimalOf(number: number, field: string): Decimal {
+  const decimal = Decimal.fromNumber(number);
+  if (decimal !== undefined && Number(decimal.toString()) === number) return decimal;
+  throw new ClusterError('REQUEST_INVALID', {
+    field,
+    message: `"${field}" is a decimal, and the number ${number} may have lost digits in JSON: give one with more than 15 as a text.`,
+  });
 }
 
 /** Fields of these types hold decimals too, and answers have them as texts: as `after` they come back. */

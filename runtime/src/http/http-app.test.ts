@@ -217,6 +217,15 @@ describe('buildHttpApp', () => {
     });
   }
 
+  it('refuses a body that is not UTF-8, and no letter that is', async () => {
+    const app = await appWith({});
+    const headers = { 'content-type': 'application/json' };
+    const post = async (payload: Buffer): Promise<string> =>
+      (await app.inject({ method: 'POST', url: '/thing', headers, payload })).body;
+    assert.match(await post(Buffer.from('{"name":"Müller"}', 'latin1')), /must be in UTF-8/);
+    assert.doesNotMatch(await post(Buffer.from('{"name":"Mü\ufffd"}')), /UTF-8/);
+  });
+
   it('lets a role read JSON in its own way', async () => {
     const app = await roleApp(async (scope) => {
       scope.addContentTypeParser(

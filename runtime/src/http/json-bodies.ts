@@ -2,6 +2,7 @@
  * Reads JSON bodies, those that may be harmful or broken with Fastify's own parser, and says why one is refused that has a
  * key which could change a prototype: Fastify calls that "not valid JSON". Only a body that was refused is looked at again.
  */
+import { isUtf8 } from 'node:buffer';
 import type { FastifyInstance } from 'fastify';
 import { ClusterError } from '../core/errors.ts';
 
@@ -15,7 +16,9 @@ const PATH_LENGTH_MAX = 200;
 export function readJsonBodies(app: FastifyInstance): void {
   const parse = app.getDefaultJsonParser('error', 'error');
   app.removeContentTypeParser('application/json');
-  app.addContentTypeParser<string>(JSON_TYPE, { parseAs: 'string' }, (request, text, done) => {
+  app.addContentTypeParser<Buffer>(JSON_TYPE, { parseAs: 'buffer' }, (request, bytes, done) => {
+    const text = bytes.toString();
+    if (text.includes('\ufffd') && !isUtf8(bytes)) return done(refusalOfBytes());
     const harmless = parseHarmless(text);
     if (harmless !== undefined) return done(null, harmless);
     void parse(request, text, (error: Error | null, body?: unknown) => {
@@ -31,6 +34,11 @@ function parseHarmless(text: string): unknown {
   } catch {
     return undefined;
   }
+}
+
+/** Its texts would be stored with U+FFFD in the place of letters. */
+function refusalOfBytes(): ClusterError {
+  return new ClusterError('REQUEST_INVALID', { message: 'A body of JSON must be in UTF-8.' });
 }
 
 /** Undefined: it is no JSON indeed. */

@@ -1,6 +1,7 @@
 /** What roles use of the router: names and defaults of the ancestor's calls. */
 import { ClusterError } from '../core/errors.ts';
 import type { BucketRoutes } from '../core/routing/bucket-routes.ts';
+import { callTimeoutMs } from '../core/routing/call-timeout.ts';
 import { bucketIdMpCrc32, bucketIdStrCrc32 } from '../core/sharding/bucket-id.ts';
 import type { BucketKey, CallMode, CallOptions, MapWriteOptions, Vshard } from '../role/vshard.ts';
 import { DEFAULT_GROUP, requireBuckets } from './bucket-call.ts';
@@ -65,7 +66,7 @@ function bucketsOf(
 }
 
 function timeoutOf(options: CallOptions | undefined): number {
-  return options?.timeoutMs ?? CALL_TIMEOUT_MS_DEFAULT;
+  return callTimeoutMs(options?.timeoutMs ?? CALL_TIMEOUT_MS_DEFAULT);
 }
 
 /** `app.roles.storage.add` is the function `add` of the role `app.roles.storage`. */

@@ -5,6 +5,7 @@
  * HTTP API and its description are made from the same schemas.
  */
 import { z } from 'zod';
+import { callTimeoutMs } from '../routing/call-timeout.ts';
 import type { RowObject } from './flatten.ts';
 import { ownNames } from './option-names.ts';
 
@@ -39,8 +40,6 @@ export interface CrudOptions {
   readonly cached?: boolean | undefined;
 }
 
-/** Clients write "for ever" as a time of years. */
-const TIMEOUT_MS_MAX = 86_400_000;
 const seconds = z.number().positive();
 
 const common = {
@@ -158,5 +157,5 @@ export function toOptions({ timeout, request_timeout, ...others }: WireOptions):
 }
 
 function toMs(given: number): number {
-  return Math.min(given * 1000, TIMEOUT_MS_MAX);
+  return callTimeoutMs(given * 1000);
 }

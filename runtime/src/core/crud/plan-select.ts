@@ -178,17 +178,20 @@ function boundTo(space: CrudSpace, { bucketId }: BucketChoice): ResolvedConditio
 }
 
 function filterOf(
-  { operator, parts, values }: ResolvedCondition,
+  { operator, parts, values, neverNil = [] }: ResolvedCondition,
   index: IndexDefinition,
   iterator: IteratorType,
 ): readonly RowFilter[] {
-  if (values.length === 0) return [];
+  const notNil = neverNil.map(
+    (part): RowFilter => ({ operator: '>', parts: [part], values: [null], along: null }),
+  );
+  if (values.length === 0) return notNil;
   const isAlong = parts.every(({ field, collation, path }, at) => {
     const part = index.parts[at];
     return part?.field === field && part.collation === collation && path === undefined;
   });
   const direction = isDownward(iterator) ? 'down' : 'up';
-  return [{ operator, parts, values, along: isAlong ? direction : null }];
+  return [{ operator, parts, values, along: isAlong ? direction : null }, ...notNil];
 }
 
 /** Of the rows that a plan gives. */

@@ -19,6 +19,8 @@ export interface ResolvedCondition {
   readonly values: readonly Value[];
   /** It has all rows that fit, in the order of these parts; a hash has one at the most. */
   readonly index: IndexDefinition | undefined;
+  /** Of an index that it names: rows with nil in one of them are not in it, and so do not fit. */
+  readonly neverNil?: readonly IndexPart[];
 }
 
 /** `isReversed`: rows are read backwards, which no hash can do. */
@@ -49,8 +51,15 @@ export function resolveConditions(
       index,
       parts: compared.map(({ part }) => part),
       values: compared.map(({ value }) => value),
+      ...neverNilOf(space, operand),
     };
   });
+}
+
+function neverNilOf(space: SpaceDefinition, operand: string): Pick<ResolvedCondition, 'neverNil'> {
+  const named = space.indexes.find(({ name }) => name === operand);
+  const neverNil = named?.parts.filter(({ excludeNull }) => excludeNull) ?? [];
+  return neverNil.length === 0 ? {} : { neverNil };
 }
 
 /** By its own name, or else one that begins with the field of that name, as that is compared, and misses no row. */

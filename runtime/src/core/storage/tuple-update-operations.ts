@@ -192,7 +192,7 @@ function fieldOf(
   if (first < 0x80 && first >= indexBase) return first - indexBase;
   if (isText(first)) {
     const name = decode(bytes, at) as string;
-    const field = fieldNumberOf(name) ?? nestedField(name, fieldNumberOf);
+    const field = fieldNumberOf(name) ?? fieldByPath(name, fieldNumberOf);
     if (field !== undefined) return field;
     throw invalid('NO_SUCH_FIELD_NAME', `There is no field "${name}" that could be updated.`, name);
   }
@@ -208,10 +208,10 @@ function fieldOf(
   return number - indexBase;
 }
 
-function nestedField(text: string, fieldNumberOf: FieldNumberOf): NestedField | undefined {
+function fieldByPath(text: string, fieldNumberOf: FieldNumberOf): number | NestedField | undefined {
   const [first, ...path] = parseFieldPath(text) ?? [];
   const field = typeof first === 'string' ? fieldNumberOf(first) : first;
-  return field === undefined || path.length === 0 ? undefined : { field, path };
+  return field === undefined || path.length === 0 ? field : { field, path };
 }
 
 /** Undefined for what is no integer of 32 bits. */

@@ -1,6 +1,7 @@
 /** What roles get by `context.crud`, on a space whose rows are shared by a key of its own. */
 import assert from 'node:assert/strict';
 import { before, describe, it } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
 import type { Crud } from '../../role/crud.ts';
 import { ShardedStorages } from '../../testing/sharded-storages.ts';
 import { readSchemaSection, SchemaService } from '../ddl/schema-service.ts';
@@ -100,6 +101,40 @@ describe('context.crud', () => {
     assert.equal(await crud.count('order', [['=', 'total', 1]]), 2);
     assert.equal(await crud.len('order'), 4);
     await assert.rejects(crud.min('order', 'size'), { field: 'index' });
+  });
+
+  it('refuses numbers in options that mean nothing, and takes null for none [CRUD-34]', async () => {
+    for (const field of ['timeoutMs', 'first', 'batchSize']) {
+      const refused = { code: 'REQUEST_INVALID', field };
+      await assert.rejects(ids([], { [field]: Number.NaN }), refused);
+      await assert.rejects(crud.count('order', [], { [field]: '5' }), refused);
+      assert.deepEqual(await ids([], { [field]: null }), [1, 2, 3, 4]);
+    }
+    await assert.rejects(ids([], { first: 1.5 }), { field: 'first' });
+    await assert.rejects(ids([], { batchSize: 0 }), { field: 'batchSize' });
+  });
+
+  it('waits for a replica set when it is given all the time there is', async () => {
+    const [first = assert.fail()] = storages.sets;
+    first.isDown = true;
+    const found = ids([], { timeoutMs: Number.POSITIVE_INFINITY });
+    await delay(50);
+    first.isDown = false;
+    assert.deepEqual(await found, [1, 2, 3, 4]);
+  });
+
+  it('takes a path of one step for the field that it names', async () => {
+    const options = { bucketId: 69 };
+    for (const [path, total] of [
+      ['[4]', 6],
+      ['["total"]', 5],
+    ] as const) {
+      assert.equal(
+        (await crud.update<Order>('order', 1, [['=', path, total]], options))?.total,
+        total,
+      );
+    }
+    await assert.rejects(crud.update('order', 1, [['=', '[3]', bob]], options), /customer/);
   });
 
   it('tells what a replica set that is down has to do with it [CRUD-63]', async () => {

@@ -2,6 +2,7 @@
 import type { CrudOptions } from '../../core/crud/call-options.ts';
 import { parseConditions } from '../../core/crud/conditions.ts';
 import type { RowObject } from '../../core/crud/flatten.ts';
+import { readRoleOptions as read } from '../../core/crud/role-options.ts';
 import type {
   Crud,
   CrudCondition,
@@ -21,35 +22,35 @@ export function crudContext({ rows, many, selects, whole }: CrudRouter): Crud {
     change: ManyChange,
     space: string,
     given: readonly ManyRow[],
-    options: CrudManyOptions = {},
+    options?: CrudManyOptions,
   ): Promise<CrudManyResult<Row>> => {
-    const { written, errors } = await many.write(change, space, given, options);
+    const { written, errors } = await many.write(change, space, given, read(options));
     const told = errors.map(({ row, kind, code, message }) => ({ row, kind, code, message }));
     return { rows: objectsOf(written) as readonly Row[], errors: told };
   };
   return {
-    async insert<Row extends object>(space: string, row: Row, options: CrudWriteOptions = {}) {
-      return first(await rows.put('insert', space, row as RowObject, options)) as Row;
+    async insert<Row extends object>(space: string, row: Row, options?: CrudWriteOptions) {
+      return first(await rows.put('insert', space, row as RowObject, read(options))) as Row;
     },
-    async replace<Row extends object>(space: string, row: Row, options: CrudWriteOptions = {}) {
-      return first(await rows.put('replace', space, row as RowObject, options)) as Row;
+    async replace<Row extends object>(space: string, row: Row, options?: CrudWriteOptions) {
+      return first(await rows.put('replace', space, row as RowObject, read(options))) as Row;
     },
-    async upsert(space, row, operations, options = {}) {
-      await rows.upsert(space, row as RowObject, operations, options);
+    async upsert(space, row, operations, options) {
+      await rows.upsert(space, row as RowObject, operations, read(options));
     },
-    async get<Row extends object>(space: string, key: unknown, options: CrudOptions = {}) {
-      return first(await rows.get(space, key, options)) as Row | undefined;
+    async get<Row extends object>(space: string, key: unknown, options?: CrudOptions) {
+      return first(await rows.get(space, key, read(options))) as Row | undefined;
     },
     async update<Row extends object>(
       space: string,
       key: unknown,
       operations: Operations,
-      options: CrudRowOptions = {},
+      options?: CrudRowOptions,
     ) {
-      return first(await rows.update(space, key, operations, options)) as Row | undefined;
+      return first(await rows.update(space, key, operations, read(options))) as Row | undefined;
     },
-    async delete<Row extends object>(space: string, key: unknown, options: CrudRowOptions = {}) {
-      return first(await rows.delete(space, key, options)) as Row | undefined;
+    async delete<Row extends object>(space: string, key: unknown, options?: CrudRowOptions) {
+      return first(await rows.delete(space, key, read(options))) as Row | undefined;
     },
     insertMany: (space, given, options) => writeMany('insert', space, toMany(given), options),
     replaceMany: (space, given, options) => writeMany('replace', space, toMany(given), options),
@@ -69,33 +70,33 @@ function scans(selects: CrudRouter['selects'], whole: CrudRouter['whole']): Scan
     async select<Row extends object>(
       space: string,
       conditions?: readonly CrudCondition[],
-      options: CrudSelectOptions = {},
+      options?: CrudSelectOptions,
     ) {
-      const found = selects.select(space, parseConditions(conditions), options as CrudOptions);
+      const found = selects.select(space, parseConditions(conditions), read(options));
       return objectsOf(await found) as readonly Row[];
     },
     async *pairs<Row extends object>(
       space: string,
       conditions?: readonly CrudCondition[],
-      options: CrudSelectOptions = {},
+      options?: CrudSelectOptions,
     ) {
-      const found = selects.pairs(space, parseConditions(conditions), options as CrudOptions);
+      const found = selects.pairs(space, parseConditions(conditions), read(options));
       for await (const row of found) yield first(row) as Row;
     },
-    async min<Row extends object>(space: string, index?: string, options: CrudOptions = {}) {
-      return first(await whole.border('min', space, index, options)) as Row | undefined;
+    async min<Row extends object>(space: string, index?: string, options?: CrudOptions) {
+      return first(await whole.border('min', space, index, read(options))) as Row | undefined;
     },
-    async max<Row extends object>(space: string, index?: string, options: CrudOptions = {}) {
-      return first(await whole.border('max', space, index, options)) as Row | undefined;
+    async max<Row extends object>(space: string, index?: string, options?: CrudOptions) {
+      return first(await whole.border('max', space, index, read(options))) as Row | undefined;
     },
-    count: (space, conditions, options = {}) =>
-      whole.count(space, parseConditions(conditions), options),
-    len: (space, options = {}) => whole.length(space, options),
-    async truncate(space, options = {}) {
-      await whole.truncate(space, options);
+    count: async (space, conditions, options) =>
+      whole.count(space, parseConditions(conditions), read(options)),
+    len: async (space, options) => whole.length(space, read(options)),
+    async truncate(space, options) {
+      await whole.truncate(space, read(options));
     },
-    explain: (space, conditions, options = {}) =>
-      selects.explain(space, parseConditions(conditions), options as CrudOptions),
+    explain: async (space, conditions, options) =>
+      selects.explain(space, parseConditions(conditions), read(options)),
   };
 }
 

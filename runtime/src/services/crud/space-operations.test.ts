@@ -47,6 +47,24 @@ describe('a count', () => {
   const cases: readonly (readonly [string, string, unknown, number])[] = [
     ['is of all rows', 'people', null, 9],
     ['is of those that an index has', 'people', [['>=', 'by_email']], 6],
+    [
+      'is of those that an index has, along another one',
+      'people',
+      [
+        ['>', 'id', 0],
+        ['<', 'by_email', 'z'],
+      ],
+      6,
+    ],
+    [
+      'is of all that an index has, along another one',
+      'people',
+      [
+        ['>', 'id', 0],
+        ['>=', 'by_email'],
+      ],
+      6,
+    ],
     ['is of all rows in the order of a field', 'people', [['>=', 'email']], 9],
     ['is of all rows whose primary index is a hash', 'sessions', null, 9],
     ['is of the one that a hash finds', 'sessions', [['=', 'pk', 5]], 1],
