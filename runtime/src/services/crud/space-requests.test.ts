@@ -109,7 +109,8 @@ describe('a request while one replica set has altered a space, and another has n
       transaction.createIndex('goods', { name: 'price', parts: ['price'], unique: false });
     });
   });
-  const idsOf = (rows: readonly object[]): unknown[] => rows.map((row) => Reflect.get(row, 'id'));
+  const idsOf = (rows: readonly object[]): unknown[] =>
+    rows.map((row): unknown => Reflect.get(row, 'id'));
 
   it('selects, counts and finds the ends of all rows', async () => {
     assert.deepEqual(idsOf(await crud.select('goods', [], { batchSize: 3 })), ids);
@@ -125,7 +126,7 @@ describe('a request while one replica set has altered a space, and another has n
     assert.deepEqual(idsOf(await crud.select('goods', [['=', 'color', 'red']])), [41]);
     const colors = await crud.select('goods', [], { fields: ['color'] });
     assert.deepEqual(
-      colors.map((row) => Reflect.get(row, 'color')),
+      colors.map((row): unknown => Reflect.get(row, 'color')),
       [...ids.map(() => null), 'red'],
     );
   });
