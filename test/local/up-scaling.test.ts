@@ -166,6 +166,19 @@ describe('storages that come and go', { skip: absent }, () => {
     assert.deepEqual(await writer.stored(), writer.acknowledged.toSorted());
   });
 
+  it('are not given up by a word that was said while they have their rows', async () => {
+    const target = 'trs/employees-large';
+    const { status } = await up.get<ReplicaSet>(target);
+    await up.kubectl('annotate', target, `tonearm.dev/accept-data-loss=${status?.uuid ?? ''}`);
+    await up.wait('it to be taken off', async () => {
+      const { metadata } = await up.get<ReplicaSet>(target);
+      return metadata.annotations?.['tonearm.dev/accept-data-loss'] === undefined;
+    });
+    await up.wait('the event', async () =>
+      (await up.kubectl('get', 'events')).includes('DataNotLost'),
+    );
+  });
+
   it('are given up with their rows by a word of their own, and their buckets made anew', async () => {
     const name = 'employees-large';
     const claim = await up.get<Claim>(`pvc/data-${name}-0`);

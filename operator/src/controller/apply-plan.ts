@@ -3,7 +3,7 @@
  * the other, and none after one that failed. One that was refused holds up no other: the next round tells of it.
  */
 import type { KubeObject } from '../api/kube-object.ts';
-import { FIELD_MANAGERS, FINALIZER } from '../api/names.ts';
+import { ANNOTATIONS, FIELD_MANAGERS, FINALIZER } from '../api/names.ts';
 import { groupVersion, RESOURCES, type Resource } from '../api/resources.ts';
 import type { Cluster } from '../api/v1alpha1/cluster.ts';
 import type { ReplicaSet, ReplicaSetStatus } from '../api/v1alpha1/replica-set.ts';
@@ -80,10 +80,9 @@ export class PlanApplier {
     const found = await this.#options.kube.get(RESOURCES.replicaSets, { namespace, name });
     const finalizers = found?.metadata.finalizers ?? [];
     if (!finalizers.includes(FINALIZER)) return;
-    await this.#setFinalizers(
-      { namespace, name, resourceVersion: found?.metadata.resourceVersion },
-      finalizers.filter((one) => one !== FINALIZER),
-    );
+    const resourceVersion = found?.metadata.resourceVersion;
+    const others = finalizers.filter((one) => one !== FINALIZER);
+    await this.#patchMetadata({ namespace, name }, { resourceVersion, finalizers: others });
   }
 
   async #act(action: Action, snapshot: ClusterSnapshot, signal: AbortSignal): Promise<void> {
@@ -156,6 +155,11 @@ export class PlanApplier {
         return this.#addFinalizer(namespace, action.name);
       case 'drop-finalizer':
         return this.dropFinalizer(namespace, action.name);
+      case 'withdraw-accepted-loss':
+        return this.#patchMetadata(
+          { namespace, name: action.name },
+          { annotations: { [ANNOTATIONS.acceptDataLoss]: null } },
+        );
       case 'event':
         this.#record(action, snapshot);
         return;
@@ -262,26 +266,18 @@ export class PlanApplier {
     if (found === undefined || found.metadata.deletionTimestamp !== undefined) return;
     const finalizers = [...(found.metadata.finalizers ?? []), FINALIZER];
     const { resourceVersion } = found.metadata;
-    await this.#setFinalizers({ namespace, name, resourceVersion }, finalizers);
+    await this.#patchMetadata({ namespace, name }, { resourceVersion, finalizers });
   }
 
-  /** A list is replaced as a whole, so only if it is still the one that was read. */
-  async #setFinalizers(
-    target: {
-      readonly namespace: string;
-      readonly name: string;
-      readonly resourceVersion: string | undefined;
-    },
-    finalizers: readonly string[],
+  /** Of a ReplicaSet. A list is replaced as a whole: it needs the `resourceVersion` at which it was read. */
+  async #patchMetadata(
+    target: { readonly namespace: string; readonly name: string },
+    metadata: object,
   ): Promise<void> {
-    const { kube } = this.#options;
-    const { namespace, name, resourceVersion } = target;
-    const body = { metadata: { resourceVersion, finalizers } };
-    await kube.patch(
-      RESOURCES.replicaSets,
-      { namespace, name },
-      { patch: { kind: 'merge', body }, options: { fieldManager: FIELD_MANAGERS.spec } },
-    );
+    await this.#options.kube.patch(RESOURCES.replicaSets, target, {
+      patch: { kind: 'merge', body: { metadata } },
+      options: { fieldManager: FIELD_MANAGERS.spec },
+    });
   }
 
   #record(event: Extract<Action, { kind: 'event' }>, snapshot: ClusterSnapshot): void {

@@ -53,8 +53,21 @@ export function drain(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Verdic
   return awaitBuckets(snapshot, replicaSet) ?? awaitOthers(snapshot, replicaSet);
 }
 
-/** A person has written down that the rows of just this replica set may be lost. */
+/** A person has written down that the rows of just this replica set may be lost, and they cannot be saved. */
 export function acceptsLoss(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): boolean {
+  return isLossAnnotated(snapshot, replicaSet) && !isLossRefuted(snapshot, replicaSet);
+}
+
+/** It is written down, but a leader tells of buckets, and their group stays. */
+export function isLossRefuted(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): boolean {
+  if (!isLossAnnotated(snapshot, replicaSet)) return false;
+  const uuid = replicaSetUuidOf(snapshot, replicaSet);
+  const group = readTopology(snapshot.config).replicasets[uuid]?.vshard_group;
+  const isGroupWanted = wantedGroups(snapshot.cluster).some(({ name }) => name === group);
+  return isGroupWanted && (countBuckets(snapshot, uuid)?.present ?? 0) > 0;
+}
+
+function isLossAnnotated(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): boolean {
   const accepted = replicaSet.metadata.annotations?.[ANNOTATIONS.acceptDataLoss];
   return accepted !== undefined && accepted === replicaSetUuidOf(snapshot, replicaSet);
 }

@@ -37,6 +37,7 @@ import { resizeVolumes } from './rules/resize-volumes.ts';
 import { settleIdentity } from './rules/settle-identity.ts';
 import { skipWhenPaused } from './rules/skip-when-paused.ts';
 import { tellExpelled } from './rules/tell-expelled.ts';
+import { withdrawAcceptedLoss } from './rules/withdraw-accepted-loss.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
 import { buildClusterStatus } from './status/build-cluster-status.ts';
 import { buildReplicaSetStatuses } from './status/build-replica-set-status.ts';
@@ -61,6 +62,7 @@ const rules: readonly Rule[] = [
   keepStateProvider,
   keepServices,
   keepReplicaSets,
+  withdrawAcceptedLoss,
   keepStatefulSets,
   resizeVolumes,
   keepDisruptionBudgets,

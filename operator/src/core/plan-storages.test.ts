@@ -322,6 +322,38 @@ describe('planCluster, storages that stay', () => {
     assert.equal(world.replicaSets.has(name), false);
   });
 
+  it('drains a replica set whose data was given up, if it tells of its buckets after all', () => {
+    const world = settledWorld();
+    const name = 'employees-storage-2';
+    world.annotate(name, { [ANNOTATIONS.acceptDataLoss]: uuidOf(world, name) });
+    setStorages(world, { count: 1 });
+    settle(world);
+    assert.deepEqual(storages(world), { 1: { weight: 1, buckets: 100 } });
+  });
+
+  it('does not take an old word for a new one, when the replica set is silent again', () => {
+    const world = settledWorld();
+    const name = 'employees-storage-2';
+    world.annotate(name, { [ANNOTATIONS.acceptDataLoss]: uuidOf(world, name) });
+    settle(world);
+    for (const ordinal of [0, 1]) world.silent.add(`${name}-${ordinal}`);
+    world.tick();
+    setStorages(world, { count: 1 });
+    goOn(world, 20);
+    assert.deepEqual(storages(world)['2'], { weight: 0, buckets: 50 });
+    assert.match(condition(world, 'UpToDate'), /BucketsUnknown/);
+  });
+
+  it('expels none with buckets in the round in which it sees that word', () => {
+    const world = settledWorld();
+    const name = 'employees-storage-2';
+    setStorages(world, { count: 1 });
+    while (storages(world)['2']?.weight !== 0) world.reconcile();
+    world.annotate(name, { [ANNOTATIONS.acceptDataLoss]: uuidOf(world, name) });
+    settle(world);
+    assert.deepEqual(storages(world), { 1: { weight: 1, buckets: 100 } });
+  });
+
   it('makes a replica set anew whose disks are all lost, by the commands that it tells', () => {
     const world = settledWorld();
     const name = 'employees-storage-2';

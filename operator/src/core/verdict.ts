@@ -63,6 +63,7 @@ export type Action =
     }
   | { readonly kind: 'add-finalizer'; readonly name: string }
   | { readonly kind: 'drop-finalizer'; readonly name: string }
+  | { readonly kind: 'withdraw-accepted-loss'; readonly name: string }
   | {
       readonly kind: 'event';
       readonly regarding: { readonly kind: 'Cluster' | 'ReplicaSet'; readonly name: string };

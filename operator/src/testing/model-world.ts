@@ -7,7 +7,7 @@
 import { buildConfig, effectiveMode, topologyOf, validateConfig } from '@tonearm/runtime/config';
 import type { ClusterConfig, InstanceStatus, Topology } from '@tonearm/runtime/contract';
 import type { KubeObject, PodDisruptionBudget, Service, StatefulSet } from '../api/kube-object.ts';
-import { FINALIZER } from '../api/names.ts';
+import { ANNOTATIONS, FINALIZER } from '../api/names.ts';
 import type { Cluster } from '../api/v1alpha1/cluster.ts';
 import { type ReplicaSet, replicaSetSchema } from '../api/v1alpha1/replica-set.ts';
 import { withMemory } from '../core/diff/needs-apply.ts';
@@ -77,8 +77,11 @@ export class ModelWorld {
     this.#collect();
   }
 
-  annotate(name: string, annotations: Readonly<Record<string, string>>): void {
-    this.#editMetadata(name, { annotations });
+  /** Beside those that it has; null takes one off. */
+  annotate(name: string, changes: Readonly<Record<string, string | null>>): void {
+    const all = Object.entries({ ...this.replicaSets.get(name)?.metadata.annotations, ...changes });
+    const kept = all.filter((entry): entry is [string, string] => entry[1] !== null);
+    this.#editMetadata(name, { annotations: Object.fromEntries(kept) });
   }
 
   loseDisk(pod: string): void {
@@ -214,6 +217,15 @@ export class ModelWorld {
         return this.#collect();
       case 'add-finalizer':
         return this.#editMetadata(action.name, { finalizers: [FINALIZER] });
+      case 'withdraw-accepted-loss':
+        return this.annotate(action.name, { [ANNOTATIONS.acceptDataLoss]: null });
+      default:
+        return this.#actOnInstances(action);
+    }
+  }
+
+  #actOnInstances(action: Action): void {
+    switch (action.kind) {
       case 'promote':
         this.#leaders.set(action.replicaSetUuid, action.to);
         return;

@@ -1,0 +1,28 @@
+/**
+ * Who accepts the loss of data means data that is lost. If a leader of the replica set tells of buckets after all, the
+ * annotation is taken off: else it would let them go, long after, in the first moment of a drain without a leader.
+ */
+import { ANNOTATIONS } from '../../api/names.ts';
+import { isLossRefuted } from '../drain.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
+import { act, type Verdict } from '../verdict.ts';
+import { memberSets } from '../wanted-sets.ts';
+
+export function withdrawAcceptedLoss(snapshot: ClusterSnapshot): readonly Verdict[] {
+  return memberSets(snapshot)
+    .filter((replicaSet) => isLossRefuted(snapshot, replicaSet))
+    .map(({ metadata: { name } }) => {
+      const reason = 'DataNotLost';
+      const note = `ReplicaSet ${name} has a leader and buckets, so ${ANNOTATIONS.acceptDataLoss} is taken off: it is drained before it goes.`;
+      const regarding = { kind: 'ReplicaSet', name } as const;
+      const event = { kind: 'event', regarding, type: 'Warning', action: 'Annotate' } as const;
+      return act(
+        [
+          { kind: 'withdraw-accepted-loss', name },
+          { ...event, reason, note },
+        ],
+        reason,
+        note,
+      );
+    });
+}
