@@ -44,16 +44,18 @@ describe('a replica set that is to make buckets', () => {
       ...{ clock, storage: { isWritable: true }, otherReplicaSets: () => peers },
       isConfigNewest: async () => true,
       // What is given up after two seconds is worked on all the same.
-      callLeader: async () => {
+      callLeader: async (peer: string) => {
         freeMs = Math.max(freeMs, clock.monotonicMs()) + 200;
         const takesMs = freeMs - clock.monotonicMs();
         await clock.sleep(Math.min(takesMs, 2000));
         if (takesMs > 2000) throw new PeerError('unknown', 'no answer in time');
-        return [null];
+        const id = peers.indexOf(peer) + 1;
+        return [{ id, status: 'active', generation: 2, peer: null, transfer: null }];
       },
     };
     const outcome = askElsewhere(options, [1]).then(({ size }) => size, String);
     await clock.advance(60_000);
-    assert.equal(await outcome, 0);
+    // Each has a bucket: one that is passed over would get a second owner.
+    assert.equal(await outcome, peers.length);
   });
 });
