@@ -17,8 +17,8 @@ export function readJsonBodies(app: FastifyInstance): void {
   const parse = app.getDefaultJsonParser('error', 'error');
   app.removeContentTypeParser('application/json');
   app.addContentTypeParser<Buffer>(JSON_TYPE, { parseAs: 'buffer' }, (request, bytes, done) => {
+    if (!isUtf8(bytes)) return done(refusalOfBytes());
     const text = bytes.toString();
-    if (text.includes('\ufffd') && !isUtf8(bytes)) return done(refusalOfBytes());
     const harmless = parseHarmless(text);
     if (harmless !== undefined) return done(null, harmless);
     void parse(request, text, (error: Error | null, body?: unknown) => {
