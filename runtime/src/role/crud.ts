@@ -15,7 +15,7 @@ export type CrudCondition = readonly [
 ];
 
 export interface CrudCallOptions {
-  /** Milliseconds until it fails: with NO_LEADER or BUCKET_MOVING nothing happened. Default 2000. */
+  /** Milliseconds until it fails: with NO_LEADER or BUCKET_MOVING nothing happened. Default 2000, a day at most. */
   readonly timeoutMs?: number;
   /** The group of replica sets that has the space. Default `default`. */
   readonly group?: string;

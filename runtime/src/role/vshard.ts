@@ -3,7 +3,7 @@
 export interface CallOptions {
   /**
    * Milliseconds until the call fails: with NO_LEADER or BUCKET_MOVING when nothing happened, with NO_ROUTE_TO_BUCKET when
-   * nobody has the bucket any more, with OUTCOME_UNKNOWN when a write may have happened. Default 5000.
+   * nobody has the bucket any more, with OUTCOME_UNKNOWN when a write may have happened. Default 5000, a day at most.
    */
   readonly timeoutMs?: number;
 }
