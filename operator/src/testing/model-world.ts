@@ -199,13 +199,10 @@ export class ModelWorld {
   }
 
   #act(action: Action): void {
+    if ('keys' in action) this.cookie = { hasCookie: true, operatorKeys: action.keys };
     switch (action.kind) {
       case 'apply':
         return this.#apply(action.resource, withMemory(action.intent));
-      case 'create-cookie':
-      case 'publish-operator-key':
-        this.cookie = { hasCookie: true, operatorKeys: action.keys };
-        return;
       case 'scale':
         return this.scale(action.replicaSet, action.replicas);
       case 'resize-claim':
@@ -219,13 +216,6 @@ export class ModelWorld {
         return this.#editMetadata(action.name, { finalizers: [FINALIZER] });
       case 'withdraw-accepted-loss':
         return this.annotate(action.name, { [ANNOTATIONS.acceptDataLoss]: null });
-      default:
-        return this.#actOnInstances(action);
-    }
-  }
-
-  #actOnInstances(action: Action): void {
-    switch (action.kind) {
       case 'promote':
         this.#leaders.set(action.replicaSetUuid, action.to);
         return;
