@@ -26,10 +26,14 @@ export function widestOf(forms: readonly CrudSpace[]): CrudSpace | undefined {
 
 /** With one more form that a replica set has told; that one alone where it has nothing in common with the others. */
 export function withForm(common: CommonSpace | undefined, told: CrudSpace): CommonSpace {
-  if (common === undefined) return told;
-  const forms = [told, ...(common.forms ?? [common])];
+  return (common && commonOf(told, common)) ?? told;
+}
+
+/** With the forms of both; undefined where rows mean other things in them. */
+export function commonOf(one: CommonSpace, other: CommonSpace): CommonSpace | undefined {
+  const forms = [one, other].flatMap((space) => space.forms ?? [space]);
   const widest = widestOf(forms);
-  if (widest === undefined) return told;
+  if (widest === undefined) return undefined;
   const indexes = widest.definition.indexes.filter(
     (index, at) => at === 0 || forms.every((form) => hasIndex(form, index)),
   );

@@ -3,10 +3,10 @@
  *
  * While buckets move, a row may come from two replica sets, or from none. Each batch says of which buckets it was made:
  * when these do not make up all of them, or are others than before, everything is read anew from behind the last row
- * that was told.
+ * that was told. So it is when a replica set has altered the space.
  */
 import type { CrudOptions } from '../../core/crud/call-options.ts';
-import type { CommonSpace } from '../../core/crud/common-space.ts';
+import { type CommonSpace, commonOf } from '../../core/crud/common-space.ts';
 import { type CrudSpace, schemaHash } from '../../core/crud/crud-space.ts';
 import { RowMerge, type RowSlice } from '../../core/crud/merge-rows.ts';
 import {
@@ -146,18 +146,26 @@ export class SelectCursor {
   #open(space: CommonSpace): Scan {
     const { query, calls } = this.#options;
     const scan = this.#scan;
-    const hasTold = this.#told > 0;
+    if (scan?.space === space) return scan;
     // Before the first row there may be a better way.
-    const isSame =
-      scan?.space === space || (hasTold && scan !== undefined && sameSchema(scan, space));
-    if (isSame) return scan;
-    if (hasTold) {
-      throw new ClusterError('SCHEMA_STALE', {
-        message: `Space "${space.definition.name}" was changed while its rows were read: begin anew.`,
-      });
-    }
+    if (scan !== undefined && this.#told > 0) return this.#goOn(scan, space);
     const plan = planSelect(space, query, calls.bucketCount(this.#group));
     if (plan.bucketId === undefined) this.#options.stats.mapsAndReduces(space.definition.name);
+    this.#scan = this.#begin(space, plan);
+    return this.#scan;
+  }
+
+  /** In a space that was changed, as long as rows mean the same and come in the same order. */
+  #goOn(scan: Scan, changed: CommonSpace): Scan {
+    if (sameSchema(scan, changed)) return scan;
+    const { query, calls } = this.#options;
+    const space = commonOf(changed, scan.space);
+    const plan = space && planSelect(space, query, calls.bucketCount(this.#group));
+    if (space === undefined || plan?.index.name !== scan.plan.index.name) {
+      throw new ClusterError('SCHEMA_STALE', {
+        message: `Space "${changed.definition.name}" was changed while its rows were read: begin anew.`,
+      });
+    }
     this.#scan = this.#begin(space, plan);
     return this.#scan;
   }

@@ -36,7 +36,7 @@ export class SelectOperations {
   ): Promise<CrudRows> {
     const cursor = this.#open(name, conditions, options);
     await cursor.fetch();
-    const { space, plan } = cursor;
+    const { plan } = cursor;
     const parts: RowSlice[] = [];
     let byteLength = 0;
     for (;;) {
@@ -50,7 +50,8 @@ export class SelectOperations {
       if (cursor.isOver) break;
       await cursor.fetch();
     }
-    return rowsOf(space, joinRows(plan.isReversed ? parts.toReversed() : parts), plan.fields);
+    const rows = joinRows(plan.isReversed ? parts.toReversed() : parts);
+    return rowsOf(cursor.space, rows, plan.fields);
   }
 
   /** A few rows at a time, however many there are. */

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
 import { parseConditions } from '../../core/crud/conditions.ts';
 import type { FieldOptions } from '../../core/schema/space-definition.ts';
+import type { MemoryTransaction } from '../../core/storage/memory/memory-transaction.ts';
 import type { Crud } from '../../role/crud.ts';
 import type { SpaceDefinition } from '../../role/role-context.ts';
 import { tuplesOf } from '../../testing/crud-tuples.ts';
@@ -87,6 +88,73 @@ describe('a request for what a space has got since the router has read it [CRUD-
     const rows = [{ row: red }, { row: { ...red, size: 1 } }];
     const { written, errors } = await crud.many.write('insert', 'goods', rows, {});
     assert.deepEqual([tuplesOf(written).length, errors.length], [1, 1]);
+  });
+});
+
+describe('rows that are being read when their space is changed [CRUD-47]', () => {
+  const color = { name: 'color', type: 'string', isNullable: true } as const;
+  const price = { name: 'price', parts: ['price'], unique: false };
+  const ids = Array.from({ length: 40 }, (_, at) => at + 1);
+  let storages: ShardedStorages;
+  let crud: Crud;
+  beforeEach(async () => {
+    storages = await ShardedStorages.start([goods]);
+    crud = crudContext(storages.crud);
+    await crud.insertMany(
+      'goods',
+      ids.map((id) => ({ id, price: 100 - id })),
+    );
+  });
+
+  /** The first replica set is changed behind the fifth row, the second behind the twentieth. */
+  async function readWhile(
+    change: (transaction: MemoryTransaction) => void,
+  ): Promise<readonly Record<string, unknown>[]> {
+    const found: Record<string, unknown>[] = [];
+    for await (const row of crud.pairs('goods', [['>', 'price', 0]], { batchSize: 2 })) {
+      found.push(row);
+      await storages.sets[[5, 20].indexOf(found.length)]?.storage.write(change);
+    }
+    return found;
+  }
+
+  it('all come once and in their order, though there is a better index now', async () => {
+    const found = await readWhile((transaction) => {
+      transaction.alterSpace('goods', [...format, color]);
+      transaction.createIndex('goods', price);
+    });
+    assert.deepEqual(
+      found.map(({ id }) => id),
+      ids,
+    );
+    assert.deepEqual([found[0]?.['color'], found.at(-1)?.['color']], [undefined, null]);
+  });
+
+  it('are told with the new field by a select that has begun without it', async (t) => {
+    const [{ storage } = assert.fail()] = storages.sets;
+    const read = storage.read.bind(storage);
+    const reads = t.mock.method(storage, 'read');
+    const alterAndRead: typeof read = async (...given) => {
+      await storage.write((transaction) => {
+        transaction.alterSpace('goods', [...format, color]);
+        transaction.insert('goods', [41, 1, 1, 'red']);
+      });
+      return read(...given);
+    };
+    reads.mock.mockImplementationOnce(alterAndRead, 4);
+    const found = await crud.select('goods', [], { batchSize: 2 });
+    assert.deepEqual(
+      found.map((row): unknown => Reflect.get(row, 'color')),
+      [...ids.map(() => null), 'red'],
+    );
+  });
+
+  it('end with an error when the index of their order has gone', async () => {
+    for (const { storage } of storages.sets)
+      await storage.write((transaction) => transaction.createIndex('goods', price));
+    await crud.explain('goods');
+    const dropped = readWhile((transaction) => transaction.dropIndex('goods', 'price'));
+    await assert.rejects(dropped, { code: 'SCHEMA_STALE', message: /begin anew/ });
   });
 });
 
