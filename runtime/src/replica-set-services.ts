@@ -170,7 +170,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       storage: this.storage,
       inSyncAgoMs: () => this.#replication.inSyncAgoMs,
     });
-    this.schema = new SchemaService({ storage: this.storage });
+    this.schema = new SchemaService({ storage: this.storage, name: options.name });
     this.migrations = this.#buildMigrations();
     this.coordinator = new CoordinatorService({
       ...common,

@@ -15,8 +15,9 @@ describe('readAddresses', () => {
     it(`takes ${JSON.stringify(given)}`, () => assert.deepEqual(readAddresses(given), addresses));
   }
 
-  const refused: [given: string | readonly string[], field: string][] = [
+  const refused: [given: string | readonly string[] | undefined, field: string][] = [
     [[], 'addresses'],
+    [undefined, 'addresses'],
     ['', 'addresses[0]'],
     [['a:1', 'b:65536'], 'addresses[1]'],
     ['http://a:3301', 'addresses[0]'],

@@ -4,7 +4,7 @@ const PORT_DEFAULT = 3301;
 const ADDRESS = /^(?<host>\[[\da-f:.]+\]|[^\s:/[\]]+)(?::(?<port>\d{1,5}))?$/i;
 
 /** `host:port` of each; without a port it is that of instances. Refuses what is no address, and names it. */
-export function readAddresses(given: string | readonly string[]): readonly string[] {
+export function readAddresses(given: string | readonly string[] = []): readonly string[] {
   const addresses = typeof given === 'string' ? given.split(',') : given;
   if (addresses.length > 0) return addresses.map(readAddress);
   throw new ClusterError('REQUEST_INVALID', {

@@ -170,6 +170,23 @@ describe('calls of a client', () => {
     });
   }
 
+  it('are not asked again with so little time that the outcome would be unknown', async () => {
+    await world.serve('a', async () => {
+      await world.clock.sleep(30);
+      return refusal('NO_LEADER');
+    });
+    for (let timeoutMs = 300; timeoutMs < 600; timeoutMs += 20)
+      assert.equal(await world.outcome(world.ask(write, { timeoutMs })), 'NO_LEADER');
+  });
+
+  for (const timeoutMs of [0, -1, Number.NaN]) {
+    it(`are not sent with a timeoutMs of ${timeoutMs}`, async () => {
+      await world.serve('a');
+      assert.equal(await world.outcome(world.ask(write, { timeoutMs })), 'REQUEST_INVALID');
+      assert.deepEqual(world.called, []);
+    });
+  }
+
   it('lose nothing when an instance stops in order', async () => {
     const answers: (() => void)[] = [];
     const slow: CallFunction = () =>

@@ -1,5 +1,6 @@
 /** Calls functions of the cluster: asks again what was certainly not done, until the caller's deadline. */
 import { ClusterError } from '../core/errors.ts';
+import { callTimeoutMs, isWorthRepeating } from '../core/routing/call-timeout.ts';
 import type { Value } from '../core/schema/values.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { Link } from '../services/links/link.ts';
@@ -35,6 +36,7 @@ const OWN_TIMEOUT_MS = 2000;
 const SHARE_OF_TIME = 0.9;
 
 interface Time {
+  readonly timeoutMs: number;
   readonly deadlineMs: number;
   readonly signal: AbortSignal | undefined;
 }
@@ -43,6 +45,14 @@ interface Attempt {
   readonly outcome: Outcome;
   /** Over which it was asked, if it was. */
   readonly link: Link | undefined;
+}
+
+/** Of what a caller has given. Without any time nothing is sent: the outcome of a write would be unknown. */
+export function readTimeoutMs(given: unknown): number {
+  const timeoutMs = callTimeoutMs(given);
+  if (timeoutMs > 0) return timeoutMs;
+  const message = 'timeoutMs must be above 0.';
+  throw new ClusterError('REQUEST_INVALID', { field: 'timeoutMs', message });
 }
 
 export class Calls {
@@ -63,16 +73,15 @@ export class Calls {
   /** What the function returns. */
   async run(
     call: Call,
-    { timeoutMs = this.#timeoutMs, signal }: CallOptions,
+    { timeoutMs: given = this.#timeoutMs, signal }: CallOptions,
   ): Promise<readonly Value[]> {
     if (this.#closed !== undefined)
       throw new ClusterError('STATE_FORBIDS', { message: 'The client was closed.' });
+    const timeoutMs = readTimeoutMs(given);
+    const deadlineMs = this.#clock.monotonicMs() + timeoutMs;
     this.#running += 1;
     try {
-      return await this.#repeat(call, {
-        deadlineMs: this.#clock.monotonicMs() + timeoutMs,
-        signal,
-      });
+      return await this.#repeat(call, { timeoutMs, deadlineMs, signal });
     } finally {
       this.#running -= 1;
       if (this.#running === 0) this.#onIdle();
@@ -100,7 +109,7 @@ export class Calls {
       if (verdict.kind !== 'elsewhere') entrance.served();
       if (verdict.kind === 'returned') return verdict.values;
       if (verdict.kind === 'failed') throw verdict.error;
-      last = verdict.error;
+      last = moreTelling(last, verdict.error);
       if (verdict.kind === 'later') {
         await this.#clock.sleep(delayMs, time.signal);
         delayMs = Math.min(2 * delayMs, LAST_DELAY_MS);
@@ -109,9 +118,11 @@ export class Calls {
   }
 
   /** Where the call may be asked next. When the time is up, what went wrong last says more than that. */
-  async #enter({ deadlineMs, signal }: Time, last: ClusterError | undefined): Promise<Entrance> {
+  async #enter(time: Time, last: ClusterError | undefined): Promise<Entrance> {
+    const { timeoutMs, deadlineMs, signal } = time;
     const entrances = this.#entrances;
-    if (last !== undefined && this.#clock.monotonicMs() >= deadlineMs) throw last;
+    const leftMs = deadlineMs - this.#clock.monotonicMs();
+    if (last !== undefined && !isWorthRepeating(leftMs, timeoutMs)) throw last;
     const entrance = entrances.find() ?? (await entrances.wait(deadlineMs, signal));
     if (entrance === undefined) throw last ?? entrances.unreachable();
     return entrance;
@@ -132,6 +143,11 @@ export class Calls {
       over.link = entrance.ask(question, leftMs);
     });
   }
+}
+
+/** Of two refusals for the same reason the first has waited longer, and says so. */
+function moreTelling(earlier: ClusterError | undefined, later: ClusterError): ClusterError {
+  return earlier?.code === later.code && later.code !== 'PEER_UNREACHABLE' ? earlier : later;
 }
 
 function optionsOf({ options, isForRow = false }: Call, timeoutMs: number): Value | undefined {

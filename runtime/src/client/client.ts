@@ -39,7 +39,7 @@ export class Client implements AsyncDisposable {
    */
   async call(
     fn: string,
-    args: readonly unknown[],
+    args: readonly unknown[] = [],
     { mode = 'write', ...options }: FunctionOptions = {},
   ): Promise<unknown> {
     const named = Object.fromEntries(args.map((value, at) => [`args[${at}]`, value]));

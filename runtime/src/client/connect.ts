@@ -3,7 +3,7 @@ import { feature } from '../core/iproto/protocol.ts';
 import { systemClock } from '../foundation/clock.ts';
 import { systemRandom } from '../foundation/random.ts';
 import { readAddresses } from './addresses.ts';
-import { Calls } from './calls.ts';
+import { Calls, readTimeoutMs } from './calls.ts';
 import { Client } from './client.ts';
 import { DirectRoutes } from './direct-routes.ts';
 import { Entrances } from './entrances.ts';
@@ -30,11 +30,12 @@ export interface ConnectOptions {
 const TIMEOUT_MS_DEFAULT = 5000;
 
 /**
- * Resolves when one of the addresses has accepted the client. Rejects with UNAUTHORIZED, or with PEER_UNREACHABLE when
- * none can be reached within `timeoutMs`.
+ * Resolves when one of the addresses has accepted the client. Rejects with UNAUTHORIZED, with PEER_UNREACHABLE when
+ * none can be reached within `timeoutMs`, or with REQUEST_INVALID, which names the option.
  */
 export async function connect(options: ConnectOptions): Promise<Client> {
-  const { addresses, user = 'admin', password, timeoutMs = TIMEOUT_MS_DEFAULT } = options;
+  const { addresses, user = 'admin', password } = options;
+  const timeoutMs = readTimeoutMs(options.timeoutMs ?? TIMEOUT_MS_DEFAULT);
   const ways = {
     ...{ dialer: new TcpDialer(), clock: systemClock, random: systemRandom },
     login: {

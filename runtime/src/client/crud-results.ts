@@ -2,6 +2,7 @@
 import { unflatten } from '../core/crud/flatten.ts';
 import { ClusterError, type ErrorCode, isErrorCode } from '../core/errors.ts';
 import type { Tuple, Value } from '../core/schema/values.ts';
+import type { Page } from './pages.ts';
 
 /** A row that was not written. */
 export interface RowError {
@@ -32,6 +33,12 @@ export function rowsIn([result = null]: readonly Value[]): readonly object[] {
     readonly rows?: readonly Tuple[];
   };
   return rows.map((row) => unflatten(metadata, row));
+}
+
+/** Of a select with the option `index`. */
+export function pageIn(returned: readonly Value[]): Page {
+  const { index } = returned[0] as Partial<Page>;
+  return { rows: rowsIn(returned), index };
 }
 
 /** Of the call as a whole: nothing came of it. */

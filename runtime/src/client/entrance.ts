@@ -46,7 +46,7 @@ export class Entrance {
   #link: Link | undefined;
   #failures = 0;
   #readyMs = Number.NEGATIVE_INFINITY;
-  #fault = 'it was not asked yet';
+  #fault = 'no greeting of the binary protocol has come: is it the port of HTTP?';
   #isRefused = false;
 
   constructor(address: string, options: EntranceOptions) {

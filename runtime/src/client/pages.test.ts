@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { pagesOf } from './pages.ts';
+import { type Page, pagesOf } from './pages.ts';
 
 interface Row {
   readonly id: number;
@@ -11,6 +11,7 @@ interface Asked {
   readonly first?: number;
   readonly after?: object;
   readonly batchSize?: number;
+  readonly index?: string | true;
 }
 
 /** So many rows, and which pages were asked for: `[how many, behind which]`. */
@@ -22,10 +23,11 @@ class Table {
     this.#rows = Array.from({ length: count }, (_, at) => ({ id: at + 1, text }));
   }
 
-  readonly select = async ({ first, after }: Asked): Promise<readonly Row[]> => {
+  readonly select = async ({ first, after }: Asked): Promise<Page> => {
     const behind = (after as Row | undefined)?.id;
     this.pages.push([first, behind]);
-    return this.#rows.filter(({ id }) => id > (behind ?? 0)).slice(0, first);
+    const rows = this.#rows.filter(({ id }) => id > (behind ?? 0)).slice(0, first);
+    return { rows, index: 'primary' };
   };
 }
 
@@ -96,6 +98,13 @@ describe('pagesOf', () => {
       if ((row as Row).id === 2) break;
     }
     assert.equal(table.pages.length, 1);
+  });
+
+  it('asks for all pages along the index of the first', async (t) => {
+    const select = t.mock.fn(new Table(5).select);
+    await idsOf(pagesOf(select, { batchSize: 2 }));
+    const indexes = select.mock.calls.map(({ arguments: [page] }) => page.index);
+    assert.deepEqual(indexes, [true, 'primary', 'primary']);
   });
 
   it('refuses to go backwards', async () => {

@@ -2,14 +2,20 @@
  * Rows one after another, a page at a time, however many there are.
  *
  * Each page begins behind the last row of the one before, so rows that are written meanwhile may come or not, and no row
- * comes twice unless what it is sorted by was changed.
+ * comes twice unless what it is sorted by was changed. All go along the index of the first, also when a better one is made.
  */
 import type { CrudOptions } from '../core/crud/call-options.ts';
 import { ClusterError } from '../core/errors.ts';
 import { estimateBytes } from '../core/routing/estimate-bytes.ts';
 
-interface PageOptions extends Pick<CrudOptions, 'first' | 'batchSize' | 'fullscan'> {
+interface PageOptions extends Pick<CrudOptions, 'first' | 'batchSize' | 'fullscan' | 'index'> {
   readonly after?: object | undefined;
+}
+
+export interface Page {
+  readonly rows: readonly object[];
+  /** That they came along. */
+  readonly index: string | undefined;
 }
 
 const FIRST_PAGE_ROWS = 100;
@@ -18,7 +24,7 @@ const PAGE_ROWS_MAX = 1000;
 const PAGE_BYTES = 1024 * 1024;
 
 export async function* pagesOf<Options extends PageOptions>(
-  select: (page: Options) => Promise<readonly object[]>,
+  select: (page: Options) => Promise<Page>,
   options: Options,
 ): AsyncGenerator<object, void> {
   const { first = Number.POSITIVE_INFINITY, batchSize } = options;
@@ -29,17 +35,17 @@ export async function* pagesOf<Options extends PageOptions>(
         'Rows that come one after another have no page before: "first" must not be negative.',
     });
   }
-  let page = options;
+  let page: Options = { ...options, index: options.index ?? true };
   let left = first;
   let rowCount = batchSize ?? FIRST_PAGE_ROWS;
   while (left > 0) {
     const wanted = Math.min(left, rowCount);
     // What one page looks at is bounded by its rows, or else by the caller's patience.
-    const rows = await select({ ...page, first: wanted, fullscan: true });
+    const { rows, index } = await select({ ...page, first: wanted, fullscan: true });
     yield* rows;
     if (rows.length < wanted) return;
     left -= wanted;
-    page = { ...page, after: rows.at(-1) };
+    page = { ...page, index, after: rows.at(-1) };
     rowCount = batchSize ?? nextRowCount(rows);
   }
 }

@@ -5,10 +5,10 @@ import type { Value } from '../core/schema/values.ts';
 import type { Crud, CrudManyOptions, CrudManyResult, CrudPlan } from '../role/crud.ts';
 import { renderOperations } from '../services/crud/update-operations.ts';
 import type { Call, CallOptions, Calls } from './calls.ts';
-import { rowErrorsIn, rowsIn } from './crud-results.ts';
+import { pageIn, rowErrorsIn, rowsIn } from './crud-results.ts';
 import type { DirectRoutes } from './direct-routes.ts';
 import type { CallKind } from './judge-outcome.ts';
-import { pagesOf } from './pages.ts';
+import { type Page, pagesOf } from './pages.ts';
 import { callFrame } from './question.ts';
 
 type Options = CallOptions &
@@ -128,13 +128,10 @@ function reading(ask: Ask): Pick<Crud, 'min' | 'max' | 'count' | 'len'> {
 }
 
 function selecting(ask: Ask): Pick<Crud, 'select' | 'pairs' | 'explain'> {
-  const select = async (
-    space: string,
-    conditions: unknown,
-    options?: Options,
-  ): Promise<readonly object[]> => rowsIn(await ask('select', { space, conditions }, options));
+  const select = async (space: string, conditions: unknown, options?: Options): Promise<Page> =>
+    pageIn(await ask('select', { space, conditions }, options));
   return {
-    select: select as Crud['select'],
+    select: (async (...given) => (await select(...given)).rows) as Crud['select'],
     pairs: ((space, conditions, options = {}) =>
       pagesOf((page) => select(space, conditions, page), options)) as Crud['pairs'],
     async explain(space, conditions, options) {

@@ -7,8 +7,9 @@ const row = z.record(z.string(), z.unknown()).describe('Fields by their names.')
 const rows = z.strictObject({
   rows: z.array(row),
   metadata: z.array(z.looseObject({ name: z.string(), type: z.string() })),
+  index: z.string().optional().describe('That rows came along: of a select with that option.'),
 });
-const many = rows.extend({
+const many = rows.omit({ index: true }).extend({
   errors: z
     .array(
       z.strictObject({

@@ -91,8 +91,9 @@ function answerToJson(answer: CrudAnswer, { gives }: CrudFunction): Json {
   }
 }
 
-function rowsToJson(found: CrudRows): { readonly rows: Json; readonly metadata: Json } {
+function rowsToJson(found: CrudRows): { readonly [key: string]: Json } {
   return {
+    ...(found.index === undefined ? {} : { index: found.index }),
     rows: objectsOf(found).map(valueToJson),
     metadata: valueToJson(formatMap(found).metadata),
   };

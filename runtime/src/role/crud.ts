@@ -64,17 +64,22 @@ export interface CrudSelectOptions extends CrudScanOptions {
   /** The most rows; a negative number is for those before `after`. Default: all. */
   readonly first?: number;
   /** A row of the page before, as it was given: the page begins behind it. */
-  readonly after?: object;
+  readonly after?: object | undefined;
+  /**
+   * The `index` that `explain` has named for the first page: the others keep its order, though a better index is made
+   * meanwhile. `pairs` does so by itself. Default: the best one.
+   */
+  readonly index?: string;
   /** Rows in one answer of a storage. Default: 100, and more while they go on. */
   readonly batchSize?: number;
 }
 
-export interface CrudManyResult<Row> {
+export interface CrudManyResult<Row, Given = unknown> {
   readonly rows: readonly Row[];
   /** `left-out` and `taken-back`: because of another row, as the options say. */
   readonly errors: readonly {
     /** As it was given. */
-    readonly row: unknown;
+    readonly row: Given;
     readonly kind: 'failed' | 'left-out' | 'taken-back';
     readonly code: string;
     readonly message: string;

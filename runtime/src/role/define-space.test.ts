@@ -63,6 +63,15 @@ describe('defineSpace', () => {
     defineSpace({ name: 'a', format: [{ name: 'id', type: 'guid' }], indexes });
   });
 
+  it('refuses what it would overlook', () => {
+    const format = [{ name: 'id', type: 'uuid' }] as const;
+    const indexes = [{ name: 'primary', parts: ['id'] }] as const;
+    // @ts-expect-error It is "isNullable".
+    defineSpace({ name: 'a', format: [{ name: 'id', type: 'uuid', is_nullable: true }], indexes });
+    // @ts-expect-error It is "unique".
+    defineSpace({ name: 'a', format, indexes: [{ name: 'pk', parts: ['id'], uniqe: true }] });
+  });
+
   it('tells what is read', () => {
     type Read = RowOf<Account>;
     const claims: [
@@ -108,6 +117,9 @@ describe('defineSpace', () => {
       ['>=', 'owner', []],
       ['=', 'note', null],
       ['<', 'rate', decimal('1')],
+      ['=', 'tags[1].name', 'new'],
+      // @ts-expect-error A text has nothing within.
+      ['=', 'owner.first', 'jane'],
       // @ts-expect-error The owner is a text.
       ['=', 'owner', 5],
       // @ts-expect-error The second part of the index is a number.
@@ -117,7 +129,7 @@ describe('defineSpace', () => {
       // @ts-expect-error "!=" is no operator.
       ['!=', 'owner', 'jane'],
     ];
-    assert.equal(conditions.length, 9);
+    assert.equal(conditions.length, 11);
   });
 
   it('knows which changes a field takes', () => {

@@ -37,6 +37,11 @@ export interface DefinedSpace<
 
 type NameOf<Format extends readonly FieldDeclaration[]> = Format[number]['name'];
 
+/** Refuses what would be overlooked: `is_nullable`, as a schema spells it, or a slip. */
+type WithoutOthers<List, Known> = {
+  readonly [At in keyof List]: { readonly [Name in Exclude<keyof List[At], keyof Known>]: never };
+};
+
 /** Gives what it is given, with its type. */
 export function defineSpace<
   const Format extends readonly FieldDeclaration[],
@@ -44,9 +49,9 @@ export function defineSpace<
 >(
   definition: Omit<SpaceDefinition, 'format' | 'indexes' | 'shardingKey'> & {
     /** Fields in the order of the tuple. */
-    readonly format: Format;
+    readonly format: Format & NoInfer<WithoutOthers<Format, FieldDeclaration>>;
     /** The first is the primary index and must be unique. */
-    readonly indexes: Indexes;
+    readonly indexes: Indexes & NoInfer<WithoutOthers<Indexes, IndexDeclaration>>;
     /** As in `SpaceDefinition`. */
     readonly shardingKey?: readonly NameOf<Format>[];
   },

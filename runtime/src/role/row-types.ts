@@ -113,14 +113,20 @@ type FieldCondition<S extends DefinedSpace, Name> =
     ? readonly [operator: Operator, field: Name, value: PartValueOf<S, Name>]
     : never;
 
+/** Of a value within a field, which has no type of its own. */
+type NestedCondition<F extends FieldDeclaration> = F extends { readonly type: Nesting }
+  ? readonly [operator: Operator, path: PathIn<F['name']>, value: ValuesByType['scalar'] | null]
+  : never;
+
 /**
  * `[operator, index or field, value]`. Several values are a key of the index, or the beginning of one; none at all fit
  * every row. The first condition that an index can answer decides how the rows are sorted; without one it is the
- * primary key.
+ * primary key. In the place of a field there may be a path to a value within it, as `address.city`.
  */
 export type ConditionOf<S extends DefinedSpace> =
   | IndexCondition<S, IndexNameOf<S>>
-  | FieldCondition<S, FieldNameOf<S>>;
+  | FieldCondition<S, FieldNameOf<S>>
+  | NestedCondition<FieldsOf<S>>;
 
 type Numeric = number | bigint | Decimal;
 type Whole = number | bigint;
@@ -135,10 +141,11 @@ type OperationsByType = {
         : never;
 };
 
+type Nesting = 'map' | 'array' | 'any';
 type PathIn<Name extends string> = `${Name}${'.' | '['}${string}`;
 
 /** Of a value within a field, which has no type of its own. */
-type NestedOperation<F extends FieldDeclaration> = F['type'] extends 'map' | 'array' | 'any'
+type NestedOperation<F extends FieldDeclaration> = F['type'] extends Nesting
   ?
       | readonly [
           operator: '=' | '+' | '-' | '&' | '|' | '^' | '!' | '#',

@@ -32,7 +32,7 @@ type Giving<Options, Name> = Omit<Options, 'fields' | 'skipsNullability' | 'afte
 
 type Page<S extends DefinedSpace, Name extends FieldNameOf<S>> = Giving<CrudSelectOptions, Name> & {
   /** A row of the page before, as it was given: the page begins behind it. */
-  readonly after?: Pick<RowOf<S>, Name>;
+  readonly after?: Pick<RowOf<S>, Name> | undefined;
 };
 
 /** The operations of `Crud`, and their errors. `More`: what else each takes. */
@@ -66,15 +66,15 @@ export interface TypedSpace<S extends DefinedSpace, More = unknown> {
   insertMany<Name extends FieldNameOf<S> = FieldNameOf<S>>(
     rows: readonly NewRowOf<S>[],
     options?: Giving<CrudManyOptions, Name> & More,
-  ): Promise<CrudManyResult<Pick<RowOf<S>, Name>>>;
+  ): Promise<CrudManyResult<Pick<RowOf<S>, Name>, NewRowOf<S>>>;
   replaceMany<Name extends FieldNameOf<S> = FieldNameOf<S>>(
     rows: readonly NewRowOf<S>[],
     options?: Giving<CrudManyOptions, Name> & More,
-  ): Promise<CrudManyResult<Pick<RowOf<S>, Name>>>;
+  ): Promise<CrudManyResult<Pick<RowOf<S>, Name>, NewRowOf<S>>>;
   upsertMany(
     rows: readonly { readonly row: NewRowOf<S>; readonly operations: readonly OperationOf<S>[] }[],
     options?: Omit<CrudManyOptions, 'fields'> & More,
-  ): Promise<CrudManyResult<never>>;
+  ): Promise<CrudManyResult<never, NewRowOf<S>>>;
   select<Name extends FieldNameOf<S> = FieldNameOf<S>>(
     conditions?: readonly ConditionOf<S>[],
     options?: Page<S, Name> & More,

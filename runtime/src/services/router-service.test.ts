@@ -33,7 +33,7 @@ const topology = topologySchema.parse({
   servers: { [LEADER_A]: server('a1'), [OTHER_A]: server('a2') },
 });
 
-type Answer = { value: unknown; afterMs?: number } | { error: Error };
+type Answer = ({ value: unknown } | { error: Error }) & { afterMs?: number };
 
 /** A router whose peers give the scripted answers, in order; the last one is repeated. */
 function routerWith(
@@ -50,11 +50,11 @@ function routerWith(
       const answer = answers[Math.min(asked.length, answers.length - 1)];
       asked.push(address);
       if (answer === undefined) throw new Error('no answer scripted');
-      if ('error' in answer) throw answer.error;
-      const { afterMs = 0, value } = answer;
+      const { afterMs = 0 } = answer;
       if (afterMs > 0) await clock.sleep(Math.min(afterMs, timeoutMs));
       if (afterMs > timeoutMs) throw new PeerError('unknown', 'no answer in time');
-      return value;
+      if ('error' in answer) throw answer.error;
+      return answer.value;
     },
   };
   const router = new RouterService({
@@ -144,6 +144,13 @@ describe('RouterService', () => {
     const { call, asked } = routerWith([notEntered('NOT_FOUND'), { value: 1 }]);
     assert.equal(await call(), 1);
     assert.equal(asked.length, 2);
+  });
+
+  it('does not send a write again with so little time that its outcome would be unknown', async () => {
+    for (let timeoutMs = 300; timeoutMs < 600; timeoutMs += 10) {
+      const { call } = routerWith([{ ...notEntered('BUCKET_MOVING'), afterMs: 30 }]);
+      await assert.rejects(call({ timeoutMs }), failsWith('BUCKET_MOVING'));
+    }
   });
 
   it('sends a read again when what broke may pass', async () => {

@@ -8,6 +8,7 @@
  */
 import type { Topology, VshardGroups } from '../contract/cluster-config.ts';
 import { ClusterError } from '../core/errors.ts';
+import { isWorthRepeating } from '../core/routing/call-timeout.ts';
 import { estimateBytes } from '../core/routing/estimate-bytes.ts';
 import { addressOf } from '../core/routing/instance-address.ts';
 import type { ReplicaChoice } from '../core/routing/order-replicas.ts';
@@ -186,7 +187,8 @@ export class RouterService {
       if (attempt.kind === 'again') continue;
       if (attempt.kind === 'moved' && this.#follow(call, attempt.to) && moves++ < MOVES_AT_ONCE)
         continue;
-      if (attempt.kind === 'late' || clock.monotonicMs() + delayMs >= deadlineMs) {
+      const leftMs = deadlineMs - clock.monotonicMs() - delayMs;
+      if (attempt.kind === 'late' || !isWorthRepeating(leftMs, call.timeoutMs)) {
         if (attempt.kind === 'moved') refuseLost(this.routes, call, [call.bucketId]);
         throw notDone(attempt, call.timeoutMs);
       }

@@ -202,6 +202,13 @@ describe('a function that writes on all replica sets', () => {
     });
   }
 
+  it('says that there is no such function where none has it', async () => {
+    const world = new World({ a: [1, 2], b: [3, 4] });
+    for (const set of Object.values(world.sets))
+      set.fails = new ClusterError('ROLE_FUNCTION_UNKNOWN');
+    await assert.rejects(world.write(), { code: 'ROLE_FUNCTION_UNKNOWN' });
+  });
+
   it('says where it did not succeed', async () => {
     const world = new World({ a: [1, 2], b: [3, 4] });
     const { b } = world.sets;

@@ -192,7 +192,9 @@ function partlyDone(
   // What is the same everywhere is said once; so is what proves that nothing was done.
   const [first] = errors;
   if (first !== undefined && done.length === 0) {
-    const isOne = errors.length === 1 || errors.every((error) => isNotExecuted(error));
+    const isOne =
+      errors.length === 1 ||
+      errors.every((error) => isNotExecuted(error) || error.code === 'ROLE_FUNCTION_UNKNOWN');
     if (isOne) return first;
   }
   const reasons = [...failures].map(([uuid, { message }]) => `${uuid}: ${message}`);

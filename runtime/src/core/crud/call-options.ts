@@ -33,6 +33,7 @@ export interface CrudOptions {
   readonly balance?: boolean | undefined;
   readonly first?: number | undefined;
   readonly after?: readonly unknown[] | RowObject | undefined;
+  readonly index?: string | true | undefined;
   readonly batchSize?: number | undefined;
   readonly forceMapCall?: boolean | undefined;
   readonly fullscan?: boolean | undefined;
@@ -120,6 +121,12 @@ export const optionSchemas = {
       .union([z.array(z.unknown()), z.record(z.string(), z.unknown())])
       .optional()
       .describe('A row of the page before, as it was given: a tuple, or an object by field name.'),
+    index: z
+      .union([z.literal(true), z.string()])
+      .optional()
+      .describe(
+        'Keeps pages in one order while indexes are made: true for the first, then the `index` of its answer.',
+      ),
     batch_size: z.int().min(1).optional().describe('Rows in an answer of a storage. Default 100.'),
   }),
   count: z.strictObject({ ...common, ...ofBucket, ...ofRead, ...ofReplicas, ...ofScan }),

@@ -8,10 +8,19 @@ import { admitsFormat } from '../schema/altered-format.ts';
 import type { IndexDefinition } from '../schema/space-definition.ts';
 import { type CrudSpace, schemaHash } from './crud-space.ts';
 
-/** What a read of several replica sets is planned with. */
+/** What a request is made for. */
 export interface CommonSpace extends CrudSpace {
   /** As the replica sets have it, where they differ. */
   readonly forms?: readonly CrudSpace[];
+  /** Fields that other replica sets have got already: a row may name them, as long as they are nil. */
+  readonly laterFields?: readonly string[];
+}
+
+/** The form that a replica set has told instead of the one that a request was made for. */
+export function withLaterFields(told: CrudSpace, madeFor: CrudSpace): CommonSpace {
+  if (!isAlteredFrom(madeFor, told)) return told;
+  const later = madeFor.definition.format.slice(told.definition.format.length);
+  return { ...told, laterFields: later.map(({ name }) => name) };
 }
 
 /** Could `alterSpace` have made one of the other? */

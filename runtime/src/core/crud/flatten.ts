@@ -11,16 +11,19 @@ export interface FlattenOptions {
   readonly bucketField: number;
   /** Fields that must not be nil may be left out: a sequence gives them a value. Default false. */
   readonly skipsNullability?: boolean | undefined;
+  /** Fields that the space has not got yet: they may be given as nil. Default none. */
+  readonly laterFields?: readonly string[] | undefined;
 }
 
 /** A tuple of all fields of the space; what the object leaves out is nil. */
 export function flatten(
   { name: space, format }: SpaceDefinition,
   object: RowObject,
-  { bucketField, skipsNullability = false }: FlattenOptions,
+  { bucketField, skipsNullability = false, laterFields }: FlattenOptions,
 ): readonly unknown[] {
   for (const name of Object.keys(object)) {
     if (format.some((field) => field.name === name)) continue;
+    if (object[name] == null && laterFields?.includes(name) === true) continue;
     const known = format.map((field) => field.name).join(', ');
     throw refusal(name, `Space "${space}" has no field "${name}"; its fields are ${known}.`);
   }

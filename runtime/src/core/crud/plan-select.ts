@@ -34,6 +34,8 @@ export interface SelectQuery extends BucketQuery {
   /** A row of the page before, with the fields that it was given with: a tuple, or an object by their names. */
   readonly after?: readonly unknown[] | RowObject | undefined;
   readonly fields?: readonly string[] | undefined;
+  /** Name of the index that the page before went along: no other one is taken. `true` leaves the choice open. */
+  readonly index?: string | true | undefined;
 }
 
 export interface SelectPlan {
@@ -60,9 +62,11 @@ export interface SelectPlan {
 export function planSelect(space: CrudSpace, query: SelectQuery, bucketCount: number): SelectPlan {
   const { definition } = space;
   const isReversed = (query.first ?? 0) < 0;
-  const conditions = resolveConditions(definition, query.conditions, isReversed);
+  const resolved = resolveConditions(definition, query.conditions, isReversed);
+  const conditions = resolved.map((one) => (mayTake(query, one.index) ? one : withoutIndex(one)));
   const bucket = chooseBucket(space, query, conditions, bucketCount);
   const scan = chooseScan(space, conditions, bucket);
+  if (!mayTake(query, scan.index)) throw refuseIndex(query, scan.index);
   if (isReversed && query.after === undefined)
     throw refusal(
       'first',
@@ -86,6 +90,22 @@ export function planSelect(space: CrudSpace, query: SelectQuery, bucketCount: nu
     isNarrow: isEquality(range.iterator) && range.key.length > 0,
     reasons: [scan.reason, bucket.reason],
   };
+}
+
+function mayTake({ index: wanted }: SelectQuery, index: IndexDefinition | undefined): boolean {
+  return typeof wanted !== 'string' || index?.name === wanted;
+}
+
+function withoutIndex(condition: ResolvedCondition): ResolvedCondition {
+  return { ...condition, index: undefined };
+}
+
+function refuseIndex({ index }: SelectQuery, { name }: IndexDefinition): ClusterError {
+  return refusal(
+    'index',
+    `With these conditions rows do not come along "${String(index)}", which may have been dropped, ` +
+      `but along "${name}": begin anew with the first page.`,
+  );
 }
 
 interface Scan {

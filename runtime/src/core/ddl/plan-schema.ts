@@ -67,14 +67,18 @@ export function tellDifference({ place, wanted, found }: Difference): string {
   return `${place} is ${show(found)} in the database, and ${show(wanted)} in the schema`;
 }
 
-/** Who wants a schema has to know what is there. */
-export function refuseDifferences(wanted: WantedSchema, existing: ExistingSchema): void {
+/** Who wants a schema has to know what is there. `where` names the instance: replica sets may differ. */
+export function refuseDifferences(
+  wanted: WantedSchema,
+  existing: ExistingSchema,
+  where = 'this instance',
+): void {
   const [difference] = differences(wanted, existing);
   if (difference === undefined) return;
   throw new ClusterError('SCHEMA_CONFLICT', {
     field: difference.place,
     message:
-      `${tellDifference(difference)}. A schema alters nothing that exists: describe it as it is, ` +
+      `${tellDifference(difference)} (on ${where}). A schema alters nothing that exists: describe it as it is, ` +
       'or change it by a migration first.',
   });
 }

@@ -47,11 +47,15 @@ export function formatMap({ format }: CrudRows): { readonly metadata: readonly V
 }
 
 function encodedRows(found: CrudRows): EncodedValue {
-  const { rows } = found;
+  const { rows, index } = found;
   let count = 0;
   for (let at = 0; at < rows.length; at = skip(rows, at)) count++;
   const writer = new MsgpackWriter(rows.length + 512);
-  writer.mapHeader(2);
+  writer.mapHeader(index === undefined ? 2 : 3);
+  if (index !== undefined) {
+    writer.text('index');
+    writer.text(index);
+  }
   writer.text('metadata');
   writer.value(formatMap(found).metadata);
   writer.text('rows');

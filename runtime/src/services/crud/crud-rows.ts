@@ -12,6 +12,8 @@ export interface CrudRows {
   readonly format: readonly FieldFormat[];
   /** Tuples one behind the other. */
   readonly rows: Uint8Array;
+  /** That they came along; only of a select with the option `index`. */
+  readonly index?: string;
 }
 
 export function rowsOf(

@@ -92,7 +92,7 @@ export class ManyOperations {
     }
     const work = new ManyWork({ change, name, options, calls: this.#calls }, rows);
     try {
-      await this.#requests.run(name, options, (space) => work.make(space));
+      await this.#requests.run(name, options, (space, isLast) => work.make(space, isLast));
     } catch (error) {
       if (!work.hasBegun || !(error instanceof ClusterError)) throw error;
       work.giveUp(error);
@@ -116,8 +116,6 @@ class ManyWork {
   readonly #count: number;
   #left: readonly NumberedRow[];
   #space: CrudSpace | undefined;
-  /** What is refused is so by the space as it is now. */
-  #isLatest = false;
 
   constructor(options: ManyWorkOptions, rows: readonly ManyRow[]) {
     this.#options = options;
@@ -130,8 +128,8 @@ class ManyWork {
     return this.#space !== undefined;
   }
 
-  make(space: CrudSpace): SendRequest<null> {
-    const pending = this.#place(space);
+  make(space: CrudSpace, isLast: boolean): SendRequest<null> {
+    const pending = this.#place(space, isLast);
     return (timeoutMs) => this.#sendAll(space, pending, timeoutMs);
   }
 
@@ -163,10 +161,10 @@ class ManyWork {
   }
 
   /** Those that cannot be sent have failed already; if that concerns the others, none is. */
-  #place(space: CrudSpace): readonly Pending[] {
+  #place(space: CrudSpace, isLast: boolean): readonly Pending[] {
     const { options, calls } = this.#options;
     const { group = DEFAULT_GROUP, skipsNullability } = options;
-    const { stopOnError = false, rollbackOnError = false } = options;
+    const { stopOnError, rollbackOnError = false } = options;
     const placing = { skipsNullability, bucketCount: calls.bucketCount(group) };
     const pending: Pending[] = [];
     for (const one of this.#left) {
@@ -174,22 +172,15 @@ class ManyWork {
         const placed = placeGivenRow(space, one.row, placing);
         pending.push({ ...one, placed, changes: toValues(one.operations ?? [], 'operations') });
       } catch (error) {
-        this.#refuse(one, error);
+        if (!isLast || !(error instanceof ClusterError)) throw error;
+        this.#errors.push(errorOf(one, error));
       }
     }
     const isWhole = pending.length === this.#left.length;
-    if (isWhole || !(stopOnError || rollbackOnError)) return pending;
+    if (isWhole || !(stopOnError === true || rollbackOnError)) return pending;
     const kind = rollbackOnError ? 'taken-back' : 'left-out';
     this.#errors.push(...pending.map((row) => notSent(row, kind)));
     return [];
-  }
-
-  /** Throws the first time: the space may be another one by now. */
-  #refuse(row: NumberedRow, error: unknown): void {
-    const isFirst = !this.#isLatest;
-    this.#isLatest = true;
-    if (isFirst || !(error instanceof ClusterError)) throw error;
-    this.#errors.push(errorOf(row, error));
   }
 
   #bySet(pending: readonly Pending[]): ReadonlyMap<string, readonly Pending[]> {

@@ -1,5 +1,6 @@
 /** Rows and keys as callers give them, brought into the form in which they are sent, with their buckets. */
 import type { CrudOptions } from '../../core/crud/call-options.ts';
+import type { CommonSpace } from '../../core/crud/common-space.ts';
 import { bucketFieldOf, type CrudSpace } from '../../core/crud/crud-space.ts';
 import { flatten, type RowObject } from '../../core/crud/flatten.ts';
 import { placeKey, placeTuple } from '../../core/crud/sharding-key.ts';
@@ -22,15 +23,16 @@ export interface PlaceOptions extends Pick<CrudOptions, 'bucketId' | 'skipsNulla
   readonly bucketCount: number;
 }
 
-export function placeGivenRow(space: CrudSpace, row: GivenRow, options: PlaceOptions): Placed {
+export function placeGivenRow(space: CommonSpace, row: GivenRow, options: PlaceOptions): Placed {
   const given = isTuple(row) ? toValues(row, 'tuple') : tupleOf(space, row, options);
   const { bucketId, tuple } = placeTuple(space, given, options);
   return { bucketId, values: tuple };
 }
 
-function tupleOf(space: CrudSpace, row: RowObject, { skipsNullability }: PlaceOptions): Tuple {
-  const { definition } = space;
-  const values = flatten(definition, row, { skipsNullability, bucketField: bucketFieldOf(space) });
+function tupleOf(space: CommonSpace, row: RowObject, { skipsNullability }: PlaceOptions): Tuple {
+  const { definition, laterFields } = space;
+  const bucketField = bucketFieldOf(space);
+  const values = flatten(definition, row, { skipsNullability, bucketField, laterFields });
   return definition.format.map(({ name }, at) => storable(values[at], name));
 }
 

@@ -53,6 +53,37 @@ function ids(rows: readonly Tuple[]): readonly unknown[] {
   return rows.map(([id]) => id);
 }
 
+describe('pages with the option `index`', () => {
+  const conditions = [['>=', 'price', 3]];
+  const byPrice = { name: 'price', parts: ['price'], unique: false };
+
+  it('keep their order when a better index is made between them', async () => {
+    const { storages, crud } = await start(12);
+    for (const { storage } of storages.sets)
+      await storage.write((transaction) => transaction.dropIndex('goods', 'price'));
+    const options = { first: 2, index: true } as const;
+    const page = await crud.selects.select('goods', parseConditions(conditions), options);
+    assert.deepEqual([page.index, ids(tuplesOf(page))], ['pk', [3, 4]]);
+    for (const { storage } of storages.sets)
+      await storage.write((transaction) => transaction.createIndex('goods', byPrice));
+    assert.equal(
+      (await crud.selects.explain('goods', parseConditions(conditions), {})).index,
+      'price',
+    );
+    const after = tuplesOf(page).at(-1);
+    assert.deepEqual(ids(await select(crud, conditions, { after, index: page.index })), [8, 9]);
+  });
+
+  it('are refused when their index was dropped', async () => {
+    const { storages, crud } = await start(12);
+    const [after] = await select(crud, conditions, { first: 1, index: 'price' });
+    for (const { storage } of storages.sets)
+      await storage.write((transaction) => transaction.dropIndex('goods', 'price'));
+    const next = select(crud, conditions, { after, index: 'price' });
+    await assert.rejects(next, { code: 'REQUEST_INVALID', field: 'index' });
+  });
+});
+
 describe('select', () => {
   it('gives the rows of all replica sets in one order', async () => {
     const { crud } = await start(12);

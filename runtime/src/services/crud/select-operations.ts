@@ -51,7 +51,8 @@ export class SelectOperations {
       await cursor.fetch();
     }
     const rows = joinRows(plan.isReversed ? parts.toReversed() : parts);
-    return rowsOf(cursor.space, rows, plan.fields);
+    const found = rowsOf(cursor.space, rows, plan.fields);
+    return options.index === undefined ? found : { ...found, index: plan.index.name };
   }
 
   /** A few rows at a time, however many there are. */

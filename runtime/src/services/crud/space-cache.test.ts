@@ -97,7 +97,7 @@ describe('the spaces that a router knows', () => {
     assert.equal(world.asked, 3);
   });
 
-  it('are asked for one by one, of one storage, beside requests and where one is refused', async () => {
+  it('are asked for one by one, of one storage, beside requests and where one is refused; of all only now and then', async () => {
     const world = new World();
     world.owners = ['a', 'b', 'c'];
     world.spaces = [spaceNamed('goods')];
@@ -108,13 +108,15 @@ describe('the spaces that a router knows', () => {
     const refuse = (): never => {
       throw new ClusterError('REQUEST_INVALID');
     };
-    const refused = assert.rejects(
-      new SpaceRequests(world.cache, world.clock).run('goods', {}, refuse),
-      { code: 'REQUEST_INVALID' },
-    );
-    await world.clock.advance(ANSWER_MS);
-    await refused;
-    assert.deepEqual([world.asked, world.cache.version], [5, version]);
+    const requests = new SpaceRequests(world.cache, world.clock);
+    for (const asked of [8, 9, 10]) {
+      const refused = assert.rejects(requests.run('goods', {}, refuse), {
+        code: 'REQUEST_INVALID',
+      });
+      await world.clock.advance(2 * ANSWER_MS);
+      await refused;
+      assert.deepEqual([world.asked, world.cache.version], [asked, version]);
+    }
   });
 
   it('are not asked for without a pause, whoever wants it', async () => {

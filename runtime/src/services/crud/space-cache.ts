@@ -20,6 +20,8 @@ const OTHERS_MS = 200;
 const PAUSE_MS = 20;
 /** What is older is asked anew beside the requests: nobody tells of a new index. */
 const FRESH_MS = 5000;
+/** So long it is kept which forms the replica sets have of a space: wrong requests must not keep them all busy. */
+export const FORMS_MS = 200;
 
 type Spaces = Map<string, CrudSpace>;
 
@@ -34,6 +36,11 @@ interface Load {
   readonly ended: Promise<void>;
 }
 
+interface Forms {
+  readonly askedMs: number;
+  readonly told: Promise<readonly CrudSpace[]>;
+}
+
 export class SpaceCache {
   /** Grows with all that is learnt. */
   version = 0;
@@ -44,6 +51,7 @@ export class SpaceCache {
   readonly #loads = new Map<string, Load>();
   /** When each space was last renewed, by group and name. */
   readonly #renewedMs = new Map<string, Map<string, number>>();
+  readonly #forms = new WeakMap<CrudSpace, Forms>();
   #renewals = 0;
 
   constructor(calls: StorageCalls, clock: Clock) {
@@ -74,6 +82,20 @@ export class SpaceCache {
   async latest(group: string, name: string, timeoutMs: number): Promise<CrudSpace> {
     await this.#renew(group, name, timeoutMs);
     return this.open(group, name, timeoutMs);
+  }
+
+  /** What replica sets have instead of a space that is known, each form once; of those that answer soon. */
+  otherForms(group: string, known: CrudSpace): Promise<readonly CrudSpace[]> {
+    const askedMs = this.#clock.monotonicMs();
+    const last = this.#forms.get(known);
+    if (last !== undefined && askedMs - last.askedMs < FORMS_MS) return last.told;
+    const told = this.#formsOf(this.#calls.owners(group), known.definition.name).then((forms) =>
+      forms.filter(
+        (form, at) => ![known, ...forms.slice(0, at)].some((other) => isSameSpace(other, form)),
+      ),
+    );
+    this.#forms.set(known, { askedMs, told });
+    return told;
   }
 
   /** In any group. */

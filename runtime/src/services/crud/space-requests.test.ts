@@ -1,6 +1,7 @@
 /** Requests of a router that knows a space as it was before it was changed. */
 import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
+import { setTimeout } from 'node:timers/promises';
 import { parseConditions } from '../../core/crud/conditions.ts';
 import type { FieldOptions } from '../../core/schema/space-definition.ts';
 import type { MemoryTransaction } from '../../core/storage/memory/memory-transaction.ts';
@@ -12,6 +13,7 @@ import { createSpace } from '../space-access.ts';
 import { crudContext } from './crud-context.ts';
 import type { CrudRouter } from './crud-router.ts';
 import { SCANNED_ROWS_MAX } from './scan-requests.ts';
+import { FORMS_MS } from './space-cache.ts';
 
 const format: SpaceDefinition['format'] = [
   { name: 'id', type: 'unsigned' },
@@ -224,6 +226,36 @@ describe('a request while one replica set has altered a space, and another has n
       { ...EARLIER, timeoutMs: 80 },
     );
     await assert.rejects(red, { code: 'SCHEMA_STALE' });
+  });
+
+  it('writes a row back as a select has given it', async () => {
+    const rows = await crud.select('goods');
+    for (const row of rows) await crud.replace('goods', row, { timeoutMs: 500 });
+    assert.deepEqual((await crud.replaceMany('goods', rows, { timeoutMs: 500 })).errors, []);
+    const misspelt = crud.replace('goods', { id: 41, price: 1, colour: null }, EARLIER);
+    await assert.rejects(misspelt, { code: 'TUPLE_INVALID', field: 'colour' });
+  });
+
+  it('knows of what one replica set alone has, whichever is asked', async () => {
+    for (const [at, { storage }] of [...storages.sets, ...storages.sets].entries()) {
+      const index = { name: `cheap${at}`, parts: ['price'], unique: false };
+      await storage.write((transaction) => transaction.createIndex('goods', index));
+      await setTimeout(2 * FORMS_MS);
+      const counted = crud.count('goods', [['=', index.name, 1]], { timeoutMs: 200 });
+      await assert.rejects(counted, { code: 'SCHEMA_STALE' });
+    }
+  });
+
+  it('tells of many rows which are to be tried again, and which are wrong', async () => {
+    const red = ids.map((id) => ({ id, price: 1, color: 'red' }));
+    const { rows, errors } = await crud.replaceMany('goods', [...red, { id: 41, size: 1 }], {
+      timeoutMs: 200,
+    });
+    assert.ok(rows.length > 0);
+    assert.deepEqual(
+      errors.map(({ code }) => code),
+      ['TUPLE_INVALID', ...ids.slice(rows.length).map(() => 'SCHEMA_STALE')],
+    );
   });
 
   it('waits for an index that it names, until all have it', async () => {

@@ -5,10 +5,16 @@
  * What a router refuses by itself is held against the space as it is now: an index or a field may be new.
  */
 import type { CrudOptions } from '../../core/crud/call-options.ts';
-import { type CommonSpace, withForm } from '../../core/crud/common-space.ts';
+import {
+  type CommonSpace,
+  widestOf,
+  withForm,
+  withLaterFields,
+} from '../../core/crud/common-space.ts';
 import { type CrudSpace, isSameSpace } from '../../core/crud/crud-space.ts';
 import type { Refused, Stale, StorageAnswer } from '../../core/crud/storage-messages.ts';
 import { ClusterError } from '../../core/errors.ts';
+import { isWorthRepeating } from '../../core/routing/call-timeout.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import type { SpaceCache } from './space-cache.ts';
 import { DEFAULT_GROUP } from './storage-calls.ts';
@@ -25,8 +31,11 @@ export interface SpaceOutcome<Result> {
 
 export type SendRequest<Result> = (timeoutMs: number) => Promise<StorageAnswer<Result>>;
 
-/** Makes a request from a space, and asks nobody yet. Throws where the space does not allow it. */
-export type MakeRequest<Result> = (space: CommonSpace) => SendRequest<Result>;
+/**
+ * Makes a request from a space, and asks nobody yet. Throws where the space does not allow it; unless it `isLast`, another
+ * form is tried then.
+ */
+export type MakeRequest<Result> = (space: CommonSpace, isLast: boolean) => SendRequest<Result>;
 
 interface Made<Result> {
   readonly space: CommonSpace;
@@ -40,7 +49,7 @@ interface Run<Result> {
   /** Undefined: as the router knows it. */
   readonly first: CommonSpace | undefined;
   /** What the next attempt is made for, when a storage has told its form. */
-  readonly follow: (told: CrudSpace) => CommonSpace;
+  readonly follow: (told: CrudSpace, madeFor: CrudSpace) => CommonSpace;
 }
 
 export class SpaceRequests {
@@ -64,7 +73,7 @@ export class SpaceRequests {
     options: CrudOptions,
     make: MakeRequest<Result>,
   ): Promise<SpaceOutcome<Result>> {
-    return this.#run({ name, options, make, first: undefined, follow: (told) => told });
+    return this.#run({ name, options, make, first: undefined, follow: withLaterFields });
   }
 
   /**
@@ -86,30 +95,26 @@ export class SpaceRequests {
     return this.#run({ name, options, make, first, follow });
   }
 
-  #run<Result>({ name, options, make, first, follow }: Run<Result>): Promise<SpaceOutcome<Result>> {
+  #run<Result>(run: Run<Result>): Promise<SpaceOutcome<Result>> {
+    const { name, options, make, first, follow } = run;
     const { group = DEFAULT_GROUP } = options;
     const spaces = this.#spaces;
     // Not left to the cache, which other requests are telling of other replica sets.
     let next = first;
     let mayLackIndex = true;
-    const makeForLatest = async (timeoutMs: number): Promise<Made<Result>> => {
-      const space = await spaces.latest(group, name, timeoutMs);
-      // What needs an index that some lack waits for them.
-      return tryMaking(make, follow(space)) ?? { space, send: make(space) };
-    };
     return this.repeat(options, async (timeoutMs) => {
       const known =
         next ??
         spaces.openKnown(group, name, timeoutMs) ??
         (await spaces.open(group, name, timeoutMs));
-      const { space, send } = tryMaking(make, known) ?? (await makeForLatest(timeoutMs));
+      const { space, send } = tryMaking(make, known) ?? (await this.#makeAnew(run, timeoutMs));
       try {
         const answer = await send(timeoutMs);
         if (answer.kind === 'done')
           return { kind: 'done', result: { space, result: answer.result } };
         if (answer.kind === 'stale') {
           spaces.learn(group, name, answer.space);
-          next = answer.space === null ? undefined : follow(answer.space);
+          next = answer.space === null ? undefined : follow(answer.space, space);
         }
         return answer;
       } catch (error) {
@@ -122,6 +127,24 @@ export class SpaceRequests {
     });
   }
 
+  /** For the space as any replica set has it now: what needs more than others have waits for them. */
+  async #makeAnew<Result>(
+    { name, options: { group = DEFAULT_GROUP }, make, follow }: Run<Result>,
+    timeoutMs: number,
+  ): Promise<Made<Result>> {
+    const makeFor = (form: CrudSpace): Made<Result> | undefined => {
+      const common = follow(form, form);
+      return tryMaking(make, common) ?? (common === form ? undefined : tryMaking(make, form));
+    };
+    const latest = await this.#spaces.latest(group, name, timeoutMs);
+    let made = makeFor(latest);
+    if (made !== undefined) return made;
+    const others = await this.#spaces.otherForms(group, latest);
+    for (const form of others) made ??= makeFor(form);
+    const space = widestOf([latest, ...others]) ?? latest;
+    return made ?? { space, send: make(space, true) };
+  }
+
   async repeat<Result>(
     { timeoutMs = TIMEOUT_MS_DEFAULT }: CrudOptions,
     attempt: (timeoutMs: number) => Promise<StorageAnswer<Result>>,
@@ -132,7 +155,7 @@ export class SpaceRequests {
     for (;;) {
       const answer = await attempt(leftMs());
       if (answer.kind === 'done') return answer.result;
-      if (leftMs() <= delayMs + 1) throw notDone(answer, timeoutMs);
+      if (!isWorthRepeating(leftMs() - delayMs, timeoutMs)) throw notDone(answer, timeoutMs);
       // A schema that was told is used at once; if the next storage has another one, it is being changed.
       await this.#clock.sleep(delayMs);
       delayMs = Math.min(Math.max(RETRY_DELAY_MS, 2 * delayMs), RETRY_DELAY_MS_MAX);
@@ -145,8 +168,10 @@ function tryMaking<Result>(
   space: CommonSpace,
 ): Made<Result> | undefined {
   try {
-    return { space, send: make(space) };
-  } catch {
+    return { space, send: make(space, false) };
+  } catch (error) {
+    // Of a read that has begun: no other form helps it.
+    if (error instanceof ClusterError && error.code === 'SCHEMA_STALE') throw error;
     return undefined;
   }
 }
@@ -156,7 +181,7 @@ function isLongScan(error: unknown): boolean {
 }
 
 function notDone(answer: Refused | Stale, timeoutMs: number): ClusterError {
-  const within = `Nothing was done within ${timeoutMs} ms`;
+  const within = `Nothing was done within ${Math.round(timeoutMs)} ms`;
   if (answer.kind === 'refused')
     return new ClusterError(answer.code, { message: `${within}: ${answer.message}` });
   const message = `${within}: the schema of the space is being changed. Try again.`;

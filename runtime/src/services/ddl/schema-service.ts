@@ -35,6 +35,8 @@ export interface SchemaPreview {
 
 export interface SchemaServiceOptions {
   readonly storage: SpaceStorage & { readonly isWritable: boolean };
+  /** Of this instance, for what is refused. */
+  readonly name?: string;
 }
 
 export const CHECK_SCHEMA_METHOD = 'schema.check';
@@ -45,9 +47,11 @@ class TakenBack extends Error {}
 
 export class SchemaService {
   readonly #storage: SchemaServiceOptions['storage'];
+  readonly #name: string | undefined;
   #differences: readonly string[] = [];
 
-  constructor({ storage }: SchemaServiceOptions) {
+  constructor({ storage, name }: SchemaServiceOptions) {
+    this.#name = name;
     this.#storage = storage;
   }
 
@@ -74,7 +78,7 @@ export class SchemaService {
     const missing = await this.#storage.read(
       (reader) => {
         const existing = readExisting(reader);
-        refuseDifferences(schema, existing);
+        refuseDifferences(schema, existing, this.#name);
         return missingParts(schema, existing);
       },
       { consistency: 'acknowledged' },

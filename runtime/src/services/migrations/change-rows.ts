@@ -92,6 +92,7 @@ function changeBatch(transaction: Transaction, space: SpaceDefinition, batch: Ba
     const row = toRow(space, tuple);
     try {
       const changed = change(row, others);
+      if (changed instanceof Promise) throw refuseWaiting(changed);
       if (changed) requireBucket(row, { ...row, ...changed });
       store(transaction, { space, key, changed });
     } catch (error) {
@@ -100,6 +101,13 @@ function changeBatch(transaction: Transaction, space: SpaceDefinition, batch: Ba
   }
   const seen = rows + tuples.length;
   return tuples.length < size ? { rows: seen } : { rows: seen, after: last };
+}
+
+/** A promise has no fields: it would count as a row that stays as it is. */
+function refuseWaiting(given: Promise<unknown>): ClusterError {
+  given.catch(() => undefined);
+  const message = 'the function must not be async: it runs within a transaction';
+  return new ClusterError('REQUEST_INVALID', { field: 'change', message });
 }
 
 function store(

@@ -5,6 +5,7 @@ import type { StepRecord } from '../../core/migrations/migration-record.ts';
 import { withFields } from '../../core/schema/altered-format.ts';
 import { isOwnSpace } from '../../core/schema/own-spaces.ts';
 import type { SpaceDefinition as StoredSpace } from '../../core/schema/space-definition.ts';
+import { BUCKET_ID } from '../../core/sharding/sharding-metadata.ts';
 import type { MemoryTransaction } from '../../core/storage/memory/memory-transaction.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import type { Logger } from '../../foundation/logger.ts';
@@ -67,9 +68,7 @@ export function makeMigrationContext(options: MigrationContextOptions): Migratio
     dropIndex: (name, index) =>
       change({
         ...{ name, what: 'drop-index', details: [index] },
-        work: (transaction, { indexes }) => {
-          if (indexes.some((each) => each.name === index)) transaction.dropIndex(name, index);
-        },
+        work: (transaction, space) => dropIndex(transaction, space, index),
       }),
     renameSpace: (name, to) =>
       change({
@@ -125,6 +124,17 @@ function createMissing(transaction: MemoryTransaction, definition: SpaceDefiniti
   if (transaction.space(name) !== undefined) return 'passed';
   createSpaceIn(transaction, definition);
   return { created: transaction.space(name)?.id ?? 0 };
+}
+
+function dropIndex(transaction: MemoryTransaction, space: StoredSpace, index: string): void {
+  if (!space.indexes.some(({ name }) => name === index)) return;
+  if (index === BUCKET_ID) {
+    throw new ClusterError('SCHEMA_CONFLICT', {
+      field: 'index',
+      message: `The index "${index}" of "${space.name}" stays: without it rows would not move with their buckets. For another form there is remakeSpace.`,
+    });
+  }
+  transaction.dropIndex(space.name, index);
 }
 
 function requireOwn(space: string): void {

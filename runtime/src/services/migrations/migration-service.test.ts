@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { type Clock, systemClock } from '../../foundation/clock.ts';
 import { silentLogger } from '../../foundation/logger.ts';
-import { defineMigration, type Migration } from '../../role/define-migration.ts';
+import { type ChangeRow, defineMigration, type Migration } from '../../role/define-migration.ts';
 import { DyingStorage } from '../../testing/dying-storage.ts';
 import { EngineStorage } from '../../testing/engine-storage.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
@@ -152,6 +152,13 @@ describe('migrations', () => {
     });
     const [issue] = (await migrate(storage, picky)).issues();
     assert.match(issue?.message ?? '', /row \[1152921504606846976\] of "people": too little/);
+  });
+
+  it('fail where rows are to be changed by an async function', async () => {
+    const change = (async () => ({ salary: 1 })) as unknown as ChangeRow;
+    const up: Migration['up'] = (context) => context.changeRows('people', change);
+    const service = await migrate(await storageOfBefore(), { name: '0001', up });
+    assert.match(service.issues()[0]?.message ?? '', /must not be async/);
   });
 
   it('tell why one failed, keep later ones from running, and are tried again with a new config', async () => {

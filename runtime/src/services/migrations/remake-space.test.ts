@@ -225,6 +225,14 @@ describe('a space that is remade', () => {
     assert.match(service.issues()[0]?.message ?? '', /row \["7"\] of "accounts": .*sharding key/);
   });
 
+  it('keeps the index by which its rows move', async () => {
+    const storage = new EngineStorage();
+    await createSpace(storage, SHARDED);
+    const up: Migration['up'] = (context) => context.dropIndex('accounts', 'bucket_id');
+    const service = await migrate(storage, { migration: { name: '0001', up } });
+    assert.match(service.issues()[0]?.message ?? '', /"bucket_id" of "accounts" stays/);
+  });
+
   for (const { name, to, remake = (row: SpaceRow) => row, issue } of cases) {
     it(name, async () => {
       const storage = new EngineStorage();
