@@ -63,8 +63,7 @@ export function isLossRefuted(snapshot: ClusterSnapshot, replicaSet: ReplicaSet)
   if (!isLossAnnotated(snapshot, replicaSet)) return false;
   const uuid = replicaSetUuidOf(snapshot, replicaSet);
   const group = readTopology(snapshot.config).replicasets[uuid]?.vshard_group;
-  const isGroupWanted = wantedGroups(snapshot.cluster).some(({ name }) => name === group);
-  return isGroupWanted && (countBuckets(snapshot, uuid)?.present ?? 0) > 0;
+  return isGroupWanted(snapshot, group) && (countBuckets(snapshot, uuid)?.present ?? 0) > 0;
 }
 
 function isLossAnnotated(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): boolean {
@@ -74,7 +73,7 @@ function isLossAnnotated(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): boo
 
 /** Nobody could take its buckets: it goes with them when it is declared no more, and all its storages are given up. */
 export function isGroupGivenUp(snapshot: ClusterSnapshot, group: string): boolean {
-  if (wantedGroups(snapshot.cluster).some(({ name }) => name === group)) return false;
+  if (isGroupWanted(snapshot, group)) return false;
   const givenUp = memberSets(snapshot)
     .filter((each) => isLeaving(snapshot, each) && acceptsLoss(snapshot, each))
     .map((each) => replicaSetUuidOf(snapshot, each));
@@ -142,8 +141,23 @@ function isStorageComing(snapshot: ClusterSnapshot, group: string): boolean {
 
 function tellGivingUp(snapshot: ClusterSnapshot, replicaSet: ReplicaSet, group: string): string {
   if (group === 'default' || !isLeaving(snapshot, replicaSet)) return '';
-  const uuid = replicaSetUuidOf(snapshot, replicaSet);
-  return ` To lose group ${group} with its data, take it out of spec.vshardGroups and run kubectl annotate trs/${replicaSet.metadata.name} ${ANNOTATIONS.acceptDataLoss}=${uuid}.`;
+  const { replicasets } = readTopology(snapshot.config);
+  const commands = memberSets(snapshot).flatMap((each) => {
+    const uuid = replicaSetUuidOf(snapshot, each);
+    if (replicasets[uuid]?.vshard_group !== group || !mayHaveBuckets(snapshot, uuid)) return [];
+    const name = `trs/${each.metadata.name}`;
+    const annotate = `kubectl annotate ${name} ${ANNOTATIONS.acceptDataLoss}=${uuid}`;
+    return [
+      ...(isLossAnnotated(snapshot, each) ? [] : [annotate]),
+      ...(isLeaving(snapshot, each) ? [] : [`kubectl delete ${name}`]),
+    ];
+  });
+  const first = isGroupWanted(snapshot, group) ? 'take it out of spec.vshardGroups, and ' : '';
+  return ` To lose group ${group} with its data, ${first}run ${commands.join(' and ')}.`;
+}
+
+function isGroupWanted({ cluster }: ClusterSnapshot, group: string | undefined): boolean {
+  return wantedGroups(cluster).some(({ name }) => name === group);
 }
 
 function wayOut(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): string {

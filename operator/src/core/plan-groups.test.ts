@@ -70,6 +70,15 @@ describe('planCluster, groups', () => {
     world.editSpec(() => hotAndCold({ hot: 0 }).spec);
     settle(world);
     assert.match(specValid(world), /^LastStorage: .* no other storage of its group/);
+    assert.match(specValid(world), /with its data, take it out of spec.vshardGroups, and run /);
+    assert.equal(storages(world)['hot-1'], 'hot 40');
+  });
+
+  it('tells of a group that is declared no more, while a replica set is to stay in it', () => {
+    const world = settledWorld(hotAndCold());
+    world.editSpec((spec) => ({ ...spec, vshardGroups: GROUPS.slice(1) }));
+    settle(world);
+    assert.match(specValid(world), /^VshardGroupUnknown: ReplicaSet employees-hot-1 /);
     assert.equal(storages(world)['hot-1'], 'hot 40');
   });
 
@@ -84,7 +93,10 @@ describe('planCluster, groups', () => {
       replicaSets: replicaSets.filter(({ name }) => name !== 'hot'),
     }));
     settle(world);
-    assert.match(specValid(world), /^LastStorage: .* To lose group hot with its data, take it out/);
+    assert.match(
+      specValid(world),
+      /^LastStorage: .* with its data, run .*trs\/employees-hot-1 .*trs\/employees-hot-2 /,
+    );
     const giveUp = (index: number): void => {
       world.buckets.mayLose.add(uuids[index] ?? '');
       world.annotate(hot[index] ?? '', { [ANNOTATIONS.acceptDataLoss]: uuids[index] ?? '' });
@@ -92,6 +104,10 @@ describe('planCluster, groups', () => {
     giveUp(0);
     settle(world);
     assert.equal(Object.keys(storages(world)).length, 4);
+    assert.match(
+      specValid(world),
+      /with its data, run kubectl annotate trs\/employees-hot-2 \S+\.$/,
+    );
     giveUp(1);
     settle(world);
     assert.deepEqual(storages(world), { 'router-1': 'default 0', 'cold-1': 'cold 60' });
@@ -117,7 +133,7 @@ describe('planCluster, groups', () => {
     world.reconcile();
     assert.equal(
       specValid(world),
-      'BucketCountFixed: The data was made with 40 buckets, not 41: set spec.vshardGroups, hot.bucketCount to 40.',
+      'BucketCountFixed: The data was made with 40 buckets, not 41: set bucketCount of hot in spec.vshardGroups to 40.',
     );
   });
 

@@ -57,7 +57,7 @@ export function lostSets(snapshot: ClusterSnapshot): readonly LostSet[] {
 }
 
 export function tellLostSet(name: string): string {
-  return `The cluster has replica set ${name}, whose ReplicaSet object is gone, so it has no pods: apply it again, with replicas: 0 if it is to go.`;
+  return `The cluster has replica set ${name}, whose ReplicaSet object is gone, so it has no pods: apply it again, with replicas: 0 if it is to go; or put back the template that had made it, with count: 0 if it is to go.`;
 }
 
 /** Whose is an object that was found under a name of ours? */

@@ -13,6 +13,8 @@ import {
   topologyAfter,
 } from '../../testing/snapshots.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { buildClusterStatus } from '../status/build-cluster-status.ts';
+import type { Verdict } from '../verdict.ts';
 import { joinInstances } from './join-instances.ts';
 
 const SET = 'employees-storage-1';
@@ -177,6 +179,16 @@ describe('joinInstances, those that have lost their data', () => {
     assert.deepEqual(tell(joinInstances(snapshot)), [
       `complain InstanceLostData: ${SET}-0, ${SET}-1 of ReplicaSet ${SET} came back without data, and no other instance of it is writable: bring one back that has the rows; kubectl get pods -l tonearm.dev/replica-set=${SET} shows them. If the rows are lost for good, kubectl annotate trs/${SET} tonearm.dev/accept-data-loss=${uuid} and then kubectl delete trs/${SET} let it go, and tonearm rebalance remake makes its buckets anew.`,
     ]);
+  });
+
+  it('says so first, however many others miss the replica set', () => {
+    const snapshot = lost([`${SET}-0`, `${SET}-1`], false);
+    const missed = ['a', 'b', 'c'].map(
+      (message): Verdict => ({ kind: 'complain', reason: 'CriticalIssue', message }),
+    );
+    const { conditions = [] } =
+      buildClusterStatus(snapshot, [...missed, ...joinInstances(snapshot)]) ?? {};
+    assert.equal(conditions.find(({ type }) => type === 'Degraded')?.reason, 'InstanceLostData');
   });
 
   it('replaces a router at once: it has no rows to lose', () => {

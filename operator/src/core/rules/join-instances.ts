@@ -45,11 +45,13 @@ function joinTo(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly Ver
   );
   if (seats.length === 0) return [];
   const uuid = replicaSetUuidOf(snapshot, replicaSet);
-  const hasJoined = readTopology(snapshot.config).replicasets[uuid] !== undefined;
+  const joined = readTopology(snapshot.config).replicasets[uuid];
   const refusals = refuseUnknownRoles(snapshot, replicaSet);
+  // Another group than it has joined is refused as such.
+  const hasItsGroup = joined === undefined || joined.vshard_group === replicaSet.spec.vshardGroup;
+  if (!isGoing && hasItsGroup) refusals.push(...refuseUnknownGroup(snapshot, replicaSet));
   // One that has joined keeps the roles and the group that it has, whatever is asked for.
-  if (hasJoined) return [...refusals, ...joinSeats(snapshot, replicaSet, seats)];
-  refusals.push(...refuseUnknownGroup(snapshot, replicaSet));
+  if (joined !== undefined) return [...refusals, ...joinSeats(snapshot, replicaSet, seats)];
   return refusals.length > 0 ? refusals : joinSeats(snapshot, replicaSet, seats);
 }
 

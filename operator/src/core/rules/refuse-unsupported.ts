@@ -119,7 +119,7 @@ function refuseBucketCount({ cluster, config }: ClusterSnapshot): Reason | undef
     const present = groups[name];
     if (present?.bootstrapped !== true || present.bucket_count === bucketCount) continue;
     const field =
-      name === 'default' ? 'spec.bucketCount' : `spec.vshardGroups, ${name}.bucketCount`;
+      name === 'default' ? 'spec.bucketCount' : `bucketCount of ${name} in spec.vshardGroups`;
     return {
       reason: 'BucketCountFixed',
       message: `The data was made with ${present.bucket_count} buckets, not ${bucketCount}: set ${field} to ${present.bucket_count}.`,

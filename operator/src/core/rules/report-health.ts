@@ -41,11 +41,18 @@ function* reportSeat(seat: Seat, seats: readonly Seat[]): Generator<Verdict> {
     const who = alike.length === 1 ? `Instance ${names} is` : `Instances ${names} are`;
     const why = `${status.state}: ${status.error ?? 'no reason given'}`;
     yield complain('InstanceBroken', `${who} in ${why}.`);
-  } else if (isPresent(seat)) {
-    const critical = status.issues.find(({ level }) => level === 'critical');
-    if (critical !== undefined)
-      yield complain('CriticalIssue', `Instance ${name}: ${critical.message}`);
+  } else {
+    const critical = criticalIssueOf(seat);
+    // So is a replica set that all miss.
+    const first = seats.find((other) => criticalIssueOf(other) === critical);
+    if (critical !== undefined && first === seat)
+      yield complain('CriticalIssue', `Instance ${name}: ${critical}`);
   }
+}
+
+function criticalIssueOf(seat: Seat): string | undefined {
+  if (!isPresent(seat) || BROKEN_STATES.includes(seat.status?.state ?? '')) return undefined;
+  return seat.status?.issues.find(({ level }) => level === 'critical')?.message;
 }
 
 function complain(reason: string, message: string): Verdict {

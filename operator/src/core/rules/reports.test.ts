@@ -13,6 +13,7 @@ import {
   tell,
 } from '../../testing/snapshots.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { buildClusterStatus } from '../status/build-cluster-status.ts';
 import { awaitLeavingPods } from './await-leaving-pods.ts';
 import { reportHealth } from './report-health.ts';
 import { reportNoCoordinator } from './report-no-coordinator.ts';
@@ -83,6 +84,19 @@ describe('reportHealth', () => {
       want: [`complain CriticalIssue: Instance ${POD}: The disk is full.`],
     },
     {
+      name: 'an issue once, however many have it',
+      edit: (snapshot) =>
+        [POD, `${SET}-1`].reduce(
+          (edited, pod) =>
+            editStatus(edited, pod, (status) => ({
+              ...status,
+              issues: [{ level: 'critical', topic: 'disk', message: 'Nobody leads.' }],
+            })),
+          snapshot,
+        ),
+      want: [`complain CriticalIssue: Instance ${POD}: Nobody leads.`],
+    },
+    {
       name: 'nothing of a blank one that replaces an instance: it is about to join',
       edit: (snapshot) =>
         editStatus(snapshot, POD, (status) => ({
@@ -126,6 +140,14 @@ describe('reportOldTemplates', () => {
   it('says nothing while all pods run the present template, or nobody knows which that is', () => {
     assert.deepEqual(reportOldTemplates(revised({ [POD]: 'two', [`${SET}-1`]: 'two' })), []);
     assert.deepEqual(reportOldTemplates(settled), []);
+  });
+
+  it('does not hide what else is refused', () => {
+    const snapshot = revised({ [POD]: 'one' });
+    const refusal = { kind: 'refuse', reason: 'LastStorage', message: 'It stays.' } as const;
+    const status = buildClusterStatus(snapshot, [...reportOldTemplates(snapshot), refusal]);
+    const valid = status?.conditions?.find(({ type }) => type === 'SpecValid');
+    assert.equal(valid?.reason, 'LastStorage');
   });
 
   const hint =

@@ -126,7 +126,8 @@ function progressing(verdicts: readonly Verdict[]): Fact {
 const COMPLAINTS_SHOWN = 3;
 
 function degraded(verdicts: readonly Verdict[]): Fact {
-  const complaints = verdicts.filter(({ kind }) => kind === 'complain');
+  // What instances tell of each other often follows from what the operator has found.
+  const complaints = lastly('CriticalIssue', verdicts).filter(({ kind }) => kind === 'complain');
   const [first] = complaints;
   if (first === undefined) {
     return { type: 'Degraded', status: 'False', reason: 'Healthy', message: 'Nothing is wrong.' };
@@ -138,7 +139,7 @@ function degraded(verdicts: readonly Verdict[]): Fact {
 }
 
 function specValid(verdicts: readonly Verdict[]): Fact {
-  const refusal = verdicts.find(
+  const refusal = lastly('PodsRunOldTemplate', verdicts).find(
     (verdict) => verdict.kind === 'refuse' || (verdict.kind === 'stop' && verdict.refused),
   );
   if (refusal !== undefined) {
@@ -146,6 +147,11 @@ function specValid(verdicts: readonly Verdict[]): Fact {
   }
   const message = 'Everything in the spec can be done.';
   return { type: 'SpecValid', status: 'True', reason: 'Accepted', message };
+}
+
+/** With those of a reason behind all others, which they would hide. */
+function lastly(reason: string, verdicts: readonly Verdict[]): readonly Verdict[] {
+  return verdicts.toSorted((a, b) => Number(a.reason === reason) - Number(b.reason === reason));
 }
 
 function bootstrapped(snapshot: ClusterSnapshot): Fact {

@@ -44,11 +44,13 @@ export const STARTING_MS_MAX = 5 * 60_000;
 export function explainReplicaSet(
   snapshot: ClusterSnapshot,
   replicaSet: ReplicaSet,
+  /** The object whose conditions say more. */
+  teller = `trs/${replicaSet.metadata.name}`,
 ): Reason | undefined {
-  const problem = findProblem(snapshot, replicaSet);
+  const problem = findProblem(snapshot, replicaSet, teller);
   if (problem === undefined || !mayStart(snapshot, replicaSet)) return problem;
   const { name } = replicaSet.metadata;
-  const message = `ReplicaSet ${name} is new and starts: kubectl describe trs/${name} tells how far it is.`;
+  const message = `ReplicaSet ${name} is new and starts: kubectl describe ${teller} tells how far it is.`;
   return { reason: STARTING, message };
 }
 
@@ -68,19 +70,23 @@ export function explainReplicaSets(
   return problems.find(({ reason }) => reason !== STARTING) ?? problems[0];
 }
 
-function findProblem(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Reason | undefined {
+function findProblem(
+  snapshot: ClusterSnapshot,
+  replicaSet: ReplicaSet,
+  teller: string,
+): Reason | undefined {
   const { name } = replicaSet.metadata;
   const { readyReplicas, leader } = summarize(snapshot, replicaSet);
   if (replicaSet.spec.replicas > 0 && readyReplicas === 0) {
     return {
       reason: 'ReplicaSetNotReady',
-      message: `No instance of ReplicaSet ${name} is ready: kubectl describe trs/${name} tells why.`,
+      message: `No instance of ReplicaSet ${name} is ready: kubectl describe ${teller} tells why.`,
     };
   }
   if (leader === undefined && mayHaveBuckets(snapshot, replicaSetUuidOf(snapshot, replicaSet))) {
     return {
       reason: 'NoLeader',
-      message: `ReplicaSet ${name} has no leader that accepts writes: kubectl describe trs/${name} tells why.`,
+      message: `ReplicaSet ${name} has no leader that accepts writes: kubectl describe ${teller} tells why.`,
     };
   }
   return undefined;

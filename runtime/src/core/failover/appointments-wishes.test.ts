@@ -341,6 +341,12 @@ describe('explainPromotion', () => {
     );
   });
 
+  it('does not advise force where that was given for one that is not there', () => {
+    const set = asked({}, { inSync: ['a'], ...wish('a', { force: force() }) });
+    const { message } = explainPromotion(set, 'no-healthy-candidates', (uuid) => uuid);
+    assert.match(message, /^Instance a .*: it does not answer, or has come back without its data/);
+  });
+
   it('names whom it does not know to be stopped', () => {
     const set = asked({ c: report(9) }, { inSync: ['a', 'b'], ...wish('c', { force: force() }) });
     const { code, message } = explainPromotion(set, 'force-needs-stopped', (uuid) => uuid);

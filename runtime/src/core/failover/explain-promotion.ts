@@ -54,8 +54,15 @@ export function explainPromotion(
     case 'promises-refused':
       return refuse('STATE_FORBIDS', 'instances have promised higher terms meanwhile. Ask again.');
     default:
-      return refuse('NOT_IN_SYNC', explainMissing(set, nameOf));
+      return refuse('NOT_IN_SYNC', explainForced(set) ?? explainMissing(set, nameOf));
   }
+}
+
+/** Where even force does not help. */
+function explainForced({ round, wish }: ReplicaSetSnapshot): string | undefined {
+  if (wish?.force === undefined || wish.to === undefined || round?.reports.has(wish.to) === true)
+    return undefined;
+  return 'it does not answer, or has come back without its data. Force one that runs and has rows; without any, the replica set has to be given up.';
 }
 
 function explainLeftAlone({ round, wish }: ReplicaSetSnapshot): string {

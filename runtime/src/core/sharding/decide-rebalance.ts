@@ -196,7 +196,7 @@ export function describePlan(
   const reasons = {
     'no-weight': `no-weight: nobody takes the buckets of ${names}, as all others have weight 0 or are locked`,
     silent: `waits for the leader of ${names}, which does not answer`,
-    pinned: `waits for ${names}: weight 0, and buckets that are pinned there`,
+    pinned: `waits for ${names}: weight 0, and buckets that are pinned there until tonearm rebalance unpin is run`,
     locked: `waits for ${names}: weight 0, and locked`,
   };
   return { state: 'waiting', reason: reasons[plan.reason] };
