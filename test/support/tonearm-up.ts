@@ -56,6 +56,8 @@ export class TonearmUp {
     const child = this.#child;
     if (child === undefined) return null;
     this.#child = undefined;
+    // It may have refused to start.
+    if (child.exitCode !== null || child.signalCode !== null) return child.exitCode;
     const closed = once(child, 'close');
     child.kill('SIGINT');
     await closed;

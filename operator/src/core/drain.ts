@@ -19,6 +19,7 @@ import { countBuckets, mayHaveBuckets, rebalancerOf, tellHold } from './buckets.
 import { editTopology } from './config-draft.ts';
 import { replicaSetUuidOf } from './identity.ts';
 import { storesBuckets } from './roles.ts';
+import { isGone, seatsOf } from './seats.ts';
 import { type ClusterSnapshot, statusOf } from './snapshot.ts';
 import { readGroups, readTopology, writableLeader } from './topology.ts';
 import { type Verdict, wait } from './verdict.ts';
@@ -48,7 +49,20 @@ export function drain(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Verdic
     const message = `ReplicaSet ${name} cannot give its buckets away, as it is locked: kubectl patch trs/${name} --type=merge -p '{"spec":{"locked":false}}' lets it.`;
     return { kind: 'refuse', reason: 'CannotDrain', message };
   }
-  if (present.weight > 0 || present.locked === true) return takeWeight(snapshot, replicaSet);
+  if (present.weight > 0 || present.locked === true) {
+    const verdict = takeWeight(snapshot, replicaSet);
+    if (verdict.kind !== 'edit' || !keepsItsWeight(snapshot, replicaSet)) return verdict;
+  }
+  return awaitDrained(snapshot, replicaSet);
+}
+
+/** Without a state provider a change needs all instances that it does not expel: none is made while these are dead. */
+function keepsItsWeight(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): boolean {
+  if (readTopology(snapshot.config).failover.state_provider !== undefined) return false;
+  return seatsOf(snapshot, replicaSet).every((seat) => seat.server === undefined || isGone(seat));
+}
+
+function awaitDrained(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Verdict | undefined {
   if (acceptsLoss(snapshot, replicaSet)) return undefined;
   return awaitBuckets(snapshot, replicaSet) ?? awaitOthers(snapshot, replicaSet);
 }

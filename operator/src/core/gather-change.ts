@@ -8,7 +8,7 @@
 import { hashJson } from '@tonearm/runtime/config';
 import type { Sections, Topology } from '@tonearm/runtime/contract';
 import { closeDraft, editInOrder, openDraft, toJson } from './config-draft.ts';
-import { isDown, seatsOf } from './seats.ts';
+import { isGone, seatsOf } from './seats.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
 import { statusOf } from './snapshot.ts';
 import { readTopology, serversOf } from './topology.ts';
@@ -157,18 +157,11 @@ function targetsOf({ instances }: ClusterSnapshot): readonly ChangeTarget[] {
   });
 }
 
-/**
- * Only what is known to be down is left out: a pod that is ready and silent may hold the lock of another change. One that
- * answers as somebody else has lost the disk of the instance that is meant.
- */
+/** Only what is known to be down is left out: a pod that is ready and silent may hold the lock of another change. */
 function missingOf(snapshot: ClusterSnapshot): readonly string[] {
   if (snapshot.config === undefined) return [];
   const seats = memberSets(snapshot).flatMap((replicaSet) => seatsOf(snapshot, replicaSet));
-  const gone = seats.flatMap((seat) => {
-    const { server, status } = seat;
-    const isGone = isDown(seat) || (status !== undefined && status.uuid !== server?.uuid);
-    return server !== undefined && isGone ? [server.uuid] : [];
-  });
+  const gone = seats.filter(isGone).flatMap(({ server }) => server?.uuid ?? []);
   // The Cluster was deleted and made again with fewer replica sets: nobody makes the pods of the others.
   const homeless = serversOf(readTopology(snapshot.config))
     .filter(({ uuid }) => !seats.some(({ server }) => server?.uuid === uuid))

@@ -322,6 +322,21 @@ describe('planCluster, storages that stay', () => {
     assert.equal(world.replicaSets.has(name), false);
   });
 
+  it('lets one go that is dead and given up with its weight, where changes need all instances', () => {
+    const world = settledWorld(buildCluster({ failover: { mode: 'Raft' } }));
+    const name = 'employees-storage-2';
+    const uuid = uuidOf(world, name);
+    for (const ordinal of [0, 1]) world.loseDisk(`${name}-${ordinal}`);
+    setStorages(world, { count: 1 });
+    goOn(world, 10);
+    assert.deepEqual(storages(world)['2'], { weight: 1, buckets: 50 });
+    assert.match(condition(world, 'UpToDate'), /BucketsUnknown.* kubectl annotate /);
+    world.buckets.mayLose.add(uuid);
+    world.annotate(name, { [ANNOTATIONS.acceptDataLoss]: uuid });
+    goOn(world, 10);
+    assert.equal(world.replicaSets.has(name), false);
+  });
+
   it('drains a replica set whose data was given up, if it tells of its buckets after all', () => {
     const world = settledWorld();
     const name = 'employees-storage-2';

@@ -62,6 +62,13 @@ export function isDown({ instance }: Seat): boolean {
   return isPodDown(instance);
 }
 
+/** The instance that the config expects is known not to run. One that answers as somebody else has lost its disk. */
+export function isGone(seat: Seat): boolean {
+  const { server, status } = seat;
+  if (server === undefined) return false;
+  return isDown(seat) || (status !== undefined && status.uuid !== server.uuid);
+}
+
 function ordinalIn(replicaSet: string, alias: string): number {
   const rest = alias.startsWith(`${replicaSet}-`) ? alias.slice(replicaSet.length + 1) : '';
   return /^\d+$/.test(rest) ? Number(rest) : -1;

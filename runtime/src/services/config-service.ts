@@ -337,6 +337,7 @@ export class ConfigService {
       storesBuckets: hooks.storesBuckets?.bind(hooks),
       // One that takes part without staying is being expelled by the others, and may know it.
       self: previous === undefined ? uuid : undefined,
+      judge: uuid,
     });
     return hooks.mayPrepare() ?? refusalOfIssues(issues) ?? (await hooks.validate(next, previous));
   }

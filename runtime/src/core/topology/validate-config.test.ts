@@ -429,7 +429,7 @@ describe('validateConfig', () => {
     assert.deepEqual(issues(sections, previous), []);
     const released = { ...cold, assignment: [{ replicaset_uuid: 'expelled', first: 1, last: 1 }] };
     const kept = { topology: next, vshard_groups: { default: rest, cold: released } };
-    assert.deepEqual(issues(kept, previous), [`VVAL-06 ${T}.replicasets.${S}`]);
+    assert.deepEqual(issues(kept, previous, { judge: C }), [`VVAL-06 ${T}.replicasets.${S}`]);
     const staying = { topology: previous.topology, vshard_groups: { default: rest } };
     assert.ok(issues(staying, previous).includes(`VVAL-01 ${V}.cold`));
   });
@@ -441,6 +441,27 @@ describe('validateConfig', () => {
     const sections = { topology: next, vshard_groups: released() };
     assert.deepEqual(issues(sections, { topology: drained, vshard_groups: groups() }), []);
     assert.deepEqual(issues(sections, sections), []);
+  });
+
+  it('leaves it to a storage without a state provider to refuse that it goes undrained [VVAL-06]', () => {
+    const { [S]: _, ...left } = topology()['replicasets'] as Tree;
+    const judged = (judge: string, before: Parameters<typeof topology>[0] = {}): unknown => {
+      const next = { ...topology({ ...before, servers: { [C]: 'expelled' } }), replicasets: left };
+      const previous = { topology: topology(before), vshard_groups: groups() };
+      return issues({ topology: next, vshard_groups: released() }, previous, { judge });
+    };
+    const refused = [`VVAL-06 ${T}.replicasets.${S}`];
+    assert.deepEqual([judged(A), judged(C)], [[], refused]);
+    const disabled = { [C]: { ...server('c', S), disabled: true } };
+    assert.deepEqual(judged(A, { servers: disabled }), refused);
+    const provider = {
+      kind: 'stateboard',
+      uri: 'localhost:4401',
+      password: 'secret',
+      prefix: '/a',
+    };
+    const more = { failover: { mode: 'stateful', state_provider: provider } };
+    assert.deepEqual(judged(A, { more }), refused);
   });
 
   it('does not compare the times of fencing where it is not enabled [TVAL-11]', () => {

@@ -24,6 +24,8 @@ export interface ValidationContext {
   readonly knownRoles?: readonly string[] | undefined;
   /** The instance that checks: it must be able to stay (TVAL-06). */
   readonly self?: string | undefined;
+  /** The instance that is asked to prepare the change, whether it stays or not; left out where the change is planned. */
+  readonly judge?: string | undefined;
   /** Do these roles, with their dependencies, store buckets? Left out where the code of the roles is not known. */
   readonly storesBuckets?: ((roles: readonly string[]) => boolean) | undefined;
 }
@@ -55,6 +57,7 @@ export function validateConfig(
     previous: viewOf(context.previous),
     knownRoles: context.knownRoles,
     self: context.self,
+    judge: context.judge,
     storesBuckets: context.storesBuckets,
   };
   return [...validateTopology(view), ...validateFailover(view), ...validateVshard(view)];

@@ -120,6 +120,7 @@ function requireDrained(view: ValidationView): readonly ConfigIssue[] {
     .filter(([, before]) => previous.groups[before.vshard_group]?.bootstrapped === true)
     .filter(([uuid]) => !isStorage(view, uuid))
     .filter(([, before]) => !isGivenUp(view, before.vshard_group))
+    .filter(([uuid]) => !speaksForItself(view, uuid))
     .map(([uuid, { alias, weight }]) =>
       topologyIssue(
         'VVAL-06',
@@ -127,6 +128,18 @@ function requireDrained(view: ValidationView): readonly ConfigIssue[] {
         `stores buckets: give ${alias} weight 0 instead of ${weight}, and wait until it has none`,
       ),
     );
+}
+
+/**
+ * Without a state provider a replica set that is dead cannot get weight 0: that change would need it. One that lives takes
+ * part in its own expulsion, and refuses it; so the others need not.
+ */
+function speaksForItself({ previous, topology, judge }: ValidationView, uuid: string): boolean {
+  if (topology.failover.state_provider !== undefined || uuid in topology.replicasets) return false;
+  const members = Object.entries(previous?.topology.servers ?? {}).filter(
+    ([, server]) => server !== 'expelled' && server.replicaset_uuid === uuid && !server.disabled,
+  );
+  return members.length > 0 && members.every(([member]) => member !== judge);
 }
 
 function requireGroupOfReplicaSet(view: ValidationView): readonly ConfigIssue[] {

@@ -15,5 +15,6 @@ export interface ValidationView {
   readonly previous: { readonly topology: Topology; readonly groups: VshardGroups } | undefined;
   readonly knownRoles: readonly string[] | undefined;
   readonly self: string | undefined;
+  readonly judge: string | undefined;
   readonly storesBuckets: ((roles: readonly string[]) => boolean) | undefined;
 }

@@ -1,0 +1,86 @@
+/** A storage that is lost for good where no state provider is, and so every change needs all instances: real processes. */
+import assert from 'node:assert/strict';
+import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { after, describe, it } from 'node:test';
+import type { Cluster, ReplicaSet } from '@tonearm/operator/api';
+import { topologySchema, vshardGroupsSchema } from '@tonearm/runtime/contract';
+import { findKubectl, TonearmUp } from '../support/tonearm-up.ts';
+
+const kubectl = findKubectl();
+const absent = kubectl === undefined && 'no kubectl on the PATH';
+const example = path.resolve(import.meta.dirname, '../../examples/employees');
+const LOST = 'employees-storage-2';
+
+describe('a storage of a cluster without a state provider', { skip: absent }, () => {
+  const up = new TonearmUp(kubectl ?? '');
+  let uuid = '';
+  after(async () => {
+    await up.stop();
+    up.remove();
+  });
+
+  async function condition(type: string): Promise<string> {
+    const { status } = await up.get<Cluster>('tcl/employees');
+    const found = status?.conditions?.find((one) => one.type === type);
+    return `${found?.reason}: ${found?.message}`;
+  }
+
+  /** As an administrator would who edits the config by hand. */
+  async function expelByHand(router: string): Promise<Response> {
+    const { data } = await up.get<{ data: { cookie: string } }>('secret', 'employees-cookie');
+    const headers = {
+      authorization: `Basic ${btoa(`admin:${atob(data.cookie)}`)}`,
+      'content-type': 'application/json',
+    };
+    const config = await fetch(`${router}/admin/cluster-config?secrets=shown`, { headers });
+    const { sections } = (await config.json()) as { sections: Record<string, unknown> };
+    const topology = topologySchema.parse(sections['topology']);
+    const { [uuid]: gone, ...replicasets } = topology.replicasets;
+    const expelled = gone?.failover_priority.map((member) => [member, 'expelled'] as const);
+    const servers = { ...topology.servers, ...Object.fromEntries(expelled ?? []) };
+    const groups = JSON.stringify(vshardGroupsSchema.parse(sections['vshard_groups']));
+    const patch = {
+      topology: { ...topology, servers, replicasets },
+      vshard_groups: JSON.parse(groups.replaceAll(uuid, 'expelled')) as unknown,
+    };
+    const body = JSON.stringify({ sections: patch });
+    return fetch(`${router}/admin/config`, { method: 'PATCH', headers, body });
+  }
+
+  it('refuses to be expelled with its weight while it runs', async () => {
+    const file = path.join(up.folder, 'raft.yaml');
+    const text = readFileSync(path.join(example, 'cluster.yaml'), 'utf8')
+      .replace(/mode: Stateful[^]*ttlSeconds: 2/, 'mode: Raft')
+      .replace('failover-coordinator, ', '')
+      .replace('Replicas: 2', 'Replicas: 1');
+    writeFileSync(file, text);
+    up.start('-f', file, '--app', example);
+    const router = await up.address('employees-router');
+    uuid = (await up.get<ReplicaSet>(`trs/${LOST}`)).status?.uuid ?? '';
+    const answer = await expelByHand(router);
+    assert.match(await answer.text(), /give employees-storage-2 weight 0/);
+    assert.equal(answer.ok, false);
+  });
+
+  it('goes when it has lost its disk, by the command that the condition names', async () => {
+    const claim = await up.get<{ spec: { volumeName: string } }>(`pvc/data-${LOST}-0`);
+    await up.stop();
+    const volume = path.join(up.folder, 'state', 'volumes', claim.spec.volumeName);
+    rmSync(path.join(volume, 'data'), { recursive: true });
+    up.start();
+    await up.wait('the loss is told', async () =>
+      (await condition('Degraded')).startsWith('InstanceLostData'),
+    );
+    const lower = [{ op: 'replace', path: '/spec/replicaSets/1/count', value: 1 }];
+    await up.kubectl('patch', 'tcl/employees', '--type=json', '-p', JSON.stringify(lower));
+    const command = await up.wait(
+      'the command',
+      async () => /kubectl (annotate \S+ \S+) lets/.exec(await condition('UpToDate'))?.[1],
+    );
+    await up.kubectl(...command.split(' '));
+    await up.wait('it to go', async () => !(await up.kubectl('get', 'trs')).includes(LOST));
+    const made = await up.wait('its buckets', () => up.tonearm('rebalance', 'remake'));
+    assert.match(made, /^1500 buckets of default are made anew, empty/);
+  });
+});
