@@ -106,7 +106,7 @@ describe('the schema of a cluster', () => {
     assert.equal(nothing, null);
     assert.match(
       String(reason),
-      /^spaces\.customer\.format\[2\]\.type is "string" in the database.* \(on storage-/,
+      /^spaces\.customer\.format\[2\]\.type is "string" in the database.* \(on instance\)/,
     );
 
     const refused = await one.send('PUT', '/admin/schema', wrong, 'text/plain');

@@ -48,7 +48,7 @@ describe('a storage of a cluster without a state provider', { skip: absent }, ()
     return fetch(`${router}/admin/config`, { method: 'PATCH', headers, body });
   }
 
-  it('refuses to be expelled with its weight while it runs', async () => {
+  it('refuses to be expelled with its weight by hand', async () => {
     const file = path.join(up.folder, 'raft.yaml');
     const text = readFileSync(path.join(example, 'cluster.yaml'), 'utf8')
       .replace(/mode: Stateful[^]*ttlSeconds: 2/, 'mode: Raft')

@@ -34,6 +34,8 @@ const LAST_DELAY_MS = 200;
 const OWN_TIMEOUT_MS = 2000;
 /** The instance gives up before the client, so that it can still say why. */
 const SHARE_OF_TIME = 0.9;
+/** For a call that is asked again: it goes to an instance, from there to a storage, and back. */
+const ATTEMPT_MS_MIN = 250;
 
 interface Time {
   readonly timeoutMs: number;
@@ -122,7 +124,7 @@ export class Calls {
     const { timeoutMs, deadlineMs, signal } = time;
     const entrances = this.#entrances;
     const leftMs = deadlineMs - this.#clock.monotonicMs();
-    if (last !== undefined && !isWorthRepeating(leftMs, timeoutMs)) throw last;
+    if (last !== undefined && !isWorthRepeating(leftMs, timeoutMs, ATTEMPT_MS_MIN)) throw last;
     const entrance = entrances.find() ?? (await entrances.wait(deadlineMs, signal));
     if (entrance === undefined) throw last ?? entrances.unreachable();
     return entrance;

@@ -66,8 +66,9 @@ export interface CrudSelectOptions extends CrudScanOptions {
   /** A row of the page before, as it was given: the page begins behind it. */
   readonly after?: object | undefined;
   /**
-   * The `index` that `explain` has named for the first page: the others keep its order, though a better index is made
-   * meanwhile. `pairs` does so by itself. Default: the best one.
+   * Rows come along this one, as `explain` names it. Give it with every page, the first too: then they keep their order,
+   * though a better index is made meanwhile.
+   * `pairs` does so by itself. Default: the best one.
    */
   readonly index?: string;
   /** Rows in one answer of a storage. Default: 100, and more while they go on. */

@@ -9,8 +9,12 @@ const ATTEMPT_MS_MIN = 50;
  * May what was refused be sent again, with so much of its time left? With less there may be no answer in time: then a
  * write that was certainly not done would end with an unknown outcome.
  */
-export function isWorthRepeating(leftMs: number, timeoutMs: number): boolean {
-  return leftMs > Math.min(ATTEMPT_MS_MIN, timeoutMs / 2);
+export function isWorthRepeating(
+  leftMs: number,
+  timeoutMs: number,
+  leastMs = ATTEMPT_MS_MIN,
+): boolean {
+  return leftMs > Math.min(leastMs, timeoutMs / 2);
 }
 
 /** How long a call may take, of what its caller has given. */

@@ -445,15 +445,20 @@ describe('validateConfig', () => {
 
   it('leaves it to a storage without a state provider to refuse that it goes undrained [VVAL-06]', () => {
     const { [S]: _, ...left } = topology()['replicasets'] as Tree;
-    const judged = (judge: string, before: Parameters<typeof topology>[0] = {}): unknown => {
+    const judged = (
+      context: ValidationContext,
+      before: Parameters<typeof topology>[0] = {},
+    ): unknown => {
       const next = { ...topology({ ...before, servers: { [C]: 'expelled' } }), replicasets: left };
       const previous = { topology: topology(before), vshard_groups: groups() };
-      return issues({ topology: next, vshard_groups: released() }, previous, { judge });
+      return issues({ topology: next, vshard_groups: released() }, previous, context);
     };
     const refused = [`VVAL-06 ${T}.replicasets.${S}`];
-    assert.deepEqual([judged(A), judged(C)], [[], refused]);
+    assert.deepEqual([judged({ judge: A }), judged({ judge: C })], [[], refused]);
+    // By hand: it may be left out for being silent.
+    assert.deepEqual(judged({ self: A }), refused);
     const disabled = { [C]: { ...server('c', S), disabled: true } };
-    assert.deepEqual(judged(A, { servers: disabled }), refused);
+    assert.deepEqual(judged({ judge: A }, { servers: disabled }), refused);
     const provider = {
       kind: 'stateboard',
       uri: 'localhost:4401',
@@ -461,7 +466,7 @@ describe('validateConfig', () => {
       prefix: '/a',
     };
     const more = { failover: { mode: 'stateful', state_provider: provider } };
-    assert.deepEqual(judged(A, { more }), refused);
+    assert.deepEqual(judged({ judge: A }, { more }), refused);
   });
 
   it('does not compare the times of fencing where it is not enabled [TVAL-11]', () => {

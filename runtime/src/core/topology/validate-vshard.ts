@@ -132,9 +132,12 @@ function requireDrained(view: ValidationView): readonly ConfigIssue[] {
 
 /**
  * Without a state provider a replica set that is dead cannot get weight 0: that change would need it. One that lives takes
- * part in its own expulsion, and refuses it; so the others need not.
+ * part in its own expulsion, and refuses it; so the others need not. That is for the operator, which has a person's word
+ * for the loss: an instance that coordinates leaves out whoever is merely silent.
  */
-function speaksForItself({ previous, topology, judge }: ValidationView, uuid: string): boolean {
+function speaksForItself(view: ValidationView, uuid: string): boolean {
+  const { previous, topology, self, judge } = view;
+  if (self !== undefined) return false;
   if (topology.failover.state_provider !== undefined || uuid in topology.replicasets) return false;
   const members = Object.entries(previous?.topology.servers ?? {}).filter(
     ([, server]) => server !== 'expelled' && server.replicaset_uuid === uuid && !server.disabled,

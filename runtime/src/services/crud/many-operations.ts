@@ -4,6 +4,7 @@
  * What was not done, because a bucket was on its way or a leader gave way, is done again for those rows alone.
  */
 import type { CrudOptions } from '../../core/crud/call-options.ts';
+import { widestOf } from '../../core/crud/common-space.ts';
 import { type CrudSpace, schemaHash } from '../../core/crud/crud-space.ts';
 import { fieldNumbers } from '../../core/crud/fields.ts';
 import type {
@@ -129,6 +130,8 @@ class ManyWork {
   }
 
   make(space: CrudSpace, isLast: boolean): SendRequest<null> {
+    // Refused before anything is sent.
+    returnedFields(space, this.#options.options);
     const pending = this.#place(space, isLast);
     return (timeoutMs) => this.#sendAll(space, pending, timeoutMs);
   }
@@ -138,7 +141,8 @@ class ManyWork {
     pending: readonly Pending[],
     timeoutMs: number,
   ): Promise<StorageAnswer<null>> {
-    this.#space = space;
+    // Rows that were written before may have more fields.
+    this.#space = widestOf([space, this.#space ?? space]) ?? space;
     this.#left = [];
     const answers = await Promise.all(
       [...this.#bySet(pending)].map(([set, rows]) => this.#send(space, { set, rows, timeoutMs })),

@@ -119,6 +119,23 @@ describe('the spaces that a router knows', () => {
     }
   });
 
+  it('leave a request some of its time, and no more, when storages are slow to tell them', async () => {
+    const world = new World();
+    world.spaces = [spaceNamed('goods')];
+    await world.opened('goods');
+    const endMs = world.clock.monotonicMs() + ANSWER_MS;
+    const sentUntil = new SpaceRequests(world.cache, world.clock).run(
+      'goods',
+      { timeoutMs: ANSWER_MS },
+      (_space, isLast) => {
+        if (!isLast) throw new ClusterError('TUPLE_INVALID');
+        return async (leftMs) => ({ kind: 'done', result: world.clock.monotonicMs() + leftMs });
+      },
+    );
+    await world.clock.advance(1000);
+    assert.equal(Math.floor((await sentUntil).result), endMs);
+  });
+
   it('are not asked for without a pause, whoever wants it', async () => {
     const world = new World();
     const wrong = async (): Promise<void> => {

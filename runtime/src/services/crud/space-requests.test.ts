@@ -258,6 +258,20 @@ describe('a request while one replica set has altered a space, and another has n
     );
   });
 
+  it('tells of many rows which were written, when the new field of them is asked for', async () => {
+    const plain = ids.map((id) => ({ id, price: 1 }));
+    const options = { fields: ['id', 'color'], timeoutMs: 200 };
+    const { rows, errors } = await crud.replaceMany('goods', plain, options);
+    assert.equal(await crud.count('goods', [['=', 'price', 1]]), rows.length);
+    assert.deepEqual(new Set(errors.map(({ code }) => code)), new Set(['SCHEMA_STALE']));
+  });
+
+  it('gives many rows back in the later form', async () => {
+    await crud.get('goods', 1, ALTERED);
+    const { rows } = await crud.replaceMany('goods', await crud.select('goods'));
+    assert.deepEqual(Object.keys(rows[0] ?? {}), ['id', 'bucket_id', 'price', 'color']);
+  });
+
   it('waits for an index that it names, until all have it', async () => {
     const index = { name: 'cheap', parts: ['price'], unique: false };
     const [later = assert.fail(), earlier = assert.fail()] = storages.sets;

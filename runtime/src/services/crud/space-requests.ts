@@ -16,6 +16,7 @@ import type { Refused, Stale, StorageAnswer } from '../../core/crud/storage-mess
 import { ClusterError } from '../../core/errors.ts';
 import { isWorthRepeating } from '../../core/routing/call-timeout.ts';
 import type { Clock } from '../../foundation/clock.ts';
+import { within } from '../within.ts';
 import type { SpaceCache } from './space-cache.ts';
 import { DEFAULT_GROUP } from './storage-calls.ts';
 
@@ -102,14 +103,14 @@ export class SpaceRequests {
     // Not left to the cache, which other requests are telling of other replica sets.
     let next = first;
     let mayLackIndex = true;
-    return this.repeat(options, async (timeoutMs) => {
+    return this.repeat(options, async (timeoutMs, leftMs) => {
       const known =
         next ??
         spaces.openKnown(group, name, timeoutMs) ??
         (await spaces.open(group, name, timeoutMs));
-      const { space, send } = tryMaking(make, known) ?? (await this.#makeAnew(run, timeoutMs));
+      const { space, send } = tryMaking(make, known) ?? (await this.#makeAnew(run, leftMs));
       try {
-        const answer = await send(timeoutMs);
+        const answer = await send(leftMs());
         if (answer.kind === 'done')
           return { kind: 'done', result: { space, result: answer.result } };
         if (answer.kind === 'stale') {
@@ -130,16 +131,18 @@ export class SpaceRequests {
   /** For the space as any replica set has it now: what needs more than others have waits for them. */
   async #makeAnew<Result>(
     { name, options: { group = DEFAULT_GROUP }, make, follow }: Run<Result>,
-    timeoutMs: number,
+    leftMs: () => number,
   ): Promise<Made<Result>> {
     const makeFor = (form: CrudSpace): Made<Result> | undefined => {
       const common = follow(form, form);
       return tryMaking(make, common) ?? (common === form ? undefined : tryMaking(make, form));
     };
-    const latest = await this.#spaces.latest(group, name, timeoutMs);
+    // Half of the time each: a replica set that is frozen must leave some for the others.
+    const latest = await this.#spaces.latest(group, name, leftMs() / 2);
     let made = makeFor(latest);
     if (made !== undefined) return made;
-    const others = await this.#spaces.otherForms(group, latest);
+    const asked = this.#spaces.otherForms(group, latest);
+    const others = (await within(this.#clock, leftMs() / 2, asked)) ? await asked : [];
     for (const form of others) made ??= makeFor(form);
     const space = widestOf([latest, ...others]) ?? latest;
     return made ?? { space, send: make(space, true) };
@@ -147,13 +150,13 @@ export class SpaceRequests {
 
   async repeat<Result>(
     { timeoutMs = TIMEOUT_MS_DEFAULT }: CrudOptions,
-    attempt: (timeoutMs: number) => Promise<StorageAnswer<Result>>,
+    attempt: (timeoutMs: number, leftMs: () => number) => Promise<StorageAnswer<Result>>,
   ): Promise<Result> {
     const deadlineMs = this.#clock.monotonicMs() + timeoutMs;
     const leftMs = (): number => Math.max(1, Math.ceil(deadlineMs - this.#clock.monotonicMs()));
     let delayMs = 0;
     for (;;) {
-      const answer = await attempt(leftMs());
+      const answer = await attempt(leftMs(), leftMs);
       if (answer.kind === 'done') return answer.result;
       if (!isWorthRepeating(leftMs() - delayMs, timeoutMs)) throw notDone(answer, timeoutMs);
       // A schema that was told is used at once; if the next storage has another one, it is being changed.
