@@ -258,6 +258,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     return new BucketService({
       ...{ replicaSetUuid, clock, random, logger, roles, storage: this.storage },
       isConfigNewest: () => configAge.isNewest(),
+      awaitCopies: () => this.storage.copies.awaitAll(),
       leaderOf: (uuid) => this.failover.leaderOf(uuid),
       callLeader: (...call) => this.#survey.call(...call),
       otherReplicaSets: () =>

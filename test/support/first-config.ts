@@ -14,7 +14,8 @@ export interface FirstConfig {
   readonly routers: readonly ConfiguredInstance[];
   /** By replica set, in its failover priority. */
   readonly storages: readonly (readonly ConfiguredInstance[])[];
-  readonly provider: StateProviderConfig;
+  /** Undefined: failover mode `eventual`. */
+  readonly provider: StateProviderConfig | undefined;
   readonly fencingTtlSeconds: number;
   readonly bucketCount: number;
   /** Instances of storages appoint leaders too, not only the routers. */
@@ -47,7 +48,10 @@ export function firstSections(config: FirstConfig): Record<string, unknown> {
     topology: {
       servers: Object.assign({}, ...sets.map(({ servers }) => servers)) as unknown,
       replicasets: Object.assign({}, ...sets.map(({ replicasets }) => replicasets)) as unknown,
-      failover: { mode: 'stateful', state_provider: provider, fencing_ttl: fencingTtlSeconds },
+      failover:
+        provider === undefined
+          ? { mode: 'eventual', failover_timeout: 2 }
+          : { mode: 'stateful', state_provider: provider, fencing_ttl: fencingTtlSeconds },
     },
     vshard_groups: { default: { bucket_count: bucketCount, bootstrapped: true, assignment } },
   };

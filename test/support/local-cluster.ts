@@ -19,7 +19,8 @@ import { LocalInstance } from './local-instance.ts';
 import { waitUntil } from './wait-until.ts';
 
 export interface LocalClusterOptions {
-  readonly provider: StateProviderConfig;
+  /** Undefined: failover mode `eventual`. */
+  readonly provider: StateProviderConfig | undefined;
   /** Instances per storage replica set. */
   readonly storages: readonly number[];
   readonly routers?: number;

@@ -22,6 +22,8 @@ const CLUSTER = '0f000000-0000-4000-8000-000000000001';
 /** Two instances that decide together, as a state provider would have them do. */
 class Instances implements AdminApi {
   readonly silent = new Set<string>();
+  /** They say that they are there, and nothing after that. */
+  readonly dying = new Set<string>();
   readonly calls: string[] = [];
   readonly decisions = new Map<string, 'committed' | 'aborted'>();
   readonly configs = new Map<string, ClusterConfig>();
@@ -76,7 +78,8 @@ class Instances implements AdminApi {
 
   #reach({ address }: AdminTarget, call: string): string {
     const name = address.slice(0, 1);
-    if (this.silent.has(name)) throw new AdminApiError('UNREACHABLE', `${name} does not answer`);
+    const isSilent = this.silent.has(name) || (this.dying.has(name) && call !== 'state');
+    if (isSilent) throw new AdminApiError('UNREACHABLE', `${name} does not answer`);
     if (call !== 'state') this.calls.push(`${call} ${name}`);
     return name;
   }
@@ -205,20 +208,27 @@ describe('ChangeDriver', () => {
 
   it('aborts when an instance does not prepare in time, and tries again under another name', async () => {
     const world = build();
-    world.instances.silent.add('b');
+    world.instances.dying.add('b');
     const outcome = await drive(world);
     assert.equal(outcome.kind, 'aborted');
     assert.deepEqual([...world.instances.decisions.values()], ['aborted']);
-    world.instances.silent.clear();
+    world.instances.dying.clear();
     await world.clock.advance(60_000);
     assert.deepEqual(await drive(world), { kind: 'committed', wish: 'wish' });
     assert.deepEqual([...world.instances.decisions.values()], ['aborted', 'committed']);
     assert.deepEqual(versions(world), [1, 1]);
   });
 
-  it('does not try an aborted wish again at once', async () => {
+  it('locks nobody while one is silent, where no state provider could decide', async () => {
     const world = build();
     world.instances.silent.add('b');
+    assert.match(JSON.stringify(await drive(world)), /"aborted".*nobody answers at b:1/);
+    assert.deepEqual(world.instances.calls, []);
+  });
+
+  it('does not try an aborted wish again at once', async () => {
+    const world = build();
+    world.instances.dying.add('b');
     const first = await drive(world);
     const { length } = world.instances.calls;
     assert.deepEqual(await drive(world), first);

@@ -139,7 +139,13 @@ export class ChangeDriver {
       const planned = planChange(this.#wishOf(request, attempt));
       if (planned.kind === 'unchanged') return { kind: 'committed', wish };
       if (planned.kind === 'refused') return judgeRefusal(wish, planned.refusal);
-      if (await this.#wasAborted(request, planned.request)) continue;
+      const { wasAborted, silent } = await this.#askFirst(request, planned.request);
+      if (wasAborted) continue;
+      // Who has prepared would wait for them, and for ever if they are lost.
+      if (planned.request.change.authority === 'participants' && silent.length > 0) {
+        const reason = `Without a state provider a change of the config needs all instances, and nobody answers at ${silent.join(', ')}.`;
+        return { kind: 'aborted', wish, reason };
+      }
       return new ChangeRun(this.#options, request, planned.request).run(signal);
     }
     return { kind: 'aborted', wish, reason: `It was aborted ${ATTEMPTS_MAX} times.` };
@@ -163,17 +169,27 @@ export class ChangeDriver {
   }
 
   /** One instance that knows it as aborted is enough: an abort is decided once, for all. */
-  async #wasAborted(request: ChangeRequest, prepare: PrepareRequest): Promise<boolean> {
+  async #askFirst(
+    request: ChangeRequest,
+    prepare: PrepareRequest,
+  ): Promise<{ readonly wasAborted: boolean; readonly silent: readonly string[] }> {
     const { admin } = this.#options;
+    const targets = targetsOf(request, prepare).map(([, target]) => target);
     const answers = await Promise.allSettled(
-      targetsOf(request, prepare).map(([, target]) =>
-        admin.changeState(target, prepare.change.changeId),
+      targets.map((target) => admin.changeState(target, prepare.change.changeId)),
+    );
+    return {
+      wasAborted: answers.some(
+        (one) => one.status === 'fulfilled' && one.value.state === 'aborted',
       ),
-    );
-    return answers.some(
-      (answer) => answer.status === 'fulfilled' && answer.value.state === 'aborted',
-    );
+      silent: targets.filter((_, at) => isSilence(answers[at])).map(({ address }) => address),
+    };
   }
+}
+
+function isSilence(answer: PromiseSettledResult<unknown> | undefined): boolean {
+  if (answer?.status !== 'rejected') return false;
+  return answer.reason instanceof AdminApiError && answer.reason.code === 'UNREACHABLE';
 }
 
 /** One run of the machine: effects become calls, and their outcomes events. */

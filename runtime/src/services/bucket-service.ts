@@ -30,6 +30,7 @@ import { BucketHolds } from './buckets/bucket-holds.ts';
 import { BucketMoves } from './buckets/bucket-moves.ts';
 import { BucketReferences } from './buckets/bucket-references.ts';
 import {
+  type AwaitCopies,
   acknowledgedRows,
   type BucketStorage,
   type CallLeader,
@@ -59,6 +60,7 @@ export interface BucketServiceOptions {
   readonly random: Random;
   readonly logger: Logger;
   readonly callLeader: CallLeader;
+  readonly awaitCopies?: AwaitCopies;
   readonly otherReplicaSets: () => readonly string[];
   readonly isConfigNewest: () => Promise<boolean>;
   readonly isLocked: () => boolean;

@@ -68,6 +68,8 @@ interface LeaseOfTerm {
 
 export class LeaderTerm {
   readonly term: number;
+  /** The leader alone acknowledges. */
+  readonly isAlone: boolean;
   readonly #options: LeaderTermOptions;
   readonly #progress: LeaderProgress;
   /** A majority of the instances acknowledges, rather than every in-sync member. */
@@ -87,6 +89,7 @@ export class LeaderTerm {
     this.#options = options;
     const current = options.leadership.current();
     this.#isMajority = current.kind === 'leader' && current.ack === 'majority';
+    this.isAlone = current.kind === 'leader' && current.ack === 'local';
     this.#progress = new LeaderProgress({
       own: options.own,
       sequence: options.beganAt,

@@ -17,6 +17,7 @@ import type { Logger } from '../foundation/logger.ts';
 import type { Disk } from '../ports/disk.ts';
 import type { LeadershipPort } from '../ports/leadership.ts';
 import type { InternalHandler, InternalHandlers } from '../ports/peers.ts';
+import { awaitCopies } from './await-copies.ts';
 import { freeMemory } from './engine-slices.ts';
 import type { LeaderTerm } from './leader-term.ts';
 import { moveDiskRows } from './move-disk-rows.ts';
@@ -61,6 +62,11 @@ export class StorageCopies {
   /** Takes snapshots when they are due, until the signal aborts. */
   run(signal: AbortSignal): Promise<void> {
     return this.#snapshots.run(signal);
+  }
+
+  /** Resolves when whoever may lead next has all that was acknowledged. */
+  awaitAll(): Promise<void> {
+    return awaitCopies(this.#options.leader(), this.#options.clock);
   }
 
   /** Moves acknowledged rows of disk spaces there, until the signal aborts. */

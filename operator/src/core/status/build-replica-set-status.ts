@@ -122,7 +122,11 @@ function ready(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Fact {
   const problem =
     snapshot.config === undefined
       ? { reason: 'NotBootstrapped', message: 'No instance tells the cluster config.' }
-      : explainReplicaSet(snapshot, replicaSet, `tcl/${replicaSet.spec.clusterName}`);
+      : explainReplicaSet(
+          snapshot,
+          replicaSet,
+          `tcl/${replicaSet.spec.clusterName} (condition Degraded)`,
+        );
   if (problem !== undefined) return { type: 'Ready', status: 'False', ...problem };
   return { type: 'Ready', status: 'True', reason: 'Serving', message: 'It serves.' };
 }

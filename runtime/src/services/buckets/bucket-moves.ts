@@ -18,7 +18,12 @@ import { BucketReceiver } from './bucket-receiver.ts';
 import { BucketRecovery } from './bucket-recovery.ts';
 import type { BucketReferences } from './bucket-references.ts';
 import { BucketSender } from './bucket-sender.ts';
-import { type BucketStorage, type CallLeader, changeBuckets } from './bucket-storage.ts';
+import {
+  type AwaitCopies,
+  type BucketStorage,
+  type CallLeader,
+  changeBuckets,
+} from './bucket-storage.ts';
 import { Pace } from './pace.ts';
 
 export interface BucketMovesOptions {
@@ -31,6 +36,7 @@ export interface BucketMovesOptions {
   /** In which this instance leads. */
   readonly term: () => number;
   readonly callLeader: CallLeader;
+  readonly awaitCopies?: AwaitCopies;
   /** All others that may have buckets of the same group. */
   readonly otherReplicaSets: () => readonly string[];
   readonly isConfigNewest: () => Promise<boolean>;

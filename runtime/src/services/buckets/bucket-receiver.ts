@@ -21,13 +21,19 @@ import {
 import { crc32 } from '../../core/storage/crc32.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import type { InternalHandlers } from '../../ports/peers.ts';
-import { acknowledgedRows, type BucketStorage, changeBuckets } from './bucket-storage.ts';
+import {
+  type AwaitCopies,
+  acknowledgedRows,
+  type BucketStorage,
+  changeBuckets,
+} from './bucket-storage.ts';
 import type { Pace } from './pace.ts';
 
 export interface BucketReceiverOptions {
   readonly storage: BucketStorage;
   readonly clock: Clock;
   readonly pace: Pace;
+  readonly awaitCopies?: AwaitCopies;
   /** Throws unless this instance leads that replica set, and takes calls. */
   readonly requireLeader: (replicaSetUuid: string) => void;
   /** The same, whether it takes calls or not: leaders ask each other before they do. */
@@ -167,6 +173,7 @@ export class BucketReceiver {
       });
     }
     await this.#become(transfer.transfer, incoming.ids, ['receiving'], 'received');
+    await this.#options.awaitCopies?.();
     return {};
   }
 
@@ -185,7 +192,9 @@ export class BucketReceiver {
     return this.#answer(await acknowledgedRows(this.#options.storage, ids));
   }
 
-  #answer(rows: readonly (BucketRow | undefined)[]): readonly (BucketRow | null)[] {
+  async #answer(rows: readonly (BucketRow | undefined)[]): Promise<readonly (BucketRow | null)[]> {
+    // A bucket that came here is on all instances before it is given away: none knows more of those that are unknown.
+    if (rows.some((row) => row !== undefined)) await this.#options.awaitCopies?.();
     return rows.map((row) => row ?? null);
   }
 

@@ -8,6 +8,7 @@ import { type Recovery, recoverBucket, recoverLost } from '../../core/sharding/r
 import { bucketRowsSchema } from '../../core/sharding/transfer-messages.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import {
+  type AwaitCopies,
   acknowledgedRows,
   type BucketStorage,
   type CallLeader,
@@ -18,6 +19,7 @@ export interface BucketRecoveryOptions {
   readonly storage: BucketStorage;
   readonly logger: Logger;
   readonly callLeader: CallLeader;
+  readonly awaitCopies?: AwaitCopies;
   readonly replicaSetUuid: string;
   readonly term: () => number;
   /** Is somebody at work on this move? */
@@ -95,6 +97,7 @@ export class BucketRecovery {
     const to = peer ?? '';
     // One that is gone had no buckets any more; whether it is, or is not known here yet, is seen before the search.
     if (status === 'receiving' || !otherReplicaSets().includes(to)) return [];
+    if (status === 'sent') await this.#options.awaitCopies?.();
     const ids = rows.map(({ id }) => id);
     const answer =
       status === 'received'

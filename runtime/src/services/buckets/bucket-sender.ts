@@ -13,7 +13,7 @@ import type { Random } from '../../foundation/random.ts';
 import { WakeUp } from '../wake-up.ts';
 import { within } from '../within.ts';
 import type { BucketReferences } from './bucket-references.ts';
-import type { BucketStorage, CallLeader } from './bucket-storage.ts';
+import type { AwaitCopies, BucketStorage, CallLeader } from './bucket-storage.ts';
 import { BucketTransfer } from './bucket-transfer.ts';
 import type { Pace } from './pace.ts';
 
@@ -25,6 +25,7 @@ export interface BucketSenderOptions {
   readonly logger: Logger;
   readonly references: BucketReferences;
   readonly callLeader: CallLeader;
+  readonly awaitCopies?: AwaitCopies;
   readonly replicaSetUuid: string;
   readonly term: () => number;
   /** May buckets leave now? */

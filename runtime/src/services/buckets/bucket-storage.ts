@@ -23,6 +23,12 @@ export interface BucketStorage extends Pick<SpaceStorage, 'makeReady'> {
   ): Promise<T>;
 }
 
+/**
+ * Resolves when whoever may lead this replica set next has all that is acknowledged: before another one hears of a step of
+ * a move. Left out where acknowledgement itself says so.
+ */
+export type AwaitCopies = (() => Promise<void>) | undefined;
+
 /** Calls the leader of another replica set; rejects as `Peers` does, and with NO_LEADER where none is known. */
 export type CallLeader = (
   replicaSetUuid: string,

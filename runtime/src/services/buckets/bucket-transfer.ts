@@ -8,6 +8,7 @@ import type { Transfer } from '../../core/sharding/transfer-messages.ts';
 import { crc32 } from '../../core/storage/crc32.ts';
 import type { ChunkLimits, MovingCursor } from '../../core/storage/memory/moving-rows.ts';
 import {
+  type AwaitCopies,
   applyChange,
   type BucketStorage,
   type CallLeader,
@@ -19,6 +20,7 @@ export interface BucketTransferOptions {
   readonly storage: BucketStorage;
   readonly pace: Pace;
   readonly callLeader: CallLeader;
+  readonly awaitCopies?: AwaitCopies;
 }
 
 /** A destination applies as much in about half a millisecond. */
@@ -48,13 +50,16 @@ export class BucketTransfer {
         if (row?.status !== 'active') return undefined;
         return { ...row, status: 'sending', generation: row.generation + 1, peer, transfer };
       };
-      const { storage } = this.#options;
+      const { storage, awaitCopies } = this.#options;
       const marked = await storage.write((transaction) => {
         requireMigrated(transaction);
         return applyChange(storage.buckets, transaction, { ids: this.#ids, change });
       });
       this.#ids = marked.map(({ id }) => id);
+      await awaitCopies?.();
       await this.#send(marked, signal);
+      // Behind the decision the buckets would wait for an instance that has gone meanwhile.
+      await awaitCopies?.();
       signal.throwIfAborted();
     } catch (error) {
       await this.#keep();
