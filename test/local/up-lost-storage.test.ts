@@ -26,6 +26,18 @@ describe('a storage of a cluster without a state provider', { skip: absent }, ()
     return `${found?.reason}: ${found?.message}`;
   }
 
+  async function loseDisks(...pods: readonly string[]): Promise<void> {
+    const claims = await Promise.all(
+      pods.map((pod) => up.get<{ spec: { volumeName: string } }>(`pvc/data-${pod}`)),
+    );
+    await up.stop();
+    for (const { spec } of claims)
+      rmSync(path.join(up.folder, 'state', 'volumes', spec.volumeName, 'data'), {
+        recursive: true,
+      });
+    up.start();
+  }
+
   /** As an administrator would who edits the config by hand. */
   async function expelByHand(router: string): Promise<Response> {
     const { data } = await up.get<{ data: { cookie: string } }>('secret', 'employees-cookie');
@@ -52,23 +64,41 @@ describe('a storage of a cluster without a state provider', { skip: absent }, ()
     const file = path.join(up.folder, 'raft.yaml');
     const text = readFileSync(path.join(example, 'cluster.yaml'), 'utf8')
       .replace(/mode: Stateful[^]*ttlSeconds: 2/, 'mode: Raft')
-      .replace('failover-coordinator, ', '')
-      .replace('Replicas: 2', 'Replicas: 1');
+      .replace('failover-coordinator, ', '');
     writeFileSync(file, text);
     up.start('-f', file, '--app', example);
     const router = await up.address('employees-router');
     uuid = (await up.get<ReplicaSet>(`trs/${LOST}`)).status?.uuid ?? '';
+    await up.wait('all is done', async () => (await condition('UpToDate')).startsWith('Realised'));
     const answer = await expelByHand(router);
     assert.match(await answer.text(), /give employees-storage-2 weight 0/);
     assert.equal(answer.ok, false);
   });
 
-  it('goes when it has lost its disk, by the command that the condition names', async () => {
-    const claim = await up.get<{ spec: { volumeName: string } }>(`pvc/data-${LOST}-0`);
-    await up.stop();
-    const volume = path.join(up.folder, 'state', 'volumes', claim.spec.volumeName);
-    rmSync(path.join(volume, 'data'), { recursive: true });
-    up.start();
+  it('goes on with the rows of its follower when its leader has lost its disk', async () => {
+    const ids = Array.from({ length: 20 }, (_, at) => `e${at}`);
+    const before = await up.address('employees-router');
+    for (const id of ids) {
+      const row = { name: 'Jane Doe', department: 'Delivery', position: 'Developer', salary: 1 };
+      const body = JSON.stringify({ employee_id: id, ...row });
+      const headers = { 'content-type': 'application/json' };
+      const answer = await fetch(`${before}/employee`, { method: 'POST', headers, body });
+      assert.equal(answer.status, 201);
+    }
+    await loseDisks(`${LOST}-0`);
+    const router = await up.address('employees-router');
+    const found = await up.wait('the list', async () => {
+      const answer = await fetch(`${router}/employees?salary=0`);
+      return answer.ok && ((await answer.json()) as readonly unknown[]);
+    });
+    assert.equal(found.length, ids.length);
+    await up.wait('it has joined anew', async () =>
+      (await condition('UpToDate')).startsWith('Realised'),
+    );
+  });
+
+  it('goes when it has lost all its disks, by the command that the condition names', async () => {
+    await loseDisks(`${LOST}-0`, `${LOST}-1`);
     await up.wait('the loss is told', async () =>
       (await condition('Degraded')).startsWith('InstanceLostData'),
     );

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { buildCluster } from '../../testing/cluster-objects.ts';
 import type { ModelWorld } from '../../testing/model-world.ts';
 import {
   blankWorld,
@@ -189,6 +190,19 @@ describe('joinInstances, those that have lost their data', () => {
     const { conditions = [] } =
       buildClusterStatus(snapshot, [...missed, ...joinInstances(snapshot)]) ?? {};
     assert.equal(conditions.find(({ type }) => type === 'Degraded')?.reason, 'InstanceLostData');
+  });
+
+  it('replaces a leader that the config names, when its follower was in sync', () => {
+    const world = settledWorld(buildCluster({ failover: { mode: 'Disabled' } }));
+    world.loseDisk(`${SET}-0`);
+    const following = (isInSync: boolean): ClusterSnapshot =>
+      editStatus(world.snapshot(), `${SET}-1`, (status) => {
+        const view = { writable: false, inSync: isInSync ? [status.uuid] : [] };
+        return { ...status, replicaSet: status.replicaSet && { ...status.replicaSet, ...view } };
+      });
+    assert.deepEqual(tell(joinInstances(following(true))), [replaced(`${SET}-0`)]);
+    for (const unsure of [following(false), silence(following(true), `${SET}-1`)])
+      assert.match(tell(joinInstances(unsure)).join(), /^complain InstanceLostData/);
   });
 
   it('replaces a router at once: it has no rows to lose', () => {

@@ -3,10 +3,11 @@
  *
  * A blank instance under a known name is never given the old UUID: the others believe that UUID to hold rows. In one
  * change the old one is expelled and the new one joins. Where a replica set owns buckets, that is done for one seat at
- * a time, and only while another of its instances is writable, because nobody else could have the rows.
+ * a time, and only while another of its instances has the rows: it is writable, or will be when the lost one is expelled.
  */
 import {
   addReplicaSet,
+  effectiveMode,
   expelInstance,
   joinInstance,
   type TopologyEdit,
@@ -20,7 +21,7 @@ import { isBeingExpelled } from '../heirs.ts';
 import { replicaSetUuidOf } from '../identity.ts';
 import { placeOf } from '../place.ts';
 import { storesBuckets, unknownRoles } from '../roles.ts';
-import { isBlank, type Seat, seatsOf } from '../seats.ts';
+import { isBlank, isPresent, type Seat, seatsOf } from '../seats.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { readTopology, writableLeader } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
@@ -113,7 +114,23 @@ function replaceable(
 ): readonly Seat[] {
   const uuid = replicaSetUuidOf(snapshot, replicaSet);
   if (!mayHaveBuckets(snapshot, uuid)) return blank;
-  return writableLeader(snapshot, uuid) === undefined ? [] : blank.slice(0, 1);
+  if (writableLeader(snapshot, uuid) !== undefined) return blank.slice(0, 1);
+  return blank.length === 1 && hasWholeCopy(snapshot, replicaSet) ? blank : [];
+}
+
+/**
+ * Where the config names the leader, no other leads before the one that has lost its disk is expelled. Then the longest log
+ * does: so all others must be there, and one of them in sync, for all that it has heard.
+ */
+function hasWholeCopy(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): boolean {
+  const uuid = replicaSetUuidOf(snapshot, replicaSet);
+  if (effectiveMode(readTopology(snapshot.config), uuid) !== 'disabled') return false;
+  const others = seatsOf(snapshot, replicaSet).filter(
+    (seat) => seat.server !== undefined && !isBlank(seat),
+  );
+  const isInSync = ({ status }: Seat): boolean =>
+    status?.replicaSet?.inSync.includes(status.uuid) === true;
+  return others.every(isPresent) && others.some(isInSync);
 }
 
 function complainOfLost(
