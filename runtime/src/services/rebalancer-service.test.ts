@@ -299,6 +299,10 @@ describe('the rebalancer', () => {
     const [issue] = rebalancer.issues();
     assert.equal(issue?.level, 'critical');
     assert.match(issue.message, /have 98 buckets, and there are 100\. Nobody has 99, 100: /);
+    // They are made anew, of which it hears nothing.
+    Object.assign(world.storages.get(A) ?? {}, { buckets: 51 });
+    await world.pass(3000);
+    assert.deepEqual([world.counts(), rebalancer.issues()], [[50, 50], []]);
     world.end();
   });
 });

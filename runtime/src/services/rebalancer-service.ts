@@ -289,7 +289,9 @@ function pauseUntilNext({ miscount, decision }: RebalancerWork, isResting: boole
   if (isResting || decision?.state === 'waiting') return WAITING_MS;
   // Soon the numbers may add up; if they do not, it is known which buckets are wrong.
   const isUnclear = miscount?.strays === '';
-  return decision?.state === 'balanced' && !isUnclear ? BALANCED_MS : BUSY_MS;
+  if (decision?.state !== 'balanced' || isUnclear) return BUSY_MS;
+  // Lost ones may be made anew at any time.
+  return miscount === undefined ? BALANCED_MS : WAITING_MS;
 }
 
 function notBootstrapped(group: string): Issue {

@@ -29,6 +29,19 @@ const goods: SpaceDefinition = {
   ],
 };
 
+const color = { name: 'color', type: 'string', isNullable: true } as const;
+const ids = Array.from({ length: 40 }, (_, at) => at + 1);
+
+async function startWithRows(): Promise<{ storages: ShardedStorages; crud: Crud }> {
+  const storages = await ShardedStorages.start([goods]);
+  const crud = crudContext(storages.crud);
+  await crud.insertMany(
+    'goods',
+    ids.map((id) => ({ id, price: 100 - id })),
+  );
+  return { storages, crud };
+}
+
 describe('a request for what a space has got since the router has read it [CRUD-47]', () => {
   let storages: ShardedStorages;
   let crud: CrudRouter;
@@ -94,18 +107,11 @@ describe('a request for what a space has got since the router has read it [CRUD-
 });
 
 describe('rows that are being read when their space is changed [CRUD-47]', () => {
-  const color = { name: 'color', type: 'string', isNullable: true } as const;
   const price = { name: 'price', parts: ['price'], unique: false };
-  const ids = Array.from({ length: 40 }, (_, at) => at + 1);
   let storages: ShardedStorages;
   let crud: Crud;
   beforeEach(async () => {
-    storages = await ShardedStorages.start([goods]);
-    crud = crudContext(storages.crud);
-    await crud.insertMany(
-      'goods',
-      ids.map((id) => ({ id, price: 100 - id })),
-    );
+    ({ storages, crud } = await startWithRows());
   });
 
   /** The first replica set is changed behind the fifth row, the second behind the twentieth. */
@@ -161,19 +167,12 @@ describe('rows that are being read when their space is changed [CRUD-47]', () =>
 });
 
 describe('a request while one replica set has altered a space, and another has not yet [CRUD-47]', () => {
-  const color = { name: 'color', type: 'string', isNullable: true } as const;
-  const ids = Array.from({ length: 40 }, (_, at) => at + 1);
   /** The first replica set, which has the buckets up to 1500, is the altered one. */
   const [ALTERED, EARLIER] = [{ bucketId: 1 }, { bucketId: 3000 }];
   let storages: ShardedStorages;
   let crud: Crud;
   beforeEach(async () => {
-    storages = await ShardedStorages.start([goods]);
-    crud = crudContext(storages.crud);
-    await crud.insertMany(
-      'goods',
-      ids.map((id) => ({ id, price: 100 - id })),
-    );
+    ({ storages, crud } = await startWithRows());
     await storages.sets[0]?.storage.write((transaction) => {
       transaction.alterSpace('goods', [...format, color]);
       transaction.createIndex('goods', { name: 'price', parts: ['price'], unique: false });
