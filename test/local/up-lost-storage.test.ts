@@ -26,6 +26,15 @@ describe('a storage of a cluster without a state provider', { skip: absent }, ()
     return `${found?.reason}: ${found?.message}`;
   }
 
+  /** Runs the command that a condition offers. */
+  async function obey(type: string): Promise<void> {
+    const command = await up.wait(
+      'the command',
+      async () => /kubectl (annotate (?:\S+ ){2,3})lets/.exec(await condition(type))?.[1],
+    );
+    await up.kubectl(...command.trim().split(' '));
+  }
+
   async function loseDisks(...pods: readonly string[]): Promise<void> {
     const claims = await Promise.all(
       pods.map((pod) => up.get<{ spec: { volumeName: string } }>(`pvc/data-${pod}`)),
@@ -75,7 +84,7 @@ describe('a storage of a cluster without a state provider', { skip: absent }, ()
     assert.equal(answer.ok, false);
   });
 
-  it('goes on with the rows of its follower when its leader has lost its disk', async () => {
+  it('goes on with the rows of its follower when its leader has lost its disk, by the command that is told', async () => {
     const ids = Array.from({ length: 20 }, (_, at) => `e${at}`);
     const before = await up.address('employees-router');
     for (const id of ids) {
@@ -86,12 +95,17 @@ describe('a storage of a cluster without a state provider', { skip: absent }, ()
       assert.equal(answer.status, 201);
     }
     await loseDisks(`${LOST}-0`);
+    await obey('Degraded');
     const router = await up.address('employees-router');
     const found = await up.wait('the list', async () => {
       const answer = await fetch(`${router}/employees?salary=0`);
       return answer.ok && ((await answer.json()) as readonly unknown[]);
     });
     assert.equal(found.length, ids.length);
+    await up.wait('the word is taken off', async () => {
+      const { metadata } = await up.get<ReplicaSet>(`trs/${LOST}`);
+      return metadata.annotations?.['tonearm.dev/accept-data-loss'] === undefined;
+    });
     await up.wait('it has joined anew', async () =>
       (await condition('UpToDate')).startsWith('Realised'),
     );
@@ -104,11 +118,7 @@ describe('a storage of a cluster without a state provider', { skip: absent }, ()
     );
     const lower = [{ op: 'replace', path: '/spec/replicaSets/1/count', value: 1 }];
     await up.kubectl('patch', 'tcl/employees', '--type=json', '-p', JSON.stringify(lower));
-    const command = await up.wait(
-      'the command',
-      async () => /kubectl (annotate \S+ \S+) lets/.exec(await condition('UpToDate'))?.[1],
-    );
-    await up.kubectl(...command.split(' '));
+    await obey('UpToDate');
     await up.wait('it to go', async () => !(await up.kubectl('get', 'trs')).includes(LOST));
     const made = await up.wait('its buckets', () => up.tonearm('rebalance', 'remake'));
     assert.match(made, /^1500 buckets of default are made anew, empty/);

@@ -192,17 +192,20 @@ describe('joinInstances, those that have lost their data', () => {
     assert.equal(conditions.find(({ type }) => type === 'Degraded')?.reason, 'InstanceLostData');
   });
 
-  it('replaces a leader that the config names, when its follower was in sync', () => {
+  it('replaces a leader that the config names when a person says so, and the others are there', () => {
     const world = settledWorld(buildCluster({ failover: { mode: 'Disabled' } }));
     world.loseDisk(`${SET}-0`);
-    const following = (isInSync: boolean): ClusterSnapshot =>
+    const following = (): ClusterSnapshot =>
       editStatus(world.snapshot(), `${SET}-1`, (status) => {
-        const view = { writable: false, inSync: isInSync ? [status.uuid] : [] };
-        return { ...status, replicaSet: status.replicaSet && { ...status.replicaSet, ...view } };
+        const replicaSet = status.replicaSet && { ...status.replicaSet, writable: false };
+        return { ...status, replicaSet };
       });
-    assert.deepEqual(tell(joinInstances(following(true))), [replaced(`${SET}-0`)]);
-    for (const unsure of [following(false), silence(following(true), `${SET}-1`)])
-      assert.match(tell(joinInstances(unsure)).join(), /^complain InstanceLostData/);
+    const told = tell(joinInstances(following())).join();
+    const [, name = '', uuid = ''] = /^complain .* (\S+)=(\S+) lets them go on/.exec(told) ?? [];
+    world.annotate(SET, { [name]: uuid });
+    assert.deepEqual(tell(joinInstances(following())), [replaced(`${SET}-0`)]);
+    const alone = silence(following(), `${SET}-1`);
+    assert.match(tell(joinInstances(alone)).join(), /^complain InstanceLostData/);
   });
 
   it('replaces a router at once: it has no rows to lose', () => {

@@ -3,7 +3,7 @@
  *
  * A blank instance under a known name is never given the old UUID: the others believe that UUID to hold rows. In one
  * change the old one is expelled and the new one joins. Where a replica set owns buckets, that is done for one seat at
- * a time, and only while another of its instances has the rows: it is writable, or will be when the lost one is expelled.
+ * a time, and only while another of its instances has the rows: it is writable, or a person says that its rows will do.
  */
 import {
   addReplicaSet,
@@ -115,22 +115,28 @@ function replaceable(
   const uuid = replicaSetUuidOf(snapshot, replicaSet);
   if (!mayHaveBuckets(snapshot, uuid)) return blank;
   if (writableLeader(snapshot, uuid) !== undefined) return blank.slice(0, 1);
-  return blank.length === 1 && hasWholeCopy(snapshot, replicaSet) ? blank : [];
+  const lost = findLostLeader(snapshot, replicaSet, blank);
+  const accepted = replicaSet.metadata.annotations?.[ANNOTATIONS.acceptDataLoss];
+  return lost !== undefined && lost === accepted ? blank : [];
 }
 
 /**
- * Where the config names the leader, no other leads before the one that has lost its disk is expelled. Then the longest log
- * does: so all others must be there, and one of them in sync, for all that it has heard.
+ * The UUID of the instance that keeps the others from leading. Where the config names the leader, none does before the one
+ * that has lost its disk is expelled; then the longest log does, so all others must be there. Only the lost one knew
+ * whether they were in sync.
  */
-function hasWholeCopy(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): boolean {
+function findLostLeader(
+  snapshot: ClusterSnapshot,
+  replicaSet: ReplicaSet,
+  blank: readonly Seat[],
+): string | undefined {
   const uuid = replicaSetUuidOf(snapshot, replicaSet);
-  if (effectiveMode(readTopology(snapshot.config), uuid) !== 'disabled') return false;
+  if (effectiveMode(readTopology(snapshot.config), uuid) !== 'disabled') return undefined;
   const others = seatsOf(snapshot, replicaSet).filter(
     (seat) => seat.server !== undefined && !isBlank(seat),
   );
-  const isInSync = ({ status }: Seat): boolean =>
-    status?.replicaSet?.inSync.includes(status.uuid) === true;
-  return others.every(isPresent) && others.some(isInSync);
+  const areThere = others.length > 0 && others.every(isPresent);
+  return areThere && blank.length === 1 ? blank[0]?.server?.uuid : undefined;
 }
 
 function complainOfLost(
@@ -142,6 +148,11 @@ function complainOfLost(
   if (stuck.length === 0 || replaced.length > 0) return [];
   const names = stuck.map(({ name }) => name).join(', ');
   const { name } = replicaSet.metadata;
+  const lost = findLostLeader(snapshot, replicaSet, blank);
+  if (lost !== undefined) {
+    const message = `${names} of ReplicaSet ${name} came back without data, and the others may lack its last rows: bring its volume back. If that is lost for good, kubectl annotate --overwrite trs/${name} ${ANNOTATIONS.acceptDataLoss}=${lost} lets them go on with the rows that they have.`;
+    return [{ kind: 'complain', reason: 'InstanceLostData', message }];
+  }
   const accepted = `${ANNOTATIONS.acceptDataLoss}=${replicaSetUuidOf(snapshot, replicaSet)}`;
   return [
     {

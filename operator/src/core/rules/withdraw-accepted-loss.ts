@@ -4,11 +4,33 @@
  */
 import { ANNOTATIONS } from '../../api/names.ts';
 import { isLossRefuted } from '../drain.ts';
+import { isPresent, seatsOf } from '../seats.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { readTopology } from '../topology.ts';
 import { act, type Verdict } from '../verdict.ts';
 import { memberSets } from '../wanted-sets.ts';
 
 export function withdrawAcceptedLoss(snapshot: ClusterSnapshot): readonly Verdict[] {
+  return [...ofReplicaSets(snapshot), ...ofInstances(snapshot)];
+}
+
+/** A word for one instance is done with when that is expelled, or has its data after all. */
+function ofInstances(snapshot: ClusterSnapshot): readonly Verdict[] {
+  const { servers } = readTopology(snapshot.config);
+  return memberSets(snapshot).flatMap((replicaSet) => {
+    const { name, annotations } = replicaSet.metadata;
+    const uuid = annotations?.[ANNOTATIONS.acceptDataLoss];
+    if (uuid === undefined) return [];
+    const isBack = seatsOf(snapshot, replicaSet).some(
+      (seat) => seat.server?.uuid === uuid && isPresent(seat),
+    );
+    if (servers[uuid] !== 'expelled' && !isBack) return [];
+    const message = `${ANNOTATIONS.acceptDataLoss} is taken off ReplicaSet ${name}: the instance that it names is expelled, or back.`;
+    return [act([{ kind: 'withdraw-accepted-loss', name }], 'ReplacingInstance', message)];
+  });
+}
+
+function ofReplicaSets(snapshot: ClusterSnapshot): readonly Verdict[] {
   return memberSets(snapshot)
     .filter((replicaSet) => isLossRefuted(snapshot, replicaSet))
     .map(({ metadata: { name } }) => {

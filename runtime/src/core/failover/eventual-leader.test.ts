@@ -166,6 +166,11 @@ describe('chooseLongestLog', () => {
     assert.equal(chooseLongestLog(given('a alive 3:5', 'b dead 4:1'), false), uuid('a'));
   });
 
+  it('takes no empty log while another is not heard: that one has all rows there are', () => {
+    assert.equal(chooseLongestLog(given('a dead 4:1', 'b alive 0:0'), false), undefined);
+    assert.equal(chooseLongestLog(given('a alive 0:0', 'b alive 0:0'), false), uuid('a'));
+  });
+
   it('waits for nobody that may not lead', () => {
     assert.equal(chooseLongestLog(given('a alive 3:5', '~b', '!c'), true), uuid('a'));
   });

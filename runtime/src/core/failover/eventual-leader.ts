@@ -161,8 +161,10 @@ export function chooseLongestLog(
   const heard = candidates.flatMap(({ uuid, isHealthy, position }) =>
     isHealthy && position !== undefined ? [{ uuid, position }] : [],
   );
-  if (isPatient && heard.length < candidates.length) return undefined;
-  return heard.toSorted((a, b) => comparePositions(b.position, a.position))[0]?.uuid;
+  const [longest] = heard.toSorted((a, b) => comparePositions(b.position, a.position));
+  // One that has just been added would have the others lay all their rows aside.
+  const isWaiting = isPatient || longest?.position.sequence === 0;
+  return isWaiting && heard.length < candidates.length ? undefined : longest?.uuid;
 }
 
 /** What a leader knows of its followers, better than gossip does. */

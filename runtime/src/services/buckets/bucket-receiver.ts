@@ -108,6 +108,8 @@ export class BucketReceiver {
         ...{ peer: transfer.from, transfer: transfer.transfer },
       };
     });
+    // Before rows are sent in vain.
+    await this.#options.awaitCopies?.();
     return {};
   }
 
@@ -193,8 +195,9 @@ export class BucketReceiver {
   }
 
   async #answer(rows: readonly (BucketRow | undefined)[]): Promise<readonly (BucketRow | null)[]> {
-    // A bucket that came here is on all instances before it is given away: none knows more of those that are unknown.
-    if (rows.some((row) => row !== undefined)) await this.#options.awaitCopies?.();
+    // A bucket is on all instances before it is given here: none of them owns one that is unknown, or has gone.
+    if (rows.some((row) => row !== undefined && row.status !== 'gone'))
+      await this.#options.awaitCopies?.();
     return rows.map((row) => row ?? null);
   }
 
