@@ -86,6 +86,20 @@ describe('the typed client', () => {
     assert.equal(await staff.len(), 0);
   });
 
+  it('is told the index of a page when it asks for that, and so is who asks by HTTP', async () => {
+    const [space, conditions] = ['employee', [['>', 'salary', 1]]];
+    for (const [opts, index] of [
+      [{ index: true }, 'salary'],
+      [{}, undefined],
+    ] as const) {
+      const page = await client.call('crud.select', [space, conditions, opts]);
+      const body = { space, conditions, opts };
+      const answer = await cluster.router.request('POST', '/crud/select', body);
+      const told = [page, answer.body].map((one) => (one as { index?: string }).index);
+      assert.deepEqual(told, [index, index]);
+    }
+  });
+
   it('tells what is wrong by the codes of the cluster', async () => {
     const staff = client.space(employees);
     const wrong = { ...employee('x'), salary: -1 };
