@@ -5,14 +5,12 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { promisify } from 'node:util';
-import { findKubectl, TonearmUp } from '../support/tonearm-up.ts';
+import { needsKubectl, TonearmUp } from '../support/tonearm-up.ts';
 
 const root = path.resolve(import.meta.dirname, '../..');
-const kubectl = findKubectl();
-const absent = kubectl === undefined && 'no kubectl on the PATH';
 
-describe("an application of one's own", { skip: absent }, () => {
-  const up = new TonearmUp(kubectl ?? '');
+describe("an application of one's own", needsKubectl, () => {
+  const up = new TonearmUp();
   let router = '';
   after(async () => {
     await up.stop();

@@ -5,10 +5,8 @@ import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import type { InstanceStatus } from '@tonearm/runtime/contract';
 import { isAlive, processesIn } from '../support/processes.ts';
-import { findKubectl, TonearmUp } from '../support/tonearm-up.ts';
+import { needsKubectl, TonearmUp } from '../support/tonearm-up.ts';
 
-const kubectl = findKubectl();
-const absent = kubectl === undefined && 'no kubectl on the PATH';
 const manifest = path.resolve(import.meta.dirname, '../../examples/employees/cluster.yaml');
 const JANE = {
   employee_id: 'jane',
@@ -34,8 +32,8 @@ interface Conditioned {
   };
 }
 
-describe('employees on a laptop', { skip: absent }, () => {
-  const up = new TonearmUp(kubectl ?? '');
+describe('employees on a laptop', needsKubectl, () => {
+  const up = new TonearmUp();
   let router = '';
   after(async () => {
     await up.stop();

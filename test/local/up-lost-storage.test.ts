@@ -5,15 +5,13 @@ import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import type { Cluster, ReplicaSet } from '@tonearm/operator/api';
 import { topologySchema, vshardGroupsSchema } from '@tonearm/runtime/contract';
-import { findKubectl, TonearmUp } from '../support/tonearm-up.ts';
+import { needsKubectl, TonearmUp } from '../support/tonearm-up.ts';
 
-const kubectl = findKubectl();
-const absent = kubectl === undefined && 'no kubectl on the PATH';
 const example = path.resolve(import.meta.dirname, '../../examples/employees');
 const LOST = 'employees-storage-2';
 
-describe('a storage of a cluster without a state provider', { skip: absent }, () => {
-  const up = new TonearmUp(kubectl ?? '');
+describe('a storage of a cluster without a state provider', needsKubectl, () => {
+  const up = new TonearmUp();
   let uuid = '';
   after(async () => {
     await up.stop();

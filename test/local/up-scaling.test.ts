@@ -10,10 +10,8 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Cluster, ReplicaSet } from '@tonearm/operator/api';
 import { EmployeeWriter } from '../support/employee-writer.ts';
 import { RowWatch } from '../support/row-watch.ts';
-import { findKubectl, TonearmUp } from '../support/tonearm-up.ts';
+import { needsKubectl, TonearmUp } from '../support/tonearm-up.ts';
 
-const kubectl = findKubectl();
-const absent = kubectl === undefined && 'no kubectl on the PATH';
 const example = path.resolve(import.meta.dirname, '../../examples/employees');
 const BUCKETS = 3000;
 const WATCHED = 40;
@@ -28,8 +26,8 @@ interface Answer {
   readonly body: unknown;
 }
 
-describe('storages that come and go', { skip: absent }, () => {
-  const up = new TonearmUp(kubectl ?? '');
+describe('storages that come and go', needsKubectl, () => {
+  const up = new TonearmUp();
   let router = '';
   let writer: EmployeeWriter | undefined;
   let watch: RowWatch | undefined;

@@ -4,14 +4,12 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import type { Cluster, ReplicaSet } from '@tonearm/operator/api';
-import { findKubectl, TonearmUp } from '../support/tonearm-up.ts';
+import { needsKubectl, TonearmUp } from '../support/tonearm-up.ts';
 
-const kubectl = findKubectl();
-const absent = kubectl === undefined && 'no kubectl on the PATH';
 const root = path.resolve(import.meta.dirname, '../..');
 
-describe('groups of replica sets', { skip: absent }, () => {
-  const up = new TonearmUp(kubectl ?? '');
+describe('groups of replica sets', needsKubectl, () => {
+  const up = new TonearmUp();
   after(async () => {
     await up.stop();
     up.remove();

@@ -8,11 +8,9 @@ import { describe, it } from 'node:test';
 import { promisify } from 'node:util';
 import { type KubernetesApi, startKubernetesApi } from '@tonearm/cli/embedded';
 import { crds } from '@tonearm/operator/api';
-import { findKubectl } from '../support/tonearm-up.ts';
+import { needsKubectl } from '../support/tonearm-up.ts';
 import { waitUntil } from '../support/wait-until.ts';
 
-const kubectl = findKubectl();
-const absent = kubectl === undefined && 'no kubectl on the PATH';
 const TONEARM = { group: 'tonearm.dev', version: 'v1alpha1' };
 
 /** As the operator has made them: each owned by the one before. */
@@ -58,7 +56,7 @@ function ownedBy({ apiVersion, kind, metadata: { name, uid } }: Owner): object {
   return { apiVersion, kind, name, uid, controller: true, blockOwnerDeletion: true };
 }
 
-describe('a cluster that is deleted after its operator', { skip: absent }, () => {
+describe('a cluster that is deleted after its operator', needsKubectl, () => {
   it('goes with its processes when its replica sets lose their finalizer', async (test) => {
     const api = await startKubernetesApi();
     test.after(() => api.close());
@@ -68,7 +66,7 @@ describe('a cluster that is deleted after its operator', { skip: absent }, () =>
     const run = async (...args: readonly string[]): Promise<string> => {
       const environment = { ...process.env, HOME: home };
       const all = [`--server=${api.url}`, '-n', 'default', ...args];
-      const { stdout } = await promisify(execFile)(kubectl ?? '', all, { env: environment });
+      const { stdout } = await promisify(execFile)('kubectl', all, { env: environment });
       return stdout;
     };
     const left = (): Promise<string> => run('get', 'tcl,trs,statefulsets', '-o', 'name');

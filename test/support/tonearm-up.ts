@@ -11,20 +11,17 @@ const root = path.resolve(import.meta.dirname, '../..');
 const MAIN = path.join(root, 'cli/src/main.ts');
 const PATIENCE_MS = 60_000;
 
-export function findKubectl(): string | undefined {
-  const folders = (process.env['PATH'] ?? '').split(path.delimiter);
-  return folders.map((folder) => path.join(folder, 'kubectl')).find(isExecutable);
-}
+const hasKubectl = (process.env['PATH'] ?? '')
+  .split(path.delimiter)
+  .some((folder) => isExecutable(path.join(folder, 'kubectl')));
+
+/** Options of a suite that uses kubectl: `npm test` is to pass on a laptop that has nothing but Node. */
+export const needsKubectl = { skip: !hasKubectl && 'no kubectl on the PATH' };
 
 export class TonearmUp {
   readonly folder = mkdtempSync(path.join(tmpdir(), 'tonearm-employees-'));
-  readonly #kubectl: string;
   #child: ChildProcess | undefined;
   #output = '';
-
-  constructor(kubectl: string) {
-    this.#kubectl = kubectl;
-  }
 
   start(...args: readonly string[]): void {
     this.#output = '';
@@ -65,7 +62,7 @@ export class TonearmUp {
   }
 
   async kubectl(...args: readonly string[]): Promise<string> {
-    const { stdout } = await promisify(execFile)(this.#kubectl, args, {
+    const { stdout } = await promisify(execFile)('kubectl', args, {
       cwd: this.folder,
       // Its cache of what the API serves belongs to this test.
       env: { ...process.env, KUBECONFIG: path.join(this.#state, 'kubeconfig'), HOME: this.folder },
