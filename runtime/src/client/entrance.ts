@@ -46,7 +46,7 @@ export class Entrance {
   #link: Link | undefined;
   #failures = 0;
   #readyMs = Number.NEGATIVE_INFINITY;
-  #fault = 'no greeting of the binary protocol has come: is it the port of HTTP?';
+  #fault = 'no answer yet: is the host there, and is this its binary port, not that of HTTP?';
   #isRefused = false;
 
   constructor(address: string, options: EntranceOptions) {

@@ -43,7 +43,7 @@ function* reportSeat(seat: Seat, seats: readonly Seat[]): Generator<Verdict> {
     yield complain('InstanceBroken', `${who} in ${why}.`);
   } else {
     const critical = criticalIssueOf(seat);
-    // So is a replica set that all miss.
+    // An issue that many have, as of a replica set without a leader, is told once too.
     const first = seats.find((other) => criticalIssueOf(other) === critical);
     if (critical !== undefined && first === seat)
       yield complain('CriticalIssue', `Instance ${name}: ${critical}`);
