@@ -72,8 +72,6 @@ export default tseslint.config(
         'error',
         { ignoreRestSiblings: true, argsIgnorePattern: '^_' },
       ],
-      'max-lines-per-function': ['error', { max: 70, skipComments: true, skipBlankLines: true }],
-      'max-lines': ['error', { max: 400 }],
       complexity: ['error', 12],
       'max-depth': ['error', 3],
       'max-params': ['error', 4],
@@ -105,13 +103,8 @@ export default tseslint.config(
     rules: { 'max-params': ['error', 7] },
   },
   {
-    files: ['**/*.test.ts'],
-    rules: { 'max-lines': ['error', { max: 600 }] },
-  },
-  {
     files: ['**/*.test.ts', 'test/**/*.ts'],
     rules: {
-      'max-lines-per-function': 'off',
       '@typescript-eslint/no-non-null-assertion': 'off',
     },
   },

@@ -100,7 +100,11 @@ async function soakReal(suite: RealSuite, etcdBinary: string | undefined): Promi
   const own = seed++;
   print(`${suite.name}: real processes, seed ${own}`);
   const { violations, counts } = await runRealSuite(suite, {
-    ...{ etcdBinary, seed: own, seconds: seconds.real, isSample: values.sample, running },
+    etcdBinary,
+    seed: own,
+    seconds: seconds.real,
+    isSample: values.sample,
+    running,
     tell: (line) => print(`  ${line}`),
   });
   running = new AsyncDisposableStack();

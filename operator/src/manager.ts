@@ -179,7 +179,12 @@ class Operator {
       kube,
       caches,
       observer: new ClusterObserver({
-        ...{ kube, caches, admin, parser, clock, operator },
+        kube,
+        caches,
+        admin,
+        parser,
+        clock,
+        operator,
         nodeZones: settings.nodeZones ? new NodeZones({ kube, clock, logger }) : undefined,
       }),
       applier: new PlanApplier({ kube, caches, admin, driver, recorder, refused, makeCookie }),

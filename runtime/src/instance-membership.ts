@@ -24,7 +24,7 @@ const LEAVE_MS = 200;
 export class InstanceMembership {
   readonly service: MembershipService;
 
-  /** Rejects when the port is taken: others would never hear of this instance [MEM-01]. */
+  /** Rejects when the port is taken: others would never hear of this instance. */
   static async open(options: InstanceMembershipOptions): Promise<InstanceMembership> {
     const { httpHost, uri } = options.settings;
     const port = Number(uri.slice(uri.lastIndexOf(':') + 1));
@@ -34,7 +34,10 @@ export class InstanceMembership {
   private constructor(options: InstanceMembershipOptions, datagrams: UdpDatagrams) {
     const { settings, identity, logger } = options;
     this.service = new MembershipService({
-      ...{ datagrams, clock: systemClock, random: systemRandom, logger },
+      datagrams,
+      clock: systemClock,
+      random: systemRandom,
+      logger,
       uri: settings.uri,
       incarnation: identity.incarnation,
       clusterUuid: identity.clusterUuid,

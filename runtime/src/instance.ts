@@ -123,7 +123,9 @@ export class Instance {
     });
     this.#peers = new HttpPeers({ authorization: this.#credentials.ownHeader });
     this.#links = new InstanceLinks({
-      ...{ dialer: new TcpDialer(), clock: systemClock, http: this.#peers },
+      dialer: new TcpDialer(),
+      clock: systemClock,
+      http: this.#peers,
       cookie: this.#settings.clusterCookie,
       topology: () => topologyOf(this.#config.active),
     });
@@ -144,7 +146,8 @@ export class Instance {
       options: options.application ?? new Map(),
       roles: options.roles,
       logger: this.#logger,
-      ...{ peers: new BinaryPeers(this.#links.calls), links: this.#links.calls },
+      peers: new BinaryPeers(this.#links.calls),
+      links: this.#links.calls,
       config: () => this.#config,
       refuseHarm: (patch) => {
         const status = () => this.#status();
@@ -256,7 +259,9 @@ export class Instance {
   #join(replicaSetUuid: string): ReplicaSetServices {
     const replicaSet: ReplicaSetServices = new ReplicaSetServices({
       replicaSetUuid,
-      ...{ clock: systemClock, random: systemRandom, logger: this.#logger },
+      clock: systemClock,
+      random: systemRandom,
+      logger: this.#logger,
       identity: this.#identity,
       disk: this.#disk,
       peers: this.#links.control,
@@ -273,7 +278,8 @@ export class Instance {
       memoryBytes: this.#settings.memoryBytes,
       rowDatabase: new LmdbRowDatabase({ workdir: this.#settings.workdir, bootId: readBootId() }),
       snapshots: this.#settings.snapshots,
-      ...{ config: () => this.#config.active, configAge: this.#config },
+      config: () => this.#config.active,
+      configAge: this.#config,
       openProvider: createStateProvider,
       openRenewals: (provider) => new ThreadRenewals(provider),
       reporter: this.#held,
@@ -295,7 +301,8 @@ export class Instance {
       uuid: this.#identity.uuid,
       replicaSet,
       roles: this.#roles,
-      ...{ internalCalls: this.#internalCalls, lane: this.#services.lane },
+      internalCalls: this.#internalCalls,
+      lane: this.#services.lane,
       clock: systemClock,
       logger: this.#logger,
     });

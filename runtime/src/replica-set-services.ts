@@ -141,9 +141,14 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       onFatal: (_name, error) => fatal(error),
     });
     this.storage = new StorageService({
-      ...{ disk, clock, logger, identity },
-      ...{ replicaSetUuid: options.replicaSetUuid, leadership: this.failover },
-      ...{ logMode: options.logMode, memoryBytes: options.memoryBytes },
+      disk,
+      clock,
+      logger,
+      identity,
+      replicaSetUuid: options.replicaSetUuid,
+      leadership: this.failover,
+      logMode: options.logMode,
+      memoryBytes: options.memoryBytes,
       rowDatabase: options.rowDatabase,
       limits: {
         snapshotIntervalMs: options.snapshots.intervalMs,
@@ -166,7 +171,8 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     this.#survey = this.#buildSurvey();
     this.buckets = this.#buildBuckets();
     this.#replicaReads = new ReplicaReads({
-      ...{ replicaSetUuid: options.replicaSetUuid, roles: options.roles },
+      replicaSetUuid: options.replicaSetUuid,
+      roles: options.roles,
       storage: this.storage,
       inSyncAgoMs: () => this.#replication.inSyncAgoMs,
     });
@@ -256,7 +262,12 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     const own = (): ReplicaSetConfig | undefined =>
       topologyOf(config()).replicasets[replicaSetUuid];
     return new BucketService({
-      ...{ replicaSetUuid, clock, random, logger, roles, storage: this.storage },
+      replicaSetUuid,
+      clock,
+      random,
+      logger,
+      roles,
+      storage: this.storage,
       isConfigNewest: () => configAge.isNewest(),
       awaitCopies: () => this.storage.copies.awaitAll(),
       leaderOf: (uuid) => this.failover.leaderOf(uuid),
@@ -265,14 +276,18 @@ export class ReplicaSetServices implements JoinedReplicaSet {
         this.#survey
           .storagesOf(own()?.vshard_group ?? '')
           .filter((uuid) => uuid !== replicaSetUuid),
-      ...{ isLocked: () => own()?.locked === true, hasWeight: () => (own()?.weight ?? 0) > 0 },
+      isLocked: () => own()?.locked === true,
+      hasWeight: () => (own()?.weight ?? 0) > 0,
     });
   }
 
   #buildMigrations(): MigrationService {
     const { name, identity, replicaSetUuid, migrations, clock, logger, config } = this.#options;
     return new MigrationService({
-      ...{ migrations, clock, logger, storage: this.storage },
+      migrations,
+      clock,
+      logger,
+      storage: this.storage,
       configVersion: () => config()?.meta.version ?? 0,
       instance: { uuid: identity.uuid, name, replicaSetUuid },
     });
@@ -281,7 +296,10 @@ export class ReplicaSetServices implements JoinedReplicaSet {
   #buildRebalancer(): RebalancerService {
     const { replicaSetUuid, clock, logger, membership, config } = this.#options;
     return new RebalancerService({
-      ...{ replicaSetUuid, clock, logger, survey: this.#survey },
+      replicaSetUuid,
+      clock,
+      logger,
+      survey: this.#survey,
       topology: () => topologyOf(config()),
       groups: () => vshardGroupsOf(config()),
       configVersion: () => config()?.meta.version ?? 0,
@@ -299,7 +317,10 @@ export class ReplicaSetServices implements JoinedReplicaSet {
   #buildAbsence(): PeerAbsence {
     const { identity, replicaSetUuid, peers, clock } = this.#options;
     return new PeerAbsence({
-      ...{ replicaSetUuid, peers, clock, selfUuid: identity.uuid },
+      replicaSetUuid,
+      peers,
+      clock,
+      selfUuid: identity.uuid,
       topology: () => topologyOf(this.#options.config()),
       inSync: () => {
         // A leader knows who acknowledges now; anyone else knows what it was told last.

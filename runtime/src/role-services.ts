@@ -67,7 +67,10 @@ export class RoleServices {
     this.#leaders = common;
     const groups = () => vshardGroupsOf(config());
     this.router = new RouterService({
-      ...{ ...common, clock: systemClock, groups, ownUuid: uuid },
+      ...common,
+      clock: systemClock,
+      groups,
+      ownUuid: uuid,
       storesBuckets: (asked) => this.host.enabled(asked).includes(VSHARD_STORAGE),
       lacksRole: (of, role) => {
         const asked = common.topology().replicasets[of]?.roles;
@@ -75,7 +78,8 @@ export class RoleServices {
       },
     });
     const targets = new LaneTargets({
-      ...{ ...common, links: options.links },
+      ...common,
+      links: options.links,
       gateOf: (of) => this.router.gateOf(of),
     });
     this.#laneTargets = targets;
@@ -88,7 +92,9 @@ export class RoleServices {
       isServed: () => this.host.isRunning(CRUD_ROUTER) && !this.crud.stats.config.stats,
     });
     this.rpc = new RpcService({
-      ...{ ...common, clock: systemClock, random: systemRandom },
+      ...common,
+      clock: systemClock,
+      random: systemRandom,
       ownUuid: uuid,
       roles: () => this.host,
     });

@@ -12,7 +12,7 @@ import type { AnyRole } from './role/define-role.ts';
 import { readSettings, type Settings } from './settings.ts';
 
 export interface ClusterOptions {
-  /** Every role that the cluster may use; built-in ones need not be listed (CFG-04). */
+  /** Every role that the cluster may use; built-in ones need not be listed. */
   readonly roles: readonly AnyRole[];
   /** Changes of rows and spaces that are there: see `defineMigration`. Each runs once in every replica set. */
   readonly migrations?: readonly Migration[];
@@ -33,8 +33,8 @@ let isRunning = false;
 /**
  * Makes this process an instance: reachable at once, with roles as soon as it has joined a cluster.
  *
- * Resolves when the instance answers. Throws a `TypeError` when the roles do not fit (ROLE-02 … ROLE-04), when two
- * migrations have one name, or when called twice (CFG-02). A wrong option, from wherever it comes, ends the process with code 2 and a message that names it.
+ * Resolves when the instance answers. Throws a `TypeError` when the roles do not fit, when two
+ * migrations have one name, or when called twice. A wrong option, from wherever it comes, ends the process with code 2 and a message that names it.
  * SIGTERM and SIGINT stop the instance in order: leadership is handed over, roles stop, the disk is closed.
  */
 export async function runCluster(options: ClusterOptions): Promise<void> {

@@ -55,7 +55,7 @@ describe('readSettings', () => {
   const cfg = (name: string): string => `--cfg=${path.join(folder, name)}`;
   const ofA = ['--app-name=app', '--instance-name=a'];
 
-  it('prefers the command line to the environment, that to the file, and that to the code [CFG-06]', () => {
+  it('prefers the command line to the environment, that to the file, and that to the code', () => {
     const code = { alias: 'of the code' };
     const environment = { TONEARM_ALIAS: 'of the environment' };
     const argv = [cfg('one.yml'), ...ofA];
@@ -70,7 +70,7 @@ describe('readSettings', () => {
     );
   });
 
-  it('takes an empty variable as not set where only a number can stand, and as a text elsewhere [ARG-02]', () => {
+  it('takes an empty variable as not set where only a number can stand, and as a text elsewhere', () => {
     const environment = {
       TARANTOOL_HTTP_PORT: '8085',
       TONEARM_HTTP_PORT: '',
@@ -88,7 +88,7 @@ describe('readSettings', () => {
     assert.equal(read({ environment: { TONEARM_HTTP_PORT: '' } }).options.httpPort, 8081);
   });
 
-  it('reads every YAML file of a folder, and no other [ARG-03]', () => {
+  it('reads every YAML file of a folder, and no other', () => {
     const of = (instance: string): unknown =>
       alias({ argv: [cfg('both'), '--app-name=app', `--instance-name=${instance}`] });
     assert.deepEqual(['a', 'b', 'c'].map(of), ['first', 'second', 'c']);
@@ -100,7 +100,7 @@ describe('readSettings', () => {
 
   const faults: readonly (readonly [string, Partial<SettingsSources>, string, RegExp])[] = [
     [
-      'a section that stands in two files [ARG-05]',
+      'a section that stands in two files',
       { argv: [cfg('twice'), ...ofA] },
       'cfg',
       /^section "app.a" stands in two files: \/twice\/1.yml and \/twice\/2.yml$/,
@@ -164,7 +164,7 @@ describe('readSettings', () => {
     assert.equal(read({ environment: { TONEARM_CLUSTER_UUID: named } }).options.clusterUuid, named);
   });
 
-  it('leaves what it does not know to the application, and resolves the data folder [ARG-09]', () => {
+  it('leaves what it does not know to the application, and resolves the data folder', () => {
     const { application, options } = read({
       argv: ['--workdir=data', '--my-arg', '7'],
       environment: { TONEARM_OWN: 'x', TONEARM_LAUNCHER: '1', PATH: '/bin' },

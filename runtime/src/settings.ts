@@ -21,7 +21,7 @@ import {
 
 export interface Settings {
   readonly options: InstanceOptions;
-  /** Options of the application itself (ARG-09). */
+  /** Options of the application itself. */
   readonly application: ReadonlyMap<string, OptionValue>;
   readonly warnings: readonly string[];
 }
@@ -64,7 +64,7 @@ export function readSettings(sources: SettingsSources): Settings {
   };
 }
 
-/** An empty value counts as set [ARG-02], but where only a number or a word can stand: compose files leave those empty. */
+/** An empty value counts as set, but where only a number or a word can stand: compose files leave those empty. */
 function givenVariables(
   environment: SettingsSources['environment'],
 ): SettingsSources['environment'] {
@@ -101,7 +101,7 @@ function readCookie(options: InstanceOptions): string {
   return cookie;
 }
 
-/** One file, or every `.yml` and `.yaml` of a folder; a section that stands in two files is refused [ARG-03] [ARG-05]. */
+/** One file, or every `.yml` and `.yaml` of a folder; a section that stands in two files is refused. */
 function readSections(cfg: string): Record<string, unknown> {
   const sections: Record<string, unknown> = {};
   const origin = new Map<string, string>();

@@ -97,7 +97,9 @@ export class BankClients {
   async #pay(router: BankRouter, bucket: number, random: SeededRandom): Promise<void> {
     const from = random.integer(ACCOUNTS);
     const payment: Payment = {
-      ...{ from, to: from + 1 + random.integer(ACCOUNTS - 1), money: random.integer(50) },
+      from,
+      to: from + 1 + random.integer(ACCOUNTS - 1),
+      money: random.integer(50),
       afterMs: random.chance(0.2) ? random.fraction() * 100 : 0,
     };
     if (random.chance(0.3)) await this.#ask(router, 'write', 'turn', [bucket, from]);

@@ -68,16 +68,26 @@ const cases: readonly Case[] = [
   { title: 'follower frozen', fault: 'freeze a follower', ...TTL_2, goalMs: 800 },
   {
     title: 'two leaders killed, of two sets',
-    ...{ fault: 'kill', second: 'another set', ...TTL_2, goalMs: 500 },
+    fault: 'kill',
+    second: 'another set',
+    ...TTL_2,
+    goalMs: 500,
   },
   {
     title: 'two leaders killed, of one set',
-    ...{ fault: 'kill', second: 'the same set', ...TTL_2, goalMs: 500 },
+    fault: 'kill',
+    second: 'the same set',
+    ...TTL_2,
+    goalMs: 500,
   },
   { title: 'planned, 200 writes/s', fault: 'promote', ...TTL_2, goalMs: 30 },
   {
     title: 'planned, 5000 writes/s',
-    ...{ fault: 'promote', ttlSeconds: 2, writesPerSecond: FAST, rowsPerCall: 10, goalMs: 30 },
+    fault: 'promote',
+    ttlSeconds: 2,
+    writesPerSecond: FAST,
+    rowsPerCall: 10,
+    goalMs: 30,
   },
   { title: 'launcher and process killed, TTL 1 s', fault: 'crash', ...TTL_1, goalMs: 1600 },
   { title: 'leader frozen, TTL 1 s', fault: 'freeze', ...TTL_1, goalMs: 1600 },
@@ -233,7 +243,11 @@ class FailoverSuite {
     const acknowledged = sum((round) => round.acknowledged);
     const ranMs = sum((round) => round.ranMs);
     const figure = {
-      ...{ title, goalMs, rounds: rounds.length, judged: 'worstMs' as const, mayFail: true },
+      title,
+      goalMs,
+      rounds: rounds.length,
+      judged: 'worstMs' as const,
+      mayFail: true,
       medianMs: gaps.length === 0 ? null : median(gaps),
       worstMs: gaps.length === 0 ? null : Math.max(...gaps),
       acknowledged,
@@ -260,7 +274,9 @@ async function startCluster(endpoint: string, ttlSeconds: number): Promise<Local
   const prefix = `/bench-${Date.now()}/`;
   const cluster = await LocalCluster.start({
     provider: { kind: 'etcd', endpoints: [endpoint], prefix },
-    ...{ routers: 2, storages: [2, 2], fencingTtlSeconds: ttlSeconds },
+    routers: 2,
+    storages: [2, 2],
+    fencingTtlSeconds: ttlSeconds,
     application: APPLICATION,
     environment: { TONEARM_LOG_LEVEL: 'info' },
   });

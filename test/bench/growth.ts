@@ -34,7 +34,11 @@ export async function runGrowth(session: Session): Promise<SuiteResult> {
       samples[title] = taken;
       comparisons.push(
         buildComparison({
-          ...{ id: title, title, against: 'Tarantool TREE', unit: 'per-second', goal: null },
+          id: title,
+          title,
+          against: 'Tarantool TREE',
+          unit: 'per-second',
+          goal: null,
           ours: taken.ours.map(({ opsPerSecond }) => opsPerSecond),
           theirs: taken['tarantool-tree'].map(({ opsPerSecond }) => opsPerSecond),
         }),

@@ -27,9 +27,13 @@ export async function runJoin(session: Session): Promise<SuiteResult> {
     }
   }
   const comparison = buildComparison({
-    ...{ id: 'join', title: 'join', against: 'Tarantool replica', unit: 'seconds' },
+    id: 'join',
+    title: 'join',
+    against: 'Tarantool replica',
+    unit: 'seconds',
     goal: session.options.rows === GOAL_ROWS ? GOAL : null,
-    ...{ ours: taken.tonearm, theirs: taken.tarantool },
+    ours: taken.tonearm,
+    theirs: taken.tarantool,
   });
   return { comparisons: [comparison], samples: taken };
 }

@@ -109,7 +109,10 @@ class Measurement {
 
   #add(during: string, seconds: number, loop: Seen, pings: Seen | undefined): void {
     this.#found.push({
-      ...{ during, seconds, loopMaxMs: loop.maxMs, loopP999Ms: loop.p999Ms },
+      during,
+      seconds,
+      loopMaxMs: loop.maxMs,
+      loopP999Ms: loop.p999Ms,
       pingMaxMs: pings?.maxMs ?? null,
       pingP999Ms: pings?.p999Ms ?? null,
     });

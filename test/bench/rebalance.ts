@@ -56,8 +56,11 @@ async function measure(session: Session): Promise<RebalanceFigure> {
   let cluster: LocalCluster | undefined;
   try {
     cluster = await LocalCluster.start({
-      ...{ provider: stateboard.provider('/rebalance'), storages: [1], bucketCount: BUCKETS },
-      ...{ application: APPLICATION, environment: { TONEARM_LOG_LEVEL: 'info' } },
+      provider: stateboard.provider('/rebalance'),
+      storages: [1],
+      bucketCount: BUCKETS,
+      application: APPLICATION,
+      environment: { TONEARM_LOG_LEVEL: 'info' },
       fencingTtlSeconds: 2,
     });
     await cluster.addStorage(1, 0);
@@ -86,7 +89,9 @@ async function share(cluster: LocalCluster, rows: number): Promise<RebalanceFigu
   const extra = found.stored - rows - load.written;
   for (const reason of [...load.reasons, ...wrong.slice(0, 5)]) process.stderr.write(`${reason}\n`);
   return {
-    ...{ rows, failed: load.failed, wrongOwners: wrong.length },
+    rows,
+    failed: load.failed,
+    wrongOwners: wrong.length,
     seconds: (endedMs - beganMs) / 1000,
     perSecond: load.samples.length / ((endedMs - beganMs + QUIET_MS) / 1000),
     p99BeforeMs: p99(load, beganMs - QUIET_MS + WARM_UP_MS, beganMs),

@@ -76,15 +76,17 @@ insert / Redis              1.00×  0.80×  0.80×  WORSE
 describe('the table of failover', () => {
   it('marks gaps above their goal, rows that are missing, and writes that must not fail', () => {
     const figure = {
-      ...{ title: 'frozen', rounds: 3, medianMs: 2500, worstMs: 3100, goalMs: 2700 },
-      ...{
-        acknowledged: 900,
-        writesPerSecond: 200.4,
-        failed: 4,
-        mayFail: true,
-        missing: 0,
-        judged: 'medianMs' as const,
-      },
+      title: 'frozen',
+      rounds: 3,
+      medianMs: 2500,
+      worstMs: 3100,
+      goalMs: 2700,
+      acknowledged: 900,
+      writesPerSecond: 200.4,
+      failed: 4,
+      mayFail: true,
+      missing: 0,
+      judged: 'medianMs' as const,
     };
     const late = { ...figure, title: 'cut', judged: 'worstMs' as const };
     const lost = { ...figure, title: 'killed', missing: 1 };
@@ -106,8 +108,10 @@ frozen       3           –           –  ≤ 2700 ms      900       200      
     assert.equal(
       renderIdle([
         {
-          ...{ instances: 20, what: 'real processes' as const },
-          ...{ cpuSecondsPerMinute: 12, requestsPerSecond: 14 },
+          instances: 20,
+          what: 'real processes' as const,
+          cpuSecondsPerMinute: 12,
+          requestsPerSecond: 14,
         },
       ]),
       `\

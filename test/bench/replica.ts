@@ -12,7 +12,9 @@ export async function addReplica(session: Session, leader: Subject): Promise<Tar
     name: `replica of ${leader.target.name}`,
     port,
     folder: session.newFolder(),
-    ...{ primaryIndex: 'TREE', logMode: 'write', rowsMax: rowsMaxOf(session) },
+    primaryIndex: 'TREE',
+    logMode: 'write',
+    rowsMax: rowsMaxOf(session),
     leaderPort: leader.target.address.port,
   });
   try {

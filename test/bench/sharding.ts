@@ -149,7 +149,9 @@ class Router {
   static async start(session: Session, running: AsyncDisposableStack): Promise<Router> {
     const stateboard = running.adopt(await startStateboard(), (started) => started.stop());
     const starting = LocalCluster.start({
-      ...{ provider: stateboard.provider('/sharding'), storages: [1], bucketCount: BUCKETS },
+      provider: stateboard.provider('/sharding'),
+      storages: [1],
+      bucketCount: BUCKETS,
       environment: { TONEARM_MEMTX_MEMORY: String(4 * 1024 ** 3) },
     });
     const cluster = running.adopt(await starting, (started) => started.stop());

@@ -55,8 +55,10 @@ async function measure({ client, options }: Session, shards: number): Promise<Sh
   const stateboard = running.adopt(await startStateboard(), (started) => started.stop());
   const starting = LocalCluster.start({
     provider: stateboard.provider('/shards'),
-    ...{ storages: Array.from({ length: shards }, () => 1), bucketCount: BUCKETS },
-    ...{ patienceMs: START_MS, environment: { TONEARM_LOG_LEVEL: 'info' } },
+    storages: Array.from({ length: shards }, () => 1),
+    bucketCount: BUCKETS,
+    patienceMs: START_MS,
+    environment: { TONEARM_LOG_LEVEL: 'info' },
     fencingTtlSeconds: LEASE_SECONDS,
   });
   const { router, instances } = running.adopt(await starting, (started) => started.stop());
@@ -74,8 +76,11 @@ async function measure({ client, options }: Session, shards: number): Promise<Sh
   const many = await client.run(address, { ...alone, depth: 64, seconds: options.seconds });
   const searches = await searchTimes(url);
   return {
-    ...{ shards, routerBytes: residentBytes(router.dataPid) },
-    ...{ getP50Ms: one.p50Ms, getP99Ms: one.p99Ms, getsPerSecond: many.opsPerSecond },
+    shards,
+    routerBytes: residentBytes(router.dataPid),
+    getP50Ms: one.p50Ms,
+    getP99Ms: one.p99Ms,
+    getsPerSecond: many.opsPerSecond,
     searchP50Ms: median(searches),
   };
 }

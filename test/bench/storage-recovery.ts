@@ -46,9 +46,13 @@ export async function measureRecovery(session: Session): Promise<readonly Compar
 
   const isGoalSize = session.options.rows === GOAL_ROWS;
   const input = (id: string, title: string, figures: Figures, goal: Goal): ComparisonInput => ({
-    ...{ id, title, against: titles['tarantool-tree'], unit: 'seconds' },
-    ...{ goal: isGoalSize ? goal : null },
-    ...{ ours: figures.ours, theirs: figures['tarantool-tree'] },
+    id,
+    title,
+    against: titles['tarantool-tree'],
+    unit: 'seconds',
+    goal: isGoalSize ? goal : null,
+    ours: figures.ours,
+    theirs: figures['tarantool-tree'],
   });
   return [
     buildComparison({ ...input('memory', 'memory of a row', memory, atMost(1.25)), unit: 'bytes' }),

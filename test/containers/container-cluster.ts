@@ -154,7 +154,8 @@ export class ContainerCluster {
   async #bootstrap(): Promise<void> {
     for (const instance of this.instances) instance.uuid = (await instance.status()).uuid;
     const configured = (instance: ContainerInstance) => ({
-      ...{ name: instance.name, uuid: instance.uuid },
+      name: instance.name,
+      uuid: instance.uuid,
       uri: `${instance.name}:${IPROTO_PORT}`,
       httpUri: `${instance.name}:${HTTP_PORT}`,
     });

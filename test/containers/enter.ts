@@ -88,7 +88,9 @@ async function enter(etcdBinary: string): Promise<void> {
   const environment = {
     ...process.env,
     TONEARM_CONTAINERS: JSON.stringify({
-      ...{ folder, etcd: etcdBinary, images: path.join(cacheFolder, 'images') },
+      folder,
+      etcd: etcdBinary,
+      images: path.join(cacheFolder, 'images'),
       startsEngine: !hasEngine,
     }),
     // It would have to be pulled; whatever a run makes is removed by its end.

@@ -21,7 +21,10 @@ describe('failover in containers', () => {
     writers = [0, 1].map(
       (set) =>
         new EmployeeWriter({
-          ...{ cluster, set, prefix: `row${set}`, salaryFrom: 1000 * (set + 1) },
+          cluster,
+          set,
+          prefix: `row${set}`,
+          salaryFrom: 1000 * (set + 1),
           through: () => cluster.router,
         }),
     );

@@ -101,7 +101,7 @@ export function describeDatagrams(name: string, setUp: DatagramsSetUp): void {
       await assert.rejects(a.datagrams.send(setUp.unknownName, bytes('hello')));
     });
 
-    it('finds a name again that was forgotten [MEM-16]', async () => {
+    it('finds a name again that was forgotten', async () => {
       const [a, b] = [await open(), await open()];
       await a.datagrams.send(b.name, bytes('one'));
       a.datagrams.forget(b.name);

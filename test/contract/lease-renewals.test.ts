@@ -22,7 +22,10 @@ async function startBoard() {
   let prefixes = 0;
   return {
     provider: (): StateProviderConfig => ({
-      ...{ kind: 'stateboard', uri, prefix: `/${prefixes++}/`, password: 'secret' },
+      kind: 'stateboard',
+      uri,
+      prefix: `/${prefixes++}/`,
+      password: 'secret',
     }),
     away: async () => {
       await server.close();
@@ -41,7 +44,8 @@ async function startBoard() {
 
 const onTheLoop = (config: StateProviderConfig): LoopRenewals =>
   new LoopRenewals({
-    ...{ clock: systemClock, random: systemRandom },
+    clock: systemClock,
+    random: systemRandom,
     openProvider: () => createStateProvider(config),
   });
 

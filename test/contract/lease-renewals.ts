@@ -127,7 +127,8 @@ export function describeLeaseRenewals(
       const held = await hold();
       const { provider, key, task } = held;
       const renewals = await begin(held, {
-        ...{ ...task, permittedUntilMs: systemClock.monotonicMs() },
+        ...task,
+        permittedUntilMs: systemClock.monotonicMs(),
       });
       await sleep(3 * TTL_MS);
       assert.equal((await leaseOf(provider, key)).nonce, 'taken');
@@ -187,15 +188,25 @@ async function take(provider: StateProvider): Promise<Pick<Held, 'key' | 'target
   const wallMs = Date.now();
   const monotonicMs = systemClock.monotonicMs();
   const lease: Lease = {
-    ...{ v: 1, term: 1, holder: HOLDER, incarnation: 1, nonce: 'taken', released: false },
+    v: 1,
+    term: 1,
+    holder: HOLDER,
+    incarnation: 1,
+    nonce: 'taken',
+    released: false,
   };
   const revision = await write(provider, key, lease);
   const hold = {
-    ...{ term: 1, incarnation: 1, revision, confirmed: { monotonicMs, wallMs }, attempts: [] },
+    term: 1,
+    incarnation: 1,
+    revision,
+    confirmed: { monotonicMs, wallMs },
+    attempts: [],
   };
   const place = await provider.placeOf(revision);
   const task: RenewalTask = {
-    ...{ state: { hold, place }, permittedUntilMs: monotonicMs + 60_000 },
+    state: { hold, place },
+    permittedUntilMs: monotonicMs + 60_000,
   };
   const target = { replicaSetUuid, holder: HOLDER, ttlMs: TTL_MS };
   return { key, target, task };

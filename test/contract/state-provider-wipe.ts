@@ -24,7 +24,7 @@ export function describeWipe({ fresh, clientOf, put, wipe }: ProviderContext): v
     assert.equal(await put(rebuilder, 'a', 'another'), revision);
   };
 
-  it('applies nothing that was prepared before the store was set up anew [SP-03]', async () => {
+  it('applies nothing that was prepared before the store was set up anew', async () => {
     const prefix = '/contract/wiped/';
     const provider = await clientOf(prefix);
     await put(provider, 'filler', '');

@@ -21,12 +21,17 @@ describe('buckets that move when a leader is killed', { skip: absent }, () => {
     etcd = await startEtcd(binary!);
     cluster = await LocalCluster.start({
       provider: { kind: 'etcd', endpoints: [etcd.endpoint], prefix: '/buckets/' },
-      ...{ storages: [2, 2], bucketCount: BUCKETS },
+      storages: [2, 2],
+      bucketCount: BUCKETS,
     });
     writers = [0, 1].map((set) => {
       const through = () => cluster.router;
       return new EmployeeWriter({
-        ...{ cluster, prefix: `of-${set}`, through, set, salaryFrom: 1000 * (set + 1) },
+        cluster,
+        prefix: `of-${set}`,
+        through,
+        set,
+        salaryFrom: 1000 * (set + 1),
       });
     });
   });

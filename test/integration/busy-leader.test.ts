@@ -37,7 +37,10 @@ describe('a leader whose main loop stands still', { skip: absent }, () => {
   before(async () => {
     etcd = await startEtcd(binary!);
     set = await ReplicaSet.start({
-      ...{ instances: 2, application, role: 'soak.stale', ttlSeconds: TTL_MS / 1000 },
+      instances: 2,
+      application,
+      role: 'soak.stale',
+      ttlSeconds: TTL_MS / 1000,
       environment: { TONEARM_LOG_LEVEL: 'info' },
       provider: { kind: 'etcd', endpoints: [etcd.endpoint], prefix: '/busy/' },
     });
@@ -129,11 +132,17 @@ describe('a leader whose main loop stands still', { skip: absent }, () => {
     const begun = watch.highest(replicaSet?.uuid ?? '');
     const found = await Promise.all(
       set.instances.map(async (instance) => ({
-        ...{ name: instance.name, rows: await rowsOf(instance, round) },
+        name: instance.name,
+        rows: await rowsOf(instance, round),
       })),
     );
     const judged: StaleRound = {
-      ...{ old: leader.name, term: 1, silence, begun, found, writes: writer.writes },
+      old: leader.name,
+      term: 1,
+      silence,
+      begun,
+      found,
+      writes: writer.writes,
       applied: () => tuplesOfTerm(leader.workdir, { term: 1, space, since }),
     };
     assert.deepEqual([...judgeStaleRound(judged).violations, ...watch.violations], []);

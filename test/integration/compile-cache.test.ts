@@ -15,7 +15,10 @@ it('compiled code of the launcher and of the instance is there after kill -9', a
   const cache = path.join(folder, 'compiled');
   const [httpPort = 0, port = 0] = await freePorts(2);
   const instance = new LocalInstance({
-    ...{ name: 'alone', httpPort, port, workdir: path.join(folder, 'alone') },
+    name: 'alone',
+    httpPort,
+    port,
+    workdir: path.join(folder, 'alone'),
     environment: { NODE_COMPILE_CACHE: cache },
   });
   running.defer(() => instance.crash());

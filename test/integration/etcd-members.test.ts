@@ -94,7 +94,7 @@ describe('EtcdStateProvider with three members', { skip: absent }, () => {
   });
   after(() => etcd.stop());
 
-  it('goes on with another member when one is killed, within the same read [ETCD-02]', async () => {
+  it('goes on with another member when one is killed, within the same read', async () => {
     const [first, second] = etcd.members;
     const provider = clientOf(etcd.endpoints);
     const follower = new Follower(provider);
@@ -110,7 +110,7 @@ describe('EtcdStateProvider with three members', { skip: absent }, () => {
     await first!.start();
   });
 
-  it('gives one call to a frozen member, and takes its watches elsewhere [ETCD-02]', async () => {
+  it('gives one call to a frozen member, and takes its watches elsewhere', async () => {
     const [first, second] = etcd.members;
     const provider = clientOf(etcd.endpoints);
     const follower = new Follower(provider);
@@ -128,7 +128,7 @@ describe('EtcdStateProvider with three members', { skip: absent }, () => {
     follower.stop();
   });
 
-  it('gives no call to another silent member once a call has had no answer [ETCD-02]', async () => {
+  it('gives no call to another silent member once a call has had no answer', async () => {
     await stored(clientOf(etcd.endpoints), 'a', '1');
     const silent = await Promise.all([0, 1].map(() => slowLink(etcd.endpoints[0]!, 60_000)));
     try {
@@ -150,7 +150,7 @@ describe('EtcdStateProvider with three members', { skip: absent }, () => {
     assert.equal((await provider.get('a', patient))?.value, '2');
   });
 
-  it('answers nothing, in time and with the reason, when most members are away [CMP-08]', async () => {
+  it('answers nothing, in time and with the reason, when most members are away', async () => {
     const [first, second, third] = etcd.members;
     const provider = clientOf([first!.endpoint]);
     await stored(provider, 'a', '1');
@@ -174,7 +174,7 @@ describe('EtcdStateProvider with three members', { skip: absent }, () => {
     await eventually('it answers again', () => provider.get('a', renewal));
   });
 
-  it('never believes a member of another cluster, and tells of it [CMP-11]', async () => {
+  it('never believes a member of another cluster, and tells of it', async () => {
     const stranger = await startEtcd(binary!);
     try {
       await stored(clientOf([stranger.endpoint]), 'a', 'of another cluster');
@@ -229,7 +229,7 @@ describe('EtcdStateProvider with three members', { skip: absent }, () => {
     }
   });
 
-  it('asks for another token when its own has expired, and names a wrong password [ETCD-05]', async () => {
+  it('asks for another token when its own has expired, and names a wrong password', async () => {
     await etcd.enableAuthentication('secret');
     const user = { username: 'root', password: 'secret' };
     const provider = clientOf(etcd.endpoints, user);
@@ -250,7 +250,7 @@ describe('EtcdStateProvider with three members', { skip: absent }, () => {
   });
 
   // Authentication is on since the test before.
-  it('finds the member that answers also when silent ones give no token [ETCD-02] [ETCD-05]', async () => {
+  it('finds the member that answers also when silent ones give no token', async () => {
     const user = { username: 'root', password: 'secret' };
     await stored(clientOf(etcd.endpoints, user), 'a', '1');
     const silent = await Promise.all([0, 1].map(() => slowLink(etcd.endpoints[0]!, 60_000)));

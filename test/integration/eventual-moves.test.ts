@@ -14,7 +14,9 @@ describe('buckets that move in mode eventual', () => {
   let cluster: LocalCluster;
   before(async () => {
     cluster = await LocalCluster.start({
-      ...{ provider: undefined, storages: [2], bucketCount: BUCKETS },
+      provider: undefined,
+      storages: [2],
+      bucketCount: BUCKETS,
       application: path.join(import.meta.dirname, '../local/fixtures/calls-application.ts'),
     });
     await cluster.addStorage(2, 0);

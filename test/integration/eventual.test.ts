@@ -37,14 +37,16 @@ describe('a replica set in mode eventual', () => {
 
   before(async () => {
     set = await ReplicaSet.start({
-      ...{ instances: 3, application, role: 'spaces' },
+      instances: 3,
+      application,
+      role: 'spaces',
       failover: { mode: 'eventual', failover_timeout: 1 },
     });
     await set.settled();
   });
   after(() => set.stop());
 
-  it('takes the next one when the leader is killed, and the first again when it has caught up [FO-26] [FO-27]', async () => {
+  it('takes the next one when the leader is killed, and the first again when it has caught up', async () => {
     const [first, second] = set.instances as [LocalInstance, LocalInstance];
     assert.equal(await set.settled(), first);
     await write(set, first, 0);
@@ -66,7 +68,7 @@ describe('a replica set in mode eventual', () => {
     assert.equal(await count(set, await set.leader()), 3 * ROW_COUNT);
   });
 
-  it('moves nothing by itself while it is paused on those that answer [FO-60]', async () => {
+  it('moves nothing by itself while it is paused on those that answer', async () => {
     const [first, second] = set.instances as [LocalInstance, LocalInstance];
     const paused = await second.request('POST', '/admin/failover/pause');
     assert.equal(paused.status, 504);
@@ -86,7 +88,7 @@ describe('a replica set in mode eventual', () => {
     await waitUntil('the first of the priority leads again', isBack, 20_000);
   });
 
-  it('changes the parameters that are given, and keeps the others [FO-19]', async () => {
+  it('changes the parameters that are given, and keeps the others', async () => {
     const leader = await set.leader();
     const changed = await leader.request('PATCH', '/admin/failover', { autoreturn_delay: 60 });
     assert.equal(changed.status, 200);
@@ -98,7 +100,7 @@ describe('a replica set in mode eventual', () => {
     assert.match(JSON.stringify(refused.body), /failover.failover_timeout/);
   });
 
-  it('says what it does not promise, and how leadership is moved [FO-29]', async () => {
+  it('says what it does not promise, and how leadership is moved', async () => {
     const leader = await set.leader();
     const { issues, replicaSet } = await leader.status();
     assert.match(issues.map(({ message }) => message).join(), /acknowledged by the leader alone/);

@@ -26,7 +26,9 @@ describe('writes through a router', { skip: absent }, () => {
     etcd = await startEtcd(binary!);
     cluster = await LocalCluster.start({
       provider: { kind: 'etcd', endpoints: [etcd.endpoint], prefix: '/writes/' },
-      ...{ routers: 1, storages: [2], fencingTtlSeconds: 2 },
+      routers: 1,
+      storages: [2],
+      fencingTtlSeconds: 2,
     });
     await cluster.settled(0);
   });

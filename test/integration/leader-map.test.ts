@@ -43,7 +43,10 @@ it('the leader map catches up and watches again when the revision of its watch w
     return watch(...given);
   });
   const map = new LeaderMap({
-    ...{ provider, timeoutMs, clock: systemClock, logger: silentLogger },
+    provider,
+    timeoutMs,
+    clock: systemClock,
+    logger: silentLogger,
     onChange: () => undefined,
   });
   const over = new AbortController();

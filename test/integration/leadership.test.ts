@@ -25,7 +25,10 @@ const TTL_SECONDS = 1;
 
 function topology(endpoint: string): Topology {
   const server = (uuid: string) => ({
-    ...{ uri: 'host:1', http_uri: `${uuid}:1`, alias: uuid, replicaset_uuid: SET },
+    uri: 'host:1',
+    http_uri: `${uuid}:1`,
+    alias: uuid,
+    replicaset_uuid: SET,
   });
   return topologySchema.parse({
     servers: { [A]: server(A), [B]: server(B) },
@@ -53,10 +56,16 @@ class Instance {
     this.#network = network;
     const shared = {
       identity: {
-        ...{ v: 1 as const, uuid, clusterUuid: CLUSTER, bootId: 'boot' },
-        ...{ incarnation: 1, logIncarnation: 1 },
+        v: 1 as const,
+        uuid,
+        clusterUuid: CLUSTER,
+        bootId: 'boot',
+        incarnation: 1,
+        logIncarnation: 1,
       },
-      ...{ clock: systemClock, random: systemRandom, logger: silentLogger },
+      clock: systemClock,
+      random: systemRandom,
+      logger: silentLogger,
       peers: network.peersFor(`${uuid}:1`),
       openProvider: () => {
         const provider = new EtcdStateProvider({ endpoints: [endpoint], prefix: '/leadership/' });
@@ -127,7 +136,7 @@ describe('leadership on a real etcd', { skip: absent }, () => {
     await etcd.stop();
   });
 
-  it('appoints the first in priority, and shows it to all [FO-42]', async () => {
+  it('appoints the first in priority, and shows it to all', async () => {
     const [a, b] = instances;
     await until(() => a.leads && b.failover.leaderOf(SET)?.uuid === A);
     assert.deepEqual(b.failover.leaderOf(SET), { uuid: A, term: 1 });

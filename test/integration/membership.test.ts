@@ -50,7 +50,7 @@ describe('gossip of real instances', () => {
     );
   }
 
-  it('tells who runs, who was killed, who came back, and who left [MEM-05, MEM-10, MEM-12]', async () => {
+  it('tells who runs, who was killed, who came back, and who left', async () => {
     const [first, second, third] = all();
     assert.ok(first && second && third);
     await agree(all(), expected({}));
@@ -62,7 +62,7 @@ describe('gossip of real instances', () => {
     await agree([first, second], expected({ [third.name]: 'left, RolesConfigured' }));
   });
 
-  it('does not start where its port is taken, and says so [MEM-01]', async () => {
+  it('does not start where its port is taken, and says so', async () => {
     const third = all()[2];
     assert.ok(third && !third.isRunning);
     const other = createSocket('udp4');

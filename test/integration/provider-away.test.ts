@@ -61,7 +61,9 @@ async function startEtcdBehindLink(): Promise<{
 }
 
 const etcdProvider = (member: EtcdMember): StateProviderConfig => ({
-  ...{ kind: 'etcd', endpoints: [member.endpoint], prefix: '/away/' },
+  kind: 'etcd',
+  endpoints: [member.endpoint],
+  prefix: '/away/',
 });
 
 const byPeerLeases = async (instance: LocalInstance): Promise<boolean> =>

@@ -83,7 +83,9 @@ describe('a replica set in mode raft', () => {
 
   before(async () => {
     set = await ReplicaSet.start({
-      ...{ instances: 3, application, role: 'spaces' },
+      instances: 3,
+      application,
+      role: 'spaces',
       failover: { mode: 'raft', failover_timeout: 1 },
     });
     await set.settled();
@@ -94,7 +96,7 @@ describe('a replica set in mode raft', () => {
     await set.stop();
   });
 
-  it('replaces a leader that was killed, then one that is frozen, and loses nothing [CMP-12]', async () => {
+  it('replaces a leader that was killed, then one that is frozen, and loses nothing', async () => {
     await writer.acknowledges(20);
     const first = await set.leader();
     await first.crash();
@@ -120,7 +122,7 @@ describe('a replica set in mode raft', () => {
     );
   });
 
-  it('hands leadership over on demand, and refuses instances that cannot lead [FO-95]', async () => {
+  it('hands leadership over on demand, and refuses instances that cannot lead', async () => {
     const leader = await set.settled();
     const { replicaSet } = await leader.status();
     const target = set.instances.find((instance) => instance !== leader)!;

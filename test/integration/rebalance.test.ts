@@ -29,7 +29,9 @@ describe('buckets', { skip: absent }, () => {
     etcd = await startEtcd(binary!);
     cluster = await LocalCluster.start({
       provider: { kind: 'etcd', endpoints: [etcd.endpoint], prefix: '/rebalance/' },
-      ...{ storages: [1], fencingTtlSeconds: 2, bucketCount: BUCKETS },
+      storages: [1],
+      fencingTtlSeconds: 2,
+      bucketCount: BUCKETS,
     });
     load = new WriteLoad({
       cluster,

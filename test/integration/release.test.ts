@@ -50,7 +50,9 @@ async function release(
   const held = { provider: config, holder: HOLDER, incarnation: 7, leases: [SET], lock };
   const failures: string[] = [];
   const left = await releaseHeld(held, {
-    ...{ records: openRecords(config), clock: systemClock, limitMs },
+    records: openRecords(config),
+    clock: systemClock,
+    limitMs,
     onFailure: (error) => failures.push(String(error)),
   });
   return { left, failures };
@@ -83,7 +85,9 @@ function contract(open: () => StateProviderConfig): void {
 describe('a release in etcd', { skip: absent }, () => {
   let etcd: EtcdCluster;
   const config = (endpoints: readonly string[], user = {}): StateProviderConfig => ({
-    ...{ kind: 'etcd', endpoints: [...endpoints], prefix: '/release/' },
+    kind: 'etcd',
+    endpoints: [...endpoints],
+    prefix: '/release/',
     ...user,
   });
   before(async () => {

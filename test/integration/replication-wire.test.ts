@@ -80,8 +80,12 @@ class Served {
       fatal: (error) => this.fatal.push(error),
       // Many small answers and pieces, and the log is soon not what a new follower gets.
       limits: {
-        ...{ segmentBytes: 20_000, recentBytes: 5000, pullBytes: 3000, joinLogBytes: 30_000 },
-        ...{ snapshotLogBytes: 20_000, snapshotCheckMs: 100 },
+        segmentBytes: 20_000,
+        recentBytes: 5000,
+        pullBytes: 3000,
+        joinLogBytes: 30_000,
+        snapshotLogBytes: 20_000,
+        snapshotCheckMs: 100,
       },
     });
   }

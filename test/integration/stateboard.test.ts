@@ -21,7 +21,7 @@ const put = (key: string, value: string) =>
   ({ compare: [], writes: [{ kind: 'put', key, value }] }) as const;
 
 describe('a stateboard', () => {
-  it('keeps what it has answered, whenever it is killed [STB-04]', async () => {
+  it('keeps what it has answered, whenever it is killed', async () => {
     const rounds = Number(process.env['TONEARM_STATEBOARD_ROUNDS'] ?? 3);
     const workdir = path.join(folder, 'killed');
     const answers = await runStateboardKills(workdir, { rounds, random: new SeededRandom(1) });

@@ -153,7 +153,9 @@ describe('the test cluster', () => {
       const common = ['one', chart, '-n', namespace, '--wait'];
       const word = async (): Promise<unknown> => {
         const found = await kubernetes.get<{ readonly data: { readonly word: string } }>({
-          ...{ kind: 'configmap', name: 'one', namespace },
+          kind: 'configmap',
+          name: 'one',
+          namespace,
         });
         return found?.data.word;
       };

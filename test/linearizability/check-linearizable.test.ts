@@ -356,8 +356,10 @@ function historyOf<Call, Answer>(
   answers: readonly Answer[],
 ): fc.Arbitrary<readonly Operation<Call, Answer>[]> {
   const operation = fc.record({
-    ...{ from: fc.integer({ min: 0, max: 30 }), length: fc.integer({ min: 1, max: 12 }) },
-    ...{ call: fc.constantFrom(...calls), answer: fc.constantFrom(...answers) },
+    from: fc.integer({ min: 0, max: 30 }),
+    length: fc.integer({ min: 1, max: 12 }),
+    call: fc.constantFrom(...calls),
+    answer: fc.constantFrom(...answers),
     isUnknown: fc.integer({ min: 0, max: 4 }).map((dice) => dice === 0),
   });
   return fc.array(operation, { minLength: 1, maxLength: 6 }).map((drawn) =>

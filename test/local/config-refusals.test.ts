@@ -34,33 +34,43 @@ const GROUPS = 'sections.vshard_groups';
 const REFUSED: readonly Refused[] = [
   {
     what: 'a field that nobody knows',
-    ...{ status: 400, field: `${TOPOLOGY}.failover.speed`, rule: /is not a known field/ },
+    status: 400,
+    field: `${TOPOLOGY}.failover.speed`,
+    rule: /is not a known field/,
     patch: ({ topology }) => ({
       topology: { ...topology, failover: { ...topology.failover, speed: 'fast' } },
     }),
   },
   {
     what: 'stateful failover without a state provider',
-    ...{ status: 400, field: `${TOPOLOGY}.failover.state_provider`, rule: /is required by mode/ },
+    status: 400,
+    field: `${TOPOLOGY}.failover.state_provider`,
+    rule: /is required by mode/,
     patch: ({ topology }) => ({ topology: { ...topology, failover: { mode: 'stateful' } } }),
   },
   {
     what: 'a mode of failover that does not exist',
-    ...{ status: 400, field: `${TOPOLOGY}.failover.mode`, rule: /disabled.*stateful/ },
+    status: 400,
+    field: `${TOPOLOGY}.failover.mode`,
+    rule: /disabled.*stateful/,
     patch: ({ topology }) => ({
       topology: { ...topology, failover: { ...topology.failover, mode: 'fast' } },
     }),
   },
   {
     what: 'a lease that is over at once',
-    ...{ status: 400, field: `${TOPOLOGY}.failover.fencing_ttl`, rule: />=0.2/ },
+    status: 400,
+    field: `${TOPOLOGY}.failover.fencing_ttl`,
+    rule: />=0.2/,
     patch: ({ topology }) => ({
       topology: { ...topology, failover: { ...topology.failover, fencing_ttl: 0 } },
     }),
   },
   {
     what: 'an instance that is left out',
-    ...{ status: 400, field: `${TOPOLOGY}.servers.#2`, rule: /cannot be left out: expel it/ },
+    status: 400,
+    field: `${TOPOLOGY}.servers.#2`,
+    rule: /cannot be left out: expel it/,
     patch: ({ topology }, [, leader = '', follower = '']) => {
       const { [follower]: _, ...servers } = topology.servers;
       topology.replicasets[STORAGE]!['failover_priority'] = [leader];
@@ -69,7 +79,9 @@ const REFUSED: readonly Refused[] = [
   },
   {
     what: 'two instances at one address',
-    ...{ status: 400, field: `${TOPOLOGY}.servers.#2.uri`, rule: /and so is/ },
+    status: 400,
+    field: `${TOPOLOGY}.servers.#2.uri`,
+    rule: /and so is/,
     patch: ({ topology }, [, one = '', other = '']) => {
       topology.servers[other]!['uri'] = topology.servers[one]!['uri'];
       return { topology };
@@ -77,7 +89,8 @@ const REFUSED: readonly Refused[] = [
   },
   {
     what: 'a leader that is no instance',
-    ...{ status: 400, field: `${TOPOLOGY}.replicasets.${STORAGE}.failover_priority.2` },
+    status: 400,
+    field: `${TOPOLOGY}.replicasets.${STORAGE}.failover_priority.2`,
     rule: /which is unknown/,
     patch: ({ topology }, [, ...storages]) => {
       topology.replicasets[STORAGE]!['failover_priority'] = [...storages, STRANGER];
@@ -86,11 +99,9 @@ const REFUSED: readonly Refused[] = [
   },
   {
     what: 'a role that the application has not',
-    ...{
-      status: 400,
-      field: `${TOPOLOGY}.replicasets.${STORAGE}.roles.1`,
-      rule: /app.roles.ghost/,
-    },
+    status: 400,
+    field: `${TOPOLOGY}.replicasets.${STORAGE}.roles.1`,
+    rule: /app.roles.ghost/,
     patch: ({ topology }) => {
       topology.replicasets[STORAGE]!['roles'] = ['app.roles.storage', 'app.roles.ghost'];
       return { topology };
@@ -98,7 +109,9 @@ const REFUSED: readonly Refused[] = [
   },
   {
     what: 'no replica set that takes buckets',
-    ...{ status: 400, field: `${TOPOLOGY}.replicasets.${STORAGE}.weight`, rule: /one must take/ },
+    status: 400,
+    field: `${TOPOLOGY}.replicasets.${STORAGE}.weight`,
+    rule: /one must take/,
     patch: ({ topology }) => {
       topology.replicasets[STORAGE]!['weight'] = 0;
       return { topology };
@@ -106,57 +119,83 @@ const REFUSED: readonly Refused[] = [
   },
   {
     what: 'another number of buckets',
-    ...{ status: 400, field: `${GROUPS}.default.bucket_count`, rule: /cannot change once/ },
+    status: 400,
+    field: `${GROUPS}.default.bucket_count`,
+    rule: /cannot change once/,
     patch: ({ vshard_groups: { default: group } }) => ({
       vshard_groups: { default: { ...group, bucket_count: 301 } },
     }),
   },
   {
     what: 'buckets of nobody',
-    ...{ status: 400, field: `${GROUPS}.default.assignment`, rule: /./ },
+    status: 400,
+    field: `${GROUPS}.default.assignment`,
+    rule: /./,
     patch: ({ vshard_groups: { default: group } }) => ({
       vshard_groups: { default: { ...group, assignment: [] } },
     }),
   },
   {
     what: 'no topology',
-    ...{ status: 400, field: TOPOLOGY, rule: /./ },
+    status: 400,
+    field: TOPOLOGY,
+    rule: /./,
     patch: () => ({ topology: null }),
   },
   {
     what: 'a value that the schema of a role forbids',
-    ...{ status: 400, field: 'sections.app.roles.storage.maxSalary', rule: />=0/ },
+    status: 400,
+    field: 'sections.app.roles.storage.maxSalary',
+    rule: />=0/,
     patch: () => ({ 'app.roles.storage': { maxSalary: -1 } }),
   },
   {
     what: 'a key that the schema of a role does not know',
-    ...{ status: 400, field: 'sections.app.roles.storage', rule: /"minSalary"/ },
+    status: 400,
+    field: 'sections.app.roles.storage',
+    rule: /"minSalary"/,
     patch: () => ({ 'app.roles.storage': { minSalary: 1 } }),
   },
   {
     what: 'a name that leads out of the folder',
-    ...{ status: 400, field: 'sections.../secret', rule: /must be letters/ },
+    status: 400,
+    field: 'sections.../secret',
+    rule: /must be letters/,
     patch: () => ({ '../secret': 'text' }),
   },
   {
     what: 'an upload with a name that leads out of the folder',
-    ...{ status: 400, field: '../secret', rule: /must be letters/, put: '../secret: text\n' },
+    status: 400,
+    field: '../secret',
+    rule: /must be letters/,
+    put: '../secret: text\n',
   },
   {
     what: 'an upload that is not YAML',
-    ...{ status: 400, field: 'body', rule: /is not valid YAML/, put: 'a: [1' },
+    status: 400,
+    field: 'body',
+    rule: /is not valid YAML/,
+    put: 'a: [1',
   },
   {
     what: 'an upload that is a list',
-    ...{ status: 400, field: 'body', rule: /must be one YAML map/, put: '- a\n- b\n' },
+    status: 400,
+    field: 'body',
+    rule: /must be one YAML map/,
+    put: '- a\n- b\n',
   },
   {
     what: 'an upload of a section of the system',
-    ...{ status: 400, field: 'topology', rule: /belongs to the system/, put: 'topology: {}\n' },
+    status: 400,
+    field: 'topology',
+    rule: /belongs to the system/,
+    put: 'topology: {}\n',
   },
   {
     what: 'an upload that a role refuses',
-    ...{ status: 400, field: 'sections.app.roles.storage.maxSalary', rule: /expected number/ },
+    status: 400,
+    field: 'sections.app.roles.storage.maxSalary',
+    rule: /expected number/,
     put: 'app.roles.storage:\n  maxSalary: much\n',
   },
 ];

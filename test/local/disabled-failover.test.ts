@@ -80,7 +80,7 @@ describe('a replica set with failover disabled', () => {
     await edit(({ replicasets }) => Object.assign(replicasets[setUuid(0)] ?? {}, priority));
   }
 
-  it('gives all rows of the leader to the other one, also after a start of either [FO-25]', async () => {
+  it('gives all rows of the leader to the other one, also after a start of either', async () => {
     await write(first);
     await led(first);
     await second.crash();

@@ -11,7 +11,10 @@ const AT_ONCE = 50;
 
 function employee(id: string): Employee {
   return {
-    ...{ employee_id: id, name: 'Jane Doe', department: 'Delivery', position: 'Developer' },
+    employee_id: id,
+    name: 'Jane Doe',
+    department: 'Delivery',
+    position: 'Developer',
     salary: 20_000,
   };
 }

@@ -18,7 +18,9 @@ describe('the last in-sync member of a replica set', () => {
   before(async () => {
     const stateboard = running.adopt(await startStateboard(), (started) => started.stop());
     const starting = LocalCluster.start({
-      ...{ provider: stateboard.provider('/expel'), storages: [2], bucketCount: 10 },
+      provider: stateboard.provider('/expel'),
+      storages: [2],
+      bucketCount: 10,
       application: path.join(import.meta.dirname, 'fixtures/calls-application.ts'),
     });
     cluster = running.adopt(await starting, (started) => started.stop());

@@ -34,7 +34,7 @@ describe('the folder of an instance', () => {
     assert.notEqual((await instance.comesTo('Unconfigured')).uuid, uuid);
   });
 
-  it('is named when its config is damaged, by an instance that still answers [STATE-28]', async () => {
+  it('is named when its config is damaged, by an instance that still answers', async () => {
     await using instance = await OneInstance.start([], []);
     await instance.stop();
     appendFileSync(path.join(instance.workdir, 'config/topology.yml'), 'other: 1\n');

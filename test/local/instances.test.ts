@@ -56,7 +56,7 @@ describe('a cluster of real processes with a stateboard', () => {
     assert.equal(leader.exitCode, 0);
   });
 
-  it('tells of a replica set that is dead as a whole [ISS-28]', async () => {
+  it('tells of a replica set that is dead as a whole', async () => {
     await cluster.storages[1]?.[0]?.crash();
     const issue = await waitUntil('the router tells of it', async () => {
       const { issues } = await cluster.router.status();

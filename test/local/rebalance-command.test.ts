@@ -14,7 +14,9 @@ describe('tonearm rebalance', () => {
   before(async () => {
     const stateboard = running.adopt(await startStateboard(), (started) => started.stop());
     const starting = LocalCluster.start({
-      ...{ provider: stateboard.provider('/test'), storages: [1, 1], bucketCount: 300 },
+      provider: stateboard.provider('/test'),
+      storages: [1, 1],
+      bucketCount: 300,
     });
     cluster = running.adopt(await starting, (started) => started.stop());
   });

@@ -38,7 +38,9 @@ describe('a router that starts after the first storage was drained', () => {
     const stateboard = running.adopt(await startStateboard(), (started) => started.stop());
     const starting = LocalCluster.start({
       provider: stateboard.provider('/replaced'),
-      ...{ storages: [1], bucketCount: BUCKETS, fencingTtlSeconds: 10 },
+      storages: [1],
+      bucketCount: BUCKETS,
+      fencingTtlSeconds: 10,
       application: path.join(import.meta.dirname, 'fixtures/calls-application.ts'),
     });
     cluster = running.adopt(await starting, (started) => started.stop());

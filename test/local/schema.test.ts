@@ -84,7 +84,7 @@ describe('tonearm schema', () => {
 });
 
 describe('the schema of a cluster', () => {
-  it('is set, kept over a restart, and read by clients of the ddl module [DDL-17]', async () => {
+  it('is set, kept over a restart, and read by clients of the ddl module', async () => {
     await using one = await OneInstance.start([], []);
     await leads(one);
     const preview = await one.send('POST', '/admin/schema/check', CUSTOMER, 'application/yaml');

@@ -114,7 +114,9 @@ describe('storages that come and go', needsKubectl, () => {
     watch = watchRows(ids);
     writer = new EmployeeWriter({
       cluster: { setOf: () => 0 },
-      ...{ prefix: 'scaled', set: 0, salaryFrom: 1000 },
+      prefix: 'scaled',
+      set: 0,
+      salaryFrom: 1000,
       through: () => ({ request }),
     });
     await writer.acknowledges(50);
@@ -140,8 +142,11 @@ describe('storages that come and go', needsKubectl, () => {
       kind: 'ReplicaSet',
       metadata: { name: 'employees-large' },
       spec: {
-        ...{ clusterName: 'employees', replicas: 1, weight: 4 },
-        ...{ roles: ['app.roles.storage'], volume: { size: '1Gi' } },
+        clusterName: 'employees',
+        replicas: 1,
+        weight: 4,
+        roles: ['app.roles.storage'],
+        volume: { size: '1Gi' },
       },
     };
     const file = path.join(up.folder, 'large.yaml');

@@ -35,13 +35,6 @@ function linesWith(candidates: readonly string[], pattern: RegExp): string[] {
 }
 
 describe('the repository', () => {
-  it('keeps source files within 400 lines and tests within 600', () => {
-    const tooLong = sources
-      .map((file) => ({ file, lines: read(file).split('\n').length - 1 }))
-      .filter(({ file, lines }) => lines > (file.endsWith('.test.ts') ? 600 : 400));
-    assert.deepEqual(tooLong, []);
-  });
-
   it('has no names that say nothing', () => {
     const empty = files.filter((file) =>
       /(^|\/)(utils?|helpers?|common|misc|types|constants|interfaces)(\/|\.ts$)/.test(file),

@@ -84,7 +84,12 @@ export function absentIsExpired(
 ): StateProvider {
   const fake = (uuid: string): ProviderEntry => {
     const lease: Lease = {
-      ...{ v: 1, term: 1, holder: uuid, incarnation: 1, nonce: '', released: true },
+      v: 1,
+      term: 1,
+      holder: uuid,
+      incarnation: 1,
+      nonce: '',
+      released: true,
     };
     return { key: providerKeys.lease(uuid), value: JSON.stringify(lease), revision: 0 };
   };

@@ -129,7 +129,8 @@ export const clusterBugs: readonly ClusterBug[] = [
   {
     name: 'deadline-from-answer',
     rule: 'the deadline of a lease counts from the moment of sending',
-    ...{ from: 5, finding: TWO },
+    from: 5,
+    finding: TWO,
     focus: { name: 'cluster-isolate', faults: ['isolate'], sets: [3, 3], everyMs: 2500 },
     plant: ({ clock, ttlMs, machine }: PlantedProcess): Planting => {
       const deadlines = new DeadlineFromAnswer(clock, ttlMs);
@@ -143,7 +144,8 @@ export const clusterBugs: readonly ClusterBug[] = [
   {
     name: 'absent-is-expired',
     rule: 'the absence of a lease starts a full wait',
-    ...{ from: 4, finding: TWO },
+    from: 4,
+    finding: TWO,
     focus: { name: 'cluster-late', faults: ['learns-late'], sets: [3, 3] },
     plant: ({ world }) => ({
       provider: (provider, of) =>
@@ -155,22 +157,22 @@ export const clusterBugs: readonly ClusterBug[] = [
   {
     name: 'acknowledge-early',
     rule: 'from sending a change of the in-sync members on, both the old and the new acknowledge',
-    ...{ from: 1, finding: LOST },
+    from: 1,
+    finding: LOST,
     plant: () => ({ required: acknowledgeEarly }),
   },
   {
     name: 'forgetful-promise',
     rule: 'a promised term is persisted before it is reported',
-    ...{ from: 1, finding: /answered before its promise/ },
+    from: 1,
+    finding: /answered before its promise/,
     plant: ({ clock }) => ({ disk: (disk) => forgetful(disk, clock, 'promised.json') }),
   },
   {
     name: 'appoint-anyone',
     rule: 'only in-sync members are appointed',
-    ...{
-      from: 5,
-      finding: /misses acknowledged rows|was appointed, in sync were/,
-    },
+    from: 5,
+    finding: /misses acknowledged rows|was appointed, in sync were/,
     plant: ({ world }) => ({
       provider: (provider, of) =>
         of === 'coordinator' ? appointAnyone(provider, world.seatsOf) : provider,
@@ -179,13 +181,16 @@ export const clusterBugs: readonly ClusterBug[] = [
   {
     name: 'suspension-unseen',
     rule: 'a wall clock that jumps against the monotonic one counts as expired',
-    ...{ from: 7, finding: TWO, focus: suspendFocus },
+    from: 7,
+    finding: TWO,
+    focus: suspendFocus,
     plant: () => ({ clock: suspensionUnseen }),
   },
   {
     name: 'lease-unchecked-at-answer',
     rule: 'the lease is checked when a write is answered, not only when it is applied',
-    ...{ from: 3, finding: /answered row \d+ after term \d+ had begun/ },
+    from: 3,
+    finding: /answered row \d+ after term \d+ had begun/,
     focus: { name: 'cluster-pause', faults: ['pause'], sets: [3, 3] },
     plant: ({ clock, current }) => ({
       leadership: endlessLease,
@@ -203,7 +208,8 @@ export const clusterBugs: readonly ClusterBug[] = [
   {
     name: 'appointed-without-the-lock',
     rule: 'one transaction compares lock, leader and lease',
-    ...{ from: 1, finding: /appointed in term \d+ while .* had the lock/ },
+    from: 1,
+    finding: /appointed in term \d+ while .* had the lock/,
     focus: { name: 'cluster-lock', faults: ['pod-lost', 'isolate'], sets: [3, 3] },
     plant: ({ clock, ttlMs }) => ({
       provider: (provider, of) =>
@@ -213,7 +219,8 @@ export const clusterBugs: readonly ClusterBug[] = [
   {
     name: 'handover-keeps-its-deadline',
     rule: 'once a handover is sent, the old deadline is void',
-    ...{ from: 4, finding: TWO },
+    from: 4,
+    finding: TWO,
     focus: { name: 'cluster-handover', faults: ['handover', 'cut-one-link'] },
     plant: ({ clock }: PlantedProcess): Planting => {
       const kept = new KeptDeadline(clock);
@@ -228,7 +235,8 @@ export const clusterBugs: readonly ClusterBug[] = [
     name: 'term-goes-on',
     rule: 'every start of a leader needs a new term',
     // Its log protects it: it does not begin, and by renewing its lease it keeps everybody else from it.
-    ...{ from: 2, finding: /went on after a start|nothing was acknowledged/ },
+    from: 2,
+    finding: /went on after a start|nothing was acknowledged/,
     focus: { name: 'cluster-starts', faults: ['pod-lost', 'kill'] },
     plant: () => ({
       identity: (identity) => ({ ...identity, incarnation: 1 }),
@@ -237,7 +245,8 @@ export const clusterBugs: readonly ClusterBug[] = [
   {
     name: 'reads-without-lease',
     rule: 'a leader answers no read after its lease',
-    ...{ from: 1, finding: /(register|list) .*: nothing explains/ },
+    from: 1,
+    finding: /(register|list) .*: nothing explains/,
     focus: { name: 'cluster-isolate', faults: ['isolate', 'pause'], sets: [3, 3] },
     plant: ({ current }) => ({
       served: (storage) => readsWithoutLease(storage, () => current().kind === 'leader'),
@@ -246,13 +255,15 @@ export const clusterBugs: readonly ClusterBug[] = [
   {
     name: 'answers-early',
     rule: 'a write is answered when every in-sync member has it',
-    ...{ from: 10, finding: /(register|list) .*: nothing explains/ },
+    from: 10,
+    finding: /(register|list) .*: nothing explains/,
     plant: () => ({ served: answersEarly }),
   },
   {
     name: 'epoch-not-compared',
     rule: 'a store that was set up anew takes nothing that was meant for the one before it',
-    ...{ from: 6, finding: /went back from term|had the lock/ },
+    from: 6,
+    finding: /went back from term|had the lock/,
     focus: { name: 'cluster-again', faults: ['provider-counts-again'] },
     plant: () => ({}),
     tampered: epochNotCompared,
@@ -260,25 +271,33 @@ export const clusterBugs: readonly ClusterBug[] = [
   {
     name: 'renewed-for-ever',
     rule: 'a lease is renewed beside a main loop that stands still only for a while',
-    ...{ from: 8, finding: /was renewed, though its main loop had stood still/, focus: stallFocus },
+    from: 8,
+    finding: /was renewed, though its main loop had stood still/,
+    focus: stallFocus,
     plant: () => ({ renewals: neverForbidden }),
   },
   {
     name: 'promise-in-grant',
     rule: 'who has granted a peer lease promises nothing until it has ended',
-    ...{ from: 1, finding: TWO, focus: leftBehindFocus },
+    from: 1,
+    finding: TWO,
+    focus: leftBehindFocus,
     plant: () => ({ handlers: promiseInGrant }),
   },
   {
     name: 'grant-forgotten',
     rule: 'a grant is on the disk before it is given',
-    ...{ from: 1, finding: TWO, focus: leftBehindFocus },
+    from: 1,
+    finding: TWO,
+    focus: leftBehindFocus,
     plant: () => ({ disk: grantForgotten }),
   },
   {
     name: 'some-seats',
     rule: 'every other seat grants, confirmed or pending',
-    ...{ from: 1, finding: TWO, focus: leftBehindFocus },
+    from: 1,
+    finding: TWO,
+    focus: leftBehindFocus,
     plant: ({ machine, world }) => ({
       peers: (peers) => someSeats(peers, () => world.seatsOf(machine.replicaSetUuid)),
     }),
@@ -286,7 +305,9 @@ export const clusterBugs: readonly ClusterBug[] = [
   {
     name: 'grant-from-answer',
     rule: 'a grant counts from the moment at which it was asked for',
-    ...{ from: 1, finding: TWO, focus: leftBehindFocus },
+    from: 1,
+    finding: TWO,
+    focus: leftBehindFocus,
     plant: (): Planting => {
       const late = new GrantFromAnswer();
       return { peers: (peers) => late.peers(peers) };
@@ -295,7 +316,9 @@ export const clusterBugs: readonly ClusterBug[] = [
   {
     name: 'grant-without-reading',
     rule: 'who can read the state provider grants nothing',
-    ...{ from: 1, finding: /leads without the provider/, focus: cutFocus },
+    from: 1,
+    finding: /leads without the provider/,
+    focus: cutFocus,
     plant: () => ({
       provider: (provider, of) => (of === 'failover' ? grantWithoutReading(provider) : provider),
     }),

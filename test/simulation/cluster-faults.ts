@@ -19,7 +19,9 @@ export function planFaults(
   const events: FaultEvent[] = [];
   for (let atMs = nextMs(0); atMs < forMs; atMs = nextMs(atMs)) {
     events.push({
-      ...{ atMs, kind: random.pick(kinds).name, machine: random.pick(machines) },
+      atMs,
+      kind: random.pick(kinds).name,
+      machine: random.pick(machines),
       // Leaders oftener than others: it is they who can do harm.
       wantsLeader: random.chance(0.4),
       forMs: Math.round(50 + random.fraction() * random.pick([500, 1500, 4000])),
@@ -55,7 +57,9 @@ export function planNetwork(random: SeededRandom): NetworkFaults {
   return {
     latencyMinMs: 1,
     latencyMaxMs: random.pick([3, 3, 30, 100]),
-    ...{ lossBefore: loss(), lossAfter: loss(), duplicate: loss() },
+    lossBefore: loss(),
+    lossAfter: loss(),
+    duplicate: loss(),
   };
 }
 

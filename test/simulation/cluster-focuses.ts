@@ -38,7 +38,10 @@ export const stallFocus: ClusterFocus = {
     ...['provider-slow', 'replies-lost', 'lease-lost', 'provider-away', 'provider-away-for-some'],
   ],
   // So seldom that most leaders lead for long enough to have a thread.
-  ...{ ttlSeconds: 0.4, everyMs: 1500, faultsMs: 15_000, hasThreads: true },
+  ttlSeconds: 0.4,
+  everyMs: 1500,
+  faultsMs: 15_000,
+  hasThreads: true,
 };
 
 const awayFocus: ClusterFocus = {
@@ -67,7 +70,11 @@ export const cutFocus: ClusterFocus = {
 export const unhealthyFocus: ClusterFocus = {
   name: 'cluster-unhealthy',
   faults: ['unhealthy'],
-  ...{ ttlSeconds: 0.2, everyMs: 2000, faultsMs: 20_000, isCalm: true, sets: [3] },
+  ttlSeconds: 0.2,
+  everyMs: 2000,
+  faultsMs: 20_000,
+  isCalm: true,
+  sets: [3],
   failover: { immunity_timeout: 3 },
 };
 
@@ -75,7 +82,9 @@ export const unhealthyFocus: ClusterFocus = {
 export const spreadFocus: ClusterFocus = {
   name: 'cluster-spread',
   faults: ['kill', 'pod-lost', 'stop', 'handover', 'pause', 'unhealthy'],
-  ...{ ttlSeconds: 0.4, sets: [2, 2], zones: 2 },
+  ttlSeconds: 0.4,
+  sets: [2, 2],
+  zones: 2,
   failover: { immunity_timeout: 0.5, spread_leaders: 'zone' },
 };
 
@@ -83,14 +92,21 @@ export const spreadFocus: ClusterFocus = {
 export const forcedFocus: ClusterFocus = {
   name: 'cluster-forced',
   faults: ['forced-promotion'],
-  ...{ ttlSeconds: 0.4, sets: [2, 3], everyMs: 4000, faultsMs: 20_000, isCalm: true },
+  ttlSeconds: 0.4,
+  sets: [2, 3],
+  everyMs: 4000,
+  faultsMs: 20_000,
+  isCalm: true,
 };
 
 /** Nobody is appointed by itself for a while, and leaders are lost. */
 export const pausedFocus: ClusterFocus = {
   name: 'cluster-paused',
   faults: ['failover-paused', 'kill', 'pod-lost', 'handover'],
-  ...{ ttlSeconds: 0.4, sets: [2, 3], faultsMs: 12_000, isCalm: true },
+  ttlSeconds: 0.4,
+  sets: [2, 3],
+  faultsMs: 12_000,
+  isCalm: true,
 };
 
 export const clusterFocuses: readonly ClusterFocus[] = [
@@ -135,7 +151,11 @@ export const raftFocuses: readonly ClusterFocus[] = [
   {
     name: 'raft-crossed',
     faults: ['terms-crossed'],
-    ...{ sets: [3], everyMs: 5000, faultsMs: 16_000, isCalm: true, isRaft: true },
+    sets: [3],
+    everyMs: 5000,
+    faultsMs: 16_000,
+    isCalm: true,
+    isRaft: true,
   },
   { name: 'raft-suspend', faults: ['suspend', 'suspended-away'], ttlSeconds: 0.4, isRaft: true },
 ];

@@ -11,7 +11,9 @@ export const forcedBugs: readonly ClusterBug[] = [
   {
     name: 'silent-is-stopped',
     rule: 'nobody is promoted by force while an instance that is not known to be stopped may write on',
-    ...{ from: 2, finding: /two are writable|misses acknowledged rows/, focus: forcedFocus },
+    from: 2,
+    finding: /two are writable|misses acknowledged rows/,
+    focus: forcedFocus,
     plant: ({ world }) => ({
       handlers: (handlers) => silentIsStopped(handlers, Object.keys(world.topology.servers)),
     }),
@@ -19,7 +21,9 @@ export const forcedBugs: readonly ClusterBug[] = [
   {
     name: 'loss-not-counted',
     rule: 'what is given up by a promotion by force is counted',
-    ...{ from: 1, finding: /rows count as given up/, focus: forcedFocus },
+    from: 1,
+    finding: /rows count as given up/,
+    focus: forcedFocus,
     plant: () => ({
       provider: (provider, of) => (of === 'coordinator' ? lossNotCounted(provider) : provider),
     }),
@@ -27,7 +31,9 @@ export const forcedBugs: readonly ClusterBug[] = [
   {
     name: 'member-not-asked',
     rule: 'nothing is given up by force where an in-sync member is still there',
-    ...{ from: 4, finding: /was forced, and in-sync .* is there/, focus: forcedFocus },
+    from: 4,
+    finding: /was forced, and in-sync .* is there/,
+    focus: forcedFocus,
     plant: () => ({ topology: withoutMiddle }),
   },
 ];

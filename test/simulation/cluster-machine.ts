@@ -161,7 +161,11 @@ export class Machine {
     const { store, clock: network, onTransaction, bug } = this.world;
     const by = { uuid: this.uuid, incarnation: this.incarnation };
     const client = new SimulatedStateProvider({
-      ...{ store, clock, random: this.random, network, deliver },
+      store,
+      clock,
+      random: this.random,
+      network,
+      deliver,
       onTransaction: (transaction, outcome) => {
         const pausedMs = this.incarnation === by.incarnation ? (this.process?.pausedMs ?? 0) : 0;
         onTransaction({ ...by, pausedMs }, transaction, outcome);

@@ -21,8 +21,10 @@ interface Known {
 }
 
 const REASONS: Readonly<Record<MoveReason, true>> = {
-  ...{ 'leader-unhealthy': true, 'preferred-zone': true },
-  ...{ autoreturn: true, 'spread-leaders': true },
+  'leader-unhealthy': true,
+  'preferred-zone': true,
+  autoreturn: true,
+  'spread-leaders': true,
 };
 /** Clocks of machines run at different rates. */
 const CLOCKS = 0.94;

@@ -56,8 +56,12 @@ export class ClusterProcess {
     const plainDisk = gatedDisk(machine.disk.mount(), this.gate);
     const disk = change.disk(world.diskFor?.(plainDisk) ?? plainDisk);
     const identity = {
-      ...{ v: 1 as const, uuid, clusterUuid: CLUSTER_UUID, bootId: 'boot' },
-      ...{ incarnation: machine.incarnation, logIncarnation: machine.logIncarnation },
+      v: 1 as const,
+      uuid,
+      clusterUuid: CLUSTER_UUID,
+      bootId: 'boot',
+      incarnation: machine.incarnation,
+      logIncarnation: machine.logIncarnation,
     };
     const fatal = (error: unknown): void => {
       if (!this.gate.isDead) world.onFatal(machine, error);
@@ -108,7 +112,10 @@ export class ClusterProcess {
     const leadership = change.leadership(this.failover);
     this.storage = new StorageService({
       ...shared,
-      ...{ replicaSetUuid, leadership, fatal, logMode: world.logMode },
+      replicaSetUuid,
+      leadership,
+      fatal,
+      logMode: world.logMode,
       defer: (flush) => void clock.sleep(0).then(flush),
       // Small, so that a run crosses many segments and answers from files as well as from memory.
       limits: { segmentBytes: 2000, recentBytes: 1000, pullBytes: 500 },
@@ -118,7 +125,8 @@ export class ClusterProcess {
     this.served = change.served(this.storage);
     this.#replication = new ReplicationService({
       ...shared,
-      ...{ storage: this.storage, leadership },
+      storage: this.storage,
+      leadership,
       addressOf: (other) => addressOf(world.topology, other),
     });
     const { storage, failover } = this;
@@ -217,7 +225,9 @@ export class ClusterProcess {
     const { position, promisedTerm, acknowledged } = this.storage.report();
     const { uuid, state } = this.#machine;
     return {
-      ...{ uuid, state, error: state === 'OperationError' ? 'it fails' : null },
+      uuid,
+      state,
+      error: state === 'OperationError' ? 'it fails' : null,
       config: { version: 1 },
       replicaSet: { position, promisedTerm, acknowledged },
     };

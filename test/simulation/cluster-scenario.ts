@@ -71,7 +71,9 @@ function planCluster(seed: number, { focus }: ClusterOptions): ClusterScript {
     Array.from({ length: size }, (_, index) => instanceUuid(set, index).slice(-2)),
   );
   return {
-    ...{ sets, clients: CLIENTS, faultsMs },
+    sets,
+    clients: CLIENTS,
+    faultsMs,
     log: random.chance(0.6) ? 'write' : 'fsync',
     spaces: random.chance(0.7) ? 'sync' : 'plain',
     network: focus?.isCalm === true ? CALM_NETWORK : planNetwork(stream(seed, 'network faults')),
@@ -105,7 +107,8 @@ class ClusterRun {
     this.#script = script;
     const clock = this.#clock;
     this.#network = new SimulatedNetwork({
-      ...{ clock, random: stream(seed, 'network') },
+      clock,
+      random: stream(seed, 'network'),
       onAnswer: (exchange) => this.#tell((checker) => checker.exchanged?.(exchange)),
     });
     const world = this.#world(options);
@@ -117,7 +120,10 @@ class ClusterRun {
     const isRaft = options.focus?.isRaft === true;
     this.#sets = script.sets.map((_, set) => this.#setOf(setUuid(set), isRaft));
     this.#faults = new ClusterFaults({
-      ...{ clock, network: this.#network, store: this.#store, machines: this.#machines },
+      clock,
+      network: this.#network,
+      store: this.#store,
+      machines: this.#machines,
       ...this.#telling(),
     });
   }
@@ -152,10 +158,14 @@ class ClusterRun {
   #world({ bug, focus }: ClusterOptions): ClusterWorld {
     const { sets, log } = this.#script;
     return {
-      ...{ clock: this.#clock, network: this.#network, store: this.#store },
+      clock: this.#clock,
+      network: this.#network,
+      store: this.#store,
       randomOf: (name) => this.#stream(`machine ${name}`),
       topology: topologyOf(sets, focus),
-      ...{ bug, logMode: log, hasThreads: focus?.hasThreads === true },
+      bug,
+      logMode: log,
+      hasThreads: focus?.hasThreads === true,
       seatsOf: (uuid) => this.#machinesOf(uuid).map(({ seat }) => seat),
       onTransaction: (...transacted) =>
         this.#tell((checker) => checker.transacted?.(...transacted)),
@@ -179,13 +189,13 @@ class ClusterRun {
 
   #setOf(replicaSetUuid: string, isRaft: boolean): RunningSet {
     const set: SimulatedSet = {
-      ...{
-        isRaft,
-        replicaSetUuid,
-        machines: this.#machinesOf(replicaSetUuid),
-        script: this.#script,
-      },
-      ...{ clock: this.#clock, store: this.#store, ...this.#telling() },
+      isRaft,
+      replicaSetUuid,
+      machines: this.#machinesOf(replicaSetUuid),
+      script: this.#script,
+      clock: this.#clock,
+      store: this.#store,
+      ...this.#telling(),
       allSeatsLost: () => {
         for (const checker of checkers) checker.allSeatsLost?.();
       },

@@ -97,8 +97,12 @@ export function readScript(text: string): ClusterScript {
 function readEvent(text: string): FaultEvent {
   const [at, kind = '', machine = '', forMs, salt] = text.split(' ');
   const event = {
-    ...{ atMs: Number(at), kind, machine: machine.replace('*', '') },
-    ...{ wantsLeader: machine.startsWith('*'), forMs: Number(forMs), salt: Number(salt) },
+    atMs: Number(at),
+    kind,
+    machine: machine.replace('*', ''),
+    wantsLeader: machine.startsWith('*'),
+    forMs: Number(forMs),
+    salt: Number(salt),
   };
   if (Number.isNaN(event.atMs + event.forMs + event.salt)) {
     throw new Error(`A fault is "AT KIND MACHINE FOR SALT", not "${text}".`);

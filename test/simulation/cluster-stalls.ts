@@ -20,7 +20,8 @@ export function threadRenewals(
 ): LeaseRenewals {
   const clock = changed(gatedClock(machine.clock, gates.thread));
   const renewals = new LoopRenewals({
-    ...{ clock, random: machine.random },
+    clock,
+    random: machine.random,
     openProvider: () => machine.openProvider(clock, () => gates.thread.pass()),
   });
   return {

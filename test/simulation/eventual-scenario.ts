@@ -67,18 +67,22 @@ class EventualRun {
     const uuids = (bug === 'one-slot' ? SAME_SLOT : UUIDS).slice(0, random.pick([2, 3, 3, 4]));
     this.#topology = topologyOf(uuids, { mode, fences: random.chance(0.5) });
     const gossip = new Gossip({
-      ...{ clock: this.#clock, random, uris: uuids.map(uriOf), suspectMs: FAILOVER_TIMEOUT_MS },
+      clock: this.#clock,
+      random,
+      uris: uuids.map(uriOf),
+      suspectMs: FAILOVER_TIMEOUT_MS,
       reaches: (a, b) => !this.#cuts.has([a, b].sort().join()),
     });
     const topology = (): Topology => this.#topology;
     const world: ClusterWorld = {
-      ...{ clock: this.#clock, random, network: this.#network, store: new SimulatedStore() },
-      ...{
-        bug: undefined,
-        logMode: 'write',
-        seatsOf: () => this.#machines.map(({ seat }) => seat),
-      },
-      ...{ randomOf: () => random, onTransaction: () => undefined },
+      clock: this.#clock,
+      network: this.#network,
+      store: new SimulatedStore(),
+      bug: undefined,
+      logMode: 'write',
+      seatsOf: () => this.#machines.map(({ seat }) => seat),
+      randomOf: () => random,
+      onTransaction: () => undefined,
       get topology() {
         return topology();
       },
@@ -92,7 +96,8 @@ class EventualRun {
     };
     this.#machines = uuids.map((uuid) => new Machine(uuid, SET, world));
     this.#checker = new EventualChecker({
-      ...{ machines: this.#machines, nameOf },
+      machines: this.#machines,
+      nameOf,
       violate: (message) => this.#violate(message),
       note: (message) => this.#note(message),
       count: (what, times) => this.#count(what, times),
@@ -369,7 +374,9 @@ function topologyOf(
     failover: {
       mode,
       failover_timeout: FAILOVER_TIMEOUT_MS / 1000,
-      ...{ fencing_enabled: fences, fencing_timeout: 0.7, fencing_pause: 0.2 },
+      fencing_enabled: fences,
+      fencing_timeout: 0.7,
+      fencing_pause: 0.2,
     },
   });
   // The network knows instances by their UUID.

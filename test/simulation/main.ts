@@ -114,7 +114,10 @@ async function main(): Promise<boolean> {
   const stopped = new AbortController();
   for (const signal of ['SIGINT', 'SIGTERM'] as const) process.on(signal, () => stopped.abort());
   const isWell = await playNight(chosen, {
-    ...{ ...bounds, jobs, print, signal: stopped.signal },
+    ...bounds,
+    jobs,
+    print,
+    signal: stopped.signal,
     play: (task) => pool.play(task),
     nowMs: () => performance.now(),
   });

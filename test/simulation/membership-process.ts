@@ -42,11 +42,16 @@ export class MembershipProcess {
     this.start = options.start;
     this.#datagrams = this.#gated(network.bind(uri));
     this.service = new MembershipService({
-      ...{ uri, incarnation: options.incarnation, clusterUuid: CLUSTER, random },
+      uri,
+      incarnation: options.incarnation,
+      clusterUuid: CLUSTER,
+      random,
       clock: gatedClock(clock, this.gate),
       logger: silentLogger,
       datagrams: withBug({
-        ...{ uri, bug, datagrams: this.#datagrams },
+        uri,
+        bug,
+        datagrams: this.#datagrams,
         known: (of) => this.service.entries().find((entry) => entry.uri === of),
       }),
     });

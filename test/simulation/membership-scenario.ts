@@ -80,7 +80,13 @@ class World {
     if (hasDisk) this.#certain.add(`${uri}#${starts}`);
     const { clock, random, network, uris } = this;
     const process = new MembershipProcess({
-      ...{ uri, incarnation, clock, random, network, all: uris, bug: this.#bug },
+      uri,
+      incarnation,
+      clock,
+      random,
+      network,
+      all: uris,
+      bug: this.#bug,
       start: `${uri}#${starts}`,
       onChange: (changed) => this.#changed(changed),
       onFailure: (error) => this.violate(String(error)),

@@ -22,7 +22,10 @@ async function night(options: Partial<NightOptions>, stopAfter = 1000): Promise<
   const stopped = new AbortController();
   let now = 0;
   const isWell = await playNight(scenarios, {
-    ...{ from: 1, jobs: 1, nowMs: () => now, signal: stopped.signal },
+    from: 1,
+    jobs: 1,
+    nowMs: () => now,
+    signal: stopped.signal,
     print: (line) => printed.push(line),
     play: async ({ subject, seed }) => {
       tasks.push(`${subject} ${seed}`);

@@ -82,19 +82,28 @@ export const plantedBugs: readonly PlantedBug[] = [
     finding: /misses acknowledged rows/,
   },
   ...Object.entries(replicationFindings).map(([bug, [from, finding]]) => ({
-    ...{ name: `replication: ${bug}`, from, finding },
+    name: `replication: ${bug}`,
+    from,
+    finding,
     scenario: replicationScenario({ bug: bug as ReplicationBug, acks: ofAcks.includes(bug) }),
   })),
   ...Object.entries(eventualFindings).map(([bug, [from, finding]]) => ({
-    ...{ name: `eventual: ${bug}`, from, finding },
+    name: `eventual: ${bug}`,
+    from,
+    finding,
     scenario: eventualScenario(bug as EventualBug),
   })),
   ...Object.entries(membershipFindings).map(([bug, finding]) => ({
-    ...{ name: `membership: ${bug}`, from: 1, finding },
+    name: `membership: ${bug}`,
+    from: 1,
+    finding,
     scenario: membershipScenario(bug as MembershipBug),
   })),
   ...bucketBugs.map((bug) => ({
-    ...{ name: `buckets: ${bug.name}`, rule: bug.rule, from: bug.from, finding: bug.finding },
+    name: `buckets: ${bug.name}`,
+    rule: bug.rule,
+    from: bug.from,
+    finding: bug.finding,
     scenario: bucketsScenario(bug),
   })),
   ...[...clusterBugs, ...moveBugs, ...forcedBugs, ...raftBugs].map((bug) => ({

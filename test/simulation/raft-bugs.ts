@@ -21,21 +21,24 @@ export const raftBugs: readonly ClusterBug[] = [
   {
     name: 'forgetful-vote',
     rule: 'a vote is on the disk before it is given',
-    ...{ from: 1, finding: /before that was stored|voted twice/ },
+    from: 1,
+    finding: /before that was stored|voted twice/,
     ...inFocus('raft'),
     plant: ({ clock }) => ({ disk: (disk) => forgetful(disk, clock, 'raft.json') }),
   },
   {
     name: 'votes-for-shorter-log',
     rule: 'nobody votes for a log that is shorter than its own',
-    ...{ from: 4, finding: /misses acknowledged rows|longer log|acknowledged row/ },
+    from: 4,
+    finding: /misses acknowledged rows|longer log|acknowledged row/,
     ...inFocus('raft'),
     plant: () => ({ peers: longestLog }),
   },
   {
     name: 'raft-deadline-from-answer',
     rule: 'a leader counts on its voters from the moment of sending',
-    ...{ from: 20, finding: /two are writable/ },
+    from: 20,
+    finding: /two are writable/,
     ...inFocus('raft-cuts'),
     plant: ({ clock }: PlantedProcess): Planting => {
       const deadlines = new RaftDeadlineFromAnswer(clock);
@@ -48,7 +51,8 @@ export const raftBugs: readonly ClusterBug[] = [
   {
     name: 'commits-older-term',
     rule: 'rows of an older term are acknowledged only with one of the own term, however many have them',
-    ...{ from: 1, finding: /without the acknowledged row|misses acknowledged rows/ },
+    from: 1,
+    finding: /without the acknowledged row|misses acknowledged rows/,
     ...inFocus('raft-crossed'),
     plant: ({ clock, machine }: PlantedProcess): Planting => {
       const counting = new CountsOlderTerms(clock, machine);

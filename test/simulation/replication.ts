@@ -87,12 +87,21 @@ class ReplicationRun {
     const checker = new ReplicationChecker({ clock, store, instances });
     this.#checker = checker;
     this.#faults = new ReplicationFaults({
-      ...{ clock, random, network, store, instances, violate },
+      clock,
+      random,
+      network,
+      store,
+      instances,
+      violate,
       losesOne: this.#acks?.isSync === true,
       note: (text) => this.#note(text),
     });
     this.#clients = new ReplicationClients({
-      ...{ clock, random, instances, checker, engine },
+      clock,
+      random,
+      instances,
+      checker,
+      engine,
       acks: this.#acks,
     });
     const world = {
@@ -108,7 +117,8 @@ class ReplicationRun {
           ? ('write' as const)
           : ('fsync' as const),
       limits: limitsFrom(random),
-      ...{ required, bug },
+      required,
+      bug,
       instances: [1, 2, 3].map(uuidOf),
       onEnd: (instance: SimulatedInstance, error: unknown) => this.#faults.onEnd(instance, error),
       onLog: (message: string) => {

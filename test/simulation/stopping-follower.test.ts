@@ -21,10 +21,17 @@ it('a follower that stops in order holds up no write until it is missed', async 
   const stream = new StreamWatch({ seed: 1, violate, diskOf: () => undefined });
   const onAnswer = (exchange: Exchange): void => stream.answered(exchange);
   const world = {
-    ...{ clock, random, store, replicaSetUuid: SET, logMode: 'write' as const, limits: {} },
+    clock,
+    random,
+    store,
+    replicaSetUuid: SET,
+    logMode: 'write' as const,
+    limits: {},
     network: new SimulatedNetwork({ clock, random, onAnswer }),
     stream,
-    ...{ required: undefined, bug: undefined, instances: [A, B] },
+    required: undefined,
+    bug: undefined,
+    instances: [A, B],
     onWritable: () => undefined,
     onEnd: () => undefined,
     onLog: () => undefined,

@@ -69,7 +69,9 @@ async function prepare(
   const toInstances = new Map<string, ProcessLink>();
   const starting = LocalCluster.start({
     provider: { kind: 'etcd', endpoints: [toEtcd.endpoint], prefix: '/chaos/' },
-    ...{ storages: [INSTANCES], application, allCoordinate: true },
+    storages: [INSTANCES],
+    application,
+    allCoordinate: true,
     environment: { SOAK_SYNCHRONOUS: String(isSynchronous) },
     reachedAt: async ({ name, httpPort }) => {
       const link = await open(`http://127.0.0.1:${httpPort}`);
@@ -114,7 +116,10 @@ class Chaos {
     const clients = paths.map(
       ({ name, path: way }) =>
         new ChaosClient({
-          ...{ name, path: way, history, keys: () => keys },
+          name,
+          path: way,
+          history,
+          keys: () => keys,
           random: new SeededRandom(this.#bed.random.integer(2 ** 31)),
         }),
     );

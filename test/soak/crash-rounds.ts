@@ -46,7 +46,9 @@ export async function runCrashRounds(
   rounds: RealRounds,
 ): Promise<RealReport> {
   const starting = ReplicaSet.start({
-    ...{ instances: 1, application, role: 'soak.rows' },
+    instances: 1,
+    application,
+    role: 'soak.rows',
     environment: { ...OFTEN, TONEARM_WAL_MODE: mode, SOAK_ENGINE: engine },
   });
   const set = running.adopt(await starting, (started) => started.stop());

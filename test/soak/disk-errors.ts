@@ -42,7 +42,9 @@ export async function runDiskErrors(
   rounds: RealRounds,
 ): Promise<RealReport> {
   const starting = ReplicaSet.start({
-    ...{ instances, application: FAILING, role: 'soak.rows' },
+    instances,
+    application: FAILING,
+    role: 'soak.rows',
     environment: { ...OFTEN, TONEARM_WAL_MODE: mode },
   });
   const set = running.adopt(await starting, (started) => started.stop());

@@ -34,7 +34,9 @@ export async function runLeaderFaults(
   const writers = cluster.storages.map(
     (_, set) =>
       new EmployeeWriter({
-        ...{ cluster, set, through },
+        cluster,
+        set,
+        through,
         prefix: `soak-${set}`,
         salaryFrom: (set + 1) * SALARIES,
       }),

@@ -45,7 +45,10 @@ export async function runMovingBuckets(
   const etcd = running.adopt(await startEtcd(etcdBinary), (started) => started.stop());
   const starting = LocalCluster.start({
     provider: { kind: 'etcd', endpoints: [etcd.endpoint], prefix: '/bank/' },
-    ...{ storages: [2, 2], routers: 2, bucketCount: BUCKETS, application: APPLICATION },
+    storages: [2, 2],
+    routers: 2,
+    bucketCount: BUCKETS,
+    application: APPLICATION,
   });
   const cluster = running.adopt(await starting, (started) => started.stop());
   const watch = new LeaderWatch(cluster);
@@ -76,7 +79,8 @@ class MovingBank {
     this.#cluster = cluster;
     this.#random = random;
     this.#clients = new BankClients({
-      ...{ clock: systemClock, bucketCount: BUCKETS },
+      clock: systemClock,
+      bucketCount: BUCKETS,
       routerOf: () => routerAt(random.pick(cluster.routers)),
       violate: (message) => this.violations.push(message),
       count: (what) => count(this.counts, what),

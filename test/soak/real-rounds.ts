@@ -68,7 +68,8 @@ export const realSuites: readonly RealSuite[] = [
       runCrashRounds({ mode: 'write', running, engine: 'disk' }, rounds),
   },
   ...crashBugs.map(([name, application, finding]) => ({
-    ...{ name: `crash-planted-${name}`, finding },
+    name: `crash-planted-${name}`,
+    finding,
     needsEtcd: false,
     rounds: { sample: 5, full: 5 },
     run: ({ running }: Place, rounds: RealRounds) =>
@@ -107,7 +108,8 @@ export const realSuites: readonly RealSuite[] = [
     run: (place, rounds) => runStaleLeader({ ...place, etcdBinary: etcdOf(place) }, rounds),
   },
   ...staleBugs.map(([name, application, finding]) => ({
-    ...{ name: `stale-leader-planted-${name}`, finding },
+    name: `stale-leader-planted-${name}`,
+    finding,
     needsEtcd: true,
     rounds: { sample: 6, full: 12 },
     run: (place: Place, rounds: RealRounds) =>
@@ -144,7 +146,9 @@ export const realSuites: readonly RealSuite[] = [
     run: (place, rounds) =>
       runChaos(
         {
-          ...{ ...place, etcdBinary: etcdOf(place), isSynchronous: true },
+          ...place,
+          etcdBinary: etcdOf(place),
+          isSynchronous: true,
           application: fixture('own-log-application.ts'),
         },
         rounds,

@@ -32,7 +32,9 @@ export async function runReplicaSetFaults(
   rounds: RealRounds,
 ): Promise<RealReport> {
   const starting = ReplicaSet.start({
-    ...{ instances: 3, application: ROWS, role: 'soak.rows' },
+    instances: 3,
+    application: ROWS,
+    role: 'soak.rows',
     environment: OFTEN,
   });
   const set = running.adopt(await starting, (started) => started.stop());

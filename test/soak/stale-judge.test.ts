@@ -13,7 +13,9 @@ function has(name: string, ...numbers: readonly number[]): StaleRound['found'][n
 
 /** The old leader stood still from 100 to 1500; another term was seen to have begun at 1300. */
 const round: StaleRound = {
-  ...{ old: 'a', term: 4, silence: { fromMs: 100, untilMs: 1500 } },
+  old: 'a',
+  term: 4,
+  silence: { fromMs: 100, untilMs: 1500 },
   begun: { name: 'b', term: 5, answeredMs: 1300 },
   writes: [
     { ...write(1, 90, 'acknowledged'), answeredMs: 1501 },

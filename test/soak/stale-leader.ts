@@ -53,7 +53,10 @@ export async function runStaleLeader(
   const opening = ProcessLink.open(etcd.endpoint);
   const link = running.adopt(await opening, (opened) => opened.close());
   const starting = ReplicaSet.start({
-    ...{ instances: 3, application, role: 'soak.stale', ttlSeconds: TTL_MS / 1000 },
+    instances: 3,
+    application,
+    role: 'soak.stale',
+    ttlSeconds: TTL_MS / 1000,
     provider: { kind: 'etcd', endpoints: [link.endpoint], prefix: '/stale/' },
   });
   const set = running.adopt(await starting, (started) => started.stop());
@@ -121,7 +124,11 @@ class StaleLeaderRounds {
       })),
     );
     const verdict = judgeStaleRound({
-      ...{ old: old.name, term, silence, begun: next.first, found },
+      old: old.name,
+      term,
+      silence,
+      begun: next.first,
+      found,
       writes: all.flatMap(({ writes }) => writes),
       applied: () => tuplesOfTerm(old.workdir, { term, space, since }),
     });

@@ -214,7 +214,9 @@ export class LocalCluster {
   #build(name: string, ports: number[]): LocalInstance {
     const { environment = {}, application } = this.#options;
     return new LocalInstance({
-      ...{ name, environment, workdir: path.join(this.folder, name) },
+      name,
+      environment,
+      workdir: path.join(this.folder, name),
       httpPort: ports.pop() ?? 0,
       port: ports.pop() ?? 0,
       ...(application === undefined ? {} : { application }),
@@ -267,8 +269,12 @@ export class LocalCluster {
     const all = (instances: readonly LocalInstance[]): readonly ConfiguredInstance[] =>
       instances.map((instance) => configured(instance, placeOf));
     return firstSections({
-      ...{ routers: all(this.routers), storages: this.storages.map(all) },
-      ...{ provider, fencingTtlSeconds, allCoordinate, bucketCount: this.#bucketCount },
+      routers: all(this.routers),
+      storages: this.storages.map(all),
+      provider,
+      fencingTtlSeconds,
+      allCoordinate,
+      bucketCount: this.#bucketCount,
     });
   }
 }

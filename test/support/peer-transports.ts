@@ -35,7 +35,9 @@ export const overHttp: PeersSetUp = {
     const listener = new HttpListener(logger);
     listener.swap(
       await buildHttpApp({
-        ...{ logger, open: [], application: [] },
+        logger,
+        open: [],
+        application: [],
         isAuthorized: (header) => header === 'same',
         guarded: [internalRoutes(calls(handlers))],
       }),
@@ -57,10 +59,13 @@ export const overLinks: PeersSetUp = {
       callInternally: calls(handlers).answer,
       users: {
         authenticate: (_user, salt, scramble) => provesPassword('same', salt, scramble),
-        ...{ mayRead: () => false, mayWrite: () => false, mayCall: () => false },
+        mayRead: () => false,
+        mayWrite: () => false,
+        mayCall: () => false,
       },
       instance: { uuid: 'i', replicaSetUuid: 'r', id: 1 },
-      ...{ logger, clock: systemClock },
+      logger,
+      clock: systemClock,
     });
     return { port: await server.listen(), close: () => server.close(10) };
   },

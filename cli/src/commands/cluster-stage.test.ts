@@ -58,8 +58,11 @@ describe('openMattersOf', () => {
   it('says each thing once, and nothing of a cluster that is as it should be', () => {
     const why = 'ReplicaSet shop-a-1 is drained.';
     const open = cluster({
-      ...{ Ready: ['False', 'No leader.'], UpToDate: ['False', why], Progressing: ['True', why] },
-      ...{ Degraded: ['True', 'An instance is silent.'], SpecValid: ['False', why] },
+      Ready: ['False', 'No leader.'],
+      UpToDate: ['False', why],
+      Progressing: ['True', why],
+      Degraded: ['True', 'An instance is silent.'],
+      SpecValid: ['False', why],
     });
     assert.deepEqual(openMattersOf(open), ['No leader.', why, 'An instance is silent.']);
     const settled = cluster({

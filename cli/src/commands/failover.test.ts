@@ -11,22 +11,38 @@ const [ONE, TWO] = [uuid('0100'), uuid('0200')];
 
 function member(set: number, index: number, state: string | null = 'RolesConfigured') {
   return {
-    ...{ uuid: uuid(`0${set}0${index + 1}`), name: `storage-${set}-${index}` },
-    ...{ isDisabled: false, isElectable: true, state, isInSync: state !== null },
+    uuid: uuid(`0${set}0${index + 1}`),
+    name: `storage-${set}-${index}`,
+    isDisabled: false,
+    isElectable: true,
+    state,
+    isInSync: state !== null,
   };
 }
 
 /** Two replica sets of two; one instance of the second does not answer. */
 const overview: FailoverOverview = failoverOverviewSchema.parse({
-  ...{ mode: 'stateful', stateProvider: 'etcd', coordinator: 'storage-1-0', pausedOn: [] },
+  mode: 'stateful',
+  stateProvider: 'etcd',
+  coordinator: 'storage-1-0',
+  pausedOn: [],
   replicaSets: [
     {
-      ...{ uuid: ONE, name: 'storage-1', leader: { uuid: uuid('0101'), name: 'storage-1-0' } },
-      ...{ term: 3, state: 'writable', isSuppressed: false },
+      uuid: ONE,
+      name: 'storage-1',
+      leader: { uuid: uuid('0101'), name: 'storage-1-0' },
+      term: 3,
+      state: 'writable',
+      isSuppressed: false,
       members: [member(1, 0), member(1, 1)],
     },
     {
-      ...{ uuid: TWO, name: 'storage-2', leader: null, term: 0, state: 'none', isSuppressed: true },
+      uuid: TWO,
+      name: 'storage-2',
+      leader: null,
+      term: 0,
+      state: 'none',
+      isSuppressed: true,
       members: [member(2, 0), member(2, 1, null)],
     },
   ],
@@ -96,7 +112,9 @@ describe('planPromotion', () => {
       ...none,
     });
     assert.deepEqual(plan({ instances: [to], stopped: ['storage-1-0'] }), {
-      ...{ leaders, stopped: [uuid('0101')], stoppedNames: ['storage-1-0'] },
+      leaders,
+      stopped: [uuid('0101')],
+      stoppedNames: ['storage-1-0'],
     });
   });
 

@@ -11,22 +11,42 @@ const [ONE, TWO] = ['1', '2'].map((end) => `00000000-0000-4000-8000-00000000000$
 const plain = { bold: (text: string) => text };
 
 const moving = {
-  ...{ group: 'default', bucketCount: 1500, isBootstrapped: true },
+  group: 'default',
+  bucketCount: 1500,
+  isBootstrapped: true,
   rebalancer: { uuid: ONE, name: 'storage-1' },
   view: {
-    ...{ group: 'default', state: 'moving', reason: 'buckets move', lastError: null },
-    ...{ moved: 430, left: 320, bytes: 12_345_678, secondsLeft: 2.2, configVersion: 3 },
+    group: 'default',
+    state: 'moving',
+    reason: 'buckets move',
+    lastError: null,
+    moved: 430,
+    left: 320,
+    bytes: 12_345_678,
+    secondsLeft: 2.2,
+    configVersion: 3,
     plan: [{ from: ONE, to: TWO, buckets: 320 }],
   },
   replicaSets: [
     {
-      ...{ uuid: ONE, name: 'storage-1', weight: 1, isLocked: false },
-      ...{ buckets: 1070, pinned: 2, share: 750 },
+      uuid: ONE,
+      name: 'storage-1',
+      weight: 1,
+      isLocked: false,
+      buckets: 1070,
+      pinned: 2,
+      share: 750,
       moves: [{ to: TWO, moved: 430, left: 320, bytes: 12_345_678, error: null }],
     },
     {
-      ...{ uuid: TWO, name: 'storage-2', weight: 1, isLocked: true },
-      ...{ buckets: null, pinned: 0, share: null, moves: [] },
+      uuid: TWO,
+      name: 'storage-2',
+      weight: 1,
+      isLocked: true,
+      buckets: null,
+      pinned: 0,
+      share: null,
+      moves: [],
     },
   ],
 };
@@ -68,7 +88,7 @@ describe('renderGroups', () => {
   });
 
   it('shows no table of a group that the cluster does not use', () => {
-    const unused = { ...{ rebalancer: null, view: null, replicaSets: [] }, isBootstrapped: false };
+    const unused = { rebalancer: null, view: null, replicaSets: [], isBootstrapped: false };
     assert.deepEqual(render(unused), [
       'Group   default, 1500 buckets',
       'State   unused: no storage belongs to it',

@@ -48,7 +48,11 @@ describe('validation of custom resources', () => {
       bootstrap: { mode: 'Auto' },
       replicaSets: [
         {
-          ...{ name: 'storage', count: 1, roles: [], weight: 1, vshardGroup: 'default' },
+          name: 'storage',
+          count: 1,
+          roles: [],
+          weight: 1,
+          vshardGroup: 'default',
           ephemeral: false,
         },
       ],

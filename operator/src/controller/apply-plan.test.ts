@@ -285,7 +285,9 @@ describe('PlanApplier, objects', () => {
     const options = { fieldManager: SPEC.fieldManager };
     assert.deepEqual(fixture.kube.writes, [
       {
-        ...{ verb: 'patch', kind: 'PersistentVolumeClaim', name },
+        verb: 'patch',
+        kind: 'PersistentVolumeClaim',
+        name,
         sent: { patch: { kind: 'merge', body }, options },
       },
     ]);

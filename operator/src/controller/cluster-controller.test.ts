@@ -79,7 +79,10 @@ function open(
   const refused = new RefusedActions(clock, silentLogger);
   const parser = yamlSectionParser;
   const controller = new ClusterController({
-    ...{ ...common, clock, driver, refused },
+    ...common,
+    clock,
+    driver,
+    refused,
     observer: new ClusterObserver({ ...common, clock, parser, operator: OPERATOR_FACTS }),
     applier: new PlanApplier({ ...common, driver, refused, makeCookie: () => 'new' }),
   });

@@ -322,7 +322,9 @@ export class ModelWorld {
       ordinal: ordinalOf(pod),
       address: `${pod}:8081`,
       ready: this.#isReady(pod),
-      ...{ terminating: false, node: '', createdMs: NOW_MS - 60_000 },
+      terminating: false,
+      node: '',
+      createdMs: NOW_MS - 60_000,
       answer: this.silent.has(pod)
         ? { kind: 'silent', reason: 'no answer' }
         : { kind: 'status', status: this.#status(pod) },

@@ -167,7 +167,9 @@ export class EtcdConnection {
     const endpoint = endpoints[turn % endpoints.length] ?? '';
     const given = new AbortController();
     return {
-      ...{ client: this.#client(endpoint), endpoint, calls: 0 },
+      client: this.#client(endpoint),
+      endpoint,
+      calls: 0,
       givenUp: given.signal,
       giveUp: () => given.abort(new Error(`${endpoint} was given up`)),
     };

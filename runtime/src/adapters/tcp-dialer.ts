@@ -16,8 +16,12 @@ export class TcpDialer implements ByteDialer {
     const colon = address.lastIndexOf(':');
     const host = address.slice(0, colon).replace(/^\[(.*)\]$/, '$1');
     const socket = connect({
-      ...{ host, port: Number(address.slice(colon + 1)), lookup: this.#names.lookup },
-      ...{ noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEP_ALIVE_MS },
+      host,
+      port: Number(address.slice(colon + 1)),
+      lookup: this.#names.lookup,
+      noDelay: true,
+      keepAlive: true,
+      keepAliveInitialDelay: KEEP_ALIVE_MS,
       onread: {
         buffer: this.#buffer,
         callback: (count) => {

@@ -154,11 +154,15 @@ describe('calls of a client', () => {
       name: 'tell at once what stays wrong',
     },
     {
-      ...{ code: 'NO_LEADER', kind: { ...write, isWhole: false }, isRepeated: false },
+      code: 'NO_LEADER',
+      kind: { ...write, isWhole: false },
+      isRepeated: false,
       name: 'are not asked again where one replica set has refused and others may have done it',
     },
     {
-      ...{ code: 'OUTCOME_UNKNOWN', kind: write, isRepeated: false },
+      code: 'OUTCOME_UNKNOWN',
+      kind: write,
+      isRepeated: false,
       name: 'are not asked again where the cluster does not know what it did',
     },
   ];

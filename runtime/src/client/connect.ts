@@ -37,7 +37,9 @@ export async function connect(options: ConnectOptions): Promise<Client> {
   const { addresses, user = 'admin', password } = options;
   const timeoutMs = readTimeoutMs(options.timeoutMs ?? TIMEOUT_MS_DEFAULT);
   const ways = {
-    ...{ dialer: new TcpDialer(), clock: systemClock, random: systemRandom },
+    dialer: new TcpDialer(),
+    clock: systemClock,
+    random: systemRandom,
     login: {
       proof: password === undefined ? undefined : { user, password },
       features: [feature.ERROR_EXTENSION],

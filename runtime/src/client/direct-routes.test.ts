@@ -9,8 +9,11 @@ it('routes of a space that was not used for a while are not believed, and keep n
   const world = new ClientWorld(['router']);
   let uri = 'first';
   const answer = (): SpaceRoutes => ({
-    ...{ bucket_count: 1, sharding_func: 'vshard.router.bucket_id_strcrc32' },
-    ...{ sharding_key: ['id'], primary_key: ['id'], ranges: [{ first: 1, last: 1, uri }] },
+    bucket_count: 1,
+    sharding_func: 'vshard.router.bucket_id_strcrc32',
+    sharding_key: ['id'],
+    primary_key: ['id'],
+    ranges: [{ first: 1, last: 1, uri }],
   });
   await world.serve('router', async () => new ReturnedValues(answer(), null));
   const first = await world.serve('first');

@@ -147,7 +147,10 @@ export class Entrance {
   #dial(): Link {
     const { dialer, clock, login } = this.#options;
     const link: Link = new Link({
-      ...{ address: this.address, dialer, clock, login },
+      address: this.address,
+      dialer,
+      clock,
+      login,
       limits: { ...defaultLinkLimits, connectMs: CONNECT_MS },
       onRetired: (isSilent) => {
         if (this.#link === link) this.#closed();

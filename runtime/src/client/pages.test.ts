@@ -47,7 +47,9 @@ describe('pagesOf', () => {
   }[] = [
     {
       name: 'ends with a page that is not full',
-      ...{ table: new Table(5), options: { batchSize: 2 }, rows: 5 },
+      table: new Table(5),
+      options: { batchSize: 2 },
+      rows: 5,
       pages: [
         [2, undefined],
         [2, 2],
@@ -56,7 +58,9 @@ describe('pagesOf', () => {
     },
     {
       name: 'asks for no more than are wanted',
-      ...{ table: new Table(5), options: { first: 3, batchSize: 2 }, rows: 3 },
+      table: new Table(5),
+      options: { first: 3, batchSize: 2 },
+      rows: 3,
       pages: [
         [2, undefined],
         [1, 2],
@@ -64,7 +68,9 @@ describe('pagesOf', () => {
     },
     {
       name: 'takes longer pages of small rows',
-      ...{ table: new Table(1500), options: {}, rows: 1500 },
+      table: new Table(1500),
+      options: {},
+      rows: 1500,
       pages: [
         [100, undefined],
         [1000, 100],
@@ -73,7 +79,9 @@ describe('pagesOf', () => {
     },
     {
       name: 'takes shorter pages of large rows',
-      ...{ table: new Table(110, 'x'.repeat(100_000)), options: {}, rows: 110 },
+      table: new Table(110, 'x'.repeat(100_000)),
+      options: {},
+      rows: 110,
       pages: [
         [100, undefined],
         [10, 100],

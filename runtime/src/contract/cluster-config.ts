@@ -1,5 +1,5 @@
 /**
- * The cluster config: what all instances of a cluster share, identical on each (CONF-01).
+ * The cluster config: what all instances of a cluster share, identical on each.
  *
  * It is a set of named sections. A section whose value is a text is kept as a text file, any other as `<name>.yml`.
  * `meta` says which config it is: a change names the version and checksum that it was made from, so no update is lost.
@@ -17,7 +17,7 @@ export const HOST_PORT = /^(\[[0-9a-fA-F:]+\]|[A-Za-z0-9._-]+):\d{1,5}$/;
 /** `host:port`. */
 export const hostPortSchema = z.string().regex(HOST_PORT, 'must be host:port');
 
-/** A section is a file name: no path separators, no leading dot, no `..` (CONF-07). */
+/** A section is a file name: no path separators, no leading dot, no `..`. */
 export const sectionNameSchema = z
   .string()
   .min(1)
@@ -61,7 +61,7 @@ export interface ClusterConfig {
   readonly sections: Sections;
 }
 
-/** Sections that belong to the system: never uploaded, downloaded or replaced as user sections (HTTP-07). */
+/** Sections that belong to the system: never uploaded, downloaded or replaced as user sections. */
 export const SYSTEM_SECTIONS: readonly string[] = [
   'topology',
   'vshard_groups',
@@ -86,7 +86,7 @@ export type Server = z.infer<typeof serverSchema>;
 
 export const replicaSetSchema = z.strictObject({
   alias: z.string().min(1),
-  /** Roles that a user asked for; dependencies follow from them (ROLE-07). */
+  /** Roles that a user asked for; dependencies follow from them. */
   roles: z.array(z.string()).default([]),
   /** Instance UUIDs, most wanted leader first. */
   failover_priority: z.array(uuidSchema),
@@ -129,7 +129,7 @@ export const failoverSchema = z
   .strictObject({
     mode: z.enum(['disabled', 'eventual', 'stateful', 'raft']).default('disabled'),
     state_provider: stateProviderSchema.optional(),
-    /** How long an instance that does not answer is suspected before it counts as dead, in every mode (FO-08). */
+    /** How long an instance that does not answer is suspected before it counts as dead, in every mode. */
     failover_timeout: secondsSchema.default(2),
     /** In mode `eventual`: a leader that sees no majority of its replica set gives up leadership. */
     fencing_enabled: z.boolean().default(false),

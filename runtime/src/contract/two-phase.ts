@@ -16,7 +16,7 @@ const wantedSectionSchema = z
   .refine((value) => !hasMoreLevels(value, SECTION_LEVELS_MAX), tooManyLevels('the section'))
   .pipe(jsonSchema);
 
-/** A section set to `null` is removed (CONF-09). */
+/** A section set to `null` is removed. */
 export const configPatchSchema = z.record(sectionNameSchema, wantedSectionSchema);
 export type ConfigPatch = z.infer<typeof configPatchSchema>;
 

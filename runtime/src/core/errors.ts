@@ -111,7 +111,8 @@ export function renderError(error: ClusterError): {
 } {
   const { code, message, field, details } = error;
   return {
-    ...{ code, message },
+    code,
+    message,
     ...(field === undefined ? {} : { field }),
     ...(details === undefined ? {} : { details }),
   };

@@ -28,7 +28,9 @@ export function argumentsFromJson(space: SpaceDefinition, given: Arguments): Arg
   const changes: Read = (list) =>
     (list as readonly (readonly unknown[])[]).map(([value, of]) => [row(value), operations(of)]);
   const readers: Readonly<Record<string, Read>> = {
-    ...{ tuple, object, operations },
+    tuple,
+    object,
+    operations,
     tuples: (rows) => (rows as readonly unknown[]).map(tuple),
     objects: (rows) => (rows as readonly unknown[]).map(object),
     tuples_operation_data: changes,

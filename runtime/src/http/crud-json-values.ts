@@ -22,7 +22,10 @@ const readers: Partial<Record<FieldType, (text: string) => Value | undefined>> =
   decimal: (text) => Decimal.parse(text),
   datetime: (text) => DateTime.parse(text),
   varbinary: fromBase64,
-  ...{ unsigned: integerOf, integer: integerOf, number: numberOf, double: numberOf },
+  unsigned: integerOf,
+  integer: integerOf,
+  number: numberOf,
+  double: numberOf,
 };
 
 export function valueFromJson(field: NamedType | undefined, json: unknown): unknown {

@@ -197,7 +197,10 @@ describe('crud over HTTP', () => {
     const isAuthorized = (header: string | undefined): boolean => header === 'right';
     const plugin = crudRoutes({ crud: () => storages.crud, isAuthorized });
     app = await buildHttpApp({
-      ...{ logger: silentLogger, isAuthorized, guarded: [], open: [] },
+      logger: silentLogger,
+      isAuthorized,
+      guarded: [],
+      open: [],
       application: [{ role: 'crud-router', plugin }],
     });
   });

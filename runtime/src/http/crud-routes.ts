@@ -80,7 +80,11 @@ function answerToJson(answer: CrudAnswer, { gives }: CrudFunction): Json {
     case 'many': {
       const { written, errors } = answer.outcome;
       const told = errors.map(({ row, kind, code, message, field = null }) => ({
-        ...{ row: valueToJson(row as Value), kind, code, message, field },
+        row: valueToJson(row as Value),
+        kind,
+        code,
+        message,
+        field,
       }));
       return { ...rowsToJson(written), errors: told };
     }

@@ -51,7 +51,10 @@ function ofRoles(...plugins: readonly FastifyPluginAsync[]): HttpAppOptions['app
 /** Of roles alone. */
 function roleApp(...plugins: readonly FastifyPluginAsync[]): ReturnType<typeof buildHttpApp> {
   return buildHttpApp({
-    ...{ logger: silentLogger, isAuthorized: () => true, guarded: [], open: [] },
+    logger: silentLogger,
+    isAuthorized: () => true,
+    guarded: [],
+    open: [],
     application: ofRoles(...plugins),
   });
 }
@@ -68,7 +71,7 @@ describe('buildHttpApp', () => {
     assert.deepEqual(posted.json(), { got: { a: 1 } });
   });
 
-  it('shows the config without passwords, unless they are asked for [FO-18]', async () => {
+  it('shows the config without passwords, unless they are asked for', async () => {
     const failover = { state_provider: { password: 'secret' } };
     const config = { ...CONFIG, sections: { topology: { failover } } } as unknown as ClusterConfig;
     const app = await appWith({ clusterConfig: () => config });
@@ -82,7 +85,11 @@ describe('buildHttpApp', () => {
 
   it('answers 503 for what may only be missing because its role does not run yet', async () => {
     const app = await buildHttpApp({
-      ...{ logger: silentLogger, isAuthorized: () => true, guarded: [], open: [], application: [] },
+      logger: silentLogger,
+      isAuthorized: () => true,
+      guarded: [],
+      open: [],
+      application: [],
       missing: () => 'the state is ConfiguringRoles',
     });
     const answer = await app.inject({ method: 'POST', url: '/employee', payload: {} });
@@ -121,7 +128,7 @@ describe('buildHttpApp', () => {
     assert.deepEqual(answer.json(), { code: 'CONFIG_INVALID', message: 'no', field: 'sections.x' });
   });
 
-  it('takes YAML and JSON bodies as text for PUT /admin/config [HTTP-06]', async () => {
+  it('takes YAML and JSON bodies as text for PUT /admin/config', async () => {
     const bodies: string[] = [];
     const app = await appWith({
       clusterConfig: () => CONFIG,
@@ -132,7 +139,7 @@ describe('buildHttpApp', () => {
     assert.deepEqual(bodies, ['x: 1', '{"x":1}']);
   });
 
-  it('answers 409 before the cluster is bootstrapped [HTTP-05]', async () => {
+  it('answers 409 before the cluster is bootstrapped', async () => {
     const app = await appWith({ clusterConfig: () => undefined });
     const answer = await app.inject({ url: '/admin/config', headers });
     assert.equal(answer.statusCode, 409);

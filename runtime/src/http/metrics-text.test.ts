@@ -23,11 +23,17 @@ describe('the metrics of an instance', () => {
     );
   });
 
-  it('tell the storage and, on a leader, its followers [MET-41] [MET-46]', () => {
+  it('tell the storage and, on a leader, its followers', () => {
     const text = metricsText({
-      ...{ uuid: UUID, name: 'a', issues: [], replicaSet: led },
+      uuid: UUID,
+      name: 'a',
+      issues: [],
+      replicaSet: led,
       storage: {
-        ...{ memoryUsedBytes: 5, memoryLimitBytes: 1000, isWritable: true, isInSync: true },
+        memoryUsedBytes: 5,
+        memoryLimitBytes: 1000,
+        isWritable: true,
+        isInSync: true,
         position: { term: 2, sequence: 30 },
         acknowledged: { term: 2, sequence: 28 },
         syncedSequence: 20,
@@ -61,11 +67,23 @@ describe('the metrics of an instance', () => {
 
   it('tell how far a rebalancing is, where that is known', () => {
     const view: RebalancerView = {
-      ...{ group: 'cold', state: 'waiting' as const, reason: '', lastError: null, plan: [] },
-      ...{ moved: 5, left: 7, bytes: 1000, secondsLeft: null, configVersion: 1 },
+      group: 'cold',
+      state: 'waiting' as const,
+      reason: '',
+      lastError: null,
+      plan: [],
+      moved: 5,
+      left: 7,
+      bytes: 1000,
+      secondsLeft: null,
+      configVersion: 1,
     };
     const text = metricsText({
-      ...{ uuid: UUID, name: 'a', issues: [], storage: undefined, rebalancers: [view] },
+      uuid: UUID,
+      name: 'a',
+      issues: [],
+      storage: undefined,
+      rebalancers: [view],
     });
     assert.deepEqual(text.match(/^tonearm_reb.*$/gm), [
       'tonearm_rebalancer_buckets_left{alias="a",group="cold"} 7',

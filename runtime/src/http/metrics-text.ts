@@ -149,7 +149,7 @@ function ofStorage(storage: StorageFigures, uuid: string): readonly Gauge[] {
   ];
 }
 
-/** Names and labels are those of the ancestor (CRUD-72). */
+/** Names and labels are those of the ancestor. */
 function ofCrud({ operations, selects }: CrudFigures): readonly Gauge[] {
   const latencies = operations.flatMap(({ space, operation, status, ...figures }): Sample[] => {
     const labels = { operation, status, name: space };
@@ -165,7 +165,9 @@ function ofCrud({ operations, selects }: CrudFigures): readonly Gauge[] {
     help: string,
     value: (details: SelectDetails) => number,
   ): Gauge => ({
-    ...{ name, help, type: 'counter' },
+    name,
+    help,
+    type: 'counter',
     samples: selects.map(([space, details]) => ({
       labels: { operation: 'select', name: space },
       value: value(details),
@@ -173,7 +175,9 @@ function ofCrud({ operations, selects }: CrudFigures): readonly Gauge[] {
   });
   return [
     {
-      ...{ name: 'tnt_crud_stats', type: 'summary', samples: latencies },
+      name: 'tnt_crud_stats',
+      type: 'summary',
+      samples: latencies,
       help: 'Seconds that operations of crud took',
     },
     ofSelects('tnt_crud_map_reduces', 'Selects that went to all replica sets', (details) => {

@@ -12,7 +12,7 @@ export interface Datagrams {
   send(to: string, bytes: Uint8Array): Promise<void>;
   /** Who gets what arrives, with the place that an answer goes to. The bytes are the listener's own. */
   onDatagram(listener: (bytes: Uint8Array, from: string) => void): void;
-  /** The name is resolved anew when it is next sent to [MEM-16]. */
+  /** The name is resolved anew when it is next sent to. */
   forget(to: string): void;
   /** Nothing arrives any more. */
   close(): Promise<void>;

@@ -12,8 +12,8 @@ export type { GossipEntry, GossipStatus } from '../core/membership/entry.ts';
 export interface Membership {
   /** Every instance that was heard of, this one too, sorted by `uri`. */
   entries(): readonly GossipEntry[];
-  /** Tells the others of it; the value that it has already changes nothing [MEM-10]. */
+  /** Tells the others of it; the value that it has already changes nothing. */
   setPayload(key: string, value: string): void;
-  /** Called after each change of `entries()`, in the same tick; returns the function that ends it [MEM-15]. */
+  /** Called after each change of `entries()`, in the same tick; returns the function that ends it. */
   onChange(listener: () => void): () => void;
 }

@@ -17,7 +17,10 @@ const clock: Clock = {
 
 await runRenewals(
   {
-    ...{ provider: createStateProvider(provider), clock, random: systemRandom, target },
+    provider: createStateProvider(provider),
+    clock,
+    random: systemRandom,
+    target,
     given: new Promise<RenewalTask>((resolve) => port.once('message', resolve)),
     permittedUntilMs: () => shared.permittedUntilMs,
     publish: (news) => {

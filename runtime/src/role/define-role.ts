@@ -1,7 +1,7 @@
 /**
  * What an application author writes: a role, a unit of business logic that is enabled per replica set.
  *
- * Lifecycle (ROLE-10, ROLE-11): on join and on restart `validateConfig`, `init`, `applyConfig`; on a config change and
+ * Lifecycle: on join and on restart `validateConfig`, `init`, `applyConfig`; on a config change and
  * when leadership moves `validateConfig`, `applyConfig`; when the role is disabled `stop`. `validateConfig` also runs
  * before the database exists, so it must not use it.
  */
@@ -9,7 +9,7 @@ import type { z } from 'zod';
 import type { RoleContext } from './role-context.ts';
 
 export interface RoleOptions {
-  /** True only on the instance that leads its replica set and accepts writes now (ROLE-12). */
+  /** True only on the instance that leads its replica set and accepts writes now. */
   readonly isLeader: boolean;
 }
 

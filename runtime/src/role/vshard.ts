@@ -24,7 +24,7 @@ export type BucketKeyPart = string | number | bigint | boolean;
 export interface MapWriteOptions extends CallOptions {
   /**
    * Only the replica sets that have these. Left out: all. With a map, the function gets one more argument: the pairs of
-   * bucket and value that are of its replica set (RTR-11).
+   * bucket and value that are of its replica set.
    */
   readonly bucketIds?: readonly number[] | ReadonlyMap<number, unknown>;
 }

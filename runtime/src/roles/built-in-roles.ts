@@ -22,7 +22,7 @@ export const VSHARD_STORAGE = 'vshard-storage';
 
 export function builtInRoles(options: BuiltInRolesOptions): readonly AnyRole[] {
   return [
-    /** Gives `context.vshard`; an instance without it routes as well, the name says what it is for (ROLE-18). */
+    /** Gives `context.vshard`; an instance without it routes as well, the name says what it is for. */
     defineRole({ name: 'vshard-router' }),
     /** Holds buckets: the leader makes those that the config assigns to its replica set. */
     defineRole({
@@ -41,7 +41,7 @@ export function builtInRoles(options: BuiltInRolesOptions): readonly AnyRole[] {
       dependencies: [VSHARD_STORAGE, CRUD_ROUTER],
       rpc: crudStorageFunctions(options),
     }),
-    /** Appoints leaders (FO-40): `CoordinatorService` runs where the topology enables this role. */
+    /** Appoints leaders: `CoordinatorService` runs where the topology enables this role. */
     defineRole({ name: COORDINATOR_ROLE }),
   ];
 }

@@ -1,5 +1,5 @@
 /**
- * The role that serves `crud.*` to clients of the binary protocol and over HTTP (CRUD-60). Roles have the same in
+ * The role that serves `crud.*` to clients of the binary protocol and over HTTP. Roles have the same in
  * `context.crud`, wherever they run.
  */
 import type { FastifyPluginAsync } from 'fastify';

@@ -1,5 +1,5 @@
 /**
- * Keeps the schema of the cluster (DDL-15), on every instance: its section is `schema`, a map or a text of YAML. It is the
+ * Keeps the schema of the cluster, on every instance: its section is `schema`, a map or a text of YAML. It is the
  * first role, so others find spaces and rows as their code wants them.
  *
  * Its functions are what clients of Tarantool's ddl module call over the binary port, as `ddl.get_schema`. What they

@@ -36,27 +36,27 @@ export interface AdminApi {
   readonly vshardGroups: VshardGroupsApi;
   readonly rebalancer: RebalancerApi;
   status(): Promise<InstanceStatus>;
-  /** Roles that a user may enable, with their direct dependencies (ROLE-23). */
+  /** Roles that a user may enable, with their direct dependencies. */
   roles(): readonly { readonly name: string; readonly dependencies: readonly string[] }[];
   prepare(request: PrepareRequest): Promise<PrepareAnswer>;
   commit(request: FinishRequest): Promise<ChangeState>;
   abort(request: FinishRequest): Promise<ChangeState>;
   changeState(changeId: string): Promise<ChangeState>;
   clusterConfig(): ClusterConfig | undefined;
-  /** The parameters in force; passwords are masked (FO-18). */
+  /** The parameters in force; passwords are masked. */
   failover(): FailoverConfig;
-  /** Changes those that are given (FO-19). */
+  /** Changes those that are given. */
   editFailover(patch: FailoverPatch): Promise<FailoverConfig>;
   /** Who leads each replica set, as its instances say. */
   failoverStatus(): Promise<FailoverOverview>;
-  /** User sections as one YAML map (HTTP-05). */
+  /** User sections as one YAML map. */
   renderUserSections(): string;
-  /** Replaces all user sections (HTTP-06). */
+  /** Replaces all user sections. */
   replaceUserSections(yaml: string): Promise<void>;
   /** Refused when `base` is given and is not the present config. */
   patch(sections: ConfigPatch, message: string, base?: ConfigVersion): Promise<ConfigVersion>;
   promote(request: PromoteRequest): Promise<readonly Promotion[]>;
-  /** On every instance that can be reached (FO-60). */
+  /** On every instance that can be reached. */
   pauseFailover(isPaused: boolean): Promise<PauseAnswer>;
   expelled(config: ClusterConfig): Promise<void>;
   /** Takes a snapshot of the rows now. */

@@ -1,7 +1,7 @@
 /**
  * May leadership move by itself? Not while failover is paused, nor for a while after a leader changed too often.
  *
- * Both are known to this process alone, and gone with it (FO-60, FO-61). What people ask for is done in any case, and
+ * Both are known to this process alone, and gone with it. What people ask for is done in any case, and
  * nobody who leads is kept from giving way: a pause makes nothing less safe.
  */
 import type { FailoverConfig } from '../contract/cluster-config.ts';

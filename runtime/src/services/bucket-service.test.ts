@@ -62,14 +62,18 @@ class Fixture {
     roles: () => this.roles,
     replicaSetUuid: SET,
     leaderOf: () => this.leader,
-    ...{ clock: this.clock, random: new SeededRandom(1), logger: silentLogger },
+    clock: this.clock,
+    random: new SeededRandom(1),
+    logger: silentLogger,
     callLeader: async (_to, _method, body) => {
       if (this.isOtherSilent) throw new ClusterError('NO_LEADER');
       const { ids } = askSchema.parse(body);
       return ids.map((id) => this.elsewhere.get(id) ?? null);
     },
-    ...{ otherReplicaSets: () => [OTHER], isConfigNewest: async () => true },
-    ...{ isLocked: () => false, hasWeight: () => true },
+    otherReplicaSets: () => [OTHER],
+    isConfigNewest: async () => true,
+    isLocked: () => false,
+    hasWeight: () => true,
   });
 
   async start(): Promise<this> {
@@ -362,7 +366,8 @@ describe('BucketService', () => {
     const ask = async (term: number): Promise<unknown> =>
       fixture.buckets.handlers().get('bucket.leader')?.({
         replicaSetUuid: SET,
-        ...{ term, waitMs: 1000 },
+        term,
+        waitMs: 1000,
       });
     assert.deepEqual(await ask(1), { takesCalls: true, leader: null });
     fixture.storage.isWritable = false;

@@ -101,22 +101,27 @@ export class BucketService {
     const references = options.references ?? new BucketReferences(clock);
     this.#references = references;
     this.#functions = new BucketFunctions({
-      ...{ storage: options.storage, references },
+      storage: options.storage,
+      references,
       requireWritable: (uuid) => this.#requireWritable(uuid),
     });
     this.#moves = new BucketMoves({
-      ...{ ...options, references },
+      ...options,
+      references,
       term: () => leaderOf(replicaSetUuid)?.term ?? 0,
       requireLeader: (uuid) => this.#requireLeader(uuid),
       requireWritable: (uuid) => this.#requireWritable(uuid),
     });
     this.#holds = new BucketHolds({
-      ...{ clock, references, random: options.random },
+      clock,
+      references,
+      random: options.random,
       buckets: () => options.storage.buckets,
       requireLeader: (uuid) => this.#requireLeader(uuid),
     });
     this.#news = new LeaderNews({
-      ...{ clock, leaderOf },
+      clock,
+      leaderOf,
       takesCalls: (replicaSetUuid) => {
         try {
           this.#requireLeader(replicaSetUuid);

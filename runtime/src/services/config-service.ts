@@ -228,7 +228,11 @@ export class ConfigService {
     const before = this.active;
     const plan = (missing: readonly string[]): PlannedChange =>
       planChange({
-        ...{ ...options, missing, patch, clusterUuid, active: before },
+        ...options,
+        missing,
+        patch,
+        clusterUuid,
+        active: before,
         time: new Date(clock.wallMs()).toISOString(),
         coordinator: uuid,
         self: uuid,

@@ -103,7 +103,7 @@ describe('ConfigStore', () => {
     });
   });
 
-  it('has the old or the new config after a crash at any operation of an installation [CONF-14]', async () => {
+  it('has the old or the new config after a crash at any operation of an installation', async () => {
     const seen = new Set<number>();
     for (let operations = 0; ; operations++) {
       const disk = newDisk();
@@ -182,7 +182,7 @@ describe('ConfigStore', () => {
     ['config.decisions.json', '{', 'sections.config.decisions.json'],
   ];
   for (const [file, content, field] of damages) {
-    it(`refuses a damaged ${file} (${content}), naming it [CONF-15]`, async () => {
+    it(`refuses a damaged ${file} (${content}), naming it`, async () => {
       const disk = newDisk();
       await installed(disk, [1]);
       disk.plant(file, new TextEncoder().encode(content));

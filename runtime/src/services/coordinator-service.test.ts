@@ -27,8 +27,11 @@ const topology = topologySchema.parse({
     [SET]: { alias: 'set', roles: ['failover-coordinator'], failover_priority: [A, B] },
   },
   failover: {
-    ...{ mode: 'stateful', fencing_ttl: TTL_MS / 1000, enable_failover_suppressing: true },
-    ...{ failover_suppress_threshold: 1, failover_suppress_timeout: 10 },
+    mode: 'stateful',
+    fencing_ttl: TTL_MS / 1000,
+    enable_failover_suppressing: true,
+    failover_suppress_threshold: 1,
+    failover_suppress_timeout: 10,
     state_provider: { kind: 'stateboard', uri: 'board:1', prefix: '/' },
   },
 });
@@ -59,9 +62,18 @@ function givenCoordinator(cookieHash?: string, clock = new SimulatedClock(), pro
   const providers: SimulatedStateProvider[] = [];
   const coordinator = new CoordinatorService({
     identity: {
-      ...{ v: 1, uuid: A, clusterUuid: SET, bootId: 'boot', incarnation: 1, logIncarnation: 1 },
+      v: 1,
+      uuid: A,
+      clusterUuid: SET,
+      bootId: 'boot',
+      incarnation: 1,
+      logIncarnation: 1,
     },
-    ...{ clock, random, logger: silentLogger, peers: network.peersFor(A), changes },
+    clock,
+    random,
+    logger: silentLogger,
+    peers: network.peersFor(A),
+    changes,
     cookieHash,
     openProvider: () => {
       const provider = new SimulatedStateProvider({ store, clock, random });
@@ -95,7 +107,7 @@ function letALead(put: (key: string, record: object) => void): object {
 }
 
 describe('AutomaticChanges', () => {
-  it('keeps the coordinator from appointing while failover is paused [FO-60]', async () => {
+  it('keeps the coordinator from appointing while failover is paused', async () => {
     const { clock, changes, coordinator, appointment } = givenCoordinator();
     changes.pause(true);
     await coordinator.configure(topology);
@@ -106,7 +118,7 @@ describe('AutomaticChanges', () => {
     assert.equal(appointment()?.leader, A);
   });
 
-  it('lets whom somebody asks for be appointed all the same [FO-60]', async () => {
+  it('lets whom somebody asks for be appointed all the same', async () => {
     const { clock, changes, coordinator, appointment } = givenCoordinator();
     changes.pause(true);
     await coordinator.configure(topology);
@@ -118,7 +130,7 @@ describe('AutomaticChanges', () => {
     assert.deepEqual(await promoted, { uuid: A, term: 1 });
   });
 
-  it('leaves a set alone whose leader changed too often, and says so [FO-61]', async () => {
+  it('leaves a set alone whose leader changed too often, and says so', async () => {
     const { clock, changes, coordinator, appointment } = givenCoordinator();
     await coordinator.configure(topology);
     const term = (): number => appointment()?.term ?? 0;
@@ -162,7 +174,7 @@ describe('the coordinator', () => {
 
   const stored = { v: 1, sha256: 'one' };
 
-  it('stores the hash of the cookie once, and names another cluster by it [FO-34]', async () => {
+  it('stores the hash of the cookie once, and names another cluster by it', async () => {
     const { clock, coordinator, store } = givenCoordinator('one');
     await coordinator.configure(topology);
     await clock.advance(2000);
@@ -175,7 +187,7 @@ describe('the coordinator', () => {
     [true, /the cookie of this one was changed.*: curl .*"\/cookie-hash"/],
     [false, /^$/],
   ] as const) {
-    it(`says that another cluster was there before, when asked to: ${isChecked} [FO-17] [FO-34]`, async () => {
+    it(`says that another cluster was there before, when asked to: ${isChecked}`, async () => {
       const { clock, coordinator, appointment, put } = givenCoordinator('two');
       put(providerKeys.cookieHash, stored);
       await coordinator.configure({
@@ -501,7 +513,7 @@ describe('the coordinator', () => {
     assert.notEqual(appointment()?.leader, X);
   });
 
-  it('does nothing where another cluster is, and says so [FO-34]', async () => {
+  it('does nothing where another cluster is, and says so', async () => {
     const { clock, coordinator, store, appointment, put } = givenCoordinator('one');
     put(providerKeys.identity, { v: 1, clusterUuid: A });
     await coordinator.configure(topology);

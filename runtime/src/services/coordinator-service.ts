@@ -1,5 +1,5 @@
 /**
- * The failover coordinator: runs where the role `failover-coordinator` is enabled and failover is stateful (FO-40).
+ * The failover coordinator: runs where the role `failover-coordinator` is enabled and failover is stateful.
  * Many may run; the one that holds the lock in the state provider acts.
  */
 import { z } from 'zod';
@@ -115,7 +115,7 @@ export class CoordinatorService {
       this.#config = { topology, configVersion };
       const config = this.#wanted(topology);
       const { fencing_ttl: ttl, check_cookie_hash: isChecked } = topology.failover;
-      // The rest is read anew in each round (FO-46).
+      // The rest is read anew in each round.
       const key = config === undefined ? undefined : JSON.stringify([config, ttl, isChecked]);
       if (key !== this.#running?.key) {
         await this.#stop();
@@ -130,7 +130,7 @@ export class CoordinatorService {
     await this.#configuring.run(() => this.#stop());
   }
 
-  /** Appoints whom somebody asks for, or lets the leader hand over to it (FO-47). */
+  /** Appoints whom somebody asks for, or lets the leader hand over to it. */
   async #promote(request: z.infer<typeof promoteSchema>): Promise<KnownLeader> {
     const running = this.#running;
     if (running === undefined) {
@@ -175,9 +175,17 @@ export class CoordinatorService {
     const lock = new CoordinatorLockKeeper({ ...shared, onHeld: onLockHeld });
     const tasks = new TaskRegistry(logger, onFatal);
     const running: Running = {
-      ...{ key, ttlMs, provider, lock, tasks },
+      key,
+      ttlMs,
+      provider,
+      lock,
+      tasks,
       session: new CoordinatorSession({
-        ...{ ...shared, lock, cookieHash, tasks, onDue: () => this.#wake() },
+        ...shared,
+        lock,
+        cookieHash,
+        tasks,
+        onDue: () => this.#wake(),
       }),
       wakeUp: new WakeUp(clock),
       isDue: true,

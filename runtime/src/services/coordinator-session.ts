@@ -307,7 +307,10 @@ export class CoordinatorSession {
       hasWeight: (topology.replicasets[uuid]?.weight ?? 0) > 0,
       isLeftAlone: !this.#options.changes.allows(uuid),
       acknowledged: this.#probes.acknowledged(uuid),
-      ...{ appointment, lease, observation, lapses },
+      appointment,
+      lease,
+      observation,
+      lapses,
       highestPromise: this.#promises.highest(uuid),
       round: undefined,
     };
@@ -327,7 +330,10 @@ export class CoordinatorSession {
       return false;
     }
     const lease: Lease = {
-      ...{ v: 1, term: appointment.term, holder: appointment.leader, incarnation: 0 },
+      v: 1,
+      term: appointment.term,
+      holder: appointment.leader,
+      incarnation: 0,
       nonce: random.uuid(),
       released: false,
       ttlMs: this.#options.ttlMs,

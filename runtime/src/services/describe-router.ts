@@ -1,4 +1,4 @@
-/** What a router can reach now (RTR-13). */
+/** What a router can reach now. */
 import type { RouterInfo } from '../role/vshard.ts';
 import type { RouterService } from './router-service.ts';
 

@@ -1,5 +1,5 @@
 /**
- * Leadership without a state provider: the first of the failover priority that may lead, alive or not (FO-25).
+ * Leadership without a state provider: the first of the failover priority that may lead, alive or not.
  *
  * Instances ask each other who leads, and in which term. When the config names another one, the leader goes on until
  * that one has all rows, freezes, and hands over. A term is on disk before it counts, and no two instances use the same

@@ -1,10 +1,10 @@
 /**
- * Leadership by membership: each instance decides by itself, from what gossip has told it (FO-26 to FO-29).
+ * Leadership by membership: each instance decides by itself, from what gossip has told it.
  *
  * Two may lead at once while gossip disagrees: this mode promises no more than that they agree in the end, that no two
  * use a term for different rows, and that a leader which gives way loses no row to a peer that it reaches. Writes are
  * acknowledged by the leader alone. Whoever loses an argument follows, and its rows that nobody else has are kept in
- * `lost/`. With fencing, a leader that sees no majority of its replica set lets its own deadline pass (FO-80).
+ * `lost/`. With fencing, a leader that sees no majority of its replica set lets its own deadline pass.
  */
 import type { Topology } from '../contract/cluster-config.ts';
 import type { InstanceIdentity } from '../contract/identity.ts';
@@ -185,7 +185,9 @@ export class EventualLeadership implements LeadershipEngine {
     try {
       this.#view.read(topology, {
         // What it has told of itself may be older than what it knows.
-        ...{ ...this.#standing(), isBacked: this.#isBacked, isReady: this.#isReady },
+        ...this.#standing(),
+        isBacked: this.#isBacked,
+        isReady: this.#isReady,
         position: this.#options.storage.report().position,
       });
       this.#look(topology);
@@ -362,7 +364,9 @@ export class EventualLeadership implements LeadershipEngine {
     const isLost = ready === 'no' && leader === '';
     const payload: LeadershipPayload = {
       position: isLost ? renderPosition(storage.report().position) : '',
-      ...{ ready, backed: this.#isBacked ? 'yes' : 'no', raft_term: `${term}` },
+      ready,
+      backed: this.#isBacked ? 'yes' : 'no',
+      raft_term: `${term}`,
       // The last, so that nobody hears of a leader in another's term.
       leader_uuid: leader,
     };

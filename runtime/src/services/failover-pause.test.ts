@@ -19,8 +19,11 @@ function topologyOf(mode: Topology['failover']['mode']): Topology {
       UUIDS.map((uuid) => [
         uuid,
         {
-          ...{ uri: `${uuid}:1`, http_uri: `${uuid}:2`, alias: uuid.slice(-1) },
-          ...{ replicaset_uuid: SET, disabled: uuid === C },
+          uri: `${uuid}:1`,
+          http_uri: `${uuid}:2`,
+          alias: uuid.slice(-1),
+          replicaset_uuid: SET,
+          disabled: uuid === C,
         },
       ]),
     ) as unknown,
@@ -49,7 +52,7 @@ function givenInstances(...listening: readonly string[]) {
 }
 
 describe('pauseFailover', () => {
-  it('reaches every enabled instance, and takes it back [FO-60]', async () => {
+  it('reaches every enabled instance, and takes it back', async () => {
     const { pause, paused } = givenInstances(A, B, C);
     assert.deepEqual(await pause(true), { isPaused: true, instances: [A, B] });
     assert.deepEqual(paused(), [A, B]);
@@ -57,7 +60,7 @@ describe('pauseFailover', () => {
     assert.deepEqual(paused(), []);
   });
 
-  it('pauses those that answer, and names the others [FO-60]', async () => {
+  it('pauses those that answer, and names the others', async () => {
     const { pause, paused } = givenInstances(A);
     await assert.rejects(pause(true), {
       code: 'PARTLY_DONE',

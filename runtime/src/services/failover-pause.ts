@@ -1,4 +1,4 @@
-/** Pauses automatic failover on every instance that can be reached, or resumes it (FO-60). */
+/** Pauses automatic failover on every instance that can be reached, or resumes it. */
 import { z } from 'zod';
 import type { Topology } from '../contract/cluster-config.ts';
 import { enabledServers } from '../core/config/read-sections.ts';

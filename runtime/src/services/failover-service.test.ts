@@ -43,9 +43,17 @@ async function start(given: Given): Promise<readonly FailoverService[]> {
     const position: Position = { term: 1, sequence: 7 };
     const report = { position, promisedTerm: 1, logIncarnation: 1 };
     const failover = new FailoverService({
-      ...{ clock, random, logger: silentLogger, peers: network.peersFor(`${uuid}:1`) },
+      clock,
+      random,
+      logger: silentLogger,
+      peers: network.peersFor(`${uuid}:1`),
       identity: {
-        ...{ v: 1, uuid, clusterUuid: CLUSTER, bootId: 'boot', incarnation: 1, logIncarnation: 1 },
+        v: 1,
+        uuid,
+        clusterUuid: CLUSTER,
+        bootId: 'boot',
+        incarnation: 1,
+        logIncarnation: 1,
       },
       disk: new SimulatedDisk({ clock, random }).mount(),
       storage: {

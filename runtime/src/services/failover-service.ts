@@ -2,7 +2,7 @@
  * Who leads: for the storage of this instance, for its router, and for those who ask it to promise or to hand over.
  *
  * It chooses the engine that the config asks for, and replaces it as a whole when mode, state provider, lease time or
- * replica set change (FO-09), or when a set becomes too small for mode `raft` (FO-90). Without one, before the first config, nobody leads.
+ * replica set change, or when a set becomes too small for mode `raft`. Without one, before the first config, nobody leads.
  */
 import { z } from 'zod';
 import { type StateProviderConfig, type Topology, uuidSchema } from '../contract/cluster-config.ts';

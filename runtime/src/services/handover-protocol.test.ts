@@ -38,11 +38,19 @@ const topology = topologySchema.parse({
 });
 
 const appointed: Appointment = {
-  ...{ v: 1, term: 1, leader: A, reason: 'given' },
+  v: 1,
+  term: 1,
+  leader: A,
+  reason: 'given',
   inSync: [A, B, C].map((uuid) => ({ uuid, incarnation: 1 })),
 };
 const lease: Lease = {
-  ...{ v: 1, term: 1, holder: A, incarnation: 0, nonce: 'n', released: false },
+  v: 1,
+  term: 1,
+  holder: A,
+  incarnation: 0,
+  nonce: 'n',
+  released: false,
 };
 
 /** What A's client has seen before the state provider was set up anew, if it was: others count from another number. */
@@ -99,13 +107,23 @@ async function givenLeader(
   const steps: string[] = [];
   const start = async (uuid: string, logIncarnation: number): Promise<FailoverService> => {
     const report: StorageReport = {
-      ...{ position: { term: 1, sequence: 7 }, promisedTerm: 1, logIncarnation },
+      position: { term: 1, sequence: 7 },
+      promisedTerm: 1,
+      logIncarnation,
     };
     const disk = new SimulatedDisk({ clock, random }).mount();
     const failover = new FailoverService({
-      ...{ clock, random, logger: silentLogger, peers: network.peersFor(uuid) },
+      clock,
+      random,
+      logger: silentLogger,
+      peers: network.peersFor(uuid),
       identity: {
-        ...{ v: 1, uuid, clusterUuid: CLUSTER, bootId: 'boot', incarnation: 1, logIncarnation },
+        v: 1,
+        uuid,
+        clusterUuid: CLUSTER,
+        bootId: 'boot',
+        incarnation: 1,
+        logIncarnation,
       },
       disk: uuid === B ? diskOfB(disk, clock) : disk,
       storage: {

@@ -270,7 +270,11 @@ export class HandoverProtocol {
     const { signal } = successor;
     const { term, leader } = appointment;
     const record: Lease = {
-      ...{ v: 1, term, holder: leader, released: false, ttlMs },
+      v: 1,
+      term,
+      holder: leader,
+      released: false,
+      ttlMs,
       ...successor.lease,
     };
     const keys = {

@@ -32,7 +32,10 @@ class Fixture {
   persisted: Appointment | undefined;
   persisting = Promise.resolve();
   readonly keeper = new InSyncKeeper({
-    ...{ clock, selfUuid: own.uuid, replicaSetUuid: REPLICA_SET, timeoutMs: 100 },
+    clock,
+    selfUuid: own.uuid,
+    replicaSetUuid: REPLICA_SET,
+    timeoutMs: 100,
     provider: this.#provider(),
     signal: new AbortController().signal,
     persist: async (appointment) => {

@@ -125,7 +125,7 @@ class Fixture {
 }
 
 describe('InstanceLifecycle, starting', () => {
-  it('waits blank, and boots with the first config [BOOT-03]', async () => {
+  it('waits blank, and boots with the first config', async () => {
     const fixture = new Fixture();
     await fixture.lifecycle.start();
     assert.deepEqual(fixture.look(), ['Unconfigured', null, '']);
@@ -160,7 +160,7 @@ describe('InstanceLifecycle, starting', () => {
     assert.deepEqual(refusing.look(), ['InitError', refusal, '']);
   });
 
-  it('goes away when the config of its disk has expelled it [TOPO-07]', async () => {
+  it('goes away when the config of its disk has expelled it', async () => {
     const fixture = new Fixture(configAt(3, 'expelled'));
     await fixture.lifecycle.start();
     const reason = 'this instance was expelled from the cluster';
@@ -217,7 +217,7 @@ describe('InstanceLifecycle, running', () => {
     assert.deepEqual(fixture.look(), ['RolesConfigured', null, 'expelled by 2']);
   });
 
-  it('tells its roles when it has become the leader, once [ROLE-15]', async () => {
+  it('tells its roles when it has become the leader, once', async () => {
     const fixture = await running();
     fixture.isWritable = true;
     fixture.lifecycle.leadershipChanged();
@@ -340,7 +340,7 @@ describe('InstanceLifecycle, running', () => {
 });
 
 describe('InstanceLifecycle, taking part in changes', () => {
-  it('does so blank and with its roles running, not before and not when it cannot start [STATE-29]', async () => {
+  it('does so blank and with its roles running, not before and not when it cannot start', async () => {
     const fixture = new Fixture();
     const said = [fixture.lifecycle.mayPrepare()?.message];
     await fixture.lifecycle.start();

@@ -1,6 +1,6 @@
 /**
  * The life of an instance: from an empty or filled working directory to running roles, and through every change of
- * config and leadership after that (STATE-01 …, BOOT-03 …).
+ * config and leadership after that.
  *
  * One thing is done at a time, in the order in which it came. Applying roles is repeated while it fails, because what
  * made it fail (no leader, a role's own trouble) often passes.
@@ -46,7 +46,7 @@ export interface InstanceLifecycleOptions {
   readonly onState: (state: InstanceStateName) => void;
   /** Roles have started or stopped: their HTTP routes change. A rejection leaves those of before. */
   readonly onRolesApplied: () => Promise<void>;
-  /** The config says that this instance was expelled: it never comes back under its UUID (TOPO-07). */
+  /** The config says that this instance was expelled: it never comes back under its UUID. */
   readonly onExpelled: (config: ClusterConfig) => void;
 }
 
@@ -107,7 +107,7 @@ export class InstanceLifecycle {
     return own === undefined || own === 'expelled' ? uuid : own.alias;
   }
 
-  /** The instance cannot even read who it is (STATE-24 …). It stays reachable for inspection. */
+  /** The instance cannot even read who it is. It stays reachable for inspection. */
   fail(error: string): void {
     this.#transit('InitError', error);
   }
@@ -156,7 +156,7 @@ export class InstanceLifecycle {
     await Promise.all([told, applied]);
   }
 
-  /** Leadership may have moved: roles are told what this instance is now (ROLE-15). */
+  /** Leadership may have moved: roles are told what this instance is now. */
   leadershipChanged(): void {
     this.#options.tasks.run('apply roles after a change of leadership', () =>
       this.#work.run(async () => {

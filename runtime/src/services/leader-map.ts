@@ -1,7 +1,7 @@
 /**
  * All appointments, as this instance last saw them: listed, then watched.
  *
- * When the state provider does not answer, the map keeps what it knew (FO-32); it is never taken for the truth where
+ * When the state provider does not answer, the map keeps what it knew; it is never taken for the truth where
  * safety is concerned, only compare-and-set is.
  */
 import { type Appointment, appointmentSchema, providerKeys } from '../contract/provider-records.ts';

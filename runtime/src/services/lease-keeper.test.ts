@@ -15,10 +15,20 @@ const A = '00000000-0000-4000-8000-000000000001';
 const KEY = providerKeys.lease(SET);
 const TTL_MS = 1000;
 const identity = {
-  ...{ v: 1 as const, uuid: A, clusterUuid: A, bootId: 'boot', incarnation: 4, logIncarnation: 1 },
+  v: 1 as const,
+  uuid: A,
+  clusterUuid: A,
+  bootId: 'boot',
+  incarnation: 4,
+  logIncarnation: 1,
 };
 const appointed: Lease = {
-  ...{ v: 1, term: 3, holder: A, incarnation: 0, nonce: 'appointed', released: false },
+  v: 1,
+  term: 3,
+  holder: A,
+  incarnation: 0,
+  nonce: 'appointed',
+  released: false,
 };
 const yes = (): boolean => true;
 const { signal } = new AbortController();
@@ -42,10 +52,16 @@ async function givenStarted(reach: 'ok' | 'silent' = 'ok') {
   /** Of the next attempts to begin. */
   const refusals: boolean[] = [];
   const keeper = new LeaseKeeper({
-    ...{ provider, clock, random, logger: silentLogger, identity, replicaSetUuid: SET },
+    provider,
+    clock,
+    random,
+    logger: silentLogger,
+    identity,
+    replicaSetUuid: SET,
     ttlMs: TTL_MS,
     renewals: new LoopRenewals({
-      ...{ clock, random },
+      clock,
+      random,
       openProvider: () => {
         if (refusals.shift() === true) throw new Error('no more threads');
         const other = open();
@@ -75,7 +91,17 @@ async function givenStarted(reach: 'ok' | 'silent' = 'ok') {
   assert.equal(keeper.permit(3), false);
   const nonce = (): string => leaseSchema.parse(JSON.parse(store.get(KEY)?.value ?? '')).nonce;
   return {
-    ...{ clock, keeper, put, nonce, round, twoRounds, provider, store, others, held, refusals },
+    clock,
+    keeper,
+    put,
+    nonce,
+    round,
+    twoRounds,
+    provider,
+    store,
+    others,
+    held,
+    refusals,
     failures: () => failures,
   };
 }

@@ -43,7 +43,10 @@ class RenewalsOnLoop extends PublishedRenewals {
     });
     const running = runRenewals(
       {
-        ...{ ...options, provider, target, given },
+        ...options,
+        provider,
+        target,
+        given,
         permittedUntilMs: () => this.#permittedUntilMs,
         publish: (news) => this.receive(news),
       },

@@ -19,7 +19,12 @@ class Fixture {
   start(uri: string, incarnation = 1): MembershipService {
     const { clock, random, network } = this;
     const service = new MembershipService({
-      ...{ uri, incarnation, clock, random, clusterUuid: CLUSTER, logger: silentLogger },
+      uri,
+      incarnation,
+      clock,
+      random,
+      clusterUuid: CLUSTER,
+      logger: silentLogger,
       datagrams: network.bind(uri),
     });
     service.run(this.#ended.signal).catch(() => undefined);
@@ -38,7 +43,7 @@ class Fixture {
 }
 
 describe('MembershipService', () => {
-  it('hears of the others of the config, and of what they tell [MEM-10, MEM-15]', async () => {
+  it('hears of the others of the config, and of what they tell', async () => {
     const fixture = new Fixture();
     const [a, b] = [fixture.start(A), fixture.start(B)];
     b.setPayload('state', 'Unconfigured');
@@ -58,7 +63,7 @@ describe('MembershipService', () => {
     fixture.end();
   });
 
-  it('finds one that came back at another address, and that has said goodbye before [MEM-12, MEM-16]', async () => {
+  it('finds one that came back at another address, and that has said goodbye before', async () => {
     const fixture = new Fixture();
     const [a, b] = [fixture.start(A), fixture.start(B)];
     for (const service of [a, b]) service.configure([A, B], 2000);
@@ -82,7 +87,7 @@ describe('MembershipService', () => {
     fixture.end();
   });
 
-  it('probes a place [MEM-13]', async () => {
+  it('probes a place', async () => {
     const fixture = new Fixture();
     const a = fixture.start(A);
     const b = fixture.start(B);
@@ -100,7 +105,7 @@ describe('MembershipService', () => {
     fixture.end();
   });
 
-  it('counts what it passes over, and goes on [MEM-17]', async () => {
+  it('counts what it passes over, and goes on', async () => {
     const fixture = new Fixture();
     const a = fixture.start(A);
     const stranger = fixture.network.bind(B);

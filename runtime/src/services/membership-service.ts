@@ -106,7 +106,7 @@ export class MembershipService implements Membership {
     }
   }
 
-  /** Is there an instance of this cluster? Whether it is allowed does not matter [MEM-13]. */
+  /** Is there an instance of this cluster? Whether it is allowed does not matter. */
   async probe(uri: string): Promise<ProbeAnswer> {
     if (!hostPortSchema.safeParse(uri).success) return { kind: 'failed', why: 'parse error' };
     const step = this.#take({ kind: 'probe', uri });
@@ -129,7 +129,7 @@ export class MembershipService implements Membership {
     }
   }
 
-  /** Tells the others that it goes; resolves when that is sent [MEM-12]. */
+  /** Tells the others that it goes; resolves when that is sent. */
   async leave(): Promise<void> {
     const { datagrams } = this.#take({ kind: 'leave' });
     await Promise.all(datagrams.map((datagram) => this.#send(datagram)));
@@ -181,7 +181,7 @@ export class MembershipService implements Membership {
   async #send({ to, bytes, isRepeated = false }: GossipDatagram): Promise<boolean> {
     const { datagrams } = this.#options;
     const status = this.#state.heard.get(to)?.entry.status;
-    // It may be somewhere else by now [MEM-16].
+    // It may be somewhere else by now.
     if (isRepeated || (status !== undefined && status !== 'alive')) datagrams.forget(to);
     try {
       await datagrams.send(to, bytes);

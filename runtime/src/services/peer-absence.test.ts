@@ -40,7 +40,9 @@ class Fixture {
   instance(uuid: string): PeerAbsence {
     const number = [A, B, C].indexOf(uuid);
     const absence = new PeerAbsence({
-      ...{ selfUuid: uuid, replicaSetUuid: SET, clock: this.clock },
+      selfUuid: uuid,
+      replicaSetUuid: SET,
+      clock: this.clock,
       peers: this.#network.peersFor(`h${number}:2`),
       topology: () => topology,
       inSync: () => this.inSync,

@@ -25,9 +25,19 @@ function givenSuccessor(incarnation = INCARNATION) {
   /** Terms, as the launcher knows of them. */
   const held: number[][] = [];
   const keeper = new LeaseKeeper({
-    ...{ provider, clock, random, logger: silentLogger, replicaSetUuid: SET, ttlMs: TTL_MS },
+    provider,
+    clock,
+    random,
+    logger: silentLogger,
+    replicaSetUuid: SET,
+    ttlMs: TTL_MS,
     identity: {
-      ...{ v: 1, uuid: B, clusterUuid: A, bootId: 'boot', incarnation, logIncarnation: 1 },
+      v: 1,
+      uuid: B,
+      clusterUuid: A,
+      bootId: 'boot',
+      incarnation,
+      logIncarnation: 1,
     },
     onRenewalsFailed: () => undefined,
     onChange: () => undefined,

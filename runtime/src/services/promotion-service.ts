@@ -1,5 +1,5 @@
 /**
- * Manual promotion, from any instance (FO-56): a leader that is alive is asked to hand over; where there is none, the
+ * Manual promotion, from any instance: a leader that is alive is asked to hand over; where there is none, the
  * active coordinator is asked to appoint. Then it waits until the promoted instance takes writes.
  *
  * All that is asked for is checked before anything is done.

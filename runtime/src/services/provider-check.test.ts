@@ -31,7 +31,7 @@ describe('ProviderCheck', () => {
     return result;
   }
 
-  it('tells what two looks in a row have found, however its counts differ [CMP-11]', async () => {
+  it('tells what two looks in a row have found, however its counts differ', async () => {
     const lag = (count: number): string => `etcd member a is ${count} requests behind the others`;
     assert.deepEqual(await told([[], [lag(7000)], [lag(9000)], ['b is away'], []]), [
       [],

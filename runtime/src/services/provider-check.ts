@@ -1,6 +1,5 @@
 /**
- * Looks now and then whether the state provider itself is well: members that disagree, alarms, members that are away
- * (CMP-11). One instance does it, the active coordinator, so that a large cluster asks no more than a small one.
+ * Looks now and then whether the state provider itself is well: members that disagree, alarms, members that are away. One instance does it, the active coordinator, so that a large cluster asks no more than a small one.
  */
 import type { Issue } from '../contract/instance-status.ts';
 import type { Clock } from '../foundation/clock.ts';

@@ -1,6 +1,6 @@
 /**
  * Whose state provider is this? The active coordinator stores the UUID of its cluster and a hash of the cookie, each
- * once (FO-34).
+ * once.
  *
  * With another UUID below the prefix nothing is read or written: those are the leaders of another cluster. Another
  * cookie is only told of, since that of this cluster may have been changed; it is read again in each round, so that
@@ -23,7 +23,7 @@ export interface ProviderOwnerOptions {
   readonly identity: InstanceIdentity;
   readonly logger: Logger;
   readonly ttlMs: number;
-  /** SHA-256, hex; undefined: nothing is compared (FO-17). */
+  /** SHA-256, hex; undefined: nothing is compared. */
   readonly cookieHash: string | undefined;
   readonly lock: CoordinatorLockKeeper;
 }

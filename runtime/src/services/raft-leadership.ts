@@ -107,14 +107,16 @@ export class RaftLeadership implements LeadershipEngine {
     }
     if (role === 'follower') return { kind: 'follower', term, leader };
     return {
-      ...{ kind: 'leader', term, ack: 'majority' },
+      kind: 'leader',
+      term,
+      ack: 'majority',
       deadlineMs: this.#election.deadlineMs(this.#member.now()),
       inSync: this.#election.seats(this.#member.seat),
     };
   }
 
   leaderOf(replicaSetUuid: string): KnownLeader | undefined {
-    // Who led last is asked as long as nobody else does [FO-93].
+    // Who led last is asked as long as nobody else does.
     if (replicaSetUuid === this.#options.replicaSetUuid) return this.#lastLeader;
     const { membership } = this.#options;
     if (membership === undefined || this.#topology === undefined) return undefined;

@@ -11,7 +11,7 @@ const [A, B, C] = ['a', 'b', 'c'].map((end) => `00000000-0000-4000-8000-00000000
 function storage(uuid = '', active: number, more: Partial<ObservedReplicaSet> = {}) {
   const name = `storage-${uuid.slice(-1)}`;
   const buckets = { counts: { active }, moves: [] };
-  return { ...{ uuid, name, weight: 1, isLocked: false, buckets }, ...more };
+  return { uuid, name, weight: 1, isLocked: false, buckets, ...more };
 }
 
 const groups: VshardGroups = {
@@ -112,7 +112,7 @@ describe('the admin API of rebalancing', () => {
     });
   });
 
-  it('pauses all groups, or the one that is named [REB-05]', async () => {
+  it('pauses all groups, or the one that is named', async () => {
     const edits: (readonly [readonly string[], unknown])[] = [];
     const calls = api([], edits);
     await calls.pause(true, undefined);

@@ -20,7 +20,7 @@ import { findGroup, type VshardGroupsApi } from './vshard-groups.ts';
 export interface RebalancerApi {
   overview(): Promise<RebalancerOverview>;
   preview(request: PreviewRequest): Promise<RebalancePreview>;
-  /** Of one group or of all. It stands in the cluster config, so it outlives whoever balances them (REB-05). */
+  /** Of one group or of all. It stands in the cluster config, so it outlives whoever balances them. */
   pause(isPaused: boolean, group: string | undefined): Promise<PausedGroups>;
   /** Keeps buckets where they are, or lets them move again. */
   pin(isPinned: boolean, request: PinRequest): Promise<PinnedBuckets>;

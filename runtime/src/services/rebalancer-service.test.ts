@@ -46,11 +46,17 @@ class World {
     const { clock } = this;
     const topology = () => this.#topology();
     const survey = new BucketSurvey({
-      ...{ topology, peers: this.#peers, leaderOf: (uuid) => ({ uuid }) },
+      topology,
+      peers: this.#peers,
+      leaderOf: (uuid) => ({ uuid }),
       storesBuckets: () => true,
     });
     const service = new RebalancerService({
-      ...{ replicaSetUuid, survey, clock, logger: silentLogger, topology },
+      replicaSetUuid,
+      survey,
+      clock,
+      logger: silentLogger,
+      topology,
       groups: () => ({ default: this.group }),
       configVersion: () => this.configVersion,
       isLeader: () => true,
@@ -98,7 +104,10 @@ class World {
     const uuids = [...this.storages.keys()];
     const set = (uuid: string) => ({ alias: uuid.slice(-1), failover_priority: [uuid] });
     const server = (uuid: string) => ({
-      ...{ uri: `${uuid}:1`, http_uri: `${uuid}:2`, alias: uuid, replicaset_uuid: uuid },
+      uri: `${uuid}:1`,
+      http_uri: `${uuid}:2`,
+      alias: uuid,
+      replicaset_uuid: uuid,
     });
     return topologySchema.parse({
       servers: Object.fromEntries(uuids.map((uuid) => [uuid, server(uuid)])),
@@ -116,7 +125,10 @@ class World {
       if (method === 'bucket.stat') {
         const moves = [...source.moves].map(
           ([to, { moved, left }]): BucketMove => ({
-            ...{ to, moved, left, bytes: moved * 1000 },
+            to,
+            moved,
+            left,
+            bytes: moved * 1000,
             error: this.isMoving ? null : 'the disk is full',
           }),
         );
@@ -167,8 +179,16 @@ describe('the rebalancer', () => {
     assert.deepEqual(world.orders, ['a>b 100', 'a>c 100']);
     const [view] = rebalancer.views();
     assert.deepEqual(view, {
-      ...{ group: 'default', state: 'balanced', reason: 'balanced', plan: [], lastError: null },
-      ...{ moved: 200, left: 0, bytes: 200_000, secondsLeft: null, configVersion: 1 },
+      group: 'default',
+      state: 'balanced',
+      reason: 'balanced',
+      plan: [],
+      lastError: null,
+      moved: 200,
+      left: 0,
+      bytes: 200_000,
+      secondsLeft: null,
+      configVersion: 1,
     });
     assert.deepEqual(world.counts(), [100, 100, 100]);
     world.end();
@@ -216,7 +236,7 @@ describe('the rebalancer', () => {
     world.end();
   });
 
-  it('takes other weights up at once, and what was ordered back [REB-02]', async () => {
+  it('takes other weights up at once, and what was ordered back', async () => {
     const world = new World({ [A]: 1000, [B]: 0 });
     const rebalancer = world.rebalancer(A);
     await world.pass(1000);
@@ -227,7 +247,7 @@ describe('the rebalancer', () => {
     world.end();
   });
 
-  it('stops while it is paused, leaves what people order then, and goes on [REB-05]', async () => {
+  it('stops while it is paused, leaves what people order then, and goes on', async () => {
     const world = new World({ [A]: 1000, [B]: 0 });
     const rebalancer = world.rebalancer(A);
     await world.pass(1000);
@@ -278,7 +298,7 @@ describe('the rebalancer', () => {
     world.end();
   });
 
-  it('tells once of a group that is not bootstrapped [ISS-21]', () => {
+  it('tells once of a group that is not bootstrapped', () => {
     const world = new World({ [A]: 0, [B]: 0 }, { bucket_count: 100, bootstrapped: false });
     const [first, second] = [world.rebalancer(A), world.rebalancer(B)];
     assert.match(first.issues()[0]?.message ?? '', /no buckets yet: POST/);
@@ -286,7 +306,7 @@ describe('the rebalancer', () => {
     world.end();
   });
 
-  it('tells of buckets that are lost, and balances those that are there [BKT-10]', async () => {
+  it('tells of buckets that are lost, and balances those that are there', async () => {
     const world = new World({ [A]: 98, [B]: 0 }, { bucket_count: 100 });
     const rebalancer = world.rebalancer(A);
     await world.pass(10_000);

@@ -176,8 +176,13 @@ export class RebalancerService {
   #begin(name: string): RebalancerWork {
     const progress = startProgress(this.#options.clock.monotonicMs());
     return {
-      ...{ name, progress, atRest: [], lastError: null },
-      ...{ decision: undefined, configVersion: 0, miscount: undefined },
+      name,
+      progress,
+      atRest: [],
+      lastError: null,
+      decision: undefined,
+      configVersion: 0,
+      miscount: undefined,
     };
   }
 
@@ -193,7 +198,10 @@ export class RebalancerService {
     const decision = decided ?? work.decision;
     const miscount = await this.#judgeMiscount(work, group, replicaSets);
     return {
-      ...{ ...work, atRest: [], decision, miscount },
+      ...work,
+      atRest: [],
+      decision,
+      miscount,
       progress: noteProgress(work.progress, nowMs, decision?.left ?? 0, replicaSets),
       lastError: refused ?? errorOfMoves(replicaSets),
     };
@@ -249,7 +257,10 @@ export class RebalancerService {
     const decided = decideRebalance({ group, replicaSets, miscountedMs: 0, before: work.decision });
     const decision = decided ?? work.decision;
     return {
-      ...{ ...work, decision, miscount: undefined, lastError },
+      ...work,
+      decision,
+      miscount: undefined,
+      lastError,
       progress: noteProgress(work.progress, nowMs, decision?.left ?? 0, replicaSets),
       atRest: lastError === null ? [...work.atRest, ...heard.map(({ uuid }) => uuid)] : work.atRest,
     };

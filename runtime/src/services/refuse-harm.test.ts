@@ -8,14 +8,19 @@ import { refuseHarm } from './refuse-harm.ts';
 const UUID = '00000000-0000-4000-8000-000000000001';
 
 const topologyWith = (timeout: number) => ({
-  ...{ servers: {}, replicasets: {} },
+  servers: {},
+  replicasets: {},
   failover: { failover_timeout: timeout },
 });
 
 function next(sections: ClusterConfig['sections'], before?: ClusterConfig): ClusterConfig {
   return buildConfig(sections, {
-    ...{ base: versionOf(before), changeId: UUID, clusterUuid: UUID },
-    ...{ author: 'test', message: '', time: '2026-01-01T00:00:00.000Z' },
+    base: versionOf(before),
+    changeId: UUID,
+    clusterUuid: UUID,
+    author: 'test',
+    message: '',
+    time: '2026-01-01T00:00:00.000Z',
   });
 }
 

@@ -10,7 +10,8 @@ const [A, B] = ['a', 'b'].map((end) => `00000000-0000-4000-8000-00000000000${end
   string,
 ];
 const group: VshardGroup = {
-  ...{ bucket_count: 10, bootstrapped: true },
+  bucket_count: 10,
+  bootstrapped: true,
   assignment: [{ replicaset_uuid: 'expelled', first: 1, last: 10 }],
 };
 
@@ -29,7 +30,10 @@ async function remake(storages: readonly Given[]): Promise<readonly RemadeRange[
   const survey = {
     ask: async () =>
       storages.map(({ uuid, counts = { active: 1 }, weight = 1, isSilent = false }) => ({
-        ...{ uuid, name: uuid.slice(-1), weight, isLocked: false },
+        uuid,
+        name: uuid.slice(-1),
+        weight,
+        isLocked: false,
         buckets: isSilent ? undefined : { counts, moves: [] },
       })),
     call: async (uuid: string, method: string, body: unknown) => {

@@ -162,7 +162,11 @@ class Verification {
         next = { sequence: lastSequence(last) + 1, checksum: last.checksum };
       }
       this.#files.push({
-        ...{ path, kind: 'segment', bytes: bytes.length, parts: content.batches.length, rows },
+        path,
+        kind: 'segment',
+        bytes: bytes.length,
+        parts: content.batches.length,
+        rows,
         from: positionOf(content.batches[0]),
         to: last === undefined ? null : { term: last.term, sequence: lastSequence(last) },
         fault,

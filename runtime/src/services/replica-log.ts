@@ -105,7 +105,10 @@ export class ReplicaLog {
   ): Promise<number> {
     const { disk, mode } = this.#options;
     const recovered = await recoverLog({
-      ...{ disk, sameBoot, history: this.history, slices },
+      disk,
+      sameBoot,
+      history: this.history,
+      slices,
       onBatch: (batch) => {
         this.#recent.add(plain(batch));
         onBatch(batch);

@@ -46,7 +46,7 @@ class Follower {
 
   /** As the leader's log says. */
   async become(id: number, status: BucketStatus): Promise<void> {
-    const row = { ...{ id, status, generation: 1 }, peer: 'elsewhere', transfer: null };
+    const row = { id, status, generation: 1, peer: 'elsewhere', transfer: null };
     await this.storage.write((transaction) => {
       transaction.replace(BUCKET_SPACE, toBucketTuple(row));
     });

@@ -275,7 +275,10 @@ describe('the log behind followers', () => {
       const { disk, store } = fixture;
       disk.leaveRoom(roomBytes);
       const snapshots = new ReplicaSnapshots({
-        ...{ store, clock: systemClock, logger: silentLogger, disk: disk.mount() },
+        store,
+        clock: systemClock,
+        logger: silentLogger,
+        disk: disk.mount(),
         limits: { ...defaultSnapshotLimits, laggardLogBytes: 0 },
         acknowledged: () => store.end.sequence,
         slowestFollower: () => 0,
@@ -353,7 +356,10 @@ describe('a store that joins', () => {
     const { signal } = new AbortController();
     const clock = new SimulatedClock();
     const snapshots = new ReplicaSnapshots({
-      ...{ store, clock, logger: silentLogger, disk: disk.mount() },
+      store,
+      clock,
+      logger: silentLogger,
+      disk: disk.mount(),
       limits: { ...defaultSnapshotLimits, snapshotIntervalMs: 0, snapshotLogBytes: 200 },
       acknowledged: () => store.end.sequence,
       slowestFollower: () => undefined,

@@ -25,14 +25,17 @@ async function follow(forMs: number, peers: Peers, http: Peers = peers): Promise
     },
   } as unknown as StorageService;
   const service = new ReplicationService({
-    ...{ storage, clock, logger: silentLogger },
+    storage,
+    clock,
+    logger: silentLogger,
     leadership: {
       current: () => ({ kind: 'follower', term: 1, leader: 'l' }),
       onChange: () => () => undefined,
       proposeInSync: async () => 'unknown',
     },
     addressOf: () => 'leader',
-    ...{ peers, http },
+    peers,
+    http,
   });
   const running = service.run(ended.signal);
   await clock.advance(forMs);
@@ -43,7 +46,11 @@ async function follow(forMs: number, peers: Peers, http: Peers = peers): Promise
 
 it('rows that are too many for a link come over HTTP', async () => {
   const rows: PullAnswer = {
-    ...{ kind: 'rows', term: 1, acknowledged: position, inSync: [], batches: [] },
+    kind: 'rows',
+    term: 1,
+    acknowledged: position,
+    inSync: [],
+    batches: [],
   };
   const link = { call: () => Promise.reject(new ClusterError('ANSWER_NOT_SENT')) };
   assert.deepEqual(await follow(100, link, { call: async () => rows }), [rows]);

@@ -49,7 +49,7 @@ export const defaultReplicationLimits: ReplicationLimits = {
   timeoutMs: 3000,
   firstBackoffMs: 20,
   refusedBackoffMs: 250,
-  // A peer that is not reachable is asked again every second (REPL-03).
+  // A peer that is not reachable is asked again every second.
   lastBackoffMs: 1000,
 };
 

@@ -131,7 +131,16 @@ function requestOf(step: Step): DataRequest {
   const [keyAt = -1, tupleAt = -1, operationsAt = -1, afterAt = -1] = starts;
   const { space, index, iterator, limit, offset, indexBase } = step;
   return {
-    ...{ bytes, space, index, iterator, limit, offset, keyAt, tupleAt, operationsAt, indexBase },
+    bytes,
+    space,
+    index,
+    iterator,
+    limit,
+    offset,
+    keyAt,
+    tupleAt,
+    operationsAt,
+    indexBase,
     bucketId: 0,
     tupleEnd: operationsAt,
     afterAt: step.after === undefined ? -1 : afterAt,
@@ -288,7 +297,11 @@ const onNumbered: fc.Arbitrary<Step> = fc
   )
   .map(([kind, values, first]) => ({
     ...nothing,
-    ...{ kind, space: NUMBERED, tuple: values, key: [first], iterator: 0 },
+    kind,
+    space: NUMBERED,
+    tuple: values,
+    key: [first],
+    iterator: 0,
     operations: [['=', 'name', 'changed']],
   }));
 

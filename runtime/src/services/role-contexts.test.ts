@@ -168,7 +168,7 @@ describe('the context of a role, once', () => {
     assert.equal(runs, 1);
   });
 
-  it('remembers it in the log, so that no later leader runs it again [REPL-06]', async () => {
+  it('remembers it in the log, so that no later leader runs it again', async () => {
     const fixture = new Fixture();
     const ran: string[] = [];
     await fixture.context().once('seed', async () => void ran.push('first leader'));

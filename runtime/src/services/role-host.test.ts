@@ -37,7 +37,7 @@ function recorder(
 }
 
 describe('RoleHost', () => {
-  it('starts a role once, with its dependencies first, and applies at every change [ROLE-10]', async () => {
+  it('starts a role once, with its dependencies first, and applies at every change', async () => {
     const calls: string[] = [];
     const host = hostOf([recorder('a', calls, { dependencies: ['b'] }), recorder('b', calls)]);
     await host.apply({ sections: { a: 1 }, asked: ['a'], isLeader: false });
@@ -52,7 +52,7 @@ describe('RoleHost', () => {
     ]);
   });
 
-  it('stops what is no longer asked for, last first, and aborts its signal [ROLE-11]', async () => {
+  it('stops what is no longer asked for, last first, and aborts its signal', async () => {
     const calls: string[] = [];
     let signal: AbortSignal | undefined;
     const host = hostOf([
@@ -67,7 +67,7 @@ describe('RoleHost', () => {
     assert.deepEqual(host.runningRoles, []);
   });
 
-  it('says that it was applied as leader only when all roles were [ROLE-15]', async () => {
+  it('says that it was applied as leader only when all roles were', async () => {
     const seen: boolean[] = [];
     const host: RoleHost = hostOf([
       recorder('a', [], { applyConfig: () => void seen.push(host.appliedAsLeader) }),
@@ -80,7 +80,7 @@ describe('RoleHost', () => {
     assert.deepEqual(seen, [false, false, false, true, true, true, false, false]);
   });
 
-  it('applies the others when one fails, and returns the first error [STATE-30]', async () => {
+  it('applies the others when one fails, and returns the first error', async () => {
     const calls: string[] = [];
     const fails = recorder('bad', calls, {
       init: () => {
@@ -157,7 +157,7 @@ describe('RoleHost', () => {
     assert.deepEqual(sections, { a: { list: [2, 1] }, b: { list: [2, 1] } });
   });
 
-  it('refuses what validateConfig throws, and skips roles that are not enabled [ROLE-13]', async () => {
+  it('refuses what validateConfig throws, and skips roles that are not enabled', async () => {
     const picky = defineRole({
       name: 'picky',
       validateConfig: (next, previous) => {

@@ -1,7 +1,7 @@
 /**
- * Runs the application's roles on this instance, in the order of their registration (ROLE-05, ROLE-10, ROLE-11).
+ * Runs the application's roles on this instance, in the order of their registration.
  *
- * An error of one role never keeps the others from being applied: the first is kept and returned (STATE-30). A role
+ * An error of one role never keeps the others from being applied: the first is kept and returned. A role
  * whose `init` failed is left out until the next apply tries it again.
  */
 import type { FastifyPluginAsync } from 'fastify';
@@ -294,7 +294,7 @@ export class RoleHost {
     return running;
   }
 
-  /** An error of `stop` is logged and keeps nothing from going on (CFG-64), nor does one that never ends. */
+  /** An error of `stop` is logged and keeps nothing from going on, nor does one that never ends. */
   async #stop(name: string): Promise<void> {
     const running = this.#running.get(name);
     if (running === undefined) return;

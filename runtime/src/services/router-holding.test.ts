@@ -45,7 +45,9 @@ class Fixture {
     this.router = new RouterService({
       storesBuckets: () => true,
       ownUuid: '',
-      ...{ clock: this.clock, peers, limits },
+      clock: this.clock,
+      peers,
+      limits,
       topology: () => topology,
       groups: () => ({
         default: {

@@ -18,7 +18,10 @@ const topology = topologySchema.parse({
     ['a1', 'a2', 'a3'].map((name) => [
       uuidOf(name),
       {
-        ...{ uri: `${name}:1`, http_uri: 'h:1', alias: name, replicaset_uuid: SET },
+        uri: `${name}:1`,
+        http_uri: 'h:1',
+        alias: name,
+        replicaset_uuid: SET,
         zone: name === 'a3' ? 'west' : 'east',
       },
     ]),
@@ -37,10 +40,13 @@ class World {
 
   constructor() {
     this.router = new RouterService({
-      ...{ clock: this.clock, topology: () => topology, ownUuid: uuidOf('a3') },
+      clock: this.clock,
+      topology: () => topology,
+      ownUuid: uuidOf('a3'),
       groups: () => ({
         default: {
-          ...{ bucket_count: 1, bootstrapped: true },
+          bucket_count: 1,
+          bootstrapped: true,
           assignment: [{ replicaset_uuid: SET, first: 1, last: 1 }],
         },
       }),

@@ -28,7 +28,6 @@ export interface RouterReplicasOptions {
 
 type Owner = () => string | undefined;
 
-/** RTR-07. */
 const AVOIDED_MS = 5000;
 
 /** Whoever refuses with these may have all other buckets. */

@@ -130,10 +130,14 @@ class World {
 }
 
 const range = (replicaset_uuid: string, first: number, last: number) => ({
-  ...{ replicaset_uuid, first, last },
+  replicaset_uuid,
+  first,
+  last,
 });
 const groupOf = (...assignment: VshardGroups[string]['assignment']): VshardGroups[string] => ({
-  ...{ bucket_count: 10, bootstrapped: true, assignment },
+  bucket_count: 10,
+  bootstrapped: true,
+  assignment,
 });
 
 describe('a router of buckets that move', () => {
@@ -226,7 +230,7 @@ describe('a router of buckets that move', () => {
     assert.equal(await world.call(1), 'b');
   });
 
-  it('says which bucket nobody has, once all have told [RTR-05]', async () => {
+  it('says which bucket nobody has, once all have told', async () => {
     const lost = { code: 'NO_ROUTE_TO_BUCKET', message: /bucket 2\..* "tonearm rebalance remake"/ };
     const groups = { default: groupOf(range('expelled', 1, 5), range(B, 6, 10)) };
     const world = new World(groups, [B]);
@@ -257,7 +261,7 @@ describe('a router of buckets that move', () => {
     assert.match(routes.whyLost('default', [2]) ?? '', /no replica set has bucket 2/);
   });
 
-  it('keeps groups apart (RTR-14)', async () => {
+  it('keeps groups apart', async () => {
     const world = new World(
       { default: groupOf(range(A, 1, 10)), hot: groupOf(range(B, 1, 10)) },
       [A, B],

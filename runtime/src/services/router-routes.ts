@@ -3,7 +3,7 @@
  *
  * Storages are asked only while calls come, and tell no more than that nothing has changed if that is so. In between, a
  * refusal says where a bucket went, and that replica set is asked what else it has got. What is known outlives every
- * change of the config (RTR-16).
+ * change of the config.
  */
 import { z } from 'zod';
 import type { Topology, VshardGroups } from '../contract/cluster-config.ts';
@@ -23,7 +23,7 @@ export interface RouterRoutesOptions {
   readonly onChanged: () => void;
 }
 
-/** While somebody asks for a bucket that nobody has (RTR-06). */
+/** While somebody asks for a bucket that nobody has. */
 const SEARCH_MS = 1000;
 const LOOK_MS = 10_000;
 /** Between two rounds, whatever comes up. */

@@ -98,7 +98,8 @@ export class RouterService {
     this.whole = new WholeCalls(this, options.clock);
     this.wholeWrites = new WholeWrites(this, options.clock);
     this.#replicas = new RouterReplicas({
-      ...{ ...options, routes: this.routes },
+      ...options,
+      routes: this.routes,
       callLeader: (call, owner) => this.#retry(call, owner),
     });
   }
@@ -304,7 +305,10 @@ export class RouterService {
     if (known !== undefined) return known;
     const { clock, peers, leaderOf, topology } = this.#options;
     const gate = new ReplicaSetGate({
-      ...{ clock, peers, replicaSetUuid, budget: this.#budget },
+      clock,
+      peers,
+      replicaSetUuid,
+      budget: this.#budget,
       mappedLeader: () => leaderOf(replicaSetUuid),
       addressOf: (uuid) => addressOf(topology(), uuid),
     });

@@ -76,7 +76,10 @@ export class StatefulLeadership implements LeadershipEngine {
     const { provider, clock, logger, replicaSetUuid, ttlMs, onChange } = options;
     this.#wakeUp = new WakeUp(clock);
     this.#leaders = new LeaderMap({
-      ...{ provider, clock, logger, timeoutMs: Math.max(ttlMs / 3, 500) },
+      provider,
+      clock,
+      logger,
+      timeoutMs: Math.max(ttlMs / 3, 500),
       onChange: (uuids) => this.#leadersChanged(uuids),
     });
     this.#lease = new LeaseKeeper({
@@ -85,7 +88,10 @@ export class StatefulLeadership implements LeadershipEngine {
       onRenewalsFailed: () => this.#wakeUp.wake(),
     });
     this.#inSync = new InSyncKeeper({
-      ...{ provider, clock, replicaSetUuid, onChange },
+      provider,
+      clock,
+      replicaSetUuid,
+      onChange,
       timeoutMs: ttlMs / 3,
       selfUuid: options.identity.uuid,
       signal: this.#closing.signal,

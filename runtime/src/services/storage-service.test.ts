@@ -335,8 +335,19 @@ const nowhere = { tuple: () => undefined };
 function row(space: number, id: number): DataRequest {
   const bytes = encode([id]);
   return {
-    ...{ bytes, bucketId: 0, space, index: 0, iterator: 0, limit: 1, offset: 0, indexBase: 0 },
-    ...{ keyAt: 0, tupleAt: 0, tupleEnd: bytes.length, operationsAt: -1, afterAt: -1 },
+    bytes,
+    bucketId: 0,
+    space,
+    index: 0,
+    iterator: 0,
+    limit: 1,
+    offset: 0,
+    indexBase: 0,
+    keyAt: 0,
+    tupleAt: 0,
+    tupleEnd: bytes.length,
+    operationsAt: -1,
+    afterAt: -1,
   };
 }
 

@@ -82,7 +82,9 @@ export class StorageService {
     });
     this.requests = new RequestStorage(this.#rows);
     this.copies = new StorageCopies({
-      ...{ ...options, store: this.#store, limits: this.#limits },
+      ...options,
+      store: this.#store,
+      limits: this.#limits,
       leader: () => this.#leader,
       acknowledged: () => this.#inSyncEnd(),
       onJoined: () => this.#rows.held.settle(0, 0),
@@ -346,7 +348,12 @@ export class StorageService {
     if (beganAt === undefined || this.#leader?.term === term) return;
     this.#isFrozen = false;
     const leader = new LeaderTerm({
-      ...{ term, own: this.seat, beganAt, leadership, clock, logger },
+      term,
+      own: this.seat,
+      beganAt,
+      leadership,
+      clock,
+      logger,
       limits: this.#limits,
       required: this.#options.required ?? requireUnion,
       isMember: this.#options.isMember ?? (() => true),

@@ -21,7 +21,7 @@ function mapOf<T>(keys: readonly string[], value: fc.Arbitrary<T>) {
 }
 
 describe('renderUserSections', () => {
-  it('shows the sections of users as values, and none of the system [HTTP-05] [HTTP-07]', () => {
+  it('shows the sections of users as values, and none of the system', () => {
     assert.deepEqual(parse(renderUserSections(SECTIONS)), {
       greeting: { text: 'hello' },
       note: 'free text',
@@ -39,7 +39,7 @@ describe('renderUserSections', () => {
 });
 
 describe('planReplacement', () => {
-  it('removes what is not named, and keeps the sections of the system [HTTP-06]', () => {
+  it('removes what is not named, and keeps the sections of the system', () => {
     assert.deepEqual(planReplacement(SECTIONS, 'limit:\n  max: 1\n'), {
       greeting: null,
       note: null,

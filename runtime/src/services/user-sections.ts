@@ -7,13 +7,13 @@ import type { ConfigPatch } from '../contract/two-phase.ts';
 import { renderYaml } from '../core/config/config-files.ts';
 import { ClusterError } from '../core/errors.ts';
 
-/** Values by name; a section that holds YAML is shown parsed only (HTTP-05). */
+/** Values by name; a section that holds YAML is shown parsed only. */
 export function renderUserSections(sections: Sections): string {
   const user = Object.entries(sections).filter(([name]) => !isSystem(name));
   return user.length === 0 ? '{}\n' : renderYaml(Object.fromEntries(user));
 }
 
-/** The change that makes `yaml` the whole of the user sections: what it does not name is removed (HTTP-06). */
+/** The change that makes `yaml` the whole of the user sections: what it does not name is removed. */
 export function planReplacement(sections: Sections, yaml: string): ConfigPatch {
   const wanted = parseSections(yaml);
   const patch: Record<string, ConfigPatch[string]> = {};

@@ -18,7 +18,7 @@ export function makeVshard(router: RouterService, group = DEFAULT_GROUP): Vshard
     (how: CallMode): CallBucket =>
     async (bucketId, fn, args, options) => {
       const { mode, preferReplica = false, balance = false } = how;
-      const request = { ...{ group, bucketId, args }, ...named(fn), timeoutMs: timeoutOf(options) };
+      const request = { group, bucketId, args, ...named(fn), timeoutMs: timeoutOf(options) };
       return mode === 'read' && (preferReplica || balance)
         ? router.readReplica(request, { preferReplica, balance })
         : router.call({ ...request, mode });
@@ -44,10 +44,12 @@ export function makeVshard(router: RouterService, group = DEFAULT_GROUP): Vshard
     callre: calling({ mode: 'read', preferReplica: true }),
     callbre: calling({ mode: 'read', preferReplica: true, balance: true }),
     mapCallro: async (fn, args, options) =>
-      router.whole.read({ ...{ group, args }, ...named(fn), timeoutMs: timeoutOf(options) }),
+      router.whole.read({ group, args, ...named(fn), timeoutMs: timeoutOf(options) }),
     mapCallrw: async (fn, args, options) =>
       router.wholeWrites.write({
-        ...{ group, args, ...bucketsOf(options?.bucketIds) },
+        group,
+        args,
+        ...bucketsOf(options?.bucketIds),
         ...named(fn),
         timeoutMs: timeoutOf(options),
       }),

@@ -9,7 +9,11 @@ const A = '00000000-0000-4000-8000-00000000000a';
 const B = '00000000-0000-4000-8000-00000000000b';
 
 const meta = {
-  ...{ changeId: '', clusterUuid: A, author: '', message: '', time: '' },
+  changeId: '',
+  clusterUuid: A,
+  author: '',
+  message: '',
+  time: '',
   base: { version: 0, checksum: '' },
 };
 
@@ -43,14 +47,16 @@ async function refusal(attempt: Promise<unknown>): Promise<readonly [string, str
 }
 
 describe('groups of replica sets', () => {
-  it('get the options that are given, and lose those that are null [VSI-06]', async () => {
+  it('get the options that are given, and lose those that are null', async () => {
     const groups = api({ hot: { bucket_count: 10, rebalancer_mode: 'off' } });
     const edited = await groups.edit('hot', {
       rebalancer_mode: null,
       rebalancer_disbalance_threshold: 5,
     });
     assert.deepEqual(edited, {
-      ...{ bucket_count: 10, bootstrapped: false, assignment: [] },
+      bucket_count: 10,
+      bootstrapped: false,
+      assignment: [],
       rebalancer_disbalance_threshold: 5,
     });
   });
@@ -62,7 +68,7 @@ describe('groups of replica sets', () => {
     assert.deepEqual(await refusal(fixed), ['REQUEST_INVALID', 'bucket_count']);
   });
 
-  it('are bootstrapped together, but for those without replica sets [VSI-02]', async () => {
+  it('are bootstrapped together, but for those without replica sets', async () => {
     const options = { rebalancer_mode: 'manual' };
     const groups = api({
       hot: { bucket_count: 10, ...options },
@@ -72,11 +78,14 @@ describe('groups of replica sets', () => {
     assert.deepEqual(await groups.bootstrap(), { bootstrapped: ['hot', 'cold'], empty: ['warm'] });
     assert.deepEqual(groups.groups(), {
       hot: {
-        ...{ bucket_count: 10, bootstrapped: true, ...options },
+        bucket_count: 10,
+        bootstrapped: true,
+        ...options,
         assignment: [{ replicaset_uuid: A, first: 1, last: 10 }],
       },
       cold: {
-        ...{ bucket_count: 7, bootstrapped: true },
+        bucket_count: 7,
+        bootstrapped: true,
         assignment: [{ replicaset_uuid: B, first: 1, last: 7 }],
       },
       warm: { bucket_count: 5, bootstrapped: false, assignment: [] },
@@ -84,7 +93,7 @@ describe('groups of replica sets', () => {
     assert.deepEqual(await groups.bootstrap(), { bootstrapped: [], empty: ['warm'] });
   });
 
-  it('are not bootstrapped twice, nor where there are none [VSI-02]', async () => {
+  it('are not bootstrapped twice, nor where there are none', async () => {
     const done = { bucket_count: 1, bootstrapped: true };
     assert.deepEqual(await refusal(api({ hot: done }).bootstrap()), ['STATE_FORBIDS', undefined]);
     assert.deepEqual(await refusal(api({}).bootstrap()), ['STATE_FORBIDS', undefined]);

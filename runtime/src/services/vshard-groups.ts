@@ -1,4 +1,4 @@
-/** The groups of replica sets that share buckets, as the admin API shows and changes them (VSI-01, VSI-02, VSI-06). */
+/** The groups of replica sets that share buckets, as the admin API shows and changes them. */
 import type { ConfigVersion, RemadeRange, VshardGroup } from '../contract/cluster-config.ts';
 import type { Json } from '../contract/json.ts';
 import type { ConfigPatch } from '../contract/two-phase.ts';

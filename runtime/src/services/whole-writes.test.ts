@@ -32,7 +32,9 @@ class Storage {
     this.references = new BucketReferences(clock);
     let last = 0;
     this.holds = new BucketHolds({
-      ...{ clock, references: this.references, requireLeader: () => undefined },
+      clock,
+      references: this.references,
+      requireLeader: () => undefined,
       random: { fraction: () => 0, uuid: () => String(++last) },
       buckets: () =>
         ({

@@ -14,14 +14,17 @@ function file(name: string, text: string): string {
 }
 
 describe('readStateboardOptions', () => {
-  it('takes arguments before the environment, and that before the file [STB-01]', () => {
+  it('takes arguments before the environment, and that before the file', () => {
     const config = file(
       'config.yaml',
       'workdir: /from/file\nlisten: "[::1]:1"\npassword: of-file\n',
     );
     const env = { TONEARM_STATEBOARD_LISTEN: '0.0.0.0:2', TONEARM_STATEBOARD_CONFIG: config };
     assert.deepEqual(readStateboardOptions(['--workdir', '/from/arguments'], env), {
-      ...{ host: '0.0.0.0', port: 2, workdir: '/from/arguments', password: 'of-file' },
+      host: '0.0.0.0',
+      port: 2,
+      workdir: '/from/arguments',
+      password: 'of-file',
       pidFile: undefined,
     });
   });
@@ -30,7 +33,11 @@ describe('readStateboardOptions', () => {
     const password = file('password', 'secret\n');
     const args = ['--workdir', 'w', '--password-file', password, '--pid-file', 'p'];
     assert.deepEqual(readStateboardOptions(args, { TONEARM_STATEBOARD_PASSWORD: 'other' }), {
-      ...{ host: 'localhost', port: 4401, workdir: 'w', password: 'secret', pidFile: 'p' },
+      host: 'localhost',
+      port: 4401,
+      workdir: 'w',
+      password: 'secret',
+      pidFile: 'p',
     });
   });
 

@@ -44,7 +44,7 @@ async function end(child: ChildProcess, signal: NodeJS.Signals): Promise<unknown
 }
 
 describe('StateboardStore', () => {
-  it('finds everything again after a restart, the revision too [STB-04]', async () => {
+  it('finds everything again after a restart, the revision too', async () => {
     const workdir = folder();
     const first = await StateboardStore.open({ workdir });
     await first.transact(put('/a', '1'));
@@ -133,7 +133,7 @@ describe('StateboardStore', () => {
 });
 
 describe('tonearm-stateboard', () => {
-  it('keeps what it has answered when it is killed [STB-01, STB-04]', async () => {
+  it('keeps what it has answered when it is killed', async () => {
     const workdir = folder();
     const first = await startProcess(workdir);
     const options = { timeoutMs: 5_000 };
@@ -161,7 +161,7 @@ describe('tonearm-stateboard', () => {
     assert.equal(await end(second.child, 'SIGTERM'), 0);
   });
 
-  it('answers only those who know the password [STB-03]', async () => {
+  it('answers only those who know the password', async () => {
     const { child, uri } = await startProcess(folder());
     const stranger = new StateboardStateProvider({ uri, prefix: '/c1/', password: 'wrong' });
     await assert.rejects(stranger.get('lock', { timeoutMs: 5_000 }), {

@@ -47,7 +47,9 @@ export class ClientWorld {
       },
       users: {
         authenticate: () => false,
-        ...{ mayRead: () => true, mayWrite: () => true, mayCall: () => true },
+        mayRead: () => true,
+        mayWrite: () => true,
+        mayCall: () => true,
       },
       instance: { uuid: address, replicaSetUuid: 'the-set', id: 1 },
     });

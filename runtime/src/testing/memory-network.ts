@@ -91,7 +91,8 @@ class Pipe {
   end(to: Side): ByteConnection {
     const own = to === 'client' ? 'server' : 'client';
     return {
-      ...{ peer: to, unsentBytes: 0 },
+      peer: to,
+      unsentBytes: 0,
       send: (bytes, start, end) => {
         this.#under.push({ to, bytes: bytes.slice(start, end) });
         setImmediate(() => this.flow());

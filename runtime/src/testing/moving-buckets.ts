@@ -67,8 +67,14 @@ class Leader {
       },
     };
     this.buckets = new BucketService({
-      ...{ clock, random, logger: silentLogger, storage: own, replicaSetUuid: uuid },
-      ...{ roles: () => roles, isLocked: () => set.isLocked, hasWeight: () => set.weight > 0 },
+      clock,
+      random,
+      logger: silentLogger,
+      storage: own,
+      replicaSetUuid: uuid,
+      roles: () => roles,
+      isLocked: () => set.isLocked,
+      hasWeight: () => set.weight > 0,
       leaderOf: (other) => ({ uuid: other, term: world.setOf(other).term }),
       callLeader: (to, method, body) => world.call(uuid, to, method, body),
       otherReplicaSets: () => [A, B].filter((other) => other !== uuid && set.knowsOthers),
@@ -100,7 +106,8 @@ class ReplicaSet {
     this.#world = world;
     this.roles = new RoleHost({
       roles: [defineRole({ name: 'app', rpc: { run: (context) => world.during(context) } })],
-      ...{ clock: world.clock, logger: silentLogger },
+      clock: world.clock,
+      logger: silentLogger,
       makeContext: () => {
         const space: RoleContext['space'] = (name) => openSpace(this.leader.buckets.storage, name);
         return { space } as RoleContext;

@@ -75,7 +75,10 @@ export function stepsOn(choices: StepChoices): Readonly<Record<StepKind, fc.Arbi
     }),
     select: fc
       .record({
-        ...{ index: indexName, row: anyRow, parts, iterator },
+        index: indexName,
+        row: anyRow,
+        parts,
+        iterator,
         limit: fc.integer({ min: 0, max: 5 }),
         offset: fc.integer({ min: 0, max: 2 }),
         after: fc.option(anyRow, { nil: undefined, freq: 3 }),
@@ -86,7 +89,10 @@ export function stepsOn(choices: StepChoices): Readonly<Record<StepKind, fc.Arbi
       }),
     visit: fc
       .record({
-        ...{ index: indexName, row: anyRow, parts, iterator },
+        index: indexName,
+        row: anyRow,
+        parts,
+        iterator,
         limit: fc.integer({ min: 0, max: 5 }),
         after: fc.option(anyRow, { nil: undefined, freq: 3 }),
       })

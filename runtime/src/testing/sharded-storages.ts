@@ -39,20 +39,27 @@ class StorageSet {
     const clock = systemClock;
     const { storage } = this;
     this.buckets = new BucketService({
-      ...{ storage, clock, roles: () => this.roles, replicaSetUuid: uuid },
-      ...{ random: systemRandom, logger: silentLogger },
-      ...{ isLocked: () => false, hasWeight: () => true },
+      storage,
+      clock,
+      roles: () => this.roles,
+      replicaSetUuid: uuid,
+      random: systemRandom,
+      logger: silentLogger,
+      isLocked: () => false,
+      hasWeight: () => true,
       leaderOf: (of) => ({ uuid: of, term: 1 }),
       // Buckets stay where they are.
       callLeader: () => Promise.reject(new ClusterError('NO_LEADER')),
-      ...{ otherReplicaSets: () => [], isConfigNewest: async () => true },
+      otherReplicaSets: () => [],
+      isConfigNewest: async () => true,
     });
     this.roles = new RoleHost({
       roles: [
         crudRouter({ crud, routes: async () => undefined }),
         ...builtInRoles({ groups, clock, buckets: () => this.buckets, storage: () => storage }),
       ],
-      ...{ clock, logger: silentLogger },
+      clock,
+      logger: silentLogger,
       makeContext: ({ signal, registerHttp }) =>
         ({ signal, http: { register: registerHttp } }) as RoleContext,
     });
@@ -73,7 +80,8 @@ export class ShardedStorages {
     );
     const perSet = Math.ceil(bucketCount / count);
     const assignment = uuids.map((uuid, set) => ({
-      ...{ replicaset_uuid: uuid, first: set * perSet + 1 },
+      replicaset_uuid: uuid,
+      first: set * perSet + 1,
       last: Math.min((set + 1) * perSet, bucketCount),
     }));
     const groups: VshardGroups = {
@@ -156,7 +164,12 @@ export class ShardedStorages {
 function serverOf(uuid: string): Server {
   const name = `set-${uuid.slice(-1)}`;
   return {
-    ...{ uri: `${name}:1`, http_uri: `${name}:2`, alias: name, replicaset_uuid: uuid },
-    ...{ disabled: false, electable: true, labels: {} },
+    uri: `${name}:1`,
+    http_uri: `${name}:2`,
+    alias: name,
+    replicaset_uuid: uuid,
+    disabled: false,
+    electable: true,
+    labels: {},
   };
 }

@@ -47,8 +47,10 @@ export async function idleProcesses(
   const routers = instances % 2 === 0 ? 2 : 1;
   const cluster = await LocalCluster.start({
     provider: { kind: 'etcd', endpoints: [etcd.endpoint], prefix: `/idle-${instances}/` },
-    ...{ routers, storages: Array<number>((instances - routers) / 2).fill(2) },
-    ...{ fencingTtlSeconds: 2, environment: { TONEARM_LOG_LEVEL: 'info' } },
+    routers,
+    storages: Array<number>((instances - routers) / 2).fill(2),
+    fencingTtlSeconds: 2,
+    environment: { TONEARM_LOG_LEVEL: 'info' },
     patienceMs: START_MS,
   });
   try {
@@ -150,10 +152,16 @@ class Leaderships {
     const storage = new ModelStorage({ entries: [], promisedTerm: 0 });
     const shared = {
       identity: {
-        ...{ v: 1 as const, uuid, clusterUuid: CLUSTER, bootId: 'boot' },
-        ...{ incarnation: 1, logIncarnation: 1 },
+        v: 1 as const,
+        uuid,
+        clusterUuid: CLUSTER,
+        bootId: 'boot',
+        incarnation: 1,
+        logIncarnation: 1,
       },
-      ...{ clock: systemClock, random: systemRandom, logger: silentLogger },
+      clock: systemClock,
+      random: systemRandom,
+      logger: silentLogger,
       peers: network.peersFor(`${uuid}:1`),
       openProvider: () =>
         new EtcdStateProvider({

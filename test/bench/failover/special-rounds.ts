@@ -156,8 +156,11 @@ async function withCluster<T>(
 ): Promise<T> {
   const cluster = await LocalCluster.start({
     provider: { kind: 'etcd', endpoints: [etcd.endpoint], prefix: `/special-${storages.length}/` },
-    ...{ routers: 2, storages, fencingTtlSeconds: 2 },
-    ...{ environment: { TONEARM_LOG_LEVEL: 'info' }, patienceMs: PATIENCE_MS },
+    routers: 2,
+    storages,
+    fencingTtlSeconds: 2,
+    environment: { TONEARM_LOG_LEVEL: 'info' },
+    patienceMs: PATIENCE_MS,
   });
   try {
     for (const set of storages.keys()) await inSync(cluster, set);

@@ -117,7 +117,9 @@ const writes: readonly CrudCase[] = [
 ];
 
 const failed = (class_name: string, code: string, operation_data: unknown): ErrorSeen => ({
-  ...{ class_name, code, operation_data },
+  class_name,
+  code,
+  operation_data,
 });
 
 type Named = readonly [id: number, name: string];

@@ -42,7 +42,11 @@ export class BankProcess implements MoreServices {
     const { changed = asItIs } = options.planting;
     this.#buckets = new BucketService(
       changed({
-        ...{ clock, random, storage, replicaSetUuid, logger: reasonsTo(options.count) },
+        clock,
+        random,
+        storage,
+        replicaSetUuid,
+        logger: reasonsTo(options.count),
         roles: () => this.#roles,
         leaderOf: (uuid) => failover.leaderOf(uuid),
         callLeader: async (to, method, body, signal) => {
@@ -61,7 +65,8 @@ export class BankProcess implements MoreServices {
     const rows = () => this.#buckets.storage;
     this.#roles = new RoleHost({
       roles: [bankRole({ clock, createBuckets: () => this.#buckets.createAssigned(assignment) })],
-      ...{ clock, logger: silentLogger },
+      clock,
+      logger: silentLogger,
       makeContext: () =>
         ({
           space: (name) => openSpace(rows(), name),

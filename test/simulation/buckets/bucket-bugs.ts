@@ -44,7 +44,8 @@ export const bucketBugs: readonly BucketBug[] = [
   {
     name: 'receiving-becomes-active',
     rule: 'what was received in part never becomes active',
-    ...{ from: 4, finding: TWO_OWNERS },
+    from: 4,
+    finding: TWO_OWNERS,
     plant: () => ({
       changed: (options) => ({
         ...options,
@@ -60,7 +61,8 @@ export const bucketBugs: readonly BucketBug[] = [
   {
     name: 'recovery-by-itself',
     rule: 'a destination becomes active only when its source says that it has given the bucket away',
-    ...{ from: 23, finding: TWO_OWNERS },
+    from: 23,
+    finding: TWO_OWNERS,
     plant: () => ({
       changed: (options) => ({
         ...options,
@@ -74,13 +76,15 @@ export const bucketBugs: readonly BucketBug[] = [
   {
     name: 'config-of-before',
     rule: 'a bucket is taken back only by who knows all replica sets',
-    ...{ from: 1, finding: TWO_OWNERS },
+    from: 1,
+    finding: TWO_OWNERS,
     plant: () => ({ changed: (options) => ({ ...options, isConfigNewest: async () => true }) }),
   },
   {
     name: 'active-before-sent',
     rule: 'the destination is told only when the mark of the source is acknowledged',
-    ...{ from: 20, finding: TWO_OWNERS },
+    from: 20,
+    finding: TWO_OWNERS,
     plant: ({ storage }) => ({
       changed: (options) => ({ ...options, storage: unacknowledgedWhenSent(storage) }),
     }),
@@ -88,7 +92,8 @@ export const bucketBugs: readonly BucketBug[] = [
   {
     name: 'chunk-of-any-transfer',
     rule: 'a chunk counts only for the transfer, and so the generation, that it was sent for',
-    ...{ from: 21, finding: /an audit finds|in the end|not \d+ to \d+/ },
+    from: 21,
+    finding: /an audit finds|in the end|not \d+ to \d+/,
     plant: ({ storage }) => ({
       handlers: (handlers) => new AnyChunk(storage, handlers).handlers(),
     }),
@@ -96,7 +101,8 @@ export const bucketBugs: readonly BucketBug[] = [
   {
     name: 'garbage-while-read',
     rule: 'rows are not collected while a reading function needs them',
-    ...{ from: 21, finding: /an audit finds that bucket \d+ has [0-3] accounts/ },
+    from: 21,
+    finding: /an audit finds that bucket \d+ has [0-3] accounts/,
     plant: ({ clock }) => ({
       changed: (options) => ({ ...options, references: new Forgotten(clock) }),
     }),
@@ -104,10 +110,12 @@ export const bucketBugs: readonly BucketBug[] = [
   {
     name: 'write-while-sending',
     rule: 'nothing is written to a bucket that is being sent',
-    ...{ from: 34, finding: /an audit finds|in the end|not \d+ to \d+/ },
+    from: 34,
+    finding: /an audit finds|in the end|not \d+ to \d+/,
     plant: ({ clock, storage }) => ({
       changed: (options) => ({
-        ...{ ...options, storage: writableWhileSending(storage) },
+        ...options,
+        storage: writableWhileSending(storage),
         references: new NeverClosed(clock),
       }),
     }),

@@ -60,7 +60,10 @@ function plan(seed: number): ClusterScript {
     Array.from({ length: size }, (_, index) => instanceUuid(set, index).slice(-2)),
   );
   return {
-    ...{ sets, clients: CLIENTS, faultsMs: FAULTS_MS, spaces: 'plain' },
+    sets,
+    clients: CLIENTS,
+    faultsMs: FAULTS_MS,
+    spaces: 'plain',
     // What was acknowledged survives a reboot.
     log: 'fsync',
     network: planNetwork(stream(seed, 'network faults')),
@@ -91,7 +94,9 @@ class BucketsRun {
     this.#topology = reachedByUuid(topologyOf(script.sets, focus));
     // A request of a client is one of a connection: it comes once.
     this.#network = new SimulatedNetwork({
-      ...{ clock, random: stream(seed, 'network'), comesOnce: new Set(['bucket.call']) },
+      clock,
+      random: stream(seed, 'network'),
+      comesOnce: new Set(['bucket.call']),
     });
     const world = this.#world(bug);
     this.#sets = script.sets.map((size, set) =>
@@ -104,14 +109,22 @@ class BucketsRun {
       count: (what: string) => this.#count(what),
     };
     this.#faults = new ClusterFaults({
-      ...{ clock, network: this.#network, store: this.#store, machines: this.#sets.flat() },
-      ...{ ...telling, note: (message) => this.#note(message) },
+      clock,
+      network: this.#network,
+      store: this.#store,
+      machines: this.#sets.flat(),
+      ...telling,
+      note: (message) => this.#note(message),
     });
     this.#clients = new BankClients({
-      ...{ clock, bucketCount: BUCKETS, ...telling },
+      clock,
+      bucketCount: BUCKETS,
+      ...telling,
       routerOf: (client) =>
         simulatedBankRouter(client, {
-          ...{ clock, topology: this.#topology, peers: this.#network.peersFor(client) },
+          clock,
+          topology: this.#topology,
+          peers: this.#network.peersFor(client),
           groups: {
             default: { bucket_count: BUCKETS, bootstrapped: true, assignment: this.#ranges },
           },
@@ -149,9 +162,13 @@ class BucketsRun {
   #world(bug: BucketBug | undefined): ClusterWorld {
     const { log, sets } = this.#script;
     return {
-      ...{ clock: this.#clock, network: this.#network, store: this.#store },
+      clock: this.#clock,
+      network: this.#network,
+      store: this.#store,
       randomOf: (name) => this.#stream(`machine ${name}`),
-      ...{ topology: this.#topology, bug: undefined, logMode: log },
+      topology: this.#topology,
+      bug: undefined,
+      logMode: log,
       seatsOf: (uuid) =>
         this.#sets
           .flat()
@@ -164,7 +181,9 @@ class BucketsRun {
         this.#violate(`a service of ${machine.name} failed: ${String(error)}`),
       moreFor: (machine, parts) =>
         new BankProcess({
-          ...{ machine, parts, assignment: this.#ranges },
+          machine,
+          parts,
+          assignment: this.#ranges,
           replicaSets: sets.map((_, set) => setUuid(set)),
           planting: bug?.plant(parts) ?? {},
           count: (reason) => this.#count(reason),

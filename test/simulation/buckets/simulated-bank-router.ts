@@ -20,8 +20,11 @@ export function simulatedBankRouter(
   { topology, groups, ...options }: SimulatedRouterOptions,
 ): BankRouter {
   const router = new RouterService({
-    ...{ ...options, ownUuid: name, storesBuckets: () => true },
-    ...{ topology: () => topology, groups: () => groups },
+    ...options,
+    ownUuid: name,
+    storesBuckets: () => true,
+    topology: () => topology,
+    groups: () => groups,
   });
   void router.routes.run(new AbortController().signal);
   return {

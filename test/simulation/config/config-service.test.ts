@@ -230,7 +230,7 @@ for (const hasProvider of [true, false]) {
       assert.equal((await story.patch(0, { a: { x: 1 } })).config.version, 2);
     });
 
-    it('refuses to expel the instance that is asked [TOPO-09]', async () => {
+    it('refuses to expel the instance that is asked', async () => {
       const story = await Story.bootstrapped(hasProvider);
       const self = story.at(0);
       const edit = expelInstance(topologyOf(self.service?.active), self.uuid);
@@ -242,7 +242,7 @@ for (const hasProvider of [true, false]) {
 }
 
 describe('ConfigService and what its files can hold', () => {
-  it('starts again with texts of blank lines [CONF-02]', async () => {
+  it('starts again with texts of blank lines', async () => {
     const story = await Story.bootstrapped();
     const note = { a: ' \n', b: '\n \n', c: ' \n\n', d: 'one\n  two\n' };
     await story.patch(0, { note, text: ' \n \n' });
@@ -256,7 +256,7 @@ describe('ConfigService and what its files can hold', () => {
     ['a byte order mark as a key', { note: { '\ufeff': 1 } }],
   ];
   for (const [what, patch] of unkeepable) {
-    it(`refuses ${what}, naming the section, and stays as it was [CONF-15]`, async () => {
+    it(`refuses ${what}, naming the section, and stays as it was`, async () => {
       const story = await Story.bootstrapped();
       const error = await story.refusal(0, patch);
       assert.deepEqual([error.code, error.field], ['CONFIG_INVALID', 'sections.note']);

@@ -50,19 +50,23 @@ describe('resizeVolumes', () => {
     { name: 'grows them', wanted: '2Gi', want: resize('2Gi') },
     {
       name: 'waits until they have grown',
-      ...{ wanted: '2Gi', asked: '2Gi' },
+      wanted: '2Gi',
+      asked: '2Gi',
       want: [
         `wait ResizingVolumes: The volume of claim data-${SET}-0 grows to 2Gi: kubectl describe pvc/data-${SET}-0 tells how far it is.`,
       ],
     },
     {
       name: 'takes a size back that was never reached',
-      ...{ wanted: '1Gi', asked: '9Gi' },
+      wanted: '1Gi',
+      asked: '9Gi',
       want: resize('1Gi'),
     },
     {
       name: 'refuses to shrink them, and tells the size that they have',
-      ...{ wanted: '1Gi', asked: '2Gi', present: '2Gi' },
+      wanted: '1Gi',
+      asked: '2Gi',
+      present: '2Gi',
       want: [
         `refuse VolumeShrinkUnsupported: ReplicaSet ${SET} asks for volumes of 1Gi, and claim data-${SET}-0 has 2Gi, which cannot shrink: set volume.size to that.`,
       ],

@@ -34,41 +34,41 @@ describe('patchSections', () => {
     readonly want: Sections | string;
   }[] = [
     {
-      name: 'stores values and texts, and keeps the rest [CONF-09]',
+      name: 'stores values and texts, and keeps the rest',
       have: { kept: 1, replaced: { a: 1 } },
       patch: { replaced: { b: 2 }, notes: 'plain text', list: [1, 2] },
       want: { kept: 1, list: [1, 2], notes: 'plain text', replaced: { b: 2 } },
     },
     {
-      name: 'removes with null, under either name [CONF-09]',
+      name: 'removes with null, under either name',
       have: { a: { x: 1 }, b: 'text', c: true },
       patch: { 'a.yml': null, b: null },
       want: { c: true },
     },
     {
-      name: 'reads a text under a .yml name as YAML [CONF-04]',
+      name: 'reads a text under a .yml name as YAML',
       patch: { 'metrics.yml': 'export:\n  - path: /metrics # why\n' },
       want: { metrics: { export: [{ path: '/metrics' }] } },
     },
     {
-      name: 'puts a text in the place of a value that the same patch removes [CONF-10]',
+      name: 'puts a text in the place of a value that the same patch removes',
       have: { a: { x: 1 } },
       patch: { a: 'text', 'a.yml': null },
       want: { a: 'text' },
     },
     {
-      name: 'refuses a text in the place of a value [CONF-10]',
+      name: 'refuses a text in the place of a value',
       have: { a: { x: 1 } },
       patch: { a: 'text' },
       want: 'sections.a',
     },
     {
-      name: 'refuses a section given twice [CONF-05]',
+      name: 'refuses a section given twice',
       patch: { a: 'text', 'a.yml': { x: 1 } },
       want: 'sections.a',
     },
     {
-      name: 'refuses invalid YAML, naming the section [CONF-15]',
+      name: 'refuses invalid YAML, naming the section',
       patch: { 'a.yml': 'x: [1' },
       want: 'sections.a.yml',
     },
@@ -80,7 +80,7 @@ describe('patchSections', () => {
     },
     { name: 'refuses the reserved name', patch: { meta: { a: 1 } }, want: 'sections.meta' },
     {
-      name: 'refuses names that leave the folder [CONF-07]',
+      name: 'refuses names that leave the folder',
       patch: { '..': 1 },
       want: 'sections...',
     },
@@ -141,7 +141,7 @@ describe('canonicalJson', () => {
 });
 
 describe('config files', () => {
-  it('come back as the same config [CONF-02]', () => {
+  it('come back as the same config', () => {
     fc.assert(
       fc.property(arbitrarySections, (raw) => {
         const patched = patchSections({}, raw);
@@ -157,7 +157,7 @@ describe('config files', () => {
     );
   });
 
-  it('come back with texts of blank lines as they were [CONF-02]', () => {
+  it('come back with texts of blank lines as they were', () => {
     const blank = fc.stringMatching(/^[ \n\t\r]{0,6}$/);
     fc.assert(
       fc.property(blank, (text) => {
@@ -205,7 +205,7 @@ describe('config files', () => {
       file: 'meta.yml',
     },
     {
-      name: 'a section that is not YAML [CONF-15]',
+      name: 'a section that is not YAML',
       damage: (files) => files.set('a.yml', 'x: ['),
       file: 'a.yml',
     },
@@ -215,7 +215,7 @@ describe('config files', () => {
       file: 'meta.yml',
     },
     {
-      name: 'a section that exists twice [CONF-05]',
+      name: 'a section that exists twice',
       damage: (files) => files.set('a', 'text'),
       file: 'a.yml',
     },

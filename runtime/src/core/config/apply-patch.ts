@@ -1,5 +1,5 @@
 /**
- * What a patch makes of a config (CONF-09, CONF-10).
+ * What a patch makes of a config.
  *
  * A section is either a text or a value. A value lives in `<name>.yml`, so `<name>.yml` in a patch means the value of
  * `<name>`: a text there is YAML and is parsed. A text never silently takes the place of a value: the patch must remove
@@ -153,7 +153,7 @@ function refuseName(name: string): Refusal | undefined {
   return invalid(name, `is not a section name: ${checked.error.issues[0]?.message ?? ''}`);
 }
 
-/** `X` and `X.yml` would be the same section (CONF-05), and a text does not replace a value unasked (CONF-10). */
+/** `X` and `X.yml` would be the same section, and a text does not replace a value unasked. */
 function refuseTwin(name: string, patch: ConfigPatch, sections: Sections): Refusal | undefined {
   const plain = plainName(name);
   const twin = `${plain}${YAML_SUFFIX}`;

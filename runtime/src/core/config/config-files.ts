@@ -1,5 +1,5 @@
 /**
- * A config as a folder of files, and back (CONF-02, CONF-05, CONF-15).
+ * A config as a folder of files, and back.
  *
  * `meta.yml` says which config it is; its checksum covers all sections, so a folder that was edited by hand or half
  * copied is found out and named instead of being served. What the files would not give back is refused before it is

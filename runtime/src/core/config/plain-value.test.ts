@@ -28,7 +28,7 @@ const { plain } = fc.letrec<{ plain: Json }>((tie) => ({
 }));
 
 describe('isPlainValue', () => {
-  it('is true only of what YAML gives back [CONF-02]', () => {
+  it('is true only of what YAML gives back', () => {
     fc.assert(
       fc.property(plain, (value) => {
         assert.equal(isPlainValue(value), true);

@@ -30,7 +30,7 @@ export interface Wish {
   /** UUIDs of instances known to be down, which may be left out (`decide-participants.ts`). */
   readonly missing: readonly string[];
   readonly coordinator: string;
-  /** The instance that coordinates cannot expel or disable itself (TOPO-09); left out by the operator. */
+  /** The instance that coordinates cannot expel or disable itself; left out by the operator. */
   readonly self?: string | undefined;
   readonly attempt: string;
   /** Do these roles, with their dependencies, store buckets? Left out where that is not known. */

@@ -13,12 +13,16 @@ function sections(password?: string): { readonly topology: Json; readonly plain:
 }
 
 const meta = {
-  ...{ changeId: '', clusterUuid: '', author: '', message: '', time: '' },
+  changeId: '',
+  clusterUuid: '',
+  author: '',
+  message: '',
+  time: '',
   base: { version: 0, checksum: '' },
 };
 
 describe('withoutSecrets', () => {
-  it('masks the password of the state provider, and nothing else [FO-18]', () => {
+  it('masks the password of the state provider, and nothing else', () => {
     const config = buildConfig(sections('secret'), meta);
     assert.deepEqual(withoutSecrets(config), { ...config, sections: sections('******') });
   });
@@ -32,7 +36,7 @@ describe('withoutSecrets', () => {
 });
 
 describe('withStoredSecrets', () => {
-  it('puts the stored password in the place of its mask [FO-18]', () => {
+  it('puts the stored password in the place of its mask', () => {
     const { topology } = sections('******');
     assert.deepEqual(withStoredSecrets({ topology }, sections('secret')), {
       topology: sections('secret').topology,

@@ -1,5 +1,5 @@
 /**
- * Passwords in the config: shown as a mask, and a mask that is sent back stands for the stored one (FO-18).
+ * Passwords in the config: shown as a mask, and a mask that is sent back stands for the stored one.
  *
  * There is one: that of the state provider. Works on sections as they are, because they may come from outside.
  */

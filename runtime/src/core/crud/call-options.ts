@@ -115,7 +115,12 @@ export const optionSchemas = {
   writeManyObjects: z.strictObject({ ...writeMany, ...ofObject }),
   get: z.strictObject({ ...common, ...ofBucket, ...ofFormat, ...ofRead, ...ofReplicas }),
   select: z.strictObject({
-    ...{ ...common, ...ofBucket, ...ofFormat, ...ofRead, ...ofReplicas, ...ofScan },
+    ...common,
+    ...ofBucket,
+    ...ofFormat,
+    ...ofRead,
+    ...ofReplicas,
+    ...ofScan,
     first: z.int().optional().describe('The most rows; negative: of those before `after`.'),
     after: z
       .union([z.array(z.unknown()), z.record(z.string(), z.unknown())])

@@ -16,7 +16,7 @@ describe('parseConditions', () => {
     ['no value', [['<=', 'a']], [{ operator: '<=', operand: 'a', values: [] }]],
   ];
   for (const [name, given, wanted] of taken) {
-    it(`takes ${name} [CRUD-40]`, () => assert.deepEqual(parseConditions(given), wanted));
+    it(`takes ${name}`, () => assert.deepEqual(parseConditions(given), wanted));
   }
 
   const refused: readonly (readonly [string, unknown, string])[] = [

@@ -32,9 +32,14 @@ export function describeSpace(space: CrudSpace): DescribedSpace {
 
 function describeIndex({ id, name, unique, type, parts }: IndexDefinition): Value {
   return {
-    ...{ id, name, unique, type: type === 'hash' ? 'HASH' : 'TREE' },
+    id,
+    name,
+    unique,
+    type: type === 'hash' ? 'HASH' : 'TREE',
     parts: parts.map((part) => ({
-      ...{ fieldno: part.field + 1, type: part.type, is_nullable: part.isNullable },
+      fieldno: part.field + 1,
+      type: part.type,
+      is_nullable: part.isNullable,
       exclude_null: part.excludeNull ?? false,
       ...(part.collation === undefined ? {} : { collation: part.collation }),
     })),

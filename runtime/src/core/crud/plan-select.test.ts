@@ -127,7 +127,8 @@ describe('planSelect', () => {
           ['=', 'code', 1],
           ['=', 'badge', 'B'],
         ],
-        ...{ first: -1, after: [9] },
+        first: -1,
+        after: [9],
       },
       [
         'bucket_id REQ',
@@ -140,7 +141,7 @@ describe('planSelect', () => {
       ],
     ],
     [
-      'asks one replica set where the sharding key is given [CRUD-42]',
+      'asks one replica set where the sharding key is given',
       {
         conditions: [
           ['>', 'name', 'A'],
@@ -150,7 +151,7 @@ describe('planSelect', () => {
       ['who GT', ['A'], [['=', ['id'], [1]]], 477],
     ],
     [
-      'asks for a sharding key of its own [CRUD-50]',
+      'asks for a sharding key of its own',
       { conditions: [['=', 'id', 1]], shardingKey: ['surname'] },
       ['pk EQ', [1], [], null],
     ],
@@ -160,7 +161,7 @@ describe('planSelect', () => {
       ['bucket_id EQ', [2430], [['=', ['surname'], ['B']]], 2430],
     ],
     [
-      'honours a bucket whatever the conditions say [CRUD-43]',
+      'honours a bucket whatever the conditions say',
       { conditions: [['=', 'id', 1]], bucketId: 7 },
       ['pk EQ', [1], [['=', ['bucket_id'], [7]]], 7],
     ],
@@ -256,7 +257,7 @@ describe('planSelect', () => {
       ['pk GE', [], [['>', ['born'], [DateTime.of(946_684_800)]]], null],
     ],
     [
-      'reads backwards from a row, up to where the range begins [CRUD-35]',
+      'reads backwards from a row, up to where the range begins',
       { conditions: [['>=', 'id', 5]], first: -2, after: [9] },
       ['pk LE', [], [['>=', ['id'], [5]]], null],
     ],
@@ -270,23 +271,23 @@ describe('planSelect', () => {
     it(name, () => assert.deepEqual(told(query), wanted));
   }
 
-  it('gives the fields that a next page needs, behind those that were asked for [CRUD-36]', () => {
+  it('gives the fields that a next page needs, behind those that were asked for', () => {
     const { fields } = plan({ conditions: [['=', 'who', 'A']], fields: ['age', 'surname'] });
     assert.deepEqual(fields, [4, 3, 2, 0]);
   });
 
   const refused: readonly (readonly [string, Query, string])[] = [
-    ['an unknown field or index [CRUD-47]', { conditions: [['=', 'x', 1]] }, 'conditions[0]'],
+    ['an unknown field or index', { conditions: [['=', 'x', 1]] }, 'conditions[0]'],
     ['a place without a field', { conditions: [['=', '[99]', 1]] }, 'conditions[0]'],
     ['a value within no field', { conditions: [['=', 'x.a', 1]] }, 'conditions[0]'],
     ['more values than parts', { conditions: [['=', 'who', ['a', 'b', 'c']]] }, 'conditions[0]'],
     ['a value of another type', { conditions: [['=', 'age', 'old']] }, 'conditions[0]'],
     ['a text that is no time', { conditions: [['>=', 'born', '01/02/2024']] }, 'conditions[0]'],
     ['a field without an order', { conditions: [['=', 'tags', 1]] }, 'conditions[0]'],
-    ['a page before nothing [CRUD-35]', { first: -1 }, 'first'],
+    ['a page before nothing', { first: -1 }, 'first'],
     ['a page behind no row', { after: ['x'] }, 'after'],
     ['an unknown field of rows', { fields: ['id', 'x'] }, 'fields[1]'],
-    ['a bucket that is none [CRUD-54]', { bucketId: 0 }, 'bucket_id'],
+    ['a bucket that is none', { bucketId: 0 }, 'bucket_id'],
   ];
   for (const [name, query, field] of refused) {
     it(`refuses ${name}`, () => {

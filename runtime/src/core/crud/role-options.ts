@@ -5,7 +5,7 @@ import type { CrudOptions } from './call-options.ts';
 
 const NONE: CrudOptions = {};
 
-/** Null is as good as nothing, as for clients (CRUD-34). */
+/** Null is as good as nothing, as for clients. */
 export function readRoleOptions(given: object | undefined): CrudOptions {
   if (given == null) return NONE;
   const { timeoutMs, first, batchSize, after } = given as CrudOptions;

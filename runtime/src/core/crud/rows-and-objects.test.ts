@@ -5,7 +5,9 @@ import { cutObjects, cutRows } from './fields.ts';
 import { flatten, type RowObject, unflatten } from './flatten.ts';
 
 const space: SpaceDefinition = {
-  ...{ id: 512, name: 'goods', indexes: [] },
+  id: 512,
+  name: 'goods',
+  indexes: [],
   format: [
     { name: 'id', type: 'unsigned', isNullable: false },
     { name: 'bucket_id', type: 'unsigned', isNullable: false },
@@ -22,7 +24,7 @@ describe('flatten', () => {
     assert.deepEqual(flat({ id: 1, bucket_id: 7 }), [1, 7, null]);
   });
 
-  it('names a field that is not known, or must not be nil [CRUD-31]', () => {
+  it('names a field that is not known, or must not be nil', () => {
     assert.throws(() => flat({ id: 1, x: 1 }), { code: 'TUPLE_INVALID', field: 'x' });
     assert.throws(() => flat({ name: 'x' }), { code: 'TUPLE_INVALID', field: 'id' });
     assert.throws(() => flat(JSON.parse('{"__proto__":1,"id":1}') as RowObject), {
@@ -30,11 +32,11 @@ describe('flatten', () => {
     });
   });
 
-  it('leaves a number to a sequence when it is told to [CRUD-31]', () => {
+  it('leaves a number to a sequence when it is told to', () => {
     assert.deepEqual(flat({ name: 'x' }, true), [null, null, 'x']);
   });
 
-  it('is undone by unflatten [CRUD-16]', () => {
+  it('is undone by unflatten', () => {
     const object = { id: 1, bucket_id: 7, name: null };
     assert.deepEqual(unflatten(space.format, [1, 7]), object);
     assert.deepEqual(flat(unflatten(space.format, [1, 7, 'x'])), [1, 7, 'x']);
@@ -44,7 +46,7 @@ describe('flatten', () => {
 describe('helper fields', () => {
   const metadata = [{ name: 'a' }, { name: 'b' }, { name: 'c' }];
 
-  it('are cut off rows [CRUD-15]', () => {
+  it('are cut off rows', () => {
     assert.deepEqual(cutRows([[1, 2, 3], [4]], metadata, ['a', 'b']), {
       metadata: [{ name: 'a' }, { name: 'b' }],
       rows: [[1, 2], [4]],
@@ -53,7 +55,7 @@ describe('helper fields', () => {
     assert.throws(() => cutRows([], metadata, ['b']), { code: 'REQUEST_INVALID', field: 'fields' });
   });
 
-  it('are cut off objects [CRUD-15]', () => {
+  it('are cut off objects', () => {
     assert.deepEqual(cutObjects([{ a: 1, b: 2 }, { b: 3 }], ['a']), [{ a: 1 }, {}]);
   });
 });

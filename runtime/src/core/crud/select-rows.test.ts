@@ -64,7 +64,10 @@ function selectThrough(
       const after = places[source];
       const scan = new RowScan({
         ...plan,
-        ...{ space: space.definition, after, rowsMax: batch, bytesMax: 50 },
+        space: space.definition,
+        after,
+        rowsMax: batch,
+        bytesMax: 50,
       });
       const reader = (engines[source] as MemoryEngine).begin();
       while (!scan.isOver) scan.step(reader, 3);
@@ -189,7 +192,7 @@ describe('rows of several replica sets', () => {
     }
   };
 
-  it('are those that a look at every row finds, in its order [CRUD-41, CRUD-46]', () => {
+  it('are those that a look at every row finds, in its order', () => {
     fc.assert(
       fc.property(rows, conditions, batch, (all, wanted, size) => {
         fill(all);
@@ -199,7 +202,7 @@ describe('rows of several replica sets', () => {
     );
   });
 
-  it('come in pages, both ways [CRUD-35, CRUD-45]', () => {
+  it('come in pages, both ways', () => {
     fc.assert(
       fc.property(rows, conditions, batch, fc.nat(), (all, wanted, size, any) => {
         fill(all);

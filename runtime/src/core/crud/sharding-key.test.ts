@@ -37,7 +37,7 @@ function space(
 const plain = space(['id']);
 
 describe('placeTuple', () => {
-  it('fills in the bucket of the primary key [CRUD-50]', () => {
+  it('fills in the bucket of the primary key', () => {
     const placed = { tuple: [1, 477, 'x'], bucketId: 477 };
     assert.deepEqual(placeTuple(plain, [1, null, 'x'], { bucketCount }), placed);
     assert.deepEqual(placeTuple(plain, [1], { bucketCount }), { tuple: [1, 477], bucketId: 477 });
@@ -85,7 +85,7 @@ describe('placeTuple', () => {
     assert.equal(bucketId, 2430);
   });
 
-  it('counts a bucket that begins the primary key as missing, as Tarantool does [CRUD-53]', () => {
+  it('counts a bucket that begins the primary key as missing, as Tarantool does', () => {
     const { tuple } = placeTuple(space(['bucket_id', 'id']), [5, null], { bucketCount });
     assert.deepEqual(tuple, [5, 1560]);
   });
@@ -98,7 +98,7 @@ describe('placeTuple', () => {
     [[1], 3001],
     [[1], 1.5],
   ] as readonly (readonly [readonly Value[], unknown])[]) {
-    it(`refuses ${JSON.stringify(given)} with bucket_id ${String(bucketId)} [CRUD-54]`, () => {
+    it(`refuses ${JSON.stringify(given)} with bucket_id ${String(bucketId)}`, () => {
       const options = bucketId === undefined ? { bucketCount } : { bucketCount, bucketId };
       assert.throws(() => placeTuple(plain, given, options), {
         code: 'REQUEST_INVALID',
@@ -110,7 +110,7 @@ describe('placeTuple', () => {
 });
 
 describe('placeKey', () => {
-  it('finds the sharding key in the primary key [CRUD-52]', () => {
+  it('finds the sharding key in the primary key', () => {
     const byName = space(['id', 'name'], ['name']);
     assert.equal(placeKey(byName, [1, 'B'], { bucketCount }).bucketId, 2430);
     assert.throws(() => placeKey(space(['id'], ['name']), [1], { bucketCount }), {
@@ -129,7 +129,7 @@ describe('placeKey', () => {
     });
   }
 
-  it('fills in a bucket that begins the key [CRUD-53]', () => {
+  it('fills in a bucket that begins the key', () => {
     const placed = placeKey(space(['bucket_id', 'id']), [null, 5], { bucketCount });
     assert.deepEqual(placed, { key: [1560, 5], bucketId: 1560 });
   });
@@ -149,7 +149,7 @@ describe('placeKey', () => {
 describe('bucketOfKey', () => {
   const bucket = (value: Value): number => bucketOfKey(plain, [value], bucketCount);
 
-  it('gives values that an index takes for equal one bucket [CRUD-55]', () => {
+  it('gives values that an index takes for equal one bucket', () => {
     fc.assert(
       fc.property(fc.integer(), fc.nat({ max: 3 }), (value, zeros) => {
         assert.equal(bucket(BigInt(value)), bucket(value));

@@ -1,4 +1,4 @@
-/** The section `crud` of the cluster config: what is counted of operations (CRUD-61), with the names of the ancestor. */
+/** The section `crud` of the cluster config: what is counted of operations, with the names of the ancestor. */
 import { z } from 'zod';
 
 const fields = {

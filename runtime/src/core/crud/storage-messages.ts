@@ -76,7 +76,8 @@ const scan = {
 };
 
 export const selectRequestSchema = z.strictObject({
-  ...{ ...common, ...scan },
+  ...common,
+  ...scan,
   after: bytesSchema.nullable(),
   fields: fieldsSchema,
   rowsMax: z.int().min(1),
@@ -86,7 +87,8 @@ export const selectRequestSchema = z.strictObject({
 export type SelectRequest = z.infer<typeof selectRequestSchema>;
 
 export const countRequestSchema = z.strictObject({
-  ...{ ...common, ...scan },
+  ...common,
+  ...scan,
   /** It gives up then. */
   patienceMs: z.number().min(0).optional(),
 });

@@ -51,7 +51,9 @@ export function describeSpace({ definition, sharding }: ShardedSpace): Described
     ...(ack === undefined ? {} : { ack }),
     ...(isSync === undefined ? {} : { is_sync: isSync }),
     format: format.map(({ name, type, isNullable, collation }) => ({
-      ...{ name, type, is_nullable: isNullable },
+      name,
+      type,
+      is_nullable: isNullable,
       ...(collation === undefined ? {} : { collation }),
     })),
     indexes: indexes.map((index) => describeIndex(definition, index)),
@@ -65,7 +67,9 @@ export function describeSpace({ definition, sharding }: ShardedSpace): Described
 function describeIndex(space: SpaceDefinition, index: IndexDefinition): Described {
   const { name, unique, parts, type, sequence } = index;
   return {
-    ...{ name, type: type === 'hash' ? 'HASH' : 'TREE', unique },
+    name,
+    type: type === 'hash' ? 'HASH' : 'TREE',
+    unique,
     parts: parts.map((part) => describePart(space, part)),
     ...(sequence === undefined ? {} : { sequence }),
   };
@@ -77,7 +81,9 @@ function describePart(space: SpaceDefinition, part: IndexPart): Described {
   // A part that says nothing would have the collation of its field.
   const collation = part.collation ?? (format?.collation === undefined ? undefined : 'none');
   return {
-    ...{ path: format?.name ?? field, type, is_nullable: isNullable },
+    path: format?.name ?? field,
+    type,
+    is_nullable: isNullable,
     ...(collation === undefined ? {} : { collation }),
     ...(excludeNull === undefined ? {} : { exclude_null: true }),
   };
@@ -89,7 +95,9 @@ export function describeSequence({ name, ...options }: SequenceDefinition): Desc
   const usual = sequenceDefinition(name, { step });
   const bounds = (['min', 'max'] as const).filter((bound) => options[bound] !== usual[bound]);
   return {
-    ...{ start, step, cycle },
+    start,
+    step,
+    cycle,
     ...Object.fromEntries(bounds.map((bound) => [bound, options[bound]])),
   };
 }

@@ -23,7 +23,7 @@ const ORDER = {
 };
 
 describe('what a schema lacks', () => {
-  it('is created, and nothing else [DDL-10]', () => {
+  it('is created, and nothing else', () => {
     const engine = new MemoryEngine();
     apply(engine, { spaces: { note: NOTE } });
     const { schemaVersion } = engine;
@@ -41,7 +41,7 @@ describe('what a schema lacks', () => {
     );
   });
 
-  it('is known to clients by key and function of its buckets [DDL-13]', () => {
+  it('is known to clients by key and function of its buckets', () => {
     const engine = new MemoryEngine();
     apply(engine, { spaces: {} });
     atomically(engine, (tx) => assert.equal(tx.count('_ddl_sharding_key'), 0));
@@ -79,7 +79,7 @@ describe('what a schema lacks', () => {
       'is "customer" in the database, and "id" in the schema',
     ],
     [
-      'another sequence [DDL-07]',
+      'another sequence',
       { spaces: {}, sequences: { ids: { step: 2 } } },
       'sequences.ids.step',
       'is 1 in the database, and 2 in the schema',

@@ -33,7 +33,7 @@ const [ID, BUCKET, NAME] = CUSTOMER.format;
 const PLAIN = { format: [ID, NAME], indexes: [PRIMARY] };
 
 describe('a schema', () => {
-  it('is read as YAML with all that the original demands [DDL-02] [DDL-08]', () => {
+  it('is read as YAML with all that the original demands', () => {
     const { spaces, sequences } = parseSchema(stringify({ spaces: { customer: CUSTOMER } }));
     const [customer] = spaces;
     assert.deepEqual(sequences, []);
@@ -80,13 +80,13 @@ describe('a schema', () => {
     assert.deepEqual(definitionOf(short), definitionOf(CUSTOMER));
   });
 
-  it('asks for nothing when it is empty [DDL-16]', () => {
+  it('asks for nothing when it is empty', () => {
     for (const text of ['', '  \n', '# spaces:\n', 'null', 'spaces: {}']) {
       assert.deepEqual(parseSchema(text), { spaces: [], sequences: [] }, JSON.stringify(text));
     }
   });
 
-  it('keeps numbers of 64 bits, as text and as JSON rounds them [DDL-07]', () => {
+  it('keeps numbers of 64 bits, as text and as JSON rounds them', () => {
     const text =
       'spaces: {}\nsequences: { ids: { start: 9007199254740993, max: 9223372036854775807 } }';
     const [ids] = parseSchema(text).sequences;
@@ -99,7 +99,7 @@ describe('a schema', () => {
     ['no map', [], 'schema: Invalid input: expected object, received array'],
     ['another key', { spaces: {}, tables: {} }, 'schema: Unrecognized key: "tables"'],
     [
-      'functions [DDL-01]',
+      'functions',
       { spaces: {}, functions: {} },
       'functions: functions in the database are not supported: give the application a role',
     ],
@@ -135,7 +135,7 @@ describe('a schema', () => {
 
   const spaceRefusals: readonly (readonly [string, object, string])[] = [
     [
-      'a local space [DDL-02]',
+      'a local space',
       { ...PLAIN, is_local: true },
       '.is_local: spaces that stay on one instance are not supported: leave it out, or see "ack: local"',
     ],
@@ -155,7 +155,7 @@ describe('a schema', () => {
       '.engine: engines are memtx, vinyl, memory, disk, not "rocks"',
     ],
     [
-      'two fields of one name [DDL-03]',
+      'two fields of one name',
       { ...PLAIN, format: [ID, NAME, ID] },
       ': Two fields of "customer" are named "customer_id"',
     ],
@@ -170,12 +170,12 @@ describe('a schema', () => {
       '.format[1].default: defaults are not supported: let the writer give the value',
     ],
     [
-      'an index that there is not [DDL-05]',
+      'an index that there is not',
       { ...PLAIN, indexes: [PRIMARY, { name: 'area', type: 'RTREE', parts: ['fullname'] }] },
       '.indexes[1].type: RTREE indexes are not supported: use a TREE over one coordinate, and filter',
     ],
     [
-      'a primary index with duplicates [DDL-04]',
+      'a primary index with duplicates',
       { ...PLAIN, indexes: [{ ...PRIMARY, unique: false }] },
       '.indexes[0]: The first index of "customer" must be unique',
     ],
@@ -193,7 +193,7 @@ describe('a schema', () => {
       '.indexes[1].name: two indexes are named "customer_id"',
     ],
     [
-      'a part of a field [DDL-06]',
+      'a part of a field',
       { ...PLAIN, indexes: [PRIMARY, { name: 'i', parts: ['fullname.first'] }] },
       '.indexes[1].parts[0].path: "fullname.first" is none of the fields: parts of a field, and lists, cannot be indexed. Give the value a field of its own',
     ],
@@ -230,7 +230,7 @@ describe('a schema', () => {
       '.indexes[0]: ',
     ],
     [
-      'buckets without a key [DDL-08]',
+      'buckets without a key',
       { format: CUSTOMER.format, indexes: CUSTOMER.indexes },
       '.format: "bucket_id" is for spaces with a "sharding_key": give one, or another name',
     ],
@@ -274,7 +274,7 @@ describe('a schema', () => {
       '.sharding_key[1]: "fullname" is there twice',
     ],
     [
-      'a function that there is not [DDL-09]',
+      'a function that there is not',
       { ...CUSTOMER, sharding_func: 'my.own' },
       '.sharding_func: functions are vshard.router.bucket_id_strcrc32 and vshard.router.bucket_id_mpcrc32, not "my.own"',
     ],

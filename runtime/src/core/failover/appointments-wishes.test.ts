@@ -16,7 +16,9 @@ const JUST_NOW = { version: '9 n', sinceMs: NOW - 1 };
 
 const seat = (uuid: string, incarnation = 1) => ({ uuid, incarnation });
 const member = (uuid: string, zone?: string): Candidate => ({
-  ...{ uuid, electable: true, disabled: false },
+  uuid,
+  electable: true,
+  disabled: false,
   ...(zone === undefined ? {} : { zone }),
 });
 const force = (stopped: readonly string[] = []) => ({ command: 'cmd', stopped });
@@ -42,8 +44,12 @@ function asked(
   const seats = inSync.map((uuid) => seat(uuid));
   const appointment: Appointment = { v: 1, term: 3, leader: 'a', inSync: seats, reason: '' };
   return {
-    ...{ uuid: 'rs', members: [member('a'), member('b'), member('c')], appointment, lease },
-    ...{ observation: LONG_AGO, highestPromise: 0 },
+    uuid: 'rs',
+    members: [member('a'), member('b'), member('c')],
+    appointment,
+    lease,
+    observation: LONG_AGO,
+    highestPromise: 0,
     round: { term: 4, reports: new Map(Object.entries(reports)) },
     ...rest,
   };
@@ -109,12 +115,12 @@ const table: readonly [string, ReplicaSetSnapshot, string][] = [
     'b of 2 (new-leader-selected)',
   ],
   [
-    'takes the preferred zone before the priority, among equal logs [CMP-13]',
+    'takes the preferred zone before the priority, among equal logs',
     asked(equal, { members: zoned, standings: standing([], { ...none, preferred_zone: 'y' }) }),
     'c of 2 (new-leader-selected)',
   ],
   [
-    'takes the zone where most leaders are, when none is preferred [CMP-13]',
+    'takes the zone where most leaders are, when none is preferred',
     asked(equal, { members: zoned, standings: standing([], none, elsewhere) }),
     'c of 2 (new-leader-selected)',
   ],
@@ -159,7 +165,7 @@ const table: readonly [string, ReplicaSetSnapshot, string][] = [
     'force-not-needed',
   ],
   [
-    'forces nothing while the lease may be held [FO-55]',
+    'forces nothing while the lease may be held',
     asked(
       { c: report(9) },
       { inSync: ['a', 'b'], observation: JUST_NOW, ...wish('c', { force: force(['a']) }) },
@@ -172,7 +178,7 @@ const table: readonly [string, ReplicaSetSnapshot, string][] = [
     'force-needs-stopped',
   ],
   [
-    'forces it when the holder was stopped for good [FO-55]',
+    'forces it when the holder was stopped for good',
     asked({ c: report(9) }, { inSync: ['a', 'b'], ...wish('c', { force: force(['a']) }) }),
     'c of 1 (forced)',
   ],
@@ -233,7 +239,7 @@ describe('planAppointments, as somebody asks', () => {
     it(name, () => assert.equal(brief(decide(set)), wanted));
   }
 
-  it('records what was forced, and how many acknowledged rows are known to be gone [FO-55]', () => {
+  it('records what was forced, and how many acknowledged rows are known to be gone', () => {
     const set = asked(
       { c: report(9) },
       {
@@ -247,7 +253,11 @@ describe('planAppointments, as somebody asks', () => {
       kind: 'appoint',
       reason: 'forced',
       appointment: {
-        ...{ v: 1, term: 4, leader: 'c', inSync: [seat('c')], reason: 'forced' },
+        v: 1,
+        term: 4,
+        leader: 'c',
+        inSync: [seat('c')],
+        reason: 'forced',
         forced: { term: 4, command: 'cmd', missing: ['a', 'b'], rowsLost: 5 },
       },
     });

@@ -308,8 +308,11 @@ const table: readonly [string, ReplicaSetSnapshot, string][] = [
 describe('an appointment after every seat was expelled', () => {
   function givenUp(hasWeight: boolean, position: readonly [number, number]): unknown {
     const set = expired({
-      ...{ members: [member(B)], appointment: appointed(3, A, [A]), hasWeight },
-      ...{ acknowledged: { term: 3, sequence: 9 }, round: round(4, { b: report(4, position) }) },
+      members: [member(B)],
+      appointment: appointed(3, A, [A]),
+      hasWeight,
+      acknowledged: { term: 3, sequence: 9 },
+      round: round(4, { b: report(4, position) }),
     });
     const [decision] = planAppointments({ ttlMs: TTL, replicaSets: [set] }, NOW);
     return decision?.kind === 'appoint' ? decision.appointment.forced : assert.fail();

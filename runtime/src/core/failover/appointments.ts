@@ -135,8 +135,13 @@ function forceWhereStuck(
   const judged = judgeForce(
     { ...set.wish, force },
     {
-      ...{ term: set.round?.term ?? 1, members, promised, verdict },
-      ...{ appointment, holder: set.lease?.holder, acknowledged },
+      term: set.round?.term ?? 1,
+      members,
+      promised,
+      verdict,
+      appointment,
+      holder: set.lease?.holder,
+      acknowledged,
     },
   );
   return decided(set, judged) ?? decision;
@@ -232,8 +237,11 @@ function afterExpulsion(
   leader: Seat,
 ): Decision {
   const givenUp = givenUpByExpulsion({
-    ...{ term: set.round?.term ?? 1, expelled, hasWeight: set.hasWeight ?? false },
-    ...{ kept: promised.get(leader.uuid)?.position.sequence ?? 0, acknowledged: set.acknowledged },
+    term: set.round?.term ?? 1,
+    expelled,
+    hasWeight: set.hasWeight ?? false,
+    kept: promised.get(leader.uuid)?.position.sequence ?? 0,
+    acknowledged: set.acknowledged,
   });
   return appoint(set, [leader], 'all-seats-expelled', givenUp);
 }

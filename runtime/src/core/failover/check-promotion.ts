@@ -1,4 +1,4 @@
-/** Whether a leader that somebody asks for may be one at all, by the config alone (FO-47). */
+/** Whether a leader that somebody asks for may be one at all, by the config alone. */
 import type { Topology } from '../../contract/cluster-config.ts';
 import { ClusterError } from '../errors.ts';
 

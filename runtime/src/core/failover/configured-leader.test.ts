@@ -30,7 +30,7 @@ function plan(view: Pick<ConfiguredView, 'own' | 'others'> & Partial<ConfiguredV
 }
 
 describe('planConfigured', () => {
-  it('lets the configured leader lead, above all terms, and nobody else [FO-25]', () => {
+  it('lets the configured leader lead, above all terms, and nobody else', () => {
     const others = [other(B, report(4, 9, { promisedTerm: 6 })), other(C, report(4, 2))];
     const view = { own: own(report(4, 9)), others };
     assert.deepEqual(plan(view), { kind: 'lead', above: 6 });
@@ -40,7 +40,9 @@ describe('planConfigured', () => {
   it('follows whoever leads, until that one hands over', () => {
     const others = [other(B, report(4, 9, { leads: 4 })), other(C, report(4, 2))];
     assert.deepEqual(plan({ own: own(report(0, 0)), others }), {
-      ...{ kind: 'follow', uuid: B, term: 4 },
+      kind: 'follow',
+      uuid: B,
+      term: 4,
     });
   });
 

@@ -1,5 +1,5 @@
 /**
- * What an instance does where the config alone says who leads, given what the others of its replica set answer (FO-25).
+ * What an instance does where the config alone says who leads, given what the others of its replica set answer.
  *
  * Whoever leads goes on until the configured leader has all rows, and hands over to it. Where nobody leads, only the
  * configured leader begins a term, and only when nobody can have rows that it lacks; one with more rows leads before it.

@@ -17,8 +17,11 @@ const topology: Topology = topologySchema.parse({
     [A, B, C].map((uuid) => [
       uuid,
       {
-        ...{ uri: `${uuid}:1`, http_uri: `${uuid}:2`, alias: `i-${uuid.slice(-1)}` },
-        ...{ replicaset_uuid: SET, disabled: uuid === C },
+        uri: `${uuid}:1`,
+        http_uri: `${uuid}:2`,
+        alias: `i-${uuid.slice(-1)}`,
+        replicaset_uuid: SET,
+        disabled: uuid === C,
       },
     ]),
   ) as unknown,
@@ -43,15 +46,34 @@ function saidBy(
 ): readonly [string, InstanceStatus] {
   const position = { term: 1, sequence: 1 };
   const status = instanceStatusSchema.parse({
-    ...{ name: `i-${uuid.slice(-1)}`, uuid, incarnation: 1, clusterUuid: SET },
-    ...{ replicaSetUuid: SET, replicaSetName: 'set', uri: 'i:1', httpUri: 'i:2' },
-    ...{ runtimeVersion: '1', state: 'RolesConfigured', error: null, preparedChangeId: null },
+    name: `i-${uuid.slice(-1)}`,
+    uuid,
+    incarnation: 1,
+    clusterUuid: SET,
+    replicaSetUuid: SET,
+    replicaSetName: 'set',
+    uri: 'i:1',
+    httpUri: 'i:2',
+    runtimeVersion: '1',
+    state: 'RolesConfigured',
+    error: null,
+    preparedChangeId: null,
     config: { version: 1, checksum: '' },
     replicaSet: {
-      ...{ uuid: SET, leader, term, writable: false, ...flags },
-      ...{ position, acknowledged: position, promisedTerm: term, inSync: [A, B], bucketCount: 0 },
+      uuid: SET,
+      leader,
+      term,
+      writable: false,
+      ...flags,
+      position,
+      acknowledged: position,
+      promisedTerm: term,
+      inSync: [A, B],
+      bucketCount: 0,
     },
-    ...{ roles: [], issues: [], ...more },
+    roles: [],
+    issues: [],
+    ...more,
   });
   return [uuid, status];
 }
@@ -73,7 +95,9 @@ describe('describeFailover', () => {
       { writable: true },
       {
         issues,
-        ...{ isActiveCoordinator: true, isFailoverPaused: true, suppressedReplicaSets: [SET] },
+        isActiveCoordinator: true,
+        isFailoverPaused: true,
+        suppressedReplicaSets: [SET],
       },
     );
     const member = { isDisabled: false, isElectable: true, isInSync: true };
@@ -84,8 +108,12 @@ describe('describeFailover', () => {
       pausedOn: ['i-a'],
       replicaSets: [
         {
-          ...{ uuid: SET, name: 'set', leader: { uuid: A, name: 'i-a' }, term: 3 },
-          ...{ state: 'writable', isSuppressed: true },
+          uuid: SET,
+          name: 'set',
+          leader: { uuid: A, name: 'i-a' },
+          term: 3,
+          state: 'writable',
+          isSuppressed: true,
           members: [
             { ...member, uuid: A, name: 'i-a', state: 'RolesConfigured' },
             { ...member, uuid: B, name: 'i-b', state: null },

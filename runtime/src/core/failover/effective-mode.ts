@@ -6,7 +6,7 @@ export type FailoverMode = FailoverConfig['mode'];
 
 const LEAST_RAFT_INSTANCES = 3;
 
-/** Two instances cannot do without one of them: there a replica set is led as with failover disabled [FO-90]. */
+/** Two instances cannot do without one of them: there a replica set is led as with failover disabled. */
 export function effectiveMode(
   topology: Topology,
   replicaSetUuid: string | undefined,
@@ -17,7 +17,7 @@ export function effectiveMode(
   return enabled.length < LEAST_RAFT_INSTANCES ? 'disabled' : mode;
 }
 
-/** Everything in it is what an engine is made of: another value takes another engine (FO-09). */
+/** Everything in it is what an engine is made of: another value takes another engine. */
 export function engineKey(
   { failover }: Topology,
   mode: FailoverMode,

@@ -4,8 +4,15 @@ import { type EtcdMemberStatus, judgeEtcdMembers } from './etcd-members.ts';
 
 function member(name: string, changes: Partial<EtcdMemberStatus> = {}) {
   const status: EtcdMemberStatus = {
-    ...{ endpoint: name, clusterId: 'c', memberId: name, leaderId: 'a', raftTerm: 4 },
-    ...{ raftIndex: 9000, version: '3.5.0', dbSizeBytes: 20_000, errors: [] },
+    endpoint: name,
+    clusterId: 'c',
+    memberId: name,
+    leaderId: 'a',
+    raftTerm: 4,
+    raftIndex: 9000,
+    version: '3.5.0',
+    dbSizeBytes: 20_000,
+    errors: [],
     ...changes,
   };
   return { kind: 'status', status } as const;
@@ -59,7 +66,7 @@ describe('judgeEtcdMembers', () => {
     ],
   ];
   for (const [what, answers, expected] of findings) {
-    it(`tells ${what} [CMP-11]`, () => {
+    it(`tells ${what}`, () => {
       const told = judgeEtcdMembers(answers);
       assert.equal(told.length, expected.length, told.join('\n'));
       for (const [index, pattern] of expected.entries()) assert.match(told[index] ?? '', pattern);

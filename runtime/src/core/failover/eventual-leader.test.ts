@@ -25,8 +25,12 @@ function topology(members: readonly string[]): Topology {
   const servers = members.map((text): [string, unknown] => {
     const letter = text.at(-1) ?? '';
     const server = {
-      ...{ uri: `${letter}:1`, http_uri: `${letter}:2`, alias: letter, replicaset_uuid: SET },
-      ...{ disabled: text.startsWith('!'), electable: !text.startsWith('~') },
+      uri: `${letter}:1`,
+      http_uri: `${letter}:2`,
+      alias: letter,
+      replicaset_uuid: SET,
+      disabled: text.startsWith('!'),
+      electable: !text.startsWith('~'),
     };
     return [uuid(letter), server];
   });
@@ -127,7 +131,7 @@ const choices: readonly (readonly [string, readonly string[], string])[] = [
 
 describe('chooseEventualLeader', () => {
   for (const [name, members, want] of choices) {
-    it(`takes ${name} [FO-26]`, () => {
+    it(`takes ${name}`, () => {
       const chosen = chooseEventualLeader(given(...members));
       const letter = chosen?.uuid[0] ?? '';
       const term = chosen?.term === 0 ? '' : `@${chosen?.term}`;
@@ -184,12 +188,12 @@ describe('chooseSuccessor', () => {
     };
   };
 
-  it('takes one that is wanted more once it has caught up with the leader [FO-27]', () => {
+  it('takes one that is wanted more once it has caught up with the leader', () => {
     assert.equal(chooseSuccessor(given('a alive', 'b alive'), leader('a')), uuid('a'));
     assert.equal(chooseSuccessor(given('a alive', 'b alive'), leader()), undefined);
   });
 
-  it('takes nobody that is suspected, without roles, or not electable [FO-27]', () => {
+  it('takes nobody that is suspected, without roles, or not electable', () => {
     for (const first of ['a suspect', 'a dead', 'a alive boots', '~a alive', '!a alive']) {
       assert.equal(chooseSuccessor(given(first, 'b alive'), leader('a')), undefined, first);
     }
@@ -219,7 +223,7 @@ describe('seesMajority', () => {
     [['a alive'], true],
   ];
   for (const [members, want] of cases) {
-    it(`is ${want} for ${members.join(', ')} [FO-81] [FO-84]`, () => {
+    it(`is ${want} for ${members.join(', ')}`, () => {
       assert.equal(seesMajority(given(...members), uuid('a')), want);
     });
   }

@@ -1,9 +1,9 @@
 /**
- * Who leads in mode `eventual`: what gossip tells, judged by one rule everywhere (FO-26).
+ * Who leads in mode `eventual`: what gossip tells, judged by one rule everywhere.
  *
  * A healthy instance that says that it leads stays the leader; of several, one that a majority has followed, and of
  * those the one that began last. Where none says so, the first of the failover priority leads that is healthy and had
- * the rows of the leader before. An instance that comes back is not ready before it has them (FO-27): the leader then
+ * the rows of the leader before. An instance that comes back is not ready before it has them: the leader then
  * hands over to it, without a lost row, if it is wanted more. Gossip is an opinion: two may lead until it agrees.
  */
 import type { Topology } from '../../contract/cluster-config.ts';
@@ -32,9 +32,9 @@ export interface LeadershipPayload {
 export type HeardInstance = Pick<GossipEntry, 'status' | 'payload'>;
 
 export interface EventualMember extends Candidate {
-  /** Alive or suspected, the instance of the config, and with roles (FO-26). */
+  /** Alive or suspected, the instance of the config, and with roles. */
   readonly isHealthy: boolean;
-  /** Alive, and the instance of the config: a suspected one is not seen (FO-81). */
+  /** Alive, and the instance of the config: a suspected one is not seen. */
   readonly isSeen: boolean;
   readonly leader: string;
   readonly term: number;

@@ -12,7 +12,10 @@ const [SET, OTHER, A, B, C] = ['e', 'f', 'a', 'b', 'c'].map(uuid) as [
   string,
 ];
 const server = (replicaSet: string) => ({
-  ...{ uri: 'host:1', http_uri: 'host:2', alias: 'x', replicaset_uuid: replicaSet },
+  uri: 'host:1',
+  http_uri: 'host:2',
+  alias: 'x',
+  replicaset_uuid: replicaSet,
 });
 const topology = topologySchema.parse({
   servers: { [A]: server(SET), [B]: server(SET), [C]: server(OTHER) },
@@ -30,7 +33,7 @@ describe('the leader of another replica set', () => {
     ['is told with a term', [says(A, A, 'soon')], undefined],
   ];
   for (const [what, entries, want] of cases) {
-    it(`${what} [FO-91]`, () => {
+    it(`${what}`, () => {
       const known = gossipedLeader(entries, topology, SET);
       assert.deepEqual(known && [known.uuid, known.term], want);
     });

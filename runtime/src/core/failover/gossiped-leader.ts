@@ -1,4 +1,4 @@
-/** Who leads a replica set, by what its instances tell of themselves: the one named with the highest term [FO-91]. */
+/** Who leads a replica set, by what its instances tell of themselves: the one named with the highest term. */
 import type { Topology } from '../../contract/cluster-config.ts';
 
 /** What an instance tells by gossip. */

@@ -13,13 +13,13 @@ function after(story: string): LeaderChanges {
 }
 
 describe('noteLeader', () => {
-  it('counts changes, not the first leader, nor the same one again [FO-61]', () => {
+  it('counts changes, not the first leader, nor the same one again', () => {
     const { changedMs, suppressedUntilMs } = after('a@0 a@1 b@2 b@3 a@4 a@5');
     assert.deepEqual(changedMs, [2, 4]);
     assert.equal(suppressedUntilMs, Number.NEGATIVE_INFINITY);
   });
 
-  it('suppresses for a window after one change too many, and counts anew [FO-61]', () => {
+  it('suppresses for a window after one change too many, and counts anew', () => {
     const suppressed = { leader: 'b', changedMs: [], suppressedUntilMs: 1300 };
     assert.deepEqual(after('a@0 b@100 a@200 b@300'), suppressed);
   });

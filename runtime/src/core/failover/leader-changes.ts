@@ -1,4 +1,4 @@
-/** How often the leader of a replica set changed, and whether it is left alone for that (FO-61). */
+/** How often the leader of a replica set changed, and whether it is left alone for that. */
 export interface LeaderChanges {
   /** The last leader that was seen; undefined before the first. */
   readonly leader: string | undefined;

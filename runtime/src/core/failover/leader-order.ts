@@ -23,7 +23,9 @@ export function candidateOf(topology: Topology, uuid: string): Candidate | undef
   const { electable, disabled, zone, labels } = server;
   const node = labels['node'];
   return {
-    ...{ uuid, electable, disabled },
+    uuid,
+    electable,
+    disabled,
     ...(zone === undefined ? {} : { zone }),
     ...(node === undefined ? {} : { node }),
   };

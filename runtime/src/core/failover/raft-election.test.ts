@@ -14,7 +14,10 @@ const seat = (uuid: string, incarnation = 1) => ({ uuid, incarnation });
 
 function electionOf(voters: readonly string[], start: { term?: number; quietMs?: number } = {}) {
   const election = new RaftElection('a', timing, {
-    ...{ term: start.term ?? 5, quietMs: start.quietMs ?? 0, nowMs: 0, fraction: 0 },
+    term: start.term ?? 5,
+    quietMs: start.quietMs ?? 0,
+    nowMs: 0,
+    fraction: 0,
   });
   election.configure(voters, timing);
   return election;
@@ -35,7 +38,7 @@ function leaderOf(voters: readonly string[]): RaftElection {
 }
 
 describe('the timing of elections', () => {
-  it('follows the failover timeout, with a bound below [FO-12]', () => {
+  it('follows the failover timeout, with a bound below', () => {
     assert.deepEqual(raftTiming(2), { heartbeatMs: 200, shortestMs: 1000, longestMs: 2000 });
     assert.deepEqual(raftTiming(0), { heartbeatMs: 20, shortestMs: 100, longestMs: 200 });
   });
@@ -43,7 +46,10 @@ describe('the timing of elections', () => {
 
 describe('a vote', () => {
   const request: VoteRequest = {
-    ...{ kind: 'vote', term: 6, candidate: 'b', position: { term: 5, sequence: 10 } },
+    kind: 'vote',
+    term: 6,
+    candidate: 'b',
+    position: { term: 5, sequence: 10 },
     releasedTerm: 0,
   };
   const voter: Voter = { position: { term: 5, sequence: 10 }, votedFor: undefined };
@@ -80,7 +86,7 @@ describe('a vote', () => {
     assert.deepEqual(election.judge(next, voter, at(1100)), { isGranted: true });
   });
 
-  it('is given early in the name of the leader that was heard, or a later one [FO-95]', () => {
+  it('is given early in the name of the leader that was heard, or a later one', () => {
     const election = electionOf(['a', 'b', 'c']);
     election.heard({ term: 6, leader: 'c', quietMs: 1000 }, 100, 0);
     for (const [releasedTerm, isGranted] of [
@@ -126,7 +132,9 @@ describe('a round', () => {
     assert.deepEqual(election.ballot(round, 'b', ballot('b', doubtful)), { kind: 'open' });
     const lost = ballot('c', { ...doubtful, hasLostEnd: true });
     assert.deepEqual(election.ballot(round, 'c', lost), {
-      ...{ kind: 'won', by: 'all', hasLostEnd: true },
+      kind: 'won',
+      by: 'all',
+      hasLostEnd: true,
     });
   });
 
@@ -209,7 +217,7 @@ describe('a follower', () => {
       election.heard({ term: 6, leader: 'c', quietMs: 1000 }, 100, fraction);
       assert.equal(election.due(at(dueMs - 1), true), 'nothing');
       assert.equal(election.due(at(dueMs), true), 'stand');
-      assert.equal(election.due(at(dueMs), false), 'nothing', 'it may not lead [FO-92]');
+      assert.equal(election.due(at(dueMs), false), 'nothing', 'it may not lead');
     }
   });
 });

@@ -14,7 +14,9 @@ const unhealthy: Health = { kind: 'unhealthy', configVersion: 1, why: 'Operation
 const unknown: Health = { kind: 'unknown' };
 
 const member = (uuid: string, change: Partial<Candidate> = {}): Candidate => ({
-  ...{ uuid, electable: true, disabled: false },
+  uuid,
+  electable: true,
+  disabled: false,
   ...change,
 });
 
@@ -61,11 +63,7 @@ const returning = { leader_autoreturn: true, autoreturn_delay: 60 };
 
 const table: readonly Row[] = [
   ['leaves a healthy leader alone', plan([set()]), ''],
-  [
-    'leaves an unhealthy leader [FO-42]',
-    plan([set()], { a: unhealthy }),
-    'rs to b: leader-unhealthy',
-  ],
+  ['leaves an unhealthy leader', plan([set()], { a: unhealthy }), 'rs to b: leader-unhealthy'],
   ['does not leave one that only does not answer', plan([set()], { a: unknown }), ''],
   [
     'goes only to one that is known to be healthy',
@@ -109,7 +107,7 @@ const table: readonly Row[] = [
     'rs kept: immunity-not-expired',
   ],
   [
-    'returns leadership to the first in priority [FO-85]',
+    'returns leadership to the first in priority',
     plan([set({ leader: 'b', sinceMs: NOW - 60_000 })], {}, returning),
     'rs to a: autoreturn',
   ],
@@ -134,7 +132,7 @@ const table: readonly Row[] = [
     '',
   ],
   [
-    'returns it to the first in priority of the preferred zone [CMP-13]',
+    'returns it to the first in priority of the preferred zone',
     plan(
       [set({ members: zones, sinceMs: NOW - 60_000 })],
       {},

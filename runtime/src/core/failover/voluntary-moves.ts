@@ -93,7 +93,6 @@ function intoPreferredZone(snapshot: MovesSnapshot, set: LedSet, nowMs: number):
   return to && move(set, to, 'preferred-zone', `leaders are preferred in zone ${zone}`);
 }
 
-/** FO-85. */
 function autoreturn(snapshot: MovesSnapshot, set: LedSet, nowMs: number): Move | undefined {
   const {
     leader_autoreturn: isOn,

@@ -15,7 +15,10 @@ const topology = topologySchema.parse({
     ['a1', 'a2', 'b1', 'b2'].map((alias) => [
       `00000000-0000-4000-8000-0000000000${alias}`,
       {
-        ...{ alias, uri: `${alias}:3301`, http_uri: `${alias}:8081`, disabled: alias === 'b2' },
+        alias,
+        uri: `${alias}:3301`,
+        http_uri: `${alias}:8081`,
+        disabled: alias === 'b2',
         replicaset_uuid: SETS[alias.startsWith('a') ? 0 : 1],
       },
     ]),
@@ -24,8 +27,15 @@ const topology = topologySchema.parse({
 
 function heard(alias: string, seen: Partial<GossipView> = {}): GossipView {
   return {
-    ...{ uri: `${alias}:3301`, uuid: null, alias, status: 'alive', incarnation: 1 },
-    ...{ state: 'RolesConfigured', since: '', clockDeltaMs: 0, ...seen },
+    uri: `${alias}:3301`,
+    uuid: null,
+    alias,
+    status: 'alive',
+    incarnation: 1,
+    state: 'RolesConfigured',
+    since: '',
+    clockDeltaMs: 0,
+    ...seen,
   };
 }
 
@@ -51,11 +61,12 @@ describe('clusterIssues', () => {
     assert.deepEqual(topics({ topology: withRoles(['failover-coordinator']) }), []);
   });
 
-  it('names a replica set of which no enabled instance is healthy [ISS-28]', () => {
+  it('names a replica set of which no enabled instance is healthy', () => {
     const b2 = heard('b2');
     const dead = heard('b1', { status: 'dead' });
     const [issue, ...others] = clusterIssues({
-      ...{ topology, storage: undefined },
+      topology,
+      storage: undefined,
       membership: [heard('a1', { status: 'dead' }), heard('a2'), dead, b2],
     });
     assert.deepEqual(others, []);
@@ -66,7 +77,7 @@ describe('clusterIssues', () => {
     assert.deepEqual(topics({ membership: [heard('b1', { status: 'suspect' })] }), []);
   });
 
-  it('says that memory is nearly full [ISS-15]', () => {
+  it('says that memory is nearly full', () => {
     const full = (memoryUsedBytes: number, memoryLimitBytes: number): ClusterView['storage'] => ({
       memoryUsedBytes,
       memoryLimitBytes,
@@ -76,7 +87,7 @@ describe('clusterIssues', () => {
     assert.deepEqual(topics({ storage: full(86, Infinity) }), []);
   });
 
-  it('says that clocks differ, also when none is far from the own one [ISS-14]', () => {
+  it('says that clocks differ, also when none is far from the own one', () => {
     const clocks = (...deltas: readonly number[]): readonly GossipView[] =>
       deltas.map((clockDeltaMs, index) => heard(`a${index}`, { clockDeltaMs }));
     assert.deepEqual(topics({ membership: clocks(-2000, 3000) }), []);

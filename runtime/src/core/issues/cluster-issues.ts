@@ -27,7 +27,7 @@ export function clusterIssues(view: ClusterView): readonly Issue[] {
   ];
 }
 
-/** Those of a replica set tell of each other; nobody is left to tell when all are gone (ISS-28). */
+/** Those of a replica set tell of each other; nobody is left to tell when all are gone. */
 function deadReplicaSets({ topology, membership }: ClusterView): readonly Issue[] {
   const gone = new Set(
     membership
@@ -58,7 +58,6 @@ function noCoordinator({ topology }: ClusterView): readonly Issue[] {
   return [{ level: 'warning', topic: 'failover', message }];
 }
 
-/** ISS-15 */
 function fullMemory({ storage }: ClusterView): readonly Issue[] {
   if (storage === undefined) return [];
   const part = storage.memoryUsedBytes / storage.memoryLimitBytes;
@@ -70,7 +69,6 @@ function fullMemory({ storage }: ClusterView): readonly Issue[] {
   return [{ level: 'critical', topic: 'memory', message }];
 }
 
-/** ISS-14 */
 function differentClocks({ membership }: ClusterView): readonly Issue[] {
   const alive = membership.filter(({ status }) => status === 'alive');
   const deltas = [0, ...alive.map(({ clockDeltaMs }) => clockDeltaMs ?? 0)];

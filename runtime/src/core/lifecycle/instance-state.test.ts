@@ -19,7 +19,7 @@ function follow(path: readonly InstanceStateName[]): InstanceState {
 }
 
 describe('transit', () => {
-  it('follows the way of a first start [STATE-02]', () => {
+  it('follows the way of a first start', () => {
     const way = [
       'Unconfigured',
       'BootstrappingBox',
@@ -49,13 +49,13 @@ describe('transit', () => {
     assert.equal(follow(way).error, null);
   });
 
-  it('keeps the error of an error state, or gives a generic one [STATE-21]', () => {
+  it('keeps the error of an error state, or gives a generic one', () => {
     assert.equal(follow(['InitError']).error, 'because');
     const generic = transit(INITIAL_STATE, 'InitError');
     assert.ok(generic.kind === 'changed' && generic.state.error !== null);
   });
 
-  it('refuses what the table does not list, and leaves terminal states alone [STATE-20]', () => {
+  it('refuses what the table does not list, and leaves terminal states alone', () => {
     const terminal: readonly InstanceStateName[] = ['InitError'];
     assert.equal(transit(INITIAL_STATE, 'RolesConfigured').kind, 'forbidden');
     assert.equal(transit(follow(terminal), 'ConfigFound').kind, 'forbidden');
@@ -63,7 +63,7 @@ describe('transit', () => {
 });
 
 describe('acceptsConfigChange', () => {
-  it('is true in three states [STATE-29]', () => {
+  it('is true in three states', () => {
     const accepting = (
       [
         '',

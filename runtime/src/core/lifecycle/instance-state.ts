@@ -1,7 +1,7 @@
 /**
- * The states of an instance and the transitions between them (STATE-01 … STATE-15). Pure.
+ * The states of an instance and the transitions between them. Pure.
  *
- * A transition outside the table is a bug of ours: it is refused, and the state stays (STATE-20).
+ * A transition outside the table is a bug of ours: it is refused, and the state stays.
  */
 import type { InstanceStateName } from '../../contract/instance-status.ts';
 
@@ -47,7 +47,7 @@ export function isErrorState(name: InstanceStateName): boolean {
   return errorStates.includes(name);
 }
 
-/** An error state without a stated error gets a generic one (STATE-21). */
+/** An error state without a stated error gets a generic one. */
 export function transit(state: InstanceState, next: InstanceStateName, error?: string): Transition {
   if (!transitions[state.name].includes(next)) {
     return {
@@ -67,7 +67,7 @@ export function transit(state: InstanceState, next: InstanceStateName, error?: s
   };
 }
 
-/** Prepare of a config change accepts these states only (STATE-29). */
+/** Prepare of a config change accepts these states only. */
 export function acceptsConfigChange(name: InstanceStateName): boolean {
   return ['Unconfigured', 'RolesConfigured', 'OperationError'].includes(name);
 }

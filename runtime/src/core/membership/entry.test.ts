@@ -40,7 +40,7 @@ describe('believed', () => {
     ['never the better one', entry('left', 1), entry('alive', 1), entry('left', 1)],
   ];
   for (const [what, known, heard, wanted] of table) {
-    it(`is ${what} [MEM-03, MEM-07]`, () => {
+    it(`is ${what}`, () => {
       assert.deepEqual(believed(known, heard), wanted);
     });
   }

@@ -16,7 +16,7 @@ export interface GossipEntry {
   readonly status: GossipStatus;
   /** Raised by the instance itself alone, to refute what is said of it, or with a new payload. */
   readonly incarnation: number;
-  /** What it tells of itself: `uuid`, `alias`, `state`, `leader_uuid`, `raft_term` [MEM-10]. */
+  /** What it tells of itself: `uuid`, `alias`, `state`, `leader_uuid`, `raft_term`. */
   readonly payload: Readonly<Record<string, string>>;
 }
 

@@ -28,7 +28,7 @@ export interface Heard {
   readonly sinceMs: number;
   /** Of a suspect: when it is taken for dead. */
   readonly suspectUntilMs?: number;
-  /** How far its clock is ahead, as of its last answer [MEM-02]. */
+  /** How far its clock is ahead, as of its last answer. */
   readonly clockDeltaMs?: number;
 }
 
@@ -52,7 +52,7 @@ export interface GossipState {
   readonly suspectTimeoutMs: number;
   /** By `uri`; this instance too. */
   readonly heard: ReadonlyMap<string, Heard>;
-  /** Those that are believed in; undefined: everybody [MEM-12]. */
+  /** Those that are believed in; undefined: everybody. */
   readonly allowed: ReadonlySet<string> | undefined;
   /** By `uri`: in how many packets its news is still to be sent. */
   readonly news: ReadonlyMap<string, number>;

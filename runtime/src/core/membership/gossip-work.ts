@@ -169,7 +169,7 @@ export class GossipWork {
 
   /**
    * What others say of this instance is true only as far as it says so itself: anything else is taken back with a
-   * higher incarnation. Every packet has the own entry in it: that spreads faster than any news [MEM-07, MEM-08].
+   * higher incarnation. Every packet has the own entry in it: that spreads faster than any news.
    */
   #hearOfSelf(heard: GossipEntry): void {
     const { own } = this;

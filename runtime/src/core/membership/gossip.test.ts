@@ -45,7 +45,12 @@ class Machine {
 
   receive(packet: Partial<GossipPacket> & { readonly from: GossipEntry }): GossipStep {
     const head: PacketHead = {
-      ...{ cluster: CLUSTER, kind: 'word', sequence: 0, hops: 0, wallMs: 0, to: undefined },
+      cluster: CLUSTER,
+      kind: 'word',
+      sequence: 0,
+      hops: 0,
+      wallMs: 0,
+      to: undefined,
       ...packet,
     };
     const { bytes } = encodePacket(head, packet.entries ?? []);
@@ -85,7 +90,7 @@ function heard(uri: string, status: GossipStatus = 'alive', incarnation = 1): Go
 const others = ['a:1', 'b:1', 'c:1', 'd:1', 'e:1'];
 
 describe('gossip, asking', () => {
-  it('asks one other each period, each once in a round, the dead too, those that left never [MEM-05]', () => {
+  it('asks one other each period, each once in a round, the dead too, those that left never', () => {
     const machine = new Machine(others);
     machine.receive({ from: heard('a:1', 'left'), entries: [heard('b:1', 'dead')] });
     const asked: string[] = [];
@@ -97,7 +102,7 @@ describe('gossip, asking', () => {
     assert.deepEqual(asked.slice(4).toSorted(), ['b:1', 'c:1', 'd:1', 'e:1']);
   });
 
-  it('asks again and through three others when there is no answer, and suspects when there is none to that [MEM-05]', () => {
+  it('asks again and through three others when there is no answer, and suspects when there is none to that', () => {
     const machine = new Machine(others);
     const [ping] = machine.tickAt(0);
     const uri = ping?.place ?? '';
@@ -138,7 +143,7 @@ describe('gossip, asking', () => {
     assert.deepEqual([machine.statuses()['b:1'], machine.statuses()['c:1']], ['dead', 'alive']);
   });
 
-  it('suspects nobody by itself when it is not suspicious [MEM-04]', () => {
+  it('suspects nobody by itself when it is not suspicious', () => {
     const machine = new Machine(others, false);
     machine.runTo(20_000);
     assert.deepEqual([...new Set(Object.values(machine.statuses()))], ['alive']);
@@ -151,14 +156,15 @@ describe('gossip, asking', () => {
     machine.tickAt(60_000);
     assert.deepEqual(machine.statuses(), {
       ...Object.fromEntries(others.map((uri) => [uri, 'alive'])),
-      ...{ [SELF]: 'alive', 'b:1': 'suspect' },
+      [SELF]: 'alive',
+      'b:1': 'suspect',
     });
     machine.answer();
     machine.runTo(63_000);
     assert.equal(machine.statuses()['b:1'], 'dead');
   });
 
-  it('learns how far the other clock is ahead [MEM-02]', () => {
+  it('learns how far the other clock is ahead', () => {
     const machine = new Machine(['a:1']);
     machine.tickAt(0);
     machine.nowMs = 100;
@@ -186,14 +192,14 @@ describe('gossip, heard', () => {
     ['the truth', heard(SELF, 'alive', INCARNATION), INCARNATION],
   ];
   for (const [what, rumour, incarnation] of rumours) {
-    it(`takes back what is not true: ${what} [MEM-08]`, () => {
+    it(`takes back what is not true: ${what}`, () => {
       const machine = new Machine(others);
       machine.receive({ from: heard('a:1'), entries: [rumour] });
       assert.deepEqual(own(machine), ['alive', incarnation]);
     });
   }
 
-  it('tells with every answer what it thinks of the asker, and answers to where it came from [MEM-06]', () => {
+  it('tells with every answer what it thinks of the asker, and answers to where it came from', () => {
     const machine = new Machine(others);
     machine.receive({ from: heard('b:1'), entries: [heard('a:1', 'suspect', 3)] });
     const [ack] = sent(
@@ -203,14 +209,16 @@ describe('gossip, heard', () => {
     assert.deepEqual(
       { place, kind, sequence, from, to },
       {
-        ...{ place: '10.0.0.9:1', kind: 'ack', sequence: 9 },
+        place: '10.0.0.9:1',
+        kind: 'ack',
+        sequence: 9,
         from: machine.entry(SELF),
         to: heard('a:1', 'suspect', 3),
       },
     );
   });
 
-  it('passes on what is for another, once, and not for strangers [MEM-17]', () => {
+  it('passes on what is for another, once, and not for strangers', () => {
     const machine = new Machine(others);
     const ping = { from: heard('a:1'), to: heard('b:1'), kind: 'ping', sequence: 4 } as const;
     const step = machine.receive({ ...ping, entries: [heard('c:1', 'suspect')] });
@@ -243,7 +251,7 @@ describe('gossip, heard', () => {
     );
   });
 
-  it('passes over what is its own, of another cluster, or nothing [MEM-17]', () => {
+  it('passes over what is its own, of another cluster, or nothing', () => {
     const machine = new Machine(others);
     const before = machine.state;
     const { bytes } = encodePacket(
@@ -271,7 +279,7 @@ describe('gossip, heard', () => {
     assert.deepEqual(machine.state, before);
   });
 
-  it('compares all that is known: what the other knows worse comes first [MEM-09]', () => {
+  it('compares all that is known: what the other knows worse comes first', () => {
     const machine = new Machine(others);
     machine.receive({
       from: heard('a:1'),
@@ -282,7 +290,7 @@ describe('gossip, heard', () => {
     assert.deepEqual([answer?.kind, answer?.entries[0]], ['synced', heard('b:1', 'dead', 2)]);
   });
 
-  it('is asked for every ten seconds of one that is alive [MEM-09]', () => {
+  it('is asked for every ten seconds of one that is alive', () => {
     const machine = new Machine(['a:1']);
     const syncs = machine.runTo(30_000).filter(({ kind }) => kind === 'sync');
     // After the first, it is dead.
@@ -299,7 +307,7 @@ describe('gossip, heard', () => {
 });
 
 describe('gossip, told', () => {
-  it('raises the incarnation with another payload only [MEM-10]', () => {
+  it('raises the incarnation with another payload only', () => {
     const machine = new Machine();
     const steps = ['x', 'x', 'y'].map((value) =>
       machine.step({ kind: 'payload', key: 'state', value }),
@@ -312,7 +320,7 @@ describe('gossip, told', () => {
     assert.deepEqual([incarnation, payload], [INCARNATION + 2, { state: 'y' }]);
   });
 
-  it('knows those of the config as alive, and forgets and refuses all others [MEM-12, MEM-13]', () => {
+  it('knows those of the config as alive, and forgets and refuses all others', () => {
     const machine = new Machine();
     machine.receive({ from: heard('a:1'), entries: [heard('x:1', 'dead')] });
     const greeted = sent(
@@ -331,7 +339,7 @@ describe('gossip, told', () => {
     assert.equal(machine.statuses()['y:1'], 'alive');
   });
 
-  it('tells those that may hear it that it leaves, and nothing after that [MEM-12]', () => {
+  it('tells those that may hear it that it leaves, and nothing after that', () => {
     const machine = new Machine(others);
     machine.receive({
       from: heard('a:1'),
@@ -345,7 +353,7 @@ describe('gossip, told', () => {
     assert.equal(machine.entry(SELF).status, 'left');
   });
 
-  it('repeats news in floor(log2 n) + 2 packets [MEM-07]', () => {
+  it('repeats news in floor(log2 n) + 2 packets', () => {
     const machine = new Machine(others);
     machine.receive({ from: heard('a:1'), entries: [heard('b:1', 'suspect')] });
     // Six are known; the answer to the word is none.

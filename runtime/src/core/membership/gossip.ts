@@ -120,7 +120,7 @@ function forget(work: GossipWork, uri: string): void {
   work.isChanged = true;
 }
 
-/** It is never asked again; and what is said of it, it no longer refutes [MEM-12]. */
+/** It is never asked again; and what is said of it, it no longer refutes. */
 function leave(work: GossipWork): void {
   if (work.own.status === 'left') return;
   work.put({ ...work.own, status: 'left' });

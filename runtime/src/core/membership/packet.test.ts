@@ -56,7 +56,7 @@ function entry(index: number): GossipEntry {
 }
 
 describe('packets of gossip', () => {
-  it('are read as they were written, in so far as they fit [MEM-06]', () => {
+  it('are read as they were written, in so far as they fit', () => {
     fc.assert(
       fc.property(anyPacket, (packet) => {
         const { bytes, carried } = encodePacket(packet, packet.entries);
@@ -79,7 +79,9 @@ describe('packets of gossip', () => {
 
   it('are these bytes in version 1', () => {
     const from: GossipEntry = {
-      ...{ uri: 'a:1', status: 'alive', incarnation: 300 },
+      uri: 'a:1',
+      status: 'alive',
+      incarnation: 300,
       payload: { uuid: CLUSTER, state: 'RolesConfigured', other: 'é' },
     };
     const to: GossipEntry = { uri: 'b:2', status: 'dead', incarnation: 5, payload: {} };
@@ -105,7 +107,7 @@ describe('packets of gossip', () => {
     });
   });
 
-  it('that are garbage are refused, whatever they are [MEM-17]', () => {
+  it('that are garbage are refused, whatever they are', () => {
     const { bytes } = encodePacket(
       {
         cluster: CLUSTER,

@@ -17,7 +17,7 @@ import { checkedEnd } from '../msgpack/skip.ts';
 import type { Value } from '../schema/values.ts';
 import { GOSSIP_STATUSES, type GossipEntry, INCARNATION_MAX } from './entry.ts';
 
-/** What is left of an Ethernet frame of 1500 bytes after the headers of IP and UDP [MEM-04]. */
+/** What is left of an Ethernet frame of 1500 bytes after the headers of IP and UDP. */
 export const PACKET_BYTES_MAX = 1472;
 
 /** `sync` asks for what the other knows better, `synced` answers it; `word` wants no answer. */

@@ -1,4 +1,4 @@
-/** Turns the text of an option into its type; a wrong text names the option, the value and the type [ARG-08]. Pure. */
+/** Turns the text of an option into its type; a wrong text names the option, the value and the type. Pure. */
 
 export type OptionType = 'string' | 'number' | 'boolean' | 'string|number';
 

@@ -38,7 +38,7 @@ describe('buildInstanceOptions', () => {
     },
   ];
   for (const { given, uri, httpUri } of addresses) {
-    it(`advertises ${uri} for ${JSON.stringify(given)} [CFG-11]`, () => {
+    it(`advertises ${uri} for ${JSON.stringify(given)}`, () => {
       const options = build(given);
       assert.deepEqual({ uri: options.uri, httpUri: options.httpUri }, { uri, httpUri });
     });
@@ -66,7 +66,7 @@ describe('buildInstanceOptions', () => {
     { given: { port: 'long' }, option: 'port', says: /must be a number/ },
   ];
   for (const { given, option, says } of refused) {
-    it(`names the option and the rule for ${JSON.stringify(given)} [ARG-08]`, () => {
+    it(`names the option and the rule for ${JSON.stringify(given)}`, () => {
       assert.throws(
         () => build(given),
         (error) =>
@@ -77,7 +77,7 @@ describe('buildInstanceOptions', () => {
 });
 
 describe('validateCookie', () => {
-  it('accepts letters, digits and the four signs up to 256 bytes [CFG-12]', () => {
+  it('accepts letters, digits and the four signs up to 256 bytes', () => {
     assert.equal(validateCookie('aZ09_.~-'), undefined);
     assert.equal(validateCookie('x'.repeat(256)), undefined);
     assert.match(validateCookie('x'.repeat(257)) ?? '', /256/);

@@ -1,7 +1,7 @@
 /**
  * The options of an instance: one table of names, types and defaults, and the checks that cross several. Pure.
  *
- * An option that is not in the table belongs to the application (ARG-09).
+ * An option that is not in the table belongs to the application.
  */
 import { hostPortSchema, uuidSchema } from '../../contract/cluster-config.ts';
 import { castOption, OptionError, type OptionType } from './cast-option.ts';
@@ -13,18 +13,18 @@ interface OptionDefinition {
 }
 
 const definitions = {
-  /** Folder of data and config; made absolute and created (CFG-10). */
+  /** Folder of data and config; made absolute and created. */
   workdir: { type: 'string', default: '.' },
-  /** `HOST:PORT`, `HOST:` or `PORT`: where peers find this instance (CFG-11). */
+  /** `HOST:PORT`, `HOST:` or `PORT`: where peers find this instance. */
   advertise_uri: { type: 'string', default: '' },
   /** Host of `advertise_uri` when that is not given. */
   advertise_host: { type: 'string', default: '' },
   port: { type: 'number', default: 3301 },
-  /** Only true: peers and the operator reach an instance over HTTP alone (CFG-17). */
+  /** Only true: peers and the operator reach an instance over HTTP alone. */
   http_enabled: { type: 'boolean', default: true },
   http_host: { type: 'string', default: '0.0.0.0' },
   http_port: { type: 'number', default: 8081 },
-  /** Isolates clusters on one network and opens the admin API (CFG-12). */
+  /** Isolates clusters on one network and opens the admin API. */
   cluster_cookie: { type: 'string', default: 'secret-cluster-cookie' },
   /** A file that holds the cookie; wins over `cluster_cookie`. */
   cluster_cookie_file: { type: 'string', default: '' },
@@ -37,15 +37,15 @@ const definitions = {
   instance_name: { type: 'string', default: '' },
   app_name: { type: 'string', default: '' },
   alias: { type: 'string', default: '' },
-  /** `instances.yml`, or a folder of such files (ARG-03). */
+  /** `instances.yml`, or a folder of such files. */
   cfg: { type: 'string', default: '' },
   /** How a write gets to the disk before it counts as appended: `write` survives the process, `fsync` the machine. */
   wal_mode: { type: 'string', default: 'write' },
-  /** Bytes that rows and their indexes may take (CFG-31). */
+  /** Bytes that rows and their indexes may take. */
   memtx_memory: { type: 'number', default: 268_435_456 },
   /** What a connection to the binary port may do without a password: `none`, `read` or `write`. */
   guest_access: { type: 'string', default: 'none' },
-  /** Connections to the binary port, those of other instances among them; more are closed (CFG-45). */
+  /** Connections to the binary port, those of other instances among them; more are closed. */
   connections_limit: { type: 'number', default: 10_000 },
   /** Seconds between two snapshots, if anything was written; 0 for none. */
   checkpoint_interval: { type: 'number', default: 3600 },
@@ -90,7 +90,7 @@ export interface InstanceOptions {
 
 const COOKIE_BYTES_MAX = 256;
 
-/** The cookie travels in headers and file names: letters, digits and `_ . ~ -` only (CFG-12). */
+/** The cookie travels in headers and file names: letters, digits and `_ . ~ -` only. */
 export function validateCookie(cookie: string): string | undefined {
   if (cookie === '') return 'must not be empty';
   if (cookie.length > COOKIE_BYTES_MAX) return `must have at most ${COOKIE_BYTES_MAX} bytes`;
@@ -185,7 +185,7 @@ function reader(given: ReadonlyMap<string, OptionValue>): Reader {
   };
 }
 
-/** Missing host: `localhost`; missing port: 3300+N for an instance named `…_N`, else 3301 (CFG-11). */
+/** Missing host: `localhost`; missing port: 3300+N for an instance named `…_N`, else 3301. */
 function buildAdvertiseUri(read: Reader, number: string | undefined): string {
   const given = read.text('advertise_uri').trim();
   const defaultPort = number === undefined ? read.number('port') : 3300 + Number(number);

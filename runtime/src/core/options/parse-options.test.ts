@@ -12,7 +12,7 @@ describe('parseArguments', () => {
     { argv: ['--a', '1', '--', '--b', '2'], options: { a: '1' }, positional: ['--b', '2'] },
   ];
   for (const { argv, options, positional = [] } of cases) {
-    it(`reads ${argv.join(' ')} [ARG-01]`, () => {
+    it(`reads ${argv.join(' ')}`, () => {
       const parsed = parseArguments(argv);
       assert.deepEqual(Object.fromEntries(parsed.options), options);
       assert.deepEqual(parsed.positional, positional);
@@ -21,7 +21,7 @@ describe('parseArguments', () => {
 });
 
 describe('parseEnvironment', () => {
-  it('takes both prefixes in any case, TONEARM_ before TARANTOOL_, empty values too [ARG-02]', () => {
+  it('takes both prefixes in any case, TONEARM_ before TARANTOOL_, empty values too', () => {
     const options = parseEnvironment({
       TONEARM_HTTP_PORT: '1',
       TARANTOOL_HTTP_PORT: '2',
@@ -34,7 +34,7 @@ describe('parseEnvironment', () => {
 });
 
 describe('chooseSections', () => {
-  it('merges from the general to the particular, key by key [ARG-04]', () => {
+  it('merges from the general to the particular, key by key', () => {
     const chosen = chooseSections(
       {
         default: { a: 1, b: 1 },
@@ -52,7 +52,7 @@ describe('chooseSections', () => {
     ]);
   });
 
-  it('passes over a section that is not a map and an option that is not scalar, and says so [ARG-06]', () => {
+  it('passes over a section that is not a map and an option that is not scalar, and says so', () => {
     const chosen = chooseSections(
       { default: [1], app: { list: [1] } },
       { appName: 'app', instanceName: '' },

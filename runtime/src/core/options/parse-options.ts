@@ -1,8 +1,8 @@
 /**
  * Reads options from the command line, the environment and an `instances.yml`, into texts by name.
  *
- * Names are lower case with underscores; `-` and `_` are equal, case does not matter (ARG-01). Where a name comes from
- * several sources the order is: command line, `TONEARM_*`, `TARANTOOL_*`, file, code (CFG-06). Pure.
+ * Names are lower case with underscores; `-` and `_` are equal, case does not matter. Where a name comes from
+ * several sources the order is: command line, `TONEARM_*`, `TARANTOOL_*`, file, code. Pure.
  */
 
 export interface ParsedArguments {
@@ -15,7 +15,7 @@ export function normalizeOptionName(name: string): string {
   return name.toLowerCase().replaceAll('-', '_');
 }
 
-/** `--name value` or `--name=value`; the last one wins; `--` ends the options; `--name` at the end is empty [ARG-01]. */
+/** `--name value` or `--name=value`; the last one wins; `--` ends the options; `--name` at the end is empty. */
 export function parseArguments(argv: readonly string[]): ParsedArguments {
   const options = new Map<string, string>();
   const positional: string[] = [];
@@ -50,7 +50,7 @@ export function optionOfVariable(key: string): string {
   return prefix === undefined ? '' : name.slice(prefix.length);
 }
 
-/** An empty value counts as set [ARG-02]. */
+/** An empty value counts as set. */
 export function parseEnvironment(
   environment: Readonly<Record<string, string | undefined>>,
 ): ReadonlyMap<string, string> {
@@ -69,7 +69,7 @@ export type OptionValue = string | number | boolean;
 
 export interface FileOptions {
   readonly options: ReadonlyMap<string, OptionValue>;
-  /** What was passed over, for the log [ARG-06]. */
+  /** What was passed over, for the log. */
   readonly warnings: readonly string[];
 }
 

@@ -67,7 +67,11 @@ describe("the leader's view of its followers", () => {
 
   it('takes out a seat that has left the replica set, even when nothing is written', () => {
     const progress = new LeaderProgress({
-      ...{ own: a, sequence: 10, nowMs: 0, limits: defaultProgressLimits, required: requireUnion },
+      own: a,
+      sequence: 10,
+      nowMs: 0,
+      limits: defaultProgressLimits,
+      required: requireUnion,
       isMember: (uuid) => uuid !== 'c',
     });
     progress.pulled(b, 10, 0);
@@ -175,8 +179,13 @@ describe('a leader that needs a majority', () => {
   const instances = () => ['a', 'b', 'c'];
   const progressOf = (sequence: number) =>
     new LeaderProgress({
-      ...{ own: a, sequence, nowMs: 0, limits: defaultProgressLimits, required: requireUnion },
-      ...{ instances, isMajority: true },
+      own: a,
+      sequence,
+      nowMs: 0,
+      limits: defaultProgressLimits,
+      required: requireUnion,
+      instances,
+      isMajority: true,
     });
 
   it('acknowledges what a majority has, whoever it is, and takes nobody out', () => {

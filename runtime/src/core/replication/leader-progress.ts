@@ -354,7 +354,10 @@ export class LeaderProgress {
     // Not heard of in this term: behind from its beginning.
     const { nowMs } = this.#options;
     const progress = {
-      ...{ seat, sequence: 0, behindSinceMs: nowMs, lackingSinceMs: nowMs },
+      seat,
+      sequence: 0,
+      behindSinceMs: nowMs,
+      lackingSinceMs: nowMs,
       heardMs: Number.NEGATIVE_INFINITY,
     };
     this.#seats.set(key, progress);

@@ -12,7 +12,11 @@ const gone = { uuid: 'x', incarnation: 1 };
 
 function progressOf(instances: readonly string[]): LeaderProgress {
   const progress = new LeaderProgress({
-    ...{ own: a, sequence: 10, nowMs: 0, limits: defaultProgressLimits, required: requireUnion },
+    own: a,
+    sequence: 10,
+    nowMs: 0,
+    limits: defaultProgressLimits,
+    required: requireUnion,
     isMember: (uuid) => instances.includes(uuid),
     instances: () => instances,
   });

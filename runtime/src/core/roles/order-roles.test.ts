@@ -13,7 +13,7 @@ function roles(spec: Record<string, readonly string[]>): RoleDeclaration[] {
 }
 
 describe('orderRoles', () => {
-  it('puts dependencies first, depth first [ROLE-05]', () => {
+  it('puts dependencies first, depth first', () => {
     const order = orderRoles(roles({ a: ['b', 'd'], b: ['c', 'd'], c: [], d: [] }));
     assert.deepEqual(order, { kind: 'ordered', names: ['c', 'd', 'b', 'a'] });
   });
@@ -25,7 +25,7 @@ describe('orderRoles', () => {
     { spec: roles({ a: ['x'] }), says: /"a" depends on "x"/ },
   ];
   for (const { spec, says } of refused) {
-    it(`refuses ${says.source} [ROLE-04]`, () => {
+    it(`refuses ${says.source}`, () => {
       const order = orderRoles(spec);
       assert.ok(order.kind === 'invalid' && says.test(order.reason));
     });
@@ -33,7 +33,7 @@ describe('orderRoles', () => {
 });
 
 describe('listRoles', () => {
-  it('shows through hidden roles what others depend on [ROLE-08] [ROLE-23]', () => {
+  it('shows through hidden roles what others depend on', () => {
     const known = roles({ app: ['!inner', 'plain'], '!inner': ['stores', 'plain'], stores: [] });
     const hidden = known.map((role) => ({
       ...role,
@@ -47,7 +47,7 @@ describe('listRoles', () => {
 });
 
 describe('enabledRoles', () => {
-  it('adds dependencies and permanent roles, and passes over unknown names [ROLE-07] [ROLE-16]', () => {
+  it('adds dependencies and permanent roles, and passes over unknown names', () => {
     const known = roles({ a: ['b'], b: [], '!p': [], z: [] });
     const order = orderRoles(known);
     assert.ok(order.kind === 'ordered');

@@ -1,13 +1,13 @@
 /**
  * Registration of roles: their order of work and what an enabled role brings with it. Pure.
  *
- * Dependencies come before the role that needs them, depth first, in the order of the list (ROLE-04, ROLE-05):
+ * Dependencies come before the role that needs them, depth first, in the order of the list:
  * a → (b, d), b → (c, d) runs as c, d, b, a.
  */
 export interface RoleDeclaration {
   readonly name: string;
   readonly dependencies: readonly string[];
-  /** Runs on every instance and is hidden (ROLE-08). */
+  /** Runs on every instance and is hidden. */
   readonly permanent: boolean;
   readonly hidden: boolean;
 }
@@ -58,7 +58,7 @@ export interface ListedRole {
 }
 
 /**
- * Those that a user may enable, with their dependencies (ROLE-23). In the place of a hidden one stands what it depends on:
+ * Those that a user may enable, with their dependencies. In the place of a hidden one stands what it depends on:
  * whoever reads the list must see that a role stores buckets.
  */
 export function listRoles(
@@ -77,7 +77,7 @@ export function listRoles(
   });
 }
 
-/** Enabled roles with their dependencies and the permanent ones, in the order of work (ROLE-07, ROLE-09). */
+/** Enabled roles with their dependencies and the permanent ones, in the order of work. */
 export function enabledRoles(
   roles: readonly RoleDeclaration[],
   order: readonly string[],

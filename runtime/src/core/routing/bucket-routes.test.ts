@@ -8,7 +8,9 @@ const group = (assignment: readonly [string, number, number][]) => ({
   bucket_count: COUNT,
   bootstrapped: true,
   assignment: assignment.map(([replicaset_uuid, first, last]) => ({
-    ...{ replicaset_uuid, first, last },
+    replicaset_uuid,
+    first,
+    last,
   })),
 });
 

@@ -65,7 +65,9 @@ export function fromBucketTuple(tuple: readonly unknown[]): BucketRow | undefine
     return undefined;
   }
   return {
-    ...{ id, status, generation },
+    id,
+    status,
+    generation,
     peer: typeof peer === 'string' ? peer : null,
     transfer: typeof transfer === 'string' ? transfer : null,
   };

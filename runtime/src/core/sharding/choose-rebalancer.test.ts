@@ -3,7 +3,9 @@ import { describe, it } from 'node:test';
 import { chooseRebalancer, type RebalancerCandidate } from './choose-rebalancer.ts';
 
 const set = (uuid: string, isLed = true, flag?: boolean): RebalancerCandidate => ({
-  ...{ uuid, isLed, flag },
+  uuid,
+  isLed,
+  flag,
 });
 
 describe('chooseRebalancer', () => {

@@ -1,5 +1,5 @@
 /**
- * Which replica set's leader balances the buckets of a group (REB-01).
+ * Which replica set's leader balances the buckets of a group.
  *
  * All instances choose by the same rule, from what each knows of the others. Two may differ for a moment: then two
  * instances make the same plan, and give the same orders.

@@ -21,10 +21,14 @@ function storage(
   const view = counts && {
     counts,
     moves: Object.entries(moves).map(([to, left]) => ({
-      ...{ to, left, moved: 0, bytes: 0, error: null },
+      to,
+      left,
+      moved: 0,
+      bytes: 0,
+      error: null,
     })),
   };
-  return { ...{ uuid, name: uuid, weight: 1, isLocked: false }, buckets: view };
+  return { uuid, name: uuid, weight: 1, isLocked: false, buckets: view };
 }
 
 function decide(

@@ -85,7 +85,8 @@ export function decideRebalance(snapshot: GroupSnapshot): RebalanceDecision | un
     return { ...MOVING, ...ordered, left: underWay, isUnfinished: true };
   }
   return {
-    ...{ ...describePlan(plan, replicaSets), ...ordered },
+    ...describePlan(plan, replicaSets),
+    ...ordered,
     left: plan.kind === 'balanced' ? 0 : plan.left,
     isUnfinished: hasBegun && plan.kind !== 'balanced',
   };

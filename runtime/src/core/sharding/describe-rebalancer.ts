@@ -39,7 +39,12 @@ export function describeWork(work: RebalancerWork, group: VshardGroup): Rebalanc
   const { name, decision, progress, lastError, configVersion } = work;
   const { moved, bytes, left } = progress;
   return {
-    ...{ group: name, moved, bytes, left, lastError, configVersion },
+    group: name,
+    moved,
+    bytes,
+    left,
+    lastError,
+    configVersion,
     ...describeState(work, group),
     secondsLeft: secondsLeft(progress),
     plan: [...(decision?.plan ?? [])],

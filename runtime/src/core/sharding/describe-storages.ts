@@ -14,7 +14,10 @@ export function describeStorages(
   return observed.map(({ uuid, name, weight, isLocked, buckets }) => {
     const has = buckets === undefined ? null : ownedBy(buckets);
     return {
-      ...{ uuid, name, weight, isLocked },
+      uuid,
+      name,
+      weight,
+      isLocked,
       buckets: has,
       pinned: buckets?.counts.pinned ?? 0,
       share: shares === undefined ? null : (shares.get(uuid) ?? has),

@@ -1,4 +1,4 @@
-/** Which buckets are on no replica set of their group, and which on more than one (BKT-10). Pure. */
+/** Which buckets are on no replica set of their group, and which on more than one. Pure. */
 
 export interface OwnedBuckets {
   readonly name: string;

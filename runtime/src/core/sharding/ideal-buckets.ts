@@ -1,5 +1,5 @@
 /**
- * How many buckets each replica set should have: its share by weight, in whole buckets (REB-03).
+ * How many buckets each replica set should have: its share by weight, in whole buckets.
  *
  * Pinned buckets stay where they are: who has more of them than its share keeps them, and the others share the rest.
  */

@@ -28,7 +28,12 @@ type Extra = Partial<Pick<ReplicaSetLoad, 'pinned' | 'isLocked' | 'isSilent'>>;
 /** `{ a: [buckets, weight] }`, so that a case fits one line. */
 function loads(spec: Record<string, readonly [number, number, Extra?]>): ReplicaSetLoad[] {
   return Object.entries(spec).map(([uuid, [buckets, weight, extra]]) => ({
-    ...{ uuid, buckets, weight, pinned: 0, isLocked: false, isSilent: false },
+    uuid,
+    buckets,
+    weight,
+    pinned: 0,
+    isLocked: false,
+    isSilent: false,
     ...extra,
   }));
 }

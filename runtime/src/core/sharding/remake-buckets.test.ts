@@ -16,7 +16,8 @@ function row(id: number, status: BucketStatus, generation: number): BucketRow {
 
 /** The one that made buckets 1 to 5 was given up. */
 const group: VshardGroup = {
-  ...{ bucket_count: 10, bootstrapped: true },
+  bucket_count: 10,
+  bootstrapped: true,
   assignment: [
     { replicaset_uuid: 'expelled', first: 1, last: 5 },
     { replicaset_uuid: B, first: 6, last: 10 },
@@ -53,7 +54,8 @@ describe('buckets that are made anew', () => {
 
   it('are none that somebody is still to make, at first or anew', () => {
     assert.deepEqual(plan([6], [null]), {
-      ...{ kind: 'refused', bucketId: 6 },
+      kind: 'refused',
+      bucketId: 6,
       reason: `replica set ${B} is about to make it`,
     });
     const remade = [{ replicaset_uuid: A, first: 1, last: 5, generation: 2 }];

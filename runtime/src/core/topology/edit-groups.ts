@@ -1,4 +1,4 @@
-/** Edits of the groups of replica sets that share buckets (VSI-02, VSI-06). Pure; validation judges the result. */
+/** Edits of the groups of replica sets that share buckets. Pure; validation judges the result. */
 import type { Topology, VshardGroups } from '../../contract/cluster-config.ts';
 import type { Json } from '../../contract/json.ts';
 import { bootstrapGroup } from './assign-buckets.ts';

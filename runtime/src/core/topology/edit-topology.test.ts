@@ -41,7 +41,7 @@ const set = { uuid: R, alias: 'one', roles: ['vshard-storage'], weight: 1 };
 const two = join(join(edited(addReplicaSet(EMPTY, set)), A, 'a'), B, 'b');
 
 describe('topology edits', () => {
-  it('join instances at the end of the priority [TOPO-02]', () => {
+  it('join instances at the end of the priority', () => {
     assert.deepEqual(two.replicasets[R]?.failover_priority, [A, B]);
     assert.deepEqual(validateConfig({ topology: toSection(two) }), []);
   });
@@ -53,7 +53,7 @@ describe('topology edits', () => {
     assert.deepEqual(edited(expelInstance(once, B)), once);
   });
 
-  it('expel for ever, and take the next leader [TOPO-07]', () => {
+  it('expel for ever, and take the next leader', () => {
     const without = edited(expelInstance(two, A));
     assert.equal(without.servers[A], 'expelled');
     assert.deepEqual(without.replicasets[R]?.failover_priority, [B]);
@@ -63,12 +63,12 @@ describe('topology edits', () => {
     );
   });
 
-  it('remove a replica set with its last instance [TOPO-07]', () => {
+  it('remove a replica set with its last instance', () => {
     const none = edited(expelInstance(edited(expelInstance(two, A)), B));
     assert.deepEqual(none.replicasets, {});
   });
 
-  it('put named leaders first and keep the order of the others [TOPO-06]', () => {
+  it('put named leaders first and keep the order of the others', () => {
     const edit = editReplicaSet(two, R, { failover_priority: [B], weight: 2, roles: ['x'] });
     assert.deepEqual(edited(edit).replicasets[R], {
       alias: 'one',
@@ -80,7 +80,7 @@ describe('topology edits', () => {
     });
   });
 
-  it('keep a zone, and remove it with a blank [TOPO-13]', () => {
+  it('keep a zone, and remove it with a blank', () => {
     const zoned = edited(editInstance(two, A, { zone: 'z1', disabled: true }));
     const moved = edited(editInstance(zoned, A, { uri: 'c:3301', disabled: false }));
     const server = moved.servers[A];
@@ -119,7 +119,7 @@ function weighted(weights: readonly number[]): Topology {
 describe('editFailover', () => {
   const failover = { mode: 'stateful', failover_timeout: 3, state_provider: { kind: 'a', b: 1 } };
 
-  it('keeps what is not given, and replaces the state provider as a whole [FO-19]', () => {
+  it('keeps what is not given, and replaces the state provider as a whole', () => {
     assert.deepEqual(
       editFailover({ servers: {}, failover }, { fencing_ttl: 1, state_provider: { kind: 'x' } }),
       { servers: {}, failover: { ...failover, fencing_ttl: 1, state_provider: { kind: 'x' } } },

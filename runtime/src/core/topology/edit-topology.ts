@@ -1,5 +1,5 @@
 /**
- * Edits of a topology, each a pure function that leaves the given one alone and may be repeated (TOPO-02 to TOPO-16).
+ * Edits of a topology, each a pure function that leaves the given one alone and may be repeated.
  *
  * What an edit may not do by itself it refuses; what the result may not be is for `validate-config.ts`.
  */
@@ -20,7 +20,7 @@ export interface NewReplicaSet {
   readonly uuid: string;
   readonly alias: string;
   readonly roles: readonly string[];
-  /** Zero for sets that store no buckets (TOPO-04). */
+  /** Zero for sets that store no buckets. */
   readonly weight: number;
   readonly vshardGroup?: string;
   readonly locked?: boolean;
@@ -39,7 +39,7 @@ export interface NewInstance {
 export type InstancePatch = Partial<
   Pick<Server, 'uri' | 'http_uri' | 'disabled' | 'electable' | 'labels' | 'alias'>
 > & {
-  /** A blank text removes it (TOPO-13). */
+  /** A blank text removes it. */
   readonly zone?: string;
 };
 
@@ -50,7 +50,7 @@ export type ReplicaSetPatch = Partial<
   Pick<ReplicaSetConfig, 'alias' | 'weight' | 'vshard_group' | 'locked' | 'rebalancer'>
 > & {
   readonly roles?: readonly string[];
-  /** Those named come first, the others keep their order (TOPO-06). */
+  /** Those named come first, the others keep their order. */
   readonly failover_priority?: readonly string[];
 };
 
@@ -68,7 +68,7 @@ export function addReplicaSet(topology: Topology, added: NewReplicaSet): Topolog
   });
 }
 
-/** The new instance is the last in its set's priority (TOPO-02). */
+/** The new instance is the last in its set's priority. */
 export function joinInstance(topology: Topology, joined: NewInstance): TopologyEdit {
   const field = `sections.topology.servers.${joined.uuid}`;
   const existing = topology.servers[joined.uuid];
@@ -100,7 +100,7 @@ export function joinInstance(topology: Topology, joined: NewInstance): TopologyE
   });
 }
 
-/** Its name stays, for ever; a replica set without instances goes (TOPO-07). */
+/** Its name stays, for ever; a replica set without instances goes. */
 export function expelInstance(topology: Topology, uuid: string): TopologyEdit {
   const server = topology.servers[uuid];
   if (server === undefined) return unknownInstance(uuid);
@@ -164,7 +164,7 @@ export function editReplicaSet(
   });
 }
 
-/** What is not given stays; the state provider is replaced as a whole (FO-19). Validation judges the result. */
+/** What is not given stays; the state provider is replaced as a whole. Validation judges the result. */
 export function editFailover(topology: Json, patch: FailoverPatch): Json {
   const { failover, ...rest } = topology as Readonly<Record<string, Json>>;
   const fields = { ...(failover as Readonly<Record<string, Json>> | undefined), ...patch };

@@ -105,57 +105,57 @@ const wrong: readonly {
   readonly want: readonly string[];
 }[] = [
   {
-    name: 'an unknown part of the topology [TVAL-01]',
+    name: 'an unknown part of the topology',
     topology: topology({ more: { shards: {} } }),
     want: [`TVAL-01 ${T}.shards`],
   },
   {
-    name: 'a key that is no UUID [TVAL-02]',
+    name: 'a key that is no UUID',
     topology: topology({ servers: { nobody: server('n', R) } }),
     want: [`TVAL-02 ${T}.servers.nobody`],
   },
   {
-    name: 'an unknown field of an instance [TVAL-02]',
+    name: 'an unknown field of an instance',
     topology: topology({ servers: { [A]: server('a', R, { colour: 'red' }) } }),
     want: [`TVAL-02 ${T}.servers.${A}.colour`],
   },
   {
-    name: 'an instance without an address [TVAL-02]',
+    name: 'an instance without an address',
     topology: topology({ servers: { [A]: server('a', R, { uri: 3301 }) } }),
     want: [`TVAL-02 ${T}.servers.${A}.uri`],
   },
   {
-    name: 'a negative weight [TVAL-03]',
+    name: 'a negative weight',
     topology: topology({ replicasets: { [S]: replicaSet([C], { weight: -1 }) } }),
     want: [`TVAL-03 ${T}.replicasets.${S}.weight`],
   },
   {
-    name: 'a leader named twice [TVAL-03]',
+    name: 'a leader named twice',
     topology: topology({ replicasets: { [R]: replicaSet([A, B, A]) } }),
     want: [`TVAL-03 ${T}.replicasets.${R}.failover_priority.2`],
   },
   {
-    name: 'a replica set in which all write [TVAL-04]',
+    name: 'a replica set in which all write',
     topology: topology({ replicasets: { [S]: replicaSet([C], { all_rw: true }) } }),
     want: [`TVAL-04 ${T}.replicasets.${S}.all_rw`],
   },
   {
-    name: 'an instance of an unknown replica set [TVAL-05]',
+    name: 'an instance of an unknown replica set',
     topology: topology({ servers: { [B]: server('b', A) }, replicasets: { [R]: replicaSet([A]) } }),
     want: [`TVAL-05 ${T}.servers.${B}.replicaset_uuid`],
   },
   {
-    name: 'an address used twice [TVAL-05]',
+    name: 'an address used twice',
     topology: topology({ servers: { [B]: server('b', R, { uri: 'a:3301' }) } }),
     want: [`TVAL-05 ${T}.servers.${B}.uri`],
   },
   {
-    name: 'a replica set without instances [TVAL-05]',
+    name: 'a replica set without instances',
     topology: topology({ replicasets: { [A]: replicaSet([]) } }),
     want: [`TVAL-05 ${T}.replicasets.${A}`],
   },
   {
-    name: 'a leader that is unknown, expelled, or of another set [TVAL-05]',
+    name: 'a leader that is unknown, expelled, or of another set',
     topology: topology({
       servers: { [B]: 'expelled' },
       replicasets: { [R]: replicaSet([A, S, B, C]) },
@@ -163,37 +163,37 @@ const wrong: readonly {
     want: [1, 2, 3].map((index) => `TVAL-05 ${T}.replicasets.${R}.failover_priority.${index}`),
   },
   {
-    name: 'the instance itself left out [TVAL-06]',
+    name: 'the instance itself left out',
     topology: topology(),
     context: { self: S },
     want: [`TVAL-06 ${T}.servers.${S}`],
   },
   {
-    name: 'the instance itself disabled [TVAL-06]',
+    name: 'the instance itself disabled',
     topology: topology({ servers: { [A]: server('a', R, { disabled: true }) } }),
     context: { self: A },
     want: [`TVAL-06 ${T}.servers.${A}.disabled`],
   },
   {
-    name: 'an instance that vanishes [TVAL-07]',
+    name: 'an instance that vanishes',
     topology: { servers: { [A]: server('a', R) }, replicasets: { [R]: replicaSet([A]) } },
     previous: { topology: { servers: { [A]: server('a', R), [B]: server('b', R) } } },
     want: [`TVAL-07 ${T}.servers.${B}`],
   },
   {
-    name: 'an expelled instance that comes back [TVAL-07]',
+    name: 'an expelled instance that comes back',
     topology: topology(),
     previous: { topology: topology({ servers: { [B]: 'expelled' } }) },
     want: [`TVAL-07 ${T}.servers.${B}`],
   },
   {
-    name: 'an instance that moves to another replica set [TVAL-07]',
+    name: 'an instance that moves to another replica set',
     topology: topology(),
     previous: { topology: topology({ servers: { [C]: server('c', R) } }) },
     want: [`TVAL-07 ${T}.servers.${C}.replicaset_uuid`],
   },
   {
-    name: 'a role that the application does not have [TVAL-07]',
+    name: 'a role that the application does not have',
     topology: topology({
       replicasets: { [R]: replicaSet([A, B], { roles: ['vshard-storage', 'new'] }) },
     }),
@@ -201,29 +201,35 @@ const wrong: readonly {
     want: [`TVAL-07 ${T}.replicasets.${R}.roles.1`],
   },
   {
-    name: 'an unknown failover mode [TVAL-08]',
+    name: 'an unknown failover mode',
     topology: failover({ mode: 'fast' }),
     want: [`TVAL-08 ${T}.failover.mode`],
   },
   {
-    name: 'an unknown failover field [TVAL-08]',
+    name: 'an unknown failover field',
     topology: failover({ speed: 1 }),
     want: [`TVAL-08 ${T}.failover.speed`],
   },
   {
-    name: 'negative times of failover [TVAL-09]',
+    name: 'negative times of failover',
     topology: failover({
-      ...{ failover_timeout: -1, fencing_timeout: -1, autoreturn_delay: -1, immunity_timeout: -1 },
+      failover_timeout: -1,
+      fencing_timeout: -1,
+      autoreturn_delay: -1,
+      immunity_timeout: -1,
     }),
     want: ['failover_timeout', 'fencing_timeout', 'autoreturn_delay', 'immunity_timeout'].map(
       (field) => `TVAL-09 ${T}.failover.${field}`,
     ),
   },
   {
-    name: 'times of failover that are no numbers [TVAL-09]',
+    name: 'times of failover that are no numbers',
     topology: failover({
-      ...{ failover_timeout: Number.NaN, fencing_timeout: Number.NaN, fencing_pause: Number.NaN },
-      ...{ fencing_ttl: Number.NaN, autoreturn_delay: '5' },
+      failover_timeout: Number.NaN,
+      fencing_timeout: Number.NaN,
+      fencing_pause: Number.NaN,
+      fencing_ttl: Number.NaN,
+      autoreturn_delay: '5',
     }),
     want: [
       ...['failover_timeout', 'fencing_timeout', 'fencing_pause', 'fencing_ttl'],
@@ -231,41 +237,41 @@ const wrong: readonly {
     ].map((field) => `TVAL-09 ${T}.failover.${field}`),
   },
   {
-    name: 'times of failover that must be longer than nothing [TVAL-09]',
+    name: 'times of failover that must be longer than nothing',
     topology: failover({ fencing_pause: 0, failover_suppress_timeout: 0 }),
     want: ['fencing_pause', 'failover_suppress_timeout'].map(
       (field) => `TVAL-09 ${T}.failover.${field}`,
     ),
   },
   {
-    name: 'a time longer than a day [TVAL-09]',
+    name: 'a time longer than a day',
     topology: failover({ autoreturn_delay: 86_401 }),
     want: [`TVAL-09 ${T}.failover.autoreturn_delay`],
   },
   {
-    name: 'a lease too short to be renewed [TVAL-09]',
+    name: 'a lease too short to be renewed',
     topology: failover({ fencing_ttl: 0.1 }),
     want: [`TVAL-09 ${T}.failover.fencing_ttl`],
   },
   {
-    name: 'switches of failover that are no booleans [TVAL-09]',
+    name: 'switches of failover that are no booleans',
     topology: failover({ fencing_enabled: 1, leader_autoreturn: 'yes', check_cookie_hash: 0 }),
     want: ['fencing_enabled', 'leader_autoreturn', 'check_cookie_hash'].map(
       (field) => `TVAL-09 ${T}.failover.${field}`,
     ),
   },
   {
-    name: 'fencing that comes no earlier than failover [TVAL-11]',
+    name: 'fencing that comes no earlier than failover',
     topology: failover({ fencing_enabled: true, failover_timeout: 10, fencing_timeout: 10 }),
     want: [`TVAL-11 ${T}.failover.failover_timeout`],
   },
   {
-    name: 'fencing that looks less often than it has to notice [TVAL-11]',
+    name: 'fencing that looks less often than it has to notice',
     topology: failover({ fencing_enabled: true, failover_timeout: 3, fencing_timeout: 1 }),
     want: [`TVAL-11 ${T}.failover.fencing_timeout`],
   },
   {
-    name: 'two instances of one set that would take the same terms [FO-26]',
+    name: 'two instances of one set that would take the same terms',
     topology: topology({
       servers: { [SLOT_OF_TWO[0]]: server('d', R), [SLOT_OF_TWO[1]]: server('e', R) },
       more: { failover: { mode: 'eventual' } },
@@ -273,49 +279,49 @@ const wrong: readonly {
     want: [`FO-26 ${T}.servers.${SLOT_OF_TWO[1]}`],
   },
   {
-    name: 'stateful failover without a provider [TVAL-10]',
+    name: 'stateful failover without a provider',
     topology: topology({ more: stateful({}) }),
     want: [`TVAL-10 ${T}.failover.state_provider`],
   },
   {
-    name: 'a mask in the place of a password [FO-18]',
+    name: 'a mask in the place of a password',
     topology: topology({ more: stateful({ state_provider: { ...etcd, password: '******' } }) }),
     want: [`FO-18 ${T}.failover.state_provider.password`],
   },
   {
-    name: 'an unknown field of the provider [TVAL-10]',
+    name: 'an unknown field of the provider',
     topology: topology({ more: stateful({ state_provider: { ...etcd, colour: 1 } }) }),
     want: [`TVAL-10 ${T}.failover.state_provider.colour`],
   },
   {
-    name: 'the old form of failover [TVAL-12]',
+    name: 'the old form of failover',
     topology: topology({ more: { failover: true } }),
     want: [`TVAL-12 ${T}.failover`],
   },
   {
-    name: 'a group that is no map [VVAL-01]',
+    name: 'a group that is no map',
     groups: { default: 3 },
     want: [`VVAL-01 ${V}.default`],
   },
   {
-    name: 'a bucket count that changes [VVAL-01]',
+    name: 'a bucket count that changes',
     groups: groups({ bucket_count: 9, assignment: [{ replicaset_uuid: R, first: 1, last: 9 }] }),
     previous: { topology: topology(), vshard_groups: groups() },
     want: [`VVAL-01 ${V}.default.bucket_count`, `VVAL-01 ${V}.default.assignment`],
   },
   {
-    name: 'a bootstrapped group that vanishes [VVAL-01]',
+    name: 'a bootstrapped group that vanishes',
     groups: {},
     previous: { topology: topology(), vshard_groups: groups() },
     want: [`VVAL-01 ${V}.default`],
   },
   {
-    name: 'a bucket without an owner [VVAL-01]',
+    name: 'a bucket without an owner',
     groups: groups({ bucket_count: 11 }),
     want: [`VVAL-01 ${V}.default.assignment`],
   },
   {
-    name: 'a bucket with two owners [VVAL-01]',
+    name: 'a bucket with two owners',
     groups: groups({
       assignment: [
         { replicaset_uuid: R, first: 1, last: 6 },
@@ -325,7 +331,7 @@ const wrong: readonly {
     want: [`VVAL-01 ${V}.default.assignment`],
   },
   {
-    name: 'options of a group that are out of range or of another kind [VVAL-02]',
+    name: 'options of a group that are out of range or of another kind',
     groups: groups({
       rebalancer_disbalance_threshold: -1,
       rebalancer_max_receiving: 0,
@@ -343,12 +349,12 @@ const wrong: readonly {
     ].map((field) => `VVAL-02 ${V}.default.${field}`),
   },
   {
-    name: 'an unknown option of a group [VVAL-02]',
+    name: 'an unknown option of a group',
     groups: groups({ colour: 'red' }),
     want: [`VVAL-02 ${V}.default.colour`],
   },
   {
-    name: 'two rebalancers of one group [VSH-03]',
+    name: 'two rebalancers of one group',
     topology: topology({
       replicasets: {
         [R]: replicaSet([A, B], { rebalancer: true }),
@@ -358,45 +364,45 @@ const wrong: readonly {
     want: [`VSH-03 ${T}.replicasets.${S}.rebalancer`],
   },
   {
-    name: 'storages without any weight [VVAL-03]',
+    name: 'storages without any weight',
     topology: topology({
       replicasets: { [R]: replicaSet([A, B], { weight: 0 }), [S]: replicaSet([C], { weight: 0 }) },
     }),
     want: [`VVAL-03 ${T}.replicasets.${R}.weight`],
   },
   {
-    name: 'a storage of an unknown group [VVAL-04]',
+    name: 'a storage of an unknown group',
     topology: topology({ replicasets: { [S]: replicaSet([C], { vshard_group: 'cold' }) } }),
     want: [`VVAL-04 ${T}.replicasets.${S}.vshard_group`],
   },
   {
-    name: 'a storage that changes its group [VVAL-04]',
+    name: 'a storage that changes its group',
     topology: topology({ replicasets: { [S]: replicaSet([C], { vshard_group: 'cold' }) } }),
     groups: { default: { bucket_count: 10 }, cold: { bucket_count: 10 } },
     previous: { topology: topology() },
     want: [`VVAL-04 ${T}.replicasets.${S}.vshard_group`],
   },
   {
-    name: 'a storage that loses its role, and still made buckets [VVAL-06]',
+    name: 'a storage that loses its role, and still made buckets',
     topology: topology({ replicasets: { [S]: replicaSet([C], { roles: [] }) } }),
     groups: groups(),
     want: [`VVAL-06 ${V}.default.assignment.1.replicaset_uuid`],
   },
   {
-    name: 'a storage that loses its role before it was drained [VVAL-06]',
+    name: 'a storage that loses its role before it was drained',
     topology: topology({ replicasets: { [S]: replicaSet([C], { roles: [] }) } }),
     groups: released(),
     previous: { topology: topology(), vshard_groups: groups() },
     want: [`VVAL-06 ${T}.replicasets.${S}`],
   },
   {
-    name: 'a storage that stays, and is released from its buckets [VVAL-01]',
+    name: 'a storage that stays, and is released from its buckets',
     groups: released(),
     previous: { topology: topology(), vshard_groups: groups() },
     want: [`VVAL-01 ${V}.default.assignment`],
   },
   {
-    name: 'buckets that a storage is to make which came back [VVAL-01]',
+    name: 'buckets that a storage is to make which came back',
     groups: groups(),
     previous: { topology: topology(), vshard_groups: released() },
     want: [`VVAL-01 ${V}.default.assignment`],
@@ -412,7 +418,7 @@ describe('validateConfig', () => {
     assert.deepEqual(issues(sections, sections, { self: A, knownRoles: [] }), []);
   });
 
-  it('lets a group go with all its storages, and with no less [VVAL-01]', () => {
+  it('lets a group go with all its storages, and with no less', () => {
     const cold = { bucket_count: 1, bootstrapped: true };
     const coldGroups = {
       ...groups({ assignment: [{ replicaset_uuid: R, first: 1, last: 10 }] }),
@@ -434,7 +440,7 @@ describe('validateConfig', () => {
     assert.ok(issues(staying, previous).includes(`VVAL-01 ${V}.cold`));
   });
 
-  it('lets a storage go that was drained [VVAL-06]', () => {
+  it('lets a storage go that was drained', () => {
     const drained = topology({ replicasets: { [S]: replicaSet([C], { weight: 0 }) } });
     const { [S]: _, ...left } = topology()['replicasets'] as Tree;
     const next = { ...topology({ servers: { [C]: 'expelled' } }), replicasets: left };
@@ -443,7 +449,7 @@ describe('validateConfig', () => {
     assert.deepEqual(issues(sections, sections), []);
   });
 
-  it('leaves it to a storage without a state provider to refuse that it goes undrained [VVAL-06]', () => {
+  it('leaves it to a storage without a state provider to refuse that it goes undrained', () => {
     const { [S]: _, ...left } = topology()['replicasets'] as Tree;
     const judged = (
       context: ValidationContext,
@@ -469,14 +475,14 @@ describe('validateConfig', () => {
     assert.deepEqual(judged({ judge: A }, { more }), refused);
   });
 
-  it('does not compare the times of fencing where it is not enabled [TVAL-11]', () => {
+  it('does not compare the times of fencing where it is not enabled', () => {
     const parameters = { failover_timeout: 1, fencing_timeout: 10, fencing_pause: 20 };
     assert.deepEqual(issues({ topology: failover(parameters) }), []);
     const enabled = { fencing_enabled: true, failover_timeout: 3, fencing_timeout: 2 };
     assert.deepEqual(issues({ topology: failover(enabled) }), []);
   });
 
-  it('fills in what is left out of failover with its defaults [FO-10] [FO-12] [FO-15] [FO-16] [FO-17]', () => {
+  it('fills in what is left out of failover with its defaults', () => {
     assert.deepEqual(topologySchema.parse({}).failover, {
       mode: 'disabled',
       failover_timeout: 2,
@@ -496,7 +502,7 @@ describe('validateConfig', () => {
     });
   });
 
-  it('lets two instances of different sets take the same terms [FO-26]', () => {
+  it('lets two instances of different sets take the same terms', () => {
     const servers = { [SLOT_OF_TWO[0]]: server('d', R), [SLOT_OF_TWO[1]]: server('e', S) };
     const eventual = topology({ servers, more: { failover: { mode: 'eventual' } } });
     assert.deepEqual(issues({ topology: eventual }), []);
@@ -523,7 +529,7 @@ describe('validateConfig', () => {
     assert.deepEqual(issues({ topology: drained }, undefined, { storesBuckets: undefined }), []);
   });
 
-  it('tolerates an unknown role that is enabled already [TVAL-07]', () => {
+  it('tolerates an unknown role that is enabled already', () => {
     assert.deepEqual(
       issues({ topology: topology() }, { topology: topology() }, { knownRoles: [] }),
       [],

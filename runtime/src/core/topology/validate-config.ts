@@ -22,7 +22,7 @@ export interface ValidationContext {
   readonly previous?: ClusterConfig | undefined;
   /** Roles that the application has; left out where that is not known (the operator). */
   readonly knownRoles?: readonly string[] | undefined;
-  /** The instance that checks: it must be able to stay (TVAL-06). */
+  /** The instance that checks: it must be able to stay. */
   readonly self?: string | undefined;
   /** The instance that is asked to prepare the change, whether it stays or not; left out where the change is planned. */
   readonly judge?: string | undefined;

@@ -1,4 +1,4 @@
-/** What must hold between the parameters of failover, and between them and the topology (TVAL-11, FO-18, FO-26). */
+/** What must hold between the parameters of failover, and between them and the topology. */
 import type { FailoverConfig, Topology } from '../../contract/cluster-config.ts';
 import { MASK } from '../config/secrets.ts';
 import { termSlot } from '../failover/eventual-term.ts';

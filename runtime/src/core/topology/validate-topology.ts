@@ -1,4 +1,4 @@
-/** What must hold between the parts of a topology, and between it and the one that it replaces (TVAL-03 to TVAL-07). */
+/** What must hold between the parts of a topology, and between it and the one that it replaces. */
 import type { ReplicaSetConfig, Server } from '../../contract/cluster-config.ts';
 import type { ConfigIssue, ValidationView } from './validation-view.ts';
 

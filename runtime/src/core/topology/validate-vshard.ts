@@ -1,4 +1,4 @@
-/** What must hold between groups of buckets and the replica sets that own them (VVAL-01, 03, 04, 06). */
+/** What must hold between groups of buckets and the replica sets that own them. */
 import type { BucketRange, ReplicaSetConfig, VshardGroup } from '../../contract/cluster-config.ts';
 import type { ConfigIssue, ValidationView } from './validation-view.ts';
 

@@ -11,7 +11,9 @@ async function ask(leaderAfterMs: number) {
   const ledMs = clock.monotonicMs() + leaderAfterMs;
   const asked: string[] = [];
   const options = {
-    ...{ clock, storage: { isWritable: true }, otherReplicaSets: () => ['prompt', 'late'] },
+    clock,
+    storage: { isWritable: true },
+    otherReplicaSets: () => ['prompt', 'late'],
     isConfigNewest: async () => asked.push('provider') > 0,
     callLeader: async (peer: string) => {
       asked.push(peer);
@@ -41,7 +43,9 @@ describe('a replica set that is to make buckets', () => {
     const peers = Array.from({ length: 40 }, (_, index) => `set-${index}`);
     let freeMs = 0;
     const options = {
-      ...{ clock, storage: { isWritable: true }, otherReplicaSets: () => peers },
+      clock,
+      storage: { isWritable: true },
+      otherReplicaSets: () => peers,
       isConfigNewest: async () => true,
       // What is given up after two seconds is worked on all the same.
       callLeader: async (peer: string) => {

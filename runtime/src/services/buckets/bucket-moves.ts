@@ -87,7 +87,8 @@ export class BucketMoves {
         this.#sender.isUnderWay(transfer) || this.#receiver.isUnderWay(transfer),
     });
     this.#sender = new BucketSender({
-      ...{ ...options, pace },
+      ...options,
+      pace,
       mayMove: () => options.storage.isWritable && !options.isLocked(),
       settle: async (rows) => {
         await this.#recovery.settle(rows);

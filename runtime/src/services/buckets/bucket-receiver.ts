@@ -104,8 +104,11 @@ export class BucketReceiver {
       // Once more, in the step in which they come: whoever counts none after the config has changed can rely on it.
       this.#requireOpen(transfer.to);
       return {
-        ...{ id, status: 'receiving', generation: generations.get(id) ?? 0 },
-        ...{ peer: transfer.from, transfer: transfer.transfer },
+        id,
+        status: 'receiving',
+        generation: generations.get(id) ?? 0,
+        peer: transfer.from,
+        transfer: transfer.transfer,
       };
     });
     // Before rows are sent in vain.

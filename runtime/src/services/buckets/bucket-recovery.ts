@@ -103,7 +103,11 @@ export class BucketRecovery {
       status === 'received'
         ? await callLeader(to, 'bucket.rows', { replicaSetUuid: to, ids })
         : await callLeader(to, 'bucket.outcome', {
-            ...{ to, from: replicaSetUuid, term: term(), transfer, ids },
+            to,
+            from: replicaSetUuid,
+            term: term(),
+            transfer,
+            ids,
             outcome: status === 'sent' ? 'sent' : 'kept',
           });
     return bucketRowsSchema.parse(answer).map((row) => row ?? undefined);

@@ -218,7 +218,15 @@ export class BucketSender {
 
 function newOrder(to: string): Order {
   return {
-    ...{ to, moved: 0, left: 0, bytes: 0, underWay: 0, error: null },
-    ...{ failingSinceMs: undefined, retryAtMs: 0, last: undefined, failedMs: new Map() },
+    to,
+    moved: 0,
+    left: 0,
+    bytes: 0,
+    underWay: 0,
+    error: null,
+    failingSinceMs: undefined,
+    retryAtMs: 0,
+    last: undefined,
+    failedMs: new Map(),
   };
 }

@@ -56,7 +56,7 @@ describe('context.crud', () => {
   const ids = async (conditions: Parameters<Crud['select']>[1], options = {}) =>
     (await crud.select<Order>('order', conditions, options)).map(({ id }) => id);
 
-  it('keeps rows of one sharding key together, however it is written [CRUD-51] [CRUD-55]', async () => {
+  it('keeps rows of one sharding key together, however it is written', async () => {
     const bucketOf = async (customer: string): Promise<number | null> =>
       (await crud.explain('order', [['=', 'customer', customer]])).bucketId;
     // As Tarantool numbers them.
@@ -66,7 +66,7 @@ describe('context.crud', () => {
     assert.equal((await crud.get<Order>('order', 3, { bucketId: 69 }))?.total, 1);
   });
 
-  it('needs to be told the bucket where the key does not tell it [CRUD-52]', async () => {
+  it('needs to be told the bucket where the key does not tell it', async () => {
     await assert.rejects(crud.get('order', 3), { code: 'REQUEST_INVALID', field: 'bucket_id' });
   });
 
@@ -103,7 +103,7 @@ describe('context.crud', () => {
     await assert.rejects(crud.min('order', 'size'), { field: 'index' });
   });
 
-  it('refuses numbers in options that mean nothing, and takes null for none [CRUD-34]', async () => {
+  it('refuses numbers in options that mean nothing, and takes null for none', async () => {
     for (const field of ['timeoutMs', 'first', 'batchSize']) {
       const refused = { code: 'REQUEST_INVALID', field };
       await assert.rejects(ids([], { [field]: Number.NaN }), refused);
@@ -137,7 +137,7 @@ describe('context.crud', () => {
     await assert.rejects(crud.update('order', 1, [['=', '[3]', bob]], options), /customer/);
   });
 
-  it('tells what a replica set that is down has to do with it [CRUD-63]', async () => {
+  it('tells what a replica set that is down has to do with it', async () => {
     const [first] = storages.sets;
     assert(first !== undefined, 'there are replica sets');
     first.isDown = true;

@@ -37,13 +37,13 @@ describe('statistics of crud', () => {
   });
   const on = { stats: true, stats_quantiles: true };
 
-  it('are off until the config says otherwise [CRUD-70]', async () => {
+  it('are off until the config says otherwise', async () => {
     await crud.rows.put('insert', 'things', [1, null], {});
     assert.deepEqual(counted(crud), []);
     assert.equal(crud.stats.published(), undefined);
   });
 
-  it('count what went well and what did not, of spaces that there are [CRUD-71] [CRUD-72]', async () => {
+  it('count what went well and what did not, of spaces that there are', async () => {
     crud.stats.configure(statsConfigSchema.parse(on));
     await crud.rows.put('insert', 'things', [2, null], {});
     await crud.rows.put('insert', 'things', [2, null], {}).catch(() => undefined);
@@ -74,7 +74,11 @@ describe('statistics of crud', () => {
 
   it('are metrics as well, unless the driver is local', () => {
     const text = metricsText({
-      ...{ uuid: 'u', name: 'a', issues: [], storage: undefined, crud: crud.stats.published() },
+      uuid: 'u',
+      name: 'a',
+      issues: [],
+      storage: undefined,
+      crud: crud.stats.published(),
     });
     assert.match(text, /^# TYPE tnt_crud_stats summary$/m);
     const labels = 'alias="a",operation="insert",status="ok",name="things"';
@@ -93,7 +97,7 @@ describe('statistics of crud', () => {
     [{ stats_driver: 'graphite' }, 'an unsupported driver'],
     [{ crud: { stats: true } }, 'a nested key'],
   ] as const) {
-    it(`refuse ${what} in their section [CRUD-61]`, () => {
+    it(`refuse ${what} in their section`, () => {
       assert.equal(statsConfigSchema.safeParse(given).success, false);
     });
   }

@@ -1,6 +1,5 @@
 /**
- * Counts operations of this router and how long they take, by space: off until the cluster config says otherwise (CRUD-70,
- * CRUD-71).
+ * Counts operations of this router and how long they take, by space: off until the cluster config says otherwise.
  */
 import { RecentQuantile } from '../../core/crud/recent-quantile.ts';
 import { defaultStatsConfig, type StatsConfig } from '../../core/crud/stats-config.ts';
@@ -152,7 +151,11 @@ export class CrudStats {
           (['ok', 'error'] as const).map((status) => {
             const { count, seconds, recent } = of[status];
             return {
-              ...{ space, operation, status, count, time: seconds },
+              space,
+              operation,
+              status,
+              count,
+              time: seconds,
               recent: recent?.at(QUANTILE, nowMs),
             };
           }),

@@ -63,7 +63,9 @@ export const helperFunctions: Readonly<Record<string, CrudFunction>> = {
 /** Clients of the ancestor may know it. */
 function unsupported(errorClass: string, message: string): CrudFunction {
   return crudFunction({
-    ...{ summary: 'Not supported', errorClass, gives },
+    summary: 'Not supported',
+    errorClass,
+    gives,
     args: {
       any: z.unknown().optional(),
       others: z.unknown().optional(),

@@ -51,18 +51,18 @@ describe('writes of many rows', () => {
     CrudOptions,
     unknown,
   ])[] = [
-    ['go to all replica sets [CRUD-02]', 'insert', rowsOf(1, 2, 3), {}, [[1, 2, 3], []]],
+    ['go to all replica sets', 'insert', rowsOf(1, 2, 3), {}, [[1, 2, 3], []]],
     [
-      'write those that can be written, and tell of the others [CRUD-38]',
+      'write those that can be written, and tell of the others',
       'insert',
       rowsOf(1, 7, 2),
       {},
       [[1, 2], ['7 failed DUPLICATE_KEY']],
     ],
-    ['replace [CRUD-06]', 'replace', rowsOf(7, 1), {}, [[1, 7], []]],
-    ['upsert, and give no rows [CRUD-08]', 'upsert', rowsOf(7, 1), {}, [[], []]],
+    ['replace', 'replace', rowsOf(7, 1), {}, [[1, 7], []]],
+    ['upsert, and give no rows', 'upsert', rowsOf(7, 1), {}, [[], []]],
     [
-      'leave out what follows an error on its replica set [CRUD-37]',
+      'leave out what follows an error on its replica set',
       'insert',
       rowsOf(1, 7, 2, 3),
       { stopOnError: true },
@@ -72,7 +72,7 @@ describe('writes of many rows', () => {
       ],
     ],
     [
-      'take back what was written beside an error on its replica set [CRUD-37]',
+      'take back what was written beside an error on its replica set',
       'insert',
       rowsOf(1, 7, 2, 3),
       { rollbackOnError: true },
@@ -136,7 +136,7 @@ describe('writes of many rows', () => {
     });
   }
 
-  it('refuse to write nothing [CRUD-37]', async () => {
+  it('refuse to write nothing', async () => {
     const { crud } = await start();
     await assert.rejects(crud.many.write('insert', 'goods', [], {}), { field: 'tuples' });
   });

@@ -245,7 +245,9 @@ class ManyWork {
   #request(space: CrudSpace, rows: readonly Pending[]): WriteManyRequest {
     const { change, name, options } = this.#options;
     return {
-      ...{ space: name, hash: schemaHash(space), change },
+      space: name,
+      hash: schemaHash(space),
+      change,
       tuples: encode(rows.map(({ placed }) => placed.values)),
       operations: change === 'upsert' ? encode(rows.map(({ changes }) => changes)) : null,
       fields: returnedFields(space, options),

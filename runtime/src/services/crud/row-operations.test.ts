@@ -66,40 +66,40 @@ describe('operations on one row', () => {
   type Step = (rows: CrudRouter['rows']) => Promise<CrudRows>;
   const steps: readonly (readonly [string, Step, unknown])[] = [
     [
-      'insert a tuple, and fill in its bucket [CRUD-01]',
+      'insert a tuple, and fill in its bucket',
       (rows) => rows.put('insert', 'customers', [1, null, 'Ann'], {}),
       [ALL, [[1, 477, 'Ann']]],
     ],
     [
-      'insert an object [CRUD-01]',
+      'insert an object',
       (rows) =>
         rows.put('insert', 'customers', { id: 2, name: 'Bob' }, { fields: ['name', 'age'] }),
       ['name age', [['Bob', null]]],
     ],
     [
-      'give back nothing if they are told so [CRUD-30]',
+      'give back nothing if they are told so',
       (rows) => rows.put('replace', 'customers', [2, null, 'Bob', 5], { noReturn: true }),
       [ALL, []],
     ],
-    ['get a row [CRUD-03]', (rows) => rows.get('customers', 2, {}), [ALL, [[2, 401, 'Bob', 5]]]],
-    ['get no row [CRUD-03]', (rows) => rows.get('customers', [9], {}), [ALL, []]],
+    ['get a row', (rows) => rows.get('customers', 2, {}), [ALL, [[2, 401, 'Bob', 5]]]],
+    ['get no row', (rows) => rows.get('customers', [9], {}), [ALL, []]],
     [
-      'update a row [CRUD-04]',
+      'update a row',
       (rows) => rows.update('customers', 2, [['+', 'age', 1]], {}),
       [ALL, [[2, 401, 'Bob', 6]]],
     ],
     [
-      'update no row, which is no error [CRUD-04]',
+      'update no row, which is no error',
       (rows) => rows.update('customers', 9, [['+', 'age', 1]], {}),
       [ALL, []],
     ],
     [
-      'upsert a row, and give none [CRUD-07]',
+      'upsert a row, and give none',
       (rows) => rows.upsert('customers', [2, null, 'x'], [['=', 'name', 'Bea']], {}),
       [ALL, []],
     ],
     [
-      'delete a row, and give it [CRUD-05]',
+      'delete a row, and give it',
       (rows) => rows.delete('customers', 2, {}),
       [ALL, [[2, 401, 'Bea', 6]]],
     ],
@@ -118,18 +118,18 @@ describe('operations on one row', () => {
       { code: 'DUPLICATE_KEY' },
     ],
     [
-      'an unknown space [CRUD-47]',
+      'an unknown space',
       (rows) => rows.get('nothing', 1, {}),
       { code: 'SCHEMA_MISSING', details: { space: 'nothing' } },
     ],
     ['half a key', (rows) => rows.get('customers', [1, 2], {}), { code: 'TUPLE_INVALID' }],
     [
-      'an unknown group [CRUD-30]',
+      'an unknown group',
       (rows) => rows.get('customers', 1, { group: 'hot' }),
       { code: 'REQUEST_INVALID', field: 'vshard_router' },
     ],
     [
-      'an unknown field to be given [CRUD-36]',
+      'an unknown field to be given',
       (rows) => rows.get('customers', 1, { fields: ['x'] }),
       { code: 'REQUEST_INVALID', field: 'fields[0]' },
     ],
@@ -142,7 +142,7 @@ describe('operations on one row', () => {
     });
   }
 
-  it('know a space that was changed as it is now [CRUD-47, CRUD-51]', async () => {
+  it('know a space that was changed as it is now', async () => {
     const { rows, storages } = await start();
     await rows.put('insert', 'customers', [1, null, 'Ann'], {});
     for (const { storage } of storages.sets) {
@@ -158,7 +158,7 @@ describe('operations on one row', () => {
     assert.deepEqual(stored, ['name id bucket_id', [['Ann', 1, 477]]]);
   });
 
-  it('need nobody but the replica set of the row [CRUD-63]', async () => {
+  it('need nobody but the replica set of the row', async () => {
     const { rows, storages } = await start();
     for (const set of storages.sets) {
       set.isDown = true;

@@ -64,7 +64,9 @@ class World {
   /** The time that each usual call was given. */
   readonly usualMs: number[] = [];
   readonly gate = new ReplicaSetGate({
-    ...{ clock: this.clock, replicaSetUuid: 'set', addressOf: () => 'address' },
+    clock: this.clock,
+    replicaSetUuid: 'set',
+    addressOf: () => 'address',
     peers: { call: () => Promise.reject(new PeerError('not-sent', 'away')) },
     mappedLeader: () => ({ uuid: 'u', term: 1 }),
     budget: { maxCalls: 10, maxBytes: 1000, calls: 0, bytes: 0 },

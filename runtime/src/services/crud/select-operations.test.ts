@@ -100,7 +100,7 @@ describe('select', () => {
     }
   });
 
-  it('gives the fields that were asked for, and those that a next page needs [CRUD-36]', async () => {
+  it('gives the fields that were asked for, and those that a next page needs', async () => {
     const { crud } = await start(5);
     const found = await crud.selects.select('goods', parseConditions([['>', 'price', 2]]), {
       fields: ['price'],
@@ -117,7 +117,7 @@ describe('select', () => {
     assert.deepEqual(await select(crud, [['>', 'price', 2]], page), [[4, 4]]);
   });
 
-  it('gives rows one after another [CRUD-10]', async () => {
+  it('gives rows one after another', async () => {
     const { crud } = await start(7);
     const seen: unknown[] = [];
     for await (const row of crud.selects.pairs('goods', [], { first: 6 }))
@@ -156,7 +156,9 @@ describe('select', () => {
       const { spaces, stats } = crud;
       const asked: SelectRequest[] = [];
       const calls = {
-        ...{ bucketCount: () => BUCKETS, owners: () => ['set'], isWhole: () => true },
+        bucketCount: () => BUCKETS,
+        owners: () => ['set'],
+        isWhole: () => true,
         ofReplicaSet: async (_set: string, { request }: StorageCall) => {
           asked.push(request as SelectRequest);
           const result = { rows: new Uint8Array(), isLast: true, place: null, seen: 0 };
@@ -176,7 +178,8 @@ describe('select', () => {
     const asked: string[] = [];
     const result = { rows: new Uint8Array(), isLast: true, place: null, seen: 0 };
     const calls = {
-      ...{ bucketCount: () => BUCKETS, isWhole: () => true },
+      bucketCount: () => BUCKETS,
+      isWhole: () => true,
       owners: () => [asked.length === 0 ? 'drained' : 'new'],
       ofReplicaSet: async (set: string) => {
         asked.push(set);
@@ -203,7 +206,9 @@ describe('select', () => {
     const result: SelectResult = { rows, isLast: false, place: null, seen: 1 };
     const cover = { count: BUCKETS, sum: 0 };
     const calls = {
-      ...{ bucketCount: () => BUCKETS, owners: () => ['set'], isWhole: () => true },
+      bucketCount: () => BUCKETS,
+      owners: () => ['set'],
+      isWhole: () => true,
       ofReplicaSet: async () => ({ answer: { kind: 'done', result }, cover }),
     } as unknown as StorageCalls;
     const requests = new SpaceRequests(spaces, systemClock);

@@ -25,7 +25,8 @@ class World {
   asked = 0;
   readonly cache = new SpaceCache(
     {
-      ...{ bucketCount: () => 1, owners: () => this.owners },
+      bucketCount: () => 1,
+      owners: () => this.owners,
       ofReplicaSet: async (_uuid: string, { request, timeoutMs }: StorageCall) => {
         this.asked += 1;
         const wanted = (request as SpaceRequest | null)?.space;

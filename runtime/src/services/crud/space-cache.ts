@@ -178,7 +178,9 @@ export class SpaceCache {
 
   #loadAfter(last: Load | undefined, group: string): Load {
     const load: Load = {
-      ...{ names: new Set(), timeoutMs: 0, begunMs: undefined },
+      names: new Set(),
+      timeoutMs: 0,
+      begunMs: undefined,
       ended: this.#turn(last).then((nowMs) => {
         load.begunMs = nowMs;
         return this.#ask(group, load);

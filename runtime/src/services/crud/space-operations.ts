@@ -89,7 +89,10 @@ export class SpaceOperations {
     const make: MakeRequest<readonly RowsResult[]> = (space) => {
       const index = findIndex(space, indexId);
       const request: BorderRequest = {
-        ...{ space: name, ...hashesOf(space, index.name), index: index.name, border },
+        space: name,
+        ...hashesOf(space, index.name),
+        index: index.name,
+        border,
         fields: borderFields(space, index, options) ?? null,
       };
       const call = { fn: 'border', mode, request, options };

@@ -42,7 +42,7 @@ async function startWithRows(): Promise<{ storages: ShardedStorages; crud: Crud 
   return { storages, crud };
 }
 
-describe('a request for what a space has got since the router has read it [CRUD-47]', () => {
+describe('a request for what a space has got since the router has read it', () => {
   let storages: ShardedStorages;
   let crud: CrudRouter;
   beforeEach(async () => {
@@ -106,7 +106,7 @@ describe('a request for what a space has got since the router has read it [CRUD-
   });
 });
 
-describe('rows that are being read when their space is changed [CRUD-47]', () => {
+describe('rows that are being read when their space is changed', () => {
   const price = { name: 'price', parts: ['price'], unique: false };
   let storages: ShardedStorages;
   let crud: Crud;
@@ -166,7 +166,7 @@ describe('rows that are being read when their space is changed [CRUD-47]', () =>
   });
 });
 
-describe('a request while one replica set has altered a space, and another has not yet [CRUD-47]', () => {
+describe('a request while one replica set has altered a space, and another has not yet', () => {
   /** The first replica set, which has the buckets up to 1500, is the altered one. */
   const [ALTERED, EARLIER] = [{ bucketId: 1 }, { bucketId: 3000 }];
   let storages: ShardedStorages;

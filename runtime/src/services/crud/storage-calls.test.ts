@@ -4,7 +4,7 @@ import type { BucketCall } from '../bucket-call.ts';
 import type { RouterService } from '../router-service.ts';
 import { StorageCalls } from './storage-calls.ts';
 
-it('a request of a read may have its own time, beside that of the call [RTR-01]', async () => {
+it('a request of a read may have its own time, beside that of the call', async () => {
   const asked: BucketCall[] = [];
   const router = { call: async (call: BucketCall) => void asked.push(call) };
   const calls = new StorageCalls(router as unknown as RouterService);

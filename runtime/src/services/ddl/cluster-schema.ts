@@ -27,7 +27,7 @@ export class ClusterSchema {
     this.#options = options;
   }
 
-  /** As YAML; an example in comments where there is none (DDL-16). */
+  /** As YAML; an example in comments where there is none. */
   get text(): string {
     const section = this.#sections()[SCHEMA_SECTION] ?? '';
     if (section === '') return schemaExample;

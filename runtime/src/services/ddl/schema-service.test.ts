@@ -35,7 +35,7 @@ describe('the schema on the leader of a replica set', () => {
     assert.deepEqual(Object.keys(spaces), ['customer']);
   });
 
-  it('is tried out before it is accepted, and leaves nothing [DDL-11]', async () => {
+  it('is tried out before it is accepted, and leaves nothing', async () => {
     const { storage, service } = await applied();
     const preview = await service.check(readSchemaSection(CUSTOMER));
     assert.deepEqual(preview, { spaces: ['customer'], sequences: [] });

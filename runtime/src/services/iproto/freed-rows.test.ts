@@ -96,7 +96,10 @@ class ReadsLate extends RequestStorage {
 async function connect(storage: IprotoStorage): Promise<MemoryConnection> {
   const listener = new MemoryListener();
   const server = new IprotoServer({
-    ...{ storage, listener, clock: new SimulatedClock(), logger: silentLogger },
+    storage,
+    listener,
+    clock: new SimulatedClock(),
+    logger: silentLogger,
     call: async () => undefined,
     users: {
       authenticate: () => true,

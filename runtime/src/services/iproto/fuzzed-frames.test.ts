@@ -150,7 +150,9 @@ class World {
   constructor() {
     this.server = new IprotoServer({
       storage: new RequestStorage(this.access),
-      ...{ listener: this.#listener, clock: this.#clock, logger: silentLogger },
+      listener: this.#listener,
+      clock: this.#clock,
+      logger: silentLogger,
       call: async () => [1],
       users: {
         authenticate: () => true,

@@ -25,7 +25,10 @@ async function start(limits: Partial<IprotoLimits> = {}): Promise<World> {
   const clock = new SimulatedClock();
   const network = new MemoryNetwork();
   const server = new IprotoServer({
-    ...{ clock, limits, logger: silentLogger, listener: network.host('a') },
+    clock,
+    limits,
+    logger: silentLogger,
+    listener: network.host('a'),
     storage: new ReferenceIprotoStorage(),
     call: () => assert.fail('peers call no functions of clients'),
     callInternally: async (method) => {
@@ -46,7 +49,7 @@ async function start(limits: Partial<IprotoLimits> = {}): Promise<World> {
 }
 
 describe('a link', () => {
-  it('leaves the room for connections to clients [CFG-45]', async () => {
+  it('leaves the room for connections to clients', async () => {
     const { clock, network, server, links, ask } = await start({ connections: 1 });
     const asked = ask('quick');
     for (let step = 0; step < 20; step++) await clock.advance(1);

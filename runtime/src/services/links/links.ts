@@ -44,7 +44,10 @@ export class Links {
   #dial(address: string): Link {
     const { dialer, cookie, clock } = this.#options;
     const link = new Link({
-      ...{ address, dialer, clock, limits: this.#limits },
+      address,
+      dialer,
+      clock,
+      limits: this.#limits,
       login: { proof: { user: 'admin', password: cookie }, features: [LINK_FEATURE] },
       onRetired: () => {
         if (this.#links.get(address) === link) this.#links.delete(address);

@@ -44,35 +44,46 @@ export function makeMigrationContext(options: MigrationContextOptions): Migratio
   const steps = new MigrationSteps(options);
   const change = (step: SpaceStep): Promise<void> => changeSpace(steps, step);
   return {
-    ...{ instance, logger, signal },
+    instance,
+    logger,
+    signal,
     space: (name) => openSpace(storage, name),
     createSpace: (definition) =>
       change({
-        ...{ name: definition.name, what: 'create-space' },
+        name: definition.name,
+        what: 'create-space',
         prepare: () => storage.makeReady(definition.name, { indexes: definition.indexes }),
         work: (transaction) => createSpaceIn(transaction, definition),
         create: (transaction) => createMissing(transaction, definition),
       }),
     alterSpace: (name, fields) =>
       change({
-        ...{ name, what: 'alter-space', details: [fields] },
+        name,
+        what: 'alter-space',
+        details: [fields],
         prepare: ({ format }) => storage.makeReady(name, { format: withFields(format, fields) }),
         work: (transaction, { format }) => transaction.alterSpace(name, withFields(format, fields)),
       }),
     createIndex: (name, index) =>
       change({
-        ...{ name, what: 'create-index', details: [index] },
+        name,
+        what: 'create-index',
+        details: [index],
         prepare: () => storage.makeReady(name, { indexes: [index] }),
         work: (transaction) => transaction.createIndex(name, { ...index, ifNotExists: true }),
       }),
     dropIndex: (name, index) =>
       change({
-        ...{ name, what: 'drop-index', details: [index] },
+        name,
+        what: 'drop-index',
+        details: [index],
         work: (transaction, space) => dropIndex(transaction, space, index),
       }),
     renameSpace: (name, to) =>
       change({
-        ...{ name, what: 'rename-space', details: [to] },
+        name,
+        what: 'rename-space',
+        details: [to],
         work: (transaction) => {
           requireOwn(to);
           renameSpace(transaction, name, to);
@@ -82,7 +93,8 @@ export function makeMigrationContext(options: MigrationContextOptions): Migratio
       change({ name, what: 'drop-space', work: (transaction) => dropSpace(transaction, name) }),
     remakeSpace: (definition, remake, { batchSize } = {}) =>
       change({
-        ...{ name: definition.name, what: 'remake-space' },
+        name: definition.name,
+        what: 'remake-space',
         prepare: (_space, key) =>
           copySpace(steps, { key, storage, clock, signal, definition, remake, batchSize }),
         work: (transaction) => takeCopy(transaction, definition.name),

@@ -39,7 +39,11 @@ function serviceOn(
   clock: Clock = systemClock,
 ): MigrationService {
   return new MigrationService({
-    ...{ migrations, storage, clock, logger: silentLogger, configVersion: () => config.version },
+    migrations,
+    storage,
+    clock,
+    logger: silentLogger,
+    configVersion: () => config.version,
     instance: { uuid: 'a', name: 'a', replicaSetUuid: 'b' },
   });
 }

@@ -20,13 +20,11 @@ async function migrate(
 ): Promise<MigrationService> {
   const { storage, uuid } = world[side];
   const service = new MigrationService({
-    ...{
-      migrations: [migration],
-      storage,
-      clock: world.clock,
-      logger: silentLogger,
-      configVersion: () => 1,
-    },
+    migrations: [migration],
+    storage,
+    clock: world.clock,
+    logger: silentLogger,
+    configVersion: () => 1,
     instance: { uuid, name: side, replicaSetUuid: uuid },
   });
   await service.prepare();

@@ -38,7 +38,11 @@ async function migrate(
   { migration = toNumbers, signal = new AbortController().signal, clock = systemClock } = {},
 ): Promise<MigrationService> {
   const service = new MigrationService({
-    ...{ migrations: [migration], storage, clock, logger: silentLogger, configVersion: () => 1 },
+    migrations: [migration],
+    storage,
+    clock,
+    logger: silentLogger,
+    configVersion: () => 1,
     instance: { uuid: 'a', name: 'a', replicaSetUuid: 'b' },
   });
   await service.prepare();

@@ -51,7 +51,9 @@ export async function copySpace(
       return { ...record, steps: { ...record.steps, ...begun } };
     });
     await changeRows(steps, {
-      ...{ ...walk, key, space: name },
+      ...walk,
+      key,
+      space: name,
       change(row, rows) {
         const remade = remake(row);
         if (remade === null) return undefined;

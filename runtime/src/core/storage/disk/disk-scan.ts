@@ -24,7 +24,8 @@ export function scanDisk(
   const from = after === undefined ? undefined : keys.ofKey(after, 0, fieldCount(after, 0));
   const fromStore = scanStore(space, overlay, { from, rows, maxBytes });
   const fromMemory = scanMemory(space, overlay, {
-    ...{ after, rows },
+    after,
+    rows,
     maxBytes: rows.byteLength + maxBytes,
     upTo: fromStore === undefined ? undefined : keys.ofTuple(fromStore, 0),
   });

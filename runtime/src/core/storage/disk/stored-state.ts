@@ -73,8 +73,12 @@ export function loadState(store: OrderedStore): StoredState {
   if (bytes === undefined) {
     const position = { term: 0, sequence: 0 };
     return {
-      ...{ position, isFilling: false, filledTo: undefined },
-      ...{ nextNumber: 1, spaces: new Map(), garbage: [] },
+      position,
+      isFilling: false,
+      filledTo: undefined,
+      nextNumber: 1,
+      spaces: new Map(),
+      garbage: [],
     };
   }
   const state = decode(bytes) as unknown as EncodedState;
@@ -109,7 +113,8 @@ export function saveState(store: OrderedStore, state: StoredState): void {
     nextNumber: state.nextNumber,
     garbage: [...state.garbage, ...early.map(({ number }) => number)],
     spaces: spaces.map(({ id, rows, indexes }) => ({
-      ...{ id, rows },
+      id,
+      rows,
       indexes: indexes
         .filter(({ isEarly }) => !isEarly)
         .map(({ number, definition }) => ({ number, definition })),
