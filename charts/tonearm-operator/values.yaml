@@ -23,6 +23,7 @@ stateboard:
 
 # Fill in the zones of instances from their nodes (label topology.kubernetes.io/zone), for preferredZone and
 # spreadLeaders of a Cluster. Needs a ClusterRole that may get nodes, also where namespaces are named above.
+# With watchNamespaces, this ClusterRole is also what lets the operator move leaders off cordoned nodes.
 nodeZones: false
 
 logLevel: info

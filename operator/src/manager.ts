@@ -18,6 +18,7 @@ import { ClusterWatches } from './cluster-watches.ts';
 import { PlanApplier } from './controller/apply-plan.ts';
 import { ChangeDriver } from './controller/change-driver.ts';
 import { ClusterController } from './controller/cluster-controller.ts';
+import { NodeCordons } from './controller/node-cordons.ts';
 import { NodeZones } from './controller/node-zones.ts';
 import { ClusterObserver } from './controller/observe-cluster.ts';
 import { loadOperatorKeys } from './controller/operator-keys.ts';
@@ -185,6 +186,7 @@ class Operator {
         parser,
         clock,
         operator,
+        nodeCordons: new NodeCordons({ kube, clock, logger }),
         nodeZones: settings.nodeZones ? new NodeZones({ kube, clock, logger }) : undefined,
       }),
       applier: new PlanApplier({ kube, caches, admin, driver, recorder, refused, makeCookie }),

@@ -53,9 +53,9 @@ subjects:
     name: {{ include "operator.serviceAccountName" $ }}
     namespace: {{ $.Release.Namespace }}
 {{- end }}
-{{- if .Values.nodeZones }}
+{{- if or .Values.nodeZones (not .Values.watchNamespaces) }}
 ---
-# Nodes belong to no namespace.
+# Nodes belong to no namespace. The operator reads their zones, and whether they are cordoned.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -86,6 +86,7 @@ export interface Container {
   readonly volumeMounts?:
     | readonly { readonly name: string; readonly mountPath: string; readonly readOnly?: boolean }[]
     | undefined;
+  readonly lifecycle?: Readonly<Record<string, unknown>> | undefined;
   readonly livenessProbe?: Probe | undefined;
   readonly readinessProbe?: Probe | undefined;
   readonly startupProbe?: Probe | undefined;
@@ -135,6 +136,7 @@ export interface Pod extends KubeObject {
         readonly phase?: string | undefined;
         readonly podIP?: string | undefined;
         readonly conditions?: readonly StatusCondition[] | undefined;
+        readonly initContainerStatuses?: readonly ContainerStatus[] | undefined;
         readonly containerStatuses?: readonly ContainerStatus[] | undefined;
       }
     | undefined;
@@ -252,6 +254,10 @@ export interface ObjectReference {
   readonly namespace?: string | undefined;
   readonly uid?: string | undefined;
   readonly resourceVersion?: string | undefined;
+}
+
+export interface Node extends KubeObject {
+  readonly spec?: { readonly unschedulable?: boolean | undefined } | undefined;
 }
 
 export interface Namespace extends KubeObject {

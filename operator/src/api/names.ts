@@ -26,6 +26,12 @@ export const ANNOTATIONS = {
   paused: 'tonearm.dev/paused',
   /** The UUID of the replica set whose data may be lost. */
   acceptDataLoss: 'tonearm.dev/accept-data-loss',
+  /** On a Cluster or a ReplicaSet: each new value restarts its pods in a rolling update. */
+  restart: 'tonearm.dev/restart',
+  /** The revision of the rollout that may go on beyond its canary. */
+  approveCanary: 'tonearm.dev/approve-canary',
+  /** The revision of the supervised rollout whose switchovers may go ahead. */
+  approveSwitchover: 'tonearm.dev/approve-switchover',
 } as const;
 
 /** Keeps a ReplicaSet until it has been drained. */

@@ -8,6 +8,7 @@ import type {
   KubeObject,
   Lease,
   Namespace,
+  Node,
   PersistentVolumeClaim,
   Pod,
   PodDisruptionBudget,
@@ -101,7 +102,7 @@ export const RESOURCES = {
     plural: 'nodes',
     kind: 'Node',
     namespaced: false,
-  } as Resource,
+  } as Resource<Node>,
 } as const;
 
 /** As in the field `apiVersion`. */

@@ -16,7 +16,7 @@ import type { ClusterSnapshot } from '../core/snapshot.ts';
 import type { Action, AppliedKind, Intent } from '../core/verdict.ts';
 import type { AdminApi } from '../ports/admin-api.ts';
 import type { EventRecorder } from '../ports/events.ts';
-import type { Kube } from '../ports/kube.ts';
+import { type Kube, KubeError } from '../ports/kube.ts';
 import type { ObjectCache } from '../ports/object-cache.ts';
 import type { ChangeDriver } from './change-driver.ts';
 import { type ClusterCaches, keyOfCluster } from './cluster-caches.ts';
@@ -39,6 +39,9 @@ type InstanceAction = Extract<
   { kind: 'promote' | 'tell-expelled' | 'finish-change' | 'change' }
 >;
 type ObjectAction = Exclude<Action, InstanceAction>;
+
+/** The pod has changed since it was seen (409), or its PodDisruptionBudget allows no eviction now (429). */
+const DECIDE_AGAIN = [409, 429];
 
 export class PlanApplier {
   readonly #options: PlanApplierOptions;
@@ -151,6 +154,9 @@ export class PlanApplier {
         await kube.delete(RESOURCES[action.resource], { namespace, name: action.name }, options);
         return;
       }
+      case 'evict-pod':
+      case 'delete-pod':
+        return this.#removePod(namespace, action);
       case 'add-finalizer':
         return this.#addFinalizer(namespace, action.name);
       case 'drop-finalizer':
@@ -259,6 +265,24 @@ export class PlanApplier {
     caches.claims.offer(
       await kube.patch(RESOURCES.claims, { namespace, name }, { patch, options }),
     );
+  }
+
+  async #removePod(
+    namespace: string,
+    action: Extract<Action, { kind: 'evict-pod' | 'delete-pod' }>,
+  ): Promise<void> {
+    const { kube } = this.#options;
+    const { name, uid } = action;
+    try {
+      if (action.kind === 'evict-pod') {
+        await kube.evict({ namespace, name }, { preconditions: { uid } });
+      } else {
+        const preconditions = { uid, resourceVersion: action.resourceVersion };
+        await kube.delete(RESOURCES.pods, { namespace, name }, { preconditions });
+      }
+    } catch (error) {
+      if (!(error instanceof KubeError) || !DECIDE_AGAIN.includes(error.status)) throw error;
+    }
   }
 
   async #addFinalizer(namespace: string, name: string): Promise<void> {

@@ -22,6 +22,7 @@ import type { ObjectCache } from '../ports/object-cache.ts';
 import type { SectionParser } from '../ports/section-parser.ts';
 import { BY_CLUSTER, type ClusterCaches, keyOfCluster, parseKey } from './cluster-caches.ts';
 import { ConfigSourceReader } from './config-sources.ts';
+import type { NodeCordons } from './node-cordons.ts';
 import type { NodeZones } from './node-zones.ts';
 import { InstanceObserver } from './observe-instances.ts';
 
@@ -34,6 +35,7 @@ export interface ClusterObserverOptions {
   readonly operator: OperatorFacts;
   /** Left out: nodes are not asked. */
   readonly nodeZones?: NodeZones | undefined;
+  readonly nodeCordons?: NodeCordons | undefined;
 }
 
 export type Observed =
@@ -69,7 +71,7 @@ export class ClusterObserver {
   }
 
   async #snapshot(cluster: Cluster, remembered: Remembered): Promise<ClusterSnapshot> {
-    const { caches, clock, operator, nodeZones } = this.#options;
+    const { caches, clock, operator, nodeZones, nodeCordons } = this.#options;
     const key = keyOfCluster(cluster.metadata);
     const { namespace } = parseKey(key);
     const claims = await this.#claims(cluster, key);
@@ -91,6 +93,7 @@ export class ClusterObserver {
       configSources: await this.#sources.readSections(cluster, namespace),
       ...view,
       nodeZones: (await nodeZones?.of(nodes)) ?? new Map<string, string>(),
+      cordonedNodes: (await nodeCordons?.among(nodes)) ?? new Set<string>(),
       ...remembered,
     };
   }

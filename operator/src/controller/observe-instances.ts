@@ -32,7 +32,7 @@ export class InstanceObserver {
     return {
       instances,
       config: await this.#newestConfig(instances, clusterUuid),
-      roles: await this.#roles(instances, clusterUuid),
+      roles: await this.#roles(instances, sorted, clusterUuid),
     };
   }
 
@@ -100,17 +100,27 @@ export class InstanceObserver {
     return undefined;
   }
 
+  /** During a rollout the images may differ in their roles; a role that any of them has is known. */
   async #roles(
     instances: readonly InstanceFacts[],
+    pods: readonly Pod[],
     clusterUuid: string,
   ): Promise<readonly KnownRole[] | undefined> {
-    for (const instance of instances) {
-      if (statusOf(instance) === undefined) continue;
+    const byImage = new Map<string, readonly KnownRole[]>();
+    for (const [index, instance] of instances.entries()) {
+      const containers = pods[index]?.spec.containers ?? [];
+      const images = containers.map(({ image }) => image).join(' ');
+      if (statusOf(instance) === undefined || byImage.has(images)) continue;
       const target = { address: instance.address, clusterUuid };
       const roles = await this.#try(() => this.#admin.roles(target));
-      if (roles !== undefined) return roles;
+      if (roles !== undefined) byImage.set(images, roles);
     }
-    return undefined;
+    if (byImage.size === 0) return undefined;
+    const all = [...byImage.values()].flat();
+    return [...new Set(all.map(({ name }) => name))].map((name) => {
+      const alike = all.filter((role) => role.name === name);
+      return { name, dependencies: [...new Set(alike.flatMap((role) => role.dependencies))] };
+    });
   }
 
   async #try<T>(ask: () => Promise<T>): Promise<T | undefined> {

@@ -113,6 +113,9 @@ function nameObject(action: Action): string | undefined {
     case 'create-cookie':
     case 'publish-operator-key':
       return `Secret ${action.name}`;
+    case 'evict-pod':
+    case 'delete-pod':
+      return `the restart of pod ${action.name}`;
     case 'resize-claim':
       return `${action.size} for claim ${action.name}`;
     default:

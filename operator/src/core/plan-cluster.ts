@@ -27,13 +27,14 @@ import { keepServices } from './rules/keep-services.ts';
 import { keepSetConfig } from './rules/keep-set-config.ts';
 import { keepStateProvider } from './rules/keep-state-provider.ts';
 import { keepStatefulSets } from './rules/keep-stateful-sets.ts';
+import { leaveCordonedNodes } from './rules/leave-cordoned-nodes.ts';
 import { refuseTakenNames } from './rules/refuse-taken-names.ts';
 import { refuseUnsupported } from './rules/refuse-unsupported.ts';
 import { removeReplicaSets } from './rules/remove-replica-sets.ts';
 import { reportHealth } from './rules/report-health.ts';
 import { reportNoCoordinator } from './rules/report-no-coordinator.ts';
-import { reportOldTemplates } from './rules/report-old-templates.ts';
 import { resizeVolumes } from './rules/resize-volumes.ts';
+import { rollPods } from './rules/roll-pods.ts';
 import { settleIdentity } from './rules/settle-identity.ts';
 import { skipWhenPaused } from './rules/skip-when-paused.ts';
 import { tellExpelled } from './rules/tell-expelled.ts';
@@ -48,7 +49,6 @@ import { withholdRefused } from './withhold-refused.ts';
 
 const rules: readonly Rule[] = [
   reportHealth,
-  reportOldTemplates,
   reportNoCoordinator,
 
   // What can be done at all.
@@ -67,6 +67,10 @@ const rules: readonly Rule[] = [
   resizeVolumes,
   keepDisruptionBudgets,
   awaitLeavingPods,
+
+  // Pods and leaders.
+  rollPods,
+  leaveCordonedNodes,
 
   // The cluster config.
   finishChange,
@@ -127,7 +131,7 @@ export function planCluster(snapshot: ClusterSnapshot): ClusterPlan {
   // What was refused is not under way.
   const isRefused = change.some(({ kind }) => kind === 'refuse');
   const open = isRefused ? verdicts.filter(({ kind }) => kind !== 'edit') : verdicts;
-  const { verdicts: all, retries } = withholdRefused(snapshot, [...open, ...change]);
+  const { verdicts: all, retries } = withholdRefused(snapshot, oneAtATime(open, change));
   const told = {
     status: buildClusterStatus(snapshot, all),
     replicaSetStatuses: buildReplicaSetStatuses(snapshot, all),
@@ -142,6 +146,18 @@ export function planCluster(snapshot: ClusterSnapshot): ClusterPlan {
     requeueAfterMs: Math.min(chooseRequeue(all), isNews ? MOVING_POLL_MS : choosePoll(snapshot)),
     trace,
   };
+}
+
+/**
+ * A two-phase commit needs its participants, so no pod is taken away in the same round. A healthy pod waits for the
+ * commit; a pod that is down goes first, because it may be what blocks the commit.
+ */
+function oneAtATime(verdicts: readonly Verdict[], change: readonly Verdict[]): readonly Verdict[] {
+  if (verdicts.some(({ reason }) => reason === 'ReplacingPod')) {
+    return [...verdicts, ...change.filter(({ kind }) => kind !== 'act')];
+  }
+  const isChanging = change.some(({ kind }) => kind === 'act');
+  return [...verdicts.filter(({ reason }) => !isChanging || reason !== 'RestartingPod'), ...change];
 }
 
 /** Instances come to rest by themselves within seconds, and no event of Kubernetes tells of it. */

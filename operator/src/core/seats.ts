@@ -11,6 +11,8 @@ import { statusOf } from './snapshot.ts';
 import { isPodDown, type KnownServer, readTopology, serversIn } from './topology.ts';
 import { statefulSetOf } from './wanted-sets.ts';
 
+export const BROKEN_STATES = ['InitError', 'BootError', 'OperationError', 'ReloadError'];
+
 export interface Seat {
   readonly name: string;
   readonly ordinal: number;

@@ -122,6 +122,8 @@ export interface ClusterSnapshot {
   readonly instances: readonly InstanceFacts[];
   /** Zones of the nodes that tell one, if the operator may ask them. */
   readonly nodeZones: ReadonlyMap<string, string>;
+  /** The nodes of instances that are marked unschedulable, if the operator may read nodes. */
+  readonly cordonedNodes: ReadonlySet<string>;
   /** The newest config that any instance has committed; nothing when none answered with one. */
   readonly config: ClusterConfig | undefined;
   /** Nothing until an instance has told them. */

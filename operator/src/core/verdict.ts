@@ -19,6 +19,8 @@ export type Verdict =
   | ({ readonly kind: 'edit'; readonly edit: Edit } & Reason)
   /** Nothing can be done before the world has moved on. */
   | ({ readonly kind: 'wait'; readonly requeueAfterMs: number } & Reason)
+  /** What is wanted is valid, and waits for a person. */
+  | ({ readonly kind: 'hold' } & Reason)
   /** What is wanted will not be done; the other rules go on. */
   | ({ readonly kind: 'refuse' } & Reason)
   /** Something is wrong that is not the operator's to repair. */
@@ -60,6 +62,14 @@ export type Action =
       readonly resource: 'replicaSets' | 'services';
       readonly name: string;
       readonly uid: string;
+    }
+  | { readonly kind: 'evict-pod'; readonly name: string; readonly uid: string }
+  /** Past its PodDisruptionBudget, and only if the pod is still as it was seen: down. */
+  | {
+      readonly kind: 'delete-pod';
+      readonly name: string;
+      readonly uid: string;
+      readonly resourceVersion: string | undefined;
     }
   | { readonly kind: 'add-finalizer'; readonly name: string }
   | { readonly kind: 'drop-finalizer'; readonly name: string }

@@ -61,11 +61,15 @@ export function describeStatus(facts: StatusFacts): InstanceStatus {
   };
 }
 
-export function describePod(name: string, set: StatefulSet | undefined, isReady: boolean): Pod {
+export function describePod(
+  name: string,
+  template: StatefulSet['spec']['template'] | undefined,
+  isReady: boolean,
+): Pod {
   return {
     apiVersion: 'v1',
     kind: 'Pod',
-    metadata: { name, namespace: 'data', labels: { ...set?.spec.template.metadata.labels } },
+    metadata: { name, namespace: 'data', labels: {}, ...template?.metadata },
     spec: { containers: [] },
     status: {
       phase: 'Running',

@@ -35,6 +35,8 @@ export class ModelWorld {
   readonly services = new Map<string, Service>();
   readonly disruptionBudgets = new Map<string, PodDisruptionBudget>();
   readonly pods = new Set<string>();
+  /** By pod name: the template that it was created from. */
+  readonly templates = new Map<string, StatefulSet['spec']['template'] | undefined>();
   /** Pods whose process does not answer. */
   readonly silent = new Set<string>();
   /** By pod name: claims outlive everything. */
@@ -141,7 +143,7 @@ export class ModelWorld {
       services: [...this.services.values()],
       disruptionBudgets: [...this.disruptionBudgets.values()],
       pods: [...this.pods].map((pod) =>
-        describePod(pod, this.statefulSets.get(setOf(pod)), this.#isReady(pod)),
+        describePod(pod, this.templates.get(pod), this.#isReady(pod)),
       ),
       claims: this.#claims.list(),
       cookie: this.cookie,
@@ -149,6 +151,7 @@ export class ModelWorld {
       configSources: [],
       instances: [...this.pods].toSorted().map((pod) => this.#describeInstance(pod)),
       nodeZones: new Map(),
+      cordonedNodes: new Set(),
       config: hasConfig ? this.config : undefined,
       roles: known.length > 0 ? ROLES : undefined,
       ...this.remembered,
@@ -169,6 +172,7 @@ export class ModelWorld {
   #keepPods(set: string, replicas: number): void {
     for (let ordinal = 0; ordinal < replicas; ordinal++) {
       const pod = `${set}-${ordinal}`;
+      if (!this.pods.has(pod)) this.templates.set(pod, this.statefulSets.get(set)?.spec.template);
       this.pods.add(pod);
       if (!this.disks.has(pod)) this.loseDisk(pod);
       this.#claims.make(pod, this.statefulSets.get(set));
@@ -209,6 +213,9 @@ export class ModelWorld {
         return this.#claims.resize(action.name, action.size);
       case 'delete':
         return this.#delete(action.resource, action.name);
+      case 'evict-pod':
+      case 'delete-pod':
+        return this.#removePod(action.name);
       case 'drop-finalizer':
         this.#editMetadata(action.name, { finalizers: [] });
         return this.#collect();
@@ -251,7 +258,8 @@ export class ModelWorld {
     } else if (resource === 'statefulSets') {
       const next = object as unknown as StatefulSet;
       guardLowering(this.statefulSets.get(name), next, this.joined());
-      this.statefulSets.set(name, object as unknown as StatefulSet);
+      const status = { observedGeneration: object.metadata.generation };
+      this.statefulSets.set(name, { ...next, status });
     } else {
       (this[resource] as Map<string, KubeObject>).set(name, object);
     }

@@ -15,6 +15,7 @@ import {
   replicasSchema,
 } from './instances.ts';
 import { metadataSchema, referenceSchema } from './metadata.ts';
+import { rolloutSpecSchema, rolloutStatusSchema } from './rollout.ts';
 import { failoverSchema } from './state-provider.ts';
 
 export const CLUSTER_NAME_LENGTH_MAX = 40;
@@ -175,6 +176,7 @@ export const clusterSpecSchema = z
       })
       .optional(),
     failover: failoverSchema,
+    rollout: rolloutSpecSchema.optional(),
     config: configSchema.optional(),
     configFrom: z
       .array(configSourceSchema)
@@ -248,6 +250,7 @@ export const clusterStatusSchema = z
     rebalancing: bucketProgressSchema
       .optional()
       .describe('While buckets move between replica sets: how far that is.'),
+    rollout: rolloutStatusSchema.optional(),
     conditions: conditionsSchema.optional(),
   })
   .describe('What is.');

@@ -8,10 +8,20 @@ import { type Component, clusterLabels, replicaSetSelector } from './labels.ts';
 import { etcdName, namespaceOf } from './names.ts';
 import { ownerReference } from './owner.ts';
 
-export function buildInstanceBudget(cluster: Cluster, replicaSet: ReplicaSet): Intent {
+export function buildInstanceBudget(
+  cluster: Cluster,
+  replicaSet: ReplicaSet,
+  maxUnavailable: 0 | 1,
+): Intent {
   const { name } = replicaSet.metadata;
   const matchLabels = replicaSetSelector(cluster.metadata.name, name);
-  return build(cluster, { name, component: 'instance', owner: replicaSet, matchLabels });
+  return build(cluster, {
+    name,
+    component: 'instance',
+    owner: replicaSet,
+    matchLabels,
+    maxUnavailable,
+  });
 }
 
 export function buildEtcdBudget(cluster: Cluster): Intent {
@@ -25,9 +35,11 @@ interface Budget {
   readonly component: Component;
   readonly owner: KubeObject;
   readonly matchLabels: Readonly<Record<string, string>>;
+  readonly maxUnavailable?: number;
 }
 
-function build(cluster: Cluster, { name, component, owner, matchLabels }: Budget): Intent {
+function build(cluster: Cluster, budget: Budget): Intent {
+  const { name, component, owner, matchLabels, maxUnavailable = 1 } = budget;
   return {
     apiVersion: 'policy/v1',
     kind: 'PodDisruptionBudget',
@@ -37,6 +49,6 @@ function build(cluster: Cluster, { name, component, owner, matchLabels }: Budget
       labels: clusterLabels(cluster.metadata.name, component),
       ownerReferences: [ownerReference(owner)],
     },
-    spec: { maxUnavailable: 1, selector: { matchLabels } },
+    spec: { maxUnavailable, selector: { matchLabels } },
   };
 }

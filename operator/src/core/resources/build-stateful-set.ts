@@ -1,9 +1,8 @@
 /**
  * The StatefulSet of one replica set.
  *
- * The pod template is a function of the custom resources and of a recorded template version, and of nothing else: a
- * newer operator goes on building the old template for sets that carry the old version, so upgrading the operator
- * restarts no pod. Golden files in `testdata/` pin every version.
+ * Pods restart only when the settings that the user declared change (`rollout/pod-settings.ts`), so a change to this
+ * builder reaches a pod at its next restart. A spec field that is read here must be listed there.
  */
 import type {
   Container,
@@ -47,6 +46,9 @@ const USER_ID = 10001;
 
 /** Handover at most 10 s, requests at most 10 s, the last sync of the log and a margin. */
 const TERMINATION_GRACE_SECONDS = 60;
+
+/** A terminating pod keeps serving until every node has dropped it from its Services. */
+const PRE_STOP_SECONDS = 5;
 
 export function buildStatefulSet(wish: StatefulSetWish): Intent {
   const { cluster, replicaSet } = wish;
@@ -160,6 +162,7 @@ function buildContainer(wish: StatefulSetWish): Container {
     startupProbe: probe('/health/startup', { periodSeconds: 2, failureThreshold: 1800 }),
     livenessProbe: probe('/health/live', { periodSeconds: 10, failureThreshold: 6 }),
     readinessProbe: probe('/health/ready', { periodSeconds: 2, failureThreshold: 2 }),
+    lifecycle: { preStop: { sleep: { seconds: PRE_STOP_SECONDS } } },
     securityContext: {
       allowPrivilegeEscalation: false,
       readOnlyRootFilesystem: true,

@@ -28,6 +28,15 @@ export const MEMORY = {
   templateVersion: 'tonearm.dev/template-version',
   /** The number of replicas that a template enforced last. */
   enforcedReplicas: 'tonearm.dev/enforced-replicas',
+  /** On pods and their template: the hash of the declared settings that they were built from. */
+  revision: 'tonearm.dev/revision',
+  /** On pods and their template: the last values of the restart annotation. */
+  clusterRestart: 'tonearm.dev/cluster-restart',
+  replicaSetRestart: 'tonearm.dev/replica-set-restart',
+  /** The pod settings that last worked, as JSON. */
+  stableSettings: 'tonearm.dev/stable-settings',
+  /** The revision of pods that do not carry one. */
+  adoptedRevision: 'tonearm.dev/adopted-revision',
 } as const;
 
 export function templatedReplicaSetName(

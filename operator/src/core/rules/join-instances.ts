@@ -21,6 +21,7 @@ import { isBeingExpelled } from '../heirs.ts';
 import { replicaSetUuidOf } from '../identity.ts';
 import { placeOf } from '../place.ts';
 import { storesBuckets, unknownRoles } from '../roles.ts';
+import { awaitImageForRoles } from '../rollout/new-roles.ts';
 import { isBlank, isPresent, type Seat, seatsOf } from '../seats.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { readTopology, writableLeader } from '../topology.ts';
@@ -47,7 +48,8 @@ function joinTo(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly Ver
   if (seats.length === 0) return [];
   const uuid = replicaSetUuidOf(snapshot, replicaSet);
   const joined = readTopology(snapshot.config).replicasets[uuid];
-  const refusals = refuseUnknownRoles(snapshot, replicaSet);
+  const awaited = awaitImageForRoles(snapshot, replicaSet);
+  const refusals = awaited === undefined ? refuseUnknownRoles(snapshot, replicaSet) : [awaited];
   // Another group than it has joined is refused as such.
   const hasItsGroup = joined === undefined || joined.vshard_group === replicaSet.spec.vshardGroup;
   if (!isGoing && hasItsGroup) refusals.push(...refuseUnknownGroup(snapshot, replicaSet));

@@ -1,7 +1,10 @@
 /** A budget for each replica set, and one for an etcd that can do without a member. */
+import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { applyNeeded } from '../apply-needed.ts';
+import { outOfSync } from '../in-sync.ts';
 import { buildEtcdBudget, buildInstanceBudget } from '../resources/build-disruption-budget.ts';
 import { etcdName } from '../resources/names.ts';
+import { seatsOf } from '../seats.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import type { Verdict } from '../verdict.ts';
 import { act } from '../verdict.ts';
@@ -16,7 +19,11 @@ export function keepDisruptionBudgets(snapshot: ClusterSnapshot): readonly Verdi
     ...memberSets(snapshot)
       .filter(({ metadata }) => metadata.deletionTimestamp === undefined)
       .flatMap((each) =>
-        applyNeeded(snapshot, 'disruptionBudgets', buildInstanceBudget(cluster, each)),
+        applyNeeded(
+          snapshot,
+          'disruptionBudgets',
+          buildInstanceBudget(cluster, each, spareMembers(snapshot, each)),
+        ),
       ),
     ...(countEtcd(snapshot) < ETCD_MEMBERS_MIN
       ? []
@@ -25,6 +32,17 @@ export function keepDisruptionBudgets(snapshot: ClusterSnapshot): readonly Verdi
   if (actions.length === 0) return [];
   const message = `${actions.length} PodDisruptionBudgets are applied.`;
   return [act(actions, 'ApplyingDisruptionBudgets', message)];
+}
+
+/**
+ * Kubernetes counts Ready pods. A follower may be Ready and out of sync: a router, an older runtime, or one that cannot
+ * learn that its leader has dropped it. It uses up the budget as if it were down.
+ */
+function spareMembers(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): 0 | 1 {
+  const isMiscounted = outOfSync(seatsOf(snapshot, replicaSet)).some(
+    (seat) => seat.instance?.ready,
+  );
+  return isMiscounted ? 0 : 1;
 }
 
 function countEtcd({ cluster, statefulSets }: ClusterSnapshot): number {

@@ -7,6 +7,7 @@ import { drain } from '../drain.ts';
 import { replicaSetUuidOf } from '../identity.ts';
 import { placeOf } from '../place.ts';
 import { storesBuckets, unknownRoles } from '../roles.ts';
+import { awaitImageForRoles } from '../rollout/new-roles.ts';
 import { isPresent, type Seat, seatsOf } from '../seats.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { readTopology } from '../topology.ts';
@@ -33,6 +34,7 @@ function keepSet(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly Ve
   if (present === undefined || known === undefined) return [];
   // Its weight is taken away where it is removed.
   if (isLeaving(snapshot, replicaSet) || replicaSet.spec.replicas === 0) return [];
+  if (awaitImageForRoles(snapshot, replicaSet) !== undefined) return [];
   // Refused where instances join; a role that is enabled already may be gone from this build of the application.
   if (unknownRoles(roles, known).some((role) => !present.roles.includes(role))) return [];
   if (present.vshard_group !== replicaSet.spec.vshardGroup)

@@ -11,6 +11,9 @@ import { applyNeeded } from '../apply-needed.ts';
 import { clusterUuidOf, isIdentified, replicaSetUuidOf } from '../identity.ts';
 import { isBootstrapped, mayHideConfig } from '../progress.ts';
 import { buildStatefulSet } from '../resources/build-stateful-set.ts';
+import { planRollout } from '../rollout/plan-rollout.ts';
+import { withSettings } from '../rollout/pod-settings.ts';
+import { awaitsAdoption, recordRevisions } from '../rollout/revisions.ts';
 import { type Seat, seatsOf } from '../seats.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { isSettled, readTopology } from '../topology.ts';
@@ -52,15 +55,18 @@ function keepStatefulSet(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): rea
     return [];
   }
   const replicas = chooseReplicas(snapshot, replicaSet, found);
+  const record = planRollout(snapshot).records.get(name);
+  if (record === undefined || awaitsAdoption(found)) {
+    return [wait('ApplyingStatefulSet', `Kubernetes has not yet observed StatefulSet ${name}.`)];
+  }
   const intent = buildStatefulSet({
-    cluster: snapshot.cluster,
+    ...withSettings({ cluster: snapshot.cluster, replicaSet }, record.template.settings),
     clusterUuid: clusterUuidOf(snapshot),
-    replicaSet,
     replicaSetUuid: replicaSetUuidOf(snapshot, replicaSet),
     replicas,
     found,
   });
-  const actions = applyNeeded(snapshot, 'statefulSets', intent);
+  const actions = applyNeeded(snapshot, 'statefulSets', recordRevisions(intent, record));
   if (actions.length === 0) return [];
   const message = `StatefulSet ${name} is applied with ${replicas} replicas.`;
   return [act(actions, 'ApplyingStatefulSet', message)];

@@ -1,22 +1,33 @@
 /** What is wrong with instances that are wanted. Nothing is repaired here: failover is the instances' own affair. */
-import { isPresent, type Seat, seatsOf } from '../seats.ts';
+import { outOfSync } from '../in-sync.ts';
+import { BROKEN_STATES, isPresent, type Seat, seatsOf } from '../seats.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import type { Verdict } from '../verdict.ts';
 import { lostSets, memberSets, tellLostSet } from '../wanted-sets.ts';
 
-const BROKEN_STATES = ['InitError', 'BootError', 'OperationError', 'ReloadError'];
+/** A new pod needs this long to catch up before its absence from the in-sync set is reported. */
+const CATCH_UP_MS = 15_000;
 
 export function reportHealth(snapshot: ClusterSnapshot): readonly Verdict[] {
   if (snapshot.config === undefined) return [];
-  const seats = memberSets(snapshot)
-    .flatMap((replicaSet) => seatsOf(snapshot, replicaSet))
-    .filter((seat) => seat.wanted && seat.server !== undefined);
+  const sets = memberSets(snapshot).map((replicaSet) => seatsOf(snapshot, replicaSet));
+  const seats = sets.flat().filter((seat) => seat.wanted && seat.server !== undefined);
   return [
     ...lostSets(snapshot)
       .filter(({ template }) => template === undefined)
       .map(({ name }) => complain('ReplicaSetMissing', tellLostSet(name))),
     ...seats.flatMap((seat) => [...reportSeat(seat, seats)]),
+    ...sets.flatMap(outOfSync).flatMap((seat) => reportOutOfSync(snapshot, seat)),
   ];
+}
+
+/** A follower that is missing, silent or broken is reported as such. */
+function reportOutOfSync({ nowMs }: ClusterSnapshot, seat: Seat): readonly Verdict[] {
+  const { name, wanted, instance, status } = seat;
+  if (!wanted || !isPresent(seat) || BROKEN_STATES.includes(status?.state ?? '')) return [];
+  if (instance?.terminating !== false || nowMs - instance.createdMs < CATCH_UP_MS) return [];
+  const message = `Instance ${name} is not in sync with its leader, so it cannot take over. See kubectl logs ${name}.`;
+  return [complain('FollowerNotInSync', message)];
 }
 
 function* reportSeat(seat: Seat, seats: readonly Seat[]): Generator<Verdict> {

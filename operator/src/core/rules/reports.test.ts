@@ -1,4 +1,4 @@
-/** Rules that change nothing and tell people: health, old templates, a pause. */
+/** Rules that change nothing and tell people: health, a pause. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ANNOTATIONS } from '../../api/names.ts';
@@ -13,11 +13,9 @@ import {
   tell,
 } from '../../testing/snapshots.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
-import { buildClusterStatus } from '../status/build-cluster-status.ts';
 import { awaitLeavingPods } from './await-leaving-pods.ts';
 import { reportHealth } from './report-health.ts';
 import { reportNoCoordinator } from './report-no-coordinator.ts';
-import { reportOldTemplates } from './report-old-templates.ts';
 import { skipWhenPaused } from './skip-when-paused.ts';
 
 const SET = 'employees-storage-1';
@@ -116,69 +114,6 @@ describe('reportHealth', () => {
   for (const { name, edit, want } of cases) {
     it(`tells of ${name}`, () => assert.deepEqual(tell(reportHealth(edit(settled))), want));
   }
-});
-
-describe('reportOldTemplates', () => {
-  /** The StatefulSet is at revision `two`; pods are at what `pods` says. */
-  function revised(pods: Readonly<Record<string, string>>): ClusterSnapshot {
-    return {
-      ...settled,
-      statefulSets: settled.statefulSets.map((set) =>
-        set.metadata.name === SET ? { ...set, status: { updateRevision: 'two' } } : set,
-      ),
-      pods: settled.pods.map((pod) => {
-        const revision = pods[pod.metadata.name];
-        const labels = {
-          ...pod.metadata.labels,
-          ...(revision === undefined ? {} : { 'controller-revision-hash': revision }),
-        };
-        return { ...pod, metadata: { ...pod.metadata, labels } };
-      }),
-    };
-  }
-
-  it('says nothing while all pods run the present template, or nobody knows which that is', () => {
-    assert.deepEqual(reportOldTemplates(revised({ [POD]: 'two', [`${SET}-1`]: 'two' })), []);
-    assert.deepEqual(reportOldTemplates(settled), []);
-  });
-
-  it('does not hide what else is refused', () => {
-    const snapshot = revised({ [POD]: 'one' });
-    const refusal = { kind: 'refuse', reason: 'LastStorage', message: 'It stays.' } as const;
-    const status = buildClusterStatus(snapshot, [...reportOldTemplates(snapshot), refusal]);
-    const valid = status?.conditions?.find(({ type }) => type === 'SpecValid');
-    assert.equal(valid?.reason, 'LastStorage');
-  });
-
-  const hint =
-    'an older template, and rolling updates are not supported yet: delete them one at a time, each when the one before is ready; next is kubectl delete pod';
-
-  it('counts the pods of an older one, and names the last of them', () => {
-    assert.deepEqual(tell(reportOldTemplates(revised({ [POD]: 'one', [`${SET}-1`]: 'one' }))), [
-      `refuse PodsRunOldTemplate: 2 pods run ${hint} ${SET}-1.`,
-    ]);
-    assert.deepEqual(tell(reportOldTemplates(revised({ [POD]: 'one', [`${SET}-1`]: 'two' }))), [
-      `refuse PodsRunOldTemplate: 1 pod runs ${hint} ${POD}.`,
-    ]);
-  });
-
-  it('names one that is down before the healthy ones', () => {
-    const old = revised({ [POD]: 'one', [`${SET}-1`]: 'one' });
-    const pods = old.pods.map((pod) =>
-      pod.metadata.name === POD ? { ...pod, status: { phase: 'Pending' } } : pod,
-    );
-    assert.deepEqual(tell(reportOldTemplates({ ...old, pods })), [
-      `refuse PodsRunOldTemplate: 2 pods run ${hint} ${POD}.`,
-    ]);
-  });
-
-  it('has all deleted at once before the bootstrap, as none becomes ready alone', () => {
-    const old = revised({ [POD]: 'one', [`${SET}-1`]: 'one' });
-    const { status: _, ...cluster } = old.cluster;
-    assert.deepEqual(tell(reportOldTemplates({ ...old, cluster, config: undefined })), [
-      'refuse PodsRunOldTemplate: 2 pods run an older template, and the cluster does not serve yet: kubectl delete pods -l tonearm.dev/cluster=employees,app.kubernetes.io/component=instance makes them anew.',
-    ]);
-  });
 });
 
 describe('reportNoCoordinator', () => {

@@ -5,6 +5,7 @@ import { mayHaveBuckets } from '../buckets.ts';
 import { toJson } from '../config-draft.ts';
 import { clusterUuidOf, replicaSetUuidOf } from '../identity.ts';
 import { isBootstrapped } from '../progress.ts';
+import { planRollout } from '../rollout/plan-rollout.ts';
 import { balanceProgress } from '../rules/await-balance.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { wantedProvider } from '../state-provider.ts';
@@ -25,6 +26,7 @@ export function buildClusterStatus(
   const stopped = verdicts.some((verdict) => verdict.kind === 'stop' && verdict.refused);
   const sets = memberSets(snapshot).map((replicaSet) => summarize(snapshot, replicaSet));
   const rebalancing = balanceProgress(snapshot);
+  const rollout = planRollout(snapshot).status;
   const status: ClusterStatus = {
     observedGeneration: generation,
     ...(stopped ? recordedMemory(before) : memory(snapshot)),
@@ -32,6 +34,7 @@ export function buildClusterStatus(
     readyInstances: sets.reduce((sum, { readyReplicas }) => sum + readyReplicas, 0),
     replicaSets: sets,
     ...(rebalancing === undefined ? {} : { rebalancing }),
+    ...(rollout === undefined ? {} : { rollout }),
     conditions: buildConditions(factsOf(snapshot, verdicts), {
       before: before?.conditions,
       generation,
@@ -127,7 +130,11 @@ const COMPLAINTS_SHOWN = 3;
 
 function degraded(verdicts: readonly Verdict[]): Fact {
   // What instances tell of each other often follows from what the operator has found.
-  const complaints = lastly('CriticalIssue', verdicts).filter(({ kind }) => kind === 'complain');
+  const complaints = lastly('CriticalIssue', verdicts)
+    .filter(({ kind }) => kind === 'complain')
+    .toSorted(
+      (a, b) => Number(b.reason === 'RolloutFailed') - Number(a.reason === 'RolloutFailed'),
+    );
   const [first] = complaints;
   if (first === undefined) {
     return { type: 'Degraded', status: 'False', reason: 'Healthy', message: 'Nothing is wrong.' };
@@ -139,7 +146,7 @@ function degraded(verdicts: readonly Verdict[]): Fact {
 }
 
 function specValid(verdicts: readonly Verdict[]): Fact {
-  const refusal = lastly('PodsRunOldTemplate', verdicts).find(
+  const refusal = verdicts.find(
     (verdict) => verdict.kind === 'refuse' || (verdict.kind === 'stop' && verdict.refused),
   );
   if (refusal !== undefined) {

@@ -1,6 +1,5 @@
 /** The statuses of the ReplicaSets of a cluster; only those that change. */
 import { sameJson } from '@tonearm/runtime/config';
-import { LABELS } from '../../api/names.ts';
 import type { BucketProgress } from '../../api/v1alpha1/bucket-progress.ts';
 import type { Member, ReplicaSet, ReplicaSetStatus } from '../../api/v1alpha1/replica-set.ts';
 import { isNear, secondsLeftOf, tellProgress } from '../bucket-progress.ts';
@@ -10,11 +9,12 @@ import { drainProgress } from '../drain.ts';
 import { isIdentified, replicaSetUuidOf } from '../identity.ts';
 import { mayHideConfig } from '../progress.ts';
 import { replicaSetSelector } from '../resources/labels.ts';
+import { planRollout } from '../rollout/plan-rollout.ts';
 import { isPresent, type Seat, seatsOf } from '../seats.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { readGroups } from '../topology.ts';
 import type { Reason, Verdict } from '../verdict.ts';
-import { isLeaving, memberSets, statefulSetOf } from '../wanted-sets.ts';
+import { isLeaving, memberSets } from '../wanted-sets.ts';
 import { buildConditions, type Fact } from './conditions.ts';
 import { explainReplicaSet, summarize } from './replica-set-facts.ts';
 
@@ -132,18 +132,10 @@ function ready(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Fact {
 }
 
 function upToDate(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Fact {
-  const { name } = replicaSet.metadata;
-  const statefulSet = statefulSetOf(snapshot, replicaSet);
   const seats = seatsOf(snapshot, replicaSet);
   const absent = seats.find((seat) => seat.wanted && !isPresent(seat));
   const surplus = seats.find((seat) => !seat.wanted);
-  const revision = statefulSet?.status?.updateRevision;
-  const old = snapshot.pods.find(
-    ({ metadata }) =>
-      metadata.labels?.[LABELS.replicaSet] === name &&
-      revision !== undefined &&
-      metadata.labels['controller-revision-hash'] !== revision,
-  );
+  const old = seats.find((seat) => planRollout(snapshot).outdated.has(seat.name));
   const fact = (reason: string, message: string): Fact => ({
     type: 'UpToDate',
     status: 'False',
@@ -154,8 +146,8 @@ function upToDate(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Fact {
     return fact('InstanceMissing', `Instance ${absent.name} has not joined.`);
   if (surplus !== undefined) return fact('InstanceLeaving', `Instance ${surplus.name} is leaving.`);
   if (old !== undefined) {
-    const command = `kubectl delete pod ${old.metadata.name}`;
-    return fact('PodsRunOldTemplate', `${command} brings it to the present template.`);
+    const message = `Pod ${old.name} waits for the rolling update: see kubectl describe tcl/${replicaSet.spec.clusterName}.`;
+    return fact('PodsRunOldTemplate', message);
   }
   const message = 'Every instance is as the spec says.';
   return { type: 'UpToDate', status: 'True', reason: 'Realised', message };

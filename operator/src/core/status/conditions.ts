@@ -33,6 +33,6 @@ export function buildConditions(facts: readonly Fact[], context: ConditionContex
 }
 
 /** Kubernetes keeps whole seconds. */
-function timeOf(nowMs: number): string {
+export function timeOf(nowMs: number): string {
   return new Date(nowMs).toISOString().replace(/\.\d+Z$/, 'Z');
 }

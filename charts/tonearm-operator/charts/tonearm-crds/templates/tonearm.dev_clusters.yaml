@@ -416,6 +416,33 @@ spec:
                       type: boolean
                       default: true
                       description: "Raft: whether sets of one or two instances behave as with mode Disabled instead."
+                rollout:
+                  type: object
+                  description: Rolling updates, which follow any change to the pod settings.
+                  properties:
+                    paused:
+                      type: boolean
+                      description: Restart no pod for a change of the pod settings. Scaling and config go on.
+                    mode:
+                      type: string
+                      description: "Supervised updates the followers of a storage replica set, then waits for a manual switchover or an approval. Default: Unsupervised."
+                      enum:
+                        - Unsupervised
+                        - Supervised
+                    canary:
+                      type: string
+                      description: A ReplicaSet that is updated first. The others wait for an approval.
+                      minLength: 1
+                      maxLength: 63
+                    autoRollback:
+                      type: boolean
+                      description: When an updated pod fails, return every pod to the last settings that worked.
+                    progressDeadlineSeconds:
+                      type: integer
+                      format: int32
+                      minimum: 1
+                      maximum: 86400
+                      description: "How long an updated pod may take to be ready and in sync before it counts as failed. Default: 600."
                 config:
                   type: object
                   description: Sections of the cluster config, changed on all instances with one two-phase change.
@@ -795,6 +822,63 @@ spec:
                       format: int64
                       minimum: 0
                       description: How long that takes at the present speed.
+                rollout:
+                  type: object
+                  required:
+                    - revision
+                    - outdatedInstances
+                  description: The rolling update that is in progress, stopped or rolled back.
+                  properties:
+                    revision:
+                      type: string
+                      maxLength: 32
+                      description: Identifies the declared pod settings, for approvals.
+                    outdatedInstances:
+                      type: integer
+                      format: int32
+                      minimum: 0
+                      maximum: 100000
+                      description: Pods that are still to be replaced.
+                    replicaSet:
+                      type: string
+                      description: The ReplicaSet that is being updated.
+                      maxLength: 63
+                    waitingFor:
+                      type: object
+                      description: The updated pod that must be ready and in sync before the next one restarts.
+                      required:
+                        - pod
+                        - since
+                      properties:
+                        pod:
+                          type: string
+                          maxLength: 63
+                          description: The name of the pod.
+                        since:
+                          type: string
+                          maxLength: 40
+                          format: date-time
+                          description: When the wait began.
+                    rolledBack:
+                      type: object
+                      description: The failure that caused an automatic rollback.
+                      required:
+                        - replicaSet
+                        - revision
+                        - message
+                      properties:
+                        replicaSet:
+                          type: string
+                          maxLength: 63
+                          description: The ReplicaSet of the pod that failed.
+                        revision:
+                          type: string
+                          maxLength: 32
+                          description: The revision of the pod that failed.
+                        message:
+                          type: string
+                          maxLength: 1024
+                          description: How the pod failed.
                 conditions:
                   type: array
                   maxItems: 32

@@ -1,0 +1,66 @@
+/** How a Cluster rolls a change of its pod settings out, and how far that has come. */
+import { z } from 'zod';
+
+export const rolloutSpecSchema = z
+  .object({
+    paused: z
+      .boolean()
+      .optional()
+      .describe('Restart no pod for a change of the pod settings. Scaling and config go on.'),
+    mode: z
+      .enum(['Unsupervised', 'Supervised'])
+      .optional()
+      .describe(
+        'Supervised updates the followers of a storage replica set, then waits for a manual switchover or an approval. Default: Unsupervised.',
+      ),
+    canary: z
+      .string()
+      .min(1)
+      .max(63)
+      .optional()
+      .describe('A ReplicaSet that is updated first. The others wait for an approval.'),
+    autoRollback: z
+      .boolean()
+      .optional()
+      .describe('When an updated pod fails, return every pod to the last settings that worked.'),
+    progressDeadlineSeconds: z
+      .int()
+      .min(1)
+      .max(86_400)
+      .optional()
+      .describe(
+        'How long an updated pod may take to be ready and in sync before it counts as failed. Default: 600.',
+      ),
+  })
+  .describe('Rolling updates, which follow any change to the pod settings.');
+
+const revisionSchema = z.string().max(32);
+const nameSchema = z.string().max(63);
+
+export const rolloutStatusSchema = z
+  .object({
+    revision: revisionSchema.describe('Identifies the declared pod settings, for approvals.'),
+    outdatedInstances: z.int().min(0).max(100_000).describe('Pods that are still to be replaced.'),
+    replicaSet: nameSchema.optional().describe('The ReplicaSet that is being updated.'),
+    waitingFor: z
+      .object({
+        pod: nameSchema.describe('The name of the pod.'),
+        since: z
+          .string()
+          .max(40)
+          .meta({ format: 'date-time', description: 'When the wait began.' }),
+      })
+      .optional()
+      .describe('The updated pod that must be ready and in sync before the next one restarts.'),
+    rolledBack: z
+      .object({
+        replicaSet: nameSchema.describe('The ReplicaSet of the pod that failed.'),
+        revision: revisionSchema.describe('The revision of the pod that failed.'),
+        message: z.string().max(1024).describe('How the pod failed.'),
+      })
+      .optional()
+      .describe('The failure that caused an automatic rollback.'),
+  })
+  .describe('The rolling update that is in progress, stopped or rolled back.');
+
+export type RolloutStatus = z.output<typeof rolloutStatusSchema>;

@@ -1,0 +1,33 @@
+/** Which members of a replica set hold every acknowledged write, according to their leader. */
+import { isPresent, type Seat } from './seats.ts';
+
+/** A follower that has every row still polls its leader once a second. */
+const IDLE_MS_MAX = 5000;
+
+/** The member that accepts writes. Of two that both say so, the later term wins. */
+export function leaderAmong(seats: readonly Seat[]): Seat | undefined {
+  const termOf = ({ status }: Seat): number => status?.replicaSet?.term ?? 0;
+  return seats
+    .filter((seat) => isPresent(seat) && seat.status?.replicaSet?.writable === true)
+    .toSorted((a, b) => termOf(b) - termOf(a))[0];
+}
+
+/** An idle leader keeps a follower that has gone in its in-sync set until the next write, so polling counts too. */
+export function isInSync(seat: Seat, leader: Seat): boolean {
+  if (seat === leader) return true;
+  const uuid = seat.server?.uuid ?? '';
+  const view = leader.status?.replicaSet;
+  if (view?.inSync.includes(uuid) !== true) return false;
+  if (seat.status !== undefined && seat.status.replicaSet?.leader !== leader.server?.uuid) {
+    return false;
+  }
+  const progress = view.followers.find((follower) => follower.uuid === uuid);
+  return progress === undefined || (progress.isInSync && progress.idleMs < IDLE_MS_MAX);
+}
+
+/** The members that the leader could not fail over to. Empty without a leader, because nobody can tell. */
+export function outOfSync(seats: readonly Seat[]): readonly Seat[] {
+  const leader = leaderAmong(seats);
+  if (leader === undefined) return [];
+  return seats.filter((seat) => seat.server !== undefined && !isInSync(seat, leader));
+}

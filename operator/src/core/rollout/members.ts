@@ -1,0 +1,111 @@
+/** The replica sets and pods of a cluster as a rollout sees them: which revision each runs, and what is wrong with it. */
+import type { Pod, StatefulSet } from '../../api/kube-object.ts';
+import { LABELS } from '../../api/names.ts';
+import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
+import { mayHaveBuckets } from '../buckets.ts';
+import { replicaSetUuidOf } from '../identity.ts';
+import { isInSync, leaderAmong } from '../in-sync.ts';
+import { BROKEN_STATES, isPresent, type Seat, seatsOf } from '../seats.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
+import { memberSets, statefulSetOf } from '../wanted-sets.ts';
+import { type Revisions, readRevisions, revisionOfPod } from './revisions.ts';
+
+/** Reasons for which a container waits that do not pass without a change. */
+const FAILED_CONTAINER = [
+  'ImagePullBackOff',
+  'ErrImagePull',
+  'ErrImageNeverPull',
+  'InvalidImageName',
+  'CreateContainerConfigError',
+  'CreateContainerError',
+  'RunContainerError',
+  'CrashLoopBackOff',
+];
+
+export interface Member {
+  readonly seat: Seat;
+  readonly pod: Pod | undefined;
+  readonly revision: string | undefined;
+  /** Why it is not ready and in sync, as the rest of a sentence that begins with its name. */
+  readonly problem: string | undefined;
+  /** The problem is one that waiting does not solve. */
+  readonly hasFailed: boolean;
+}
+
+export interface RolloutSet {
+  readonly name: string;
+  readonly replicaSet: ReplicaSet;
+  readonly statefulSet: StatefulSet | undefined;
+  readonly revisions: Revisions;
+  readonly isStorage: boolean;
+  readonly members: readonly Member[];
+  readonly leader: Seat | undefined;
+}
+
+export function readSets(snapshot: ClusterSnapshot): readonly RolloutSet[] {
+  const pods = new Map<string | undefined, Pod[]>();
+  for (const pod of snapshot.pods) {
+    const name = pod.metadata.labels?.[LABELS.replicaSet];
+    pods.set(name, [...(pods.get(name) ?? []), pod]);
+  }
+  return memberSets(snapshot).map((replicaSet) =>
+    readSet(snapshot, replicaSet, pods.get(replicaSet.metadata.name) ?? []),
+  );
+}
+
+function readSet(
+  snapshot: ClusterSnapshot,
+  replicaSet: ReplicaSet,
+  pods: readonly Pod[],
+): RolloutSet {
+  const statefulSet = statefulSetOf(snapshot, replicaSet);
+  const revisions = readRevisions({ cluster: snapshot.cluster, replicaSet }, statefulSet, pods);
+  const seats = seatsOf(snapshot, replicaSet).filter(
+    ({ wanted, server }) => wanted || server !== undefined,
+  );
+  const leader = leaderAmong(seats);
+  const members = seats.map((seat): Member => {
+    const pod = pods.find(({ metadata }) => metadata.name === seat.name);
+    const failure = pod === undefined ? undefined : failureOf(pod, seat);
+    return {
+      seat,
+      pod,
+      revision: pod === undefined ? undefined : revisionOfPod(pod, revisions),
+      problem: failure ?? problemOfPod(pod) ?? problemOfInstance(seat, leader),
+      hasFailed: failure !== undefined,
+    };
+  });
+  const isStorage = mayHaveBuckets(snapshot, replicaSetUuidOf(snapshot, replicaSet));
+  const { name } = replicaSet.metadata;
+  return { name, replicaSet, statefulSet, revisions, isStorage, members, leader };
+}
+
+function failureOf({ metadata, status: pod }: Pod, { status }: Seat): string | undefined {
+  if (metadata.deletionTimestamp !== undefined) return undefined;
+  for (const { name, state } of [
+    ...(pod?.initContainerStatuses ?? []),
+    ...(pod?.containerStatuses ?? []),
+  ]) {
+    const reason = state?.['waiting']?.reason ?? '';
+    if (FAILED_CONTAINER.includes(reason)) return `cannot start container ${name} (${reason})`;
+  }
+  if (status === undefined || !BROKEN_STATES.includes(status.state)) return undefined;
+  return `is in ${status.state} (${status.error?.slice(0, 400) ?? 'no reason given'})`;
+}
+
+function problemOfPod(pod: Pod | undefined): string | undefined {
+  if (pod === undefined) return 'does not exist';
+  if (pod.metadata.deletionTimestamp !== undefined) return 'is terminating';
+  const scheduled = pod.status?.conditions?.find(({ type }) => type === 'PodScheduled');
+  return scheduled?.status === 'False' ? 'cannot be scheduled' : undefined;
+}
+
+function problemOfInstance(seat: Seat, leader: Seat | undefined): string | undefined {
+  const { status, instance } = seat;
+  if (status === undefined) return 'does not respond';
+  if (!isPresent(seat)) return 'has not joined the cluster';
+  if (status.state !== 'RolesConfigured') return `is in state ${status.state}`;
+  if (leader === undefined) return 'has no leader';
+  if (!isInSync(seat, leader)) return 'is not in sync with its leader';
+  return instance?.ready === true ? undefined : 'is not ready';
+}

@@ -1,0 +1,381 @@
+/**
+ * The next step of a rolling update, decided from the snapshot alone, so any operator process can continue it.
+ *
+ *     replica sets   the canary, then storages, then the others; one at a time
+ *     in each set    followers from the highest ordinal, a switchover, then the former leader
+ *
+ * A healthy pod restarts only while every pod of every set that the rollout has touched is ready and in sync. A set keeps
+ * its stable pod template until its turn, so a pod that is evicted early does not pick up an untested image.
+ */
+import { ANNOTATIONS } from '../../api/names.ts';
+import type { RolloutStatus } from '../../api/v1alpha1/rollout.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
+import { timeOf } from '../status/conditions.ts';
+import { successorsOf, switchOver } from '../switchover.ts';
+import { act, type Verdict, wait } from '../verdict.ts';
+import { type Member, type RolloutSet, readSets } from './members.ts';
+import { shortHash } from './pod-settings.ts';
+import { isObserved, type Revision, type RevisionRecord } from './revisions.ts';
+
+const PROGRESS_DEADLINE_SECONDS = 600;
+
+/** A set, and the revision that its pods should run: the declared one, or the stable one after a rollback. */
+interface Target extends RolloutSet {
+  readonly target: Revision;
+  readonly outdated: readonly Member[];
+}
+
+interface Step {
+  readonly verdicts: readonly Verdict[];
+  /** The sets whose turn it is. */
+  readonly sets?: readonly Target[];
+  readonly waitingFor?: RolloutStatus['waitingFor'];
+  readonly failure?: RolloutStatus['rolledBack'];
+}
+
+export interface RolloutPlan {
+  readonly verdicts: readonly Verdict[];
+  readonly status: RolloutStatus | undefined;
+  /** What each StatefulSet is built from and records, by name. */
+  readonly records: ReadonlyMap<string, RevisionRecord>;
+  /** The names of the pods that are still to be replaced. */
+  readonly outdated: ReadonlySet<string>;
+  /** Some pod does not run the declared image, and may lack its roles. */
+  readonly isImagePending: boolean;
+}
+
+const plans = new WeakMap<ClusterSnapshot, RolloutPlan>();
+
+/** Several rules and both statuses need the plan, so it is computed once for a snapshot. */
+export function planRollout(snapshot: ClusterSnapshot): RolloutPlan {
+  const plan = plans.get(snapshot) ?? computePlan(snapshot);
+  plans.set(snapshot, plan);
+  return plan;
+}
+
+function computePlan(snapshot: ClusterSnapshot): RolloutPlan {
+  const all = readSets(snapshot);
+  const rolledBack = standingRollback(snapshot, all);
+  const targets = all.map((set) => aim(set, rolledBack !== undefined));
+  const sets = inOrder(snapshot, targets);
+  const revision = shortHash([...new Set(all.map((set) => set.revisions.declared.id))].toSorted());
+  const open = sets.filter((set) => isOpen(snapshot, set));
+  const step: Step =
+    open.length === 0 ? { verdicts: [] } : nextStep(snapshot, { sets, open, revision });
+  const outdated = new Set(sets.flatMap((set) => set.outdated.map(({ seat }) => seat.name)));
+  const isAutomatic = snapshot.cluster.spec.rollout?.autoRollback === true;
+  const failure = rolledBack ?? (isAutomatic ? step.failure : undefined);
+  const current = step.sets?.[0]?.name;
+  const status: RolloutStatus = {
+    revision,
+    outdatedInstances: outdated.size,
+    ...(current === undefined ? {} : { replicaSet: current }),
+    ...(step.waitingFor === undefined ? {} : { waitingFor: step.waitingFor }),
+    ...(failure === undefined ? {} : { rolledBack: failure }),
+  };
+  const isIdle = open.length === 0 && rolledBack === undefined;
+  return {
+    verdicts: [...step.verdicts, ...(rolledBack === undefined ? [] : reportRollback(rolledBack))],
+    status: isIdle ? undefined : status,
+    records: new Map(targets.map((set) => [set.name, recordOf(set, step, isIdle)])),
+    outdated,
+    isImagePending: !isIdle && sets.some(hasOtherImage),
+  };
+}
+
+/** A rollback stands until the settings that failed are changed, or automatic rollback is turned off. */
+function standingRollback(
+  { cluster }: ClusterSnapshot,
+  sets: readonly RolloutSet[],
+): RolloutStatus['rolledBack'] {
+  const recorded = cluster.status?.rollout?.rolledBack;
+  if (recorded === undefined || cluster.spec.rollout?.autoRollback !== true) return undefined;
+  const failed = sets.find(({ name }) => name === recorded.replicaSet);
+  return failed?.revisions.declared.id === recorded.revision ? recorded : undefined;
+}
+
+function aim(set: RolloutSet, isRolledBack: boolean): Target {
+  const { declared, stable } = set.revisions;
+  const target = isRolledBack ? (stable ?? declared) : declared;
+  const outdated = set.members.filter(
+    ({ pod, revision }) => pod !== undefined && revision !== target.id,
+  );
+  return { ...set, target, outdated };
+}
+
+/** The StatefulSet of a deleted ReplicaSet is no longer applied, so its pods cannot be updated. */
+function inOrder({ cluster }: ClusterSnapshot, sets: readonly Target[]): readonly Target[] {
+  const rank = ({ name, isStorage }: Target): number => {
+    if (name === cluster.spec.rollout?.canary) return 0;
+    return isStorage ? 1 : 2;
+  };
+  return sets
+    .filter(({ statefulSet }) => statefulSet !== undefined)
+    .filter(({ replicaSet }) => replicaSet.metadata.deletionTimestamp === undefined)
+    .toSorted((a, b) => rank(a) - rank(b));
+}
+
+/** Whether the set leaves settings that are known to work. Returning to them needs no approval. */
+function isUntested({ revisions: { stable }, target }: Target): boolean {
+  return stable !== undefined && stable.id !== target.id;
+}
+
+function isUntouched(set: Target): boolean {
+  return isUntested(set) && set.revisions.applied === set.revisions.stable?.id;
+}
+
+/** Whether the rollout has work left in the set, or waits for it. */
+function isOpen({ cluster, config }: ClusterSnapshot, set: Target): boolean {
+  if (set.outdated.length > 0) return true;
+  const isWatched = isUntested(set) || cluster.status?.rollout?.replicaSet === set.name;
+  // Before the first config no pod can be ready.
+  if (config === undefined && set.revisions.stable === undefined) return false;
+  return isWatched && !isHealthy(set);
+}
+
+function isHealthy({ members }: Target): boolean {
+  return members.every(({ problem }) => problem === undefined);
+}
+
+function hasOtherImage({ revisions: { declared, stable }, members }: Target): boolean {
+  const isSameImage = stable?.settings.cluster.image === declared.settings.cluster.image;
+  return members.some(({ pod, revision }) =>
+    pod === undefined
+      ? stable !== undefined && !isSameImage
+      : revision !== declared.id && !(isSameImage && revision === stable.id),
+  );
+}
+
+function recordOf(set: Target, step: Step, isIdle: boolean): RevisionRecord {
+  const { stable, adopted } = set.revisions;
+  const isHeld = !isIdle && isUntouched(set) && step.sets?.includes(set) !== true;
+  const hasRun = set.members.length > 0 || stable !== undefined;
+  const isProven = isIdle && hasRun && isHealthy(set) && set.outdated.length === 0;
+  return {
+    template: isHeld && stable !== undefined ? stable : set.target,
+    stable: isProven && stable?.id !== set.target.id ? set.target : stable,
+    adopted,
+  };
+}
+
+interface Rollout {
+  readonly sets: readonly Target[];
+  readonly open: readonly Target[];
+  readonly revision: string;
+}
+
+function nextStep(snapshot: ClusterSnapshot, rollout: Rollout): Step {
+  const { name } = snapshot.cluster.metadata;
+  if (snapshot.cluster.spec.rollout?.paused === true) {
+    const message = `The rolling update is paused: set spec.rollout.paused of Cluster ${name} to false to continue.`;
+    return { verdicts: [hold('RolloutPaused', message)] };
+  }
+  const gate = canaryGate(snapshot, rollout);
+  const open = rollout.open.filter((set) => gate?.holds(set) !== true);
+  const touched = open.filter((set) => !isUntouched(set));
+  const [next] = [...touched, ...open].filter(({ outdated }) => outdated.length > 0);
+  const step =
+    replaceDownPods(open, touched) ??
+    awaitUpdatedPods(snapshot, touched) ??
+    (next === undefined ? undefined : updateSet(snapshot, next, rollout.revision));
+  if (step !== undefined) return step;
+  if (gate !== undefined) return { verdicts: [gate.verdict] };
+  return awaitUpdatedPods(snapshot, open) ?? { verdicts: [] };
+}
+
+interface Gate {
+  readonly holds: (set: Target) => boolean;
+  readonly verdict: Verdict;
+}
+
+function canaryGate({ cluster }: ClusterSnapshot, rollout: Rollout): Gate | undefined {
+  const canary = cluster.spec.rollout?.canary;
+  const approved = cluster.metadata.annotations?.[ANNOTATIONS.approveCanary];
+  if (canary === undefined || approved === rollout.revision) return undefined;
+  const holds = (set: Target): boolean => set.name !== canary && isUntested(set);
+  if (!rollout.open.some(holds)) return undefined;
+  const found = rollout.sets.find(({ name }) => name === canary);
+  if (found === undefined) {
+    const message = `spec.rollout.canary names ${canary}, which is not a ReplicaSet of this cluster. No pod is updated until it is corrected or removed.`;
+    return { holds, verdict: { kind: 'refuse', reason: 'CanaryUnknown', message } };
+  }
+  if (!isUntested(found)) return undefined;
+  const command = approval(cluster.metadata.name, ANNOTATIONS.approveCanary, rollout.revision);
+  const message = `The canary ${canary} is updated. To update the other replica sets, run: ${command}`;
+  return { holds, verdict: hold('AwaitingCanaryApproval', message) };
+}
+
+function approval(cluster: string, annotation: string, revision: string): string {
+  return `kubectl annotate --overwrite tcl/${cluster} ${annotation}=${revision}`;
+}
+
+/**
+ * An outdated pod that serves nobody may need the update to recover, so it does not wait for the others. All of them
+ * return to stable settings at once. Untested settings go to one at a time, and only while every updated pod runs.
+ */
+function replaceDownPods(open: readonly Target[], touched: readonly Target[]): Step | undefined {
+  const down = open.flatMap((set) =>
+    set.outdated
+      .filter((member) => isDown(set, member) && !holdsOnlyCopy(set, member))
+      // One that only restarts, say after an eviction, waits for the turn of its set.
+      .filter((member) => !isUntouched(set) || member.hasFailed)
+      .map((member) => ({ set, member })),
+  );
+  const safe = down.filter(({ set }) => !isUntested(set));
+  const areUpdatedRunning = touched
+    .filter(isUntested)
+    .every((set) => set.members.every((member) => isRunningOrOutdated(set, member)));
+  const chosen = safe.length > 0 || !areUpdatedRunning ? safe : down.slice(0, 1);
+  if (chosen.length === 0) return undefined;
+  const sets = [...new Set(chosen.map(({ set }) => set))];
+  const pending = sets.find((set) => !hasTemplate(set));
+  if (pending !== undefined) return { sets, verdicts: [awaitTemplate(pending)] };
+  const verdicts = chosen.map(({ member: { seat, pod, problem } }) => {
+    const { uid = '', resourceVersion } = pod?.metadata ?? {};
+    const action = { kind: 'delete-pod', name: seat.name, uid, resourceVersion } as const;
+    return act(
+      [action],
+      'ReplacingPod',
+      `Pod ${seat.name} is outdated and ${problem}: it is replaced.`,
+    );
+  });
+  return { sets, verdicts };
+}
+
+function isDown({ leader }: Target, { seat, pod }: Member): boolean {
+  if (pod?.metadata.deletionTimestamp !== undefined || seat === leader) return false;
+  if (seat.instance?.ready !== true) return true;
+  // A follower of an older runtime is Ready even when it does not replicate.
+  return leader?.status?.replicaSet?.inSync.includes(seat.server?.uuid ?? '') === false;
+}
+
+function isRunningOrOutdated(
+  { target }: Target,
+  { seat, pod, revision, hasFailed }: Member,
+): boolean {
+  if (pod === undefined || pod.metadata.deletionTimestamp !== undefined) return false;
+  return revision !== target.id || (seat.status !== undefined && !hasFailed);
+}
+
+/** Without a volume, the rows go with the pod. */
+function holdsOnlyCopy(set: Target, { seat, pod }: Member): boolean {
+  if (!set.isStorage || set.replicaSet.spec.volume !== undefined) return false;
+  const isEmpty = pod?.status?.phase === 'Pending' || seat.status?.config.version === 0;
+  if (seat.server === undefined || isEmpty) return false;
+  return set.leader === undefined || set.leader === seat;
+}
+
+function hasTemplate({ statefulSet, revisions, target }: Target): boolean {
+  return statefulSet !== undefined && revisions.applied === target.id && isObserved(statefulSet);
+}
+
+function awaitTemplate({ name }: Target): Verdict {
+  return wait('RollingUpdate', `StatefulSet ${name} is getting its new pod template.`);
+}
+
+/** Waits for the first pod that is not ready and in sync; one that has failed comes before the others. */
+function awaitUpdatedPods(snapshot: ClusterSnapshot, sets: readonly Target[]): Step | undefined {
+  const [first] = sets
+    .flatMap((set) => set.members.map((member) => ({ set, member })))
+    .filter(({ member }) => member.problem !== undefined)
+    .toSorted((a, b) => urgency(b.set, b.member) - urgency(a.set, a.member));
+  if (first === undefined) return undefined;
+  const { set, member } = first;
+  const pod = member.seat.name;
+  if (set.outdated.includes(member) && holdsOnlyCopy(set, member)) return keepOnlyCopy(set, pod);
+  const { cluster, nowMs } = snapshot;
+  const before = cluster.status?.rollout?.waitingFor;
+  const waitingFor = before?.pod === pod ? before : { pod, since: timeOf(nowMs) };
+  const deadline = cluster.spec.rollout?.progressDeadlineSeconds ?? PROGRESS_DEADLINE_SECONDS;
+  const isLate = nowMs - Date.parse(waitingFor.since) > deadline * 1000;
+  if (!member.hasFailed && !isLate) {
+    const message = `The rolling update waits for pod ${pod}, which ${member.problem}.`;
+    return { sets: [set], waitingFor, verdicts: [wait('RollingUpdate', message)] };
+  }
+  const failure = `Pod ${pod} ${member.problem}${member.hasFailed ? '' : ` after ${deadline} s`}.`;
+  const message = `The rolling update has stopped. ${failure} See kubectl describe pod ${pod} and kubectl logs ${pod}, then correct or revert the spec.`;
+  const mayRollBack =
+    isUntested(set) && (member.pod === undefined || member.revision === set.target.id);
+  return {
+    sets: [set],
+    waitingFor,
+    verdicts: [
+      { kind: 'complain', reason: 'RolloutFailed', message },
+      hold('RolloutFailed', message),
+    ],
+    ...(mayRollBack
+      ? { failure: { replicaSet: set.name, revision: set.target.id, message: failure } }
+      : {}),
+  };
+}
+
+/** The others of a set often only suffer from the pod that was restarted. */
+function urgency({ target }: Target, { seat, revision, hasFailed }: Member): number {
+  const isAway = seat.status === undefined || seat.instance?.terminating === true;
+  return 4 * Number(hasFailed) + 2 * Number(isAway) + Number(revision === target.id);
+}
+
+function updateSet(snapshot: ClusterSnapshot, set: Target, revision: string): Step {
+  const step = (verdict: Verdict): Step => ({ sets: [set], verdicts: [verdict] });
+  if (!hasTemplate(set)) return step(awaitTemplate(set));
+  const { leader, members, replicaSet } = set;
+  const surplus = members.find(({ seat }) => !seat.wanted && replicaSet.spec.replicas > 0);
+  if (surplus !== undefined) {
+    const message = `The rolling update waits until instance ${surplus.seat.name} is expelled.`;
+    return step(wait('RollingUpdate', message));
+  }
+  const follower = set.outdated.findLast(({ seat }) => seat !== leader);
+  const member = follower ?? set.outdated[0];
+  if (member === undefined || leader === undefined) return step(awaitTemplate(set));
+  if (follower !== undefined) return step(restart(follower));
+  const approvalDue = awaitSupervisor(snapshot, set, revision);
+  if (approvalDue !== undefined) return step(approvalDue);
+  const seats = members.map(({ seat }) => seat);
+  const [successor] = successorsOf(snapshot, seats, leader);
+  if (successor !== undefined) {
+    const message = `Leadership moves from ${leader.name} to ${successor.name}, so that ${leader.name} can be updated.`;
+    return step(switchOver(snapshot, { leader, successor }, { reason: 'SwitchingOver', message }));
+  }
+  const isOnlyCopy = holdsOnlyCopy(set, member);
+  return isOnlyCopy ? keepOnlyCopy(set, leader.name) : step(restart(member));
+}
+
+function awaitSupervisor(
+  { cluster }: ClusterSnapshot,
+  set: Target,
+  revision: string,
+): Verdict | undefined {
+  const { name, annotations } = cluster.metadata;
+  const isSupervised = cluster.spec.rollout?.mode === 'Supervised';
+  if (
+    !isSupervised ||
+    !set.isStorage ||
+    annotations?.[ANNOTATIONS.approveSwitchover] === revision
+  ) {
+    return undefined;
+  }
+  if (set.target !== set.revisions.declared) return undefined;
+  const command = approval(name, ANNOTATIONS.approveSwitchover, revision);
+  const message = `Only the leader ${set.leader?.name ?? ''} of ReplicaSet ${set.name} is left to update. Promote a follower with tonearm failover promote, or approve all switchovers of this update: ${command}`;
+  return hold('AwaitingSwitchover', message);
+}
+
+/** By eviction, so that the PodDisruptionBudget keeps a node drain and the rollout from taking one member each. */
+function restart({ seat, pod }: Member): Verdict {
+  const action = { kind: 'evict-pod', name: seat.name, uid: pod?.metadata.uid ?? '' } as const;
+  return act([action], 'RestartingPod', `Pod ${seat.name} is evicted to be updated.`);
+}
+
+function keepOnlyCopy(set: Target, pod: string): Step {
+  const message = `Pod ${pod} has no volume and may hold the only copy of its rows, so it is not restarted. Scale ReplicaSet ${set.name} up, or give the rows up with kubectl delete pod ${pod}.`;
+  return { sets: [set], verdicts: [hold('RolloutWouldLoseData', message)] };
+}
+
+function reportRollback(failure: NonNullable<RolloutStatus['rolledBack']>): readonly Verdict[] {
+  const message = `The rolling update was rolled back. ${failure.message} Correct or revert the spec, or change the annotation ${ANNOTATIONS.restart} to try again.`;
+  return [{ kind: 'complain', reason: 'RolledBack', message }, hold('RolledBack', message)];
+}
+
+function hold(reason: string, message: string): Verdict {
+  return { kind: 'hold', reason, message };
+}

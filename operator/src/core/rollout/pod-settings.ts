@@ -1,0 +1,137 @@
+/**
+ * What the user declared about the pods of a replica set.
+ *
+ * A revision is a hash of these settings and never of the rendered pod template, so an operator that renders the same
+ * settings differently restarts no pod. Changing how a revision is computed restarts every pod of every user.
+ */
+import { hashJson } from '@tonearm/runtime/config';
+import { z } from 'zod';
+import type { EnvironmentVariable, StatefulSet } from '../../api/kube-object.ts';
+import { ANNOTATIONS, RESERVED_ENVIRONMENT } from '../../api/names.ts';
+import { parseBytes } from '../../api/quantity.ts';
+import type { Cluster } from '../../api/v1alpha1/cluster.ts';
+import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
+import { toJson } from '../config-draft.ts';
+import { MEMORY } from '../resources/names.ts';
+
+/** The spec fields that the pod template is built from. A new one must be optional, without a default. */
+const CLUSTER_FIELDS = ['image', 'imagePullPolicy', 'imagePullSecrets', 'env', 'podTemplate'];
+const REPLICA_SET_FIELDS = ['resources', 'env', 'podTemplate'];
+
+const podSettingsSchema = z.object({
+  cluster: z.looseObject({ image: z.string() }),
+  replicaSet: z.looseObject({}),
+  /** The restart annotations, as the pod template carries them. */
+  restarts: z.record(z.string(), z.string()),
+});
+
+export type PodSettings = z.output<typeof podSettingsSchema>;
+
+interface Owners {
+  readonly cluster: Cluster;
+  readonly replicaSet: ReplicaSet;
+}
+
+/** A restart annotation that was removed keeps its last value, so removing it restarts nothing. */
+export function declaredSettings(
+  { cluster, replicaSet }: Owners,
+  found: StatefulSet | undefined,
+): PodSettings {
+  const applied = found?.spec.template.metadata.annotations;
+  const restarts = Object.entries({
+    [MEMORY.clusterRestart]: cluster,
+    [MEMORY.replicaSetRestart]: replicaSet,
+  }).flatMap(([key, { metadata }]): [string, string][] => {
+    const value = metadata.annotations?.[ANNOTATIONS.restart] ?? applied?.[key] ?? '';
+    return value === '' ? [] : [[key, value]];
+  });
+  return {
+    cluster: { ...pick(cluster.spec, CLUSTER_FIELDS), image: cluster.spec.image },
+    replicaSet: pick(replicaSet.spec, REPLICA_SET_FIELDS),
+    restarts: Object.fromEntries(restarts),
+  };
+}
+
+/** The two objects as they would be if they declared these settings. */
+export function withSettings({ cluster, replicaSet }: Owners, settings: PodSettings): Owners {
+  const clusterSpec = { ...omit(cluster.spec, CLUSTER_FIELDS), ...settings.cluster };
+  const replicaSetSpec = { ...omit(replicaSet.spec, REPLICA_SET_FIELDS), ...settings.replicaSet };
+  return {
+    cluster: { ...cluster, spec: clusterSpec as Cluster['spec'] },
+    replicaSet: { ...replicaSet, spec: replicaSetSpec as ReplicaSet['spec'] },
+  };
+}
+
+/** Reads the settings back from a pod template that was built before templates carried a revision. */
+export function settingsOfTemplate({ spec }: StatefulSet): PodSettings {
+  const { containers, imagePullSecrets } = spec.template.spec;
+  const instance = containers.find(({ name }) => name === 'instance');
+  const { image = '', imagePullPolicy, resources, env = [] } = instance ?? {};
+  const own = env.filter(({ name }) => !RESERVED_ENVIRONMENT.some((reserved) => reserved === name));
+  return {
+    cluster: { ...pick({ imagePullPolicy, imagePullSecrets }, CLUSTER_FIELDS), image },
+    replicaSet: pick({ resources, env: own }, REPLICA_SET_FIELDS),
+    restarts: {},
+  };
+}
+
+export function parseSettings(text: string | undefined): PodSettings | undefined {
+  if (text === undefined) return undefined;
+  try {
+    return podSettingsSchema.safeParse(JSON.parse(text)).data;
+  } catch {
+    // Edited by hand: the settings are recorded again once the replica set is healthy.
+    return undefined;
+  }
+}
+
+/** Settings that the API server would store as the same template have the same revision. */
+export function revisionOf(settings: PodSettings): string {
+  const { env: clusterEnv, imagePullSecrets, ...cluster } = settings.cluster;
+  const { env, resources, ...replicaSet } = settings.replicaSet;
+  const variables = [clusterEnv, env].flatMap((list) => (list ?? []) as EnvironmentVariable[]);
+  const secrets = (imagePullSecrets ?? []) as readonly { readonly name: string }[];
+  const { requests = {}, limits = {} } = (resources ?? {}) as Resources;
+  const normalized = {
+    cluster,
+    replicaSet,
+    restarts: settings.restarts,
+    env: Object.fromEntries(variables.map((one) => [one.name, one.valueFrom ?? one.value ?? ''])),
+    imagePullSecrets: secrets.map(({ name }) => name).toSorted(),
+    requests: inThousandths(requests),
+    limits: inThousandths(limits),
+  };
+  return shortHash(normalized);
+}
+
+export function shortHash(value: unknown): string {
+  return hashJson(toJson(value)).slice(0, 10);
+}
+
+type Quantities = Readonly<Record<string, string | number>>;
+type Resources = Partial<Record<'requests' | 'limits', Quantities>>;
+
+const THOUSANDTHS: Readonly<Record<string, number>> = { n: 1e-6, u: 1e-3, m: 1 };
+
+/** The API server stores `0.5` as `500m` and `1024Mi` as `1Gi`. */
+function inThousandths(quantities: Quantities): Record<string, string> {
+  const entries = Object.entries(quantities).map(([name, quantity]): [string, string] => {
+    const text = String(quantity);
+    const scale = THOUSANDTHS[text.slice(-1)];
+    const whole = /[A-Za-z]$/.test(text) ? parseBytes(text) : Number(text);
+    const value = scale === undefined ? whole * 1000 : Number(text.slice(0, -1)) * scale;
+    return [name, Number.isNaN(value) ? text : String(Math.round(value))];
+  });
+  return Object.fromEntries(entries);
+}
+
+function pick(spec: object, fields: readonly string[]): Record<string, unknown> {
+  const entries = Object.entries(spec);
+  return Object.fromEntries(
+    entries.filter(([field, value]) => fields.includes(field) && value !== undefined),
+  );
+}
+
+function omit(spec: object, fields: readonly string[]): Record<string, unknown> {
+  return Object.fromEntries(Object.entries(spec).filter(([field]) => !fields.includes(field)));
+}

@@ -1,0 +1,42 @@
+/** A cordoned node is about to be drained, so its leaders switch over while they can still do it at leisure. */
+import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
+import { leaderAmong } from '../in-sync.ts';
+import { planRollout } from '../rollout/plan-rollout.ts';
+import { type Seat, seatsOf } from '../seats.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
+import { isCordoned, successorsOf, switchOver } from '../switchover.ts';
+import { readTopology } from '../topology.ts';
+import type { Verdict } from '../verdict.ts';
+import { isLeaving, memberSets } from '../wanted-sets.ts';
+
+export function leaveCordonedNodes(snapshot: ClusterSnapshot): readonly Verdict[] {
+  if (snapshot.cordonedNodes.size === 0) return [];
+  const { status, verdicts } = planRollout(snapshot);
+  const isActing = verdicts.some(({ kind }) => kind === 'act' || kind === 'edit');
+  return memberSets(snapshot)
+    .filter((replicaSet) => !isLeaving(snapshot, replicaSet))
+    .filter(({ metadata }) => !isActing || metadata.name !== status?.replicaSet)
+    .flatMap((replicaSet) => leaveNode(snapshot, replicaSet));
+}
+
+function leaveNode(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly Verdict[] {
+  const seats = seatsOf(snapshot, replicaSet);
+  const leader = leaderAmong(seats);
+  // One that terminates switches over by itself; one that is surplus does so before it is expelled.
+  if (leader?.wanted !== true || leader.instance?.terminating !== false) return [];
+  if (!isCordoned(snapshot, leader) || leader.status?.isFailoverPaused === true) return [];
+  const successor = successorsOf(snapshot, seats, leader).find(
+    (seat) => !isCordoned(snapshot, seat) && !wouldReturn(snapshot, leader, seat),
+  );
+  if (successor === undefined) return [];
+  const message = `Node ${leader.instance.node} is cordoned: leadership moves from ${leader.name} to ${successor.name}.`;
+  return [switchOver(snapshot, { leader, successor }, { reason: 'LeavingCordonedNode', message })];
+}
+
+/** The rollout moves leadership off outdated pods, and the coordinator moves it into the preferred zone. */
+function wouldReturn(snapshot: ClusterSnapshot, leader: Seat, successor: Seat): boolean {
+  const { outdated } = planRollout(snapshot);
+  if (outdated.has(successor.name) && !outdated.has(leader.name)) return true;
+  const zone = readTopology(snapshot.config).failover.preferred_zone;
+  return zone !== undefined && leader.server?.zone === zone && successor.server?.zone !== zone;
+}
