@@ -1,4 +1,4 @@
-/** The allowed arrows: `docs/architecture.md` shows them as a picture. */
+/** The allowed arrows: `docs/internals/architecture.md` shows them as a picture. */
 const tests = '\\.test\\.ts$|^test/';
 module.exports = {
   forbidden: [

@@ -79,7 +79,10 @@ const languages = { 'net.box': 'lua', npm: 'js', pypi: 'python', go: 'go' } as c
 
 /** The example of the page, for this instance. */
 function exampleOf(name: ConnectorName, port: number): string {
-  const page = readFileSync(new URL('../../docs/binary-port.md', import.meta.url), 'utf8');
+  const page = readFileSync(
+    new URL('../../docs/reference/binary-protocol.md', import.meta.url),
+    'utf8',
+  );
   const fence = '```';
   const [, code] = page.split(`${fence}${languages[name]}\n`);
   assert(code !== undefined, `the page has an example for ${name}`);

@@ -132,7 +132,7 @@ describe('the typed client', () => {
   });
 
   it('does what its page of the docs shows', async () => {
-    const page = readFileSync(path.join(root, 'docs/client.md'), 'utf8');
+    const page = readFileSync(path.join(root, 'docs/reference/client.md'), 'utf8');
     const blocks = [...page.matchAll(/^```ts\n([\s\S]*?)^```/gm)].map(([, code]) => code);
     const program = [...blocks, 'await client.close();'].join('\n');
     const code = program.replace('127.0.0.1:3301', addresses()[0]!);

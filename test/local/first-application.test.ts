@@ -1,4 +1,4 @@
-/** `docs/first-application.md`, done as it says, and the mistakes that come next. */
+/** `docs/guides/first-application.md`, done as it says, and the mistakes that come next. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
@@ -33,7 +33,7 @@ describe("an application of one's own", needsKubectl, () => {
   }
 
   before(() => {
-    const page = readFileSync(path.join(root, 'docs/first-application.md'), 'utf8');
+    const page = readFileSync(path.join(root, 'docs/guides/first-application.md'), 'utf8');
     const files = [...page.matchAll(/^`([\w.]+)`.*:\n\n```\w+\n([\s\S]*?)^```/gm)];
     assert.equal(files.length, 3);
     for (const [, name = '', text = ''] of files)

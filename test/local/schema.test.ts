@@ -16,7 +16,7 @@ const main = path.join(root, 'cli/src/main.ts');
 
 /** The example of the documentation. */
 const CUSTOMER = /```yaml\n([^`]+)```/.exec(
-  readFileSync(path.join(root, 'docs/schema.md'), 'utf8'),
+  readFileSync(path.join(root, 'docs/reference/schema.md'), 'utf8'),
 )?.[1] as string;
 
 async function call(port: number, name: string, args: readonly Value[]): Promise<unknown> {

@@ -1,4 +1,4 @@
-/** The manifest of `docs/rebalancing.md`: groups of replica sets that share their own buckets, and a lock. */
+/** The manifest of `docs/guides/rebalancing.md`: groups of replica sets that share their own buckets, and a lock. */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -38,7 +38,7 @@ describe('groups of replica sets', needsKubectl, () => {
   }
 
   it('have the buckets that the Cluster declares for them', async () => {
-    const page = readFileSync(path.join(root, 'docs/rebalancing.md'), 'utf8');
+    const page = readFileSync(path.join(root, 'docs/guides/rebalancing.md'), 'utf8');
     const manifest = /^```yaml\n([\s\S]*?)^```/m.exec(page)?.[1] ?? assert.fail('no manifest');
     const file = path.join(up.folder, 'cluster.yaml');
     writeFileSync(file, manifest);

@@ -9,9 +9,19 @@ import { describe, it } from 'node:test';
 
 const root = path.resolve(import.meta.dirname, '../..');
 const pages = [
-  ...['README.md', 'docs/operations.md', 'docs/storage.md', 'docs/binary-port.md'],
-  ...['docs/simulation.md', 'docs/schema.md', 'docs/rebalancing.md', 'docs/crud.md'],
-  'docs/first-application.md',
+  ...[
+    'README.md',
+    'docs/guides/deploying-on-kubernetes.md',
+    'docs/internals/storage.md',
+    'docs/reference/binary-protocol.md',
+  ],
+  ...[
+    'docs/internals/simulation.md',
+    'docs/reference/schema.md',
+    'docs/guides/rebalancing.md',
+    'docs/reference/crud.md',
+  ],
+  'docs/guides/first-application.md',
 ];
 
 interface TestedCommand {
@@ -212,7 +222,7 @@ function commandsOf(page: string): readonly string[] {
   );
   return blocks
     .flatMap((block) => block.split('\n'))
-    .map((line) => line.trim())
+    .map((line) => line.replace(/\s+# .*$/, '').trim())
     .filter((line) => line !== '' && !line.startsWith('#'));
 }
 
@@ -233,7 +243,8 @@ function importsOf(file: string, seen = new Set<string>()): ReadonlySet<string> 
 }
 
 describe('the commands of the first pages', () => {
-  const lines = pages.flatMap(commandsOf);
+  // `npm test` is the command that runs this file.
+  const lines = pages.flatMap(commandsOf).filter((line) => line !== 'npm test');
 
   it('are all run by a test', () => {
     const untested = lines.filter((line) => !tested.some((one) => isCommand(one, line)));

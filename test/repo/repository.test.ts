@@ -95,11 +95,11 @@ describe('the repository', () => {
 });
 
 describe('the error catalogue', () => {
-  it('is the same in the code and in docs/errors.md, both ways', async () => {
+  it('is the same in the code and in docs/reference/errors.md, both ways', async () => {
     const { errorCatalog } = await import('../../runtime/src/core/errors.ts');
-    const documented = [...read('docs/errors.md').matchAll(/^\| `([A-Z_]+)` \| (\d+) \|/gm)].map(
-      (match) => `${match[1]} ${match[2]}`,
-    );
+    const documented = [
+      ...read('docs/reference/errors.md').matchAll(/^\| `([A-Z_]+)` \| (\d+) \|/gm),
+    ].map((match) => `${match[1]} ${match[2]}`);
     const coded = Object.entries(errorCatalog).map(([code, { status }]) => `${code} ${status}`);
     assert.deepEqual(documented.toSorted(), coded.toSorted());
   });
@@ -119,9 +119,10 @@ describe('the error catalogue', () => {
 });
 
 describe('the reasons of conditions', () => {
-  it('in docs/operations.md are those that the operator gives', () => {
+  it('in docs/guides/deploying-on-kubernetes.md are those that the operator gives', () => {
     const [table] =
-      /^\| reason \| means \|\n(\|.*\n)+/m.exec(read('docs/operations.md')) ?? assert.fail();
+      /^\| reason \| means \|\n(\|.*\n)+/m.exec(read('docs/guides/deploying-on-kubernetes.md')) ??
+      assert.fail();
     const named = [...table.matchAll(/`([A-Z][A-Za-z]+)`/g)].map((match) => match[1] ?? '');
     const product = sources
       .filter((file) => file.startsWith('operator/src/') && !file.endsWith('.test.ts'))

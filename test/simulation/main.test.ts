@@ -1,4 +1,4 @@
-/** The commands of docs/simulation.md, each with few seeds. */
+/** The commands of docs/internals/simulation.md, each with few seeds. */
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

@@ -1,5 +1,5 @@
 /**
- * Where an instance runs: what failover needs for a preferred zone, and to keep leaders apart (`docs/failover.md`).
+ * Where an instance runs: what failover needs for a preferred zone, and to keep leaders apart (`docs/guides/failover.md`).
  *
  * The node knows best: a pod may come back on another one. Where it tells no zone, that of the ReplicaSet holds.
  */

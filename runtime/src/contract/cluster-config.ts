@@ -122,7 +122,7 @@ export type StateProviderConfig = z.infer<typeof stateProviderSchema>;
 const secondsSchema = z.number().min(0).max(86_400);
 
 /**
- * How leaders are chosen (docs/failover.md has a table). Times are in seconds. What must hold between the fields is in
+ * How leaders are chosen (docs/guides/failover.md has a table). Times are in seconds. What must hold between the fields is in
  * `core/topology/validate-failover.ts`.
  */
 export const failoverSchema = z

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { uuidSchema } from './cluster-config.ts';
 
 /**
- * The life of a bucket in one replica set (`docs/sharding.md` draws it). Where it is `active`, `pinned` or `sending` its
+ * The life of a bucket in one replica set (`docs/internals/sharding.md` draws it). Where it is `active`, `pinned` or `sending` its
  * rows are read; where it is `active` or `pinned` they are written.
  *
  * `gone` keeps the generation and the new place of a bucket that was here.

@@ -1,5 +1,5 @@
 /**
- * Options of a group of replica sets, under the names that they have in the ancestor, because people migrate. `docs/rebalancing.md` has a table of them.
+ * Options of a group of replica sets, under the names that they have in the ancestor, because people migrate. `docs/guides/rebalancing.md` has a table of them.
  */
 import { z } from 'zod';
 

@@ -1,6 +1,6 @@
 import type { ErrorNumber } from './iproto/error-numbers.ts';
 
-/** The catalogue of every error that a user or an operator can meet; `docs/errors.md` lists the same codes. */
+/** The catalogue of every error that a user or an operator can meet; `docs/reference/errors.md` lists the same codes. */
 const catalog = {
   CONFIG_LOCKED: { status: 409, message: 'Another change of the cluster config is in progress.' },
   CONFIG_STALE_BASE: {

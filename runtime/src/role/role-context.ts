@@ -135,7 +135,7 @@ export interface RoleContext {
   readonly vshard: Vshard;
   /** Rows of sharded spaces, wherever they are; their storages need the role `crud-storage`. */
   readonly crud: Crud & TypedSpaces;
-  /** Of the whole cluster (`docs/schema.md`). */
+  /** Of the whole cluster (`docs/reference/schema.md`). */
   readonly schema: Schema;
   readonly config: {
     /** A section of the cluster config, or undefined. Frozen. */

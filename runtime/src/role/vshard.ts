@@ -1,4 +1,4 @@
-/** Calls to the replica sets that have buckets (`docs/sharding.md`). */
+/** Calls to the replica sets that have buckets (`docs/internals/sharding.md`). */
 
 export interface CallOptions {
   /**

@@ -18,7 +18,7 @@
  *
  * What this does not cover are instances that were expelled while they could reach neither the provider nor anybody
  * else: when all in-sync members of a set are expelled, those that are left are appointed without asking them. An
- * instance that cannot be reached is expelled only when its process is known to be dead (docs/failover.md).
+ * instance that cannot be reached is expelled only when its process is known to be dead (docs/guides/failover.md).
  *
  * A grantor must have failed to read the provider itself. Otherwise a leader that is cut off alone would lead for ever
  * without ever being able to change its in-sync members.
