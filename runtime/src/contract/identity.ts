@@ -19,3 +19,5 @@ export const instanceIdentitySchema = z.strictObject({
   logMode: z.enum(['write', 'fsync']).optional(),
 });
 export type InstanceIdentity = z.infer<typeof instanceIdentitySchema>;
+
+export type GuestAccess = 'none' | 'read' | 'write';

@@ -78,3 +78,11 @@ export const cookieHashSchema = z.strictObject({ v: z.literal(1), sha256: z.stri
 /** Written once at bootstrap: a provider without it, or with another, has forgotten this cluster. */
 export const identitySchema = z.strictObject({ v: z.literal(1), clusterUuid: uuidSchema });
 export type Identity = z.infer<typeof identitySchema>;
+
+/** Stands for the command where nobody was promoted, but all in-sync members were expelled. */
+export const EXPULSION = 'expulsion';
+
+export interface StoredAppointment {
+  readonly appointment: Appointment;
+  readonly revision: number;
+}

@@ -6,9 +6,9 @@ import { z } from 'zod';
 import type { Topology } from '../contract/cluster-config.ts';
 import type { Issue } from '../contract/instance-status.ts';
 import { type Appointment, appointmentSchema } from '../contract/provider-records.ts';
-import { EXPULSION } from '../core/failover/forced-appointment.ts';
+import { EXPULSION } from '../contract/provider-records.ts';
 import type { Disk } from '../ports/disk.ts';
-import { nameIn } from './manual-promotions.ts';
+import { nameIn } from '../core/failover/leader-order.ts';
 
 const recordSchema = z.strictObject({
   v: z.literal(1),

@@ -17,7 +17,7 @@ import type { Clock } from '../foundation/clock.ts';
 import type { InSyncOutcome } from '../ports/leadership.ts';
 import type { StateProvider } from '../ports/state-provider.ts';
 import { Exclusive } from './exclusive.ts';
-import type { StoredAppointment } from './leader-map.ts';
+import type { StoredAppointment } from '../contract/provider-records.ts';
 import { isProviderTrouble, parseRecord } from './stored-records.ts';
 
 export interface InSyncKeeperOptions {

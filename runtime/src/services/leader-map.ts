@@ -4,16 +4,11 @@
  * When the state provider does not answer, the map keeps what it knew; it is never taken for the truth where
  * safety is concerned, only compare-and-set is.
  */
-import { type Appointment, appointmentSchema, providerKeys } from '../contract/provider-records.ts';
+import { appointmentSchema, providerKeys, type StoredAppointment } from '../contract/provider-records.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
 import type { ProviderChange, StateProvider } from '../ports/state-provider.ts';
 import { isProviderTrouble, parseRecord } from './stored-records.ts';
-
-export interface StoredAppointment {
-  readonly appointment: Appointment;
-  readonly revision: number;
-}
 
 export interface LeaderMapOptions {
   readonly provider: StateProvider;

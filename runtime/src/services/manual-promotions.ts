@@ -4,6 +4,7 @@
  * A leader that holds its lease is asked to hand over; where there is none, the next rounds of the coordinator obey
  * the wish as far as their rules allow (`appointments.ts`).
  */
+import { nameIn } from '../core/failover/leader-order.ts';
 import type { Topology } from '../contract/cluster-config.ts';
 import { ClusterError } from '../core/errors.ts';
 import type { Decision, ReplicaSetSnapshot } from '../core/failover/appointments.ts';
@@ -182,11 +183,4 @@ export function promotionLimitMs(ttlMs: number): number {
 /** A leader that says that it leads no more is about to be replaced. */
 function isRefusal(error: unknown): boolean {
   return error instanceof ClusterError && error.code !== 'NOT_LEADER';
-}
-
-export function nameIn(topology: Topology): (uuid: string) => string {
-  return (uuid) => {
-    const server = topology.servers[uuid];
-    return server === undefined || server === 'expelled' ? uuid : `${server.alias} (${uuid})`;
-  };
 }

@@ -1,5 +1,5 @@
 /** The storage's side of `core/iproto/each-key.ts`. */
-import { isArrayAt } from '../core/crud/lane-space.ts';
+import { isArrayAt } from '../core/msgpack/skip.ts';
 import { ClusterError } from '../core/errors.ts';
 import { KEYS_MAX, NO_ROW, REFUSED_ROW } from '../core/iproto/each-key.ts';
 import { readUint } from '../core/iproto/request.ts';

@@ -1,5 +1,6 @@
 /** Spaces as roles see them: rows as objects by field name, over the tuples of the storage. */
-import { readSharding, storeSharding } from '../core/ddl/schema-rows.ts';
+import { readSharding } from '../core/ddl/sharding.ts';
+import { storeSharding } from '../core/ddl/sharding.ts';
 import { requireBuckets, requireOwnBucket, shardingOf } from '../core/ddl/sharding.ts';
 import { ClusterError } from '../core/errors.ts';
 import { BUCKET_ID } from '../core/sharding/sharding-metadata.ts';

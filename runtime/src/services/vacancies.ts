@@ -2,7 +2,8 @@
 import type { Issue } from '../contract/instance-status.ts';
 import { explainVacancy } from '../core/failover/explain-vacancy.ts';
 import type { Clock } from '../foundation/clock.ts';
-import { nameIn, type RoundOutcome } from './manual-promotions.ts';
+import { nameIn } from '../core/failover/leader-order.ts';
+import { type RoundOutcome } from './manual-promotions.ts';
 
 /** Instances that start together, or start again, answer sooner than this. */
 const PATIENCE_MS = 15_000;

@@ -3,6 +3,7 @@
  *
  * 0 in the place of a bucket says that the request has to be decoded. That is always right, only slower.
  */
+import { isArrayAt } from '../msgpack/skip.ts';
 import { ReplyTemplate } from '../iproto/reply-template.ts';
 import { skip } from '../msgpack/skip.ts';
 import type { FieldType } from '../schema/field-types.ts';
@@ -113,9 +114,4 @@ function replyOf({ definition }: CrudSpace, rowCount: number): ReplyTemplate {
     },
     NIL,
   );
-}
-
-export function isArrayAt(bytes: Uint8Array, at: number): boolean {
-  const first = bytes[at] as number;
-  return (first & 0xf0) === 0x90 || first === 0xdc || first === 0xdd;
 }

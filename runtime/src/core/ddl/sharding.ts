@@ -7,7 +7,9 @@ import {
   shardingFunctionName,
   shardingFunctionNames,
 } from '../sharding/sharding-functions.ts';
-import { BUCKET_ID, isSharded } from '../sharding/sharding-metadata.ts';
+import { BUCKET_ID, isSharded, type MetadataSpace, shardingFunctionSpace, shardingKeySpace } from '../sharding/sharding-metadata.ts';
+import type { Tuple } from '../schema/values.ts';
+import type { Reader, Transaction } from '../storage/engine.ts';
 import { invalidSchema } from './schema-place.ts';
 
 export interface Sharding {
@@ -113,4 +115,38 @@ function refuseBuckets(place: string, space: SpaceDefinition): void {
     `${place}.${where}`,
     `"${BUCKET_ID}" is for spaces with a "sharding_key": give one, or another name`,
   );
+}
+
+/** Where nothing is said, rows are found by their primary key. Undefined for a space that is not sharded. */
+export function readSharding(reader: Reader, space: SpaceDefinition): Sharding | undefined {
+  if (!isSharded(space)) return undefined;
+  const primary = space.indexes[0]?.parts ?? [];
+  const key = metadataOf(reader, shardingKeySpace, space.name)?.[1] as
+    | readonly string[]
+    | undefined;
+  const func = metadataOf(reader, shardingFunctionSpace, space.name)?.[1];
+  return {
+    key: key ?? primary.map(({ field }) => space.format[field]?.name ?? ''),
+    func:
+      (typeof func === 'string' ? shardingFunctionName(func) : undefined) ??
+      DEFAULT_SHARDING_FUNCTION,
+  };
+}
+
+export function storeSharding(transaction: Transaction, space: string, sharding: Sharding): void {
+  createMetadata(transaction);
+  transaction.replace(shardingKeySpace.name, [space, sharding.key]);
+  if (sharding.func === DEFAULT_SHARDING_FUNCTION) return;
+  transaction.replace(shardingFunctionSpace.name, [space, sharding.func, null]);
+}
+
+export function createMetadata(transaction: Transaction): void {
+  for (const { name, format, index } of [shardingKeySpace, shardingFunctionSpace]) {
+    transaction.createSpace(name, { format, ifNotExists: true });
+    transaction.createIndex(name, { ...index, ifNotExists: true });
+  }
+}
+
+function metadataOf(reader: Reader, { name }: MetadataSpace, space: string): Tuple | undefined {
+  return reader.space(name) === undefined ? undefined : reader.get(name, [space]);
 }

@@ -7,6 +7,7 @@
  * is the promise of an in-sync member, and none of them is here. So the holder must have released its lease, or have
  * promised the new term itself, or be named by the one who forces as stopped for good.
  */
+import { EXPULSION } from '../../contract/provider-records.ts';
 import type { Position } from '../../contract/instance-status.ts';
 import type { Appointment, Seat } from '../../contract/provider-records.ts';
 import type { Candidate, PromiseReport } from './candidate.ts';
@@ -73,9 +74,6 @@ export function judgeForce(
     },
   };
 }
-
-/** Stands for the command where nobody was promoted, but all in-sync members were expelled. */
-export const EXPULSION = 'expulsion';
 
 export interface Expulsion {
   readonly term: number;

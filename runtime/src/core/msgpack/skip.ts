@@ -162,3 +162,8 @@ function uint16(bytes: Uint8Array, at: number): number {
 function uint32(bytes: Uint8Array, at: number): number {
   return uint16(bytes, at) * 0x10000 + uint16(bytes, at + 2);
 }
+
+export function isArrayAt(bytes: Uint8Array, at: number): boolean {
+  const first = bytes[at] as number;
+  return (first & 0xf0) === 0x90 || first === 0xdc || first === 0xdd;
+}

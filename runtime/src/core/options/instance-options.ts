@@ -3,6 +3,7 @@
  *
  * An option that is not in the table belongs to the application.
  */
+import type { GuestAccess } from '../../contract/identity.ts';
 import { hostPortSchema, uuidSchema } from '../../contract/cluster-config.ts';
 import { castOption, OptionError, type OptionType } from './cast-option.ts';
 import { normalizeOptionName, type OptionValue } from './parse-options.ts';
@@ -57,8 +58,6 @@ const definitions = {
 } as const satisfies Record<string, OptionDefinition>;
 
 export type OptionName = keyof typeof definitions;
-
-export type GuestAccess = 'none' | 'read' | 'write';
 
 export interface InstanceOptions {
   readonly workdir: string;

@@ -6,7 +6,8 @@
  * are no options. All others go the general way, which does the same, and so do those that the storage refuses.
  */
 import { isSame, type LaneOperation, operationAt } from '../../core/crud/lane-operations.ts';
-import { isArrayAt, LaneSpace } from '../../core/crud/lane-space.ts';
+import { isArrayAt } from '../../core/msgpack/skip.ts';
+import { LaneSpace } from '../../core/crud/lane-space.ts';
 import type { IprotoRequest } from '../../core/iproto/request.ts';
 import { hasOnlyUtf8 } from '../../core/msgpack/check-texts.ts';
 import { encode, MsgpackWriter } from '../../core/msgpack/encode.ts';

@@ -5,7 +5,8 @@
  * until there is an answer.
  */
 import { changesKey, type LaneOperation } from '../../core/crud/lane-operations.ts';
-import { isArrayAt, type LaneSpace } from '../../core/crud/lane-space.ts';
+import { isArrayAt } from '../../core/msgpack/skip.ts';
+import { type LaneSpace } from '../../core/crud/lane-space.ts';
 import type { LinkReply } from '../../core/iproto/link-frames.ts';
 import type { ReplyHead } from '../../core/iproto/reply.ts';
 import type { MsgpackWriter } from '../../core/msgpack/encode.ts';

@@ -4,7 +4,8 @@
  *
  * A call that gets no plain answer goes the general way.
  */
-import { isArrayAt, type LaneSpace } from '../../core/crud/lane-space.ts';
+import { isArrayAt } from '../../core/msgpack/skip.ts';
+import { type LaneSpace } from '../../core/crud/lane-space.ts';
 import { EACH_KEY, KEYS_MAX, NO_ROW, REFUSED_ROW } from '../../core/iproto/each-key.ts';
 import type { LinkReply } from '../../core/iproto/link-frames.ts';
 import { key, requestType } from '../../core/iproto/protocol.ts';

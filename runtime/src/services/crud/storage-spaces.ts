@@ -6,7 +6,7 @@
  */
 import { type CrudSpace, schemaHash } from '../../core/crud/crud-space.ts';
 import type { Stale } from '../../core/crud/storage-messages.ts';
-import { readSharding } from '../../core/ddl/schema-rows.ts';
+import { readSharding } from '../../core/ddl/sharding.ts';
 import type { SpaceDefinition } from '../../core/schema/space-definition.ts';
 import type { Reader } from '../../core/storage/engine.ts';
 

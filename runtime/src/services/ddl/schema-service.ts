@@ -20,7 +20,8 @@ import {
   tellDifference,
 } from '../../core/ddl/plan-schema.ts';
 import { parseSchema, readSchema, type WantedSchema } from '../../core/ddl/read-schema.ts';
-import { createMissing, readExisting, readSharding } from '../../core/ddl/schema-rows.ts';
+import { readSharding } from '../../core/ddl/sharding.ts';
+import { createMissing, readExisting } from '../../core/ddl/schema-rows.ts';
 import { ClusterError } from '../../core/errors.ts';
 import { showValue } from '../../core/schema/show-value.ts';
 import type { Value } from '../../core/schema/values.ts';

@@ -1,5 +1,5 @@
 import { provesPassword } from '../../core/iproto/greeting.ts';
-import type { GuestAccess, InstanceOptions } from '../../core/options/instance-options.ts';
+import type { GuestAccess } from '../../contract/identity.ts';
 
 const ADMIN = 'admin';
 const GUEST = 'guest';
@@ -17,7 +17,7 @@ export interface IprotoUsers {
 export function usersOf({
   clusterCookie,
   guestAccess,
-}: Pick<InstanceOptions, 'clusterCookie' | 'guestAccess'>): IprotoUsers {
+}: { readonly clusterCookie: string; readonly guestAccess: GuestAccess }): IprotoUsers {
   const may = (user: string, access: GuestAccess): boolean =>
     user === ADMIN || (user === GUEST && levels[guestAccess] >= levels[access]);
   return {

@@ -4,7 +4,7 @@
  */
 import { bucketFieldOf, type CrudSpace } from '../../core/crud/crud-space.ts';
 import { bucketOfKey, shardingFieldsOf } from '../../core/crud/sharding-key.ts';
-import { readSharding } from '../../core/ddl/schema-rows.ts';
+import { readSharding } from '../../core/ddl/sharding.ts';
 import { ClusterError } from '../../core/errors.ts';
 import { storable } from '../../core/schema/values.ts';
 import type { Reader } from '../../core/storage/engine.ts';

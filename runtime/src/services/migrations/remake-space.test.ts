@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import fc from 'fast-check';
-import { readSharding } from '../../core/ddl/schema-rows.ts';
+import { readSharding } from '../../core/ddl/sharding.ts';
 import { ClusterError } from '../../core/errors.ts';
 import { type Clock, systemClock } from '../../foundation/clock.ts';
 import { silentLogger } from '../../foundation/logger.ts';

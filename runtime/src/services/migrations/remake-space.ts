@@ -4,7 +4,7 @@
  * Nobody writes the space meanwhile, or the copy would lack what was answered. Only this process keeps others from it, so
  * whoever goes on after it copies anew.
  */
-import { readSharding } from '../../core/ddl/schema-rows.ts';
+import { readSharding } from '../../core/ddl/sharding.ts';
 import { ClusterError } from '../../core/errors.ts';
 import type { MemoryTransaction } from '../../core/storage/memory/memory-transaction.ts';
 import type { RemakeRow } from '../../role/define-migration.ts';
