@@ -1,44 +1,90 @@
-/** The allowed arrows: `docs/internals/architecture.md` shows them as a picture. */
+/** The allowed arrows: `runtime/README.md` lists the subsystems. */
 const tests = '\\.test\\.ts$|^test/';
+const core = '^(runtime|operator)/src.*/core/';
+
+/** The folders of `runtime/src`. Each may import only from those before it. */
+const subsystems = [
+  'foundation',
+  'contract',
+  'net',
+  'storage',
+  'state-provider',
+  'membership',
+  'config',
+  'replication',
+  'failover',
+  'roles',
+  'sharding',
+  'crud',
+  'schema',
+  'built-in-roles',
+  'admin',
+  'server',
+  'metrics',
+  'stateboard',
+  'launcher',
+  'client',
+  'instance',
+  'testing',
+];
+
+/** Code that reaches the outside world only through interfaces, so that the simulator can run it. */
+const services = {
+  path: ['^runtime/src/[^/]+/', '^operator/src/controller/'],
+  pathNot: [
+    tests,
+    '/adapters/',
+    '^runtime/src/(foundation|server/http|metrics|stateboard|launcher|client|instance|testing)/',
+  ],
+};
+
 module.exports = {
   forbidden: [
     { name: 'no-cycles', severity: 'error', from: {}, to: { circular: true } },
+    ...subsystems.slice(0, -1).map((name, index) => ({
+      name: `${name}-imports-only-earlier-subsystems`,
+      severity: 'error',
+      from: { path: `^runtime/src/${name}/`, pathNot: tests },
+      to: { path: `^runtime/src/(${subsystems.slice(index + 1).join('|')})/` },
+    })),
+    {
+      name: 'every-folder-is-a-listed-subsystem',
+      severity: 'error',
+      from: {},
+      to: { path: '^runtime/src/[^/]+/', pathNot: `^runtime/src/(${subsystems.join('|')})/` },
+    },
     {
       name: 'core-is-pure',
       severity: 'error',
-      from: { path: '^(runtime|operator)/src/core/', pathNot: tests },
+      from: { path: core, pathNot: tests },
       to: {
         pathNot: [
-          '^(runtime|operator)/src/core/',
+          core,
           '^runtime/src/contract/',
-          '^runtime/src/foundation/(assert|index)\\.ts$',
+          '^runtime/src/foundation/(assert|errors|error-numbers|index)\\.ts$',
           '^operator/src/api/',
           'node_modules/(zod|@noble/hashes|msgpackr|yaml)/',
         ],
       },
     },
     {
-      name: 'ports-are-interfaces',
+      name: 'operator-ports-are-interfaces',
       severity: 'error',
-      from: { path: '^(runtime|operator)/src/ports/' },
+      from: { path: '^operator/src/ports/' },
       to: {
-        pathNot: [
-          '^(runtime|operator)/src/(core|ports)/',
-          '^runtime/src/(contract|foundation)/',
-          '^operator/src/api/',
-        ],
+        pathNot: [core, '^runtime/src/(contract|foundation)/', '^operator/src/(api|ports)/'],
       },
     },
     {
       name: 'services-know-no-adapter',
       severity: 'error',
-      from: { path: '^(runtime/src/services|operator/src/controller)/', pathNot: tests },
-      to: { path: '^(runtime|operator)/src/(adapters|http|testing)/' },
+      from: services,
+      to: { path: ['/adapters/', '^runtime/src/server/http/'], pathNot: 'node_modules' },
     },
     {
       name: 'services-use-no-io',
       severity: 'error',
-      from: { path: '^(runtime/src/services|operator/src/controller)/', pathNot: tests },
+      from: services,
       to: { dependencyTypes: ['core'] },
     },
     {
@@ -53,7 +99,7 @@ module.exports = {
       from: { path: '^operator/src/', pathNot: tests },
       to: {
         path: '^runtime/src/',
-        pathNot: '^runtime/src/(contract|foundation)/|^runtime/src/core/config/index\\.ts$',
+        pathNot: '^runtime/src/(contract|foundation)/|^runtime/src/config/core/index\\.ts$',
       },
     },
     {

@@ -79,8 +79,13 @@ export default tseslint.config(
     },
   },
   {
-    files: ['{runtime,operator}/src/{core,services,controller,http}/**/*.ts'],
-    ignores: ['**/*.test.ts'],
+    files: ['runtime/src/*/**/*.ts', 'operator/src/{core,controller}/**/*.ts'],
+    ignores: [
+      '**/*.test.ts',
+      '**/adapters/**',
+      'runtime/src/{foundation,stateboard,launcher,client,testing}/**',
+      'runtime/src/instance/{*,options/*}.ts',
+    ],
     rules: {
       'no-restricted-globals': ['error', ...pureGlobals],
       'no-restricted-properties': [
@@ -99,7 +104,7 @@ export default tseslint.config(
   },
   {
     // Bytes are passed as an array and positions: an object for each would be made millions of times a second.
-    files: ['runtime/src/core/storage/{row-writer,memory/*}.ts'],
+    files: ['runtime/src/storage/core/{row-writer,memory/*}.ts'],
     rules: { 'max-params': ['error', 7] },
   },
   {

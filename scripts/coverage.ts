@@ -8,9 +8,9 @@ const outcome = spawnSync(
   'c8',
   [
     '--all',
-    '--src=runtime/src/core',
+    '--src=runtime/src',
     '--src=operator/src/core',
-    '--include=runtime/src/core/**/*.ts',
+    '--include=runtime/src/**/core/**/*.ts',
     '--include=operator/src/core/**/*.ts',
     '--exclude=**/*.test.ts',
     '--check-coverage',

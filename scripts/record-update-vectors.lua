@@ -1,5 +1,5 @@
 -- Records what Tarantool makes of updates and upserts of tuples:
---   tarantool scripts/record-update-vectors.lua 2>/dev/null > runtime/src/core/storage/testdata/tuple-update-vectors.json
+--   tarantool scripts/record-update-vectors.lua 2>/dev/null > runtime/src/storage/core/testdata/tuple-update-vectors.json
 -- It needs no data directory, and gives the same cases on every run. Tarantool itself reports each skipped operation
 -- of an upsert on standard error.
 local decimal = require('decimal')

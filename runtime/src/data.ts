@@ -1,10 +1,10 @@
 /** What tools need of the data directory of an instance that does not run. */
-export { NodeDisk } from './adapters/node-disk.ts';
+export { NodeDisk } from './storage/adapters/node-disk.ts';
+export { markReseed } from './storage/snapshot/snapshot-switch.ts';
 export {
   type DumpedBatch,
   dumpLog,
   type VerifiedData,
   type VerifiedFile,
   verifyData,
-} from './services/replica-log-verify.ts';
-export { markReseed } from './services/snapshot-switch.ts';
+} from './storage/wal/replica-log-verify.ts';

@@ -1,1 +1,1 @@
-export { type ClusterOptions, runCluster } from './run-cluster.ts';
+export { type ClusterOptions, runCluster } from './instance/run-cluster.ts';

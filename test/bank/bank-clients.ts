@@ -2,8 +2,9 @@
  * Clients of the bank, each behind a router of its own: they pay, write notes, and read. What they were told is compared
  * with what may be: a bucket that was seen twice, or with the rows of an earlier owner, does not fit.
  */
-import { ClusterError, type ErrorCode } from '../../runtime/src/core/errors.ts';
+
 import type { Clock } from '../../runtime/src/foundation/clock.ts';
+import { ClusterError, type ErrorCode } from '../../runtime/src/foundation/errors.ts';
 import type { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { ACCOUNTS, type Payment, type Total, totalOfBuckets } from './bank.ts';
 

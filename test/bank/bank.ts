@@ -2,10 +2,11 @@
  * A bank whose branches are buckets. Each has a few accounts: their money stays in the bucket, and who recommends whom is a
  * ring. So whoever sees all rows of a bucket, and no other ones, can tell.
  */
-import type { Reader } from '../../runtime/src/core/storage/engine.ts';
+
 import type { Clock } from '../../runtime/src/foundation/clock.ts';
-import { type AnyRole, defineRole } from '../../runtime/src/role/define-role.ts';
-import type { RoleContext, SpaceRow } from '../../runtime/src/role/role-context.ts';
+import { type AnyRole, defineRole } from '../../runtime/src/roles/api/define-role.ts';
+import type { RoleContext, SpaceRow } from '../../runtime/src/roles/api/role-context.ts';
+import type { Reader } from '../../runtime/src/storage/core/engine.ts';
 
 /** Of its role. */
 export const BANK = 'app.roles.storage';

@@ -1,7 +1,7 @@
 /** A whole cluster in containers: three members of etcd, a slow link that may be put before them, and the employees. */
 import type { InstanceStatus } from '@tonearm/runtime/contract';
 import { Wait } from 'testcontainers';
-import { bucketIdStrCrc32 } from '../../runtime/src/core/sharding/bucket-id.ts';
+import { bucketIdStrCrc32 } from '../../runtime/src/sharding/core/bucket-id.ts';
 import { imageNames } from '../kubernetes/images/build-images.ts';
 import { type AdminAnswer, adminRequest } from '../support/admin-request.ts';
 import { firstSections } from '../support/first-config.ts';

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { networkInterfaces } from 'node:os';
 import { describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { UdpDatagrams } from '../../runtime/src/adapters/udp-datagrams.ts';
+import { UdpDatagrams } from '../../runtime/src/net/adapters/udp-datagrams.ts';
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { SimulatedClock } from '../../runtime/src/testing/simulated-clock.ts';
 import { SimulatedDatagramNetwork } from '../../runtime/src/testing/simulated-datagrams.ts';

@@ -1,7 +1,7 @@
 /** What every network of datagrams promises, on the simulated one and on UDP. */
 import assert from 'node:assert/strict';
 import { afterEach, describe, it } from 'node:test';
-import type { Datagrams } from '../../runtime/src/ports/datagrams.ts';
+import type { Datagrams } from '../../runtime/src/net/datagrams.ts';
 
 export interface DatagramsSetUp {
   /** By its name, `host:port`. */

@@ -1,11 +1,11 @@
 /** Which way the calls of instances go: one instance with both ports, each of which says that it was asked. */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { TcpDialer } from '../../runtime/src/adapters/tcp-dialer.ts';
 import { topologySchema } from '../../runtime/src/contract/cluster-config.ts';
 import { systemClock } from '../../runtime/src/foundation/clock.ts';
-import { InstancePeers } from '../../runtime/src/services/links/instance-peers.ts';
-import { Links } from '../../runtime/src/services/links/links.ts';
+import { TcpDialer } from '../../runtime/src/net/adapters/tcp-dialer.ts';
+import { InstancePeers } from '../../runtime/src/net/connections/instance-peers.ts';
+import { Links } from '../../runtime/src/net/connections/links.ts';
 import { overHttp, overLinks } from '../support/peer-transports.ts';
 import { waitUntil } from '../support/wait-until.ts';
 

@@ -2,14 +2,14 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { StateProviderConfig } from '@tonearm/runtime/contract';
-import { createStateProvider } from '../../runtime/src/adapters/create-state-provider.ts';
+import { ThreadRenewals } from '../../runtime/src/failover/lease/adapters/thread-renewals.ts';
 import { systemClock } from '../../runtime/src/foundation/clock.ts';
 import { silentLogger } from '../../runtime/src/foundation/logger.ts';
 import { systemRandom } from '../../runtime/src/foundation/random.ts';
-import { ThreadRenewals } from '../../runtime/src/renewal-thread/thread-renewals.ts';
-import { LoopRenewals } from '../../runtime/src/services/loop-renewals.ts';
+import { createStateProvider } from '../../runtime/src/state-provider/adapters/create-state-provider.ts';
 import { StateboardServer } from '../../runtime/src/stateboard/server.ts';
 import { StateboardStore } from '../../runtime/src/stateboard/store.ts';
+import { LoopRenewals } from '../../runtime/src/testing/loop-renewals.ts';
 import { describeLeaseRenewals } from './lease-renewals.ts';
 
 async function startBoard() {

@@ -4,21 +4,21 @@ import { randomUUID } from 'node:crypto';
 import { after, afterEach, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { StateProviderConfig } from '@tonearm/runtime/contract';
-import { createStateProvider } from '../../runtime/src/adapters/create-state-provider.ts';
 import {
   type Lease,
   leaseSchema,
   providerKeys,
 } from '../../runtime/src/contract/provider-records.ts';
-import { systemClock } from '../../runtime/src/foundation/clock.ts';
 import type {
   LeaseRenewals,
   RenewalTarget,
   RenewalTask,
   RunningRenewals,
   StartedRenewals,
-} from '../../runtime/src/ports/lease-renewals.ts';
-import type { StateProvider } from '../../runtime/src/ports/state-provider.ts';
+} from '../../runtime/src/failover/lease/lease-renewals.ts';
+import { systemClock } from '../../runtime/src/foundation/clock.ts';
+import { createStateProvider } from '../../runtime/src/state-provider/adapters/create-state-provider.ts';
+import type { StateProvider } from '../../runtime/src/state-provider/state-provider.ts';
 import { waitUntil } from '../support/wait-until.ts';
 
 const TTL_MS = 200;

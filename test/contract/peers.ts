@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { createServer, type Socket } from 'node:net';
 import { after, before, describe, it } from 'node:test';
-import { ClusterError } from '../../runtime/src/core/errors.ts';
-import { isNotExecuted } from '../../runtime/src/core/routing/execution-proof.ts';
-import { type InternalHandler, PeerError, type Peers } from '../../runtime/src/ports/peers.ts';
+import { ClusterError } from '../../runtime/src/foundation/errors.ts';
+import { isNotExecuted } from '../../runtime/src/net/core/execution-proof.ts';
+import { type InternalHandler, PeerError, type Peers } from '../../runtime/src/net/peers.ts';
 import type { PeersSetUp } from '../support/peer-transports.ts';
 
 const isPeerError =

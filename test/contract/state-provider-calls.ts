@@ -1,7 +1,10 @@
 /** Reads, writes on conditions, and what clients of one store see of each other. */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { ProviderError, type StateProvider } from '../../runtime/src/ports/state-provider.ts';
+import {
+  ProviderError,
+  type StateProvider,
+} from '../../runtime/src/state-provider/state-provider.ts';
 import { options, type ProviderContext } from './state-provider-context.ts';
 
 export function describeCalls({ fresh, clientOf, put }: ProviderContext): void {

@@ -1,5 +1,5 @@
 /** What the parts of the contract of state providers work with. */
-import type { StateProvider } from '../../runtime/src/ports/state-provider.ts';
+import type { StateProvider } from '../../runtime/src/state-provider/state-provider.ts';
 
 export interface ProviderContext {
   /** With a prefix of its own. */

@@ -1,7 +1,7 @@
 /** A store that was set up anew at the same place: nothing that was learnt from the one before counts there. */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { ProviderError } from '../../runtime/src/ports/state-provider.ts';
+import { ProviderError } from '../../runtime/src/state-provider/state-provider.ts';
 import { options, type ProviderContext } from './state-provider-context.ts';
 import { Watched } from './watched-changes.ts';
 

@@ -1,9 +1,9 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { StateboardStateProvider } from '../../runtime/src/adapters/stateboard-state-provider.ts';
 import { systemClock } from '../../runtime/src/foundation/clock.ts';
 import { silentLogger } from '../../runtime/src/foundation/logger.ts';
+import { StateboardStateProvider } from '../../runtime/src/state-provider/adapters/stateboard/stateboard-state-provider.ts';
 import { StateboardServer } from '../../runtime/src/stateboard/server.ts';
 import { StateboardStore } from '../../runtime/src/stateboard/store.ts';
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';

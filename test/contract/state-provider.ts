@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, describe } from 'node:test';
-import type { StateProvider } from '../../runtime/src/ports/state-provider.ts';
+import type { StateProvider } from '../../runtime/src/state-provider/state-provider.ts';
 import { describeCalls } from './state-provider-calls.ts';
 import { options } from './state-provider-context.ts';
 import { describeWatches } from './state-provider-watches.ts';

@@ -1,5 +1,8 @@
 /** A watch of a state provider, and what it has shown. */
-import type { ProviderChange, StateProvider } from '../../runtime/src/ports/state-provider.ts';
+import type {
+  ProviderChange,
+  StateProvider,
+} from '../../runtime/src/state-provider/state-provider.ts';
 
 /** Collects changes until `count` have come. */
 export class Watched {

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import {
   permittedUntilMs,
   TOLERATED_STALL_TTLS,
-} from '../../runtime/src/core/failover/renewal-permission.ts';
+} from '../../runtime/src/failover/core/lease/renewal-permission.ts';
 import { type Blocked, sharedMs } from '../soak/fixtures/block-loop.ts';
 import { spaceIdOf } from '../soak/row-checker.ts';
 import { judgeStaleRound, type StaleRound } from '../soak/stale-judge.ts';

@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
 import { promisify } from 'node:util';
 import { type AnyRole, defineRole } from '@tonearm/runtime/role';
-import { ReturnedValues } from '../../runtime/src/core/iproto/call-result.ts';
+import { ReturnedValues } from '../../runtime/src/net/core/iproto/call-result.ts';
 import { COOKIE, OneInstance } from '../../runtime/src/testing/one-instance.ts';
 import { waitUntil } from '../support/wait-until.ts';
 import { runExample } from './connectors/example.ts';

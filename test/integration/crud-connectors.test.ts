@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import path from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
-import { HttpPeers } from '../../runtime/src/adapters/http-peers.ts';
-import { key, requestType } from '../../runtime/src/core/iproto/protocol.ts';
-import { bucketRowsSchema } from '../../runtime/src/core/sharding/transfer-messages.ts';
+import { HttpPeers } from '../../runtime/src/net/adapters/http-peers.ts';
+import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
+import { bucketRowsSchema } from '../../runtime/src/sharding/core/transfer-messages.ts';
 import { setUuid } from '../support/first-config.ts';
 import { IprotoClient } from '../support/iproto-client.ts';
 import {

@@ -2,9 +2,12 @@ import assert from 'node:assert/strict';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { after, afterEach, before, describe, it } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
-import { EtcdStateProvider } from '../../runtime/src/adapters/etcd-state-provider.ts';
 import { systemClock } from '../../runtime/src/foundation/clock.ts';
-import { ProviderError, type StateProvider } from '../../runtime/src/ports/state-provider.ts';
+import { EtcdStateProvider } from '../../runtime/src/state-provider/adapters/etcd/etcd-state-provider.ts';
+import {
+  ProviderError,
+  type StateProvider,
+} from '../../runtime/src/state-provider/state-provider.ts';
 import { type EtcdCluster, findEtcd, startEtcd, startEtcdCluster } from '../support/etcd.ts';
 import { waitUntil } from '../support/wait-until.ts';
 

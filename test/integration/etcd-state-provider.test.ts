@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { EtcdStateProvider } from '../../runtime/src/adapters/etcd-state-provider.ts';
-import { ProviderError } from '../../runtime/src/ports/state-provider.ts';
+import { EtcdStateProvider } from '../../runtime/src/state-provider/adapters/etcd/etcd-state-provider.ts';
+import { ProviderError } from '../../runtime/src/state-provider/state-provider.ts';
 import { describeStateProvider } from '../contract/state-provider.ts';
 import { findEtcd, startEtcd } from '../support/etcd.ts';
 

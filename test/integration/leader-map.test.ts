@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { EtcdStateProvider } from '../../runtime/src/adapters/etcd-state-provider.ts';
 import { type Appointment, providerKeys } from '../../runtime/src/contract/provider-records.ts';
+import { LeaderMap } from '../../runtime/src/failover/stateful/leader-map.ts';
 import { systemClock } from '../../runtime/src/foundation/clock.ts';
 import { silentLogger } from '../../runtime/src/foundation/logger.ts';
-import { LeaderMap } from '../../runtime/src/services/leader-map.ts';
+import { EtcdStateProvider } from '../../runtime/src/state-provider/adapters/etcd/etcd-state-provider.ts';
 import { findEtcd, startEtcd } from '../support/etcd.ts';
 import { setUuid } from '../support/first-config.ts';
 import { waitUntil } from '../support/wait-until.ts';

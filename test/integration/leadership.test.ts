@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
-import { EtcdStateProvider } from '../../runtime/src/adapters/etcd-state-provider.ts';
 import { type Topology, topologySchema } from '../../runtime/src/contract/cluster-config.ts';
+import { CoordinatorService } from '../../runtime/src/failover/coordinator/coordinator-service.ts';
+import { FailoverService } from '../../runtime/src/failover/failover-service.ts';
 import { systemClock } from '../../runtime/src/foundation/clock.ts';
 import { silentLogger } from '../../runtime/src/foundation/logger.ts';
 import { systemRandom } from '../../runtime/src/foundation/random.ts';
-import type { StateProvider } from '../../runtime/src/ports/state-provider.ts';
-import { CoordinatorService } from '../../runtime/src/services/coordinator-service.ts';
-import { FailoverService } from '../../runtime/src/services/failover-service.ts';
+import { EtcdStateProvider } from '../../runtime/src/state-provider/adapters/etcd/etcd-state-provider.ts';
+import type { StateProvider } from '../../runtime/src/state-provider/state-provider.ts';
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { SimulatedDisk } from '../../runtime/src/testing/simulated-disk.ts';
 import { SimulatedNetwork } from '../../runtime/src/testing/simulated-peers.ts';

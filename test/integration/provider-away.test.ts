@@ -6,7 +6,7 @@ import path from 'node:path';
 import { after, afterEach, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { StateProviderConfig } from '@tonearm/runtime/contract';
-import { key, requestType } from '../../runtime/src/core/iproto/protocol.ts';
+import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { ROWS } from '../soak/crash-rounds.ts';
 import { type Loads, RowWriters } from '../soak/row-writers.ts';

@@ -4,7 +4,7 @@ import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Topology } from '@tonearm/runtime/contract';
-import { key, requestType } from '../../runtime/src/core/iproto/protocol.ts';
+import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
 import type { IprotoClient } from '../support/iproto-client.ts';
 import type { LocalInstance } from '../support/local-instance.ts';
 import { ReplicaSet } from '../support/replica-set.ts';

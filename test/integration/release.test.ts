@@ -6,12 +6,12 @@ import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { createStateProvider } from '../../runtime/src/adapters/create-state-provider.ts';
 import type { StateProviderConfig } from '../../runtime/src/contract/cluster-config.ts';
 import { providerKeys } from '../../runtime/src/contract/provider-records.ts';
 import { systemClock } from '../../runtime/src/foundation/clock.ts';
 import { openRecords } from '../../runtime/src/launcher/open-records.ts';
 import { releaseHeld } from '../../runtime/src/launcher/release.ts';
+import { createStateProvider } from '../../runtime/src/state-provider/adapters/create-state-provider.ts';
 import { type EtcdCluster, findEtcd, startEtcdCluster } from '../support/etcd.ts';
 import { startStateboardIn } from '../support/stateboard.ts';
 

@@ -6,7 +6,7 @@ import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
-import { StateboardStateProvider } from '../../runtime/src/adapters/stateboard-state-provider.ts';
+import { StateboardStateProvider } from '../../runtime/src/state-provider/adapters/stateboard/stateboard-state-provider.ts';
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { reasonAgainstMounting, SmallDisk } from '../support/small-disk.ts';
 import { startStateboardIn } from '../support/stateboard.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { key, requestType } from '../../runtime/src/core/iproto/protocol.ts';
+import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
 import type { IprotoClient, IprotoReply } from '../support/iproto-client.ts';
 import type { LocalInstance } from '../support/local-instance.ts';
 import { ReplicaSet } from '../support/replica-set.ts';

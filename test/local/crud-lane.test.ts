@@ -5,8 +5,8 @@
 import assert from 'node:assert/strict';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { key, requestType } from '../../runtime/src/core/iproto/protocol.ts';
-import type { Value } from '../../runtime/src/core/schema/values.ts';
+import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
+import type { Value } from '../../runtime/src/net/core/values/values.ts';
 import type { Fields } from '../../runtime/src/testing/iproto-frames.ts';
 import { IprotoClient } from '../support/iproto-client.ts';
 import { LocalCluster } from '../support/local-cluster.ts';

@@ -4,7 +4,7 @@ import path from 'node:path';
 import { after, before, beforeEach, describe, it } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import { rebalancerOverviewSchema } from '@tonearm/runtime/contract';
-import { key, requestType } from '../../runtime/src/core/iproto/protocol.ts';
+import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
 import { setUuid } from '../support/first-config.ts';
 import { IprotoClient } from '../support/iproto-client.ts';
 import { type EditedTopology, LocalCluster } from '../support/local-cluster.ts';

@@ -96,7 +96,7 @@ describe('the repository', () => {
 
 describe('the error catalogue', () => {
   it('is the same in the code and in docs/reference/errors.md, both ways', async () => {
-    const { errorCatalog } = await import('../../runtime/src/core/errors.ts');
+    const { errorCatalog } = await import('../../runtime/src/foundation/errors.ts');
     const documented = [
       ...read('docs/reference/errors.md').matchAll(/^\| `([A-Z_]+)` \| (\d+) \|/gm),
     ].map((match) => `${match[1]} ${match[2]}`);
@@ -105,11 +105,12 @@ describe('the error catalogue', () => {
   });
 
   it('has no code that the product never gives', async () => {
-    const { errorCatalog } = await import('../../runtime/src/core/errors.ts');
+    const { errorCatalog } = await import('../../runtime/src/foundation/errors.ts');
     const product = sources
       .filter(
         (file) =>
-          /^(runtime|operator)\/src\//.test(file) && !/\.test\.ts$|core\/errors\.ts$/.test(file),
+          /^(runtime|operator)\/src\//.test(file) &&
+          !/\.test\.ts$|foundation\/errors\.ts$/.test(file),
       )
       .map(read)
       .join('\n');
@@ -136,7 +137,7 @@ describe('the reasons of conditions', () => {
 describe('the glossary', () => {
   it('rules the words of the product code', () => {
     const product = sources.filter((file) =>
-      /^(runtime|operator)\/src\/(core|services|controller)\//.test(file),
+      /^runtime\/src\/(?!client|testing|.*adapters)|^operator\/src\/(core|controller)\//.test(file),
     );
     // Words of the ancestor stay in translations at the edge; `node:` modules and Kubernetes nodes are other things.
     const forbidden = /\b(slave|masters?)\b|\bvbucket/i;

@@ -10,23 +10,23 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe, it } from 'node:test';
-import type { ClusterConfig, Sections } from '../../runtime/src/contract/cluster-config.ts';
-import type { Json } from '../../runtime/src/contract/json.ts';
-import type { Change, PrepareRequest } from '../../runtime/src/contract/two-phase.ts';
-import { buildConfig, versionOf } from '../../runtime/src/core/config/apply-patch.ts';
-import type { ParticipantView } from '../../runtime/src/core/config/decisions.ts';
+import { ConfigStore } from '../../runtime/src/config/config-store.ts';
+import { buildConfig, versionOf } from '../../runtime/src/config/core/apply-patch.ts';
+import type { ParticipantView } from '../../runtime/src/config/core/two-phase/decisions.ts';
 import type {
   ParticipantEffect,
   ParticipantEvent,
   ParticipantState,
   ParticipantStep,
-} from '../../runtime/src/core/config/participant-state.ts';
+} from '../../runtime/src/config/core/two-phase/participant-state.ts';
 import {
   changeState,
   startParticipant,
   stepParticipant,
-} from '../../runtime/src/core/config/two-phase-participant.ts';
-import { ConfigStore } from '../../runtime/src/services/config-store.ts';
+} from '../../runtime/src/config/core/two-phase/two-phase-participant.ts';
+import type { ClusterConfig, Sections } from '../../runtime/src/contract/cluster-config.ts';
+import type { Json } from '../../runtime/src/contract/json.ts';
+import type { Change, PrepareRequest } from '../../runtime/src/contract/two-phase.ts';
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { SimulatedClock } from '../../runtime/src/testing/simulated-clock.ts';
 import { SimulatedDisk } from '../../runtime/src/testing/simulated-disk.ts';

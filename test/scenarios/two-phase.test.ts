@@ -8,14 +8,14 @@ import assert from 'node:assert/strict';
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe, it } from 'node:test';
-import type { PrepareAnswer, PrepareRequest } from '../../runtime/src/contract/two-phase.ts';
 import {
   startTwoPhase,
   stepTwoPhase,
   type TwoPhaseEvent,
   type TwoPhaseState,
   type TwoPhaseStep,
-} from '../../runtime/src/core/config/two-phase.ts';
+} from '../../runtime/src/config/core/two-phase/two-phase.ts';
+import type { PrepareAnswer, PrepareRequest } from '../../runtime/src/contract/two-phase.ts';
 
 const folder = import.meta.dirname;
 

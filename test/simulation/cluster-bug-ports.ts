@@ -9,16 +9,16 @@ import {
   providerKeys,
   type Seat,
 } from '../../runtime/src/contract/provider-records.ts';
-import type { RequiredSeats } from '../../runtime/src/core/replication/leader-progress.ts';
 import type { Clock } from '../../runtime/src/foundation/clock.ts';
-import type { Disk } from '../../runtime/src/ports/disk.ts';
-import type { Leadership, LeadershipPort } from '../../runtime/src/ports/leadership.ts';
-import type { ProviderStore } from '../../runtime/src/ports/provider-store.ts';
+import type { RequiredSeats } from '../../runtime/src/replication/core/leader-progress.ts';
+import type { Leadership, LeadershipPort } from '../../runtime/src/replication/leadership.ts';
+import type { ProviderStore } from '../../runtime/src/state-provider/provider-store.ts';
 import type {
   ProviderEntry,
   ProviderTransaction,
   StateProvider,
-} from '../../runtime/src/ports/state-provider.ts';
+} from '../../runtime/src/state-provider/state-provider.ts';
+import type { Disk } from '../../runtime/src/storage/disk.ts';
 import type { ServedStorage } from './cluster-bugs.ts';
 
 /** The wall clock stands still with the monotonic one, so that a suspension is not seen. */

@@ -5,16 +5,16 @@
  */
 import type { Topology } from '../../runtime/src/contract/cluster-config.ts';
 import type { InstanceIdentity } from '../../runtime/src/contract/identity.ts';
-import { ClusterError } from '../../runtime/src/core/errors.ts';
-import type { RequiredSeats } from '../../runtime/src/core/replication/leader-progress.ts';
+import type { LeaseRenewals } from '../../runtime/src/failover/lease/lease-renewals.ts';
 import type { Clock } from '../../runtime/src/foundation/clock.ts';
-import type { Disk } from '../../runtime/src/ports/disk.ts';
-import type { Leadership, LeadershipPort } from '../../runtime/src/ports/leadership.ts';
-import type { LeaseRenewals } from '../../runtime/src/ports/lease-renewals.ts';
-import type { InternalHandlers, Peers } from '../../runtime/src/ports/peers.ts';
-import type { ProviderStore } from '../../runtime/src/ports/provider-store.ts';
-import type { StateProvider } from '../../runtime/src/ports/state-provider.ts';
-import type { StorageService } from '../../runtime/src/services/storage-service.ts';
+import { ClusterError } from '../../runtime/src/foundation/errors.ts';
+import type { InternalHandlers, Peers } from '../../runtime/src/net/peers.ts';
+import type { RequiredSeats } from '../../runtime/src/replication/core/leader-progress.ts';
+import type { Leadership, LeadershipPort } from '../../runtime/src/replication/leadership.ts';
+import type { StorageService } from '../../runtime/src/replication/storage-service.ts';
+import type { ProviderStore } from '../../runtime/src/state-provider/provider-store.ts';
+import type { StateProvider } from '../../runtime/src/state-provider/state-provider.ts';
+import type { Disk } from '../../runtime/src/storage/disk.ts';
 import {
   absentIsExpired,
   acknowledgeEarly,

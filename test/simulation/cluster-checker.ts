@@ -11,7 +11,7 @@ import {
   providerKeys,
   type Seat,
 } from '../../runtime/src/contract/provider-records.ts';
-import { comparePositions, sameSeat, sameSeats } from '../../runtime/src/core/failover/seats.ts';
+import { comparePositions, sameSeat, sameSeats } from '../../runtime/src/replication/core/seats.ts';
 import type { Exchange } from '../../runtime/src/testing/simulated-peers.ts';
 import { endOf, firstDifference, idsIn, logOf, promisedOn } from './cluster-logs.ts';
 import type { Machine } from './cluster-machine.ts';

@@ -8,11 +8,11 @@ import {
   coordinatorLockSchema,
   providerKeys,
 } from '../../runtime/src/contract/provider-records.ts';
-import type { AppointReason } from '../../runtime/src/core/failover/appointments.ts';
+import type { AppointReason } from '../../runtime/src/failover/core/appointments.ts';
 import type {
   ProviderOutcome,
   ProviderTransaction,
-} from '../../runtime/src/ports/state-provider.ts';
+} from '../../runtime/src/state-provider/state-provider.ts';
 import type { ClusterChecker, ProviderClient, SimulatedSet } from './cluster-set.ts';
 
 /** Those of a coordinator: a leader that hands over gives other ones, and needs no lock. */

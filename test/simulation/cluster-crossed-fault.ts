@@ -3,7 +3,7 @@
  * one begins a term of its own and is cut off; the first one comes back and gives its rows to the third; and then it is
  * the first that is cut off. Now the second one may lead again, with the third one's vote, and without these rows.
  */
-import { comparePositions } from '../../runtime/src/core/failover/seats.ts';
+import { comparePositions } from '../../runtime/src/replication/core/seats.ts';
 import type { FaultMoment, FaultWorld } from './cluster-fault-kinds.ts';
 import { endOf, logOf } from './cluster-logs.ts';
 import type { Machine } from './cluster-machine.ts';

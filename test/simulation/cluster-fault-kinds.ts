@@ -1,7 +1,7 @@
 /** Every kind of fault, one entry each. `happen` begins it; it sees to its end by `world.after`. */
-import { LARGEST_CLOCK_JUMP_MS } from '../../runtime/src/core/failover/lease-hold.ts';
-import { sameSeat } from '../../runtime/src/core/failover/seats.ts';
-import { pauseFailover } from '../../runtime/src/services/failover-pause.ts';
+import { LARGEST_CLOCK_JUMP_MS } from '../../runtime/src/failover/core/lease/lease-hold.ts';
+import { pauseFailover } from '../../runtime/src/failover/failover-pause.ts';
+import { sameSeat } from '../../runtime/src/replication/core/seats.ts';
 import type { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import type { SimulatedNetwork } from '../../runtime/src/testing/simulated-peers.ts';
 import type { ProviderFaults } from '../../runtime/src/testing/simulated-state-provider.ts';

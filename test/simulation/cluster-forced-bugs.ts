@@ -1,8 +1,11 @@
 /** Bugs planted where somebody promotes by force. */
 import type { Topology } from '../../runtime/src/contract/cluster-config.ts';
 import { appointmentSchema, providerKeys } from '../../runtime/src/contract/provider-records.ts';
-import type { InternalHandlers } from '../../runtime/src/ports/peers.ts';
-import type { ProviderWrite, StateProvider } from '../../runtime/src/ports/state-provider.ts';
+import type { InternalHandlers } from '../../runtime/src/net/peers.ts';
+import type {
+  ProviderWrite,
+  StateProvider,
+} from '../../runtime/src/state-provider/state-provider.ts';
 import { bound } from './cluster-bug-ports.ts';
 import type { ClusterBug } from './cluster-bugs.ts';
 import { forcedFocus } from './cluster-focuses.ts';

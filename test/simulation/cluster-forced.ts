@@ -8,7 +8,7 @@ import {
   appointmentSchema,
   providerKeys,
 } from '../../runtime/src/contract/provider-records.ts';
-import { sameSeat } from '../../runtime/src/core/failover/seats.ts';
+import { sameSeat } from '../../runtime/src/replication/core/seats.ts';
 import { endOf, logOf } from './cluster-logs.ts';
 import type { Machine } from './cluster-machine.ts';
 import type { ClusterChecker, SimulatedSet } from './cluster-set.ts';

@@ -1,7 +1,7 @@
 /** Reads the logs of simulated machines from outside, for checkers: what is on the disk, whoever runs. */
 import type { Position } from '../../runtime/src/contract/instance-status.ts';
-import { validBatches } from '../../runtime/src/core/storage/log-format.ts';
-import { RowCodec } from '../../runtime/src/core/storage/rows.ts';
+import { RowCodec } from '../../runtime/src/storage/core/rows.ts';
+import { validBatches } from '../../runtime/src/storage/wal/core/log-format.ts';
 import type { SimulatedDisk } from '../../runtime/src/testing/simulated-disk.ts';
 
 export interface LogBatch {

@@ -6,19 +6,19 @@ import { isDeepStrictEqual } from 'node:util';
 import type { Topology } from '../../runtime/src/contract/cluster-config.ts';
 import type { InstanceStateName } from '../../runtime/src/contract/instance-status.ts';
 import type { Seat } from '../../runtime/src/contract/provider-records.ts';
+import type { FailoverService } from '../../runtime/src/failover/failover-service.ts';
+import type { ReplicaSetStorage } from '../../runtime/src/failover/replica-set-storage.ts';
 import type { Clock } from '../../runtime/src/foundation/clock.ts';
 import { releaseHeld } from '../../runtime/src/launcher/release.ts';
-import type { Disk } from '../../runtime/src/ports/disk.ts';
-import type { Membership } from '../../runtime/src/ports/membership.ts';
-import type { InternalHandlers, Peers } from '../../runtime/src/ports/peers.ts';
+import type { Membership } from '../../runtime/src/membership/membership.ts';
+import type { InternalHandlers, Peers } from '../../runtime/src/net/peers.ts';
+import type { StorageService } from '../../runtime/src/replication/storage-service.ts';
 import type {
   ProviderOutcome,
   ProviderTransaction,
-} from '../../runtime/src/ports/state-provider.ts';
-import type { FailoverService } from '../../runtime/src/services/failover-service.ts';
-import type { LogMode } from '../../runtime/src/services/replica-log.ts';
-import type { ReplicaSetStorage } from '../../runtime/src/services/replica-set-storage.ts';
-import type { StorageService } from '../../runtime/src/services/storage-service.ts';
+} from '../../runtime/src/state-provider/state-provider.ts';
+import type { Disk } from '../../runtime/src/storage/disk.ts';
+import type { LogMode } from '../../runtime/src/storage/wal/replica-log.ts';
 import type { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { SimulatedDisk } from '../../runtime/src/testing/simulated-disk.ts';
 import type { SimulatedNetwork } from '../../runtime/src/testing/simulated-peers.ts';

@@ -1,6 +1,6 @@
 /** Bugs planted where a coordinator moves leaders that hold their lease. */
 import type { Topology } from '../../runtime/src/contract/cluster-config.ts';
-import type { Peers } from '../../runtime/src/ports/peers.ts';
+import type { Peers } from '../../runtime/src/net/peers.ts';
 import type { ClusterBug } from './cluster-bugs.ts';
 import { pausedFocus, spreadFocus, unhealthyFocus } from './cluster-focuses.ts';
 

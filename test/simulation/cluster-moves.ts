@@ -8,7 +8,7 @@ import {
   appointmentSchema,
   providerKeys,
 } from '../../runtime/src/contract/provider-records.ts';
-import type { MoveReason } from '../../runtime/src/core/failover/voluntary-moves.ts';
+import type { MoveReason } from '../../runtime/src/failover/core/voluntary-moves.ts';
 import { CALM_NETWORK } from '../../runtime/src/testing/simulated-peers.ts';
 import type { Machine } from './cluster-machine.ts';
 import type { ClusterScript, FaultEvent } from './cluster-script.ts';

@@ -1,9 +1,12 @@
 /** Ports of a process that breaks a rule of peer leases. */
 import { providerKeys, type Seat } from '../../runtime/src/contract/provider-records.ts';
-import type { Disk } from '../../runtime/src/ports/disk.ts';
-import type { InternalHandlers, Peers } from '../../runtime/src/ports/peers.ts';
-import { ProviderError, type StateProvider } from '../../runtime/src/ports/state-provider.ts';
-import { grantAnswerSchema } from '../../runtime/src/services/peer-lease-holder.ts';
+import { grantAnswerSchema } from '../../runtime/src/failover/lease/peer-lease-holder.ts';
+import type { InternalHandlers, Peers } from '../../runtime/src/net/peers.ts';
+import {
+  ProviderError,
+  type StateProvider,
+} from '../../runtime/src/state-provider/state-provider.ts';
+import type { Disk } from '../../runtime/src/storage/disk.ts';
 import { bound } from './cluster-bug-ports.ts';
 
 /** A grantor that promises as if it had granted nothing. */

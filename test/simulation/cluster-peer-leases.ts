@@ -1,6 +1,6 @@
 /** What is checked of peer leases, beside that there are never two leaders. */
 import { isDeepStrictEqual } from 'node:util';
-import { sameSeat } from '../../runtime/src/core/failover/seats.ts';
+import { sameSeat } from '../../runtime/src/replication/core/seats.ts';
 import { CALM_NETWORK } from '../../runtime/src/testing/simulated-peers.ts';
 import type { Machine } from './cluster-machine.ts';
 import type { ClusterScript } from './cluster-script.ts';

@@ -1,19 +1,19 @@
 /** One process of a simulated machine: the real services of an instance, behind a gate that pauses or ends it. */
 
-import { addressOf } from '../../runtime/src/core/failover/leader-order.ts';
+import { addressOf } from '../../runtime/src/config/core/topology/leader-order.ts';
+import { AutomaticChanges } from '../../runtime/src/failover/automatic-changes.ts';
+import { CoordinatorService } from '../../runtime/src/failover/coordinator/coordinator-service.ts';
+import { PAUSE_METHOD, pauseHandler } from '../../runtime/src/failover/failover-pause.ts';
+import { FailoverService } from '../../runtime/src/failover/failover-service.ts';
+import type { LeaseRenewals } from '../../runtime/src/failover/lease/lease-renewals.ts';
+import type { ReplicaSetStorage } from '../../runtime/src/failover/replica-set-storage.ts';
 import type { Clock } from '../../runtime/src/foundation/clock.ts';
 import { silentLogger } from '../../runtime/src/foundation/logger.ts';
-import type { Leadership } from '../../runtime/src/ports/leadership.ts';
-import type { LeaseRenewals } from '../../runtime/src/ports/lease-renewals.ts';
-import type { InternalHandler, InternalHandlers } from '../../runtime/src/ports/peers.ts';
-import type { StateProvider } from '../../runtime/src/ports/state-provider.ts';
-import { AutomaticChanges } from '../../runtime/src/services/automatic-changes.ts';
-import { CoordinatorService } from '../../runtime/src/services/coordinator-service.ts';
-import { PAUSE_METHOD, pauseHandler } from '../../runtime/src/services/failover-pause.ts';
-import { FailoverService } from '../../runtime/src/services/failover-service.ts';
-import type { ReplicaSetStorage } from '../../runtime/src/services/replica-set-storage.ts';
-import { ReplicationService } from '../../runtime/src/services/replication-service.ts';
-import { StorageService } from '../../runtime/src/services/storage-service.ts';
+import type { InternalHandler, InternalHandlers } from '../../runtime/src/net/peers.ts';
+import type { Leadership } from '../../runtime/src/replication/leadership.ts';
+import { ReplicationService } from '../../runtime/src/replication/replication-service.ts';
+import { StorageService } from '../../runtime/src/replication/storage-service.ts';
+import type { StateProvider } from '../../runtime/src/state-provider/state-provider.ts';
 import {
   type ClusterBug,
   NOTHING_PLANTED,

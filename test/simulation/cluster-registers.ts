@@ -4,7 +4,7 @@
  *
  * A client stays with the instance that answered it, as one that keeps its connection does, until that refuses.
  */
-import type { Reader, Transaction } from '../../runtime/src/core/storage/engine.ts';
+import type { Reader, Transaction } from '../../runtime/src/storage/core/engine.ts';
 import type { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { checkLinearizable } from '../linearizability/check-linearizable.ts';
 import { History, type Outcome } from '../linearizability/history.ts';

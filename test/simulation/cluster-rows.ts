@@ -1,6 +1,6 @@
 /** Clients that add rows, each with a number of its own, and clients that read all of them. */
-import { ClusterError } from '../../runtime/src/core/errors.ts';
-import type { Reader, Transaction } from '../../runtime/src/core/storage/engine.ts';
+import { ClusterError } from '../../runtime/src/foundation/errors.ts';
+import type { Reader, Transaction } from '../../runtime/src/storage/core/engine.ts';
 import type { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { ReplicaSetChecker } from './cluster-checker.ts';
 import { isOnlyProviderAway } from './cluster-peer-leases.ts';

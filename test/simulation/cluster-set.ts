@@ -2,7 +2,7 @@
 import type {
   ProviderOutcome,
   ProviderTransaction,
-} from '../../runtime/src/ports/state-provider.ts';
+} from '../../runtime/src/state-provider/state-provider.ts';
 import type { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import type { SimulatedClock } from '../../runtime/src/testing/simulated-clock.ts';
 import type { Exchange } from '../../runtime/src/testing/simulated-peers.ts';

@@ -4,10 +4,13 @@
  * A lease is renewed for a while then, and not for ever: whoever never comes back must be followed by another.
  */
 import { leaseSchema, providerKeys } from '../../runtime/src/contract/provider-records.ts';
-import { permittedUntilMs } from '../../runtime/src/core/failover/renewal-permission.ts';
+import { permittedUntilMs } from '../../runtime/src/failover/core/lease/renewal-permission.ts';
+import type {
+  LeaseRenewals,
+  StartedRenewals,
+} from '../../runtime/src/failover/lease/lease-renewals.ts';
 import type { Clock } from '../../runtime/src/foundation/clock.ts';
-import type { LeaseRenewals, StartedRenewals } from '../../runtime/src/ports/lease-renewals.ts';
-import { LoopRenewals } from '../../runtime/src/services/loop-renewals.ts';
+import { LoopRenewals } from '../../runtime/src/testing/loop-renewals.ts';
 import type { FaultMoment, FaultWorld } from './cluster-fault-kinds.ts';
 import type { Machine } from './cluster-machine.ts';
 import { type Gate, gatedClock } from './gate.ts';

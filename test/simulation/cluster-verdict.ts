@@ -1,4 +1,4 @@
-import { ClusterError } from '../../runtime/src/core/errors.ts';
+import { ClusterError } from '../../runtime/src/foundation/errors.ts';
 
 /** What an error of the storage tells a client: `refused` when nothing was done, `unknown`, or a sentence. */
 export function verdict(error: unknown): string {

@@ -1,5 +1,5 @@
 /** Bugs that are planted in the scenario `eventual`. */
-import type { Disk } from '../../runtime/src/ports/disk.ts';
+import type { Disk } from '../../runtime/src/storage/disk.ts';
 import type { ClusterWorld } from './cluster-machine.ts';
 
 /**

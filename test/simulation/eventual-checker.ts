@@ -1,6 +1,7 @@
 /** What must hold in a replica set without a state provider, judged from the disks and from what clients were told. */
-import { validBatches } from '../../runtime/src/core/storage/log-format.ts';
-import { RowCodec } from '../../runtime/src/core/storage/rows.ts';
+
+import { RowCodec } from '../../runtime/src/storage/core/rows.ts';
+import { validBatches } from '../../runtime/src/storage/wal/core/log-format.ts';
 import { endOf, firstDifference, idsIn, logOf } from './cluster-logs.ts';
 import type { Machine } from './cluster-machine.ts';
 

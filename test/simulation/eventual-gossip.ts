@@ -3,7 +3,11 @@
  * both know, and suspects one that does not answer. What it promises is what the port promises: an opinion each.
  */
 import type { Clock } from '../../runtime/src/foundation/clock.ts';
-import type { GossipEntry, GossipStatus, Membership } from '../../runtime/src/ports/membership.ts';
+import type {
+  GossipEntry,
+  GossipStatus,
+  Membership,
+} from '../../runtime/src/membership/membership.ts';
 import type { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import type { Gate } from './gate.ts';
 

@@ -14,8 +14,8 @@ import {
   type Topology,
   topologySchema,
 } from '../../runtime/src/contract/cluster-config.ts';
-import { ClusterError } from '../../runtime/src/core/errors.ts';
-import type { Transaction } from '../../runtime/src/core/storage/engine.ts';
+import { ClusterError } from '../../runtime/src/foundation/errors.ts';
+import type { Transaction } from '../../runtime/src/storage/core/engine.ts';
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { SimulatedClock } from '../../runtime/src/testing/simulated-clock.ts';
 import { SimulatedNetwork } from '../../runtime/src/testing/simulated-peers.ts';

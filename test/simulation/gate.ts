@@ -3,8 +3,8 @@
  * again when it is dead.
  */
 import type { Clock } from '../../runtime/src/foundation/clock.ts';
-import type { Disk } from '../../runtime/src/ports/disk.ts';
-import type { InternalHandlers, Peers } from '../../runtime/src/ports/peers.ts';
+import type { InternalHandlers, Peers } from '../../runtime/src/net/peers.ts';
+import type { Disk } from '../../runtime/src/storage/disk.ts';
 
 export class Gate {
   #isDead = false;

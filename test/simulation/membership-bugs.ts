@@ -1,11 +1,11 @@
 /** Faults of the gossip that are planted at its port of datagrams, for the simulation to find. */
-import type { GossipEntry } from '../../runtime/src/core/membership/entry.ts';
+import type { GossipEntry } from '../../runtime/src/membership/core/entry.ts';
 import {
   decodePacket,
   encodePacket,
   type GossipPacket,
-} from '../../runtime/src/core/membership/packet.ts';
-import type { Datagrams } from '../../runtime/src/ports/datagrams.ts';
+} from '../../runtime/src/membership/core/packet.ts';
+import type { Datagrams } from '../../runtime/src/net/datagrams.ts';
 
 export type MembershipBug =
   /** It does not hear what is said of itself, and takes nothing back. */

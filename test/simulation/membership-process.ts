@@ -1,9 +1,10 @@
 /** One process of an instance that gossips: it can be killed, paused, and started again somewhere else. */
-import type { GossipEntry } from '../../runtime/src/core/membership/entry.ts';
+
 import { silentLogger } from '../../runtime/src/foundation/logger.ts';
 import { TaskRegistry } from '../../runtime/src/foundation/task-registry.ts';
-import type { Datagrams } from '../../runtime/src/ports/datagrams.ts';
-import { MembershipService } from '../../runtime/src/services/membership-service.ts';
+import type { GossipEntry } from '../../runtime/src/membership/core/entry.ts';
+import { MembershipService } from '../../runtime/src/membership/membership-service.ts';
+import type { Datagrams } from '../../runtime/src/net/datagrams.ts';
 import type { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import type { SimulatedClock } from '../../runtime/src/testing/simulated-clock.ts';
 import type { SimulatedDatagramNetwork } from '../../runtime/src/testing/simulated-datagrams.ts';

@@ -6,7 +6,7 @@
  * killed is dead for everybody within a bound. When all faults have ended, everybody agrees on the truth within a bound
  * and stays with it.
  */
-import type { GossipEntry } from '../../runtime/src/core/membership/entry.ts';
+import type { GossipEntry } from '../../runtime/src/membership/core/entry.ts';
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { SimulatedClock } from '../../runtime/src/testing/simulated-clock.ts';
 import {

@@ -2,7 +2,7 @@
 import {
   type ParticipantRules,
   SAFE_RULES,
-} from '../../runtime/src/core/config/participant-state.ts';
+} from '../../runtime/src/config/core/two-phase/participant-state.ts';
 import { bucketBugs } from './buckets/bucket-bugs.ts';
 import { bucketsScenario } from './buckets/buckets-scenario.ts';
 import { clusterBugs } from './cluster-bugs.ts';

@@ -1,10 +1,10 @@
 /** Bugs planted in mode `raft`: each breaks one rule of the election, at a port of the process. */
 import type { Position } from '../../runtime/src/contract/instance-status.ts';
-import type { VoteRequest } from '../../runtime/src/core/failover/raft-election.ts';
-import type { PullAnswer, PullRequest } from '../../runtime/src/core/replication/messages.ts';
+import type { VoteRequest } from '../../runtime/src/failover/core/raft/raft-election.ts';
 import type { Clock } from '../../runtime/src/foundation/clock.ts';
-import type { LeadershipPort } from '../../runtime/src/ports/leadership.ts';
-import type { InternalHandlers, Peers } from '../../runtime/src/ports/peers.ts';
+import type { InternalHandlers, Peers } from '../../runtime/src/net/peers.ts';
+import type { PullAnswer, PullRequest } from '../../runtime/src/replication/core/messages.ts';
+import type { LeadershipPort } from '../../runtime/src/replication/leadership.ts';
 import { forgetful } from './cluster-bug-ports.ts';
 import type { ClusterBug, PlantedProcess, Planting } from './cluster-bugs.ts';
 import { type ClusterFocus, raftFocuses } from './cluster-focuses.ts';

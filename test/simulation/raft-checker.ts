@@ -5,11 +5,11 @@
  * the longest log leads, and what was acknowledged beyond it is gone.
  */
 import type { Position } from '../../runtime/src/contract/instance-status.ts';
-import type { VoteRequest } from '../../runtime/src/core/failover/raft-election.ts';
-import type { VoteAnswer } from '../../runtime/src/core/failover/raft-messages.ts';
-import { comparePositions } from '../../runtime/src/core/failover/seats.ts';
-import type { PullAnswer } from '../../runtime/src/core/replication/messages.ts';
-import type { RaftRecord } from '../../runtime/src/services/raft-file.ts';
+import type { VoteRequest } from '../../runtime/src/failover/core/raft/raft-election.ts';
+import type { VoteAnswer } from '../../runtime/src/failover/core/raft/raft-messages.ts';
+import type { RaftRecord } from '../../runtime/src/failover/raft/raft-file.ts';
+import type { PullAnswer } from '../../runtime/src/replication/core/messages.ts';
+import { comparePositions } from '../../runtime/src/replication/core/seats.ts';
 import type { Exchange } from '../../runtime/src/testing/simulated-peers.ts';
 import { ReplicaSetChecker } from './cluster-checker.ts';
 import { endOf, idsIn, type LogBatch, logOf, promisedOn } from './cluster-logs.ts';

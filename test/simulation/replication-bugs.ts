@@ -2,11 +2,15 @@
  * Bugs planted on purpose in how an instance keeps, copies and receives rows, each at a port, so that the real
  * services run unchanged. A checker that does not find them proves nothing.
  */
+
+import type { Clock } from '../../runtime/src/foundation/clock.ts';
+import type { Peers } from '../../runtime/src/net/peers.ts';
 import {
   pullAnswerSchema,
   pullRequestSchema,
-} from '../../runtime/src/core/replication/messages.ts';
-import { PAYLOAD_HEADROOM } from '../../runtime/src/core/storage/row-writer.ts';
+} from '../../runtime/src/replication/core/messages.ts';
+import { PAYLOAD_HEADROOM } from '../../runtime/src/storage/core/row-writer.ts';
+import type { AppendFile, Disk } from '../../runtime/src/storage/disk.ts';
 import {
   type EncodedPart,
   encodeBlock,
@@ -15,10 +19,7 @@ import {
   readPart,
   readSnapshotHeader,
   type SnapshotPart,
-} from '../../runtime/src/core/storage/snapshot-format.ts';
-import type { Clock } from '../../runtime/src/foundation/clock.ts';
-import type { AppendFile, Disk } from '../../runtime/src/ports/disk.ts';
-import type { Peers } from '../../runtime/src/ports/peers.ts';
+} from '../../runtime/src/storage/snapshot/core/snapshot-format.ts';
 import type { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 
 export type ReplicationBug =

@@ -1,8 +1,8 @@
 /** What must hold of a replica set at every moment of a run, and of its instances in the end. */
 import { isDeepStrictEqual } from 'node:util';
-import { sameSeat } from '../../runtime/src/core/replication/leader-progress.ts';
-import { validBatches } from '../../runtime/src/core/storage/log-format.ts';
-import { type Row, RowCodec } from '../../runtime/src/core/storage/rows.ts';
+import { sameSeat } from '../../runtime/src/replication/core/leader-progress.ts';
+import { type Row, RowCodec } from '../../runtime/src/storage/core/rows.ts';
+import { validBatches } from '../../runtime/src/storage/wal/core/log-format.ts';
 import type { SimulatedClock } from '../../runtime/src/testing/simulated-clock.ts';
 import { LocalRows } from './replication-acks.ts';
 import type { SimulatedInstance } from './replication-instance.ts';

@@ -1,7 +1,7 @@
 /** Clients of a replica set that write until the end of a run, and tell the checker what they were answered. */
-import { ClusterError } from '../../runtime/src/core/errors.ts';
-import type { SpaceEngine } from '../../runtime/src/core/schema/space-definition.ts';
-import type { StorageService } from '../../runtime/src/services/storage-service.ts';
+import { ClusterError } from '../../runtime/src/foundation/errors.ts';
+import type { StorageService } from '../../runtime/src/replication/storage-service.ts';
+import type { SpaceEngine } from '../../runtime/src/storage/core/spaces/space-definition.ts';
 import type { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import type { SimulatedClock } from '../../runtime/src/testing/simulated-clock.ts';
 import type { Gate } from './gate.ts';

@@ -1,5 +1,5 @@
 /** What is done to a replica set in a run, and how all of it is healed in the end. */
-import { sameSeat } from '../../runtime/src/core/replication/leader-progress.ts';
+import { sameSeat } from '../../runtime/src/replication/core/leader-progress.ts';
 import type { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import type { SimulatedClock } from '../../runtime/src/testing/simulated-clock.ts';
 import { CALM_NETWORK, type SimulatedNetwork } from '../../runtime/src/testing/simulated-peers.ts';

@@ -1,14 +1,14 @@
 /** One instance of a simulated replica set: the real storage and replication services on simulated ports. */
 import type { Seat } from '../../runtime/src/contract/provider-records.ts';
-import type { RequiredSeats } from '../../runtime/src/core/replication/leader-progress.ts';
 import type { Clock } from '../../runtime/src/foundation/clock.ts';
 import { type Logger, silentLogger } from '../../runtime/src/foundation/logger.ts';
-import type { Disk } from '../../runtime/src/ports/disk.ts';
-import type { Peers } from '../../runtime/src/ports/peers.ts';
-import type { LogMode } from '../../runtime/src/services/replica-log.ts';
-import { ReplicationService } from '../../runtime/src/services/replication-service.ts';
-import type { StorageLimits } from '../../runtime/src/services/storage-limits.ts';
-import { StorageService } from '../../runtime/src/services/storage-service.ts';
+import type { Peers } from '../../runtime/src/net/peers.ts';
+import type { RequiredSeats } from '../../runtime/src/replication/core/leader-progress.ts';
+import { ReplicationService } from '../../runtime/src/replication/replication-service.ts';
+import type { StorageLimits } from '../../runtime/src/replication/storage-limits.ts';
+import { StorageService } from '../../runtime/src/replication/storage-service.ts';
+import type { Disk } from '../../runtime/src/storage/disk.ts';
+import type { LogMode } from '../../runtime/src/storage/wal/replica-log.ts';
 import type { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { SimulatedDisk } from '../../runtime/src/testing/simulated-disk.ts';
 import type { SimulatedNetwork } from '../../runtime/src/testing/simulated-peers.ts';

@@ -7,14 +7,14 @@
  */
 import type { Position } from '../../runtime/src/contract/instance-status.ts';
 import type { Seat } from '../../runtime/src/contract/provider-records.ts';
-import { sameSeat } from '../../runtime/src/core/replication/leader-progress.ts';
 import type { Clock } from '../../runtime/src/foundation/clock.ts';
+import type { Peers } from '../../runtime/src/net/peers.ts';
+import { sameSeat } from '../../runtime/src/replication/core/leader-progress.ts';
 import type {
   InSyncOutcome,
   Leadership,
   LeadershipPort,
-} from '../../runtime/src/ports/leadership.ts';
-import type { Peers } from '../../runtime/src/ports/peers.ts';
+} from '../../runtime/src/replication/leadership.ts';
 import type { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 
 const LEASE_MS = 1000;

@@ -1,8 +1,8 @@
 /** What clients of the replication scenario write, and how the checker reads it. */
 import { isDeepStrictEqual } from 'node:util';
-import { ClusterError } from '../../runtime/src/core/errors.ts';
-import type { SpaceEngine } from '../../runtime/src/core/schema/space-definition.ts';
-import type { Reader, Transaction } from '../../runtime/src/core/storage/engine.ts';
+import { ClusterError } from '../../runtime/src/foundation/errors.ts';
+import type { Reader, Transaction } from '../../runtime/src/storage/core/engine.ts';
+import type { SpaceEngine } from '../../runtime/src/storage/core/spaces/space-definition.ts';
 
 /** In the order in which the spaces are made. */
 export const ROWS_ID = 512;

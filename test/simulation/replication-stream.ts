@@ -3,15 +3,16 @@
  * promise of a term has that promise on its disk, and rows that come in the name of a leader are that leader's. Answers
  * come a second time, late and out of order, too: none of them may change anything.
  */
+
+import type { Clock } from '../../runtime/src/foundation/clock.ts';
 import {
   type PullAnswer,
   type PullRequest,
   promiseAnswerSchema,
   pullAnswerSchema,
   pullRequestSchema,
-} from '../../runtime/src/core/replication/messages.ts';
-import type { Clock } from '../../runtime/src/foundation/clock.ts';
-import type { StorageService } from '../../runtime/src/services/storage-service.ts';
+} from '../../runtime/src/replication/core/messages.ts';
+import type { StorageService } from '../../runtime/src/replication/storage-service.ts';
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import type { SimulatedDisk } from '../../runtime/src/testing/simulated-disk.ts';
 import type { Exchange } from '../../runtime/src/testing/simulated-peers.ts';

@@ -4,9 +4,9 @@
  * First faults of all kinds while clients write, then calm, in which the three must become one again.
  */
 import type { Seat } from '../../runtime/src/contract/provider-records.ts';
-import type { RequiredSeats } from '../../runtime/src/core/replication/leader-progress.ts';
-import type { SpaceEngine } from '../../runtime/src/core/schema/space-definition.ts';
-import type { StorageLimits } from '../../runtime/src/services/storage-limits.ts';
+import type { RequiredSeats } from '../../runtime/src/replication/core/leader-progress.ts';
+import type { StorageLimits } from '../../runtime/src/replication/storage-limits.ts';
+import type { SpaceEngine } from '../../runtime/src/storage/core/spaces/space-definition.ts';
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { SimulatedClock } from '../../runtime/src/testing/simulated-clock.ts';
 import { type Exchange, SimulatedNetwork } from '../../runtime/src/testing/simulated-peers.ts';

@@ -4,9 +4,9 @@
  * Ports are wrapped, and every pass through one counts as a step, so that a kill can be aimed at the n-th.
  */
 import type { Clock } from '../../runtime/src/foundation/clock.ts';
-import type { Disk } from '../../runtime/src/ports/disk.ts';
-import type { Peers } from '../../runtime/src/ports/peers.ts';
-import type { StateProvider } from '../../runtime/src/ports/state-provider.ts';
+import type { Peers } from '../../runtime/src/net/peers.ts';
+import type { StateProvider } from '../../runtime/src/state-provider/state-provider.ts';
+import type { Disk } from '../../runtime/src/storage/disk.ts';
 
 export class SimulatedProcess {
   readonly #onKill: () => void;

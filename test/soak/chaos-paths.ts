@@ -1,8 +1,8 @@
 /** The ways on which clients of the chaos rounds reach registers and lists, and what answers mean there. */
 
-import { errorNumber } from '../../runtime/src/core/iproto/error-numbers.ts';
-import { key as field, requestType } from '../../runtime/src/core/iproto/protocol.ts';
-import type { Value } from '../../runtime/src/core/schema/values.ts';
+import { errorNumber } from '../../runtime/src/foundation/error-numbers.ts';
+import { key as field, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
+import type { Value } from '../../runtime/src/net/core/values/values.ts';
 import type { Fields } from '../../runtime/src/testing/iproto-frames.ts';
 import type { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { IprotoClient, type IprotoReply } from '../support/iproto-client.ts';

@@ -7,8 +7,8 @@
  */
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ClusterError, type ErrorCode } from '../../runtime/src/core/errors.ts';
 import { systemClock } from '../../runtime/src/foundation/clock.ts';
+import { ClusterError, type ErrorCode } from '../../runtime/src/foundation/errors.ts';
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { BankClients, type BankRouter } from '../bank/bank-clients.ts';
 import { startEtcd } from '../support/etcd.ts';

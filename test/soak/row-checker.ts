@@ -3,14 +3,14 @@ import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
-import { key, requestType } from '../../runtime/src/core/iproto/protocol.ts';
-import type { Value } from '../../runtime/src/core/schema/values.ts';
+import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
+import type { Value } from '../../runtime/src/net/core/values/values.ts';
 import {
   type Expected,
   lastSequence,
   readHeader,
   readSegment,
-} from '../../runtime/src/core/storage/log-format.ts';
+} from '../../runtime/src/storage/wal/core/log-format.ts';
 import type { IprotoClient } from '../support/iproto-client.ts';
 import type { Tuple } from './write-ledger.ts';
 

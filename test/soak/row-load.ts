@@ -5,9 +5,9 @@
  * The writer has ids of its own, so it knows what each request does: any refusal is either one of an instance that
  * does not lead any more, and ends the load, or a bug.
  */
-import { errorNumber } from '../../runtime/src/core/iproto/error-numbers.ts';
-import { key, requestType } from '../../runtime/src/core/iproto/protocol.ts';
-import type { Value } from '../../runtime/src/core/schema/values.ts';
+import { errorNumber } from '../../runtime/src/foundation/error-numbers.ts';
+import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
+import type { Value } from '../../runtime/src/net/core/values/values.ts';
 import type { Fields } from '../../runtime/src/testing/iproto-frames.ts';
 import type { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import type { IprotoClient, IprotoReply } from '../support/iproto-client.ts';

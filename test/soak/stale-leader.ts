@@ -7,7 +7,7 @@
  */
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { permittedUntilMs } from '../../runtime/src/core/failover/renewal-permission.ts';
+import { permittedUntilMs } from '../../runtime/src/failover/core/lease/renewal-permission.ts';
 import type { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { startEtcd } from '../support/etcd.ts';
 import { type Leadership, LeaderWatch } from '../support/leader-watch.ts';

@@ -3,8 +3,8 @@
  * waiting for answers, so that requests lie in the buffers of an instance that stands still.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { errorNumber } from '../../runtime/src/core/iproto/error-numbers.ts';
-import { key, requestType } from '../../runtime/src/core/iproto/protocol.ts';
+import { errorNumber } from '../../runtime/src/foundation/error-numbers.ts';
+import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
 import type { IprotoClient, IprotoReply } from '../support/iproto-client.ts';
 
 export interface StaleWrite {

@@ -1,9 +1,9 @@
 /** Rows that an instance has written in a term, from its disk: those in its log, and those that were cut from it. */
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
-import type { Tuple } from '../../runtime/src/core/schema/values.ts';
-import { validBatches } from '../../runtime/src/core/storage/log-format.ts';
-import { RowCodec } from '../../runtime/src/core/storage/rows.ts';
+import type { Tuple } from '../../runtime/src/net/core/values/values.ts';
+import { RowCodec } from '../../runtime/src/storage/core/rows.ts';
+import { validBatches } from '../../runtime/src/storage/wal/core/log-format.ts';
 
 const codec = new RowCodec();
 

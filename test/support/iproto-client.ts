@@ -4,11 +4,11 @@
  * What is not answered when the connection ends is never answered: its outcome is open.
  */
 import { connect, type Socket } from 'node:net';
-import { chapSha1, fromBase64, GREETING_SIZE } from '../../runtime/src/core/iproto/greeting.ts';
-import { ERROR_FLAG, key, requestType } from '../../runtime/src/core/iproto/protocol.ts';
-import { frameLength, lengthSize } from '../../runtime/src/core/iproto/request.ts';
-import { MsgpackReader } from '../../runtime/src/core/msgpack/decode.ts';
-import type { Value } from '../../runtime/src/core/schema/values.ts';
+import { chapSha1, fromBase64, GREETING_SIZE } from '../../runtime/src/net/core/iproto/greeting.ts';
+import { ERROR_FLAG, key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
+import { frameLength, lengthSize } from '../../runtime/src/net/core/iproto/request.ts';
+import { MsgpackReader } from '../../runtime/src/net/core/msgpack/decode.ts';
+import type { Value } from '../../runtime/src/net/core/values/values.ts';
 import { type Fields, requestFrame } from '../../runtime/src/testing/iproto-frames.ts';
 
 export interface Login {

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { InstanceStatus, StateProviderConfig } from '@tonearm/runtime/contract';
-import { bucketIdStrCrc32 } from '../../runtime/src/core/sharding/bucket-id.ts';
+import { bucketIdStrCrc32 } from '../../runtime/src/sharding/core/bucket-id.ts';
 import { freePorts } from '../../runtime/src/testing/free-ports.ts';
 import {
   type ConfiguredInstance,

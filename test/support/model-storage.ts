@@ -7,7 +7,7 @@ import type {
   ReplicaSetStorage,
   StorageProgress,
   StorageReport,
-} from '../../runtime/src/services/replica-set-storage.ts';
+} from '../../runtime/src/failover/replica-set-storage.ts';
 
 export interface Entry {
   readonly term: number;

@@ -1,18 +1,19 @@
 /** Both ways in which instances call each other, with a real server each: over HTTP and over links. */
-import { HttpListener } from '../../runtime/src/adapters/http-listener.ts';
-import { HttpPeers } from '../../runtime/src/adapters/http-peers.ts';
-import { IprotoListener } from '../../runtime/src/adapters/iproto-listener.ts';
-import { TcpDialer } from '../../runtime/src/adapters/tcp-dialer.ts';
-import { provesPassword } from '../../runtime/src/core/iproto/greeting.ts';
+
 import { systemClock } from '../../runtime/src/foundation/clock.ts';
 import { silentLogger } from '../../runtime/src/foundation/logger.ts';
-import { buildHttpApp } from '../../runtime/src/http/http-app.ts';
-import { internalRoutes } from '../../runtime/src/http/internal-routes.ts';
-import type { InternalHandler, InternalHandlers, Peers } from '../../runtime/src/ports/peers.ts';
-import { InternalCalls } from '../../runtime/src/services/internal-calls.ts';
-import { IprotoServer } from '../../runtime/src/services/iproto/iproto-server.ts';
-import { BinaryPeers } from '../../runtime/src/services/links/binary-peers.ts';
-import { Links } from '../../runtime/src/services/links/links.ts';
+import { HttpPeers } from '../../runtime/src/net/adapters/http-peers.ts';
+import { TcpDialer } from '../../runtime/src/net/adapters/tcp-dialer.ts';
+import { BinaryPeers } from '../../runtime/src/net/connections/binary-peers.ts';
+import { Links } from '../../runtime/src/net/connections/links.ts';
+import { provesPassword } from '../../runtime/src/net/core/iproto/greeting.ts';
+import { InternalCalls } from '../../runtime/src/net/internal-calls.ts';
+import type { InternalHandler, InternalHandlers, Peers } from '../../runtime/src/net/peers.ts';
+import { HttpListener } from '../../runtime/src/server/adapters/http-listener.ts';
+import { IprotoListener } from '../../runtime/src/server/adapters/iproto-listener.ts';
+import { buildHttpApp } from '../../runtime/src/server/http/http-app.ts';
+import { internalRoutes } from '../../runtime/src/server/http/internal-routes.ts';
+import { IprotoServer } from '../../runtime/src/server/iproto/iproto-server.ts';
 import { ReferenceIprotoStorage } from '../../runtime/src/testing/reference-iproto-storage.ts';
 
 const logger = silentLogger;

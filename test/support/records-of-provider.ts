@@ -1,6 +1,6 @@
 /** What the launcher asks of a state provider, asked of one that is simulated. */
 import type { Records } from '../../runtime/src/launcher/records.ts';
-import type { StateProvider } from '../../runtime/src/ports/state-provider.ts';
+import type { StateProvider } from '../../runtime/src/state-provider/state-provider.ts';
 
 export function recordsOf(provider: StateProvider): Records {
   return {

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import type { StateProviderConfig } from '@tonearm/runtime/contract';
-import { key, requestType } from '../../runtime/src/core/iproto/protocol.ts';
+import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
 import { freePorts } from '../../runtime/src/testing/free-ports.ts';
 import { setUuid } from './first-config.ts';
 import { IprotoClient } from './iproto-client.ts';

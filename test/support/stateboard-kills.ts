@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
-import { StateboardStateProvider } from '../../runtime/src/adapters/stateboard-state-provider.ts';
+import { StateboardStateProvider } from '../../runtime/src/state-provider/adapters/stateboard/stateboard-state-provider.ts';
 import type { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { startStateboardIn } from './stateboard.ts';
 

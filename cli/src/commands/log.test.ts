@@ -20,7 +20,7 @@ const SEGMENT = 'log/0000000000000001.xlog';
 /** As the first release wrote it. */
 const GOLDEN = path.join(
   import.meta.dirname,
-  '../../../runtime/src/core/storage/testdata/version-1.xlog',
+  '../../../runtime/src/storage/wal/testdata/version-1.xlog',
 );
 
 interface Answer {

@@ -1,4 +1,4 @@
-import { ClusterError } from '../core/errors.ts';
+import { ClusterError } from '../foundation/errors.ts';
 
 const PORT_DEFAULT = 3301;
 const ADDRESS = /^(?<host>\[[\da-f:.]+\]|[^\s:/[\]]+)(?::(?<port>\d{1,5}))?$/i;

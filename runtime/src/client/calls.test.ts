@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
-import { ClusterError, type ErrorCode } from '../core/errors.ts';
-import { ReturnedValues } from '../core/iproto/call-result.ts';
-import type { CallFunction } from '../services/iproto/iproto-context.ts';
+import { ClusterError, type ErrorCode } from '../foundation/errors.ts';
+import { ReturnedValues } from '../net/core/iproto/call-result.ts';
+import type { CallFunction } from '../server/iproto/iproto-context.ts';
 import { ClientWorld } from '../testing/client-world.ts';
 import type { CallKind } from './judge-outcome.ts';
 

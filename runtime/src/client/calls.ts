@@ -1,9 +1,10 @@
 /** Calls functions of the cluster: asks again what was certainly not done, until the caller's deadline. */
-import { ClusterError } from '../core/errors.ts';
-import { callTimeoutMs, isWorthRepeating } from '../core/routing/call-timeout.ts';
-import type { Value } from '../core/schema/values.ts';
+
 import type { Clock } from '../foundation/clock.ts';
-import type { Link } from '../services/links/link.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import type { Link } from '../net/connections/link.ts';
+import type { Value } from '../net/core/values/values.ts';
+import { callTimeoutMs, isWorthRepeating } from '../sharding/router/core/call-timeout.ts';
 import type { Entrance } from './entrance.ts';
 import type { Entrances } from './entrances.ts';
 import { type CallKind, judgeOutcome } from './judge-outcome.ts';

@@ -1,7 +1,7 @@
 /** What a program outside of the cluster has of it. */
-import type { Crud } from '../role/crud.ts';
-import type { DefinedSpace } from '../role/define-space.ts';
-import { type TypedSpace, typedSpace } from '../role/typed-space.ts';
+import type { Crud } from '../roles/api/crud.ts';
+import type { DefinedSpace } from '../roles/api/define-space.ts';
+import { type TypedSpace, typedSpace } from '../roles/api/typed-space.ts';
 import type { CallOptions, Calls } from './calls.ts';
 import type { DirectRoutes } from './direct-routes.ts';
 import type { Entrances } from './entrances.ts';

@@ -1,7 +1,7 @@
-import { TcpDialer } from '../adapters/tcp-dialer.ts';
-import { feature } from '../core/iproto/protocol.ts';
 import { systemClock } from '../foundation/clock.ts';
 import { systemRandom } from '../foundation/random.ts';
+import { TcpDialer } from '../net/adapters/tcp-dialer.ts';
+import { feature } from '../net/core/iproto/protocol.ts';
 import { readAddresses } from './addresses.ts';
 import { Calls, readTimeoutMs } from './calls.ts';
 import { Client } from './client.ts';

@@ -1,7 +1,7 @@
 /** What functions `crud.*` return: a result and an error, or errors of single rows. */
-import { unflatten } from '../core/crud/flatten.ts';
-import { ClusterError, type ErrorCode, isErrorCode } from '../core/errors.ts';
-import type { Tuple, Value } from '../core/schema/values.ts';
+import { unflatten } from '../crud/core/flatten.ts';
+import { ClusterError, type ErrorCode, isErrorCode } from '../foundation/errors.ts';
+import type { Tuple, Value } from '../net/core/values/values.ts';
 import type { Page } from './pages.ts';
 
 /** A row that was not written. */

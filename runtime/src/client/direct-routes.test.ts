@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import type { SpaceRoutes } from '../core/crud/space-routes.ts';
-import { ReturnedValues } from '../core/iproto/call-result.ts';
+import type { SpaceRoutes } from '../crud/core/space-routes.ts';
+import { ReturnedValues } from '../net/core/iproto/call-result.ts';
 import { ClientWorld } from '../testing/client-world.ts';
 import { DirectRoutes } from './direct-routes.ts';
 

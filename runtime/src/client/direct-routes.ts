@@ -9,7 +9,7 @@ import {
   type RowHint,
   type SpaceRoutes,
   spaceRoutesSchema,
-} from '../core/crud/space-routes.ts';
+} from '../crud/core/space-routes.ts';
 import type { Calls } from './calls.ts';
 import { Entrance, type EntranceOptions } from './entrance.ts';
 import { callFrame } from './question.ts';

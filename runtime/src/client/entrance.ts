@@ -7,13 +7,14 @@
  * While requests are under way the instance is asked now and then whether it answers at all. One that does not may be
  * frozen: its reads are given up, to be asked elsewhere, and its writes wait for their answer.
  */
-import type { ByteDialer } from '../core/iproto/connection.ts';
+
+import { Alarm } from '../foundation/alarm.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { Random } from '../foundation/random.ts';
-import { Alarm } from '../services/alarm.ts';
-import { defaultLinkLimits, Link } from '../services/links/link.ts';
-import type { LinkLogin } from '../services/links/link-handshake.ts';
-import type { LinkRequest } from '../services/links/link-request.ts';
+import { defaultLinkLimits, Link } from '../net/connections/link.ts';
+import type { LinkLogin } from '../net/connections/link-handshake.ts';
+import type { LinkRequest } from '../net/connections/link-request.ts';
+import type { ByteDialer } from '../net/core/iproto/connection.ts';
 import { Knock } from './knock.ts';
 
 export interface EntranceOptions {

@@ -1,6 +1,7 @@
 /** All ways into the cluster. Whoever asks is given the one that is least busy, and waits while none is open. */
-import { ClusterError } from '../core/errors.ts';
+
 import type { Clock } from '../foundation/clock.ts';
+import { ClusterError } from '../foundation/errors.ts';
 import { Entrance, type EntranceOptions } from './entrance.ts';
 
 /** One that has taken more than it could send tells nobody when it is free again. */

@@ -4,9 +4,9 @@
  * What may have been executed is never asked again, unless it only reads. What certainly was not is asked again until
  * the caller's deadline: elsewhere, if the instance cannot serve; later, if the cluster cannot do it yet.
  */
-import { ClusterError, type ErrorCode } from '../core/errors.ts';
-import { maySucceedSoon, outcomeUnknown } from '../core/routing/execution-proof.ts';
-import type { Value } from '../core/schema/values.ts';
+import { ClusterError, type ErrorCode } from '../foundation/errors.ts';
+import { maySucceedSoon, outcomeUnknown } from '../net/core/execution-proof.ts';
+import type { Value } from '../net/core/values/values.ts';
 import { crudErrorIn } from './crud-results.ts';
 import type { Outcome } from './question.ts';
 

@@ -1,7 +1,8 @@
 /** Asks a server whether it answers at all. */
-import { requestType } from '../core/iproto/protocol.ts';
-import type { MsgpackWriter } from '../core/msgpack/encode.ts';
-import type { LinkRequest, Loss } from '../services/links/link-request.ts';
+
+import type { LinkRequest, Loss } from '../net/connections/link-request.ts';
+import { requestType } from '../net/core/iproto/protocol.ts';
+import type { MsgpackWriter } from '../net/core/msgpack/encode.ts';
 
 export interface KnockOptions {
   readonly answered: () => void;

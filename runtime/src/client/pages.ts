@@ -4,9 +4,9 @@
  * Each page begins behind the last row of the one before, so rows that are written meanwhile may come or not, and no row
  * comes twice unless what it is sorted by was changed. All go along the index of the first, also when a better one is made.
  */
-import type { CrudOptions } from '../core/crud/call-options.ts';
-import { ClusterError } from '../core/errors.ts';
-import { estimateBytes } from '../core/routing/estimate-bytes.ts';
+import type { CrudOptions } from '../crud/core/call-options.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import { estimateBytes } from '../sharding/router/core/estimate-bytes.ts';
 
 interface PageOptions extends Pick<CrudOptions, 'first' | 'batchSize' | 'fullscan' | 'index'> {
   readonly after?: object | undefined;

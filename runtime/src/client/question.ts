@@ -1,11 +1,11 @@
 /** A call of a function by the binary protocol: one attempt of it, and how that ended. */
-import { ClusterError, isErrorCode } from '../core/errors.ts';
-import type { LinkReply } from '../core/iproto/link-frames.ts';
-import { key, requestType } from '../core/iproto/protocol.ts';
-import { MsgpackReader } from '../core/msgpack/decode.ts';
-import { MsgpackWriter } from '../core/msgpack/encode.ts';
-import { storable, type Value } from '../core/schema/values.ts';
-import type { LinkRequest, Loss } from '../services/links/link-request.ts';
+import { ClusterError, isErrorCode } from '../foundation/errors.ts';
+import type { LinkRequest, Loss } from '../net/connections/link-request.ts';
+import type { LinkReply } from '../net/core/iproto/link-frames.ts';
+import { key, requestType } from '../net/core/iproto/protocol.ts';
+import { MsgpackReader } from '../net/core/msgpack/decode.ts';
+import { MsgpackWriter } from '../net/core/msgpack/encode.ts';
+import { storable, type Value } from '../net/core/values/values.ts';
 
 export interface CallFrame {
   /** Name of the function. */

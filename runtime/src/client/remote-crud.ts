@@ -1,9 +1,9 @@
 /** `Crud` outside of the cluster: each operation is a call of `crud.*` at an instance that routes it. */
-import type { CrudOptions } from '../core/crud/call-options.ts';
-import { renderOptions } from '../core/crud/option-names.ts';
-import type { Value } from '../core/schema/values.ts';
-import type { Crud, CrudManyOptions, CrudManyResult, CrudPlan } from '../role/crud.ts';
-import { renderOperations } from '../services/crud/update-operations.ts';
+import type { CrudOptions } from '../crud/core/call-options.ts';
+import { renderOptions } from '../crud/core/option-names.ts';
+import { renderOperations } from '../crud/router/update-operations.ts';
+import type { Value } from '../net/core/values/values.ts';
+import type { Crud, CrudManyOptions, CrudManyResult, CrudPlan } from '../roles/api/crud.ts';
 import type { Call, CallOptions, Calls } from './calls.ts';
 import { pageIn, rowErrorsIn, rowsIn } from './crud-results.ts';
 import type { DirectRoutes } from './direct-routes.ts';

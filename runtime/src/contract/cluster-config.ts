@@ -123,7 +123,7 @@ const secondsSchema = z.number().min(0).max(86_400);
 
 /**
  * How leaders are chosen (docs/guides/failover.md has a table). Times are in seconds. What must hold between the fields is in
- * `core/topology/validate-failover.ts`.
+ * `config/core/topology/validate-failover.ts`.
  */
 export const failoverSchema = z
   .strictObject({
@@ -176,7 +176,7 @@ export const bucketRangeSchema = z.strictObject({
 });
 export type BucketRange = z.infer<typeof bucketRangeSchema>;
 
-/** Buckets that were lost, and who makes them anew, empty (`core/sharding/remake-buckets.ts`). */
+/** Buckets that were lost, and who makes them anew, empty (`sharding/core/remake-buckets.ts`). */
 export const remadeRangeSchema = z.strictObject({
   replicaset_uuid: uuidSchema,
   first: z.int().min(1),

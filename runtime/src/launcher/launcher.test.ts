@@ -5,9 +5,9 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { after, before, describe, it } from 'node:test';
-import { StateboardStateProvider } from '../adapters/stateboard-state-provider.ts';
 import { providerKeys } from '../contract/provider-records.ts';
 import { silentLogger } from '../foundation/logger.ts';
+import { StateboardStateProvider } from '../state-provider/adapters/stateboard/stateboard-state-provider.ts';
 import { StateboardServer } from '../stateboard/server.ts';
 import { StateboardStore } from '../stateboard/store.ts';
 

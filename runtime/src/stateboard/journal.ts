@@ -8,7 +8,7 @@
 import { type FileHandle, open, readFile, rename } from 'node:fs/promises';
 import path from 'node:path';
 import { crc32 } from 'node:zlib';
-import type { ProviderEntry } from '../ports/state-provider.ts';
+import type { ProviderEntry } from '../state-provider/state-provider.ts';
 
 /** `null` deletes the key. */
 export type JournalWrite = readonly [key: string, value: string | null];

@@ -1,7 +1,7 @@
 /** The process `tonearm-stateboard`; `--help` tells how it is used. */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
-import { lockDirectory } from '../adapters/directory-lock.ts';
 import { createLogger } from '../foundation/logger.ts';
+import { lockDirectory } from '../storage/adapters/directory-lock.ts';
 import { HELP, readStateboardOptions, type StateboardOptions } from './options.ts';
 import { StateboardServer } from './server.ts';
 import { StateboardStore } from './store.ts';

@@ -8,7 +8,11 @@ import type { AddressInfo } from 'node:net';
 import type { z } from 'zod';
 import type { Logger } from '../foundation/logger.ts';
 import { nodeHttp } from '../foundation/node-http.ts';
-import { readRequestSchema, transactRequestSchema, watchRequestSchema } from './messages.ts';
+import {
+  readRequestSchema,
+  transactRequestSchema,
+  watchRequestSchema,
+} from '../state-provider/core/stateboard-messages.ts';
 import type { StateboardStore } from './store.ts';
 import { WatchAnswer } from './watch-answer.ts';
 

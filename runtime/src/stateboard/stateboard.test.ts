@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { after, describe, it } from 'node:test';
-import { StateboardStateProvider } from '../adapters/stateboard-state-provider.ts';
-import { ProviderError } from '../ports/state-provider.ts';
+import { StateboardStateProvider } from '../state-provider/adapters/stateboard/stateboard-state-provider.ts';
+import { ProviderError } from '../state-provider/state-provider.ts';
 import { StateboardStore } from './store.ts';
 
 const root = mkdtempSync(path.join(tmpdir(), 'tonearm-stateboard-'));

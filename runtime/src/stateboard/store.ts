@@ -1,6 +1,14 @@
 /** The stateboard's linearizable store: one transaction at a time, visible once it is on disk. */
-import type { StoreRange, StoreReading, StoreTransaction } from '../ports/provider-store.ts';
-import type { ProviderChange, ProviderEntry, ProviderOutcome } from '../ports/state-provider.ts';
+import type {
+  StoreRange,
+  StoreReading,
+  StoreTransaction,
+} from '../state-provider/provider-store.ts';
+import type {
+  ProviderChange,
+  ProviderEntry,
+  ProviderOutcome,
+} from '../state-provider/state-provider.ts';
 import { applyWrites, Journal, type JournalState, type JournalWrite } from './journal.ts';
 
 export interface StateboardStoreOptions {

@@ -4,7 +4,7 @@
  * for long, or is left behind by the history, is disconnected and lists again.
  */
 import type { ServerResponse } from 'node:http';
-import { WATCH_HEARTBEAT_MS } from './messages.ts';
+import { WATCH_HEARTBEAT_MS } from '../state-provider/core/stateboard-messages.ts';
 import type { StateboardStore } from './store.ts';
 
 /** A client that has heard nothing for so long has given the watch up itself. */

@@ -1,6 +1,6 @@
-import { MsgpackReader } from '../core/msgpack/decode.ts';
-import type { Tuple } from '../core/schema/values.ts';
-import type { CrudRows } from '../services/crud/crud-rows.ts';
+import type { CrudRows } from '../crud/router/crud-rows.ts';
+import { MsgpackReader } from '../net/core/msgpack/decode.ts';
+import type { Tuple } from '../net/core/values/values.ts';
 
 /** The rows of an answer as they are stored. */
 export function tuplesOf({ rows }: CrudRows): readonly Tuple[] {

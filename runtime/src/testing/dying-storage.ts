@@ -1,6 +1,6 @@
-import { ClusterError } from '../core/errors.ts';
-import type { BucketTable } from '../core/storage/memory/bucket-table.ts';
-import type { BucketStorage } from '../services/buckets/bucket-storage.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import type { BucketStorage } from '../sharding/buckets/bucket-storage.ts';
+import type { BucketTable } from '../storage/core/memory/bucket-table.ts';
 import type { EngineStorage } from './engine-storage.ts';
 
 /** A process that dies: after so many writes nothing more reaches its rows, and of the last one nobody hears. */

@@ -1,8 +1,9 @@
 /** The storage of a leader without its log and its followers: what roles and services do with rows is seen at once. */
-import type { BucketTable } from '../core/storage/memory/bucket-table.ts';
-import { MemoryEngine } from '../core/storage/memory/memory-engine.ts';
-import type { MemoryTransaction } from '../core/storage/memory/memory-transaction.ts';
-import type { BucketStorage } from '../services/buckets/bucket-storage.ts';
+
+import type { BucketStorage } from '../sharding/buckets/bucket-storage.ts';
+import type { BucketTable } from '../storage/core/memory/bucket-table.ts';
+import { MemoryEngine } from '../storage/core/memory/memory-engine.ts';
+import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
 
 export class EngineStorage implements BucketStorage {
   readonly #engine = new MemoryEngine();

@@ -1,8 +1,8 @@
 /** Frames of the binary protocol as a client writes and reads them, for tests. */
-import { key } from '../core/iproto/protocol.ts';
-import { MsgpackReader } from '../core/msgpack/decode.ts';
-import { MsgpackWriter } from '../core/msgpack/encode.ts';
-import type { Value } from '../core/schema/values.ts';
+import { key } from '../net/core/iproto/protocol.ts';
+import { MsgpackReader } from '../net/core/msgpack/decode.ts';
+import { MsgpackWriter } from '../net/core/msgpack/encode.ts';
+import type { Value } from '../net/core/values/values.ts';
 
 export type Fields = readonly (readonly [key: number, value: Value])[];
 

@@ -1,10 +1,11 @@
 /** An IPROTO server on connections in memory, with one space, and requests for it. */
-import { chapSha1 } from '../core/iproto/greeting.ts';
-import { key, requestType } from '../core/iproto/protocol.ts';
-import type { Value } from '../core/schema/values.ts';
+
 import { silentLogger } from '../foundation/logger.ts';
-import type { CallFunction, IprotoLimits } from '../services/iproto/iproto-context.ts';
-import { IprotoServer } from '../services/iproto/iproto-server.ts';
+import { chapSha1 } from '../net/core/iproto/greeting.ts';
+import { key, requestType } from '../net/core/iproto/protocol.ts';
+import type { Value } from '../net/core/values/values.ts';
+import type { CallFunction, IprotoLimits } from '../server/iproto/iproto-context.ts';
+import { IprotoServer } from '../server/iproto/iproto-server.ts';
 import { type Fields, type ReceivedReply, requestFrame } from './iproto-frames.ts';
 import { type MemoryConnection, MemoryListener } from './memory-listener.ts';
 import { ReferenceIprotoStorage } from './reference-iproto-storage.ts';

@@ -1,7 +1,8 @@
 /** The engine of a leader whose rows are acknowledged at once, and a follower that has applied all of them. */
-import type { Transaction } from '../core/storage/engine.ts';
-import { MemoryEngine } from '../core/storage/memory/memory-engine.ts';
-import type { RowAccess } from '../services/request-storage.ts';
+
+import type { RowAccess } from '../replication/access/request-storage.ts';
+import type { Transaction } from '../storage/core/engine.ts';
+import { MemoryEngine } from '../storage/core/memory/memory-engine.ts';
 
 export class LeaderAndFollower implements RowAccess {
   readonly isWritable = true;

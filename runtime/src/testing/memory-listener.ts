@@ -1,6 +1,6 @@
 /** Connections without sockets: what is sent is kept, what is received is given by the test. */
-import type { ByteConnection, ByteListener, ByteSession } from '../core/iproto/connection.ts';
-import { GREETING_SIZE } from '../core/iproto/greeting.ts';
+import type { ByteConnection, ByteListener, ByteSession } from '../net/core/iproto/connection.ts';
+import { GREETING_SIZE } from '../net/core/iproto/greeting.ts';
 import { type ReceivedReply, readReplies } from './iproto-frames.ts';
 
 export class MemoryListener implements ByteListener {

@@ -1,15 +1,15 @@
 /** Buckets between two replica sets in one process: each is its rows, and whoever leads it now. */
 import assert from 'node:assert/strict';
-import { ClusterError } from '../core/errors.ts';
-import type { Tuple } from '../core/schema/values.ts';
+import { ClusterError } from '../foundation/errors.ts';
 import { silentLogger } from '../foundation/logger.ts';
-import { PeerError } from '../ports/peers.ts';
-import { defineRole } from '../role/define-role.ts';
-import type { RoleContext } from '../role/role-context.ts';
-import { BucketService } from '../services/bucket-service.ts';
-import type { BucketStorage } from '../services/buckets/bucket-storage.ts';
-import { RoleHost } from '../services/role-host.ts';
-import { createSpace, openSpace } from '../services/space-access.ts';
+import type { Tuple } from '../net/core/values/values.ts';
+import { PeerError } from '../net/peers.ts';
+import { defineRole } from '../roles/api/define-role.ts';
+import type { RoleContext } from '../roles/api/role-context.ts';
+import { RoleHost } from '../roles/role-host.ts';
+import { BucketService } from '../sharding/buckets/bucket-service.ts';
+import type { BucketStorage } from '../sharding/buckets/bucket-storage.ts';
+import { createSpace, openSpace } from '../sharding/spaces/space-access.ts';
 import { EngineStorage } from './engine-storage.ts';
 import { SeededRandom } from './seeded-random.ts';
 import { SimulatedClock } from './simulated-clock.ts';

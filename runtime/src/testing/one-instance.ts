@@ -5,8 +5,8 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { InstanceStatus } from '../contract/instance-status.ts';
 import { silentLogger } from '../foundation/logger.ts';
-import type { Instance } from '../instance.ts';
-import type { AnyRole } from '../role/define-role.ts';
+import type { Instance } from '../instance/instance.ts';
+import type { AnyRole } from '../roles/api/define-role.ts';
 import { freePorts } from './free-ports.ts';
 
 /** Also the password of the user `admin` of the binary protocol. */
@@ -76,8 +76,8 @@ export class OneInstance implements AsyncDisposable {
   async run(): Promise<void> {
     // Whoever wants nothing but a clock for his tests does not load all this.
     const [{ Instance }, { readSettings }] = await Promise.all([
-      import('../instance.ts'),
-      import('../settings.ts'),
+      import('../instance/instance.ts'),
+      import('../instance/options/settings.ts'),
     ]);
     const { options, application } = readSettings({
       argv: [],

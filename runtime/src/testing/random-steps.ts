@@ -4,25 +4,25 @@
  * A key is taken from a row by the index that the space has at that moment, so that a step fits whatever came before.
  */
 import fc from 'fast-check';
-import { ClusterError } from '../core/errors.ts';
-import { decode } from '../core/msgpack/decode.ts';
-import { MsgpackWriter } from '../core/msgpack/encode.ts';
-import {
-  type FieldOptions,
-  type IndexDefinition,
-  type IndexOptions,
-  storedKey,
-  storedTuple,
-} from '../core/schema/space-definition.ts';
-import { encodeKey, encodeTuple } from '../core/schema/tuple-bytes.ts';
-import type { Value } from '../core/schema/values.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import { decode } from '../net/core/msgpack/decode.ts';
+import { MsgpackWriter } from '../net/core/msgpack/encode.ts';
+import type { Value } from '../net/core/values/values.ts';
 import type {
   Engine,
   IteratorType,
   RawRange,
   Transaction,
   UpdateOperation,
-} from '../core/storage/engine.ts';
+} from '../storage/core/engine.ts';
+import {
+  type FieldOptions,
+  type IndexDefinition,
+  type IndexOptions,
+  storedKey,
+  storedTuple,
+} from '../storage/core/spaces/space-definition.ts';
+import { encodeKey, encodeTuple } from '../storage/core/spaces/tuple-bytes.ts';
 
 export type Step = (transaction: Transaction) => unknown;
 

@@ -4,25 +4,26 @@
  *
  * Rows are acknowledged at once, or when a test says so.
  */
-import { ClusterError } from '../core/errors.ts';
-import { errorNumber } from '../core/iproto/error-numbers.ts';
-import { MsgpackReader } from '../core/msgpack/decode.ts';
-import { encode } from '../core/msgpack/encode.ts';
+
+import { assert } from '../foundation/assert.ts';
+import { errorNumber } from '../foundation/error-numbers.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import { MsgpackReader } from '../net/core/msgpack/decode.ts';
+import { encode } from '../net/core/msgpack/encode.ts';
+import type { Tuple, Value } from '../net/core/values/values.ts';
+import type { IteratorType, OpenTransaction, Transaction } from '../storage/core/engine.ts';
 import {
   type IndexDefinition,
   type SpaceDefinition,
   storedKey,
-} from '../core/schema/space-definition.ts';
-import type { Tuple, Value } from '../core/schema/values.ts';
-import type { IteratorType, OpenTransaction, Transaction } from '../core/storage/engine.ts';
-import { ReferenceEngine } from '../core/storage/reference-engine.ts';
-import { assert } from '../foundation/assert.ts';
+} from '../storage/core/spaces/space-definition.ts';
 import type {
   DataRequest,
   HeldReplies,
   IprotoStorage,
   TupleSink,
-} from '../ports/iproto-storage.ts';
+} from '../storage/iproto-storage.ts';
+import { ReferenceEngine } from './reference-engine/reference-engine.ts';
 
 const iterators: readonly IteratorType[] = ['EQ', 'REQ', 'ALL', 'LT', 'LE', 'GE', 'GT'];
 

@@ -1,23 +1,24 @@
 /** Storages of several replica sets and a router before them, in one process: each is one leader without a log. */
+
+import { builtInRoles } from '../built-in-roles/built-in-roles.ts';
+import { crudRouter } from '../built-in-roles/crud-router.ts';
 import type { Server, Topology, VshardGroups } from '../contract/cluster-config.ts';
 import type { BucketStatus } from '../contract/sharding.ts';
-import { ClusterError } from '../core/errors.ts';
-import { BUCKET_SPACE, toBucketTuple } from '../core/sharding/bucket-row.ts';
-import { BUCKET_ID, isSharded } from '../core/sharding/sharding-metadata.ts';
-import type { Transaction } from '../core/storage/engine.ts';
+import { CrudRouter } from '../crud/router/crud-router.ts';
+import { CRUD_STORAGE } from '../crud/router/storage-calls.ts';
 import { systemClock } from '../foundation/clock.ts';
+import { ClusterError } from '../foundation/errors.ts';
 import { silentLogger } from '../foundation/logger.ts';
 import { systemRandom } from '../foundation/random.ts';
-import { PeerError } from '../ports/peers.ts';
-import type { RoleContext, SpaceDefinition } from '../role/role-context.ts';
-import { builtInRoles } from '../roles/built-in-roles.ts';
-import { crudRouter } from '../roles/crud-router.ts';
-import { BucketService } from '../services/bucket-service.ts';
-import { CrudRouter } from '../services/crud/crud-router.ts';
-import { CRUD_STORAGE } from '../services/crud/storage-calls.ts';
-import { RoleHost } from '../services/role-host.ts';
-import { RouterService } from '../services/router-service.ts';
-import { createSpace } from '../services/space-access.ts';
+import { PeerError } from '../net/peers.ts';
+import type { RoleContext, SpaceDefinition } from '../roles/api/role-context.ts';
+import { RoleHost } from '../roles/role-host.ts';
+import { BucketService } from '../sharding/buckets/bucket-service.ts';
+import { RouterService } from '../sharding/router/router-service.ts';
+import { createSpace } from '../sharding/spaces/space-access.ts';
+import { BUCKET_SPACE, toBucketTuple } from '../storage/core/buckets/bucket-row.ts';
+import { BUCKET_ID, isSharded } from '../storage/core/buckets/sharding-metadata.ts';
+import type { Transaction } from '../storage/core/engine.ts';
 import { EngineStorage } from './engine-storage.ts';
 import { wireCopy } from './wire-copy.ts';
 

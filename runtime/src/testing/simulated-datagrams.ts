@@ -4,7 +4,7 @@
  * sends to nobody.
  */
 import type { Clock } from '../foundation/clock.ts';
-import type { Datagrams } from '../ports/datagrams.ts';
+import type { Datagrams } from '../net/datagrams.ts';
 import type { SeededRandom } from './seeded-random.ts';
 
 export interface DatagramFaults {

@@ -5,7 +5,7 @@
  * for a dead process: what it awaited never comes. An operation that was under way has happened or has not.
  */
 import type { Clock } from '../foundation/clock.ts';
-import type { AppendFile, Disk } from '../ports/disk.ts';
+import type { AppendFile, Disk } from '../storage/disk.ts';
 import type { SeededRandom } from './seeded-random.ts';
 
 interface StoredFile {

@@ -11,7 +11,7 @@ import {
   type PeerCallOptions,
   PeerError,
   type Peers,
-} from '../ports/peers.ts';
+} from '../net/peers.ts';
 import type { SeededRandom } from './seeded-random.ts';
 import { wireCopy } from './wire-copy.ts';
 

@@ -1,8 +1,9 @@
 /** Rows of disk spaces in memory, in the order of their keys: what a process that was killed has left is there. */
-import { compareKeys, textOf } from '../core/storage/disk/index-keys.ts';
-import type { OrderedRange } from '../core/storage/disk/ordered-store.ts';
+
 import { assert } from '../foundation/assert.ts';
-import type { RowDatabase } from '../ports/row-database.ts';
+import { compareKeys, textOf } from '../storage/core/disk/index-keys.ts';
+import type { OrderedRange } from '../storage/core/disk/ordered-store.ts';
+import type { RowDatabase } from '../storage/row-database.ts';
 
 interface Entry {
   readonly key: Uint8Array;

@@ -4,21 +4,22 @@
  * A request that timed out may still be applied later, and a reply may be lost after its effect: both look the same
  * to the caller, as `unknown`. It passes the contract suite that the real adapters pass.
  */
-import { EpochGuard } from '../adapters/epoch-guard.ts';
+
 import type { Clock } from '../foundation/clock.ts';
 import type { Random } from '../foundation/random.ts';
+import { EpochGuard } from '../state-provider/adapters/epoch-guard.ts';
 import type {
   ProviderStore,
   StoreRange,
   StoreReading,
   StoreTransaction,
   WatchListener,
-} from '../ports/provider-store.ts';
+} from '../state-provider/provider-store.ts';
 import {
   type ProviderCallOptions,
   ProviderError,
   type ProviderOutcome,
-} from '../ports/state-provider.ts';
+} from '../state-provider/state-provider.ts';
 import type { SimulatedStore } from './simulated-store.ts';
 
 export interface ProviderFaults {

@@ -3,13 +3,13 @@
  *
  * It keeps its whole history, so that a watch can begin at any revision, until `compact` or `forget` takes it away.
  */
-import type { StoreTransaction } from '../ports/provider-store.ts';
+import type { StoreTransaction } from '../state-provider/provider-store.ts';
 import type {
   ProviderChange,
   ProviderEntry,
   ProviderListing,
   ProviderOutcome,
-} from '../ports/state-provider.ts';
+} from '../state-provider/state-provider.ts';
 
 export class SimulatedStore {
   #entries = new Map<string, ProviderEntry>();

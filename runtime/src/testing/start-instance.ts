@@ -1,4 +1,4 @@
-import type { AnyRole } from '../role/define-role.ts';
+import type { AnyRole } from '../roles/api/define-role.ts';
 import { type Answer, COOKIE, OneInstance } from './one-instance.ts';
 
 export interface StartInstanceOptions {

@@ -1,6 +1,6 @@
 /** Reads the rows of `_bucket` from the leaders of all storages, one after another, until it is stopped. */
 import { setTimeout as delay } from 'node:timers/promises';
-import { key, requestType } from '../../../runtime/src/core/iproto/protocol.ts';
+import { key, requestType } from '../../../runtime/src/net/core/iproto/protocol.ts';
 import { IprotoClient } from '../../support/iproto-client.ts';
 import type { LocalCluster } from '../../support/local-cluster.ts';
 import { COOKIE } from '../../support/local-instance.ts';

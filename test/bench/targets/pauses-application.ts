@@ -7,9 +7,9 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { runCluster } from '@tonearm/runtime';
 import { defineRole } from '@tonearm/runtime/role';
 import { z } from 'zod';
-import { MemoryEngine } from '../../../runtime/src/core/storage/memory/memory-engine.ts';
 import { systemClock } from '../../../runtime/src/foundation/clock.ts';
-import { inSlices } from '../../../runtime/src/services/slices.ts';
+import { inSlices } from '../../../runtime/src/foundation/slices.ts';
+import { MemoryEngine } from '../../../runtime/src/storage/core/memory/memory-engine.ts';
 import { employee } from './employee-space.ts';
 
 const RESOLUTION_MS = 1;

@@ -1,12 +1,16 @@
 /** What a storage of the bank has in each process: its buckets, and its role, as `replica-set-services.ts` wires them. */
 import type { BucketRange } from '../../../runtime/src/contract/cluster-config.ts';
-import { ClusterError } from '../../../runtime/src/core/errors.ts';
+import { ClusterError } from '../../../runtime/src/foundation/errors.ts';
 import { type Logger, silentLogger } from '../../../runtime/src/foundation/logger.ts';
-import type { InternalHandlers } from '../../../runtime/src/ports/peers.ts';
-import type { RoleContext } from '../../../runtime/src/role/role-context.ts';
-import { BucketService } from '../../../runtime/src/services/bucket-service.ts';
-import { RoleHost } from '../../../runtime/src/services/role-host.ts';
-import { atomic, createSpace, openSpace } from '../../../runtime/src/services/space-access.ts';
+import type { InternalHandlers } from '../../../runtime/src/net/peers.ts';
+import type { RoleContext } from '../../../runtime/src/roles/api/role-context.ts';
+import { RoleHost } from '../../../runtime/src/roles/role-host.ts';
+import { BucketService } from '../../../runtime/src/sharding/buckets/bucket-service.ts';
+import {
+  atomic,
+  createSpace,
+  openSpace,
+} from '../../../runtime/src/sharding/spaces/space-access.ts';
 import { BANK, bankRole } from '../../bank/bank.ts';
 import type { Machine, MoreServices, ProcessParts } from '../cluster-machine.ts';
 import type { BucketPlanting } from './bucket-bugs.ts';

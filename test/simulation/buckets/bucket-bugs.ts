@@ -3,19 +3,19 @@
  * what is wrong is a port, or a rule that is given to them.
  */
 import type { z } from 'zod';
-import { recoverBucket } from '../../../runtime/src/core/sharding/recover-bucket.ts';
+import type { Clock } from '../../../runtime/src/foundation/clock.ts';
+import type { InternalHandlers } from '../../../runtime/src/net/peers.ts';
+import { BucketReferences } from '../../../runtime/src/sharding/buckets/bucket-references.ts';
+import type { BucketServiceOptions } from '../../../runtime/src/sharding/buckets/bucket-service.ts';
+import type { BucketStorage } from '../../../runtime/src/sharding/buckets/bucket-storage.ts';
+import { recoverBucket } from '../../../runtime/src/sharding/core/recover-bucket.ts';
 import {
   beginSchema,
   chunkSchema,
   endSchema,
-} from '../../../runtime/src/core/sharding/transfer-messages.ts';
-import { crc32 } from '../../../runtime/src/core/storage/crc32.ts';
-import type { BucketTable } from '../../../runtime/src/core/storage/memory/bucket-table.ts';
-import type { Clock } from '../../../runtime/src/foundation/clock.ts';
-import type { InternalHandlers } from '../../../runtime/src/ports/peers.ts';
-import type { BucketServiceOptions } from '../../../runtime/src/services/bucket-service.ts';
-import { BucketReferences } from '../../../runtime/src/services/buckets/bucket-references.ts';
-import type { BucketStorage } from '../../../runtime/src/services/buckets/bucket-storage.ts';
+} from '../../../runtime/src/sharding/core/transfer-messages.ts';
+import type { BucketTable } from '../../../runtime/src/storage/core/memory/bucket-table.ts';
+import { crc32 } from '../../../runtime/src/storage/wal/core/crc32.ts';
 
 /** What is wrong in one process; each part is optional. */
 export interface BucketPlanting {

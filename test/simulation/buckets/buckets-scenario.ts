@@ -4,7 +4,7 @@
  */
 import type { Topology } from '../../../runtime/src/contract/cluster-config.ts';
 import { appointmentSchema, providerKeys } from '../../../runtime/src/contract/provider-records.ts';
-import type { KnownLeader } from '../../../runtime/src/services/leadership-engine.ts';
+import type { KnownLeader } from '../../../runtime/src/failover/leadership-engine.ts';
 import type { SeededRandom } from '../../../runtime/src/testing/seeded-random.ts';
 import { SimulatedClock } from '../../../runtime/src/testing/simulated-clock.ts';
 import { SimulatedNetwork } from '../../../runtime/src/testing/simulated-peers.ts';

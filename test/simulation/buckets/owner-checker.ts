@@ -1,5 +1,5 @@
 /** Who owns which bucket, judged from outside: by what the leaders of all replica sets would do with a write or a read. */
-import type { BucketTable } from '../../../runtime/src/core/storage/memory/bucket-table.ts';
+import type { BucketTable } from '../../../runtime/src/storage/core/memory/bucket-table.ts';
 import { ACCOUNTS, faultsIn } from '../../bank/bank.ts';
 import type { Note } from '../../bank/bank-clients.ts';
 import type { Machine } from '../cluster-machine.ts';

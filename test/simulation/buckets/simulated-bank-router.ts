@@ -1,9 +1,9 @@
 /** The router of a client in the simulation, as each instance has one. */
 import type { Topology, VshardGroups } from '../../../runtime/src/contract/cluster-config.ts';
+import type { KnownLeader } from '../../../runtime/src/failover/leadership-engine.ts';
 import type { Clock } from '../../../runtime/src/foundation/clock.ts';
-import type { Peers } from '../../../runtime/src/ports/peers.ts';
-import type { KnownLeader } from '../../../runtime/src/services/leadership-engine.ts';
-import { RouterService } from '../../../runtime/src/services/router-service.ts';
+import type { Peers } from '../../../runtime/src/net/peers.ts';
+import { RouterService } from '../../../runtime/src/sharding/router/router-service.ts';
 import { BANK, type Total } from '../../bank/bank.ts';
 import { type BankRouter, BANK_TIMEOUT_MS as timeoutMs } from '../../bank/bank-clients.ts';
 

@@ -6,9 +6,10 @@
  * 3. A lock goes only when the outcome is settled: stored in the provider, or the same for all participants.
  * 4. Nobody locks a change that it knows to be aborted.
  */
+
+import type { ConfigService } from '../../../runtime/src/config/config-service.ts';
 import type { ClusterConfig } from '../../../runtime/src/contract/cluster-config.ts';
 import { decisionSchema, providerKeys } from '../../../runtime/src/contract/provider-records.ts';
-import type { ConfigService } from '../../../runtime/src/services/config-service.ts';
 import type { ConfigWorld, SimulatedInstance } from './config-world.ts';
 
 interface Seen {

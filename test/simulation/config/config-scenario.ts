@@ -6,16 +6,19 @@
  * a bound no lock is left, all enabled instances have one config, and one more change succeeds.
  */
 
-import type { ClusterConfig, Topology } from '../../../runtime/src/contract/cluster-config.ts';
-import { topologySchema } from '../../../runtime/src/contract/cluster-config.ts';
-import type { ConfigPatch } from '../../../runtime/src/contract/two-phase.ts';
+import { topologyOf, toSection } from '../../../runtime/src/config/core/read-sections.ts';
+import {
+  expelInstance,
+  joinInstance,
+} from '../../../runtime/src/config/core/topology/edit-topology.ts';
 import {
   type ParticipantRules,
   SAFE_RULES,
-} from '../../../runtime/src/core/config/participant-state.ts';
-import { topologyOf, toSection } from '../../../runtime/src/core/config/read-sections.ts';
-import { ClusterError } from '../../../runtime/src/core/errors.ts';
-import { expelInstance, joinInstance } from '../../../runtime/src/core/topology/edit-topology.ts';
+} from '../../../runtime/src/config/core/two-phase/participant-state.ts';
+import type { ClusterConfig, Topology } from '../../../runtime/src/contract/cluster-config.ts';
+import { topologySchema } from '../../../runtime/src/contract/cluster-config.ts';
+import type { ConfigPatch } from '../../../runtime/src/contract/two-phase.ts';
+import { ClusterError } from '../../../runtime/src/foundation/errors.ts';
 import { CALM_NETWORK } from '../../../runtime/src/testing/simulated-peers.ts';
 import type { Scenario, ScenarioRun } from '../scenario.ts';
 import { ConfigChecker } from './config-checker.ts';

@@ -1,20 +1,20 @@
 /** Single stories of the real `ConfigService`, in the simulated world without faults but those of the story. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { type Topology, topologySchema } from '../../../runtime/src/contract/cluster-config.ts';
-import type { Json } from '../../../runtime/src/contract/json.ts';
-import { decisionSchema } from '../../../runtime/src/contract/provider-records.ts';
-import type { ConfigPatch } from '../../../runtime/src/contract/two-phase.ts';
-import { SAFE_RULES } from '../../../runtime/src/core/config/participant-state.ts';
-import { topologyOf, toSection } from '../../../runtime/src/core/config/read-sections.ts';
-import { ClusterError } from '../../../runtime/src/core/errors.ts';
+import type { PatchOptions, PatchResult } from '../../../runtime/src/config/config-service.ts';
+import { topologyOf, toSection } from '../../../runtime/src/config/core/read-sections.ts';
 import {
   editInstance,
   expelInstance,
   joinInstance,
   type TopologyEdit,
-} from '../../../runtime/src/core/topology/edit-topology.ts';
-import type { PatchOptions, PatchResult } from '../../../runtime/src/services/config-service.ts';
+} from '../../../runtime/src/config/core/topology/edit-topology.ts';
+import { SAFE_RULES } from '../../../runtime/src/config/core/two-phase/participant-state.ts';
+import { type Topology, topologySchema } from '../../../runtime/src/contract/cluster-config.ts';
+import type { Json } from '../../../runtime/src/contract/json.ts';
+import { decisionSchema } from '../../../runtime/src/contract/provider-records.ts';
+import type { ConfigPatch } from '../../../runtime/src/contract/two-phase.ts';
+import { ClusterError } from '../../../runtime/src/foundation/errors.ts';
 import { ConfigWorld, type SimulatedInstance } from './config-world.ts';
 
 const REPLICA_SET = 'dddddddd-dddd-4ddd-addd-dddddddddddd';

@@ -2,11 +2,12 @@
  * Instances with the real `ConfigService` on simulated ports: clock, network, disks and state provider of one seed.
  * No logic of ours is in here but what starts, kills and connects them.
  */
+
+import { CONFIG_TIMINGS, ConfigService } from '../../../runtime/src/config/config-service.ts';
+import type { ParticipantRules } from '../../../runtime/src/config/core/two-phase/participant-state.ts';
 import type { StateProviderConfig } from '../../../runtime/src/contract/cluster-config.ts';
-import type { ParticipantRules } from '../../../runtime/src/core/config/participant-state.ts';
 import { silentLogger } from '../../../runtime/src/foundation/logger.ts';
 import { TaskRegistry } from '../../../runtime/src/foundation/task-registry.ts';
-import { CONFIG_TIMINGS, ConfigService } from '../../../runtime/src/services/config-service.ts';
 import { SeededRandom } from '../../../runtime/src/testing/seeded-random.ts';
 import { SimulatedClock } from '../../../runtime/src/testing/simulated-clock.ts';
 import { SimulatedDisk } from '../../../runtime/src/testing/simulated-disk.ts';

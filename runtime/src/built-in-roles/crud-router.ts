@@ -1,0 +1,30 @@
+/**
+ * The role that serves `crud.*` to clients of the binary protocol and over HTTP. Roles have the same in
+ * `context.crud`, wherever they run.
+ */
+import type { FastifyPluginAsync } from 'fastify';
+import { type StatsConfig, statsConfigSchema } from '../crud/core/stats-config.ts';
+import { crudRoleFunctions } from '../crud/router/crud-calls.ts';
+import type { CrudRouter } from '../crud/router/crud-router.ts';
+import { type AnyRole, defineRole } from '../roles/api/define-role.ts';
+
+export const CRUD_ROUTER = 'crud-router';
+
+export interface CrudRouterRoleOptions {
+  readonly crud: () => CrudRouter;
+  readonly routes: FastifyPluginAsync;
+}
+
+export function crudRouter({ crud, routes }: CrudRouterRoleOptions): AnyRole {
+  return defineRole<StatsConfig>({
+    name: CRUD_ROUTER,
+    section: 'crud',
+    config: statsConfigSchema,
+    dependencies: ['vshard-router'],
+    init(context) {
+      context.http.register(routes);
+    },
+    applyConfig: (_context, config) => crud().stats.configure(config),
+    rpc: crudRoleFunctions(crud),
+  });
+}

@@ -1,0 +1,55 @@
+/** What the operator shares with instances: it computes the same configs and drives the same change coordinator. */
+
+export {
+  type AppliedPatch,
+  applyPatch,
+  buildConfig,
+  checksumSections,
+  type PatchedSections,
+  type PatchMeta,
+  patchSections,
+  sameVersion,
+  versionOf,
+} from './apply-patch.ts';
+export { canonicalJson, hashJson, sameJson } from './canonical-json.ts';
+export { type PlannedChange, planChange } from './plan-change.ts';
+export { stateProviderOf, topologyOf, toSection, vshardGroupsOf } from './read-sections.ts';
+export {
+  assignBuckets,
+  type BootstrappedGroup,
+  bootstrapGroup,
+  releaseAssignment,
+} from './topology/assign-buckets.ts';
+export {
+  addReplicaSet,
+  editInstance,
+  editReplicaSet,
+  expelInstance,
+  type InstancePatch,
+  joinInstance,
+  membersOf,
+  type NewInstance,
+  type NewReplicaSet,
+  type ReplicaSetPatch,
+  type TopologyEdit,
+} from './topology/edit-topology.ts';
+export { effectiveMode } from './topology/effective-mode.ts';
+export {
+  refusalOfIssues,
+  type ValidationContext,
+  validateConfig,
+} from './topology/validate-config.ts';
+export type { ConfigIssue } from './topology/validation-view.ts';
+export { type ChangeWish, computeChangeId } from './two-phase/change-id.ts';
+export { decideParticipants, type ParticipantsAnswer } from './two-phase/decide-participants.ts';
+export {
+  type FinishedTwoPhase,
+  isFinished,
+  startTwoPhase,
+  stepTwoPhase,
+  type TwoPhaseEffect,
+  type TwoPhaseEvent,
+  type TwoPhaseMessage,
+  type TwoPhaseState,
+  type TwoPhaseStep,
+} from './two-phase/two-phase.ts';

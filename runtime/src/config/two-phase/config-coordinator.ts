@@ -1,0 +1,203 @@
+/** Drives the change coordinator machine: sends what it asks for, and feeds it answers, failures and deadlines. */
+import {
+  type Change,
+  type ChangeState,
+  changeStateSchema,
+  type Participant,
+  type PrepareAnswer,
+  type PrepareRequest,
+  prepareAnswerSchema,
+} from '../../contract/two-phase.ts';
+import { assert } from '../../foundation/assert.ts';
+import type { Clock } from '../../foundation/clock.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import type { TaskRegistry } from '../../foundation/task-registry.ts';
+import {
+  type FinishedTwoPhase,
+  isFinished,
+  startTwoPhase,
+  stepTwoPhase,
+  type TwoPhaseEffect,
+  type TwoPhaseEvent,
+  type TwoPhaseMessage,
+  type TwoPhaseState,
+} from '../core/two-phase/two-phase.ts';
+import type { CallPeer } from './config-resolver.ts';
+
+export interface CoordinatorOptions {
+  readonly clock: Clock;
+  readonly tasks: TaskRegistry;
+  readonly call: CallPeer;
+  readonly prepareTimeoutMs: number;
+  /** After the deadline of prepare, for the rest. */
+  readonly finishTimeoutMs: number;
+  /** Whoever has heard nothing for so long looks for a new config every second. */
+  readonly catchUpEveryMs: number;
+}
+
+const AGAIN_AFTER_MS = 1000;
+
+/**
+ * Who does not answer, by UUID. Without a provider whoever has prepared waits for all the others, for ever if one is
+ * lost: so nobody is asked to prepare before all have answered. A silent one may be left out, and another one leads in
+ * its place at once: so each gets as long as it has to prepare.
+ */
+export async function findSilent(
+  { change }: PrepareRequest,
+  { clock, tasks, call, prepareTimeoutMs }: CoordinatorOptions,
+): Promise<readonly string[]> {
+  if (change.authority === 'provider') return [];
+  const { signal } = tasks;
+  const endMs = clock.monotonicMs() + prepareTimeoutMs;
+  const answers = change.participants.map(async (one) => {
+    const body = { changeId: change.changeId, of: one.uuid };
+    while (clock.monotonicMs() < endMs) {
+      if (await call(one, 'twophase.state', body, signal).then(() => true, isAnswer)) return [];
+      await clock.sleep(AGAIN_AFTER_MS, signal);
+    }
+    return [one.uuid];
+  });
+  return (await Promise.all(answers)).flat();
+}
+
+/** One that refuses is there, and says why when it is to prepare; unless it is another one at that address. */
+function isAnswer(error: unknown): boolean {
+  return error instanceof ClusterError && error.field !== 'of';
+}
+
+/** Those that took no part may lead, and have to hand over, or to end. */
+export function tellLeftOut(
+  before: readonly Participant[],
+  { changeId, participants }: Change,
+  { clock, tasks, call, catchUpEveryMs }: CoordinatorOptions,
+): void {
+  const endMs = clock.monotonicMs() + catchUpEveryMs;
+  for (const one of before) {
+    if (participants.some(({ uuid }) => uuid === one.uuid)) continue;
+    tasks.run('tell an instance that was left out', async (signal) => {
+      const tell = (): Promise<boolean> =>
+        call(one, 'twophase.commit', { changeId }, signal).then(
+          () => true,
+          () => false,
+        );
+      while (!(await tell()) && clock.monotonicMs() < endMs)
+        await clock.sleep(AGAIN_AFTER_MS, signal);
+    });
+  }
+}
+
+export async function runTwoPhase(
+  request: PrepareRequest,
+  options: CoordinatorOptions,
+): Promise<FinishedTwoPhase> {
+  const run = new CoordinatorRun(request, options);
+  return run.finished();
+}
+
+class CoordinatorRun {
+  readonly #options: CoordinatorOptions;
+  readonly #request: PrepareRequest;
+  /** Ends the sends and waits that nobody needs any more. */
+  readonly #end = new AbortController();
+  readonly #finished: Promise<FinishedTwoPhase>;
+  #resolve: (state: FinishedTwoPhase) => void = () => undefined;
+  #reject: (error: Error) => void = () => undefined;
+  #state: TwoPhaseState;
+
+  constructor(request: PrepareRequest, options: CoordinatorOptions) {
+    this.#options = options;
+    this.#request = request;
+    this.#finished = new Promise((resolve, reject) => {
+      this.#resolve = resolve;
+      this.#reject = reject;
+    });
+    const { state, effects } = startTwoPhase(request);
+    this.#state = state;
+    this.#perform(effects);
+    this.#after(options.prepareTimeoutMs, { kind: 'deadline' });
+    this.#after(options.prepareTimeoutMs + options.finishTimeoutMs, { kind: 'give-up' });
+  }
+
+  finished(): Promise<FinishedTwoPhase> {
+    return this.#finished;
+  }
+
+  #handle(event: TwoPhaseEvent): void {
+    if (this.#end.signal.aborted) return;
+    const { state, effects } = stepTwoPhase(this.#state, event);
+    this.#state = state;
+    this.#perform(effects);
+    if (!isFinished(state)) return;
+    this.#resolve(state);
+    this.#end.abort(new Error('the change has ended'));
+  }
+
+  #perform(effects: readonly TwoPhaseEffect[]): void {
+    for (const effect of effects) {
+      this.#background('send a message of a config change', async () => {
+        if (effect.delayMs > 0) await this.#options.clock.sleep(effect.delayMs, this.#end.signal);
+        this.#handle(await this.#send(effect.to, effect.message));
+      });
+    }
+  }
+
+  #after(delayMs: number, event: TwoPhaseEvent): void {
+    this.#background('wait for the deadline of a config change', async () => {
+      await this.#options.clock.sleep(delayMs, this.#end.signal);
+      this.#handle(event);
+    });
+  }
+
+  #background(name: string, work: () => Promise<void>): void {
+    this.#options.tasks.run(name, async (closing) => {
+      const end = (): void => this.#close(closing.reason);
+      closing.addEventListener('abort', end, { once: true });
+      try {
+        await work();
+      } catch (error) {
+        // The end of the change, or of the process, ends what was still under way.
+        if (!this.#end.signal.aborted && !closing.aborted) throw error;
+      } finally {
+        closing.removeEventListener('abort', end);
+      }
+    });
+  }
+
+  #close(reason: unknown): void {
+    this.#reject(reason instanceof Error ? reason : new Error('closing'));
+    this.#end.abort(reason);
+  }
+
+  async #send(to: string, message: TwoPhaseMessage): Promise<TwoPhaseEvent> {
+    try {
+      return await this.#exchange(to, message);
+    } catch (error) {
+      // What a peer or the network did wrong is for the machine to judge.
+      const reason = error instanceof Error ? error.message : String(error);
+      return { kind: 'failed', from: to, message, reason };
+    }
+  }
+
+  async #exchange(to: string, message: TwoPhaseMessage): Promise<TwoPhaseEvent> {
+    const { change, result, patch } = this.#request;
+    const participant = change.participants.find((one) => one.uuid === to);
+    assert(participant !== undefined, 'messages go to participants');
+    const { signal } = this.#end;
+    const call = (method: string, body: unknown): Promise<unknown> =>
+      this.#options.call(participant, method, body, signal);
+
+    if (message === 'commit' || message === 'abort') {
+      const reason = message === 'abort' ? this.#abortReason() : `wanted by ${change.author}`;
+      const body = { changeId: change.changeId, reason: reason.slice(0, 1000) };
+      const answer: ChangeState = changeStateSchema.parse(await call(`twophase.${message}`, body));
+      return { kind: 'finish-answered', from: to, answer };
+    }
+    const body = message === 'prepare-full' ? this.#request : { change, result, patch };
+    const answer: PrepareAnswer = prepareAnswerSchema.parse(await call('twophase.prepare', body));
+    return { kind: 'prepare-answered', from: to, answer };
+  }
+
+  #abortReason(): string {
+    return this.#state.phase === 'aborting' ? this.#state.refusal.message : 'given up';
+  }
+}

@@ -1,0 +1,173 @@
+/**
+ * Options of crud calls: as clients write them (the ancestor's names, times in seconds), and as operations take them.
+ *
+ * Each call has a schema of its own, so that an option which means nothing to it is refused and not overlooked. The
+ * HTTP API and its description are made from the same schemas.
+ */
+import { z } from 'zod';
+import { callTimeoutMs } from '../../sharding/router/core/call-timeout.ts';
+import type { RowObject } from './flatten.ts';
+import { ownNames } from './option-names.ts';
+
+export const readModes = ['read', 'write'] as const;
+export type ReadMode = (typeof readModes)[number];
+
+/** All that any operation takes. */
+export interface CrudOptions {
+  /** Until the operation fails. */
+  readonly timeoutMs?: number | undefined;
+  /** Of one request to a storage that only reads; the whole time without it. */
+  readonly requestTimeoutMs?: number | undefined;
+  /** The group of replica sets that has the space. */
+  readonly group?: string | undefined;
+  readonly bucketId?: unknown;
+  readonly fields?: readonly string[] | undefined;
+  readonly noReturn?: boolean | undefined;
+  /** The format of the rows is that of now, even if a space has just been changed. */
+  readonly fetchLatestMetadata?: boolean | undefined;
+  readonly skipsNullability?: boolean | undefined;
+  readonly stopOnError?: boolean | undefined;
+  readonly rollbackOnError?: boolean | undefined;
+  readonly mode?: ReadMode | undefined;
+  readonly preferReplica?: boolean | undefined;
+  readonly balance?: boolean | undefined;
+  readonly first?: number | undefined;
+  readonly after?: readonly unknown[] | RowObject | undefined;
+  readonly index?: string | true | undefined;
+  readonly batchSize?: number | undefined;
+  readonly forceMapCall?: boolean | undefined;
+  readonly fullscan?: boolean | undefined;
+  readonly yieldEvery?: number | undefined;
+  readonly cached?: boolean | undefined;
+}
+
+const seconds = z.number().positive();
+
+const common = {
+  timeout: seconds.optional().describe('Seconds until the call fails. Default 2.'),
+  vshard_router: z.string().optional().describe('The group of replica sets; default "default".'),
+};
+const ofBucket = {
+  bucket_id: z
+    .unknown()
+    .optional()
+    .describe('The bucket of the row, where it does not follow from its sharding key.'),
+};
+const ofFormat = {
+  fields: z
+    .array(z.string())
+    .optional()
+    .describe('Fields of the rows that are given; default all.'),
+  fetch_latest_metadata: z
+    .boolean()
+    .optional()
+    .describe('The metadata are of now, even if the space was just changed. Default false.'),
+};
+const ofWrite = {
+  noreturn: z.boolean().optional().describe('Rows are not given back. Default false.'),
+};
+const ofObject = {
+  skip_nullability_check_on_flatten: z
+    .boolean()
+    .optional()
+    .describe('Fields that must not be nil may be left out, for a sequence. Default false.'),
+};
+const ofMany = {
+  stop_on_error: z
+    .boolean()
+    .optional()
+    .describe('After an error a replica set writes none of the rows that follow. Default false.'),
+  rollback_on_error: z
+    .boolean()
+    .optional()
+    .describe('After an error a replica set takes its other rows back. Default false.'),
+};
+const ofRead = {
+  mode: z
+    .enum(readModes)
+    .optional()
+    .describe('"write" reads on leaders; "read", the default, where it is possible.'),
+  request_timeout: seconds.optional().describe('Seconds for one request to a storage.'),
+};
+const ofReplicas = {
+  prefer_replica: z.boolean().optional().describe('Followers are asked first. Default false.'),
+  balance: z.boolean().optional().describe('Instances are asked in turn. Default false.'),
+};
+const ofScan = {
+  force_map_call: z
+    .boolean()
+    .optional()
+    .describe('All replica sets are asked, whatever the conditions say. Default false.'),
+  fullscan: z
+    .boolean()
+    .optional()
+    .describe('However many rows have to be looked at. Default false.'),
+  yield_every: z.int().min(1).optional().describe('Rows between two pauses. Default 1000.'),
+};
+
+const write = { ...common, ...ofBucket, ...ofFormat, ...ofWrite };
+const writeMany = { ...common, ...ofFormat, ...ofWrite, ...ofMany };
+
+export const optionSchemas = {
+  write: z.strictObject(write),
+  writeObject: z.strictObject({ ...write, ...ofObject }),
+  writeMany: z.strictObject(writeMany),
+  writeManyObjects: z.strictObject({ ...writeMany, ...ofObject }),
+  get: z.strictObject({ ...common, ...ofBucket, ...ofFormat, ...ofRead, ...ofReplicas }),
+  select: z.strictObject({
+    ...common,
+    ...ofBucket,
+    ...ofFormat,
+    ...ofRead,
+    ...ofReplicas,
+    ...ofScan,
+    first: z.int().optional().describe('The most rows; negative: of those before `after`.'),
+    after: z
+      .union([z.array(z.unknown()), z.record(z.string(), z.unknown())])
+      .optional()
+      .describe('A row of the page before, as it was given: a tuple, or an object by field name.'),
+    index: z
+      .union([z.literal(true), z.string()])
+      .optional()
+      .describe(
+        'Keeps pages in one order while indexes are made: true for the first, then the `index` of its answer.',
+      ),
+    batch_size: z.int().min(1).optional().describe('Rows in an answer of a storage. Default 100.'),
+  }),
+  count: z.strictObject({ ...common, ...ofBucket, ...ofRead, ...ofReplicas, ...ofScan }),
+  border: z.strictObject({ ...common, ...ofFormat, ...ofRead, ...ofReplicas }),
+  len: z.strictObject({ ...common, ...ofRead, ...ofReplicas }),
+  common: z.strictObject(common),
+  schema: z.strictObject({
+    ...common,
+    cached: z
+      .boolean()
+      .optional()
+      .describe('What the router knows already will do. Default false.'),
+  }),
+} as const;
+
+type WireOptions = Partial<
+  z.infer<typeof optionSchemas.select> &
+    z.infer<typeof optionSchemas.writeManyObjects> &
+    z.infer<typeof optionSchemas.schema>
+>;
+
+const renames: Partial<Record<keyof WireOptions, keyof CrudOptions>> = ownNames;
+
+/** Of options that their schema has accepted. */
+export function toOptions({ timeout, request_timeout, ...others }: WireOptions): CrudOptions {
+  const renamed = Object.entries(others).map(([name, value]) => [
+    renames[name as keyof WireOptions] ?? name,
+    value,
+  ]);
+  return {
+    ...(Object.fromEntries(renamed) as CrudOptions),
+    ...(timeout === undefined ? {} : { timeoutMs: toMs(timeout) }),
+    ...(request_timeout === undefined ? {} : { requestTimeoutMs: toMs(request_timeout) }),
+  };
+}
+
+function toMs(given: number): number {
+  return callTimeoutMs(given * 1000);
+}

@@ -1,0 +1,89 @@
+/**
+ * A sharded space as routers and storages know it together: its definition, and what decides a row's bucket.
+ *
+ * Requests carry a hash of what they were made with. A storage that knows the space otherwise refuses them before it
+ * does anything, and says how it knows it.
+ */
+
+import { assert } from '../../foundation/assert.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import type { Sharding } from '../../sharding/core/space-sharding.ts';
+import { BUCKET_ID } from '../../storage/core/buckets/sharding-metadata.ts';
+import type {
+  IndexDefinition,
+  SpaceDefinition,
+} from '../../storage/core/spaces/space-definition.ts';
+import { crc32 } from '../../storage/wal/core/crc32.ts';
+
+export interface CrudSpace {
+  readonly definition: SpaceDefinition;
+  readonly sharding: Sharding;
+}
+
+export function primaryOf({ definition }: CrudSpace): IndexDefinition {
+  const [primary] = definition.indexes;
+  if (primary !== undefined) return primary;
+  throw new ClusterError('SCHEMA_MISSING', {
+    message: `Space "${definition.name}" has no index yet: it needs a primary one.`,
+  });
+}
+
+/** The place of the bucket in a tuple, from 0. */
+export function bucketFieldOf({ definition }: CrudSpace): number {
+  const field = definition.indexes.find(({ name }) => name === BUCKET_ID)?.parts[0]?.field;
+  assert(field !== undefined, 'a sharded space has an index of buckets');
+  return field;
+}
+
+export function fieldNumberOf({ format }: SpaceDefinition, name: string): number | undefined {
+  const field = format.findIndex((each) => each.name === name);
+  return field === -1 ? undefined : field;
+}
+
+/** Each storage gives ids of its own: they do not count. */
+export function isSameSpace(a: CrudSpace, b: CrudSpace): boolean {
+  const withoutId = (key: string, value: unknown): unknown => (key === 'id' ? 0 : value);
+  return JSON.stringify(a, withoutId) === JSON.stringify(b, withoutId);
+}
+
+interface KnownHashes {
+  readonly sharding: Sharding;
+  readonly byIndex: Map<string, number>;
+}
+
+/** A definition is another object as soon as anything of it has changed. */
+const hashes = new WeakMap<SpaceDefinition, KnownHashes>();
+
+/**
+ * Of everything on which a request depends: fields, primary key, what decides the bucket, and the index that it goes
+ * along, if it names one. Other indexes may come and go.
+ */
+export function schemaHash({ definition, sharding }: CrudSpace, indexName = ''): number {
+  let known = hashes.get(definition);
+  if (known === undefined || !isSameSharding(known.sharding, sharding)) {
+    known = { sharding, byIndex: new Map() };
+    hashes.set(definition, known);
+  }
+  const hash = known.byIndex.get(indexName) ?? computeHash({ definition, sharding }, indexName);
+  known.byIndex.set(indexName, hash);
+  return hash;
+}
+
+function isSameSharding(a: Sharding, b: Sharding): boolean {
+  if (a.func !== b.func || a.key.length !== b.key.length) return false;
+  return a.key.every((name, at) => name === b.key[at]);
+}
+
+function computeHash({ definition, sharding }: CrudSpace, indexName: string): number {
+  const partsOf = (name: string): unknown =>
+    definition.indexes.find((index) => index.name === name)?.parts ?? null;
+  const all = [
+    definition.format,
+    definition.indexes[0]?.parts,
+    partsOf(BUCKET_ID),
+    partsOf(indexName),
+    sharding.key,
+    sharding.func,
+  ];
+  return crc32(new TextEncoder().encode(JSON.stringify(all)));
+}

@@ -1,0 +1,61 @@
+/**
+ * A space as clients of crud see it: they need not know of buckets, so the field of the bucket may be nil, and the index
+ * over it is not shown.
+ */
+import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
+import type { Value } from '../../net/core/values/values.ts';
+import { BUCKET_ID } from '../../storage/core/buckets/sharding-metadata.ts';
+import type { IndexDefinition } from '../../storage/core/spaces/space-definition.ts';
+import { bucketFieldOf, type CrudSpace } from './crud-space.ts';
+import { describeField } from './fields.ts';
+
+export interface DescribedSpace {
+  readonly format: readonly Value[];
+  /** By their numbers. */
+  readonly indexes: { readonly [id: string]: Value };
+}
+
+export function describeSpace(space: CrudSpace): DescribedSpace {
+  const { format, indexes } = space.definition;
+  const bucket = bucketFieldOf(space);
+  return {
+    format: format.map((field, at) =>
+      describeField(at === bucket ? { ...field, isNullable: true } : field),
+    ),
+    indexes: Object.fromEntries(
+      indexes
+        .filter(({ name }) => name !== BUCKET_ID)
+        .map((index) => [String(index.id), describeIndex(index)]),
+    ),
+  };
+}
+
+function describeIndex({ id, name, unique, type, parts }: IndexDefinition): Value {
+  return {
+    id,
+    name,
+    unique,
+    type: type === 'hash' ? 'HASH' : 'TREE',
+    parts: parts.map((part) => ({
+      fieldno: part.field + 1,
+      type: part.type,
+      is_nullable: part.isNullable,
+      exclude_null: part.excludeNull ?? false,
+      ...(part.collation === undefined ? {} : { collation: part.collation }),
+    })),
+  };
+}
+
+/** Clients expect numbers as the keys of indexes, which no value here has. */
+export function writeSpace({ format, indexes }: DescribedSpace, writer: MsgpackWriter): void {
+  writer.mapHeader(2);
+  writer.text('format');
+  writer.value(format);
+  writer.text('indexes');
+  const entries = Object.entries(indexes);
+  writer.mapHeader(entries.length);
+  for (const [id, index] of entries) {
+    writer.uint(Number(id));
+    writer.value(index);
+  }
+}

@@ -1,0 +1,95 @@
+/**
+ * Which fields of rows a caller gets.
+ *
+ * A page of rows is continued behind its last row, so rows with few fields also carry those that say where they are:
+ * the helpers, behind the fields that were asked for. `cutRows` and `cutObjects` take them away.
+ */
+import { ClusterError } from '../../foundation/errors.ts';
+import type { Value } from '../../net/core/values/values.ts';
+import type { FieldFormat } from '../../storage/core/spaces/field-types.ts';
+import type { IndexPart, SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
+import { fieldNumberOf } from './crud-space.ts';
+
+/** Numbers of the named fields in their order; undefined: all. */
+export function fieldNumbers(
+  space: SpaceDefinition,
+  names: readonly string[] | undefined,
+): readonly number[] | undefined {
+  return names?.map((name, position) => {
+    const field = fieldNumberOf(space, name);
+    if (field !== undefined) return field;
+    throw new ClusterError('REQUEST_INVALID', {
+      field: `fields[${position}]`,
+      message: `Space "${space.name}" has no field "${name}".`,
+      details: { class: 'FilterFieldsError' },
+    });
+  });
+}
+
+export function withHelpers(
+  fields: readonly number[] | undefined,
+  helpers: readonly IndexPart[],
+): readonly number[] | undefined {
+  if (fields === undefined) return undefined;
+  const all: number[] = [];
+  for (const field of fields) if (!all.includes(field)) all.push(field);
+  for (const { field } of helpers) if (!all.includes(field)) all.push(field);
+  return all;
+}
+
+/** The format of rows with these fields. */
+export function formatOf(
+  { format }: SpaceDefinition,
+  fields: readonly number[] | undefined,
+): readonly FieldFormat[] {
+  return fields === undefined
+    ? format
+    : fields.map((field) => format[field]).filter((field) => field !== undefined);
+}
+
+/** A field as connectors know it from the format of a space. */
+export function describeField({ name, type, isNullable }: FieldFormat): {
+  readonly [key: string]: Value;
+} {
+  return isNullable ? { name, type, is_nullable: true } : { name, type };
+}
+
+export interface CutRows {
+  readonly metadata: readonly Value[] | null;
+  readonly rows: readonly (readonly Value[])[];
+}
+
+/** Rows without what is behind the named fields; `metadata`, if given, must begin with them. */
+export function cutRows(
+  rows: readonly (readonly Value[])[],
+  metadata: readonly Value[] | null,
+  names: readonly string[],
+): CutRows {
+  const isFitting = names.every((name, at) => metadata === null || nameOf(metadata[at]) === name);
+  if (!isFitting) {
+    throw new ClusterError('REQUEST_INVALID', {
+      field: 'fields',
+      message: 'The metadata does not begin with these fields.',
+      details: { class: 'FilterFieldsError' },
+    });
+  }
+  return {
+    metadata: metadata === null ? null : metadata.slice(0, names.length),
+    rows: rows.map((row) => row.slice(0, names.length)),
+  };
+}
+
+export function cutObjects(
+  objects: readonly { readonly [key: string]: Value }[],
+  names: readonly string[],
+): readonly { readonly [key: string]: Value }[] {
+  return objects.map((object) =>
+    Object.fromEntries(
+      names.flatMap((name) => (Object.hasOwn(object, name) ? [[name, object[name] as Value]] : [])),
+    ),
+  );
+}
+
+function nameOf(field: Value | undefined): unknown {
+  return typeof field === 'object' && field !== null && 'name' in field ? field['name'] : undefined;
+}

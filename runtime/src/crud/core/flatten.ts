@@ -1,0 +1,54 @@
+/** Rows as objects by field name, and back. */
+import { ClusterError } from '../../foundation/errors.ts';
+import { setKey, type Value } from '../../net/core/values/values.ts';
+import type { FieldFormat } from '../../storage/core/spaces/field-types.ts';
+import type { SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
+
+export type RowObject = Readonly<Record<string, unknown>>;
+
+export interface FlattenOptions {
+  /** This field is filled in later. */
+  readonly bucketField: number;
+  /** Fields that must not be nil may be left out: a sequence gives them a value. Default false. */
+  readonly skipsNullability?: boolean | undefined;
+  /** Fields that the space has not got yet: they may be given as nil. Default none. */
+  readonly laterFields?: readonly string[] | undefined;
+}
+
+/** A tuple of all fields of the space; what the object leaves out is nil. */
+export function flatten(
+  { name: space, format }: SpaceDefinition,
+  object: RowObject,
+  { bucketField, skipsNullability = false, laterFields }: FlattenOptions,
+): readonly unknown[] {
+  for (const name of Object.keys(object)) {
+    if (format.some((field) => field.name === name)) continue;
+    if (object[name] == null && laterFields?.includes(name) === true) continue;
+    const known = format.map((field) => field.name).join(', ');
+    throw refusal(name, `Space "${space}" has no field "${name}"; its fields are ${known}.`);
+  }
+  return format.map(({ name, isNullable, type }, field) => {
+    const value = (Object.hasOwn(object, name) ? object[name] : undefined) ?? null;
+    const isFree = isNullable || type === 'any' || field === bucketField || skipsNullability;
+    if (value !== null || isFree) return value;
+    throw refusal(
+      name,
+      `Field "${name}" of "${space}" must not be nil. If a sequence gives it its value, set ` +
+        'skip_nullability_check_on_flatten.',
+    );
+  });
+}
+
+export function unflatten(
+  format: readonly Pick<FieldFormat, 'name'>[],
+  tuple: readonly Value[],
+): { readonly [key: string]: Value } {
+  const object: Record<string, Value> = {};
+  let field = 0;
+  for (const { name } of format) setKey(object, name, tuple[field++] ?? null);
+  return object;
+}
+
+function refusal(field: string, message: string): ClusterError {
+  return new ClusterError('TUPLE_INVALID', { field, message });
+}

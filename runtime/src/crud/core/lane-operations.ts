@@ -1,0 +1,98 @@
+/** Functions `crud.*` that are one request of the protocol to one storage. */
+import { assert } from '../../foundation/assert.ts';
+import { key, requestType } from '../../net/core/iproto/protocol.ts';
+import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
+import type { Change } from './storage-messages.ts';
+
+export interface LaneOperation {
+  readonly name: string;
+  /** What its errors are called. */
+  readonly errorClass: string;
+  /** Of the request that does the same for the rows of one storage. */
+  readonly type: number;
+  /** What the function is given behind the name of the space. */
+  readonly given: 'key' | 'tuple' | 'object';
+  /** Are there changes behind that? */
+  readonly hasChanges: boolean;
+  readonly isWrite: boolean;
+  /** The name as it stands in a request. */
+  readonly encodedName: Uint8Array;
+}
+
+type Shape = Pick<LaneOperation, 'given' | 'hasChanges'>;
+
+const { SELECT, INSERT, REPLACE, UPDATE, DELETE, UPSERT } = requestType;
+
+const ofKey: Shape = { given: 'key', hasChanges: false };
+const ofTuple: Shape = { given: 'tuple', hasChanges: false };
+const ofObject: Shape = { given: 'object', hasChanges: false };
+
+const operations: readonly LaneOperation[] = [
+  operation('get', 'GetError', SELECT, ofKey),
+  operation('insert', 'InsertError', INSERT, ofTuple),
+  operation('insert_object', 'InsertError', INSERT, ofObject),
+  operation('replace', 'ReplaceError', REPLACE, ofTuple),
+  operation('replace_object', 'ReplaceError', REPLACE, ofObject),
+  operation('delete', 'DeleteError', DELETE, ofKey),
+  operation('update', 'UpdateError', UPDATE, { ...ofKey, hasChanges: true }),
+  operation('upsert', 'UpsertError', UPSERT, { ...ofTuple, hasChanges: true }),
+  operation('upsert_object', 'UpsertError', UPSERT, { ...ofObject, hasChanges: true }),
+];
+
+const byName = new Map(operations.map((one) => [one.name.slice('crud.'.length), one]));
+
+function operation(name: string, errorClass: string, type: number, shape: Shape): LaneOperation {
+  const out = new MsgpackWriter();
+  out.text(`crud.${name}`);
+  const encodedName = out.take();
+  return {
+    name: `crud.${name}`,
+    errorClass,
+    type,
+    ...shape,
+    isWrite: type !== SELECT,
+    encodedName,
+  };
+}
+
+/** The one that is given values as the storage takes them. */
+export function operationNamed(name: 'get' | Change): LaneOperation {
+  const found = byName.get(name);
+  assert(found !== undefined, 'there is an operation for each change');
+  return found;
+}
+
+/** The operation whose name is the text at `at`; undefined for all other functions. */
+export function operationAt(bytes: Uint8Array, at: number): LaneOperation | undefined {
+  for (const one of operations) if (isSame(bytes, at, one.encodedName)) return one;
+  return undefined;
+}
+
+/** Do these bytes stand at `at`? */
+export function isSame(bytes: Uint8Array, at: number, wanted: Uint8Array): boolean {
+  // From the end: most names begin alike.
+  for (let index = wanted.length - 1; index >= 0; index--)
+    if (bytes[at + index] !== wanted[index]) return false;
+  return true;
+}
+
+/** The body of its request up to the key or the tuple, for the space that has this number on the storage. */
+export function bodyHead({ type, given, hasChanges }: LaneOperation, space: number): Uint8Array {
+  const out = new MsgpackWriter();
+  const numbers: (readonly [number, number])[] = [[key.SPACE_ID, space]];
+  if (type === SELECT) numbers.push([key.LIMIT, 1]);
+  // Clients of crud count fields from 1.
+  if (hasChanges) numbers.push([key.INDEX_BASE, 1]);
+  out.mapHeader(numbers.length + (hasChanges ? 2 : 1));
+  for (const [name, value] of numbers) {
+    out.uint(name);
+    out.uint(value);
+  }
+  out.uint(given === 'key' ? key.KEY : key.TUPLE);
+  return out.take();
+}
+
+/** The key of the changes, behind the key or the tuple. */
+export function changesKey({ type }: LaneOperation): number {
+  return type === UPDATE ? key.TUPLE : key.OPS;
+}

@@ -1,0 +1,134 @@
+/** What the fast lane finds in bytes is what the general way makes of values. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import fc from 'fast-check';
+import { decode } from '../../net/core/msgpack/decode.ts';
+import { encode, MsgpackWriter } from '../../net/core/msgpack/encode.ts';
+import type { Value } from '../../net/core/values/values.ts';
+import type { SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
+import { ReferenceEngine } from '../../testing/reference-engine/reference-engine.ts';
+import type { CrudSpace } from './crud-space.ts';
+import { flatten } from './flatten.ts';
+import { LaneSpace } from './lane-space.ts';
+import { placeKey, placeTuple } from './sharding-key.ts';
+
+const bucketCount = 3000;
+
+const spaces = [
+  spaceOf(['id'], ['id']),
+  spaceOf(['id', 'name'], ['id', 'name']),
+  spaceOf(['id', 'name'], ['name']),
+  spaceOf(['name'], ['id']),
+  spaceOf(['bucket_id', 'id'], ['bucket_id', 'id']),
+  spaceOf(['id'], ['id'], 'vshard.router.bucket_id_mpcrc32'),
+];
+
+function spaceOf(
+  primary: readonly string[],
+  key: readonly string[],
+  func: CrudSpace['sharding']['func'] = 'vshard.router.bucket_id_strcrc32',
+): CrudSpace {
+  const transaction = new ReferenceEngine().begin();
+  transaction.createSpace('goods', {
+    format: [
+      { name: 'id', type: 'integer' },
+      { name: 'bucket_id', type: 'unsigned' },
+      { name: 'name', type: 'string' },
+      { name: 'note', type: 'any', isNullable: true },
+    ],
+  });
+  transaction.createIndex('goods', { name: 'pk', parts: primary });
+  transaction.createIndex('goods', { name: 'bucket_id', parts: ['bucket_id'], unique: false });
+  return { definition: transaction.space('goods') as SpaceDefinition, sharding: { key, func } };
+}
+
+function laneOf(space: CrudSpace): LaneSpace {
+  return LaneSpace.of(space) ?? assert.fail('its buckets are found in bytes');
+}
+
+/** The bucket, or 0 where the general way refuses. */
+function bucketOf(place: () => { readonly bucketId: number }): number {
+  try {
+    return place().bucketId;
+  } catch {
+    return 0;
+  }
+}
+
+const space = fc.constantFrom(...spaces);
+const value: fc.Arbitrary<Value> = fc.oneof(
+  fc.nat(),
+  fc.string({ unit: 'grapheme', maxLength: 30 }),
+  fc.constantFrom(null, -5, 1.5, true, 2 ** 50, [1], 'x'.repeat(300)),
+);
+const values = fc.array(value, { maxLength: 5 });
+
+describe('the bucket that the fast lane finds', () => {
+  it('for a key is that of its values, or left open', () => {
+    fc.assert(
+      fc.property(space, values, (one, key) => {
+        const bytes = Uint8Array.of(0xc1, ...encode(key));
+        const found = laneOf(one).bucketOfKey(bytes, 1, bucketCount);
+        if (found !== 0)
+          assert.equal(
+            found,
+            bucketOf(() => placeKey(one, key, { bucketCount })),
+          );
+      }),
+    );
+  });
+
+  it('for a tuple is that of its values, or left open', () => {
+    fc.assert(
+      fc.property(space, values, (one, tuple) => {
+        const bytes = Uint8Array.of(0xc1, ...encode(tuple));
+        const lane = laneOf(one);
+        const found = lane.bucketOfTuple(bytes, 1, bucketCount);
+        if (found === 0) return;
+        assert.equal(
+          found,
+          bucketOf(() => placeTuple(one, tuple, { bucketCount })),
+        );
+        assert.equal(decode(bytes, lane.bucketAt), null);
+      }),
+    );
+  });
+
+  it('is found for what most keys and rows are', () => {
+    const [plain] = spaces;
+    const lane = laneOf(plain!);
+    assert.equal(
+      lane.bucketOfKey(encode(7), 0, bucketCount),
+      lane.bucketOfKey(encode([7]), 0, bucketCount),
+    );
+    assert.ok(lane.bucketOfKey(encode(7), 0, bucketCount) > 0);
+    assert.ok(lane.bucketOfTuple(encode([7, null, 'x']), 0, bucketCount) > 0);
+  });
+});
+
+describe('the row that the fast lane makes of an object', () => {
+  const [plain] = spaces;
+  const names = ['id', 'bucket_id', 'name', 'note', 'other'];
+  const object = fc
+    .uniqueArray(fc.tuple(fc.constantFrom(...names), value), { selector: ([name]) => name })
+    .map((entries) => Object.fromEntries(entries) as Readonly<Record<string, Value>>);
+
+  it('has the same fields as that of the general way, or is left open', () => {
+    fc.assert(
+      fc.property(object, (given) => {
+        const out = new MsgpackWriter();
+        const isMade = laneOf(plain!).row.write(encode(given), 0, out);
+        const wanted = made(() => flatten(plain!.definition, given, { bucketField: 1 }));
+        assert.deepEqual(isMade ? decode(out.take()) : undefined, wanted);
+      }),
+    );
+  });
+
+  function made(make: () => readonly unknown[]): readonly unknown[] | undefined {
+    try {
+      return make();
+    } catch {
+      return undefined;
+    }
+  }
+});

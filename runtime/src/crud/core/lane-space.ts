@@ -1,0 +1,117 @@
+/**
+ * A sharded space as the fast lane needs it: finds the bucket of a row in the bytes of a request, and has the reply ready.
+ *
+ * 0 in the place of a bucket says that the request has to be decoded. That is always right, only slower.
+ */
+
+import { ReplyTemplate } from '../../net/core/iproto/reply-template.ts';
+import { isArrayAt, skip } from '../../net/core/msgpack/skip.ts';
+import { bucketOfCrc } from '../../sharding/core/bucket-id.ts';
+import { DEFAULT_SHARDING_FUNCTION } from '../../sharding/core/sharding-functions.ts';
+import { fieldCount, firstField, isNil } from '../../storage/core/memory/raw-values.ts';
+import type { FieldType } from '../../storage/core/spaces/field-types.ts';
+import { bucketFieldOf, type CrudSpace, primaryOf } from './crud-space.ts';
+import { describeField } from './fields.ts';
+import { LaneRow } from './lane-row.ts';
+import { addEncoded, addText, FIRST_CRC, UNKNOWN_PART } from './raw-sharding-key.ts';
+import { isFoundByKey, shardingFieldsOf } from './sharding-key.ts';
+
+/** What stands in fields of these types is hashed as it is. */
+const plainTypes: ReadonlySet<FieldType> = new Set(['string', 'unsigned', 'integer', 'number']);
+
+const NIL = Uint8Array.of(0xc0);
+
+export class LaneSpace {
+  readonly source: CrudSpace;
+  /** Replies with one row, and with none. */
+  readonly oneRow: ReplyTemplate;
+  readonly noRow: ReplyTemplate;
+  /** Makes tuples of objects. */
+  readonly row: LaneRow;
+  /** May rows be changed by a plain request? It does not know of fields that decide the bucket beside the primary key. */
+  readonly isChangeable: boolean;
+  /** Of the tuple whose bucket was found last: where the place of its bucket is. */
+  bucketAt = 0;
+  readonly #keyParts: number;
+  /** Places of the sharding key in the primary key; undefined where that does not have all of it, or has the bucket. */
+  readonly #inKey: readonly number[] | undefined;
+  readonly #fields: readonly number[];
+  readonly #bucketField: number;
+  readonly #add: typeof addText;
+  readonly #positions: Int32Array;
+
+  private constructor(space: CrudSpace) {
+    this.source = space;
+    this.#fields = shardingFieldsOf(space);
+    this.#bucketField = bucketFieldOf(space);
+    this.#positions = new Int32Array(Math.max(this.#bucketField, ...this.#fields) + 1);
+    const { parts } = primaryOf(space);
+    this.#keyParts = parts.length;
+    const places = this.#fields.map((field) => parts.findIndex((part) => part.field === field));
+    const hasBucket = parts.some(({ field }) => field === this.#bucketField);
+    this.#inKey = hasBucket || places.includes(-1) ? undefined : places;
+    this.isChangeable = isFoundByKey(space);
+    this.#add = space.sharding.func === DEFAULT_SHARDING_FUNCTION ? addText : addEncoded;
+    this.row = new LaneRow(space);
+    this.oneRow = replyOf(space, 1);
+    this.noRow = replyOf(space, 0);
+  }
+
+  /** Undefined where buckets cannot be found without decoding. */
+  static of(space: CrudSpace): LaneSpace | undefined {
+    const { format } = space.definition;
+    const fields = shardingFieldsOf(space);
+    const isPlain = fields.every((field) => plainTypes.has(format[field]?.type ?? 'any'));
+    return isPlain && space.definition.indexes.length > 0 ? new LaneSpace(space) : undefined;
+  }
+
+  /** Of the row with this key: an array of its parts, or the only one. */
+  bucketOfKey(bytes: Uint8Array, keyAt: number, bucketCount: number): number {
+    const isArray = isArrayAt(bytes, keyAt);
+    const count = isArray ? fieldCount(bytes, keyAt) : 1;
+    if (this.#inKey === undefined || count !== this.#keyParts) return 0;
+    let crc = FIRST_CRC;
+    for (const place of this.#inKey) {
+      let at = isArray ? firstField(bytes, keyAt) : keyAt;
+      for (let left = place; left > 0; left--) at = skip(bytes, at);
+      crc = this.#add(crc, bytes, at);
+      if (crc === UNKNOWN_PART) return 0;
+    }
+    return bucketOfCrc(crc, bucketCount);
+  }
+
+  /** Of this row, which must have nil in the place of its bucket. */
+  bucketOfTuple(bytes: Uint8Array, tupleAt: number, bucketCount: number): number {
+    const positions = this.#positions;
+    if (fieldCount(bytes, tupleAt) < positions.length) return 0;
+    let at = firstField(bytes, tupleAt);
+    for (let field = 0; field < positions.length; field++) {
+      positions[field] = at;
+      at = skip(bytes, at);
+    }
+    this.bucketAt = positions[this.#bucketField] as number;
+    if (!isNil(bytes, this.bucketAt)) return 0;
+    let crc = FIRST_CRC;
+    for (const field of this.#fields) {
+      crc = this.#add(crc, bytes, positions[field] as number);
+      if (crc === UNKNOWN_PART) return 0;
+    }
+    return bucketOfCrc(crc, bucketCount);
+  }
+}
+
+/** `{ metadata, rows }` and no error, as `crud.*` returns them. */
+function replyOf({ definition }: CrudSpace, rowCount: number): ReplyTemplate {
+  const metadata = definition.format.map(describeField);
+  return new ReplyTemplate(
+    2,
+    (out) => {
+      out.mapHeader(2);
+      out.text('metadata');
+      out.value(metadata);
+      out.text('rows');
+      out.arrayHeader(rowCount);
+    },
+    NIL,
+  );
+}

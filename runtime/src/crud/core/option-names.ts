@@ -1,0 +1,28 @@
+/** Names of options of crud: the ancestor's, which clients send, and ours. Apart from their schemas, which clients need not. */
+import { storable, type Value } from '../../net/core/values/values.ts';
+
+export const ownNames = {
+  vshard_router: 'group',
+  bucket_id: 'bucketId',
+  noreturn: 'noReturn',
+  fetch_latest_metadata: 'fetchLatestMetadata',
+  skip_nullability_check_on_flatten: 'skipsNullability',
+  stop_on_error: 'stopOnError',
+  rollback_on_error: 'rollbackOnError',
+  prefer_replica: 'preferReplica',
+  batch_size: 'batchSize',
+  force_map_call: 'forceMapCall',
+  yield_every: 'yieldEvery',
+} as const;
+
+const clientNames: ReadonlyMap<string, string> = new Map(
+  Object.entries(ownNames).map(([name, own]) => [own, name]),
+);
+
+/** As clients send them. Times go in seconds there, and are not given here. */
+export function renderOptions(options: object): Readonly<Record<string, Value>> {
+  const given = Object.entries(options).filter(([, value]) => value !== undefined);
+  return Object.fromEntries(
+    given.map(([own, value]) => [clientNames.get(own) ?? own, storable(value, own)]),
+  );
+}

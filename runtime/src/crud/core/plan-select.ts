@@ -1,0 +1,275 @@
+/**
+ * How conditions are answered: along which index, from where, in which direction, what is filtered, and who is asked.
+ *
+ * The first condition that an index can answer decides the index, and with it the order of rows; all others are
+ * filters. Without one, rows come in the order of the primary key. A page before a row is read backwards from there:
+ * then what had limited the beginning of the range is a filter that ends the scan.
+ */
+import { ClusterError } from '../../foundation/errors.ts';
+import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
+import type { Value } from '../../net/core/values/values.ts';
+import { BUCKET_ID } from '../../storage/core/buckets/sharding-metadata.ts';
+import type { Condition, Operator } from '../../storage/core/conditions.ts';
+import type { IteratorType } from '../../storage/core/engine.ts';
+import { fieldValue } from '../../storage/core/spaces/field-types.ts';
+import {
+  type IndexDefinition,
+  type IndexPart,
+  orderParts,
+  storedKey,
+} from '../../storage/core/spaces/space-definition.ts';
+import { encodeTuple } from '../../storage/core/spaces/tuple-bytes.ts';
+import { type BucketChoice, type BucketQuery, chooseBucket } from './choose-bucket.ts';
+import { bucketFieldOf, type CrudSpace, primaryOf } from './crud-space.ts';
+import { fieldNumbers, withHelpers } from './fields.ts';
+import type { RowObject } from './flatten.ts';
+import type { RowOrder } from './merge-rows.ts';
+import { type ResolvedCondition, resolveConditions } from './resolve-conditions.ts';
+import type { RowFilter } from './row-filters.ts';
+
+export interface SelectQuery extends BucketQuery {
+  readonly conditions: readonly Condition[];
+  /** The most rows; a negative number is for those before `after`. */
+  readonly first?: number | undefined;
+  /** A row of the page before, with the fields that it was given with: a tuple, or an object by their names. */
+  readonly after?: readonly unknown[] | RowObject | undefined;
+  readonly fields?: readonly string[] | undefined;
+  /** Name of the index that the page before went along: no other one is taken. `true` leaves the choice open. */
+  readonly index?: string | true | undefined;
+}
+
+export interface SelectPlan {
+  readonly index: IndexDefinition;
+  readonly iterator: IteratorType;
+  readonly key: readonly Value[];
+  readonly filters: readonly RowFilter[];
+  /** Rows of the page before end here: a tuple of the space in which only the fields of the order are. */
+  readonly after: Uint8Array | undefined;
+  readonly limit: number | undefined;
+  /** Rows are read backwards, and told forwards. */
+  readonly isReversed: boolean;
+  /** By which rows are sorted: no two are equal in all of it. */
+  readonly order: readonly IndexPart[];
+  /** Of the rows that are given, with helpers; undefined: all. */
+  readonly fields: readonly number[] | undefined;
+  /** Undefined: all replica sets are asked. */
+  readonly bucketId: number | undefined;
+  /** An equality limits what has to be looked at. */
+  readonly isNarrow: boolean;
+  readonly reasons: readonly string[];
+}
+
+export function planSelect(space: CrudSpace, query: SelectQuery, bucketCount: number): SelectPlan {
+  const { definition } = space;
+  const isReversed = (query.first ?? 0) < 0;
+  const resolved = resolveConditions(definition, query.conditions, isReversed);
+  const conditions = resolved.map((one) => (mayTake(query, one.index) ? one : withoutIndex(one)));
+  const bucket = chooseBucket(space, query, conditions, bucketCount);
+  const scan = chooseScan(space, conditions, bucket);
+  if (!mayTake(query, scan.index)) throw refuseIndex(query, scan.index);
+  if (isReversed && query.after === undefined)
+    throw refusal(
+      'first',
+      'A negative "first" needs "after", the row before which rows are wanted.',
+    );
+  const range = isReversed ? backwards(scan) : forwards(scan);
+  const filtered = conditions.filter((one) => one !== scan.condition || range.isOpen);
+  const bound = bucket.isBound ? [boundTo(space, bucket)] : [];
+  const fields = withHelpers(fieldNumbers(definition, query.fields), scan.order);
+  return {
+    index: scan.index,
+    iterator: range.iterator,
+    key: storedKey(definition, scan.index, range.key),
+    filters: [...filtered, ...bound].flatMap((one) => filterOf(one, scan.index, range.iterator)),
+    after: query.after && behind(space, { after: query.after, fields, scan }),
+    limit: query.first === undefined ? undefined : Math.abs(query.first),
+    isReversed,
+    fields,
+    order: scan.order,
+    bucketId: bucket.bucketId,
+    isNarrow: isEquality(range.iterator) && range.key.length > 0,
+    reasons: [scan.reason, bucket.reason],
+  };
+}
+
+function mayTake({ index: wanted }: SelectQuery, index: IndexDefinition | undefined): boolean {
+  return typeof wanted !== 'string' || index?.name === wanted;
+}
+
+function withoutIndex(condition: ResolvedCondition): ResolvedCondition {
+  return { ...condition, index: undefined };
+}
+
+function refuseIndex({ index }: SelectQuery, { name }: IndexDefinition): ClusterError {
+  return refusal(
+    'index',
+    `With these conditions rows do not come along "${String(index)}", which may have been dropped, ` +
+      `but along "${name}": begin anew with the first page.`,
+  );
+}
+
+interface Scan {
+  readonly index: IndexDefinition;
+  readonly operator: Operator;
+  readonly key: readonly Value[];
+  /** The one that it answers. */
+  readonly condition: ResolvedCondition | undefined;
+  readonly order: readonly IndexPart[];
+  readonly reason: string;
+}
+
+function chooseScan(
+  space: CrudSpace,
+  conditions: readonly ResolvedCondition[],
+  bucket: BucketChoice,
+): Scan {
+  const primary = primaryOf(space);
+  // A hash has no order: it finds its own keys, and nothing else.
+  const condition = conditions.find(
+    (one) => one.index !== undefined && (one.index.type !== 'hash' || isKeyOf(one.index, one)),
+  );
+  if (condition?.index !== undefined) {
+    const { index, operator, operand, values: key } = condition;
+    const reason = `the condition on "${operand}" goes along the index "${index.name}"`;
+    const order = orderParts(index, primary);
+    if (isKeyOf(index, condition)) return { index, operator, key, condition, order, reason };
+    // All rows in the same order, of which the condition is a filter.
+    const direction = operator.startsWith('<') ? '<=' : '>=';
+    return { index, operator: direction, key: [], condition: undefined, order, reason };
+  }
+  const order = orderParts(primary, primary);
+  const byBucket = space.definition.indexes.find(({ name }) => name === BUCKET_ID);
+  if (bucket.bucketId !== undefined && byBucket !== undefined && byBucket.id !== 0) {
+    // Rows of one bucket lie together there, in the order of the primary key.
+    const reason = `no condition has an index: all rows of bucket ${bucket.bucketId} are looked at`;
+    const key = [bucket.bucketId];
+    return { index: byBucket, operator: '=', key, condition: undefined, order, reason };
+  }
+  const scan = { operator: '>=', key: [], condition: undefined } as const;
+  if (primary.type === 'hash' && byBucket !== undefined) {
+    const reason = 'no condition has an index, and the primary one no order: rows come by buckets';
+    return { ...scan, index: byBucket, order: orderParts(byBucket, primary), reason };
+  }
+  const reason = 'no condition has an index: all rows are looked at';
+  return { ...scan, index: primary, order, reason };
+}
+
+/** Integers can be compared with 2.5, and what is never nil with nil, but no index has such a key. */
+function isKeyOf(index: IndexDefinition, { parts, values }: ResolvedCondition): boolean {
+  return parts.every(({ type }, at) => {
+    const part = index.parts[at];
+    return part?.type === type && (part.isNullable || values[at] !== null);
+  });
+}
+
+interface ScanRange {
+  readonly iterator: IteratorType;
+  readonly key: readonly Value[];
+  /** The condition is not answered by the range: it is a filter too. */
+  readonly isOpen: boolean;
+}
+
+const iterators: Readonly<Record<Operator, IteratorType>> = {
+  '=': 'EQ',
+  '>': 'GT',
+  '>=': 'GE',
+  '<': 'LT',
+  '<=': 'LE',
+};
+
+function forwards({ operator, key }: Scan): ScanRange {
+  return { iterator: iterators[operator], key, isOpen: false };
+}
+
+function backwards({ operator, key }: Scan): ScanRange {
+  if (operator === '=') return { iterator: 'REQ', key, isOpen: false };
+  const iterator = operator === '<' || operator === '<=' ? 'GE' : 'LE';
+  return { iterator, key: [], isOpen: true };
+}
+
+function isEquality(iterator: IteratorType): boolean {
+  return iterator === 'EQ' || iterator === 'REQ';
+}
+
+function boundTo(space: CrudSpace, { bucketId }: BucketChoice): ResolvedCondition {
+  const part = { field: bucketFieldOf(space), type: 'unsigned', isNullable: false } as const;
+  const values = [bucketId ?? null];
+  return { operator: '=', operand: BUCKET_ID, parts: [part], values, index: undefined };
+}
+
+function filterOf(
+  { operator, parts, values, neverNil = [] }: ResolvedCondition,
+  index: IndexDefinition,
+  iterator: IteratorType,
+): readonly RowFilter[] {
+  const notNil = neverNil.map(
+    (part): RowFilter => ({ operator: '>', parts: [part], values: [null], along: null }),
+  );
+  if (values.length === 0) return notNil;
+  const isAlong = parts.every(({ field, collation, path }, at) => {
+    const part = index.parts[at];
+    return part?.field === field && part.collation === collation && path === undefined;
+  });
+  const direction = isDownward(iterator) ? 'down' : 'up';
+  return [{ operator, parts, values, along: isAlong ? direction : null }, ...notNil];
+}
+
+/** Of the rows that a plan gives. */
+export function rowOrderOf({ order, fields, iterator }: SelectPlan): RowOrder {
+  return {
+    columns: order.map(({ field, collation }) => {
+      return { column: fields === undefined ? field : fields.indexOf(field), collation };
+    }),
+    isDownward: isDownward(iterator),
+  };
+}
+
+function isDownward(iterator: IteratorType): boolean {
+  return iterator === 'LE' || iterator === 'LT' || iterator === 'REQ';
+}
+
+interface PageEnd {
+  readonly after: readonly unknown[] | RowObject;
+  readonly fields: readonly number[] | undefined;
+  readonly scan: Scan;
+}
+
+/** The row of the page before in the places of the space, as far as the order of rows needs it. */
+function behind({ definition }: CrudSpace, { after, fields, scan }: PageEnd): Uint8Array {
+  const tuple: Value[] = Array.from(
+    { length: Math.max(...scan.order.map(({ field }) => field)) + 1 },
+    () => null,
+  );
+  for (const { field } of scan.order) {
+    const format = definition.format[field];
+    if (format === undefined) continue;
+    const place = fields === undefined ? field : fields.indexOf(field);
+    tuple[field] = pageField(isTuple(after) ? after[place] : after[format.name], format);
+  }
+  const [bucket] = scan.index.parts;
+  if (scan.condition === undefined && bucket !== undefined && scan.key.length > 0)
+    tuple[bucket.field] = scan.key[0] ?? null;
+  const writer = new MsgpackWriter();
+  encodeTuple(definition, tuple, writer);
+  return writer.take();
+}
+
+function isTuple(row: PageEnd['after']): row is readonly unknown[] {
+  return Array.isArray(row);
+}
+
+function pageField(value: unknown, format: Parameters<typeof fieldValue>[1]): Value {
+  try {
+    return fieldValue(value, format);
+  } catch (error) {
+    if (!(error instanceof ClusterError)) throw error;
+    throw refusal(
+      'after',
+      `"after" is no row of the page before, given with the same fields: ${error.message}`,
+    );
+  }
+}
+
+function refusal(field: string, message: string): ClusterError {
+  return new ClusterError('REQUEST_INVALID', { field, message });
+}

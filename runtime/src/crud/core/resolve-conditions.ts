@@ -1,0 +1,214 @@
+/** What conditions mean in a space: which fields they compare, with which values, and which index could answer them. */
+import { ClusterError } from '../../foundation/errors.ts';
+import type { Collation } from '../../net/core/values/collations.ts';
+import { DateTime } from '../../net/core/values/datetime.ts';
+import type { Decimal } from '../../net/core/values/decimal.ts';
+import {
+  compareNumbers,
+  isNumeric,
+  type Numeric,
+  type Value,
+} from '../../net/core/values/values.ts';
+import type { Condition, Operator } from '../../storage/core/conditions.ts';
+import { type PathStep, parseFieldPath } from '../../storage/core/field-path.ts';
+import { type FieldType, fieldValue } from '../../storage/core/spaces/field-types.ts';
+import type {
+  IndexDefinition,
+  IndexPart,
+  SpaceDefinition,
+} from '../../storage/core/spaces/space-definition.ts';
+import { fieldNumberOf } from './crud-space.ts';
+import type { ComparedPart } from './row-filters.ts';
+
+export interface ResolvedCondition {
+  readonly operator: Operator;
+  readonly operand: string;
+  /** As many as values. */
+  readonly parts: readonly ComparedPart[];
+  readonly values: readonly Value[];
+  /** It has all rows that fit, in the order of these parts; a hash has one at the most. */
+  readonly index: IndexDefinition | undefined;
+  /** Of an index that it names: rows with nil in one of them are not in it, and so do not fit. */
+  readonly neverNil?: readonly IndexPart[];
+}
+
+/** `isReversed`: rows are read backwards, which no hash can do. */
+export function resolveConditions(
+  space: SpaceDefinition,
+  conditions: readonly Condition[],
+  isReversed: boolean,
+): readonly ResolvedCondition[] {
+  return conditions.map((condition, position) => {
+    const { operator, operand, values } = condition;
+    const field = `conditions[${position}]`;
+    const index = treeFor(space, condition) ?? (isReversed ? undefined : hashFor(space, condition));
+    const parts = partsOf(space, operand, values.length > 1 ? index : undefined);
+    if (parts === undefined)
+      throw refusal(field, `Space "${space.name}" has no field and no index "${operand}".`);
+    if (values.length > parts.length) {
+      const count = `${parts.length} ${parts.length === 1 ? 'part' : 'parts'}`;
+      throw refusal(field, `"${operand}" has ${count}, and ${values.length} values were given.`);
+    }
+    const bounds = values.length === 1 ? operator : '=';
+    const compared = values.map((value, at) => {
+      const name = nameOf(space, parts[at]);
+      return comparedPart(parts[at] as ComparedPart, { value, bounds, field, name });
+    });
+    return {
+      operator,
+      operand,
+      index,
+      parts: compared.map(({ part }) => part),
+      values: compared.map(({ value }) => value),
+      ...neverNilOf(space, operand),
+    };
+  });
+}
+
+function neverNilOf(space: SpaceDefinition, operand: string): Pick<ResolvedCondition, 'neverNil'> {
+  const named = space.indexes.find(({ name }) => name === operand);
+  const neverNil = named?.parts.filter(({ excludeNull }) => excludeNull) ?? [];
+  return neverNil.length === 0 ? {} : { neverNil };
+}
+
+/** By its own name, or else one that begins with the field of that name, as that is compared, and misses no row. */
+function treeFor(
+  space: SpaceDefinition,
+  { operator, operand, values }: Condition,
+): IndexDefinition | undefined {
+  const trees = space.indexes.filter(({ type }) => type !== 'hash');
+  const named = trees.find(({ name }) => name === operand);
+  if (named !== undefined) return named;
+  const field = fieldNumberOf(space, operand);
+  if (field === undefined) return undefined;
+  const collation = collationOf(space, field);
+  // Nil is before everything.
+  const fitsNil = operator.startsWith('<') || (values[0] ?? null) === null;
+  return trees.find(({ parts }) => {
+    const isOfField = parts[0]?.field === field && parts[0].collation === collation;
+    return isOfField && !parts.some((part, at) => part.excludeNull && (at > 0 || fitsNil));
+  });
+}
+
+/** It finds whole keys, and nothing else. */
+function hashFor(
+  space: SpaceDefinition,
+  { operator, operand, values }: Condition,
+): IndexDefinition | undefined {
+  if (operator !== '=' || values.some((value) => (value ?? null) === null)) return undefined;
+  const field = fieldNumberOf(space, operand);
+  const collation = field === undefined ? undefined : collationOf(space, field);
+  return space.indexes.find(({ type, name, parts }) => {
+    const isOfField = parts[0]?.field === field && parts[0]?.collation === collation;
+    const isNamed = name === operand || isOfField;
+    return type === 'hash' && isNamed && parts.length === values.length;
+  });
+}
+
+function partsOf(
+  space: SpaceDefinition,
+  operand: string,
+  composite: IndexDefinition | undefined,
+): readonly ComparedPart[] | undefined {
+  const index = space.indexes.find(({ name }) => name === operand) ?? composite;
+  if (index !== undefined) return index.parts;
+  const { field, path } = fieldIn(space, operand);
+  if (field === undefined) return undefined;
+  if (path.length > 0) return [{ field, type: 'any', isNullable: true, path }];
+  const format = space.format[field];
+  if (format === undefined) return undefined;
+  const { type, isNullable } = format;
+  const collation = collationOf(space, field);
+  return [{ field, type, isNullable, ...(collation === undefined ? {} : { collation }) }];
+}
+
+/** By its name, or as a path, which has no index: `[5]` is the fifth field. */
+function fieldIn(
+  space: SpaceDefinition,
+  operand: string,
+): { readonly field: number | undefined; readonly path: readonly PathStep[] } {
+  const named = fieldNumberOf(space, operand);
+  if (named !== undefined) return { field: named, path: [] };
+  const [first, ...path] = parseFieldPath(operand) ?? [];
+  return { field: typeof first === 'string' ? fieldNumberOf(space, first) : first, path };
+}
+
+/** Its own; without one that of the index which begins with it, as the ancestor's schemas know no other. */
+function collationOf({ format, indexes }: SpaceDefinition, field: number): Collation | undefined {
+  const first = indexes.find(({ type, parts }) => type !== 'hash' && parts[0]?.field === field);
+  return format[field]?.collation ?? first?.parts[0]?.collation;
+}
+
+interface Given {
+  readonly value: unknown;
+  readonly bounds: Operator;
+  /** Of the request. */
+  readonly field: string;
+  /** Of the space. */
+  readonly name: string;
+}
+
+function comparedPart(
+  part: ComparedPart,
+  { value: compared, bounds, field, name }: Given,
+): { readonly part: ComparedPart; readonly value: Value } {
+  if (part.type === 'array' || part.type === 'map')
+    throw refusal(field, `"${name}" is of type ${part.type}, which has no order.`);
+  const { type, value } = typed(part.type, compared, bounds);
+  const isTime = type === 'datetime' && typeof value === 'string';
+  const given = isTime ? (DateTime.parse(value) ?? value) : value;
+  // Arrays and maps have no order: each would be equal to all others.
+  const format = { name, type: type === 'any' ? 'scalar' : type, isNullable: true } as const;
+  try {
+    return {
+      part: type === part.type ? part : { ...part, type },
+      value: fieldValue(given, format),
+    };
+  } catch (error) {
+    if (!(error instanceof ClusterError)) throw error;
+    throw refusal(field, `"${name}" cannot be compared with this value: ${error.message}`);
+  }
+}
+
+/** Any number can be compared with an integer, though only integers are stored there. */
+function typed(
+  type: FieldType,
+  value: unknown,
+  bounds: Operator,
+): { readonly type: FieldType; readonly value: unknown } {
+  const isInteger = type === 'unsigned' || type === 'integer';
+  if (!isInteger || !isNumeric(value as Value)) return { type, value };
+  const whole = wholeBound(value as Numeric, bounds);
+  return isWhole(whole, type) ? { type, value: whole } : { type: 'number', value };
+}
+
+/** The integer that bounds the same integers, as 2 and 3 do for those above and below 2.5. */
+function wholeBound(value: Numeric, bounds: Operator): Numeric {
+  if (typeof value === 'bigint') return value;
+  const isCeiling = bounds === '>=' || bounds === '<';
+  const whole = isCeiling ? ceilingOf(value) : floorOf(value);
+  return bounds === '=' && compareNumbers(whole, value) !== 0 ? value : whole;
+}
+
+function floorOf(value: number | Decimal): number | bigint {
+  return typeof value === 'number' ? Math.floor(value) : value.floor();
+}
+
+function ceilingOf(value: number | Decimal): number | bigint {
+  return typeof value === 'number' ? Math.ceil(value) : -value.negated().floor();
+}
+
+/** Can an integer field of this type hold the number? */
+function isWhole(value: unknown, type: FieldType): boolean {
+  if (typeof value !== 'bigint' && !Number.isSafeInteger(value)) return false;
+  const number = value as number | bigint;
+  return number >= (type === 'integer' ? -(2n ** 63n) : 0n) && number < 2n ** 64n;
+}
+
+function nameOf(space: SpaceDefinition, part: IndexPart | undefined): string {
+  return space.format[part?.field ?? 0]?.name ?? `[${part?.field}]`;
+}
+
+function refusal(field: string, message: string): ClusterError {
+  return new ClusterError('REQUEST_INVALID', { field, message });
+}

@@ -1,0 +1,130 @@
+/**
+ * Judges rows by conditions, in the bytes in which they are stored.
+ *
+ * Values are compared as indexes compare them, part after part, so a condition means the same whether an index or a
+ * filter answers it: nil is before everything, numbers compare by what they are worth, texts by their collation.
+ */
+import { decode } from '../../net/core/msgpack/decode.ts';
+import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
+import { skip } from '../../net/core/msgpack/skip.ts';
+import { compareValues, type Value } from '../../net/core/values/values.ts';
+import type { Operator } from '../../storage/core/conditions.ts';
+import type { PathStep } from '../../storage/core/field-path.ts';
+import { locateValue } from '../../storage/core/locate-value.ts';
+import { kindOf } from '../../storage/core/memory/kind-of.ts';
+import {
+  compareRaw,
+  firstField,
+  isNil,
+  type Kind,
+  kinds,
+  locateField,
+} from '../../storage/core/memory/raw-values.ts';
+import type { IndexPart } from '../../storage/core/spaces/space-definition.ts';
+import { encodeKey } from '../../storage/core/spaces/tuple-bytes.ts';
+
+export interface ComparedPart extends IndexPart {
+  /** From the field to a value within it, which is what is compared. */
+  readonly path?: readonly PathStep[];
+}
+
+export interface RowFilter {
+  readonly operator: Operator;
+  /** One for each value. */
+  readonly parts: readonly ComparedPart[];
+  readonly values: readonly Value[];
+  /** Rows come in the order of these parts, rising or falling: then those behind one may be out of the question. */
+  readonly along: 'up' | 'down' | null;
+}
+
+export const judgement = { taken: 0, leftOut: 1, isOver: 2 } as const;
+export type Judgement = (typeof judgement)[keyof typeof judgement];
+
+/** Judges the row that begins at a position; `isOver`: no later row of the scan is taken either. */
+export type RowJudge = (bytes: Uint8Array, at: number) => Judgement;
+
+export function rowJudge(filters: readonly RowFilter[]): RowJudge {
+  // Those that can end the scan are asked about every row.
+  const inOrder = filters.toSorted((a, b) => Number(a.along === null) - Number(b.along === null));
+  const judges = inOrder.map(judgeOf);
+  if (judges.length === 0) return () => judgement.taken;
+  return (bytes, at) => {
+    for (const judge of judges) {
+      const judged = judge(bytes, at);
+      if (judged !== judgement.taken) return judged;
+    }
+    return judgement.taken;
+  };
+}
+
+/** By the side on which the row is of the values: before them, equal to them, or behind them. */
+const admitted: Readonly<Record<Operator, readonly [boolean, boolean, boolean]>> = {
+  '=': [false, true, false],
+  '>': [false, false, true],
+  '>=': [false, true, true],
+  '<': [true, false, false],
+  '<=': [true, true, false],
+};
+
+function judgeOf({ operator, parts, values, along }: RowFilter): RowJudge {
+  const compare = comparison(parts, values);
+  const sides = admitted[operator];
+  return (bytes, at) => {
+    const side = Math.sign(compare(bytes, at));
+    if (sides[side + 1] === true) return judgement.taken;
+    return isPassed(sides, side, along) ? judgement.isOver : judgement.leftOut;
+  };
+}
+
+/** A rising scan goes on to the sides behind this one: none of them is admitted. */
+function isPassed(
+  sides: readonly [boolean, boolean, boolean],
+  side: number,
+  along: RowFilter['along'],
+): boolean {
+  if (along === null) return false;
+  return along === 'up'
+    ? !sides.slice(side + 2).includes(true)
+    : !sides.slice(0, side + 1).includes(true);
+}
+
+function comparison(
+  parts: readonly ComparedPart[],
+  values: readonly Value[],
+): (bytes: Uint8Array, at: number) => number {
+  const writer = new MsgpackWriter();
+  encodeKey({ parts }, values, writer);
+  const probe = writer.take();
+  const compares: ((bytes: Uint8Array, at: number) => number)[] = [];
+  let probeAt = firstField(probe, 0);
+  for (const part of parts) {
+    compares.push(partComparison(part, probe, probeAt));
+    probeAt = skip(probe, probeAt);
+  }
+  return (bytes, at) => {
+    for (const compare of compares) {
+      const side = compare(bytes, at);
+      if (side !== 0) return side;
+    }
+    return 0;
+  };
+}
+
+function partComparison(
+  part: ComparedPart,
+  probe: Uint8Array,
+  probeAt: number,
+): (bytes: Uint8Array, at: number) => number {
+  const { field, collation, type, path = [] } = part;
+  const kind: Kind = kindOf({ ...part, type: type === 'any' ? 'scalar' : type });
+  const isProbeNil = isNil(probe, probeAt);
+  const value = kind === kinds.collated ? decode(probe, probeAt) : null;
+  return (bytes, at) => {
+    const position = locateValue(bytes, locateField(bytes, at, field), path);
+    if (isProbeNil || isNil(bytes, position)) {
+      return Number(isProbeNil) - Number(isNil(bytes, position));
+    }
+    if (kind !== kinds.collated) return compareRaw(kind, bytes, position, probe, probeAt);
+    return compareValues(decode(bytes, position), value, collation);
+  };
+}

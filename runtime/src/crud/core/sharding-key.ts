@@ -1,0 +1,215 @@
+/**
+ * Which bucket a row belongs to: from its tuple, or from its primary key where that has all that is needed.
+ *
+ * Keys that an index takes for equal must give one bucket, however they are written: 5 and 5.0, a BigInt, a decimal
+ * with zeros behind it. So parts are brought to one form before they are hashed.
+ */
+
+import { errorNumber } from '../../foundation/error-numbers.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import { Extension, extensionType, writeUuid } from '../../net/core/msgpack/extension.ts';
+import { DateTime } from '../../net/core/values/datetime.ts';
+import { Decimal } from '../../net/core/values/decimal.ts';
+import type { Value } from '../../net/core/values/values.ts';
+import type { ShardKeyPart } from '../../sharding/core/bucket-id.ts';
+import {
+  DEFAULT_SHARDING_FUNCTION,
+  shardingFunction,
+} from '../../sharding/core/sharding-functions.ts';
+import { showValue } from '../../storage/core/spaces/show-value.ts';
+import { bucketFieldOf, type CrudSpace, fieldNumberOf, primaryOf } from './crud-space.ts';
+
+export interface BucketOptions {
+  readonly bucketCount: number;
+  /** As the caller gives it; undefined: it follows from the sharding key. */
+  readonly bucketId?: unknown;
+}
+
+/** The tuple with its bucket in its place, and that bucket: where the row will be looked for, unless the caller names it. */
+export function placeTuple(
+  space: CrudSpace,
+  tuple: readonly Value[],
+  options: BucketOptions,
+): { readonly tuple: readonly Value[]; readonly bucketId: number } {
+  const field = bucketFieldOf(space);
+  const named = namedBucket('row', tuple[field], options);
+  const isInKey = primaryOf(space).parts.some((part) => part.field === field);
+  const isFree = options.bucketId !== undefined || isInKey;
+  const bucketId =
+    isFree && named !== undefined
+      ? named
+      : bucketOfKey(space, shardingKeyOf(space, tuple), options.bucketCount);
+  if (named === undefined || named === bucketId)
+    return { tuple: withField(tuple, field, bucketId), bucketId };
+  throw bucketRefusal(
+    `The row has bucket ${named}, and by its sharding key it would be looked for in ${bucketId}: ` +
+      'leave its bucket nil, or give bucket_id in the options.',
+  );
+}
+
+function shardingKeyOf(space: CrudSpace, tuple: readonly Value[]): readonly Value[] {
+  const { name: spaceName, format } = space.definition;
+  const bucketField = bucketFieldOf(space);
+  return shardingFieldsOf(space).map((number) => {
+    if (number === bucketField) return null;
+    const value = tuple[number] ?? null;
+    const { name, type, isNullable } = format[number] ?? {};
+    if (value !== null || isNullable === true || type === 'any') return value;
+    throw new ClusterError('TUPLE_INVALID', {
+      field: name ?? `[${number}]`,
+      message:
+        `Field "${name}" of "${spaceName}" must not be nil: it decides the bucket of the row, ` +
+        'before a sequence could give it a value.',
+    });
+  });
+}
+
+/** The bucket of a row by its primary key; where that has the bucket itself, it is taken from there, or filled in. */
+export function placeKey(
+  space: CrudSpace,
+  key: readonly Value[],
+  options: BucketOptions,
+): { readonly key: readonly Value[]; readonly bucketId: number } {
+  const bucketField = bucketFieldOf(space);
+  const { parts } = primaryOf(space);
+  if (key.length !== parts.length) throw notExact(space, key.length);
+  const place = parts.findIndex(({ field }) => field === bucketField);
+  const bucketId =
+    namedBucket('key', place === -1 ? undefined : key[place], options) ??
+    bucketOfKey(space, shardingKeyIn(space, key), options.bucketCount);
+  return { key: place === -1 ? key : withField(key, place, bucketId), bucketId };
+}
+
+function notExact(space: CrudSpace, given: number): ClusterError {
+  const wanted = primaryOf(space).parts.length;
+  return new ClusterError('TUPLE_INVALID', {
+    field: 'key',
+    message: `A key of "${space.definition.name}" has ${wanted} parts, not ${given}.`,
+    protocolNumber: errorNumber.EXACT_MATCH,
+  });
+}
+
+/** Undefined where neither the row or key says it, nor the options do. */
+function namedBucket(
+  what: 'row' | 'key',
+  value: Value | undefined,
+  { bucketCount, bucketId }: BucketOptions,
+): number | undefined {
+  const own = givenBucket(value ?? undefined, bucketCount, `the ${what}`);
+  const wanted = givenBucket(bucketId, bucketCount, 'the options');
+  if (own === undefined || wanted === undefined || own === wanted) return own ?? wanted;
+  throw bucketRefusal(`The ${what} has bucket ${own}, and the options ask for bucket ${wanted}.`);
+}
+
+/** Numbers of the fields that decide the bucket. */
+export function shardingFieldsOf({ definition, sharding }: CrudSpace): readonly number[] {
+  return sharding.key.map((name) => {
+    const field = fieldNumberOf(definition, name);
+    if (field !== undefined) return field;
+    // Whoever wrote that row by hand did not ask the schema.
+    throw new ClusterError('SCHEMA_CONFLICT', {
+      field: name,
+      message: `The sharding key of "${definition.name}" names the field "${name}", which it does not have.`,
+    });
+  });
+}
+
+/** Fields that no update may change, or the row would not be found: its bucket, and what decides it. */
+export function fixedFieldsOf(space: CrudSpace): readonly number[] {
+  return [bucketFieldOf(space), ...shardingFieldsOf(space)];
+}
+
+/** Does the primary key have all that decides the bucket? */
+export function isFoundByKey(space: CrudSpace): boolean {
+  const { parts } = primaryOf(space);
+  return shardingFieldsOf(space).every((field) => parts.some((part) => part.field === field));
+}
+
+export function bucketOfKey(space: CrudSpace, key: readonly Value[], bucketCount: number): number {
+  const { func } = space.sharding;
+  const fields = shardingFieldsOf(space);
+  const parts = key.map((value, at) => {
+    const { name = 'key', type } = space.definition.format[fields[at] ?? 0] ?? {};
+    if (type !== 'uuid' || typeof value !== 'string') return shardKeyPart(value, name);
+    return func === DEFAULT_SHARDING_FUNCTION ? value.toLowerCase() : uuidExtension(value);
+  });
+  return shardingFunction(func)(parts, bucketCount);
+}
+
+/** Undefined where none is given. */
+export function givenBucket(
+  given: unknown,
+  bucketCount: number,
+  where: string,
+): number | undefined {
+  if (given === undefined) return undefined;
+  if (typeof given === 'number' && Number.isInteger(given) && given >= 1 && given <= bucketCount)
+    return given;
+  throw bucketRefusal(
+    `The bucket in ${where} must be a whole number from 1 to ${bucketCount}, not ${showValue(given)}.`,
+  );
+}
+
+function shardingKeyIn(space: CrudSpace, key: readonly Value[]): readonly Value[] {
+  const { parts } = primaryOf(space);
+  return shardingFieldsOf(space).map((field) => {
+    const position = parts.findIndex((part) => part.field === field);
+    if (position !== -1) return key[position] ?? null;
+    const { name } = space.definition;
+    throw new ClusterError('REQUEST_INVALID', {
+      field: 'bucket_id',
+      message:
+        `The sharding key of "${name}" is not part of its primary key, so the key does not tell ` +
+        'the bucket: give bucket_id.',
+      details: { class: 'ShardingKeyError' },
+    });
+  });
+}
+
+/** How Tarantool writes a part that is missing, which decides the bucket of keys that begin with theirs. */
+const MISSING_PART = 'cdata<void *>: NULL';
+
+/** Equal values have one form. */
+function shardKeyPart(value: Value, field: string): ShardKeyPart {
+  if (value === null) return MISSING_PART;
+  if (value instanceof Decimal) return decimalPart(value, field);
+  if (typeof value === 'number') {
+    return Number.isInteger(value) && !Number.isSafeInteger(value) ? BigInt(value) : value;
+  }
+  // In whichever zone it was written.
+  if (value instanceof DateTime) return String(DateTime.of(value.seconds, value.nanoseconds));
+  if (value instanceof Uint8Array || typeof value !== 'object') return value;
+  throw new ClusterError('REQUEST_INVALID', {
+    field,
+    message: `Field "${field}" is part of the sharding key: it cannot be an array or a map.`,
+  });
+}
+
+function decimalPart(value: Decimal, field: string): ShardKeyPart {
+  const nearest = value.toNumber();
+  if (value.compare(nearest) === 0) return shardKeyPart(nearest, field);
+  const [whole = '', fraction = ''] = value.toString().split('.');
+  const digits = fraction.replace(/0+$/, '');
+  return digits === '' ? BigInt(whole) : `${whole}.${digits}`;
+}
+
+function uuidExtension(text: string): Extension {
+  const bytes = new Uint8Array(16);
+  writeUuid(text, bytes, 0);
+  return new Extension(extensionType.uuid, bytes);
+}
+
+function withField(values: readonly Value[], field: number, value: Value): readonly Value[] {
+  const filled = [...values];
+  while (filled.length < field) filled.push(null);
+  filled[field] = value;
+  return filled;
+}
+
+function bucketRefusal(message: string): ClusterError {
+  return new ClusterError('REQUEST_INVALID', {
+    field: 'bucket_id',
+    message,
+    details: { class: 'BucketIDError' },
+  });
+}

@@ -1,0 +1,61 @@
+/** What a client needs to send a call for one row to the leader that has it: the answer of `crud.routes`. */
+import { z } from 'zod';
+import { shardingFunction, shardingFunctionNames } from '../../sharding/core/sharding-functions.ts';
+
+export const spaceRoutesSchema = z.object({
+  bucket_count: z.int().min(1),
+  sharding_func: z.enum(shardingFunctionNames),
+  sharding_key: z.array(z.string()).describe('Names of fields.'),
+  primary_key: z.array(z.string()).describe('Names of fields.'),
+  ranges: z
+    .array(z.object({ first: z.int(), last: z.int(), uri: z.string() }))
+    .describe(
+      'Buckets, and the address of the leader that has them; those without one are left out.',
+    ),
+});
+export type SpaceRoutes = z.infer<typeof spaceRoutesSchema>;
+
+/** Which row a call is for: one of these is given. */
+export interface RowHint {
+  readonly bucketId?: unknown;
+  readonly row?: unknown;
+  /** The primary one. */
+  readonly key?: unknown;
+}
+
+/** Neighbours with one leader make one range. */
+export function rangesOf(
+  bucketCount: number,
+  uriOf: (bucketId: number) => string | undefined,
+): SpaceRoutes['ranges'] {
+  const ranges: SpaceRoutes['ranges'] = [];
+  for (let id = 1; id <= bucketCount; id++) {
+    const uri = uriOf(id);
+    const open = ranges.at(-1);
+    if (open?.last === id - 1 && open.uri === uri) open.last = id;
+    else if (uri !== undefined) ranges.push({ first: id, last: id, uri });
+  }
+  return ranges;
+}
+
+/** Undefined where a router knows better: also for keys of anything but texts and whole numbers. */
+export function leaderFor(routes: SpaceRoutes, hint: RowHint): string | undefined {
+  const bucketId = hint.bucketId ?? bucketOf(routes, hint);
+  if (typeof bucketId !== 'number') return undefined;
+  return routes.ranges.find(({ first, last }) => first <= bucketId && bucketId <= last)?.uri;
+}
+
+function bucketOf(routes: SpaceRoutes, { row, key }: RowHint): number | undefined {
+  const keyParts: readonly unknown[] = Array.isArray(key) ? key : [key];
+  const parts = routes.sharding_key.map((name) =>
+    typeof row === 'object' && row !== null
+      ? (row as Readonly<Record<string, unknown>>)[name]
+      : keyParts[routes.primary_key.indexOf(name)],
+  );
+  if (!parts.every(isPlain)) return undefined;
+  return shardingFunction(routes.sharding_func)(parts, routes.bucket_count);
+}
+
+function isPlain(part: unknown): part is string | number {
+  return typeof part === 'string' || Number.isSafeInteger(part);
+}

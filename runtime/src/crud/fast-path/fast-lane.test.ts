@@ -1,0 +1,272 @@
+/** What becomes of a call on the fast lane, whatever its storage answers, or does not. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { errorNumber } from '../../foundation/error-numbers.ts';
+import type { Link } from '../../net/connections/link.ts';
+import type { LinkRequest } from '../../net/connections/link-request.ts';
+import { LinkReply } from '../../net/core/iproto/link-frames.ts';
+import { key, requestType } from '../../net/core/iproto/protocol.ts';
+import { ReplyWriter, writeError } from '../../net/core/iproto/reply.ts';
+import { IprotoRequest, lengthSize } from '../../net/core/iproto/request.ts';
+import { decode } from '../../net/core/msgpack/decode.ts';
+import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
+import type { Value } from '../../net/core/values/values.ts';
+import { BucketRoutes } from '../../sharding/router/core/bucket-routes.ts';
+import type { ReplicaSetGate } from '../../sharding/router/replica-set-gate.ts';
+import type { RouterRoutes } from '../../sharding/router/router-routes.ts';
+import type { SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
+import { readReplies, requestFrame, spoilText } from '../../testing/iproto-frames.ts';
+import { ReferenceEngine } from '../../testing/reference-engine/reference-engine.ts';
+import type { CrudSpace } from '../core/crud-space.ts';
+import type { SpaceCache } from '../router/space-cache.ts';
+import type { LaneCaller } from './call-lane.ts';
+import { FastLane } from './fast-lane.ts';
+import { LaneTarget, type LaneTargets } from './lane-targets.ts';
+
+const VERSION = 7;
+
+function space(): CrudSpace {
+  const transaction = new ReferenceEngine().begin();
+  const format = [
+    { name: 'id', type: 'unsigned' },
+    { name: 'bucket_id', type: 'unsigned' },
+  ] as const;
+  transaction.createSpace('goods', { format });
+  transaction.createIndex('goods', { name: 'pk', parts: ['id'] });
+  transaction.createIndex('goods', { name: 'bucket_id', parts: ['bucket_id'], unique: false });
+  const definition = transaction.space('goods') as SpaceDefinition;
+  return { definition, sharding: { key: ['id'], func: 'vshard.router.bucket_id_strcrc32' } };
+}
+
+class World {
+  readonly sent: LinkRequest[] = [];
+  /** What the client was told, or what was called in the usual way. */
+  readonly told: unknown[] = [];
+  readonly lane: FastLane;
+  readonly target = new LaneTarget({ isCalm: true } as ReplicaSetGate, { uuid: 'u', term: 1 }, {
+    send: (request: LinkRequest) => this.#send(request),
+    gather: (request: LinkRequest) => {
+      this.leave();
+      this.#gathering = request;
+    },
+    isGathering: (request: LinkRequest) => this.#gathering === request,
+    joined: () => undefined,
+  } as Partial<Link> as Link);
+  isServed = true;
+  /** That the storage has got last, by the keys of the protocol. */
+  body: unknown;
+  readonly #out = new MsgpackWriter();
+  #gathering: LinkRequest | undefined;
+
+  constructor() {
+    const group = { bucket_count: 10, bootstrapped: true };
+    const routes = new BucketRoutes({
+      ...group,
+      assignment: [{ replicaset_uuid: 'set', first: 1, last: 10 }],
+    });
+    this.lane = new FastLane({
+      routes: { of: () => routes } as Partial<RouterRoutes> as RouterRoutes,
+      spaces: { version: 1, all: () => new Map([['goods', space()]]) } as unknown as SpaceCache,
+      targets: {
+        of: () => this.target,
+        learn: (target, one) =>
+          target.spaces.set(one, { id: 600, schemaVersion: VERSION, heads: new Map() }),
+      } as Partial<LaneTargets> as LaneTargets,
+      isServed: () => this.isServed,
+    });
+  }
+
+  call(name: string, ...args: readonly Value[]): boolean {
+    const frame = requestFrame(requestType.CALL, 5, [
+      [key.FUNCTION_NAME, name],
+      [key.TUPLE, args],
+    ]);
+    spoilText(frame);
+    const request = new IprotoRequest();
+    request.read(frame, lengthSize(frame[0] ?? 0), frame.length);
+    const isTaken = this.lane.take(request, this.#caller());
+    // The request was only lent.
+    frame.fill(0xc1);
+    return isTaken;
+  }
+
+  /** What has gathered leaves: the last request. */
+  leave(): LinkRequest | undefined {
+    const request = this.#gathering;
+    this.#gathering = undefined;
+    if (request !== undefined) this.#send(request);
+    return this.sent.at(-1);
+  }
+
+  answer(rows: readonly Value[], version = VERSION): void {
+    const reply = new ReplyWriter(1e6);
+    reply.open(this.#out, { syncHigh: 0, syncLow: 0 }, version);
+    for (const row of rows) reply.value(row);
+    reply.close();
+    this.#give();
+  }
+
+  refuse(number: (typeof errorNumber)[keyof typeof errorNumber]): void {
+    const head = { syncHigh: 0, syncLow: 0, schemaVersion: VERSION, hasStack: false };
+    writeError(this.#out, head, { number, message: 'x', code: undefined });
+    this.#give();
+  }
+
+  #send(request: LinkRequest): void {
+    this.leave();
+    const out = new MsgpackWriter();
+    request.writeBody(out);
+    this.body = decode(out.take());
+    this.sent.push(request);
+  }
+
+  #give(): void {
+    const bytes = this.#out.take();
+    const reply = new LinkReply();
+    assert.ok(reply.read(bytes, 0, bytes.length));
+    this.leave()?.answered(reply);
+  }
+
+  #caller(): LaneCaller {
+    const out = new MsgpackWriter();
+    const { told } = this;
+    return {
+      schemaVersion: 3,
+      callBegan: () => {
+        // The reply is looked at when the storage has answered.
+        setImmediate(() => {
+          const [reply] = readReplies(out.take());
+          if (reply !== undefined) told.push([reply.sync, reply.body[String(key.DATA)]]);
+        });
+      },
+      callOver: () => out,
+      callReturns: (_head, [value, error]) => {
+        const { code, err } = error as { code: string; err: string };
+        told.push([value, code, err]);
+      },
+      callAgain: (_head, name, args) => void told.push([name, decode(args)]),
+    };
+  }
+}
+
+const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+
+describe('the fast lane', () => {
+  it('carries a call to its storage, and the row back with the format of the space', async () => {
+    const world = new World();
+    assert.ok(world.call('crud.insert', 'goods', [1, null]));
+    const [sent] = world.sent;
+    assert.deepEqual([sent?.type, sent?.schemaVersion], [requestType.INSERT, VERSION]);
+    assert.deepEqual(world.body, { [key.SPACE_ID]: 600, [key.TUPLE]: [1, sent?.bucketId] });
+    world.answer([[1, sent?.bucketId ?? 0]]);
+    await turn();
+    const metadata = [
+      { name: 'id', type: 'unsigned' },
+      { name: 'bucket_id', type: 'unsigned' },
+    ];
+    assert.deepEqual(world.told, [[5, [{ metadata, rows: [[1, sent?.bucketId]] }, null]]]);
+  });
+
+  const left: readonly (readonly [string, readonly [string, ...Value[]]])[] = [
+    ['options', ['crud.get', 'goods', 1, { timeout: 1 }]],
+    ['another function', ['crud.select', 'goods', []]],
+    ['an unknown space', ['crud.get', 'others', 1]],
+    ['a row with a bucket of its own', ['crud.insert', 'goods', [1, 5]]],
+    ['a text that is not UTF-8', ['crud.update', 'goods', 1, [['=', 3, 'a~~']]]],
+    ['too little', ['crud.get', 'goods']],
+    ['what is no key', ['crud.get', 'goods', null]],
+  ];
+  for (const [what, call] of left) {
+    it(`leaves ${what} to the general way`, () => {
+      const world = new World();
+      assert.equal(world.call(...call), false);
+      assert.deepEqual([world.leave(), world.told], [undefined, []]);
+    });
+  }
+
+  it('takes nothing on an instance that does not serve crud', () => {
+    const world = new World();
+    world.isServed = false;
+    assert.equal(world.call('crud.get', 'goods', 1), false);
+  });
+
+  const again = (name: string, ...args: readonly Value[]): unknown => [name, args];
+  const unknown = [
+    ...[null, 'OUTCOME_UNKNOWN'],
+    'The write may or may not have happened: instance u: x. Read before you write again.',
+  ];
+  const { TUPLE_FOUND, TIMEOUT, READONLY } = errorNumber;
+  const outcomes: readonly (readonly [string, (world: World) => void, unknown, unknown])[] = [
+    ['is refused', (world) => world.refuse(TUPLE_FOUND), 'again', 'again'],
+    ['comes to who does not lead', (world) => world.refuse(READONLY), 'again', 'again'],
+    ['may have happened', (world) => world.refuse(TIMEOUT), 'again', unknown],
+    ['was not sent', (world) => world.leave()?.lost('not-sent', 'x'), 'again', 'again'],
+    ['is not answered', (world) => world.leave()?.lost('unknown', 'x'), 'again', unknown],
+  ];
+  for (const [what, happen, ofRead, ofWrite] of outcomes) {
+    it(`makes a call again that ${what} only if nothing was written`, () => {
+      const world = new World();
+      world.call('crud.get', 'goods', 1);
+      happen(world);
+      world.call('crud.replace', 'goods', [1, null]);
+      happen(world);
+      const get = ofRead === 'again' ? again('crud.get', 'goods', [1]) : ofRead;
+      const put = ofWrite === 'again' ? again('crud.replace', 'goods', [1, null]) : ofWrite;
+      assert.deepEqual(world.told, [get, put]);
+    });
+  }
+
+  it('looks for another leader when this one does not lead any more', () => {
+    const world = new World();
+    world.call('crud.get', 'goods', 1);
+    world.refuse(READONLY);
+    assert.equal(world.target.isOver, true);
+  });
+
+  it('asks for the space anew when the schema of the storage has changed', async () => {
+    const world = new World();
+    world.call('crud.get', 'goods', 1);
+    world.answer([null], VERSION + 1);
+    await turn();
+    assert.equal(world.told.length, 1);
+    assert.equal(world.target.spaces.size, 0);
+  });
+
+  it('sends gets that come together as one request, and makes again only what is refused', async () => {
+    const world = new World();
+    for (const id of [1, [2], 3]) world.call('crud.get', 'goods', id);
+    world.answer([[1, 4], false, null]);
+    await turn();
+    const keys = (world.body as Record<number, unknown[]>)[key.KEY]?.filter(Array.isArray);
+    assert.deepEqual([world.sent.length, keys], [1, [[1], [2], [3]]]);
+    const [refused, ...answered] = world.told as [unknown, ...[number, [{ rows: unknown }]][]];
+    assert.deepEqual(refused, again('crud.get', 'goods', [2]));
+    assert.deepEqual(
+      answered.map(([, [{ rows }]]) => rows),
+      [[[1, 4]], []],
+    );
+  });
+
+  it('lets no get overtake a write, and sends no more than 256 as one', () => {
+    const world = new World();
+    world.call('crud.get', 'goods', 1);
+    world.call('crud.delete', 'goods', 1);
+    for (let id = 0; id < 257; id++) world.call('crud.get', 'goods', id);
+    world.leave();
+    const { SELECT, DELETE } = requestType;
+    assert.deepEqual(
+      world.sent.map(({ type }) => type),
+      [SELECT, DELETE, SELECT, SELECT],
+    );
+  });
+
+  it('keeps the arguments of calls apart that are under way together', () => {
+    const world = new World();
+    for (const id of [1, 2, 3]) world.call('crud.delete', 'goods', id);
+    for (const request of world.sent) request.lost('not-sent', 'x');
+    for (const id of [4, 5]) world.call('crud.delete', 'goods', id);
+    for (const request of world.sent.slice(3)) request.lost('not-sent', 'x');
+    const wanted = [1, 2, 3, 4, 5].map((id) => again('crud.delete', 'goods', id));
+    assert.deepEqual(world.told, wanted);
+  });
+});

@@ -1,0 +1,213 @@
+/**
+ * The fast lane of `crud.*`: calls for one row are carried to the storage of its bucket as a plain request for rows, and
+ * its rows are carried back, without making values of either.
+ *
+ * It takes a call only when everything is as usual: the space and its storage are known, the leader takes calls, there
+ * are no options. All others go the general way, which does the same, and so do those that the storage refuses.
+ */
+
+import type { IprotoRequest } from '../../net/core/iproto/request.ts';
+import { hasOnlyUtf8 } from '../../net/core/msgpack/check-texts.ts';
+import { encode, MsgpackWriter } from '../../net/core/msgpack/encode.ts';
+import { isArrayAt, skip, skipMany } from '../../net/core/msgpack/skip.ts';
+import { DEFAULT_GROUP } from '../../sharding/buckets/bucket-call.ts';
+import type { BucketRoutes } from '../../sharding/router/core/bucket-routes.ts';
+import type { RouterRoutes } from '../../sharding/router/router-routes.ts';
+import { fieldCount, firstField } from '../../storage/core/memory/raw-values.ts';
+import { isSame, type LaneOperation, operationAt } from '../core/lane-operations.ts';
+import { LaneSpace } from '../core/lane-space.ts';
+import { ArgumentBuffers, BUFFER_BYTES_MAX } from '../router/argument-buffers.ts';
+import type { SpaceCache } from '../router/space-cache.ts';
+import type { CallLane, LaneCaller } from './call-lane.ts';
+import { type LaneBody, LaneCall, type LaneJourney } from './lane-call.ts';
+import { LaneGets } from './lane-gets.ts';
+import type { LaneTargets } from './lane-targets.ts';
+
+export interface FastLaneOptions {
+  readonly routes: RouterRoutes;
+  readonly spaces: SpaceCache;
+  readonly targets: LaneTargets;
+  /** Does this instance serve `crud.*` now? */
+  readonly isServed: () => boolean;
+}
+
+/** Reads may be asked again after that, so they wait for less. */
+const READ_TIMEOUT_MS = 1000;
+const WRITE_TIMEOUT_MS = 2000;
+
+interface NamedSpace {
+  readonly name: Uint8Array;
+  readonly space: LaneSpace | undefined;
+}
+
+interface Placing {
+  readonly operation: LaneOperation;
+  readonly space: LaneSpace;
+  readonly bucketCount: number;
+}
+
+interface Placed {
+  readonly operation: LaneOperation;
+  readonly space: LaneSpace;
+  readonly owner: string;
+  readonly bucketId: number;
+}
+
+export class FastLane implements CallLane {
+  readonly #options: FastLaneOptions;
+  readonly #buffers = new ArgumentBuffers();
+  #tuple = new MsgpackWriter();
+  /** One object for all calls: it is written in the same step. */
+  readonly #body: LaneBody = {
+    bytes: new Uint8Array(0),
+    at: 0,
+    end: 0,
+    bucketAt: -1,
+    changesAt: 0,
+    changesEnd: 0,
+  };
+  #spaces: NamedSpace[] = [];
+  #spacesVersion = -1;
+  /** Undefined where nothing is served. */
+  #routes: BucketRoutes | undefined;
+  /** The last that were sent to each replica set, and to any. */
+  readonly #gets = new Map<string, LaneGets>();
+  #lastGets: LaneGets | undefined;
+
+  constructor(options: FastLaneOptions) {
+    this.#options = options;
+  }
+
+  take(request: IprotoRequest, caller: LaneCaller): boolean {
+    const operation = operationAt(request.bytes, request.functionAt);
+    if (operation === undefined) return false;
+    const routes = this.#routesFor(operation);
+    const space = routes && this.#spaceOf(request, operation);
+    if (routes === undefined || space === undefined) return false;
+    const bucketId = this.#place(request, { operation, space, bucketCount: routes.bucketCount });
+    const owner = bucketId === 0 ? undefined : routes.ownerOf(bucketId);
+    if (owner === undefined) return false;
+    const gets = operation.isWrite ? undefined : this.#gets.get(owner);
+    if (gets?.space !== space || !gets.isOpen) {
+      return this.#carry(request, caller, { operation, space, owner, bucketId });
+    }
+    gets.add(request, caller, bucketId, this.#body);
+    gets.target.link.joined();
+    return true;
+  }
+
+  /** What was found for a get that has not left yet does for the next one: the storage checks all of it. */
+  #routesFor({ isWrite }: LaneOperation): BucketRoutes | undefined {
+    if (!isWrite && this.#lastGets?.isOpen === true) return this.#routes;
+    const { routes, spaces, isServed } = this.#options;
+    this.#routes = isServed() ? routes.of(DEFAULT_GROUP) : undefined;
+    if (spaces.version !== this.#spacesVersion) this.#readSpaces();
+    return this.#routes;
+  }
+
+  #carry(request: IprotoRequest, caller: LaneCaller, placed: Placed): boolean {
+    const { operation, space, owner, bucketId } = placed;
+    const { targets } = this.#options;
+    const target = targets.of(owner);
+    if (target === undefined) return false;
+    if (!target.spaces.has(space.source)) targets.learn(target, space.source);
+    const known = target.spaces.get(space.source);
+    if (known === undefined) return false;
+    if (!operation.isWrite) {
+      const gets = new LaneGets({ target, space, known, bucketId }, this.#buffers);
+      this.#gets.set(owner, (this.#lastGets = gets));
+      gets.add(request, caller, bucketId, this.#body);
+      target.link.gather(gets, READ_TIMEOUT_MS);
+      return true;
+    }
+    const journey: LaneJourney = {
+      syncHigh: request.syncHigh,
+      syncLow: request.syncLow,
+      caller,
+      operation,
+      space,
+      known,
+      target,
+      bucketId,
+      body: this.#body,
+      args: this.#keep(request),
+    };
+    caller.callBegan();
+    target.link.send(new LaneCall(journey, this.#buffers), WRITE_TIMEOUT_MS);
+    return true;
+  }
+
+  /** The space that is named first in the arguments; undefined as well when there are options behind them. */
+  #spaceOf(
+    { bytes, tupleAt }: IprotoRequest,
+    { hasChanges }: LaneOperation,
+  ): LaneSpace | undefined {
+    const wanted = hasChanges ? 3 : 2;
+    const count = fieldCount(bytes, tupleAt);
+    const nameAt = firstField(bytes, tupleAt);
+    const isPlain =
+      count === wanted ||
+      (count === wanted + 1 && isNothing(bytes, skipMany(bytes, nameAt, wanted)));
+    if (!isPlain) return undefined;
+    for (const { name, space } of this.#spaces) if (isSame(bytes, nameAt, name)) return space;
+    return undefined;
+  }
+
+  /** The bucket of the call, whose body is found then; 0 where it has to be decoded. */
+  #place({ bytes, tupleAt }: IprotoRequest, { operation, space, bucketCount }: Placing): number {
+    if (operation.hasChanges && !space.isChangeable) return 0;
+    const body = this.#body;
+    const at = skip(bytes, firstField(bytes, tupleAt));
+    const end = skip(bytes, at);
+    body.bytes = bytes;
+    body.at = at;
+    body.end = end;
+    body.bucketAt = -1;
+    body.changesAt = end;
+    body.changesEnd = operation.hasChanges ? skip(bytes, end) : end;
+    if (!hasOnlyUtf8(bytes, at, body.changesEnd)) return 0;
+    if (operation.given === 'key') return space.bucketOfKey(bytes, at, bucketCount);
+    if (operation.given === 'object' && !this.#flatten(space, body)) return 0;
+    if (!isArrayAt(body.bytes, body.at)) return 0;
+    const bucketId = space.bucketOfTuple(body.bytes, body.at, bucketCount);
+    body.bucketAt = space.bucketAt;
+    return bucketId;
+  }
+
+  /** Puts a tuple into the place of an object. */
+  #flatten({ row }: LaneSpace, body: LaneBody): boolean {
+    if (this.#tuple.bytes.length > BUFFER_BYTES_MAX) this.#tuple = new MsgpackWriter();
+    const tuple = this.#tuple;
+    tuple.length = 0;
+    if (!row.write(body.bytes, body.at, tuple)) return false;
+    const end = tuple.length;
+    tuple.raw(body.bytes, body.changesAt, body.changesEnd);
+    body.bytes = tuple.bytes;
+    body.at = 0;
+    body.end = body.changesAt = end;
+    body.changesEnd = tuple.length;
+    return true;
+  }
+
+  #readSpaces(): void {
+    const { spaces } = this.#options;
+    this.#spacesVersion = spaces.version;
+    const before = new Map(this.#spaces.map((known) => [known.space?.source, known]));
+    this.#spaces = [...spaces.all(DEFAULT_GROUP)].map(([name, source]) => {
+      return before.get(source) ?? { name: encode(name), space: LaneSpace.of(source) };
+    });
+  }
+
+  /** The bytes of a request are only lent. */
+  #keep({ bytes, tupleAt, tupleEnd }: IprotoRequest): MsgpackWriter {
+    const args = this.#buffers.take();
+    args.raw(bytes, tupleAt, tupleEnd);
+    return args;
+  }
+}
+
+/** Nil, or a map or list without entries. */
+function isNothing(bytes: Uint8Array, at: number): boolean {
+  const first = bytes[at] as number;
+  return first === 0xc0 || first === 0x80 || first === 0x90;
+}

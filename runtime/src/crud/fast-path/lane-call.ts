@@ -1,0 +1,109 @@
+/**
+ * One write on the fast lane: a request to a storage whose reply becomes that of the call.
+ *
+ * Whatever is not a plain answer goes the general way, if it proves that nothing was written: so the arguments are kept
+ * until there is an answer.
+ */
+
+import type { LinkRequest, Loss } from '../../net/connections/link-request.ts';
+import { outcomeUnknown } from '../../net/core/execution-proof.ts';
+import type { LinkReply } from '../../net/core/iproto/link-frames.ts';
+import type { ReplyHead } from '../../net/core/iproto/reply.ts';
+import type { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
+import { isArrayAt } from '../../net/core/msgpack/skip.ts';
+import { changesKey, type LaneOperation } from '../core/lane-operations.ts';
+import { type LaneSpace } from '../core/lane-space.ts';
+import type { ArgumentBuffers } from '../router/argument-buffers.ts';
+import { errorMap } from '../router/crud-answers.ts';
+import type { LaneCaller } from './call-lane.ts';
+import { hasRow, isUnclear, ROWS_AT, reasonIn } from './lane-reply.ts';
+import { headOf, type KnownSpace, type LaneTarget } from './lane-targets.ts';
+
+/** What a request is made of: positions in bytes that are only good until it is written. */
+export interface LaneBody {
+  bytes: Uint8Array;
+  /** The key or the tuple. */
+  at: number;
+  end: number;
+  /** Where the nil is that the bucket of a tuple takes the place of; -1 for a key. */
+  bucketAt: number;
+  changesAt: number;
+  changesEnd: number;
+}
+
+export interface LaneJourney extends ReplyHead {
+  readonly caller: LaneCaller;
+  readonly operation: LaneOperation;
+  readonly space: LaneSpace;
+  readonly known: KnownSpace;
+  readonly target: LaneTarget;
+  readonly bucketId: number;
+  readonly body: LaneBody;
+  /** What the function was called with: a list. */
+  readonly args: MsgpackWriter;
+}
+
+export class LaneCall implements LinkRequest {
+  readonly type: number;
+  readonly bucketId: number;
+  readonly schemaVersion: number;
+  readonly #journey: LaneJourney;
+  readonly #buffers: ArgumentBuffers;
+
+  constructor(journey: LaneJourney, buffers: ArgumentBuffers) {
+    this.type = journey.operation.type;
+    this.bucketId = journey.bucketId;
+    this.schemaVersion = journey.known.schemaVersion;
+    this.#journey = journey;
+    this.#buffers = buffers;
+  }
+
+  writeBody(out: MsgpackWriter): void {
+    const { operation, known, body } = this.#journey;
+    const { bytes, at, end, bucketAt } = body;
+    const head = headOf(known, operation);
+    out.raw(head, 0, head.length);
+    if (bucketAt === -1) {
+      if (!isArrayAt(bytes, at)) out.arrayHeader(1);
+      out.raw(bytes, at, end);
+    } else {
+      out.raw(bytes, at, bucketAt);
+      out.uint(this.bucketId);
+      out.raw(bytes, bucketAt + 1, end);
+    }
+    if (!operation.hasChanges) return;
+    out.uint(changesKey(operation));
+    out.raw(bytes, body.changesAt, body.changesEnd);
+  }
+
+  answered(reply: LinkReply): void {
+    const { target, space, caller } = this.#journey;
+    target.hear(reply, space.source, this.schemaVersion);
+    if (reply.code === 0) {
+      const out = caller.callOver();
+      const template = hasRow(reply) ? space.oneRow : space.noRow;
+      const row = { bytes: reply.bytes, start: reply.bodyAt + ROWS_AT, end: reply.end };
+      if (out !== undefined) template.write(out, this.#journey, caller.schemaVersion, row);
+      this.#buffers.giveBack(this.#journey.args);
+    } else if (isUnclear(reply)) this.#giveUp(reasonIn(reply));
+    else this.#callAgain();
+  }
+
+  lost(loss: Loss, why: string): void {
+    if (loss === 'unknown') this.#giveUp(why);
+    else this.#callAgain();
+  }
+
+  #callAgain(): void {
+    const { caller, operation, args } = this.#journey;
+    caller.callAgain(this.#journey, operation.name, args.take());
+    this.#buffers.giveBack(args);
+  }
+
+  #giveUp(why: string): void {
+    const { caller, operation, args, target } = this.#journey;
+    const error = outcomeUnknown(new Error(`instance ${target.leader.uuid}: ${why}`));
+    caller.callReturns(this.#journey, [null, errorMap(operation.errorClass, error)]);
+    this.#buffers.giveBack(args);
+  }
+}

@@ -1,0 +1,65 @@
+/** Functions `crud.*` that tell of spaces and storages. */
+import { z } from 'zod';
+import { EncodedValue } from '../../net/core/iproto/call-result.ts';
+import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
+import { optionSchemas } from '../core/call-options.ts';
+import { type DescribedSpace, writeSpace } from '../core/describe-space.ts';
+import { spaceRoutesSchema } from '../core/space-routes.ts';
+import { argument, type CrudFunction, crudFunction } from './crud-function.ts';
+
+export const infoFunctions: Readonly<Record<string, CrudFunction>> = {
+  schema: crudFunction({
+    summary: 'Tell the fields and indexes of a space, or of all',
+    errorClass: 'SchemaError',
+    gives: z.record(z.string(), z.unknown()),
+    args: { space: argument.space.optional(), opts: optionSchemas.schema.optional() },
+    async run(crud, args, options) {
+      if (args.space === undefined) {
+        const spaces = await crud.info.schemas(options);
+        const encoded = encode((writer) => writeSpaces(spaces, writer));
+        const value = Object.fromEntries([...spaces].map(([name, space]) => [name, { ...space }]));
+        return { kind: 'value', value, encoded };
+      }
+      const space = await crud.info.schema(args.space, options);
+      const encoded = encode((writer) => writeSpace(space, writer));
+      return { kind: 'value', value: { ...space }, encoded };
+    },
+  }),
+  routes: crudFunction({
+    summary: 'Tell how rows of a space find their buckets, and which leaders have these',
+    errorClass: 'RoutesError',
+    gives: spaceRoutesSchema,
+    args: { space: argument.space, opts: optionSchemas.common.optional() },
+    async run(crud, { space }, options) {
+      return { kind: 'value', value: await crud.info.routes(space, options) };
+    },
+  }),
+  storage_info: crudFunction({
+    summary: 'Tell which instances of the storages run, and which lead',
+    errorClass: 'StorageInfoError',
+    gives: z.record(z.string(), z.unknown()),
+    args: { opts: optionSchemas.common.optional() },
+    async run(crud, _args, options) {
+      const told = [...(await crud.info.storages(options))].map(([uuid, info]) => {
+        const { status, isLeader, message } = info;
+        const more = message === undefined ? {} : { message };
+        return [uuid, { status, is_master: isLeader, ...more }] as const;
+      });
+      return { kind: 'value', value: Object.fromEntries(told) };
+    },
+  }),
+};
+
+function encode(write: (writer: MsgpackWriter) => void): EncodedValue {
+  const writer = new MsgpackWriter();
+  write(writer);
+  return new EncodedValue(writer.take());
+}
+
+function writeSpaces(spaces: ReadonlyMap<string, DescribedSpace>, writer: MsgpackWriter): void {
+  writer.mapHeader(spaces.size);
+  for (const [name, space] of spaces) {
+    writer.text(name);
+    writeSpace(space, writer);
+  }
+}

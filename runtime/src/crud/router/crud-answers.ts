@@ -1,0 +1,104 @@
+/** What operations give, as clients of the ancestor know it: `{ rows, metadata }`, and errors as maps. */
+
+import { ClusterError } from '../../foundation/errors.ts';
+import { EncodedValue } from '../../net/core/iproto/call-result.ts';
+import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
+import { skip } from '../../net/core/msgpack/skip.ts';
+import type { Value } from '../../net/core/values/values.ts';
+import { describeField } from '../core/fields.ts';
+import { type CrudRows, toValues } from './crud-rows.ts';
+import type { ManyError, ManyOutcome } from './many-operations.ts';
+import type { GivenRow } from './place-rows.ts';
+
+export type CrudAnswer =
+  | { readonly kind: 'rows'; readonly rows: CrudRows }
+  | {
+      readonly kind: 'many';
+      readonly outcome: ManyOutcome;
+      readonly gives: 'rows' | 'format' | 'nothing';
+    }
+  | {
+      readonly kind: 'value';
+      readonly value: Value;
+      /** The same for clients that expect what no value here has. */
+      readonly encoded?: EncodedValue;
+    };
+
+export type ErrorMap = { readonly [key: string]: Value };
+
+/** The two values that a function returns over the binary protocol: a result, and an error. */
+export function returnedBy(answer: CrudAnswer, errorClass: string): readonly unknown[] {
+  switch (answer.kind) {
+    case 'rows':
+      return [encodedRows(answer.rows), null];
+    case 'many': {
+      const { written, count, errors } = answer.outcome;
+      const isEmpty = answer.gives === 'nothing' || count === 0;
+      const result = answer.gives === 'format' ? formatMap(written) : encodedRows(written);
+      const told = errors.map((error) => manyErrorMap(errorClass, error));
+      return [isEmpty ? null : result, told.length === 0 ? null : told];
+    }
+    default:
+      return [answer.encoded ?? answer.value, null];
+  }
+}
+
+export function formatMap({ format }: CrudRows): { readonly metadata: readonly Value[] } {
+  return { metadata: format.map(describeField) };
+}
+
+function encodedRows(found: CrudRows): EncodedValue {
+  const { rows, index } = found;
+  let count = 0;
+  for (let at = 0; at < rows.length; at = skip(rows, at)) count++;
+  const writer = new MsgpackWriter(rows.length + 512);
+  writer.mapHeader(index === undefined ? 2 : 3);
+  if (index !== undefined) {
+    writer.text('index');
+    writer.text(index);
+  }
+  writer.text('metadata');
+  writer.value(formatMap(found).metadata);
+  writer.text('rows');
+  writer.arrayHeader(count);
+  writer.raw(rows, 0, rows.length);
+  return new EncodedValue(writer.bytes.subarray(0, writer.length));
+}
+
+/** With the fields that clients of the ancestor read, and our code of the catalogue. */
+export function errorMap(errorClass: string, error: ClusterError): ErrorMap {
+  const { code, message, field, details } = error;
+  const own = details?.['class'];
+  return describe(typeof own === 'string' ? own : errorClass, { code, message, field });
+}
+
+export function manyErrorMap(errorClass: string, error: ManyError): ErrorMap {
+  const { at, row, tuple = asValue(row), kind } = error;
+  const name = kind === 'failed' ? errorClass : 'NotPerformedError';
+  return { ...describe(name, error), at, kind, operation_data: tuple };
+}
+
+/** Nil for what cannot be sent, which may be why the row has failed: the caller has to hear of the others all the same. */
+function asValue(row: GivenRow): Value {
+  try {
+    return toValues([row], 'row')[0] ?? null;
+  } catch (error) {
+    if (error instanceof ClusterError) return null;
+    throw error;
+  }
+}
+
+function describe(
+  className: string,
+  { code, message, field }: Pick<ManyError, 'code' | 'message' | 'field'>,
+): ErrorMap {
+  return {
+    class_name: className,
+    err: message,
+    str: `${className}: ${message}`,
+    file: 'crud',
+    line: 0,
+    code,
+    ...(field === undefined ? {} : { field }),
+  };
+}

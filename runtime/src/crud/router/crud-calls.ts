@@ -1,0 +1,93 @@
+/**
+ * Calls of `crud.*` by name: checks the arguments, and gives a result and an error as two values.
+ *
+ * As in the ancestor, arguments of a wrong kind are errors of the call itself; whatever goes wrong later is the second
+ * value.
+ */
+import type { z } from 'zod';
+import { brokenRule } from '../../contract/broken-rule.ts';
+import { errorNumber } from '../../foundation/error-numbers.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import { ReturnedValues } from '../../net/core/iproto/call-result.ts';
+import type { RoleFunction } from '../../roles/api/define-role.ts';
+import type { CrudFunction } from '../functions/crud-function.ts';
+import { helperFunctions } from '../functions/helper-functions.ts';
+import { infoFunctions } from '../functions/info-functions.ts';
+import { rowFunctions } from '../functions/row-functions.ts';
+import { spaceFunctions } from '../functions/space-functions.ts';
+import { statsFunctions } from '../functions/stats-functions.ts';
+import { errorMap, returnedBy } from './crud-answers.ts';
+import type { CrudRouter } from './crud-router.ts';
+
+/** Those that need the storages. */
+export const clusterFunctions: Readonly<Record<string, CrudFunction>> = {
+  ...rowFunctions,
+  ...spaceFunctions,
+  ...infoFunctions,
+  ...statsFunctions,
+};
+
+const crudFunctions = { ...clusterFunctions, ...helperFunctions };
+
+/** For those who give arguments in their order. */
+export function crudRoleFunctions(crud: () => CrudRouter): Readonly<Record<string, RoleFunction>> {
+  const called = Object.entries(crudFunctions).map(([name, definition]) => {
+    const call = (_context: unknown, ...given: readonly unknown[]): Promise<ReturnedValues> =>
+      callCrud(crud(), definition, named(definition, given));
+    return [name, call] as const;
+  });
+  return Object.fromEntries(called);
+}
+
+async function callCrud(
+  crud: CrudRouter,
+  definition: CrudFunction,
+  given: Readonly<Record<string, unknown>>,
+): Promise<ReturnedValues> {
+  const args = parseArguments(definition, given);
+  const { errorClass } = definition;
+  try {
+    return new ReturnedValues(...returnedBy(await definition.run(crud, args), errorClass));
+  } catch (error) {
+    if (!(error instanceof ClusterError)) throw error;
+    const told = errorMap(errorClass, error);
+    return new ReturnedValues(null, errorClass.endsWith('ManyError') ? [told] : told);
+  }
+}
+
+export function parseArguments(definition: CrudFunction, given: unknown): unknown {
+  const parsed = definition.args.safeParse(given);
+  if (parsed.success) return parsed.data;
+  const issue = parsed.error.issues[0];
+  const field = fieldOf(issue);
+  throw new ClusterError('REQUEST_INVALID', {
+    field,
+    message: `${field}: ${brokenRule(issue)}`,
+    protocolNumber: errorNumber.PROC_LUA,
+  });
+}
+
+function fieldOf(issue: z.core.$ZodIssue | undefined): string {
+  const unknown = issue?.code === 'unrecognized_keys' ? issue.keys.slice(0, 1) : [];
+  return [...(issue?.path ?? []), ...unknown].join('.') || 'arguments';
+}
+
+/** What is nil was left out; a list without entries is how Lua writes a map without any. */
+function named(
+  { args }: CrudFunction,
+  given: readonly unknown[],
+): Readonly<Record<string, unknown>> {
+  const names = Object.keys(args.shape);
+  const entries = given.flatMap((value, at) => {
+    const name = names[at] ?? `argument ${at + 1}`;
+    if (value === null || value === undefined) return [];
+    return [[name, name === 'opts' ? givenOptions(value) : value]];
+  });
+  return Object.fromEntries(entries) as Readonly<Record<string, unknown>>;
+}
+
+function givenOptions(opts: unknown): unknown {
+  if (Array.isArray(opts)) return opts.length === 0 ? {} : opts;
+  if (typeof opts !== 'object' || opts === null) return opts;
+  return Object.fromEntries(Object.entries(opts).filter(([, value]) => value !== null));
+}

@@ -1,0 +1,55 @@
+/** All operations of crud, from any instance of the cluster. */
+import type { Clock } from '../../foundation/clock.ts';
+import type { RouterService } from '../../sharding/router/router-service.ts';
+import type { LaneTargets } from '../fast-path/lane-targets.ts';
+import type { StorageInfoOptions } from '../storage/storage-info.ts';
+import { CrudStats } from './crud-stats.ts';
+import { InfoOperations } from './info-operations.ts';
+import { ManyOperations } from './many-operations.ts';
+import {
+  measuredMany,
+  measuredRows,
+  measuredSelects,
+  measuredWhole,
+} from './measured-operations.ts';
+import { RowOperations } from './row-operations.ts';
+import { RowShortcut } from './row-shortcut.ts';
+import { SelectOperations } from './select-operations.ts';
+import { SpaceCache } from './space-cache.ts';
+import { SpaceOperations } from './space-operations.ts';
+import { SpaceRequests } from './space-requests.ts';
+import { StorageCalls } from './storage-calls.ts';
+
+export interface CrudRouterOptions extends StorageInfoOptions {
+  readonly router: RouterService;
+  readonly clock: Clock;
+  /** Without them all requests are calls of `crud-storage`. */
+  readonly targets?: LaneTargets;
+}
+
+export class CrudRouter {
+  /** As this instance knows them. */
+  readonly spaces: SpaceCache;
+  readonly rows: ReturnType<typeof measuredRows>;
+  readonly many: ReturnType<typeof measuredMany>;
+  readonly selects: ReturnType<typeof measuredSelects>;
+  readonly whole: ReturnType<typeof measuredWhole>;
+  readonly info: InfoOperations;
+  readonly stats: CrudStats;
+
+  constructor(options: CrudRouterOptions) {
+    const { router, clock, targets } = options;
+    const calls = new StorageCalls(router);
+    const spaces = new SpaceCache(calls, clock);
+    this.spaces = spaces;
+    const requests = new SpaceRequests(spaces, clock);
+    const stats = new CrudStats(clock, (space) => spaces.has(space));
+    this.stats = stats;
+    const shortcut = targets && new RowShortcut({ router, targets, clock });
+    this.rows = measuredRows(new RowOperations(requests, calls, shortcut), stats);
+    this.many = measuredMany(new ManyOperations(requests, calls), stats);
+    this.selects = measuredSelects(new SelectOperations({ requests, spaces, calls, stats }), stats);
+    this.whole = measuredWhole(new SpaceOperations(requests, calls), stats);
+    this.info = new InfoOperations(options, spaces, calls);
+  }
+}

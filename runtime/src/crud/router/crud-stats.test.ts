@@ -1,0 +1,104 @@
+/** What is counted of operations, and how it is told. */
+import assert from 'node:assert/strict';
+import { before, describe, it } from 'node:test';
+import { metricsText } from '../../metrics/metrics-text.ts';
+import { ShardedStorages } from '../../testing/sharded-storages.ts';
+import { statsConfigSchema } from '../core/stats-config.ts';
+import { statsFunctions } from '../functions/stats-functions.ts';
+import type { CrudRouter } from './crud-router.ts';
+
+const things = {
+  name: 'things',
+  format: [
+    { name: 'id', type: 'unsigned' },
+    { name: 'bucket_id', type: 'unsigned' },
+  ],
+  indexes: [
+    { name: 'id', parts: ['id'] },
+    { name: 'bucket_id', parts: ['bucket_id'], unique: false },
+  ],
+} as const;
+
+/** Counts alone, as `<operation> <ok>/<error>`. */
+function counted({ stats }: CrudRouter): readonly string[] {
+  const { operations } = stats.figures();
+  const named = new Map<string, number[]>();
+  for (const { space, operation, count } of operations) {
+    const name = `${space} ${operation}`;
+    named.set(name, [...(named.get(name) ?? []), count]);
+  }
+  return [...named].map(([name, counts]) => `${name} ${counts.join('/')}`);
+}
+
+describe('statistics of crud', () => {
+  let crud: CrudRouter;
+  before(async () => {
+    ({ crud } = await ShardedStorages.start([things]));
+  });
+  const on = { stats: true, stats_quantiles: true };
+
+  it('are off until the config says otherwise', async () => {
+    await crud.rows.put('insert', 'things', [1, null], {});
+    assert.deepEqual(counted(crud), []);
+    assert.equal(crud.stats.published(), undefined);
+  });
+
+  it('count what went well and what did not, of spaces that there are', async () => {
+    crud.stats.configure(statsConfigSchema.parse(on));
+    await crud.rows.put('insert', 'things', [2, null], {});
+    await crud.rows.put('insert', 'things', [2, null], {}).catch(() => undefined);
+    await crud.rows.get('nothings', 2, {}).catch(() => undefined);
+    await crud.many.write('insert', 'things', [{ row: [2, null] }, { row: [3, null] }], {});
+    await crud.whole.border('min', 'things', undefined, {});
+    const pairs = crud.selects.pairs('things', [], {});
+    await pairs.next();
+    await pairs.return();
+    assert.deepEqual(counted(crud), [
+      'things insert 1/1',
+      'things insert_many 0/1',
+      'things borders 1/0',
+      'things select 1/0',
+    ]);
+    const details = { map_reduces: 1, tuples_fetched: 3, tuples_lookup: 3 };
+    assert.deepEqual(crud.stats.figures().selects, [['things', details]]);
+  });
+
+  it('are told as clients of the ancestor know them', async () => {
+    const answer = await statsFunctions['stats']?.run(crud, { space: 'things' });
+    const { value } = answer as { value: Record<string, Record<string, object>> };
+    assert.deepEqual(Object.keys(value['select'] ?? {}), ['ok', 'error', 'details']);
+    const { ok } = value['insert'] ?? {};
+    const names = ['count', 'time', 'latency', 'latency_average', 'latency_quantile_recent'];
+    assert.deepEqual(Object.keys(ok ?? {}), names);
+  });
+
+  it('are metrics as well, unless the driver is local', () => {
+    const text = metricsText({
+      uuid: 'u',
+      name: 'a',
+      issues: [],
+      storage: undefined,
+      crud: crud.stats.published(),
+    });
+    assert.match(text, /^# TYPE tnt_crud_stats summary$/m);
+    const labels = 'alias="a",operation="insert",status="ok",name="things"';
+    assert.ok(text.includes(`tnt_crud_stats_count{${labels}} 1\n`), text);
+    assert.ok(text.includes(`tnt_crud_stats{${labels},quantile="0.99"} `), text);
+    assert.ok(
+      text.includes('tnt_crud_tuples_lookup{alias="a",operation="select",name="things"} 3'),
+    );
+    crud.stats.configure(statsConfigSchema.parse({ stats: true, stats_driver: 'local' }));
+    assert.equal(crud.stats.published(), undefined);
+  });
+
+  for (const [given, what] of [
+    [{ stat: true }, 'an unknown field'],
+    [{ stats: 'yes' }, 'a wrong type'],
+    [{ stats_driver: 'graphite' }, 'an unsupported driver'],
+    [{ crud: { stats: true } }, 'a nested key'],
+  ] as const) {
+    it(`refuse ${what} in their section`, () => {
+      assert.equal(statsConfigSchema.safeParse(given).success, false);
+    });
+  }
+});

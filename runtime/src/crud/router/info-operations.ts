@@ -1,0 +1,71 @@
+/** What clients may want to know of spaces and storages. */
+
+import { addressOf } from '../../net/core/instance-address.ts';
+import { isOwnSpace } from '../../storage/core/spaces/own-spaces.ts';
+import type { CrudOptions } from '../core/call-options.ts';
+import { type CrudSpace, primaryOf } from '../core/crud-space.ts';
+import { type DescribedSpace, describeSpace } from '../core/describe-space.ts';
+import { rangesOf, type SpaceRoutes } from '../core/space-routes.ts';
+import {
+  type InstanceInfo,
+  type StorageInfoOptions,
+  storageInfo,
+} from '../storage/storage-info.ts';
+import type { SpaceCache } from './space-cache.ts';
+import { TIMEOUT_MS_DEFAULT } from './space-requests.ts';
+import { DEFAULT_GROUP, type StorageCalls } from './storage-calls.ts';
+
+export class InfoOperations {
+  readonly #options: StorageInfoOptions;
+  readonly #spaces: SpaceCache;
+  readonly #calls: StorageCalls;
+
+  constructor(options: StorageInfoOptions, spaces: SpaceCache, calls: StorageCalls) {
+    this.#options = options;
+    this.#spaces = spaces;
+    this.#calls = calls;
+  }
+
+  async space(name: string, options: CrudOptions): Promise<CrudSpace> {
+    const { group = DEFAULT_GROUP, timeoutMs = TIMEOUT_MS_DEFAULT } = options;
+    return this.#spaces.open(group, name, timeoutMs);
+  }
+
+  async schema(name: string, options: CrudOptions): Promise<DescribedSpace> {
+    const { group = DEFAULT_GROUP, timeoutMs = TIMEOUT_MS_DEFAULT, cached = false } = options;
+    if (!cached) await this.#spaces.load(group, timeoutMs, name);
+    return describeSpace(await this.#spaces.open(group, name, timeoutMs));
+  }
+
+  /** Of all spaces but those of the runtime itself. */
+  async schemas(options: CrudOptions): Promise<ReadonlyMap<string, DescribedSpace>> {
+    const { group = DEFAULT_GROUP, timeoutMs = TIMEOUT_MS_DEFAULT, cached = false } = options;
+    if (!cached || this.#spaces.all(group).size === 0) await this.#spaces.load(group, timeoutMs);
+    const shown = [...this.#spaces.all(group)].filter(([name]) => !isOwnSpace(name));
+    return new Map(shown.map(([name, space]) => [name, describeSpace(space)]));
+  }
+
+  /** As this instance knows them. */
+  async routes(name: string, options: CrudOptions): Promise<SpaceRoutes> {
+    const { group = DEFAULT_GROUP } = options;
+    const space = await this.space(name, options);
+    const bucketCount = this.#calls.bucketCount(group);
+    const uris = new Map<string | undefined, string | undefined>();
+    for (const [owner, leader] of this.#calls.leaders(group))
+      uris.set(owner, leader && addressOf(this.#options.topology(), leader));
+    return {
+      bucket_count: bucketCount,
+      sharding_func: space.sharding.func,
+      sharding_key: [...space.sharding.key],
+      primary_key: primaryOf(space).parts.map(
+        ({ field }) => space.definition.format[field]?.name ?? '',
+      ),
+      ranges: rangesOf(bucketCount, (id) => uris.get(this.#calls.ownerOf(group, id))),
+    };
+  }
+
+  storages(options: CrudOptions): Promise<ReadonlyMap<string, InstanceInfo>> {
+    const { group = DEFAULT_GROUP, timeoutMs = TIMEOUT_MS_DEFAULT } = options;
+    return storageInfo(this.#options, this.#calls.storages(group), timeoutMs);
+  }
+}

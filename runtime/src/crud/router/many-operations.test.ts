@@ -1,0 +1,181 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import type { SpaceDefinition } from '../../roles/api/role-context.ts';
+import { tuplesOf } from '../../testing/crud-tuples.ts';
+import { ShardedStorages } from '../../testing/sharded-storages.ts';
+import type { CrudOptions } from '../core/call-options.ts';
+import type { CrudRouter } from './crud-router.ts';
+import type { ManyChange, ManyOutcome, ManyRow } from './many-operations.ts';
+
+const goods: SpaceDefinition = {
+  name: 'goods',
+  format: [
+    { name: 'id', type: 'unsigned' },
+    { name: 'bucket_id', type: 'unsigned' },
+    { name: 'name', type: 'string' },
+  ],
+  indexes: [
+    { name: 'pk', parts: ['id'] },
+    { name: 'bucket_id', parts: ['bucket_id'], unique: false },
+    { name: 'name', parts: ['name'] },
+  ],
+};
+
+/** Rows 1, 2 and 7 are on the first replica set, row 3 on the second. */
+async function start(): Promise<{ storages: ShardedStorages; crud: CrudRouter }> {
+  const storages = await ShardedStorages.start([goods]);
+  return { storages, crud: storages.crud };
+}
+
+function rowsOf(...ids: readonly (number | string)[]): readonly ManyRow[] {
+  return ids.map((id) => ({ row: [id, null, `n${id}`] }));
+}
+
+/** Its bucket cannot be found. */
+const misfit: ManyRow = { row: { id: 1, name: 'x', more: 1 } };
+
+/** Ids of the rows that were written, and what became of the others. */
+function told({ written, errors }: ManyOutcome): readonly unknown[] {
+  const ids = tuplesOf(written).map(([id]) => id);
+  return [
+    ids.toSorted(),
+    errors.map(({ row, kind, code }) => `${String((row as unknown[])[0])} ${kind} ${code}`),
+  ];
+}
+
+describe('writes of many rows', () => {
+  const cases: readonly (readonly [
+    string,
+    ManyChange,
+    readonly ManyRow[],
+    CrudOptions,
+    unknown,
+  ])[] = [
+    ['go to all replica sets', 'insert', rowsOf(1, 2, 3), {}, [[1, 2, 3], []]],
+    [
+      'write those that can be written, and tell of the others',
+      'insert',
+      rowsOf(1, 7, 2),
+      {},
+      [[1, 2], ['7 failed DUPLICATE_KEY']],
+    ],
+    ['replace', 'replace', rowsOf(7, 1), {}, [[1, 7], []]],
+    ['upsert, and give no rows', 'upsert', rowsOf(7, 1), {}, [[], []]],
+    [
+      'leave out what follows an error on its replica set',
+      'insert',
+      rowsOf(1, 7, 2, 3),
+      { stopOnError: true },
+      [
+        [1, 3],
+        ['7 failed DUPLICATE_KEY', '2 left-out REQUEST_INVALID'],
+      ],
+    ],
+    [
+      'take back what was written beside an error on its replica set',
+      'insert',
+      rowsOf(1, 7, 2, 3),
+      { rollbackOnError: true },
+      [
+        [3],
+        ['7 failed DUPLICATE_KEY', '1 taken-back REQUEST_INVALID', '2 taken-back REQUEST_INVALID'],
+      ],
+    ],
+    [
+      'tell of rows that do not fit the space',
+      'insert',
+      [misfit, ...rowsOf('x', 1)],
+      {},
+      [[1], ['undefined failed TUPLE_INVALID', 'x failed TUPLE_INVALID']],
+    ],
+    [
+      'send nothing beside a row that cannot be sent, if that is to stop them',
+      'insert',
+      [...rowsOf(1), misfit, ...rowsOf(2)],
+      { stopOnError: true },
+      [
+        [],
+        [
+          'undefined failed TUPLE_INVALID',
+          '1 left-out REQUEST_INVALID',
+          '2 left-out REQUEST_INVALID',
+        ],
+      ],
+    ],
+    [
+      'send nothing beside a row that cannot be sent, if that is to take them back',
+      'insert',
+      [...rowsOf(1), misfit, ...rowsOf(3)],
+      { rollbackOnError: true },
+      [
+        [],
+        [
+          'undefined failed TUPLE_INVALID',
+          '1 taken-back REQUEST_INVALID',
+          '3 taken-back REQUEST_INVALID',
+        ],
+      ],
+    ],
+    [
+      'tell of operations that cannot be sent, and do the others',
+      'upsert',
+      [
+        { row: [7, null, 'x'], operations: [['=', 'name', new Date(0)]] },
+        { row: [7, null, 'x'], operations: [['=', 'name', 'y']] },
+      ],
+      {},
+      [[], ['7 failed TUPLE_INVALID']],
+    ],
+    ['give nothing back if they are told so', 'insert', rowsOf(1, 2), { noReturn: true }, [[], []]],
+  ];
+  for (const [name, change, rows, options, wanted] of cases) {
+    it(name, async () => {
+      const { crud } = await start();
+      await crud.rows.put('insert', 'goods', [7, null, 'n7'], {});
+      assert.deepEqual(told(await crud.many.write(change, 'goods', rows, options)), wanted);
+    });
+  }
+
+  it('refuse to write nothing', async () => {
+    const { crud } = await start();
+    await assert.rejects(crud.many.write('insert', 'goods', [], {}), { field: 'tuples' });
+  });
+
+  it('tell what a replica set without a leader has not taken, and write the rest', async () => {
+    const { crud, storages } = await start();
+    await crud.many.write('insert', 'goods', rowsOf(1, 3), {});
+    const [, second = assert.fail()] = storages.sets;
+    second.isDown = true;
+    const outcome = await crud.many.write('replace', 'goods', rowsOf(1, 3), { timeoutMs: 50 });
+    assert.deepEqual(told(outcome), [[1], ['3 failed NO_LEADER']]);
+  });
+
+  it('write each row once while its bucket moves', async () => {
+    const { crud, storages } = await start();
+    const moving = storages.move(477, 0, 1);
+    await moving.next();
+    await moving.next();
+    storages.beforeCall = async () => {
+      await moving.next();
+    };
+    const outcome = await crud.many.write('insert', 'goods', rowsOf(1, 2, 3), {});
+    assert.deepEqual(told(outcome), [[1, 2, 3], []]);
+  });
+
+  it('say which bucket nobody has, as reads of all do', async () => {
+    const { storages, crud } = await start();
+    const buckets = storages.sets[0]?.storage;
+    await buckets?.write((transaction) => {
+      for (const [id = 0] of transaction.select('_bucket', [])) transaction.delete('_bucket', [id]);
+    });
+    const { routes } = storages.router;
+    await routes.discover('default');
+    await routes.discover('default');
+    const options = { timeoutMs: 100 };
+    const written = await crud.many.write('insert', 'goods', rowsOf(1, 3), options);
+    assert.deepEqual(told(written), [[3], ['1 failed NO_ROUTE_TO_BUCKET']]);
+    const lost = { code: 'NO_ROUTE_TO_BUCKET', message: /bucket 1\. .* remake/ };
+    await assert.rejects(crud.selects.select('goods', [], options), lost);
+    await assert.rejects(crud.whole.length('goods', options), lost);
+  });
+});

@@ -1,0 +1,90 @@
+/** The bucket of a row is where its key has it looked for: what would part the two is refused. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import type { SpaceDefinition } from '../../roles/api/role-context.ts';
+import { tuplesOf } from '../../testing/crud-tuples.ts';
+import { ShardedStorages } from '../../testing/sharded-storages.ts';
+import type { CrudRouter } from './crud-router.ts';
+
+const people: SpaceDefinition = {
+  name: 'people',
+  format: [
+    { name: 'id', type: 'unsigned' },
+    { name: 'bucket_id', type: 'unsigned' },
+    { name: 'city', type: 'string' },
+    { name: 'age', type: 'unsigned', isNullable: true },
+  ],
+  indexes: [
+    { name: 'pk', parts: ['id'] },
+    { name: 'bucket_id', parts: ['bucket_id'], unique: false },
+  ],
+};
+const byCity: SpaceDefinition = { ...people, name: 'inhabitants', shardingKey: ['city'] };
+
+/** The bucket of the row 1, and one of the same replica set. */
+const OWN = 477;
+const NEAR = 478;
+/** On the other replica set. */
+const FAR = 2900;
+
+async function start(): Promise<CrudRouter> {
+  const { crud } = await ShardedStorages.start([people, byCity]);
+  await crud.rows.put('insert', 'people', [1, null, 'Ulm', 5], {});
+  return crud;
+}
+
+describe('the bucket of a row', () => {
+  for (const bucket of [NEAR, FAR]) {
+    const change = [
+      ['+', 'age', 1],
+      ['=', 'bucket_id', bucket],
+    ] as const;
+    const refused = { code: 'TUPLE_INVALID', field: 'bucket_id' };
+
+    it(`is not changed to ${bucket} by an update or an upsert`, async () => {
+      const { rows } = await start();
+      await assert.rejects(rows.update('people', 1, change, {}), refused);
+      await assert.rejects(rows.upsert('people', [1, null, 'Ulm'], change, {}), refused);
+      assert.deepEqual(tuplesOf(await rows.get('people', 1, {})), [[1, OWN, 'Ulm', 5]]);
+    });
+
+    it(`fails the one row of many that would have ${bucket}`, async () => {
+      const { many, rows } = await start();
+      const given = [
+        { row: [1, null, 'Ulm'], operations: change },
+        { row: [2, null, 'Ulm'], operations: change },
+      ];
+      const { errors } = await many.write('upsert', 'people', given, { timeoutMs: 500 });
+      assert.deepEqual(
+        errors.map(({ at, code, field }) => [at, code, field]),
+        [[0, 'TUPLE_INVALID', 'bucket_id']],
+      );
+      assert.equal(tuplesOf(await rows.get('people', 2, {})).length, 1);
+    });
+  }
+
+  it('may be written as it is', async () => {
+    const { rows } = await start();
+    const same = [['=', 'bucket_id', OWN]] as const;
+    assert.equal(tuplesOf(await rows.update('people', 1, same, {})).length, 1);
+    await rows.upsert('people', [1, OWN, 'Ulm'], same, {});
+  });
+
+  it('keeps the sharding key as it was', async () => {
+    const { rows } = await start();
+    const space = 'inhabitants';
+    const [row] = tuplesOf(await rows.put('insert', space, [1, null, 'Ulm', 5], {}));
+    const options = { bucketId: row?.[1] };
+    const refused = { code: 'TUPLE_INVALID', field: 'city' };
+    const moves = [['=', 'city', 'Bonn']] as const;
+    await assert.rejects(rows.update(space, 1, moves, options), refused);
+    await assert.rejects(rows.upsert(space, [1, null, 'Ulm'], moves, {}), refused);
+    const stays = [
+      ['=', 'city', 'Ulm'],
+      ['=', 'age', 6],
+    ] as const;
+    assert.deepEqual(tuplesOf(await rows.update(space, 1, stays, options)), [
+      [1, row?.[1], 'Ulm', 6],
+    ]);
+  });
+});

@@ -1,0 +1,156 @@
+/** Operations on one row: the storage that has its bucket does them. */
+
+import { encode } from '../../net/core/msgpack/encode.ts';
+import type { CrudOptions } from '../core/call-options.ts';
+import { type CrudSpace, schemaHash } from '../core/crud-space.ts';
+import { fieldNumbers } from '../core/fields.ts';
+import { isFoundByKey } from '../core/sharding-key.ts';
+import type { GetRequest, RowsResult, WriteRequest } from '../core/storage-messages.ts';
+import { type CrudRows, rowsOf, toValues } from './crud-rows.ts';
+import { type GivenRow, type Operations, placeGivenKey, placeGivenRow } from './place-rows.ts';
+import type { RowRequest, RowShortcut } from './row-shortcut.ts';
+import type { SpaceRequests } from './space-requests.ts';
+import { DEFAULT_GROUP, type StorageCalls } from './storage-calls.ts';
+import { renderOperations } from './update-operations.ts';
+
+interface Asked {
+  readonly change: RowRequest['change'];
+  /** A row, or a key. */
+  readonly given: unknown;
+  readonly operations: Operations | undefined;
+}
+
+interface Prepared extends RowRequest {
+  /** As `crud-storage` takes them. */
+  readonly operations: Uint8Array | null;
+  /** A plain request does not know of fields that decide the bucket beside the primary key. */
+  readonly isPlain: boolean;
+}
+
+export class RowOperations {
+  readonly #requests: SpaceRequests;
+  readonly #calls: StorageCalls;
+  readonly #shortcut: RowShortcut | undefined;
+
+  constructor(requests: SpaceRequests, calls: StorageCalls, shortcut?: RowShortcut) {
+    this.#requests = requests;
+    this.#calls = calls;
+    this.#shortcut = shortcut;
+  }
+
+  /** None or one row, by its primary key. */
+  get(name: string, key: unknown, options: CrudOptions): Promise<CrudRows> {
+    return this.#run(name, { change: 'get', given: key, operations: undefined }, options);
+  }
+
+  /** Gives the row as it is stored. */
+  put(
+    change: 'insert' | 'replace',
+    name: string,
+    row: GivenRow,
+    options: CrudOptions,
+  ): Promise<CrudRows> {
+    return this.#run(name, { change, given: row, operations: undefined }, options);
+  }
+
+  /** Does the operations on the row that has the key of this one, or else inserts it; gives no row. */
+  upsert(
+    name: string,
+    row: GivenRow,
+    operations: Operations,
+    options: CrudOptions,
+  ): Promise<CrudRows> {
+    return this.#run(name, { change: 'upsert', given: row, operations }, options);
+  }
+
+  /** Gives the row as it is then; none where there was none. */
+  update(
+    name: string,
+    key: unknown,
+    operations: Operations,
+    options: CrudOptions,
+  ): Promise<CrudRows> {
+    return this.#run(name, { change: 'update', given: key, operations }, options);
+  }
+
+  /** Gives the row as it was. */
+  delete(name: string, key: unknown, options: CrudOptions): Promise<CrudRows> {
+    return this.#run(name, { change: 'delete', given: key, operations: undefined }, options);
+  }
+
+  #run(name: string, asked: Asked, options: CrudOptions): Promise<CrudRows> {
+    const first = this.#prepareAtOnce(name, asked, options);
+    const usual = (terms: CrudOptions): Promise<CrudRows> =>
+      this.#call(name, terms, (space) =>
+        // The caller may have changed its objects since: they are read again only for another schema.
+        space === first?.space ? first : this.#prepare(space, asked, options),
+      );
+    const taken = first?.isPlain
+      ? this.#shortcut?.take(first, options, (timeoutMs) => usual({ ...options, timeoutMs }))
+      : undefined;
+    return taken ?? usual(options);
+  }
+
+  /** Undefined where the space is not known, or does not allow it as it is known: the usual call finds out which. */
+  #prepareAtOnce(name: string, asked: Asked, options: CrudOptions): Prepared | undefined {
+    try {
+      const space = this.#requests.knownSpace(name, options);
+      return space && this.#prepare(space, asked, options);
+    } catch {
+      return undefined;
+    }
+  }
+
+  #prepare(space: CrudSpace, { change, given, operations }: Asked, options: CrudOptions): Prepared {
+    const { group = DEFAULT_GROUP, skipsNullability, noReturn = false } = options;
+    const bucketCount = this.#calls.bucketCount(group);
+    const placing = { bucketId: options.bucketId, skipsNullability, bucketCount };
+    const isOfKey = change === 'get' || change === 'update' || change === 'delete';
+    const { bucketId, values } = isOfKey
+      ? placeGivenKey(space, given, placing)
+      : placeGivenRow(space, given as GivenRow, placing);
+    return {
+      change,
+      space,
+      bucketId,
+      values: encode(values),
+      operations: operations === undefined ? null : encode(toValues(operations, 'operations')),
+      fields: fieldNumbers(space.definition, options.fields),
+      changes: operations === undefined ? null : encodeChanges(operations),
+      noReturn: noReturn && change !== 'get',
+      isPlain: operations === undefined || isFoundByKey(space),
+    };
+  }
+
+  async #call(
+    name: string,
+    options: CrudOptions,
+    prepare: (space: CrudSpace) => Prepared,
+  ): Promise<CrudRows> {
+    let fields: readonly number[] | undefined;
+    const { space, result } = await this.#requests.run<RowsResult>(name, options, (known) => {
+      const prepared = prepare(known);
+      ({ fields } = prepared);
+      const isGet = prepared.change === 'get';
+      const fn = isGet ? 'get' : 'write';
+      const mode = isGet ? (options.mode ?? 'read') : 'write';
+      const request = storageRequest(prepared);
+      return (timeoutMs) =>
+        this.#calls.ofBucket(prepared.bucketId, { fn, mode, request, options, timeoutMs });
+    });
+    return rowsOf(space, result.rows, fields);
+  }
+}
+
+function storageRequest(prepared: Prepared): GetRequest | WriteRequest {
+  const { change, values, operations, fields = null, noReturn } = prepared;
+  const space = prepared.space.definition.name;
+  const hash = schemaHash(prepared.space);
+  if (change === 'get') return { space, hash, key: values, fields };
+  return { space, hash, change, values, operations, fields: noReturn ? 'none' : fields };
+}
+
+/** Requests of the protocol count fields as clients do. */
+function encodeChanges(operations: Operations): Uint8Array {
+  return encode(renderOperations(operations).map((one) => toValues(one, 'operations')));
+}

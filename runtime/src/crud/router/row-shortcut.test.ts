@@ -1,0 +1,194 @@
+/** What comes of a plain request for a row: its answer, or the usual call where nothing can have been written. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { errorNumber } from '../../foundation/error-numbers.ts';
+import type { ClusterError } from '../../foundation/errors.ts';
+import { CALL_BYTES_MAX } from '../../net/connections/binary-peers.ts';
+import type { Link } from '../../net/connections/link.ts';
+import type { LinkRequest, Loss } from '../../net/connections/link-request.ts';
+import { LinkReply } from '../../net/core/iproto/link-frames.ts';
+import { key } from '../../net/core/iproto/protocol.ts';
+import { ReplyWriter, writeError } from '../../net/core/iproto/reply.ts';
+import { decode } from '../../net/core/msgpack/decode.ts';
+import { encode, MsgpackWriter } from '../../net/core/msgpack/encode.ts';
+import { PeerError } from '../../net/peers.ts';
+import { ReplicaSetGate } from '../../sharding/router/replica-set-gate.ts';
+import { tuplesOf } from '../../testing/crud-tuples.ts';
+import { SimulatedClock } from '../../testing/simulated-clock.ts';
+import type { CrudOptions } from '../core/call-options.ts';
+import type { CrudSpace } from '../core/crud-space.ts';
+import { LaneTarget, type LaneTargets } from '../fast-path/lane-targets.ts';
+import { type CrudRows } from './crud-rows.ts';
+import { type RowRequest, RowShortcut } from './row-shortcut.ts';
+
+const VERSION = 7;
+const space = { definition: { name: 'goods', format: [] } } as unknown as CrudSpace;
+const ofRow = { space, bucketId: 3, fields: undefined, noReturn: false } as const;
+const get: RowRequest = { ...ofRow, change: 'get', values: encode([1]), changes: null };
+const update: RowRequest = { ...get, change: 'update', changes: encode([['+', 2, 1]]) };
+
+type Answer = (request: LinkRequest) => void;
+
+function replied(write: (out: MsgpackWriter) => void): Answer {
+  const out = new MsgpackWriter();
+  write(out);
+  const bytes = out.take();
+  const reply = new LinkReply();
+  assert.ok(reply.read(bytes, 0, bytes.length));
+  return (request) => request.answered(reply);
+}
+
+const rows = (...given: readonly (readonly number[])[]): Answer =>
+  replied((out) => {
+    const reply = new ReplyWriter(1e6);
+    reply.open(out, { syncHigh: 0, syncLow: 0 }, VERSION);
+    for (const row of given) reply.value(row);
+    reply.close();
+  });
+
+const refused = (number: (typeof errorNumber)[keyof typeof errorNumber]): Answer =>
+  replied((out) => {
+    const head = { syncHigh: 0, syncLow: 0, schemaVersion: VERSION, hasStack: false };
+    writeError(out, head, { number, message: 'too late', code: undefined });
+  });
+
+const lost =
+  (loss: Loss): Answer =>
+  (request) =>
+    request.lost(loss, 'x');
+
+/** A router's gate before a storage that answers when it is told to. */
+class World {
+  readonly clock = new SimulatedClock();
+  readonly sent: { readonly request: LinkRequest; readonly body: unknown }[] = [];
+  /** The time that each usual call was given. */
+  readonly usualMs: number[] = [];
+  readonly gate = new ReplicaSetGate({
+    clock: this.clock,
+    replicaSetUuid: 'set',
+    addressOf: () => 'address',
+    peers: { call: () => Promise.reject(new PeerError('not-sent', 'away')) },
+    mappedLeader: () => ({ uuid: 'u', term: 1 }),
+    budget: { maxCalls: 10, maxBytes: 1000, calls: 0, bytes: 0 },
+  });
+  readonly #shortcut: RowShortcut;
+
+  constructor() {
+    const send = (request: LinkRequest): void => {
+      const out = new MsgpackWriter();
+      request.writeBody(out);
+      this.sent.push({ request, body: decode(out.take()) });
+    };
+    const link = { send, isReady: true, hasRetired: false } as Partial<Link> as Link;
+    const target = new LaneTarget(this.gate, { uuid: 'u', term: 1 }, link);
+    target.spaces.set(space, { id: 600, schemaVersion: VERSION, heads: new Map() });
+    const targets = { of: () => target } as Partial<LaneTargets> as LaneTargets;
+    const router = { ownerOf: () => 'set' };
+    this.#shortcut = new RowShortcut({ router, targets, clock: this.clock });
+  }
+
+  /** The row, `usual`, or the code of the error. */
+  ask(row: RowRequest, options: CrudOptions = {}): Promise<unknown> | undefined {
+    const usual = async (timeoutMs: number): Promise<CrudRows> => {
+      this.usualMs.push(timeoutMs);
+      return { format: [], rows: encode('usual') };
+    };
+    return this.#shortcut.take(row, options, usual)?.then(
+      (found) => tuplesOf(found)[0],
+      (error: unknown) => (error as ClusterError).code,
+    );
+  }
+
+  answer(answer: Answer): void {
+    const last = this.sent.at(-1);
+    assert.ok(last !== undefined);
+    answer(last.request);
+  }
+}
+
+/** What came of it, and what the storage got. */
+async function ask(row: RowRequest, answer: Answer): Promise<readonly [unknown, unknown]> {
+  const world = new World();
+  const outcome = world.ask(row);
+  world.answer(answer);
+  return [await outcome, world.sent[0]?.body];
+}
+
+describe('a plain request for a row', () => {
+  it('gives the row, or the fields of it that are asked for', async () => {
+    const [found, body] = await ask(get, rows([1, 3, 5]));
+    assert.deepEqual(found, [1, 3, 5]);
+    assert.deepEqual(body, { [key.SPACE_ID]: 600, [key.LIMIT]: 1, [key.KEY]: [1] });
+    assert.deepEqual((await ask({ ...get, fields: [2, 0] }, rows([1, 3, 5])))[0], [5, 1]);
+    const [beyond] = await ask({ ...get, fields: [1, 2, 3, 4, 0] }, rows([1, 3, 5]));
+    assert.deepEqual(beyond, [3, 5, null, null, 1]);
+    assert.equal((await ask({ ...update, noReturn: true }, rows([1, 3, 5])))[0], undefined);
+    assert.equal((await ask(get, rows()))[0], undefined);
+  });
+
+  it('carries changes', async () => {
+    const [, body] = await ask(update, rows([1, 4, 5]));
+    const changes = [['+', 2, 1]];
+    const wanted = { [key.SPACE_ID]: 600, [key.INDEX_BASE]: 1, [key.KEY]: [1] };
+    assert.deepEqual(body, { ...wanted, [key.TUPLE]: changes });
+  });
+
+  it('is not sent when it is larger than a storage takes', () => {
+    const half = new Uint8Array(CALL_BYTES_MAX / 2 + 1);
+    assert.equal(new World().ask({ ...update, values: half, changes: half }), undefined);
+  });
+
+  for (const options of [{ preferReplica: true }, { balance: true }, { requestTimeoutMs: 5 }]) {
+    it(`is not for a read with ${JSON.stringify(options)}`, () => {
+      assert.equal(new World().ask(get, options), undefined);
+      assert.notEqual(new World().ask(get, { ...options, mode: 'write' }), undefined);
+    });
+  }
+
+  const { TUPLE_FOUND, WAL_IO } = errorNumber;
+  const outcomes: readonly (readonly [string, Answer, ofRead: string, ofWrite: string])[] = [
+    ['is refused', refused(TUPLE_FOUND), 'usual', 'usual'],
+    ['may have been written', refused(WAL_IO), 'usual', 'OUTCOME_UNKNOWN'],
+    ['was not sent', lost('not-sent'), 'usual', 'usual'],
+    ['is not answered', lost('unknown'), 'usual', 'OUTCOME_UNKNOWN'],
+    ['has the wrong cookie', lost('refused'), 'usual', 'usual'],
+  ];
+  for (const [what, answer, ofRead, ofWrite] of outcomes) {
+    it(`that ${what} is told as such, or asked in the usual way`, async () => {
+      assert.equal((await ask(get, answer))[0], ofRead);
+      assert.equal((await ask(update, answer))[0], ofWrite);
+    });
+  }
+
+  for (const [afterMs, wanted, usualMs] of [
+    [300, 'usual', [700]],
+    [1000, 'NO_LEADER', []],
+  ] as const) {
+    it(`that is lost after ${afterMs} of 1000 ms leaves no more than the rest`, async () => {
+      const world = new World();
+      const outcome = world.ask(get, { timeoutMs: 1000 });
+      await world.clock.advance(afterMs);
+      world.answer(lost('unknown'));
+      assert.deepEqual([await outcome, world.usualMs], [wanted, usualMs]);
+      assert.equal(world.gate.isCalm, false);
+    });
+  }
+
+  it('is not followed by others while the leader is silent', async () => {
+    const world = new World();
+    void world.ask(get);
+    await world.clock.advance(300);
+    assert.equal(world.ask(get), undefined);
+  });
+
+  it('does not wait for a leader that has a successor, and is never written twice', async () => {
+    const world = new World();
+    const [read, write] = [world.ask(get), world.ask(update)];
+    world.gate.learn({ uuid: 'v', term: 2 });
+    assert.equal(world.ask(get), undefined);
+    await world.clock.advance(1100);
+    for (const { request } of world.sent) refused(errorNumber.READONLY)(request);
+    assert.deepEqual([await read, await write], ['usual', 'OUTCOME_UNKNOWN']);
+    assert.equal(world.usualMs.length, 1);
+  });
+});

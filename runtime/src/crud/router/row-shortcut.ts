@@ -1,0 +1,185 @@
+/**
+ * The first attempt of an operation on one row whose values are known: the storage of the bucket is sent a plain request
+ * for rows, as the fast lane does, instead of a call of the function of `crud-storage`.
+ *
+ * Only while nothing would make a call wait. What gets no plain answer is asked by the usual call, which knows why and
+ * what to do about it, unless something may have been written.
+ */
+
+import type { KnownLeader } from '../../failover/leadership-engine.ts';
+import type { Clock } from '../../foundation/clock.ts';
+import { CALL_BYTES_MAX } from '../../net/connections/binary-peers.ts';
+import type { LinkRequest, Loss } from '../../net/connections/link-request.ts';
+import type { LinkReply } from '../../net/core/iproto/link-frames.ts';
+import { encodeWith, type MsgpackWriter } from '../../net/core/msgpack/encode.ts';
+import { pooledCopy } from '../../net/core/msgpack/pooled-copy.ts';
+import { PeerError } from '../../net/peers.ts';
+import { DEFAULT_GROUP } from '../../sharding/buckets/bucket-call.ts';
+import type { Flight } from '../../sharding/router/replica-set-gate.ts';
+import { type Attempt, judge, notDone, overtaken } from '../../sharding/router/router-attempt.ts';
+import type { RouterService } from '../../sharding/router/router-service.ts';
+import type { CrudOptions } from '../core/call-options.ts';
+import type { CrudSpace } from '../core/crud-space.ts';
+import { changesKey, type LaneOperation, operationNamed } from '../core/lane-operations.ts';
+import { copyFields } from '../core/scan-rows.ts';
+import type { Change } from '../core/storage-messages.ts';
+import { hasRow, isUnclear, ROWS_AT, reasonIn } from '../fast-path/lane-reply.ts';
+import {
+  headOf,
+  type KnownSpace,
+  type LaneTarget,
+  type LaneTargets,
+} from '../fast-path/lane-targets.ts';
+import { type CrudRows, rowsOf } from './crud-rows.ts';
+import { TIMEOUT_MS_DEFAULT } from './space-requests.ts';
+
+export interface RowRequest {
+  readonly change: 'get' | Change;
+  readonly space: CrudSpace;
+  readonly bucketId: number;
+  /** A key or a tuple. */
+  readonly values: Uint8Array;
+  /** As clients send them. */
+  readonly changes: Uint8Array | null;
+  /** Of the row that is given back; undefined: all. */
+  readonly fields: readonly number[] | undefined;
+  readonly noReturn: boolean;
+}
+
+export interface RowShortcutOptions {
+  readonly router: Pick<RouterService, 'ownerOf'>;
+  readonly targets: LaneTargets;
+  readonly clock: Clock;
+}
+
+/** Given the time that is left. */
+type UsualCall = (timeoutMs: number) => Promise<CrudRows>;
+
+export class RowShortcut {
+  readonly #options: RowShortcutOptions;
+
+  constructor(options: RowShortcutOptions) {
+    this.#options = options;
+  }
+
+  /** Undefined, with nothing sent, where it cannot be taken. */
+  take(request: RowRequest, options: CrudOptions, usual: UsualCall): Promise<CrudRows> | undefined {
+    const { router, targets, clock } = this.#options;
+    const { group = DEFAULT_GROUP, timeoutMs = TIMEOUT_MS_DEFAULT } = options;
+    const owner = maySend(request, options) ? router.ownerOf(request.bucketId, group) : undefined;
+    const target = owner === undefined ? undefined : targets.of(owner);
+    if (target?.letsPass() !== true) return undefined;
+    const known = target.spaces.get(request.space);
+    if (known === undefined) {
+      targets.learn(target, request.space);
+      return undefined;
+    }
+    return new Promise((resolve, reject) => {
+      const journey = { request, target, known, clock, timeoutMs, usual, resolve, reject };
+      target.link.send(new RowCall(journey), timeoutMs);
+    });
+  }
+}
+
+function maySend({ change, values, changes }: RowRequest, options: CrudOptions): boolean {
+  // The storage would cut the link, which all share; the usual call is refused before it is sent.
+  if (values.length + (changes?.length ?? 0) > CALL_BYTES_MAX) return false;
+  const { mode, preferReplica, balance, requestTimeoutMs } = options;
+  const isChoosy = preferReplica === true || balance === true || requestTimeoutMs !== undefined;
+  return change !== 'get' || mode === 'write' || !isChoosy;
+}
+
+interface Journey {
+  readonly request: RowRequest;
+  readonly target: LaneTarget;
+  readonly known: KnownSpace;
+  readonly clock: Clock;
+  readonly timeoutMs: number;
+  readonly usual: UsualCall;
+  readonly resolve: (rows: CrudRows | Promise<CrudRows>) => void;
+  readonly reject: (error: Error) => void;
+}
+
+class RowCall implements LinkRequest, Flight {
+  readonly type: number;
+  readonly bucketId: number;
+  readonly schemaVersion: number;
+  readonly leader: KnownLeader;
+  readonly sentMs: number;
+  readonly mode: 'read' | 'write';
+  readonly #journey: Journey;
+  readonly #operation: LaneOperation;
+  /** True the first time: what comes after it was overtaken is not waited for. */
+  readonly #land: () => boolean;
+
+  constructor(journey: Journey) {
+    const { request, target, known, clock } = journey;
+    this.#journey = journey;
+    this.#operation = operationNamed(request.change);
+    this.type = this.#operation.type;
+    this.bucketId = request.bucketId;
+    this.schemaVersion = known.schemaVersion;
+    this.leader = target.leader;
+    this.sentMs = clock.monotonicMs();
+    this.mode = this.#operation.isWrite ? 'write' : 'read';
+    this.#land = target.gate.sent(this);
+  }
+
+  writeBody(out: MsgpackWriter): void {
+    const { values, changes } = this.#journey.request;
+    const head = headOf(this.#journey.known, this.#operation);
+    out.raw(head, 0, head.length);
+    out.raw(values, 0, values.length);
+    if (changes === null) return;
+    out.uint(changesKey(this.#operation));
+    out.raw(changes, 0, changes.length);
+  }
+
+  answered(reply: LinkReply): void {
+    const { request, target, resolve } = this.#journey;
+    target.hear(reply, request.space, this.schemaVersion);
+    if (reply.code !== 0 && this.mode === 'write' && isUnclear(reply))
+      return this.lost('unknown', reasonIn(reply));
+    target.gate.heard();
+    if (!this.#land()) return;
+    if (reply.code === 0) resolve(rowsOf(request.space, rowIn(reply, request), request.fields));
+    else this.#callAsUsual();
+  }
+
+  lost(loss: Loss, why: string): void {
+    if (!this.#land()) return;
+    if (loss === 'refused') return this.#callAsUsual();
+    const error = new PeerError(loss, `instance ${this.leader.uuid}: ${why}`);
+    this.#goOn(judge(error, this, this.#journey.target));
+  }
+
+  overtaken(by: KnownLeader): void {
+    if (this.#land()) this.#goOn(overtaken(this, this.leader, by));
+  }
+
+  #goOn(attempt: Attempt): void {
+    const { reject, timeoutMs } = this.#journey;
+    if (attempt.kind === 'failed') reject(attempt.error);
+    else if ('reason' in attempt && this.#leftMs() <= 0) reject(notDone(attempt, timeoutMs));
+    else this.#callAsUsual();
+  }
+
+  /** Not at once: the link or the gate is still telling others. */
+  #callAsUsual(): void {
+    const { resolve, usual } = this.#journey;
+    resolve(Promise.resolve(Math.max(1, Math.ceil(this.#leftMs()))).then(usual));
+  }
+
+  #leftMs(): number {
+    const { clock, timeoutMs } = this.#journey;
+    return this.sentMs + timeoutMs - clock.monotonicMs();
+  }
+}
+
+function rowIn(reply: LinkReply, { fields, noReturn }: RowRequest): Uint8Array {
+  const { bytes, bodyAt, end } = reply;
+  const start = bodyAt + ROWS_AT;
+  if (noReturn || !hasRow(reply)) return new Uint8Array(0);
+  if (fields === undefined) return pooledCopy(bytes, start, end);
+  return encodeWith((rows) => copyFields(rows, fields, { bytes, start, end }));
+}

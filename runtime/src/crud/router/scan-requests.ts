@@ -1,0 +1,56 @@
+/** Plans of selects and counts as storages are asked for them. */
+
+import { ClusterError } from '../../foundation/errors.ts';
+import { encode } from '../../net/core/msgpack/encode.ts';
+import type { CrudOptions } from '../core/call-options.ts';
+import { type CommonSpace, hashesOf } from '../core/common-space.ts';
+import type { SelectPlan } from '../core/plan-select.ts';
+import type { CountRequest } from '../core/storage-messages.ts';
+
+/**
+ * What a select or count may look at on one replica set before it counts as a mistake: a condition without an index in a
+ * space that has grown. Equalities on an index and `fullscan` have no bound.
+ */
+export const SCANNED_ROWS_MAX = 100_000;
+
+const YIELD_EVERY_DEFAULT = 1000;
+
+export function scanRequest(
+  space: CommonSpace,
+  plan: SelectPlan,
+  { fullscan = false, yieldEvery = YIELD_EVERY_DEFAULT }: CrudOptions,
+): CountRequest {
+  const { index, iterator, key, filters, isNarrow } = plan;
+  return {
+    space: space.definition.name,
+    ...hashesOf(space, index.name),
+    index: index.name,
+    iterator: iterator as CountRequest['iterator'],
+    key: encode(key),
+    yieldEvery,
+    filters: filters.map((filter) => ({
+      ...filter,
+      parts: [...filter.parts],
+      values: encode(filter.values),
+    })),
+    seenMax: fullscan || isNarrow ? null : SCANNED_ROWS_MAX + 1,
+  };
+}
+
+export function refuseLongScan(space: string): ClusterError {
+  return new ClusterError('REQUEST_INVALID', {
+    field: 'fullscan',
+    message:
+      `More than ${SCANNED_ROWS_MAX} rows of "${space}" on one replica set would have to be looked at: ` +
+      'give "fullscan" if that is meant, an equality on an index, or, for a select, a smaller "first".',
+  });
+}
+
+export function refuseLongCount(space: string): ClusterError {
+  return new ClusterError('REQUEST_INVALID', {
+    field: 'timeout',
+    message:
+      `The rows of "${space}" could not be counted in the time that was given: ` +
+      'give a longer "timeout", and "request_timeout" if that is shorter, or a condition that fits fewer rows.',
+  });
+}

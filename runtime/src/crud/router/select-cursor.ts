@@ -1,0 +1,238 @@
+/**
+ * Reads the rows of a select from all storages that may have some, in one order, a batch of each at a time.
+ *
+ * While buckets move, a row may come from two replica sets, or from none. Each batch says of which buckets it was made:
+ * when these do not make up all of them, or are others than before, everything is read anew from behind the last row
+ * that was told. So it is when a replica set has altered the space.
+ */
+
+import { assert } from '../../foundation/assert.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import type { BucketCover } from '../../storage/core/buckets/bucket-cover.ts';
+import type { CrudOptions } from '../core/call-options.ts';
+import { type CommonSpace, commonOf } from '../core/common-space.ts';
+import { type CrudSpace, schemaHash } from '../core/crud-space.ts';
+import { RowMerge, type RowSlice } from '../core/merge-rows.ts';
+import { planSelect, rowOrderOf, type SelectPlan, type SelectQuery } from '../core/plan-select.ts';
+import { placeOf } from '../core/scan-rows.ts';
+import type { SelectRequest, SelectResult, StorageAnswer } from '../core/storage-messages.ts';
+import type { CrudStats } from './crud-stats.ts';
+import { refuseLongScan, SCANNED_ROWS_MAX, scanRequest } from './scan-requests.ts';
+import type { MakeRequest, SpaceRequests } from './space-requests.ts';
+import {
+  type CoveredAnswer,
+  DEFAULT_GROUP,
+  patienceFor,
+  type StorageCalls,
+} from './storage-calls.ts';
+
+const BATCH_ROWS = 100;
+/** Batches grow while the caller says nothing of their size: an answer is bounded by its bytes. */
+const BATCH_ROWS_MAX = 6400;
+
+export interface SelectCursorOptions {
+  readonly name: string;
+  readonly query: SelectQuery;
+  readonly options: CrudOptions;
+  readonly requests: SpaceRequests;
+  readonly calls: StorageCalls;
+  readonly stats: Pick<CrudStats, 'mapsAndReduces' | 'fetched'>;
+}
+
+interface Source {
+  /** Null: whoever has the bucket of the plan. */
+  readonly replicaSet: string | null;
+  after: Uint8Array | null;
+  cover: BucketCover | null;
+  seen: number;
+}
+
+interface Scan {
+  readonly space: CommonSpace;
+  readonly plan: SelectPlan;
+  sources: readonly Source[];
+  merge: RowMerge;
+}
+
+export class SelectCursor {
+  readonly #options: SelectCursorOptions;
+  readonly #group: string;
+  #scan: Scan | undefined;
+  #last: RowSlice | undefined;
+  #told = 0;
+  #batchRows: number;
+
+  constructor(options: SelectCursorOptions) {
+    this.#options = options;
+    const { group = DEFAULT_GROUP, batchSize = BATCH_ROWS } = options.options;
+    this.#group = group;
+    this.#batchRows = batchSize;
+  }
+
+  /** Of the rows that it gives; only after the first `fetch`. */
+  get space(): CrudSpace {
+    return this.#opened.space;
+  }
+
+  get plan(): SelectPlan {
+    return this.#opened.plan;
+  }
+
+  get isOver(): boolean {
+    const { plan, merge } = this.#opened;
+    return this.#told === plan.limit || merge.isOver;
+  }
+
+  /** The next row; undefined when the next batch has to be fetched, or all is over. */
+  next(): RowSlice | undefined {
+    if (this.isOver) return undefined;
+    const row = this.#opened.merge.next();
+    if (row === undefined) return undefined;
+    this.#last = row;
+    this.#told += 1;
+    return row;
+  }
+
+  /** Afterwards it has a row to tell, or is over. */
+  async fetch(): Promise<void> {
+    const { name, options, requests } = this.#options;
+    const make: MakeRequest<null> = (space) => {
+      const scan = this.#open(space);
+      return (timeoutMs) => this.#fetch(scan, timeoutMs);
+    };
+    await requests.scan(name, options, make, this.#scan?.space);
+    const { batchSize } = options;
+    this.#batchRows = batchSize ?? Math.min(2 * this.#batchRows, BATCH_ROWS_MAX);
+  }
+
+  get #opened(): Scan {
+    const scan = this.#scan;
+    assert(scan !== undefined, 'rows are told after the first batch was fetched');
+    return scan;
+  }
+
+  async #fetch(scan: Scan, timeoutMs: number): Promise<StorageAnswer<null>> {
+    const { awaited } = scan.merge;
+    const asked = awaited.map((at) => scan.sources[at]).filter((source) => source !== undefined);
+    const answers = await Promise.all(asked.map((source) => this.#ask(scan, source, timeoutMs)));
+    const results: SelectResult[] = [];
+    for (const { answer } of answers) {
+      // Who was asked may have no buckets any more.
+      if (answer.kind === 'refused' && answer.code === 'BUCKET_MOVING')
+        this.#scan = this.#begin(scan.space, scan.plan);
+      if (answer.kind !== 'done') return answer;
+      results.push(answer.result);
+    }
+    if (!this.#isUnmoved(scan, asked, answers)) {
+      this.#scan = this.#begin(scan.space, scan.plan);
+      return this.#options.calls.notWhole(this.#group);
+    }
+    for (const [at, source] of asked.entries()) {
+      const result = results[at];
+      if (result !== undefined) this.#take(scan, { source, result, at: awaited[at] ?? 0 });
+      source.cover = answers[at]?.cover ?? null;
+    }
+    return { kind: 'done', result: null };
+  }
+
+  #open(space: CommonSpace): Scan {
+    const { query, calls } = this.#options;
+    const scan = this.#scan;
+    if (scan?.space === space) return scan;
+    // Before the first row there may be a better way.
+    if (scan !== undefined && this.#told > 0) return this.#goOn(scan, space);
+    const plan = planSelect(space, query, calls.bucketCount(this.#group));
+    if (plan.bucketId === undefined) this.#options.stats.mapsAndReduces(space.definition.name);
+    this.#scan = this.#begin(space, plan);
+    return this.#scan;
+  }
+
+  /** In a space that was changed, as long as rows mean the same and come in the same order. */
+  #goOn(scan: Scan, changed: CommonSpace): Scan {
+    if (sameSchema(scan, changed)) return scan;
+    const { query, calls } = this.#options;
+    const space = commonOf(changed, scan.space);
+    const plan = space && planSelect(space, query, calls.bucketCount(this.#group));
+    if (space === undefined || plan?.index.name !== scan.plan.index.name) {
+      throw new ClusterError('SCHEMA_STALE', {
+        message: `Space "${changed.definition.name}" was changed while its rows were read: begin anew.`,
+      });
+    }
+    this.#scan = this.#begin(space, plan);
+    return this.#scan;
+  }
+
+  /** From the beginning, or from behind the last row that was told. */
+  #begin(space: CommonSpace, plan: SelectPlan): Scan {
+    const last = this.#last;
+    const told = last && placeOf(plan.order, last.bytes, last.start, plan.fields);
+    const after = told ?? plan.after ?? null;
+    const owners = plan.bucketId === undefined ? this.#options.calls.owners(this.#group) : [null];
+    const sources = owners.map((replicaSet) => ({ replicaSet, after, cover: null, seen: 0 }));
+    return { space, plan, sources, merge: new RowMerge(rowOrderOf(plan), sources.length) };
+  }
+
+  #ask(
+    { space, plan }: Scan,
+    { replicaSet, after, seen }: Source,
+    timeoutMs: number,
+  ): Promise<CoveredAnswer<SelectResult>> {
+    const { options, calls } = this.#options;
+    const scan = scanRequest(space, plan, options);
+    const left = plan.limit === undefined ? this.#batchRows : plan.limit - this.#told;
+    const terms = { mode: options.mode ?? 'read', timeoutMs, options };
+    const request: SelectRequest = {
+      ...scan,
+      after,
+      fields: plan.fields ?? null,
+      seenMax: scan.seenMax && scan.seenMax - seen,
+      rowsMax: Math.max(1, Math.min(this.#batchRows, left)),
+      // The rest comes with the next request: also a second follower, which has less time, is to answer.
+      patienceMs: patienceFor(terms) / 2,
+    };
+    const call = { fn: 'select', request, mode: terms.mode, timeoutMs, options };
+    if (replicaSet !== null) return calls.ofReplicaSet(replicaSet, call);
+    return calls
+      .ofBucket<SelectResult>(plan.bucketId ?? 0, call)
+      .then((answer) => ({ answer, cover: null }));
+  }
+
+  /** Were the rows made of each bucket once, and of the same ones as before? */
+  #isUnmoved(
+    { plan, sources }: Scan,
+    asked: readonly Source[],
+    answers: readonly CoveredAnswer<SelectResult>[],
+  ): boolean {
+    if (plan.bucketId !== undefined) return true;
+    const covers = answers.map(({ cover }) => cover);
+    if (sources.every(({ cover }) => cover === null))
+      return this.#options.calls.isWhole(this.#group, covers);
+    return asked.every(({ cover }, at) => {
+      const now = covers[at] ?? null;
+      return now !== null && now.count === cover?.count && now.sum === cover.sum;
+    });
+  }
+
+  #take(
+    { merge, space, plan }: Scan,
+    {
+      source,
+      result,
+      at,
+    }: { readonly source: Source; readonly result: SelectResult; readonly at: number },
+  ): void {
+    const { rows, isLast, place, seen } = result;
+    this.#options.stats.fetched(space.definition.name, result);
+    const isBound = !plan.isNarrow && this.#options.options.fullscan !== true;
+    if (isBound && !isLast && source.seen + seen > SCANNED_ROWS_MAX)
+      throw refuseLongScan(space.definition.name);
+    source.seen += seen;
+    source.after = place ?? source.after;
+    merge.add(at, { rows, isLast });
+  }
+}
+
+function sameSchema({ space, plan }: Scan, other: CrudSpace): boolean {
+  const { name } = plan.index;
+  return schemaHash(space, name) === schemaHash(other, name);
+}

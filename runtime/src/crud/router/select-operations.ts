@@ -1,0 +1,107 @@
+/** Rows that fit conditions: all at once, or one after another. */
+
+import { ClusterError } from '../../foundation/errors.ts';
+import type { Condition } from '../../storage/core/conditions.ts';
+import type { CrudOptions } from '../core/call-options.ts';
+import { explainPlan, type PlanExplanation } from '../core/explain-plan.ts';
+import { joinRows, type RowSlice } from '../core/merge-rows.ts';
+import { planSelect } from '../core/plan-select.ts';
+import { type CrudRows, rowsOf } from './crud-rows.ts';
+import type { CrudStats } from './crud-stats.ts';
+import { SelectCursor } from './select-cursor.ts';
+import type { SpaceCache } from './space-cache.ts';
+import { type SpaceRequests, TIMEOUT_MS_DEFAULT } from './space-requests.ts';
+import { DEFAULT_GROUP, type StorageCalls } from './storage-calls.ts';
+
+/** Of rows that are given at once: what is more is for pages, or for `pairs`. */
+const RESULT_BYTES_MAX = 128 * 1024 * 1024;
+
+export interface SelectOperationsOptions {
+  readonly requests: SpaceRequests;
+  readonly spaces: SpaceCache;
+  readonly calls: StorageCalls;
+  readonly stats: CrudStats;
+}
+
+export class SelectOperations {
+  readonly #options: SelectOperationsOptions;
+
+  constructor(options: SelectOperationsOptions) {
+    this.#options = options;
+  }
+
+  async select(
+    name: string,
+    conditions: readonly Condition[],
+    options: CrudOptions,
+  ): Promise<CrudRows> {
+    const cursor = this.#open(name, conditions, options);
+    await cursor.fetch();
+    const { plan } = cursor;
+    const parts: RowSlice[] = [];
+    let byteLength = 0;
+    for (;;) {
+      // Joined before more is fetched: as objects small rows take many times their bytes.
+      const rows: RowSlice[] = [];
+      for (let row = cursor.next(); row !== undefined; row = cursor.next()) rows.push(row);
+      const bytes = joinRows(plan.isReversed ? rows.toReversed() : rows);
+      byteLength += bytes.length;
+      if (byteLength > RESULT_BYTES_MAX) throw refuseSize(name);
+      parts.push({ bytes, start: 0, end: bytes.length });
+      if (cursor.isOver) break;
+      await cursor.fetch();
+    }
+    const rows = joinRows(plan.isReversed ? parts.toReversed() : parts);
+    const found = rowsOf(cursor.space, rows, plan.fields);
+    return options.index === undefined ? found : { ...found, index: plan.index.name };
+  }
+
+  /** A few rows at a time, however many there are. */
+  async *pairs(
+    name: string,
+    conditions: readonly Condition[],
+    options: CrudOptions,
+  ): AsyncGenerator<CrudRows, void> {
+    if ((options.first ?? 0) < 0) {
+      throw new ClusterError('REQUEST_INVALID', {
+        field: 'first',
+        message:
+          'Rows that come one after another have no page before: "first" must not be negative.',
+      });
+    }
+    const cursor = this.#open(name, conditions, { ...options, fullscan: true });
+    await cursor.fetch();
+    while (!cursor.isOver) {
+      const row = cursor.next();
+      if (row === undefined) await cursor.fetch();
+      else yield rowsOf(cursor.space, row.bytes.subarray(row.start, row.end), cursor.plan.fields);
+    }
+  }
+
+  /** How a select would go about it. */
+  async explain(
+    name: string,
+    conditions: readonly Condition[],
+    options: CrudOptions,
+  ): Promise<PlanExplanation> {
+    const { spaces, calls } = this.#options;
+    const { group = DEFAULT_GROUP, timeoutMs = TIMEOUT_MS_DEFAULT } = options;
+    // Indexes that are new would be missed.
+    const space = await spaces.latest(group, name, timeoutMs);
+    const plan = planSelect(space, { ...options, conditions }, calls.bucketCount(group));
+    return explainPlan(space.definition, plan);
+  }
+
+  #open(name: string, conditions: readonly Condition[], options: CrudOptions): SelectCursor {
+    const { requests, calls, stats } = this.#options;
+    const query = { ...options, conditions };
+    return new SelectCursor({ name, query, options, requests, calls, stats });
+  }
+}
+
+function refuseSize(space: string): ClusterError {
+  return new ClusterError('REQUEST_INVALID', {
+    field: 'first',
+    message: `The rows of "${space}" take more than ${RESULT_BYTES_MAX} bytes: ask for them in pages, with "first" and "after".`,
+  });
+}

@@ -1,0 +1,108 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import type { SpaceDefinition } from '../../roles/api/role-context.ts';
+import { parseConditions } from '../../storage/core/conditions.ts';
+import { tuplesOf } from '../../testing/crud-tuples.ts';
+import { ShardedStorages } from '../../testing/sharded-storages.ts';
+import type { CrudRouter } from './crud-router.ts';
+
+const format = [
+  { name: 'id', type: 'unsigned' },
+  { name: 'bucket_id', type: 'unsigned' },
+  { name: 'email', type: 'string', isNullable: true },
+] as const;
+
+const people: SpaceDefinition = {
+  name: 'people',
+  format,
+  indexes: [
+    { name: 'pk', parts: ['id'] },
+    { name: 'bucket_id', parts: ['bucket_id'], unique: false },
+    { name: 'by_email', parts: [{ field: 'email', excludeNull: true }], unique: false },
+  ],
+};
+
+const sessions: SpaceDefinition = {
+  name: 'sessions',
+  format,
+  indexes: [
+    { name: 'pk', parts: ['id'], type: 'hash' },
+    { name: 'bucket_id', parts: ['bucket_id'], unique: false },
+  ],
+};
+
+/** Every third row has no address. */
+async function start(): Promise<CrudRouter> {
+  const { crud } = await ShardedStorages.start([people, sessions]);
+  for (const name of ['people', 'sessions']) {
+    for (let id = 1; id <= 9; id++) {
+      const email = id % 3 === 0 ? null : `${id % 3}@b`;
+      await crud.rows.put('insert', name, [id, null, email], {});
+    }
+  }
+  return crud;
+}
+
+describe('a count', () => {
+  const cases: readonly (readonly [string, string, unknown, number])[] = [
+    ['is of all rows', 'people', null, 9],
+    ['is of those that an index has', 'people', [['>=', 'by_email']], 6],
+    [
+      'is of those that an index has, along another one',
+      'people',
+      [
+        ['>', 'id', 0],
+        ['<', 'by_email', 'z'],
+      ],
+      6,
+    ],
+    [
+      'is of all that an index has, along another one',
+      'people',
+      [
+        ['>', 'id', 0],
+        ['>=', 'by_email'],
+      ],
+      6,
+    ],
+    ['is of all rows in the order of a field', 'people', [['>=', 'email']], 9],
+    ['is of all rows whose primary index is a hash', 'sessions', null, 9],
+    ['is of the one that a hash finds', 'sessions', [['=', 'pk', 5]], 1],
+    ['is of none where a hash cannot have the key', 'sessions', [['=', 'pk', -1]], 0],
+    ['is of those that fit there', 'sessions', [['=', 'email', '1@b']], 3],
+  ];
+  for (const [name, space, given, wanted] of cases) {
+    it(`${name}, as many as a select gives`, async () => {
+      const crud = await start();
+      const conditions = parseConditions(given);
+      const rows = tuplesOf(await crud.selects.select(space, conditions, { batchSize: 2 }));
+      assert.equal(new Set(rows.map(([id]) => id)).size, wanted);
+      assert.equal(await crud.whole.count(space, conditions, {}), wanted);
+    });
+  }
+
+  it('of a hash is read in pages as well', async () => {
+    const crud = await start();
+    const seen: unknown[] = [];
+    let after: readonly unknown[] | undefined;
+    for (let page = 0; page < 3; page++) {
+      const options = { first: 3, ...(after === undefined ? {} : { after }) };
+      const rows = tuplesOf(await crud.selects.select('sessions', [], options));
+      seen.push(...rows.map(([id]) => id));
+      after = rows.at(-1);
+    }
+    assert.equal(new Set(seen).size, 9);
+  });
+
+  it('ends with its time, and says so', async () => {
+    const crud = await start();
+    const conditions = parseConditions([['>=', 'id', 1]]);
+    assert.equal(await crud.whole.count('people', conditions, {}), 9);
+    // A row at a time, with a pause of a millisecond behind each.
+    const options = { timeoutMs: 1, yieldEvery: 1 };
+    await assert.rejects(crud.whole.count('people', conditions, options), {
+      code: 'REQUEST_INVALID',
+      field: 'timeout',
+    });
+  });
+});

@@ -1,0 +1,172 @@
+/** Operations on all rows of a space, or all that fit conditions: numbers, ends, and emptying it. */
+
+import { ClusterError } from '../../foundation/errors.ts';
+import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
+import { skip } from '../../net/core/msgpack/skip.ts';
+import type { Condition } from '../../storage/core/conditions.ts';
+import { refuseOwnSpace } from '../../storage/core/spaces/own-spaces.ts';
+import { type IndexDefinition, orderParts } from '../../storage/core/spaces/space-definition.ts';
+import type { CrudOptions } from '../core/call-options.ts';
+import { hashesOf } from '../core/common-space.ts';
+import { type CrudSpace, primaryOf } from '../core/crud-space.ts';
+import { fieldNumbers, withHelpers } from '../core/fields.ts';
+import { compareKeys, type RowOrder, sortKey } from '../core/merge-rows.ts';
+import { planSelect } from '../core/plan-select.ts';
+import { copyFields } from '../core/scan-rows.ts';
+import type {
+  BorderRequest,
+  CountRequest,
+  CountResult,
+  RowsResult,
+  StorageAnswer,
+} from '../core/storage-messages.ts';
+import { type CrudRows, rowsOf } from './crud-rows.ts';
+import { refuseLongCount, refuseLongScan, scanRequest } from './scan-requests.ts';
+import { type MakeRequest, type SpaceRequests, TIMEOUT_MS_DEFAULT } from './space-requests.ts';
+import { DEFAULT_GROUP, patienceFor, type StorageCalls } from './storage-calls.ts';
+
+export type Border = 'min' | 'max';
+
+export class SpaceOperations {
+  readonly #requests: SpaceRequests;
+  readonly #calls: StorageCalls;
+
+  constructor(requests: SpaceRequests, calls: StorageCalls) {
+    this.#requests = requests;
+    this.#calls = calls;
+  }
+
+  /** How many rows fit. */
+  async count(
+    name: string,
+    conditions: readonly Condition[],
+    options: CrudOptions,
+  ): Promise<number> {
+    const { group = DEFAULT_GROUP, mode = 'read' } = options;
+    const make: MakeRequest<number> = (space) => {
+      const plan = planSelect(space, { ...options, conditions }, this.#calls.bucketCount(group));
+      const scan = scanRequest(space, plan, options);
+      return async (timeoutMs) => {
+        const terms = { mode, timeoutMs, options };
+        const request: CountRequest = { ...scan, patienceMs: patienceFor(terms) };
+        const call = { fn: 'count', request, ...terms };
+        if (plan.bucketId === undefined) return total(name, await this.#calls.ofAll(group, call));
+        const answer = await this.#calls.ofBucket<CountResult>(plan.bucketId, call);
+        return total(
+          name,
+          answer.kind === 'done' ? { ...answer, result: [answer.result] } : answer,
+        );
+      };
+    };
+    return (await this.#requests.scan(name, options, make)).result;
+  }
+
+  /** How many rows there are. */
+  async length(name: string, options: CrudOptions): Promise<number> {
+    const { group = DEFAULT_GROUP, mode = 'read' } = options;
+    const counts = await this.#requests.repeat(options, (timeoutMs) => {
+      const call = { fn: 'length', mode, request: { space: name }, timeoutMs, options };
+      return this.#calls.ofAll<number | null>(group, call);
+    });
+    return counts.reduce<number>((sum, count) => sum + (count ?? missing(name)), 0);
+  }
+
+  async truncate(name: string, options: CrudOptions): Promise<void> {
+    refuseOwnSpace(name);
+    const { group = DEFAULT_GROUP, timeoutMs = TIMEOUT_MS_DEFAULT } = options;
+    const call = { fn: 'truncate', request: { space: name }, timeoutMs };
+    const done = await this.#calls.writeAll(group, call);
+    if (done.includes(false)) missing(name);
+  }
+
+  /** The first or the last row in the order of an index, which is the primary one if none is named. */
+  async border(
+    border: Border,
+    name: string,
+    indexId: string | number | undefined,
+    options: CrudOptions,
+  ): Promise<CrudRows> {
+    const { group = DEFAULT_GROUP, mode = 'read' } = options;
+    const make: MakeRequest<readonly RowsResult[]> = (space) => {
+      const index = findIndex(space, indexId);
+      const request: BorderRequest = {
+        space: name,
+        ...hashesOf(space, index.name),
+        index: index.name,
+        border,
+        fields: borderFields(space, index, options) ?? null,
+      };
+      const call = { fn: 'border', mode, request, options };
+      return (timeoutMs) => this.#calls.ofAll(group, { ...call, timeoutMs });
+    };
+    const { space, result } = await this.#requests.scan(name, options, make);
+    const index = findIndex(space, indexId);
+    const given = borderFields(space, index, options);
+    const columns = orderParts(index, primaryOf(space)).map(({ field, collation }) => {
+      return { column: given === undefined ? field : given.indexOf(field), collation };
+    });
+    const row = outermost(result, { columns, isDownward: border === 'max' });
+    const fields = fieldNumbers(space.definition, options.fields);
+    return rowsOf(space, fields === undefined ? row : firstFields(row, fields.length), fields);
+  }
+}
+
+function total(name: string, answer: StorageAnswer<readonly CountResult[]>): StorageAnswer<number> {
+  if (answer.kind !== 'done') return answer;
+  const { result } = answer;
+  if (result.some(({ isCut }) => isCut)) throw refuseLongScan(name);
+  if (result.some(({ isLate }) => isLate)) throw refuseLongCount(name);
+  return { kind: 'done', result: result.reduce((sum, { count }) => sum + count, 0) };
+}
+
+function missing(name: string): never {
+  throw new ClusterError('SCHEMA_MISSING', {
+    message: `Space "${name}" doesn't exist on the storages.`,
+    details: { space: name },
+  });
+}
+
+function findIndex(space: CrudSpace, id: string | number | undefined): IndexDefinition {
+  const { name, indexes } = space.definition;
+  const index =
+    id === undefined
+      ? primaryOf(space)
+      : indexes.find((each) => (typeof id === 'number' ? each.id : each.name) === id);
+  if (index === undefined) {
+    throw new ClusterError('REQUEST_INVALID', {
+      field: 'index',
+      message: `Index ${JSON.stringify(id)} of space "${name}" doesn't exist.`,
+    });
+  }
+  if (index.type !== 'hash') return index;
+  throw new ClusterError('REQUEST_INVALID', {
+    field: 'index',
+    message: `Index "${index.name}" of space "${name}" is a hash, which has no order.`,
+  });
+}
+
+function borderFields(
+  space: CrudSpace,
+  index: IndexDefinition,
+  { fields }: CrudOptions,
+): readonly number[] | undefined {
+  const helpers = orderParts(index, primaryOf(space));
+  return withHelpers(fieldNumbers(space.definition, fields), helpers);
+}
+
+/** Of one row or none from each replica set. */
+function outermost(results: readonly RowsResult[], order: RowOrder): Uint8Array {
+  const found = results
+    .filter(({ rows }) => rows.length > 0)
+    .map(({ rows }) => ({ rows, key: sortKey(order, rows, 0) }))
+    .toSorted((a, b) => compareKeys(order, a.key, b.key));
+  return found[0]?.rows ?? new Uint8Array();
+}
+
+function firstFields(row: Uint8Array, count: number): Uint8Array {
+  if (row.length === 0) return row;
+  const writer = new MsgpackWriter();
+  const fields = Array.from({ length: count }, (_, field) => field);
+  copyFields(writer, fields, { bytes: row, start: 0, end: skip(row, 0) });
+  return writer.take();
+}

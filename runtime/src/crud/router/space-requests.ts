@@ -1,0 +1,188 @@
+/**
+ * Requests that are made again where nothing was done: the storage knew the space otherwise, the bucket was on its way,
+ * or a leader gave way to another.
+ *
+ * What a router refuses by itself is held against the space as it is now: an index or a field may be new.
+ */
+
+import type { Clock } from '../../foundation/clock.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import { within } from '../../foundation/within.ts';
+import { isWorthRepeating } from '../../sharding/router/core/call-timeout.ts';
+import type { CrudOptions } from '../core/call-options.ts';
+import { type CommonSpace, widestOf, withForm, withLaterFields } from '../core/common-space.ts';
+import { type CrudSpace, isSameSpace } from '../core/crud-space.ts';
+import type { Refused, Stale, StorageAnswer } from '../core/storage-messages.ts';
+import type { SpaceCache } from './space-cache.ts';
+import { DEFAULT_GROUP } from './storage-calls.ts';
+
+export const TIMEOUT_MS_DEFAULT = 2000;
+
+const RETRY_DELAY_MS = 10;
+const RETRY_DELAY_MS_MAX = 200;
+
+export interface SpaceOutcome<Result> {
+  readonly space: CrudSpace;
+  readonly result: Result;
+}
+
+export type SendRequest<Result> = (timeoutMs: number) => Promise<StorageAnswer<Result>>;
+
+/**
+ * Makes a request from a space, and asks nobody yet. Throws where the space does not allow it; unless it `isLast`, another
+ * form is tried then.
+ */
+export type MakeRequest<Result> = (space: CommonSpace, isLast: boolean) => SendRequest<Result>;
+
+interface Made<Result> {
+  readonly space: CommonSpace;
+  readonly send: SendRequest<Result>;
+}
+
+interface Run<Result> {
+  readonly name: string;
+  readonly options: CrudOptions;
+  readonly make: MakeRequest<Result>;
+  /** Undefined: as the router knows it. */
+  readonly first: CommonSpace | undefined;
+  /** What the next attempt is made for, when a storage has told its form. */
+  readonly follow: (told: CrudSpace, madeFor: CrudSpace) => CommonSpace;
+}
+
+export class SpaceRequests {
+  readonly #spaces: SpaceCache;
+  readonly #clock: Clock;
+
+  constructor(spaces: SpaceCache, clock: Clock) {
+    this.#spaces = spaces;
+    this.#clock = clock;
+  }
+
+  /** Undefined where the storages have to be asked first. */
+  knownSpace(name: string, options: CrudOptions): CrudSpace | undefined {
+    const { group = DEFAULT_GROUP, timeoutMs = TIMEOUT_MS_DEFAULT } = options;
+    return this.#spaces.openKnown(group, name, timeoutMs);
+  }
+
+  /** `make` is called anew for each attempt, with the space as it is known then, or as the storage has told it. */
+  run<Result>(
+    name: string,
+    options: CrudOptions,
+    make: MakeRequest<Result>,
+  ): Promise<SpaceOutcome<Result>> {
+    return this.#run({ name, options, make, first: undefined, follow: withLaterFields });
+  }
+
+  /**
+   * The same for a read of several replica sets: where they tell different forms, it is made for what these have in common.
+   * `first`: what the read before this one was made for.
+   */
+  scan<Result>(
+    name: string,
+    options: CrudOptions,
+    make: MakeRequest<Result>,
+    first?: CommonSpace,
+  ): Promise<SpaceOutcome<Result>> {
+    // Of those alone that were told now: what the router knew may be nowhere any more.
+    let common: CommonSpace | undefined;
+    const follow = (told: CrudSpace): CommonSpace => {
+      common = withForm(common, told);
+      return common;
+    };
+    return this.#run({ name, options, make, first, follow });
+  }
+
+  #run<Result>(run: Run<Result>): Promise<SpaceOutcome<Result>> {
+    const { name, options, make, first, follow } = run;
+    const { group = DEFAULT_GROUP } = options;
+    const spaces = this.#spaces;
+    // Not left to the cache, which other requests are telling of other replica sets.
+    let next = first;
+    let mayLackIndex = true;
+    return this.repeat(options, async (timeoutMs, leftMs) => {
+      const known =
+        next ??
+        spaces.openKnown(group, name, timeoutMs) ??
+        (await spaces.open(group, name, timeoutMs));
+      const { space, send } = tryMaking(make, known) ?? (await this.#makeAnew(run, leftMs));
+      try {
+        const answer = await send(leftMs());
+        if (answer.kind === 'done')
+          return { kind: 'done', result: { space, result: answer.result } };
+        if (answer.kind === 'stale') {
+          spaces.learn(group, name, answer.space);
+          next = answer.space === null ? undefined : follow(answer.space, space);
+        }
+        return answer;
+      } catch (error) {
+        if (!mayLackIndex || !isLongScan(error)) throw error;
+        mayLackIndex = false;
+        next = await spaces.latest(group, name, timeoutMs);
+        if (isSameSpace(next, space)) throw error;
+        return { kind: 'stale', space: next };
+      }
+    });
+  }
+
+  /** For the space as any replica set has it now: what needs more than others have waits for them. */
+  async #makeAnew<Result>(
+    { name, options: { group = DEFAULT_GROUP }, make, follow }: Run<Result>,
+    leftMs: () => number,
+  ): Promise<Made<Result>> {
+    const makeFor = (form: CrudSpace): Made<Result> | undefined => {
+      const common = follow(form, form);
+      return tryMaking(make, common) ?? (common === form ? undefined : tryMaking(make, form));
+    };
+    // Half of the time each: a replica set that is frozen must leave some for the others.
+    const latest = await this.#spaces.latest(group, name, leftMs() / 2);
+    let made = makeFor(latest);
+    if (made !== undefined) return made;
+    const asked = this.#spaces.otherForms(group, latest);
+    const others = (await within(this.#clock, leftMs() / 2, asked)) ? await asked : [];
+    for (const form of others) made ??= makeFor(form);
+    const space = widestOf([latest, ...others]) ?? latest;
+    return made ?? { space, send: make(space, true) };
+  }
+
+  async repeat<Result>(
+    { timeoutMs = TIMEOUT_MS_DEFAULT }: CrudOptions,
+    attempt: (timeoutMs: number, leftMs: () => number) => Promise<StorageAnswer<Result>>,
+  ): Promise<Result> {
+    const deadlineMs = this.#clock.monotonicMs() + timeoutMs;
+    const leftMs = (): number => Math.max(1, Math.ceil(deadlineMs - this.#clock.monotonicMs()));
+    let delayMs = 0;
+    for (;;) {
+      const answer = await attempt(leftMs(), leftMs);
+      if (answer.kind === 'done') return answer.result;
+      if (!isWorthRepeating(leftMs() - delayMs, timeoutMs)) throw notDone(answer, timeoutMs);
+      // A schema that was told is used at once; if the next storage has another one, it is being changed.
+      await this.#clock.sleep(delayMs);
+      delayMs = Math.min(Math.max(RETRY_DELAY_MS, 2 * delayMs), RETRY_DELAY_MS_MAX);
+    }
+  }
+}
+
+function tryMaking<Result>(
+  make: MakeRequest<Result>,
+  space: CommonSpace,
+): Made<Result> | undefined {
+  try {
+    return { space, send: make(space, false) };
+  } catch (error) {
+    // Of a read that has begun: no other form helps it.
+    if (error instanceof ClusterError && error.code === 'SCHEMA_STALE') throw error;
+    return undefined;
+  }
+}
+
+function isLongScan(error: unknown): boolean {
+  return error instanceof ClusterError && error.field === 'fullscan';
+}
+
+function notDone(answer: Refused | Stale, timeoutMs: number): ClusterError {
+  const within = `Nothing was done within ${Math.round(timeoutMs)} ms`;
+  if (answer.kind === 'refused')
+    return new ClusterError(answer.code, { message: `${within}: ${answer.message}` });
+  const message = `${within}: the schema of the space is being changed. Try again.`;
+  return new ClusterError('SCHEMA_STALE', { message });
+}

@@ -1,0 +1,39 @@
+/** Changes of rows as clients write them: they count fields and places of texts from 1, the engine from 0. */
+import { ClusterError } from '../../foundation/errors.ts';
+import type { UpdateOperation } from '../../storage/core/engine.ts';
+
+export function parseOperations(
+  given: readonly (readonly unknown[])[],
+): readonly UpdateOperation[] {
+  return given.map((operation, position) => {
+    const [operator, field, ...values] = operation;
+    const where = `operations[${position}]`;
+    const isSplice = operator === ':';
+    const moved = isSplice ? [fromOne(values[0], where), ...values.slice(1)] : values;
+    return [operator, fromOne(field, where), ...moved] as unknown as UpdateOperation;
+  });
+}
+
+/** Negative numbers count from the end, and names are no numbers. */
+function fromOne(place: unknown, where: string): unknown {
+  if (typeof place !== 'number' || place < 0) return place;
+  if (place > 0) return place - 1;
+  throw new ClusterError('REQUEST_INVALID', {
+    field: where,
+    message: `${where} has the place 0: they are counted from 1, or from the end with -1.`,
+  });
+}
+
+/** The same the other way round: as clients send what the engine takes. */
+export function renderOperations(
+  operations: readonly UpdateOperation[],
+): readonly (readonly unknown[])[] {
+  return operations.map(([operator, field, ...values]) => {
+    const moved = operator === ':' ? [toOne(values[0]), ...values.slice(1)] : values;
+    return [operator, toOne(field), ...moved];
+  });
+}
+
+function toOne(place: unknown): unknown {
+  return typeof place === 'number' && place >= 0 ? place + 1 : place;
+}

@@ -1,0 +1,81 @@
+/** The functions of the role `crud-storage`, which routers call. */
+
+import type { Clock } from '../../foundation/clock.ts';
+import { ClusterError, type ErrorCode } from '../../foundation/errors.ts';
+import type { RoleFunction } from '../../roles/api/define-role.ts';
+import type { SpaceStorage } from '../../sharding/spaces/space-access.ts';
+import {
+  borderRequestSchema,
+  countRequestSchema,
+  getRequestSchema,
+  type Refused,
+  type Stale,
+  type StorageAnswer,
+  selectRequestSchema,
+  spaceRequestSchema,
+  writeManyRequestSchema,
+  writeRequestSchema,
+} from '../core/storage-messages.ts';
+import { StorageReads } from './storage-reads.ts';
+import { shardedSpaces } from './storage-spaces.ts';
+import { StorageWrites } from './storage-writes.ts';
+
+export interface CrudStorageOptions {
+  readonly storage: () => SpaceStorage;
+  readonly clock: Clock;
+}
+
+export function crudStorageFunctions({
+  storage,
+  clock,
+}: CrudStorageOptions): Readonly<Record<string, RoleFunction>> {
+  const reads = new StorageReads({ storage, clock });
+  const writes = new StorageWrites({ storage });
+  return {
+    get: answering((request) => reads.get(getRequestSchema.parse(request))),
+    border: answering((request) => reads.border(borderRequestSchema.parse(request))),
+    select: answering((request) => reads.select(selectRequestSchema.parse(request))),
+    count: answering((request) => reads.count(countRequestSchema.parse(request))),
+    length: answering((request) => reads.length(spaceRequestSchema.parse(request).space)),
+    write: answering((request) => writes.write(writeRequestSchema.parse(request))),
+    writeMany: answering((request) => writes.writeMany(writeManyRequestSchema.parse(request))),
+    // Of all replica sets at once: whoever asks has to know where it failed.
+    truncate: (_context, request: unknown) =>
+      writes.truncate(spaceRequestSchema.parse(request).space),
+    spaces: answering((request) => {
+      const name = spaceRequestSchema.nullable().parse(request)?.space;
+      return storage().read((reader) => shardedSpaces(reader, name));
+    }),
+    info: () => ({ status: 'running' }),
+  };
+}
+
+/** Each function does one thing with the storage, so these prove that nothing was done. */
+const harmless: ReadonlySet<ErrorCode> = new Set([
+  'WRONG_BUCKET',
+  'BUCKET_MOVING',
+  'NO_LEADER',
+  'NOT_READY',
+]);
+
+function answering<Result>(
+  work: (request: unknown) => Promise<Result | Stale>,
+): (context: unknown, request?: unknown) => Promise<StorageAnswer<Result>> {
+  return async (_context, request) => {
+    try {
+      const result = await work(request);
+      return isStale(result) ? result : { kind: 'done', result };
+    } catch (error) {
+      if (error instanceof ClusterError && harmless.has(error.code)) return refused(error);
+      throw error;
+    }
+  };
+}
+
+function isStale(result: unknown): result is Stale {
+  return typeof result === 'object' && result !== null && 'kind' in result;
+}
+
+function refused({ code, message, details }: ClusterError): Refused {
+  return { kind: 'refused', code, message, ...(details === undefined ? {} : { details }) };
+}

@@ -1,0 +1,50 @@
+/** What each instance of the storages says of itself: whether crud runs there, and who leads. */
+import type { Topology } from '../../contract/cluster-config.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import { addressOf } from '../../net/core/instance-address.ts';
+import type { Peers } from '../../net/peers.ts';
+import { CRUD_STORAGE } from '../router/storage-calls.ts';
+
+export interface StorageInfoOptions {
+  readonly peers: Peers;
+  readonly topology: () => Topology;
+  readonly leaderOf: (replicaSetUuid: string) => { readonly uuid: string } | undefined;
+}
+
+export interface InstanceInfo {
+  readonly status: 'running' | 'uninitialized' | 'error';
+  readonly isLeader: boolean;
+  /** Of an error. */
+  readonly message?: string;
+}
+
+/** By instance, for all that are enabled in these replica sets. */
+export async function storageInfo(
+  { peers, topology, leaderOf }: StorageInfoOptions,
+  replicaSets: readonly string[],
+  timeoutMs: number,
+): Promise<ReadonlyMap<string, InstanceInfo>> {
+  const { servers } = topology();
+  const instances = Object.entries(servers).flatMap(([uuid, server]) => {
+    const address = addressOf({ ...topology(), servers }, uuid);
+    if (server === 'expelled' || address === undefined) return [];
+    const replicaSet = server.replicaset_uuid;
+    if (!replicaSets.includes(replicaSet)) return [];
+    return [{ uuid, address, isLeader: leaderOf(replicaSet)?.uuid === uuid }];
+  });
+  const asked = instances.map(async ({ uuid, address, isLeader }) => {
+    const call = { role: CRUD_STORAGE, fn: 'info', args: [] };
+    const answer = await peers.call(address, 'rpc.call', call, { timeoutMs }).then(
+      () => ({ status: 'running' as const }),
+      (error: unknown) => describeFailure(error),
+    );
+    return [uuid, { ...answer, isLeader }] as const;
+  });
+  return new Map(await Promise.all(asked));
+}
+
+function describeFailure(error: unknown): Omit<InstanceInfo, 'isLeader'> {
+  const isThere = error instanceof ClusterError && error.code === 'ROLE_UNKNOWN';
+  if (isThere) return { status: 'uninitialized' };
+  return { status: 'error', message: error instanceof Error ? error.message : String(error) };
+}

@@ -1,0 +1,194 @@
+/** Reads of crud on a storage. Long scans go in slices, so that other requests wait for a few milliseconds at most. */
+
+import type { Clock } from '../../foundation/clock.ts';
+import { errorNumber } from '../../foundation/error-numbers.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import { decode } from '../../net/core/msgpack/decode.ts';
+import type { Tuple } from '../../net/core/values/values.ts';
+import type { SpaceStorage } from '../../sharding/spaces/space-access.ts';
+import type { IteratorType, Reader } from '../../storage/core/engine.ts';
+import type { IndexDefinition } from '../../storage/core/spaces/space-definition.ts';
+import type { CrudSpace } from '../core/crud-space.ts';
+import type { RowFilter } from '../core/row-filters.ts';
+import { RowScan } from '../core/scan-rows.ts';
+import type {
+  BorderRequest,
+  CountRequest,
+  CountResult,
+  GetRequest,
+  RowsResult,
+  SelectRequest,
+  SelectResult,
+  Stale,
+} from '../core/storage-messages.ts';
+import { type MadeFor, openCrudSpace } from './storage-spaces.ts';
+
+export interface StorageReadsOptions {
+  readonly storage: () => SpaceStorage;
+  readonly clock: Clock;
+}
+
+/** How long a scan works without a pause, and how long the pause is beside it. */
+const SLICE_MS = 3;
+const PAUSE_RATIO = 0.5;
+/** Rows between two looks at the clock. */
+const STEP_ROWS = 256;
+const ANSWER_BYTES_MAX = 1024 * 1024;
+
+export class StorageReads {
+  readonly #options: StorageReadsOptions;
+
+  constructor(options: StorageReadsOptions) {
+    this.#options = options;
+  }
+
+  async get(request: GetRequest): Promise<RowsResult | Stale> {
+    return this.#read(request, (reader, space) => {
+      const primary = indexOf(space, space.definition.indexes[0]?.name ?? '');
+      const key = decode(request.key) as Tuple;
+      const { fields } = request;
+      return firstRow(reader, space, { index: primary, iterator: 'EQ', key, fields });
+    });
+  }
+
+  /** The first or the last row of an index; none in an empty space. */
+  async border(request: BorderRequest): Promise<RowsResult | Stale> {
+    return this.#read(request, (reader, space) => {
+      const index = indexOf(space, request.index);
+      const iterator = request.border === 'min' ? 'EQ' : 'REQ';
+      return firstRow(reader, space, { index, iterator, key: [], fields: request.fields });
+    });
+  }
+
+  async select(request: SelectRequest): Promise<SelectResult | Stale> {
+    const { after, fields, rowsMax, patienceMs } = request;
+    const limits = { fields: fields ?? undefined, rowsMax, bytesMax: ANSWER_BYTES_MAX };
+    const scan = await this.#scan(request, { ...limits, after: after ?? undefined }, patienceMs);
+    if ('kind' in scan) return scan;
+    const { rows, isLast, place, seen } = scan;
+    return { rows, isLast, place: place ?? null, seen };
+  }
+
+  async count(request: CountRequest): Promise<CountResult | Stale> {
+    const isWhole = request.filters.length === 0 && (decode(request.key) as Tuple).length === 0;
+    if (isWhole) {
+      const known = await this.#read(request, (reader, space) => {
+        // An index without nil may have fewer rows.
+        const { parts } = indexOf(space, request.index);
+        if (parts.some(({ excludeNull }) => excludeNull)) return undefined;
+        return { count: reader.count(space.definition.name), seen: 0, isCut: false };
+      });
+      if (known !== undefined) return known;
+    }
+    const unlimited = { rowsMax: Number.POSITIVE_INFINITY, bytesMax: ANSWER_BYTES_MAX };
+    const limits = { ...unlimited, fields: 'none', after: undefined } as const;
+    const { seenMax, patienceMs = Number.POSITIVE_INFINITY } = request;
+    const scan = await this.#scan(request, limits, patienceMs);
+    if ('kind' in scan) return scan;
+    const { taken: count, seen, isLast } = scan;
+    const isCut = !isLast && seenMax !== null && seen >= seenMax;
+    return { count, seen, isCut, isLate: !isLast && !isCut };
+  }
+
+  /** How many rows there are; null without such a space. */
+  async length(name: string): Promise<number | null> {
+    return this.#options.storage().read((reader) => {
+      return reader.space(name) === undefined ? null : reader.count(name);
+    });
+  }
+
+  /** Until it has all that was asked for, or until the time or the rows that it may look at are used up. */
+  async #scan(
+    request: SelectRequest | CountRequest,
+    limits: Pick<
+      ConstructorParameters<typeof RowScan>[0],
+      'fields' | 'after' | 'rowsMax' | 'bytesMax'
+    >,
+    patienceMs: number,
+  ): Promise<RowScan | Stale> {
+    const { clock } = this.#options;
+    const deadlineMs = clock.monotonicMs() + patienceMs;
+    const seenMax = request.seenMax ?? Number.POSITIVE_INFINITY;
+    let scan: RowScan | undefined;
+    for (;;) {
+      const beganMs = clock.monotonicMs();
+      const worked = await this.#read(request, (reader, space) => {
+        scan ??= new RowScan({ ...scanOf(space, request), ...limits });
+        const steps = { limit: seenMax, untilMs: beganMs + SLICE_MS, rows: request.yieldEvery };
+        this.#work(scan, reader, steps);
+        return scan;
+      });
+      const isOver = 'kind' in worked || worked.isOver || worked.seen >= seenMax;
+      if (isOver || clock.monotonicMs() >= deadlineMs) return worked;
+      await clock.sleep(PAUSE_RATIO * (clock.monotonicMs() - beganMs));
+    }
+  }
+
+  #work(
+    scan: RowScan,
+    reader: Reader,
+    slice: { readonly limit: number; readonly untilMs: number; readonly rows: number },
+  ): void {
+    const last = Math.min(slice.limit, scan.seen + slice.rows);
+    while (!scan.isOver && scan.seen < last) {
+      scan.step(reader, Math.min(STEP_ROWS, last - scan.seen));
+      if (this.#options.clock.monotonicMs() >= slice.untilMs) return;
+    }
+  }
+
+  async #read<Result>(
+    request: MadeFor,
+    work: (reader: Reader, space: CrudSpace) => Result,
+  ): Promise<Result | Stale> {
+    const { storage } = this.#options;
+    return storage().read((reader) => {
+      const space = openCrudSpace(reader, request);
+      return 'kind' in space ? space : work(reader, space);
+    });
+  }
+}
+
+interface FirstRow {
+  readonly index: IndexDefinition;
+  readonly iterator: IteratorType;
+  readonly key: Tuple;
+  readonly fields: readonly number[] | null;
+}
+
+function firstRow(
+  reader: Reader,
+  { definition }: CrudSpace,
+  { fields, ...range }: FirstRow,
+): RowsResult {
+  const limits = { rowsMax: 1, bytesMax: ANSWER_BYTES_MAX, after: undefined, filters: [] };
+  const scan = new RowScan({ space: definition, ...range, ...limits, fields: fields ?? undefined });
+  scan.step(reader, 1);
+  return { rows: scan.rows };
+}
+
+function scanOf(
+  space: CrudSpace,
+  { index, iterator, key, filters }: SelectRequest | CountRequest,
+): Pick<
+  ConstructorParameters<typeof RowScan>[0],
+  'space' | 'index' | 'iterator' | 'key' | 'filters'
+> {
+  return {
+    space: space.definition,
+    index: indexOf(space, index),
+    iterator,
+    key: decode(key) as Tuple,
+    filters: filters.map(
+      (filter): RowFilter => ({ ...filter, values: decode(filter.values) as Tuple }),
+    ),
+  };
+}
+
+function indexOf({ definition }: CrudSpace, name: string): IndexDefinition {
+  const index = definition.indexes.find((each) => each.name === name);
+  if (index !== undefined) return index;
+  throw new ClusterError('SCHEMA_MISSING', {
+    message: `Space "${definition.name}" has no index "${name}".`,
+    protocolNumber: errorNumber.NO_SUCH_INDEX_ID,
+  });
+}

@@ -1,0 +1,202 @@
+/**
+ * Writes of crud on the storage that has the bucket: each request is one transaction.
+ *
+ * Whoever has asked may do it again only if nothing was done. So a refusal that proves this is an answer, not an error:
+ * what a role's function throws proves nothing to a router, as it might have written before.
+ */
+
+import { ClusterError } from '../../foundation/errors.ts';
+import { decode } from '../../net/core/msgpack/decode.ts';
+import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
+import type { Tuple, Value } from '../../net/core/values/values.ts';
+import type { SpaceStorage } from '../../sharding/spaces/space-access.ts';
+import type { Transaction, UpdateOperation } from '../../storage/core/engine.ts';
+import { refuseOwnSpace } from '../../storage/core/spaces/own-spaces.ts';
+import { encodeTuple } from '../../storage/core/spaces/tuple-bytes.ts';
+import type { CrudSpace } from '../core/crud-space.ts';
+import { copyFields } from '../core/scan-rows.ts';
+import { fixedFieldsOf } from '../core/sharding-key.ts';
+import type {
+  Change,
+  RowError,
+  RowsResult,
+  Stale,
+  WriteManyRequest,
+  WriteManyResult,
+  WriteRequest,
+} from '../core/storage-messages.ts';
+import { openCrudSpace } from './storage-spaces.ts';
+
+type Operations = readonly UpdateOperation[];
+
+export interface StorageWritesOptions {
+  readonly storage: () => SpaceStorage;
+}
+
+export class StorageWrites {
+  readonly #options: StorageWritesOptions;
+
+  constructor(options: StorageWritesOptions) {
+    this.#options = options;
+  }
+
+  async write(request: WriteRequest): Promise<RowsResult | Stale> {
+    refuseOwnSpace(request.space);
+    const { storage } = this.#options;
+    const values = decode(request.values) as Tuple;
+    const operations = request.operations === null ? [] : (decode(request.operations) as never);
+    return storage().write((transaction) => {
+      const space = openCrudSpace(transaction, request);
+      if ('kind' in space) return space;
+      const tuple = change(transaction, space, { change: request.change, values, operations });
+      const rows = new MsgpackWriter();
+      if (tuple !== undefined) addRow(rows, space, tuple, request.fields);
+      return { rows: rows.take() };
+    });
+  }
+
+  /** All rows that can be written are, unless one that cannot stops the others or takes them back. */
+  async writeMany(request: WriteManyRequest): Promise<WriteManyResult | Stale> {
+    refuseOwnSpace(request.space);
+    const { storage } = this.#options;
+    try {
+      return await storage().write((transaction) => {
+        const written = this.#writeEach(transaction, request);
+        const isKept = 'kind' in written || written.errors.length === 0 || !request.rollbackOnError;
+        if (!isKept) throw new TakenBack(written);
+        return written;
+      });
+    } catch (error) {
+      if (error instanceof TakenBack) return takeBack(error.written, request);
+      throw error;
+    }
+  }
+
+  /** The space without its rows. */
+  async truncate(space: string): Promise<boolean> {
+    refuseOwnSpace(space);
+    return this.#options.storage().write((transaction) => {
+      if (transaction.space(space) === undefined) return false;
+      transaction.truncate(space);
+      return true;
+    });
+  }
+
+  #writeEach(transaction: Transaction, request: WriteManyRequest): WriteManyResult | Stale {
+    const space = openCrudSpace(transaction, request);
+    if ('kind' in space) return space;
+    const tuples = decode(request.tuples) as readonly Tuple[];
+    const operations =
+      request.operations === null ? [] : (decode(request.operations) as Operations[]);
+    const rows = new MsgpackWriter();
+    const errors: RowError[] = [];
+    const moved: Moved[] = [];
+    for (const [at, values] of tuples.entries()) {
+      if (errors.length > 0 && request.stopOnError) {
+        errors.push(leftOut(at));
+        continue;
+      }
+      const one = { change: request.change, values, operations: operations[at] ?? [] };
+      try {
+        const tuple = change(transaction, space, one);
+        if (tuple !== undefined) addRow(rows, space, tuple, request.fields);
+      } catch (error) {
+        if (isElsewhere(error)) moved.push({ at, destination: error.details?.['destination'] });
+        else errors.push(failed(at, error));
+      }
+    }
+    // Nothing of the request is kept: who asks again has to know all that are not here, not one after another.
+    if (moved.length > 0) throw notHere(moved);
+    return { rows: rows.take(), errors };
+  }
+}
+
+interface OneChange {
+  readonly change: Change;
+  /** A tuple, or a key. */
+  readonly values: Tuple;
+  readonly operations: Operations;
+}
+
+/** The row as it is then; as it was, where it is deleted. */
+function change(
+  transaction: Transaction,
+  space: CrudSpace,
+  { change: kind, values, operations }: OneChange,
+): Tuple | undefined {
+  const { name } = space.definition;
+  switch (kind) {
+    case 'insert':
+      return transaction.insert(name, values);
+    case 'replace':
+      return transaction.replace(name, values);
+    case 'update':
+      return transaction.update(name, values, operations, fixedFieldsOf(space));
+    case 'delete':
+      return transaction.delete(name, values);
+    default:
+      transaction.upsert(name, values, operations, fixedFieldsOf(space));
+      return undefined;
+  }
+}
+
+function addRow(
+  rows: MsgpackWriter,
+  { definition }: CrudSpace,
+  tuple: Tuple,
+  fields: WriteRequest['fields'],
+): void {
+  if (fields === 'none') return;
+  if (fields === null) return encodeTuple(definition, tuple, rows);
+  const whole = new MsgpackWriter();
+  encodeTuple(definition, tuple, whole);
+  copyFields(rows, fields, { bytes: whole.bytes, start: 0, end: whole.length });
+}
+
+/** A row whose bucket is not here, and where it is if that is known. */
+export interface Moved {
+  readonly at: number;
+  readonly destination: unknown;
+}
+
+function isElsewhere(error: unknown): error is ClusterError {
+  const isRefusal = error instanceof ClusterError;
+  return isRefusal && (error.code === 'WRONG_BUCKET' || error.code === 'BUCKET_MOVING');
+}
+
+function notHere(moved: readonly Moved[]): ClusterError {
+  return new ClusterError('WRONG_BUCKET', {
+    message: `The buckets of ${moved.length} rows are not on this replica set, or on their way.`,
+    details: { moved },
+  });
+}
+
+/** That the memory is full is no matter of one row. */
+function failed(at: number, error: unknown): RowError {
+  if (!(error instanceof ClusterError) || error.code === 'MEMORY_FULL') throw error;
+  const { code, message, field } = error;
+  return { at, kind: 'failed', code, message, ...(field === undefined ? {} : { field }) };
+}
+
+function leftOut(at: number): RowError {
+  const message = 'The row was not written, because an earlier one of the request failed.';
+  return { at, kind: 'left-out', code: 'REQUEST_INVALID', message };
+}
+
+class TakenBack extends Error {
+  readonly written: WriteManyResult;
+
+  constructor(written: WriteManyResult) {
+    super('a row of many failed');
+    this.written = written;
+  }
+}
+
+function takeBack({ errors }: WriteManyResult, request: WriteManyRequest): WriteManyResult {
+  const count = (decode(request.tuples) as readonly Value[]).length;
+  const message = 'The row was taken back, because another one of the request failed.';
+  const others = Array.from({ length: count }, (_, at) => at)
+    .filter((at) => errors.every((error) => error.at !== at))
+    .map((at): RowError => ({ at, kind: 'taken-back', code: 'REQUEST_INVALID', message }));
+  return { rows: new Uint8Array(), errors: [...errors, ...others] };
+}

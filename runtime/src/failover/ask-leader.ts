@@ -1,0 +1,26 @@
+import type { Topology } from '../contract/cluster-config.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import { addressOf } from '../net/core/instance-address.ts';
+import type { Peers } from '../net/peers.ts';
+
+export interface Leaders {
+  readonly topology: () => Topology;
+  readonly peers: Peers;
+  readonly leaderOf: (replicaSetUuid: string) => { readonly uuid: string } | undefined;
+}
+
+const TIMEOUT_MS = 5000;
+
+/** Rejects as `Peers` does, and with NO_LEADER when this instance knows of none. */
+export async function askLeader(
+  { topology, peers, leaderOf }: Leaders,
+  replicaSetUuid: string,
+  method: string,
+  body: unknown,
+): Promise<unknown> {
+  const leader = leaderOf(replicaSetUuid)?.uuid;
+  const address = leader === undefined ? undefined : addressOf(topology(), leader);
+  if (address !== undefined) return peers.call(address, method, body, { timeoutMs: TIMEOUT_MS });
+  const name = topology().replicasets[replicaSetUuid]?.alias ?? replicaSetUuid;
+  throw new ClusterError('NO_LEADER', { message: `Replica set ${name} has no leader now.` });
+}

@@ -1,0 +1,81 @@
+/** Asks the instances of a replica set to promise a term, and knows the highest that any of them has promised. */
+
+import type { PromiseReport } from '../../config/core/topology/candidate.ts';
+import { addressOf } from '../../config/core/topology/leader-order.ts';
+import type { Topology } from '../../contract/cluster-config.ts';
+import type { Clock } from '../../foundation/clock.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import { within } from '../../foundation/within.ts';
+import type { Peers } from '../../net/peers.ts';
+import type { ReplicaSetSnapshot } from '../core/appointments.ts';
+import { judgeRecord } from '../core/lease/lease-observer.ts';
+import { promiseReportSchema } from './coordinator-view.ts';
+
+export interface CoordinatorPromisesOptions {
+  readonly clock: Clock;
+  readonly peers: Peers;
+  readonly ttlMs: number;
+}
+
+export class CoordinatorPromises {
+  readonly #options: CoordinatorPromisesOptions;
+  readonly #highest = new Map<string, number>();
+
+  constructor(options: CoordinatorPromisesOptions) {
+    this.#options = options;
+  }
+
+  highest(replicaSetUuid: string): number {
+    return this.#highest.get(replicaSetUuid) ?? 0;
+  }
+
+  learn(replicaSetUuid: string, term: number): void {
+    this.#highest.set(replicaSetUuid, Math.max(this.highest(replicaSetUuid), term));
+  }
+
+  forget(replicaSetUuid: string): void {
+    this.#highest.delete(replicaSetUuid);
+  }
+
+  /**
+   * Asks every instance of the set, and keeps the answers of those that answer in time. A leader whose lease is void is
+   * not waited for much longer than for the others: it is mostly frozen, and it is missed as if it were dead.
+   */
+  async ask(
+    topology: Topology,
+    set: ReplicaSetSnapshot,
+    term: number,
+    signal: AbortSignal,
+  ): Promise<ReadonlyMap<string, PromiseReport>> {
+    const { clock, peers, ttlMs } = this.#options;
+    const answers = new Map<string, PromiseReport>();
+    const body = { replicaSetUuid: set.uuid, term };
+    const ask = async ({ uuid }: { readonly uuid: string }): Promise<void> => {
+      const address = addressOf(topology, uuid);
+      if (address === undefined) return;
+      const report = await peers
+        .call(address, 'leadership.promise', body, { timeoutMs: callTimeoutMs(ttlMs), signal })
+        .catch((error: unknown) => this.#learnRefusal(set.uuid, error));
+      const parsed = promiseReportSchema.safeParse(report);
+      if (parsed.success) answers.set(uuid, parsed.data);
+    };
+    const isVoid =
+      judgeRecord(set.observation, set.lease, ttlMs, clock.monotonicMs()).kind !== 'held';
+    const former = isVoid ? set.appointment?.leader : undefined;
+    const asked = set.members.filter(({ uuid }) => uuid === former).map(ask);
+    await Promise.all(set.members.filter(({ uuid }) => uuid !== former).map(ask));
+    await within(clock, ttlMs / 40, Promise.all(asked));
+    return new Map(answers);
+  }
+
+  #learnRefusal(replicaSetUuid: string, error: unknown): void {
+    if (!(error instanceof ClusterError) || error.code !== 'STALE_TERM') return;
+    const promised = error.details?.['promisedTerm'];
+    if (typeof promised === 'number') this.learn(replicaSetUuid, promised);
+  }
+}
+
+/** How long a coordinator waits for the answer of an instance. */
+export function callTimeoutMs(ttlMs: number): number {
+  return Math.min(ttlMs / 4, 1000);
+}

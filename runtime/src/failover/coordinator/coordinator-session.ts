@@ -1,0 +1,400 @@
+/**
+ * The rounds of one coordinator on one state provider: hold the lock, look, ask for promises, appoint.
+ *
+ * Each round starts from what it has just read. Nothing is written unless lock, leader and lease are as they were
+ * read, in one transaction; so a coordinator that was stopped for any time does no harm when it wakes.
+ */
+
+import { addressOf, candidateOf, leaderOrder } from '../../config/core/topology/leader-order.ts';
+import type { StateProviderConfig, Topology } from '../../contract/cluster-config.ts';
+import type { InstanceIdentity } from '../../contract/identity.ts';
+import type { Issue } from '../../contract/instance-status.ts';
+import { type Lease, leaseSchema, providerKeys } from '../../contract/provider-records.ts';
+import type { Clock } from '../../foundation/clock.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import type { Logger } from '../../foundation/logger.ts';
+import type { Random } from '../../foundation/random.ts';
+import type { TaskRegistry } from '../../foundation/task-registry.ts';
+import type { Peers } from '../../net/peers.ts';
+import type { ProviderChange, StateProvider } from '../../state-provider/state-provider.ts';
+import { parseRecord } from '../../state-provider/stored-records.ts';
+import type { AutomaticChanges } from '../automatic-changes.ts';
+import {
+  type Decision,
+  planAppointments,
+  type ReplicaSetSnapshot,
+  reliesOnMembers,
+} from '../core/appointments.ts';
+import { type Standing, standings } from '../core/candidate-order.ts';
+import type { Health } from '../core/instance-health.ts';
+import { type Lapses, NO_LAPSES, noteLapse } from '../core/lease/lapses.ts';
+import {
+  judgeRecord,
+  type Observation,
+  observe,
+  patienceMs,
+  versionOf,
+} from '../core/lease/lease-observer.ts';
+import type { KnownLeader } from '../leadership-engine.ts';
+import type { CoordinatorLockKeeper } from './coordinator-lock.ts';
+import { type Outcome, outcomeOf } from './coordinator-outcome.ts';
+import { CoordinatorPromises, callTimeoutMs } from './coordinator-promises.ts';
+import { readView, type View } from './coordinator-view.ts';
+import { InstanceProbes } from './instance-probes.ts';
+import { JointTransactions } from './joint-transactions.ts';
+import { ManualPromotions, type PromotionRequest } from './manual-promotions.ts';
+import { ProviderOwner } from './provider-owner.ts';
+import { tellAppointment } from './tell-appointment.ts';
+import { Vacancies } from './vacancies.ts';
+import { VoluntaryHandovers } from './voluntary-handovers.ts';
+
+export interface CoordinatorSessionOptions {
+  readonly provider: StateProvider;
+  /** Of the provider. */
+  readonly config: StateProviderConfig;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly peers: Peers;
+  readonly identity: InstanceIdentity;
+  readonly ttlMs: number;
+  readonly lock: CoordinatorLockKeeper;
+  readonly changes: AutomaticChanges;
+  readonly cookieHash: string | undefined;
+  readonly tasks: TaskRegistry;
+  /** A full round has something to look at. */
+  readonly onDue: () => void;
+}
+
+/** What the coordinator was configured with; a newer config may have been committed without this instance. */
+export interface CoordinatedConfig {
+  readonly topology: Topology;
+  readonly configVersion: number;
+}
+
+/** A lease record, and since when this instance has seen it as it is. */
+interface Observed {
+  readonly revision: number;
+  readonly observation: Observation;
+  readonly patienceMs: number;
+}
+
+/** A refused promise names a higher term; so often it is asked for again within one round. */
+const ASKINGS = 3;
+const UNDER_WAY: Outcome = { isQuiet: false };
+
+export class CoordinatorSession {
+  readonly #options: CoordinatorSessionOptions;
+  readonly #observed = new Map<string, Observed>();
+  readonly #promises: CoordinatorPromises;
+  readonly #lapses = new Map<string, Lapses>();
+  readonly #reasons = new Map<string, string>();
+  readonly #probes: InstanceProbes;
+  readonly #handovers: VoluntaryHandovers;
+  readonly #promotions: ManualPromotions;
+  readonly #owner: ProviderOwner;
+  readonly #vacancies: Vacancies;
+  readonly #appointments: JointTransactions;
+  /** Replica sets that get a leader beside the rounds, so that none waits for the silent instances of another. */
+  readonly #underWay = new Set<string>();
+  /** In the last round the state provider did not answer. */
+  #hasMissed = false;
+
+  constructor(options: CoordinatorSessionOptions) {
+    this.#options = options;
+    this.#promises = new CoordinatorPromises(options);
+    this.#probes = new InstanceProbes({
+      ...options,
+      onUnhealthy: options.onDue,
+      onPromise: (uuid, term) => this.#promises.learn(uuid, term),
+    });
+    this.#handovers = new VoluntaryHandovers({
+      ...options,
+      healthOf: (uuid) => this.#probes.healthOf(uuid),
+    });
+    this.#promotions = new ManualPromotions(options);
+    this.#owner = new ProviderOwner(options);
+    this.#vacancies = new Vacancies(options);
+    this.#appointments = new JointTransactions(options);
+  }
+
+  /** Done by the next rounds; rejects with the reason why it cannot be done. */
+  promote(request: PromotionRequest): Promise<KnownLeader> {
+    return this.#promotions.ask(request);
+  }
+
+  issues(): readonly Issue[] {
+    return [...this.#owner.issues(), ...this.#vacancies.issues()];
+  }
+
+  /** Nothing that was asked for is done any more. */
+  close(): void {
+    this.#promotions.close(new ClusterError('NO_COORDINATOR'));
+    this.#vacancies.keepOnly([]);
+  }
+
+  /**
+   * One round; throws what the provider throws. When not full it only keeps the lock. True when there is nothing to do
+   * until a lease expires or something else happens.
+   */
+  async round(
+    { topology, configVersion }: CoordinatedConfig,
+    isFull: boolean,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const { lock, identity: own } = this.#options;
+    const wasActive = lock.compare() !== undefined;
+    let hasMissed = this.#hasMissed;
+    this.#hasMissed = true;
+    await lock.ensure(signal);
+    // Its own record that could not be renewed is not waited for.
+    if (lock.compare() === undefined && lock.holder === own.uuid) {
+      hasMissed = true;
+      await lock.ensure(signal);
+    }
+    this.#goOn(hasMissed);
+    if (lock.compare() === undefined) this.close();
+    if (lock.compare() === undefined || (wasActive && !isFull)) return true;
+    // Before the read: what that says of them may be overtaken when it is here.
+    const busy = new Set(this.#underWay);
+    const view = await readView(this.#options, configVersion, signal);
+    if (!(await this.#owner.isUs(topology, view, signal))) return true;
+    this.#probes.start(topology, signal);
+    const uuids = Object.keys(topology.replicasets).sort();
+    this.#vacancies.keepOnly(uuids.filter((uuid) => this.#options.changes.allows(uuid)));
+    const outcomes = uuids.map((uuid) =>
+      busy.has(uuid) ? UNDER_WAY : this.#look(topology, view, uuid, signal),
+    );
+    const led = outcomes.flatMap((outcome) => outcome.led ?? []);
+    const isMoving = this.#handovers.consider(topology, led, signal);
+    await this.#forgetRemoved(topology, view, signal);
+    return !isMoving && outcomes.every(({ isQuiet }) => isQuiet);
+  }
+
+  /**
+   * A renewal counts from when it is heard of, not from the next round. Older news than a round has read is none. Who
+   * waits for the lock hears of them too: a record that is then read as it was heard of has not changed since.
+   */
+  seen(changes: readonly ProviderChange[]): void {
+    const nowMs = this.#options.clock.monotonicMs();
+    for (const { key, value, revision } of changes) {
+      const uuid = key.slice(providerKeys.leases.length);
+      const known = this.#observed.get(uuid);
+      if (value === null || (known?.revision ?? 0) >= revision) continue;
+      const lease = parseRecord({ key, value, revision }, leaseSchema);
+      const version = versionOf(lease, revision);
+      this.#observed.set(uuid, {
+        revision,
+        patienceMs: patienceMs(lease, this.#options.ttlMs),
+        observation: observe(known?.observation, version, nowMs),
+      });
+    }
+  }
+
+  /** Until the first lease expires that is not renewed; not above 0 when one has. */
+  untilExpiryMs(nowMs: number): number {
+    const observed = [...this.#observed.values()];
+    const ends = observed.map(({ observation, patienceMs }) => observation.sinceMs + patienceMs);
+    return Math.min(...ends) - nowMs;
+  }
+
+  #look(topology: Topology, view: View, uuid: string, signal: AbortSignal): Outcome {
+    const set = this.#snapshot(topology, view, uuid);
+    if (set.members.length === 0) return { isQuiet: true };
+    const { changes } = this.#options;
+    if (changes.leavesAlone(set, topology.failover)) return { isQuiet: changes.isPaused };
+    const decision = this.#plan(set);
+    if (decision === undefined) return { isQuiet: true };
+    if (decision.kind !== 'keep') {
+      this.#options.tasks.run('appoint a leader', () => this.#attend(topology, view, set, signal));
+      return UNDER_WAY;
+    }
+    this.#logChange(decision);
+    this.#vacancies.forget(uuid);
+    this.#promotions.decided({ topology, set, decision, isApplied: false }, signal);
+    return outcomeOf(set, decision, this.#promotions.wishFor(uuid) !== undefined);
+  }
+
+  async #attend(
+    topology: Topology,
+    view: View,
+    set: ReplicaSetSnapshot,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { uuid, wish } = set;
+    const revision = this.#observed.get(uuid)?.revision;
+    this.#underWay.add(uuid);
+    const isApplied = await this.#askAndAppoint(topology, view, set, signal);
+    this.#underWay.delete(uuid);
+    // The round that such news has started has passed this set over.
+    const isOvertaken = !isApplied && this.#observed.get(uuid)?.revision !== revision;
+    if (isOvertaken || (this.#promotions.wishFor(uuid) ?? wish) !== wish) this.#options.onDue();
+  }
+
+  /** True when an appointment was stored. */
+  async #askAndAppoint(
+    topology: Topology,
+    view: View,
+    seen: ReplicaSetSnapshot,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    let set = seen;
+    let decision = this.#plan(set);
+    for (let asking = 0; decision?.kind === 'ask' && asking < ASKINGS; asking++) {
+      if (this.#options.lock.compare() === undefined) return false;
+      const { term } = decision;
+      const reports = await this.#promises.ask(topology, set, term, signal);
+      set = {
+        ...set,
+        standings: this.#standings(topology, view, set),
+        highestPromise: this.#promises.highest(set.uuid),
+        round: { term, reports },
+      };
+      decision = this.#plan(set);
+    }
+    if (decision === undefined || this.#isCalledOff(set)) return false;
+    this.#logChange(decision);
+    const isApplied =
+      decision.kind === 'appoint' && (await this.#appoint(topology, decision, view, signal));
+    this.#vacancies.decided({ topology, set, decision, isApplied });
+    this.#promotions.decided({ topology, set, decision, isApplied }, signal);
+    return isApplied;
+  }
+
+  /** Whoever asked has been refused meanwhile, as when the lock was lost for a moment. */
+  #isCalledOff({ uuid, wish }: ReplicaSetSnapshot): boolean {
+    return wish !== undefined && this.#promotions.wishFor(uuid) !== wish;
+  }
+
+  #standings(
+    topology: Topology,
+    view: View,
+    { uuid, members }: ReplicaSetSnapshot,
+  ): ReadonlyMap<string, Standing> {
+    const leaders = [...view.leaders].flatMap(([other, { record }]) =>
+      other === uuid ? [] : (candidateOf(topology, record.leader) ?? []),
+    );
+    const healthOf = (member: string): Health => this.#probes.healthOf(member);
+    return standings(members, healthOf, topology.failover, leaders);
+  }
+
+  #plan(snapshot: ReplicaSetSnapshot): Decision | undefined {
+    const { clock, ttlMs } = this.#options;
+    return planAppointments({ ttlMs, replicaSets: [snapshot] }, clock.monotonicMs())[0];
+  }
+
+  /** Nobody could renew a lease while the provider did not answer: holders get the time to do so now. */
+  #goOn(hasMissed: boolean): void {
+    this.#hasMissed = false;
+    if (hasMissed) this.#observed.clear();
+  }
+
+  #snapshot(topology: Topology, view: View, uuid: string): ReplicaSetSnapshot {
+    const { record: lease, revision = 0 } = view.leases.get(uuid) ?? {};
+    const appointment = view.leaders.get(uuid)?.record;
+    const version = versionOf(lease, revision, appointment?.term);
+    const { clock, ttlMs } = this.#options;
+    const nowMs = clock.monotonicMs();
+    const observation = observe(this.#observed.get(uuid)?.observation, version, nowMs);
+    this.#observed.set(uuid, { revision, observation, patienceMs: patienceMs(lease, ttlMs) });
+    const verdict = judgeRecord(observation, lease, ttlMs, nowMs);
+    const known = this.#lapses.get(uuid) ?? NO_LAPSES;
+    const lapses = noteLapse(known, { appointment, lease }, verdict);
+    this.#lapses.set(uuid, lapses);
+    return {
+      uuid,
+      members: leaderOrder(topology, uuid),
+      wish: this.#promotions.wishFor(uuid),
+      hasWeight: (topology.replicasets[uuid]?.weight ?? 0) > 0,
+      isLeftAlone: !this.#options.changes.allows(uuid),
+      acknowledged: this.#probes.acknowledged(uuid),
+      appointment,
+      lease,
+      observation,
+      lapses,
+      highestPromise: this.#promises.highest(uuid),
+      round: undefined,
+    };
+  }
+
+  async #appoint(
+    topology: Topology,
+    decision: Extract<Decision, { kind: 'appoint' }>,
+    view: View,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const { random, logger } = this.#options;
+    const { appointment, replicaSetUuid: uuid } = decision;
+    const config = reliesOnMembers(decision.reason) ? view.newestConfig : [];
+    if (config === undefined) {
+      logger.info({ replicaSetUuid: uuid }, 'no leader is appointed without the newest config');
+      return false;
+    }
+    const lease: Lease = {
+      v: 1,
+      term: appointment.term,
+      holder: appointment.leader,
+      incarnation: 0,
+      nonce: random.uuid(),
+      released: false,
+      ttlMs: this.#options.ttlMs,
+    };
+    const compare = [
+      { key: providerKeys.leader(uuid), revision: view.leaders.get(uuid)?.revision ?? 0 },
+      { key: providerKeys.lease(uuid), revision: view.leases.get(uuid)?.revision ?? 0 },
+      ...config,
+    ];
+    const writes = [
+      { kind: 'put', key: providerKeys.leader(uuid), value: JSON.stringify(appointment) },
+      { kind: 'put', key: providerKeys.lease(uuid), value: JSON.stringify(lease) },
+    ] as const;
+    const revision = await this.#appointments.transact({ compare, writes }, signal);
+    const fields = { replicaSetUuid: uuid, ...appointment };
+    if (revision === undefined) {
+      logger.info(fields, 'an appointment was not stored; looking again');
+      return false;
+    }
+    logger.info(fields, 'a leader was appointed');
+    if (decision.reason === 'new-leader-selected')
+      this.#handovers.appointed(uuid, appointment.term);
+    const stored = { replicaSetUuid: uuid, appointment, nonce: lease.nonce, revision };
+    const members = leaderOrder(topology, uuid).flatMap(
+      (one) => addressOf(topology, one.uuid) ?? [],
+    );
+    const timeoutMs = callTimeoutMs(this.#options.ttlMs);
+    void tellAppointment(members, stored, { ...this.#options, timeoutMs, signal });
+    return true;
+  }
+
+  async #forgetRemoved(topology: Topology, view: View, signal: AbortSignal): Promise<void> {
+    for (const uuid of this.#observed.keys()) {
+      if (topology.replicasets[uuid] === undefined) this.#observed.delete(uuid);
+    }
+    // Those of a config that this coordinator does not have yet are new, not removed.
+    if (view.newestConfig === undefined) return;
+    const known = new Set([...view.leaders.keys(), ...view.leases.keys()]);
+    const removed = [...known].filter((uuid) => topology.replicasets[uuid] === undefined);
+    for (const uuid of removed) {
+      this.#observed.delete(uuid);
+      this.#promises.forget(uuid);
+      this.#lapses.delete(uuid);
+      this.#reasons.delete(uuid);
+      this.#handovers.forget(uuid);
+      await this.#options.lock.transact(
+        view.newestConfig,
+        [
+          { kind: 'delete', key: providerKeys.leader(uuid) },
+          { kind: 'delete', key: providerKeys.lease(uuid) },
+        ],
+        signal,
+      );
+    }
+  }
+
+  #logChange(decision: Decision): void {
+    const { replicaSetUuid, reason } = decision;
+    if (this.#reasons.get(replicaSetUuid) === reason) return;
+    this.#reasons.set(replicaSetUuid, reason);
+    this.#options.logger.info({ replicaSetUuid, reason }, 'a decision about a leader');
+  }
+}

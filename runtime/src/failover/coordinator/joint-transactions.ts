@@ -1,0 +1,58 @@
+/**
+ * Stores the appointments of one turn of the loop with one transaction. Every instance hears of every transaction: when
+ * many leaders are lost at once, that is much of the work between the loss and the first write.
+ */
+import type { Clock } from '../../foundation/clock.ts';
+import type { ProviderCompare, ProviderWrite } from '../../state-provider/state-provider.ts';
+import type { CoordinatorLockKeeper } from './coordinator-lock.ts';
+
+export interface JointTransactionsOptions {
+  readonly clock: Clock;
+  readonly lock: Pick<CoordinatorLockKeeper, 'transact'>;
+}
+
+interface Part {
+  readonly compare: readonly ProviderCompare[];
+  readonly writes: readonly ProviderWrite[];
+}
+
+interface Joint {
+  readonly parts: Part[];
+  readonly revision: Promise<number | undefined>;
+}
+
+/** etcd takes 128 comparisons in a transaction by default. */
+const PARTS_MAX = 20;
+
+export class JointTransactions {
+  readonly #options: JointTransactionsOptions;
+  #gathering: Joint | undefined;
+
+  constructor(options: JointTransactionsOptions) {
+    this.#options = options;
+  }
+
+  /** As `CoordinatorLockKeeper.transact`. No two that are under way may write the same key. */
+  async transact(part: Part, signal: AbortSignal): Promise<number | undefined> {
+    const joint = this.#gathering ?? this.#begin(signal);
+    this.#gathering = joint.parts.push(part) < PARTS_MAX ? joint : undefined;
+    const revision = await joint.revision;
+    if (revision !== undefined || joint.parts.length === 1) return revision;
+    // It may have failed for the comparisons of another.
+    return this.#options.lock.transact(part.compare, part.writes, signal);
+  }
+
+  #begin(signal: AbortSignal): Joint {
+    const parts: Part[] = [];
+    return { parts, revision: this.#storeSoon(parts, signal) };
+  }
+
+  async #storeSoon(parts: readonly Part[], signal: AbortSignal): Promise<number | undefined> {
+    const { clock, lock } = this.#options;
+    await clock.sleep(0);
+    if (this.#gathering?.parts === parts) this.#gathering = undefined;
+    const compare = parts.flatMap((part) => part.compare);
+    const writes = parts.flatMap((part) => part.writes);
+    return lock.transact(compare, writes, signal);
+  }
+}

@@ -1,0 +1,54 @@
+/** Replica sets in which the active coordinator has long been unable to appoint a leader, as issues. */
+
+import { nameIn } from '../../config/core/topology/leader-order.ts';
+import type { Issue } from '../../contract/instance-status.ts';
+import type { Clock } from '../../foundation/clock.ts';
+import { explainVacancy } from '../core/explain-vacancy.ts';
+import { type RoundOutcome } from './manual-promotions.ts';
+
+/** Instances that start together, or start again, answer sooner than this. */
+const PATIENCE_MS = 15_000;
+
+interface Vacancy {
+  readonly sinceMs: number;
+  readonly message: string;
+}
+
+export class Vacancies {
+  readonly #clock: Clock;
+  readonly #sets = new Map<string, Vacancy>();
+
+  constructor(options: { readonly clock: Clock }) {
+    this.#clock = options.clock;
+  }
+
+  decided({ topology, set, decision }: RoundOutcome): void {
+    const why = explainVacancy(set, decision, nameIn(topology));
+    if (why === undefined) {
+      this.forget(set.uuid);
+      return;
+    }
+    const alias = topology.replicasets[set.uuid]?.alias ?? set.uuid;
+    this.#sets.set(set.uuid, {
+      sinceMs: this.#sets.get(set.uuid)?.sinceMs ?? this.#clock.monotonicMs(),
+      message: `Replica set ${alias} has no leader and takes no writes. ${why}`,
+    });
+  }
+
+  forget(replicaSetUuid: string): void {
+    this.#sets.delete(replicaSetUuid);
+  }
+
+  keepOnly(replicaSetUuids: readonly string[]): void {
+    for (const uuid of this.#sets.keys()) {
+      if (!replicaSetUuids.includes(uuid)) this.forget(uuid);
+    }
+  }
+
+  issues(): readonly Issue[] {
+    const nowMs = this.#clock.monotonicMs();
+    return [...this.#sets.values()]
+      .filter(({ sinceMs }) => nowMs - sinceMs >= PATIENCE_MS)
+      .map(({ message }) => ({ level: 'critical', topic: 'failover', message }));
+  }
+}

@@ -1,0 +1,52 @@
+/**
+ * Whether a replica set that goes on may do without the instances that a change expels: not while one of them answers
+ * that is in sync, and none that stays is.
+ *
+ * Those that are lost may be expelled; what that costs is told when the next leader is appointed (`appointments.ts`).
+ */
+import type { Topology } from '../../contract/cluster-config.ts';
+import type { ReplicaSetView } from '../../contract/instance-status.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+
+export interface ShrinkingSet {
+  readonly alias: string;
+  /** Before the change, disabled ones too. */
+  readonly members: readonly {
+    readonly uuid: string;
+    readonly alias: string;
+    readonly address: string;
+    readonly stays: boolean;
+  }[];
+}
+
+/** What the members that answer say, by UUID. */
+export type Views = ReadonlyMap<string, Pick<ReplicaSetView, 'term' | 'leader' | 'inSync'>>;
+
+/** The replica sets that lose an instance and go on. */
+export function shrinkingSets(present: Topology, wanted: Topology): readonly ShrinkingSet[] {
+  return Object.entries(present.replicasets).flatMap(([set, { alias }]) => {
+    const members = Object.entries(present.servers).flatMap(([uuid, server]) => {
+      if (server === 'expelled' || server.replicaset_uuid !== set) return [];
+      const stays = wanted.servers[uuid] !== 'expelled';
+      return [{ uuid, alias: server.alias, address: server.http_uri, stays }];
+    });
+    const shrinks = wanted.replicasets[set] !== undefined && members.some(({ stays }) => !stays);
+    return shrinks ? [{ alias, members }] : [];
+  });
+}
+
+/** @throws what would be lost, with what to do instead */
+export function checkExpulsion({ alias, members }: ShrinkingSet, views: Views): void {
+  // The leader of the highest term knows; one that has fallen behind may not have heard that it has.
+  const [newest] = [...views]
+    .map(([uuid, view]) => ({ ...view, leads: Number(view.leader === uuid) }))
+    .toSorted((a, b) => b.term - a.term || b.leads - a.leads);
+  const inSync = members.filter(({ uuid }) => newest?.inSync.includes(uuid));
+  const answering = inSync.filter(({ uuid }) => views.has(uuid));
+  if (answering.length === 0 || inSync.some(({ stays }) => stays)) return;
+  const names = answering.map((member) => member.alias).join(', ');
+  throw new ClusterError('NOT_IN_SYNC', {
+    field: 'sections.topology.servers',
+    message: `Nothing was changed: replica set ${alias} would go on without an in-sync member, and lose the acknowledged rows that only ${names} may have. Join or start an instance that stays, wait until "tonearm failover status" shows it in sync, then expel. To give the rows up, stop ${names} first.`,
+  });
+}

@@ -1,0 +1,396 @@
+/**
+ * Leadership without a state provider: the first of the failover priority that may lead, alive or not.
+ *
+ * Instances ask each other who leads, and in which term. When the config names another one, the leader goes on until
+ * that one has all rows, freezes, and hands over. A term is on disk before it counts, and no two instances use the same
+ * one; the in-sync members are kept on the leader's disk alone.
+ */
+import { z } from 'zod';
+import { nextTermOf } from '../../config/core/topology/eventual-term.ts';
+import {
+  addressOf,
+  configuredLeader,
+  leaderOrder,
+} from '../../config/core/topology/leader-order.ts';
+import type { Topology } from '../../contract/cluster-config.ts';
+import type { InstanceIdentity } from '../../contract/identity.ts';
+import type { Issue } from '../../contract/instance-status.ts';
+import type { Seat } from '../../contract/provider-records.ts';
+import type { Clock } from '../../foundation/clock.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import { Exclusive } from '../../foundation/exclusive.ts';
+import type { Logger } from '../../foundation/logger.ts';
+import { WakeUp } from '../../foundation/wake-up.ts';
+import type { Membership } from '../../membership/membership.ts';
+import type { Peers } from '../../net/peers.ts';
+import type { InSyncFile } from '../../replication/acknowledgement/in-sync-file.ts';
+import { comparePositions, unionOfSeats } from '../../replication/core/seats.ts';
+import type { InSyncOutcome, Leadership } from '../../replication/leadership.ts';
+import { BEFORE_ALL } from '../../storage/wal/core/term-history.ts';
+import {
+  type ConfiguredStep,
+  hasLedLast,
+  type OtherMember,
+  type OwnView,
+  planConfigured,
+  whyNotLeading,
+} from '../core/configured-leader.ts';
+import { gossipedLeader } from '../core/eventual/gossiped-leader.ts';
+import { EventualHandover } from '../eventual/eventual-handover.ts';
+import type { KnownLeader, LeadershipEngine, TakeRequest } from '../leadership-engine.ts';
+import { LocalTerm } from '../local-term.ts';
+import type { ReplicaSetStorage } from '../replica-set-storage.ts';
+import { seatReportSchema } from '../stateful/handover-protocol.ts';
+
+export interface DisabledLeadershipOptions {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly peers: Peers;
+  readonly identity: InstanceIdentity;
+  readonly replicaSetUuid: string;
+  readonly storage: ReplicaSetStorage;
+  readonly file: InSyncFile;
+  /** Tells the other replica sets who leads here. Left out: they go by the config alone. */
+  readonly membership?: Membership | undefined;
+  /** The config may have been changed without this instance: then it does not lead while another one is silent. */
+  readonly isConfigOld?: ((applied: Topology) => boolean) | undefined;
+  readonly configVersion?: (() => number) | undefined;
+  readonly onChange: () => void;
+  readonly onLeadersChange: () => void;
+}
+
+const LOOK_MS = 250;
+/** While nothing is to be expected. */
+const SETTLED_MS = 1000;
+const CALL_MS = 1000;
+
+/** To `leadership.report`; an older version says nothing of leadership. */
+const memberReportSchema = seatReportSchema.extend({
+  leads: z.int().optional(),
+  ledLast: z.boolean().default(false),
+  configVersion: z.int().default(0),
+});
+
+interface AskedMember extends OtherMember {
+  readonly report: z.infer<typeof memberReportSchema> | undefined;
+}
+
+export class DisabledLeadership implements LeadershipEngine {
+  readonly #options: DisabledLeadershipOptions;
+  readonly #own: LocalTerm;
+  readonly #handover: EventualHandover;
+  readonly #work = new Exclusive();
+  readonly #wakeUp: WakeUp;
+  #topology: Topology | undefined;
+  #followed: KnownLeader | undefined;
+  #ledMs: number;
+  /** What it has come to at its last look. */
+  #step: ConfiguredStep = { kind: 'wait', missing: [] };
+  #told = '';
+  #isLeaving = false;
+
+  constructor(options: DisabledLeadershipOptions) {
+    this.#options = options;
+    this.#own = new LocalTerm({ ...options, onChange: () => this.#tell() });
+    this.#handover = new EventualHandover({ ...options, inDoubt: 'give-up' });
+    this.#wakeUp = new WakeUp(options.clock);
+    this.#ledMs = options.clock.monotonicMs();
+  }
+
+  current(): Leadership {
+    const { led } = this.#own;
+    if (led !== undefined) {
+      return { kind: 'leader', ...led, deadlineMs: Number.POSITIVE_INFINITY };
+    }
+    const followed = this.#followed;
+    if (followed !== undefined) {
+      return { kind: 'follower', term: followed.term, leader: followed.uuid };
+    }
+    const term = this.#options.storage.report().promisedTerm;
+    const isNobody = this.#wanted === undefined;
+    const reason = isNobody ? 'no instance of the replica set may lead' : 'nobody leads yet';
+    return { kind: 'none', term, reason };
+  }
+
+  leaderOf(replicaSetUuid: string): KnownLeader | undefined {
+    const topology = this.#topology;
+    if (topology === undefined) return undefined;
+    const current = this.current();
+    if (replicaSetUuid === this.#options.replicaSetUuid && current.kind !== 'none') {
+      const { uuid } = this.#options.identity;
+      return { uuid: current.kind === 'leader' ? uuid : current.leader, term: current.term };
+    }
+    const entries = this.#options.membership?.entries() ?? [];
+    const uuid = configuredLeader(topology, replicaSetUuid);
+    const configured = uuid === undefined ? undefined : { uuid, term: 0 };
+    return gossipedLeader(entries, topology, replicaSetUuid) ?? configured;
+  }
+
+  async configure(topology: Topology): Promise<void> {
+    const before = this.#topology;
+    this.#topology = topology;
+    if (this.#wanted === undefined) this.#own.end();
+    await this.#forgetLeading();
+    // Alone it has nobody to wait for.
+    if (this.#others(topology).length === 0) await this.#look();
+    if (before !== topology) {
+      this.#options.onChange();
+      this.#options.onLeadersChange();
+    }
+    this.#wakeUp.wake();
+  }
+
+  proposeInSync(seats: readonly Seat[], reason: string): Promise<InSyncOutcome> {
+    return this.#own.proposeInSync(seats, reason);
+  }
+
+  promising(): void {
+    throw new ClusterError('STATE_FORBIDS', {
+      message: 'Failover is disabled here: the config says who leads, and no coordinator may ask.',
+    });
+  }
+
+  handover(): Promise<KnownLeader> {
+    throw new ClusterError('STATE_FORBIDS', {
+      message:
+        'Failover is disabled: change the failover priority of the replica set to move leadership.',
+    });
+  }
+
+  /**
+   * From the leader, which has frozen its rows, or from the configured leader, which lacks rows of this instance and
+   * wants to get them.
+   */
+  take({ from, term, position }: TakeRequest): Promise<KnownLeader> {
+    return this.#work.run(async () => {
+      const { identity, storage } = this.#options;
+      const own = storage.report();
+      const isMore = comparePositions(own.position, position);
+      const isGiven = this.#wanted === identity.uuid && isMore === 0;
+      const isAsked = this.#wanted === from && isMore > 0;
+      const isFree = this.#own.led === undefined && own.promisedTerm <= term && !this.#isLeaving;
+      if (!isFree || !(isGiven || isAsked) || !storage.progress().isComplete) {
+        throw new ClusterError('STATE_FORBIDS', {
+          message: `Instance ${identity.uuid} cannot take over from ${from} in term ${term} now.`,
+        });
+      }
+      return { uuid: identity.uuid, term: await this.#begin(term, `asked by ${from}`) };
+    });
+  }
+
+  issues(): readonly Issue[] {
+    const wanted = this.#wanted;
+    if (wanted === undefined) return [];
+    const isWanted = wanted === this.#options.identity.uuid;
+    if (this.#own.led !== undefined) {
+      if (isWanted) return [];
+      const message = `This instance leads until ${this.#nameOf(wanted)}, the first of the failover priority, has all rows.`;
+      return [{ level: 'warning', topic: 'failover', message }];
+    }
+    const nameOf = (uuid: string): string => this.#nameOf(uuid);
+    const message = isWanted ? whyNotLeading(this.#step, this.#isPatient, nameOf) : undefined;
+    return message === undefined ? [] : [{ level: 'critical', topic: 'failover', message }];
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    const { membership, onLeadersChange } = this.#options;
+    const stopListening = membership?.onChange(onLeadersChange);
+    while (!signal.aborted) {
+      const isSettled = await this.#look();
+      await this.#wakeUp.sleep(isSettled ? SETTLED_MS : LOOK_MS, signal);
+    }
+    stopListening?.();
+  }
+
+  async release(): Promise<void> {
+    this.#isLeaving = true;
+    await this.#work.run(async () => this.#own.end());
+  }
+
+  /** Whom the config names may lead, unheard of: when it names this one again, this one did not lead last. */
+  async #forgetLeading(): Promise<void> {
+    const { identity, storage, file } = this.#options;
+    if (this.#wanted === undefined || this.#wanted === identity.uuid) return;
+    const { leads, ledLast } = this.#view;
+    if (ledLast && leads === undefined) await storage.promise((file.last?.term ?? 0) + 1);
+  }
+
+  /** True when somebody leads whom the config wants. */
+  async #look(): Promise<boolean> {
+    const topology = this.#topology;
+    if (topology === undefined) return true;
+    const askedMs = this.#options.clock.monotonicMs();
+    const others = await Promise.all(this.#others(topology).map((one) => this.#ask(one)));
+    // After a pause of this process they may be old.
+    const isStale = this.#options.clock.monotonicMs() > askedMs + 2 * CALL_MS;
+    if (topology !== this.#topology || this.#isLeaving || isStale) return false;
+    const wanted = this.#wanted;
+    const isPatient = this.#isPatient || this.#options.isConfigOld?.(topology) === true;
+    const step = planConfigured({ own: this.#view, others, wanted, isPatient });
+    this.#step = step;
+    if (step.kind === 'stay' || step.kind === 'lead' || step.kind === 'follow') {
+      this.#ledMs = this.#options.clock.monotonicMs();
+    }
+    await this.#do(step, others);
+    this.#tell();
+    if (step.kind === 'follow') return step.uuid === wanted;
+    return step.kind === 'stay' && wanted === this.#options.identity.uuid;
+  }
+
+  async #do(step: ConfiguredStep, others: readonly AskedMember[]): Promise<void> {
+    switch (step.kind) {
+      case 'stay':
+        return this.#handOver(others);
+      case 'lead':
+        return this.#lead(step.above, others);
+      case 'follow':
+        return this.#follow(step);
+      case 'ask':
+        return this.#askToLead(step);
+      case 'dispute':
+        this.#followed = undefined;
+        return;
+      case 'wait': {
+        const followed = others.find(({ uuid }) => uuid === this.#followed?.uuid);
+        // One that is silent may lead all the same.
+        if (followed?.report !== undefined) this.#followed = undefined;
+      }
+    }
+  }
+
+  #lead(above: number, others: readonly AskedMember[]): Promise<void> {
+    // Before it follows, one of them could still say that it led last: nothing is acknowledged without it.
+    const { position } = this.#view;
+    const equal = others.flatMap(({ isEnabled, report }) =>
+      isEnabled && report !== undefined && comparePositions(report.position, position) === 0
+        ? [report.seat]
+        : [],
+    );
+    return this.#work.run(async () => {
+      const isOver = this.#isLeaving || (this.#own.led?.term ?? 0) > above;
+      if (!isOver) await this.#begin(above, 'configured', equal);
+    });
+  }
+
+  async #begin(above: number, reason: string, equal: readonly Seat[] = []): Promise<number> {
+    const { identity, storage, file, logger } = this.#options;
+    const { promisedTerm, position } = storage.report();
+    const { last } = file;
+    const highest = [above, promisedTerm, position.term, storage.seenTerm(), last?.term ?? 0];
+    const term = nextTermOf(identity.uuid, Math.max(...highest));
+    const { ownSeat } = this.#own;
+    // Those have all that this instance has acknowledged, unless somebody else has led since.
+    const kept = this.#view.ledLast ? (last?.inSync ?? []) : [];
+    const others = unionOfSeats(kept, equal).filter(({ uuid }) => uuid !== identity.uuid);
+    const inSync = [ownSeat, ...others];
+    logger.info({ term, reason }, 'this instance takes leadership');
+    await this.#own.begin({ term, inSync }, reason, () => !this.#isLeaving);
+    this.#followed = undefined;
+    this.#tell();
+    return term;
+  }
+
+  async #follow({ uuid, term }: KnownLeader): Promise<void> {
+    const { storage } = this.#options;
+    this.#own.end();
+    // On disk, so that this instance does not think later that nobody has led since it did.
+    if (storage.report().promisedTerm < term) await storage.promise(term);
+    this.#followed = { uuid, term };
+  }
+
+  async #askToLead({ uuid, above }: { uuid: string; above: number }): Promise<void> {
+    const { peers, logger, identity, replicaSetUuid } = this.#options;
+    const address = this.#topology && addressOf(this.#topology, uuid);
+    if (address === undefined) return;
+    const { position } = this.#view;
+    const body = { replicaSetUuid, from: identity.uuid, term: above, position, isBacked: true };
+    try {
+      await peers.call(address, 'leadership.take', body, { timeoutMs: CALL_MS });
+      this.#wakeUp.wake();
+    } catch (error) {
+      logger.warn({ error, uuid }, 'an instance with more rows does not lead');
+    }
+  }
+
+  async #handOver(others: readonly OtherMember[]): Promise<void> {
+    const { led } = this.#own;
+    const wanted = others.find(({ uuid }) => uuid === this.#wanted);
+    const address = this.#topology && wanted && addressOf(this.#topology, wanted.uuid);
+    if (led === undefined || wanted?.report === undefined || address === undefined) return;
+    const isInSync = led.inSync.some(({ uuid }) => uuid === wanted.uuid);
+    if (!isInSync || !this.#handover.isDue) return;
+    const taken = await this.#handover.run({ uuid: wanted.uuid, address }, led.term, true);
+    if (taken === undefined) return;
+    this.#own.end();
+    // For the next time that it leads.
+    this.#options.storage.thaw();
+    // It did not lead last, though it may never hear of its successor again.
+    await this.#options.storage.promise(Math.max(taken.term, led.term + 1));
+    this.#wakeUp.wake();
+  }
+
+  async #ask({ uuid, disabled }: { uuid: string; disabled: boolean }): Promise<AskedMember> {
+    const { peers, replicaSetUuid } = this.#options;
+    const address = this.#topology && addressOf(this.#topology, uuid);
+    const options = { timeoutMs: CALL_MS };
+    const answer =
+      address === undefined
+        ? undefined
+        : await peers
+            .call(address, 'leadership.report', { replicaSetUuid }, options)
+            .catch(() => undefined);
+    return { uuid, isEnabled: !disabled, report: memberReportSchema.safeParse(answer).data };
+  }
+
+  #others(topology: Topology): readonly { readonly uuid: string; readonly disabled: boolean }[] {
+    const { identity, replicaSetUuid } = this.#options;
+    return leaderOrder(topology, replicaSetUuid).filter(({ uuid }) => uuid !== identity.uuid);
+  }
+
+  get #view(): OwnView {
+    const { identity, storage, file } = this.#options;
+    const { position, promisedTerm } = storage.report();
+    const { isComplete } = storage.progress();
+    const { ownSeat, led } = this.#own;
+    return {
+      uuid: identity.uuid,
+      // In the middle of a join it has nothing that could lead.
+      position: isComplete ? position : BEFORE_ALL,
+      promisedTerm: Math.max(promisedTerm, storage.seenTerm()),
+      leads: led?.term,
+      ledLast: isComplete && hasLedLast(file.last, ownSeat, promisedTerm),
+      wasLast: file.last?.leader === identity.uuid && file.last.term >= promisedTerm,
+      configVersion: this.#options.configVersion?.() ?? 0,
+    };
+  }
+
+  get #wanted(): string | undefined {
+    return this.#topology && configuredLeader(this.#topology, this.#options.replicaSetUuid);
+  }
+
+  /** Whoever is silent may be starting. */
+  get #isPatient(): boolean {
+    const patienceMs = (this.#topology?.failover.failover_timeout ?? 0) * 1000;
+    return this.#options.clock.monotonicMs() < this.#ledMs + patienceMs;
+  }
+
+  #nameOf(uuid: string): string {
+    const server = this.#topology?.servers[uuid];
+    return server === undefined || server === 'expelled' ? uuid : server.alias || uuid;
+  }
+
+  #tell(): void {
+    const now = this.current();
+    const text = JSON.stringify(now);
+    if (text === this.#told) return;
+    this.#told = text;
+    const { membership, identity, onChange, onLeadersChange } = this.#options;
+    if (now.kind !== 'none') {
+      const leader = now.kind === 'leader' ? identity.uuid : now.leader;
+      membership?.setPayload('leader_uuid', leader);
+      membership?.setPayload('raft_term', String(now.term));
+    }
+    onChange();
+    onLeadersChange();
+  }
+}

@@ -1,0 +1,32 @@
+/** The thread that renews one lease: it is started for it, and ended from outside. */
+import { workerData } from 'node:worker_threads';
+import { type Clock, systemClock } from '../../../foundation/clock.ts';
+import { systemRandom } from '../../../foundation/random.ts';
+import { createStateProvider } from '../../../state-provider/adapters/create-state-provider.ts';
+import type { RenewalTask } from '../lease-renewals.ts';
+import { runRenewals } from '../renewal-loop.ts';
+import { type ThreadData, ThreadMemory } from './thread-data.ts';
+
+const { target, provider, memory, port, clockStartMs } = workerData as ThreadData;
+const shared = new ThreadMemory(memory);
+const clock: Clock = {
+  monotonicMs: () => clockStartMs + Number(process.hrtime.bigint()) / 1e6,
+  wallMs: () => Date.now(),
+  sleep: (delayMs, signal) => systemClock.sleep(delayMs, signal),
+};
+
+await runRenewals(
+  {
+    provider: createStateProvider(provider),
+    clock,
+    random: systemRandom,
+    target,
+    given: new Promise<RenewalTask>((resolve) => port.once('message', resolve)),
+    permittedUntilMs: () => shared.permittedUntilMs,
+    publish: (news) => {
+      port.postMessage(news);
+      shared.countNews();
+    },
+  },
+  new AbortController().signal,
+);

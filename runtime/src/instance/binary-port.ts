@@ -1,0 +1,69 @@
+/** Wires the server of the binary protocol: who may use it, and what it calls. */
+
+import { CRUD_ROUTER } from '../built-in-roles/crud-router.ts';
+import { DDL_MANAGER } from '../built-in-roles/ddl-manager.ts';
+import type { CallLane } from '../crud/fast-path/call-lane.ts';
+import type { Clock } from '../foundation/clock.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import type { Logger } from '../foundation/logger.ts';
+import type { InternalCalls } from '../net/internal-calls.ts';
+import type { RoleHost } from '../roles/role-host.ts';
+import { IprotoListener } from '../server/adapters/iproto-listener.ts';
+import type { CallFunction } from '../server/iproto/iproto-context.ts';
+import { IprotoServer } from '../server/iproto/iproto-server.ts';
+import { usersOf } from '../server/iproto/iproto-users.ts';
+import type { InstanceOptions } from './options/core/instance-options.ts';
+import type { ReplicaSetServices } from './replica-set-services.ts';
+
+export interface BinaryPortOptions {
+  readonly settings: InstanceOptions;
+  readonly uuid: string;
+  readonly replicaSet: ReplicaSetServices;
+  readonly roles: RoleHost;
+  readonly internalCalls: InternalCalls;
+  readonly lane: CallLane;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export function binaryPort(options: BinaryPortOptions): IprotoServer {
+  const { settings, uuid, replicaSet, roles, internalCalls, lane, clock, logger } = options;
+  const port = Number(settings.uri.slice(settings.uri.lastIndexOf(':') + 1));
+  const server = new IprotoServer({
+    storage: replicaSet.storage.requests,
+    call: callRole(roles),
+    callInternally: internalCalls.answer,
+    lane,
+    limits: { connections: settings.connectionsLimit },
+    users: usersOf(settings),
+    listener: new IprotoListener({ host: settings.httpHost, port, logger }),
+    instance: { uuid, replicaSetUuid: replicaSet.replicaSetUuid, id: 1 },
+    logger,
+    clock,
+  });
+  // Pools of connectors find the leader by what they watch.
+  replicaSet.storage.onWritableChange(() => server.stateChanged());
+  return server;
+}
+
+/** Modules that clients know from Tarantool, whose functions belong to a role here. */
+const roleOfModule: ReadonlyMap<string, string> = new Map([
+  ['ddl', DDL_MANAGER],
+  ['crud', CRUD_ROUTER],
+]);
+
+/** `<role>.<function>`, as for calls among instances. */
+function callRole(roles: RoleHost): CallFunction {
+  return async (name, args) => {
+    const dot = name.lastIndexOf('.');
+    if (dot === -1) {
+      throw new ClusterError('ROLE_FUNCTION_UNKNOWN', {
+        message: `Procedure '${name}' is not defined: functions of roles are called as <role>.<function>.`,
+      });
+    }
+    const module = name.slice(0, dot);
+    const role = roleOfModule.get(module) ?? module;
+    const { call, context } = roles.rpcFunction(role, name.slice(dot + 1));
+    return call(context, ...(args as never[]));
+  };
+}

@@ -1,0 +1,116 @@
+/** What an instance says of itself, gathered from its services. */
+
+import type { ConfigService } from '../config/config-service.ts';
+import { versionOf } from '../config/core/apply-patch.ts';
+import { topologyOf } from '../config/core/read-sections.ts';
+import type { InstanceIdentity } from '../contract/identity.ts';
+import type {
+  GossipView,
+  InstanceStatus,
+  Issue,
+  ReplicaSetView,
+} from '../contract/instance-status.ts';
+import type { RebalancerView } from '../contract/sharding.ts';
+import type { FailoverService } from '../failover/failover-service.ts';
+import type { StorageService } from '../replication/storage-service.ts';
+import type { RoleHost } from '../roles/role-host.ts';
+import type { BucketService } from '../sharding/buckets/bucket-service.ts';
+import type { InstanceLifecycle } from './instance-lifecycle.ts';
+import { clusterIssues } from './issues/core/cluster-issues.ts';
+import type { InstanceOptions } from './options/core/instance-options.ts';
+
+export interface DescribedReplicaSet {
+  readonly replicaSetUuid: string;
+  readonly storage: StorageService;
+  readonly failover: FailoverService;
+  readonly buckets: Pick<BucketService, 'count' | 'view'>;
+  readonly changes: { readonly isPaused: boolean; readonly suppressed: readonly string[] };
+  readonly coordinator: { readonly active: boolean };
+  readonly rebalancer: { views(): RebalancerView[] };
+  issues(): readonly Issue[];
+}
+
+export interface DescribedInstance {
+  readonly options: InstanceOptions;
+  readonly identity: InstanceIdentity;
+  readonly runtimeVersion: string;
+  readonly lifecycle: InstanceLifecycle;
+  readonly config: ConfigService;
+  readonly roles: RoleHost;
+  readonly replicaSet: DescribedReplicaSet | undefined;
+  readonly membership: { view(): GossipView[] };
+}
+
+export async function describeInstance(instance: DescribedInstance): Promise<InstanceStatus> {
+  const { options, identity, lifecycle, config, roles, replicaSet } = instance;
+  const own = replicaSet?.replicaSetUuid ?? options.replicaSetUuid;
+  const membership = instance.membership.view();
+  return {
+    name: options.instanceName,
+    uuid: identity.uuid,
+    incarnation: identity.incarnation,
+    clusterUuid: identity.clusterUuid,
+    replicaSetUuid: own === '' ? null : own,
+    replicaSetName: options.replicaSetName === '' ? null : options.replicaSetName,
+    uri: options.uri,
+    httpUri: options.httpUri,
+    runtimeVersion: instance.runtimeVersion,
+    state: lifecycle.state.name,
+    error: lifecycle.state.error,
+    config: versionOf(config.active),
+    preparedChangeId: config.lock?.change.changeId ?? null,
+    replicaSet: replicaSet === undefined ? null : describeReplicaSet(replicaSet),
+    ...describeFailover(replicaSet),
+    roles: [...roles.runningRoles],
+    issues: issuesOf(instance, membership),
+    rebalancers: replicaSet?.rebalancer.views() ?? [],
+    membership,
+  };
+}
+
+function issuesOf(
+  { config, roles, replicaSet }: DescribedInstance,
+  membership: readonly GossipView[],
+): Issue[] {
+  const storage = replicaSet?.storage.figures();
+  return [
+    ...config.issues(),
+    ...roles.issues(),
+    ...(replicaSet?.issues() ?? []),
+    ...clusterIssues({ topology: topologyOf(config.active), membership, storage }),
+  ];
+}
+
+function describeFailover(
+  replicaSet: DescribedReplicaSet | undefined,
+): Pick<InstanceStatus, 'isFailoverPaused' | 'isActiveCoordinator' | 'suppressedReplicaSets'> {
+  return {
+    isFailoverPaused: replicaSet?.changes.isPaused ?? false,
+    isActiveCoordinator: replicaSet?.coordinator.active ?? false,
+    suppressedReplicaSets: [...(replicaSet?.changes.suppressed ?? [])],
+  };
+}
+
+function describeReplicaSet(replicaSet: DescribedReplicaSet): ReplicaSetView {
+  const { replicaSetUuid, storage, failover, buckets } = replicaSet;
+  const report = storage.report();
+  const leader = failover.leaderOf(replicaSetUuid);
+  const current = failover.current();
+  // A leader knows who could follow it; anyone else knows what it was told last.
+  const seats =
+    current.kind === 'leader' ? (current.storedInSync ?? current.inSync) : report.inSync.seats;
+  return {
+    uuid: replicaSetUuid,
+    leader: leader?.uuid ?? null,
+    term: leader?.term ?? 0,
+    writable: storage.isWritable,
+    peerLeases: current.kind === 'leader' && current.byPeerLeases === true,
+    position: report.position,
+    acknowledged: report.acknowledged,
+    promisedTerm: report.promisedTerm,
+    inSync: seats.map((seat) => seat.uuid),
+    bucketCount: buckets.count,
+    buckets: buckets.view(),
+    followers: [...storage.figures().followers],
+  };
+}

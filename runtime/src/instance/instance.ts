@@ -1,0 +1,402 @@
+/**
+ * One instance: wires settings and ports into services, and knows the order in which they start and stop.
+ *
+ * The HTTP server is first and last: whatever the instance cannot do, it can say why.
+ */
+import type { FastifyPluginAsync } from 'fastify';
+import { buildAdminApi } from '../admin/admin-service.ts';
+import { refuseHarm } from '../admin/refuse-harm.ts';
+import { VSHARD_STORAGE } from '../built-in-roles/built-in-roles.ts';
+import { ConfigService } from '../config/config-service.ts';
+import { rolesAskedOf, stateProviderOf, topologyOf } from '../config/core/read-sections.ts';
+import type { ClusterConfig } from '../contract/cluster-config.ts';
+import type { InstanceIdentity } from '../contract/identity.ts';
+import { ThreadRenewals } from '../failover/lease/adapters/thread-renewals.ts';
+import { systemClock } from '../foundation/clock.ts';
+import type { Logger } from '../foundation/logger.ts';
+import { readBootId } from '../foundation/machine.ts';
+import { systemRandom } from '../foundation/random.ts';
+import { TaskRegistry } from '../foundation/task-registry.ts';
+import { within } from '../foundation/within.ts';
+import { HeldLeadership } from '../launcher/held-leadership.ts';
+import { connectToLauncher } from '../launcher/parent.ts';
+import { metricsRoutes } from '../metrics/metrics-routes.ts';
+import { HttpPeers } from '../net/adapters/http-peers.ts';
+import { TcpDialer } from '../net/adapters/tcp-dialer.ts';
+import { BinaryPeers } from '../net/connections/binary-peers.ts';
+import { InstanceLinks } from '../net/connections/instance-links.ts';
+import { InternalCalls } from '../net/internal-calls.ts';
+import type { InternalHandlers } from '../net/peers.ts';
+import type { Migration } from '../roles/api/define-migration.ts';
+import type { AnyRole } from '../roles/api/define-role.ts';
+import type { RoleHost } from '../roles/role-host.ts';
+import { orderMigrations } from '../schema/migrations/core/order-migrations.ts';
+import { Credentials } from '../server/adapters/credentials.ts';
+import { HttpListener } from '../server/adapters/http-listener.ts';
+import { adminRoutes } from '../server/http/admin-routes.ts';
+import { buildHttpApp } from '../server/http/http-app.ts';
+import { internalRoutes } from '../server/http/internal-routes.ts';
+import { type RoleRoutes, sameRoutes } from '../server/http/role-routes.ts';
+import { schemaRoutes } from '../server/http/schema-routes.ts';
+import { shardingRoutes } from '../server/http/sharding-routes.ts';
+import type { IprotoServer } from '../server/iproto/iproto-server.ts';
+import { createStateProvider } from '../state-provider/adapters/create-state-provider.ts';
+import type { DirectoryLock } from '../storage/adapters/directory-lock.ts';
+import { LmdbRowDatabase } from '../storage/adapters/lmdb-row-database.ts';
+import type { NodeDisk } from '../storage/adapters/node-disk.ts';
+import { archiveData } from './archive-data.ts';
+import { binaryPort } from './binary-port.ts';
+import { describeInstance } from './describe-instance.ts';
+import { describeHealth, type Health, healthRoutes } from './health-routes.ts';
+import { InstanceLifecycle } from './instance-lifecycle.ts';
+import type { InstanceMembership } from './instance-membership.ts';
+import { type OpenedInstance, openInstance } from './open-instance.ts';
+import type { InstanceOptions } from './options/core/instance-options.ts';
+import type { OptionValue } from './options/core/parse-options.ts';
+import { ReplicaSetServices } from './replica-set-services.ts';
+import { RoleServices } from './role-services.ts';
+import { RUNTIME_VERSION } from './runtime-version.ts';
+
+export interface InstanceStartOptions {
+  readonly settings: InstanceOptions;
+  /** What roles find in `context.instance.options`. */
+  readonly application?: ReadonlyMap<string, OptionValue>;
+  readonly roles: readonly AnyRole[];
+  readonly migrations?: readonly Migration[];
+  readonly logger: Logger;
+  /** The instance has ended by itself: 0 after it was expelled, 1 after a failure. */
+  readonly onEnd: (code: number) => void;
+}
+
+/** Requests, tasks and clients get this long each when the instance stops. */
+const GRACE_MS = 2000;
+
+export class Instance {
+  readonly #options: InstanceStartOptions;
+  readonly #settings: InstanceOptions;
+  readonly #migrations: readonly Migration[];
+  readonly #logger: Logger;
+  readonly #identity: InstanceIdentity;
+  readonly #credentials: Credentials;
+  readonly #peers: HttpPeers;
+  readonly #links: InstanceLinks;
+  readonly #internalCalls: InternalCalls;
+  readonly #disk: NodeDisk;
+  readonly #lock: DirectoryLock;
+  readonly #membership: InstanceMembership;
+  readonly #held: HeldLeadership;
+  readonly #listener: HttpListener;
+  readonly #tasks: TaskRegistry;
+  readonly #config: ConfigService;
+  readonly #services: RoleServices;
+  readonly #roles: RoleHost;
+  readonly #lifecycle: InstanceLifecycle;
+  #replicaSet: ReplicaSetServices | undefined;
+  #binaryPort: IprotoServer | undefined;
+  #methods: InternalHandlers | undefined;
+  #ending: Promise<void> | undefined;
+  #routes: readonly RoleRoutes[] | undefined;
+
+  /** Resolves when the instance answers on its HTTP port, whatever its state is. */
+  static async start(options: InstanceStartOptions): Promise<Instance> {
+    const opened = await openInstance(options.settings, options.logger);
+    const instance = new Instance(options, opened);
+    await instance.#open();
+    return instance;
+  }
+
+  private constructor(options: InstanceStartOptions, opened: OpenedInstance) {
+    this.#options = options;
+    this.#settings = options.settings;
+    this.#migrations = orderMigrations(options.migrations ?? []);
+    this.#lock = opened.lock;
+    this.#disk = opened.disk;
+    this.#identity = opened.identity;
+    this.#logger = opened.logger;
+    this.#membership = opened.membership;
+    this.#listener = new HttpListener(this.#logger);
+    this.#tasks = new TaskRegistry(this.#logger, (_name, error) => this.#fatal(error));
+    this.#credentials = new Credentials({
+      cookie: this.#settings.clusterCookie,
+      operatorKeysFile: this.#settings.operatorKeysFile,
+      clusterUuid: () => this.#identity.clusterUuid,
+    });
+    this.#peers = new HttpPeers({ authorization: this.#credentials.ownHeader });
+    this.#links = new InstanceLinks({
+      dialer: new TcpDialer(),
+      clock: systemClock,
+      http: this.#peers,
+      cookie: this.#settings.clusterCookie,
+      topology: () => topologyOf(this.#config.active),
+    });
+    this.#internalCalls = new InternalCalls({
+      handlers: () => this.#handlers(),
+      logger: this.#logger,
+    });
+    const launcher = connectToLauncher();
+    launcher?.onGone(() => process.exit(1));
+    this.#held = new HeldLeadership({
+      launcher,
+      identity: this.#identity,
+      provider: () => stateProviderOf(this.#config.active),
+    });
+    this.#services = new RoleServices({
+      uuid: this.#identity.uuid,
+      name: this.#settings.instanceName,
+      options: options.application ?? new Map(),
+      roles: options.roles,
+      logger: this.#logger,
+      peers: new BinaryPeers(this.#links.calls),
+      links: this.#links.calls,
+      config: () => this.#config,
+      refuseHarm: (patch) => {
+        const status = () => this.#status();
+        return refuseHarm({ config: this.#config, peers: this.#peers, status }, patch);
+      },
+      isAuthorized: (header) => this.#credentials.accepts(header),
+      replicaSet: () => this.#replicaSet,
+    });
+    this.#roles = this.#services.host;
+    this.#lifecycle = this.#buildLifecycle();
+    this.#config = this.#buildConfig();
+  }
+
+  /** Hands leadership over, stops roles, closes the disk. */
+  stop(): Promise<void> {
+    this.#ending ??= this.#close();
+    return this.#ending;
+  }
+
+  /** @param last what is done with the data directory when nothing else writes there any more */
+  async #close(last?: () => Promise<void>): Promise<void> {
+    await this.#lifecycle.stop();
+    const clientsGone = this.#binaryPort?.closeClients(GRACE_MS);
+    await this.#replicaSet?.release();
+    await this.#membership.leave();
+    await this.#roles.stopAll();
+    await clientsGone;
+    await Promise.all([this.#binaryPort?.close(GRACE_MS), this.#listener.close(GRACE_MS)]);
+    // A role that never ends keeps the task that applies it.
+    await within(systemClock, GRACE_MS, this.#tasks.close());
+    await this.#replicaSet?.close();
+    await this.#membership.close();
+    await this.#config.close();
+    this.#links.close();
+    await this.#peers.close();
+    await last?.();
+    await this.#lock.release();
+  }
+
+  async #open(): Promise<void> {
+    await this.#rebuildHttp();
+    this.#tasks.run('gossip', (signal) => this.#membership.service.run(signal));
+    let fault: string | undefined;
+    try {
+      await this.#config.open();
+      this.#membership.configure(this.#config.active);
+    } catch (error) {
+      fault = error instanceof Error ? error.message : String(error);
+    }
+    await this.#listener.listen(this.#settings.httpHost, this.#settings.httpPort);
+    const { httpUri, workdir } = this.#settings;
+    const { incarnation } = this.#identity;
+    this.#logger.info(
+      { version: RUNTIME_VERSION, httpUri, workdir, incarnation },
+      'the instance answers',
+    );
+    if (fault !== undefined) this.#lifecycle.fail(fault);
+    else this.#tasks.run('start', () => this.#lifecycle.start());
+  }
+
+  #buildLifecycle(): InstanceLifecycle {
+    return new InstanceLifecycle({
+      uuid: this.#identity.uuid,
+      clock: systemClock,
+      logger: this.#logger,
+      tasks: this.#tasks,
+      roles: this.#roles,
+      activeConfig: () => this.#config.active,
+      onState: this.#membership.stateChanged,
+      join: (replicaSetUuid) => this.#join(replicaSetUuid),
+      onRolesApplied: () => this.#rebuildHttp(),
+      onExpelled: (config) => this.#expelled(config),
+    });
+  }
+
+  #buildConfig(): ConfigService {
+    const { uuid, clusterUuid } = this.#identity;
+    return new ConfigService({
+      uuid,
+      clusterUuid,
+      disk: this.#disk,
+      peers: this.#peers,
+      clock: systemClock,
+      random: systemRandom,
+      logger: this.#logger,
+      tasks: this.#tasks,
+      hooks: {
+        mayPrepare: () => this.#lifecycle.mayPrepare(),
+        validate: (next, previous) => this.#validate(next, previous),
+        onCommitted: (next) => {
+          this.#membership.configure(next);
+          return this.#lifecycle.committed(next);
+        },
+        openProvider: createStateProvider,
+        knownRoles: () => this.#roles.knownRoles,
+        storesBuckets: (roles) => this.#roles.enabled(roles).includes(VSHARD_STORAGE),
+      },
+    });
+  }
+
+  async #validate(
+    next: ClusterConfig,
+    previous: ClusterConfig | undefined,
+  ): ReturnType<RoleHost['validate']> {
+    const asked = rolesAskedOf(topologyOf(next), this.#identity.uuid);
+    return this.#roles.validate({ sections: next.sections, asked }, previous?.sections);
+  }
+
+  #join(replicaSetUuid: string): ReplicaSetServices {
+    const replicaSet: ReplicaSetServices = new ReplicaSetServices({
+      replicaSetUuid,
+      clock: systemClock,
+      random: systemRandom,
+      logger: this.#logger,
+      identity: this.#identity,
+      disk: this.#disk,
+      peers: this.#links.control,
+      pullPeers: this.#links.pulls,
+      bucketPeers: this.#links.buckets,
+      httpPeers: this.#peers,
+      membership: this.#membership.service,
+      cookieHash: this.#credentials.cookieHash,
+      tasks: this.#tasks,
+      roles: () => this.#roles,
+      migrations: this.#migrations,
+      name: this.#settings.instanceName,
+      logMode: this.#settings.logMode,
+      memoryBytes: this.#settings.memoryBytes,
+      rowDatabase: new LmdbRowDatabase({ workdir: this.#settings.workdir, bootId: readBootId() }),
+      snapshots: this.#settings.snapshots,
+      config: () => this.#config.active,
+      configAge: this.#config,
+      openProvider: createStateProvider,
+      openRenewals: (provider) => new ThreadRenewals(provider),
+      reporter: this.#held,
+      onOpen: () => this.#openBinaryPort(replicaSet),
+      onWritableChange: () => this.#lifecycle.leadershipChanged(),
+      onLeadersChange: () => this.#services.leadersChanged(),
+      isReady: () => this.#health().isReady,
+      fatal: (error) => this.#fatal(error),
+    });
+    this.#replicaSet = replicaSet;
+    this.#methods = undefined;
+    this.#tasks.run('find buckets', (signal) => this.#services.router.routes.run(signal));
+    return replicaSet;
+  }
+
+  async #openBinaryPort(replicaSet: ReplicaSetServices): Promise<void> {
+    this.#binaryPort = binaryPort({
+      settings: this.#settings,
+      uuid: this.#identity.uuid,
+      replicaSet,
+      roles: this.#roles,
+      internalCalls: this.#internalCalls,
+      lane: this.#services.lane,
+      clock: systemClock,
+      logger: this.#logger,
+    });
+    await this.#binaryPort.listen();
+  }
+
+  #handlers(): InternalHandlers {
+    // Asked for with every call; they change when the instance joins.
+    this.#methods ??= new Map([
+      ['status', () => this.#status()],
+      ['rpc.call', this.#services.rpc.handle],
+      ...this.#config.handlers(),
+      ...(this.#replicaSet?.handlers() ?? []),
+    ]);
+    return this.#methods;
+  }
+
+  #status(): ReturnType<typeof describeInstance> {
+    return describeInstance({
+      options: this.#settings,
+      identity: this.#identity,
+      runtimeVersion: RUNTIME_VERSION,
+      lifecycle: this.#lifecycle,
+      config: this.#config,
+      roles: this.#roles,
+      replicaSet: this.#replicaSet,
+      membership: this.#membership,
+    });
+  }
+
+  async #rebuildHttp(): Promise<void> {
+    const routes = this.#roles.httpPlugins();
+    if (sameRoutes(this.#routes, routes)) return;
+    const admin = buildAdminApi({
+      name: this.#settings.instanceName,
+      uuid: this.#identity.uuid,
+      config: this.#config,
+      roles: this.#roles,
+      peers: this.#peers,
+      clock: systemClock,
+      leaderOf: (uuid) => this.#replicaSet?.failover.leaderOf(uuid),
+      rebalancer: () => this.#replicaSet?.rebalancer,
+      status: () => this.#status(),
+      handlers: () => this.#handlers(),
+      onExpelled: (config) => this.#expelled(config),
+    });
+    const guarded: FastifyPluginAsync[] = [
+      adminRoutes(() => admin),
+      shardingRoutes(admin),
+      internalRoutes(this.#internalCalls),
+      schemaRoutes(this.#services),
+    ];
+    this.#listener.swap(
+      await buildHttpApp({
+        logger: this.#logger,
+        isAuthorized: (header) => this.#credentials.accepts(header),
+        guarded,
+        open: [
+          healthRoutes(() => this.#health()),
+          metricsRoutes({
+            status: () => this.#status(),
+            storage: () => this.#replicaSet?.storage.figures(),
+            crud: () => this.#services.crud.stats.published(),
+          }),
+        ],
+        application: routes,
+        isRunning: (role) => this.#roles.isRunning(role),
+        missing: () => this.#health().reason,
+      }),
+    );
+    this.#routes = routes;
+  }
+
+  #health(): Health {
+    const { state, serves } = this.#lifecycle;
+    return describeHealth(state, { serves, isEnding: this.#ending !== undefined });
+  }
+
+  /** Its data moves aside, nothing is deleted; the next start is that of a new, empty instance. */
+  #expelled(config: ClusterConfig): void {
+    if (this.#ending !== undefined) return;
+    this.#logger.warn(
+      { version: config.meta.version },
+      'this instance was expelled; its data is kept in expelled/',
+    );
+    this.#ending = this.#close(() => archiveData(this.#disk, this.#identity.uuid));
+    this.#ending.then(
+      () => this.#options.onEnd(0),
+      (error: unknown) => this.#fatal(error),
+    );
+  }
+
+  #fatal(error: unknown): void {
+    this.#logger.error({ error }, 'the instance cannot go on');
+    void Promise.resolve(this.#replicaSet?.lastWord(error)).then(() => this.#options.onEnd(1));
+  }
+}

@@ -1,0 +1,80 @@
+/** What is wrong with the cluster as a whole, or soon will be, as one instance sees it. */
+
+import { enabledServers } from '../../../config/core/read-sections.ts';
+import { COORDINATOR_ROLE } from '../../../config/core/topology/coordinator-role.ts';
+import type { Topology } from '../../../contract/cluster-config.ts';
+import type { GossipView, Issue } from '../../../contract/instance-status.ts';
+
+export interface ClusterView {
+  readonly topology: Topology;
+  /** By gossip. */
+  readonly membership: readonly GossipView[];
+  /** Of this instance; undefined before it has joined. */
+  readonly storage:
+    | { readonly memoryUsedBytes: number; readonly memoryLimitBytes: number }
+    | undefined;
+}
+
+const MEMORY_PART_MAX = 0.85;
+const CLOCK_DELTA_MAX_MS = 5000;
+const BROKEN_STATES: readonly (string | null)[] = ['InitError', 'BootError'];
+
+export function clusterIssues(view: ClusterView): readonly Issue[] {
+  return [
+    ...deadReplicaSets(view),
+    ...noCoordinator(view),
+    ...fullMemory(view),
+    ...differentClocks(view),
+  ];
+}
+
+/** Those of a replica set tell of each other; nobody is left to tell when all are gone. */
+function deadReplicaSets({ topology, membership }: ClusterView): readonly Issue[] {
+  const gone = new Set(
+    membership
+      .filter(({ status, state }) => isGone(status) || BROKEN_STATES.includes(state))
+      .map(({ uri }) => uri),
+  );
+  const servers = enabledServers(topology).map(([, server]) => server);
+  return Object.entries(topology.replicasets).flatMap(([uuid, { alias }]) => {
+    const members = servers.filter((server) => server.replicaset_uuid === uuid);
+    if (members.length === 0 || members.some(({ uri }) => !gone.has(uri))) return [];
+    const names = members.map((server) => server.alias).join(', ');
+    const message = `No instance of replica set ${alias} is healthy, by gossip. Start ${names}, or look at their logs.`;
+    return [{ level: 'critical', topic: 'unhealthy_replicasets', message }];
+  });
+}
+
+function isGone(status: GossipView['status']): boolean {
+  return status === 'dead' || status === 'left';
+}
+
+function noCoordinator({ topology }: ClusterView): readonly Issue[] {
+  if (topology.failover.mode !== 'stateful') return [];
+  const hasOne = enabledServers(topology).some(([, server]) =>
+    topology.replicasets[server.replicaset_uuid]?.roles.includes(COORDINATOR_ROLE),
+  );
+  if (hasOne) return [];
+  const message = `No enabled instance has the role ${COORDINATOR_ROLE}, so a replica set that has no leader gets none: add it to the roles of a replica set.`;
+  return [{ level: 'warning', topic: 'failover', message }];
+}
+
+function fullMemory({ storage }: ClusterView): readonly Issue[] {
+  if (storage === undefined) return [];
+  const part = storage.memoryUsedBytes / storage.memoryLimitBytes;
+  if (part <= MEMORY_PART_MAX) return [];
+  const percent = Math.floor(part * 100);
+  const message =
+    `Rows and indexes take ${percent} % of memtx_memory; writes fail when it is full. ` +
+    'Delete rows, raise it, or add replica sets.';
+  return [{ level: 'critical', topic: 'memory', message }];
+}
+
+function differentClocks({ membership }: ClusterView): readonly Issue[] {
+  const alive = membership.filter(({ status }) => status === 'alive');
+  const deltas = [0, ...alive.map(({ clockDeltaMs }) => clockDeltaMs ?? 0)];
+  const differenceMs = Math.max(...deltas) - Math.min(...deltas);
+  if (differenceMs <= CLOCK_DELTA_MAX_MS) return [];
+  const message = `The clocks of instances differ by ${Math.round(differenceMs / 1000)} s: let NTP set them.`;
+  return [{ level: 'warning', topic: 'clock', message }];
+}

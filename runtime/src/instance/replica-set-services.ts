@@ -1,0 +1,421 @@
+/** Wires what an instance has of its replica set: leadership, storage, replication, buckets, coordinator. */
+import { z } from 'zod';
+import { VSHARD_STORAGE } from '../built-in-roles/built-in-roles.ts';
+import type { ConfigService } from '../config/config-service.ts';
+import { topologyOf, vshardGroupsOf } from '../config/core/read-sections.ts';
+import { addressOf, leaderOrder } from '../config/core/topology/leader-order.ts';
+import type {
+  ClusterConfig,
+  ReplicaSetConfig,
+  StateProviderConfig,
+} from '../contract/cluster-config.ts';
+import type { InstanceIdentity } from '../contract/identity.ts';
+import type { Issue, Position } from '../contract/instance-status.ts';
+import { answerLaneSpace, LANE_SPACE_METHOD } from '../crud/fast-path/lane-space-answer.ts';
+import { AutomaticChanges } from '../failover/automatic-changes.ts';
+import { CoordinatorService } from '../failover/coordinator/coordinator-service.ts';
+import { PAUSE_METHOD, pauseHandler } from '../failover/failover-pause.ts';
+import { FailoverService } from '../failover/failover-service.ts';
+import type { HeldLease } from '../failover/lease/held-report.ts';
+import type { LeaseRenewals } from '../failover/lease/lease-renewals.ts';
+import type { ReplicaSetStorage } from '../failover/replica-set-storage.ts';
+import { WritableSince } from '../failover/writable-since.ts';
+import type { Clock } from '../foundation/clock.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import type { Logger } from '../foundation/logger.ts';
+import type { Random } from '../foundation/random.ts';
+import type { TaskRegistry } from '../foundation/task-registry.ts';
+import type { Membership } from '../membership/membership.ts';
+import type { InternalHandlers, Peers } from '../net/peers.ts';
+import { PeerAbsence } from '../replication/peer-absence.ts';
+import { ReplicationService } from '../replication/replication-service.ts';
+import { StorageService } from '../replication/storage-service.ts';
+import type { Migration } from '../roles/api/define-migration.ts';
+import type { RoleHost } from '../roles/role-host.ts';
+import { SchemaService } from '../schema/ddl/schema-service.ts';
+import { MigrationService } from '../schema/migrations/migration-service.ts';
+import { BucketService } from '../sharding/buckets/bucket-service.ts';
+import { BucketSurvey } from '../sharding/buckets/bucket-survey.ts';
+import { ReplicaReads } from '../sharding/buckets/replica-reads.ts';
+import { RebalancerService } from '../sharding/rebalancer/rebalancer-service.ts';
+import type { StateProvider } from '../state-provider/state-provider.ts';
+import type { Disk } from '../storage/disk.ts';
+import type { RowDatabase } from '../storage/row-database.ts';
+import type { JoinedReplicaSet } from './instance-lifecycle.ts';
+import type { InstanceOptions } from './options/core/instance-options.ts';
+
+export interface ReplicaSetServicesOptions {
+  readonly replicaSetUuid: string;
+  /** Of the instance. */
+  readonly name: string;
+  readonly identity: InstanceIdentity;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly disk: Disk;
+  readonly peers: Peers;
+  /** By which a follower asks for rows: they and other calls do not wait for each other. */
+  readonly pullPeers: Peers;
+  /** By which other replica sets are asked about buckets. */
+  readonly bucketPeers: Peers;
+  readonly httpPeers: Peers;
+  readonly membership: Membership;
+  /** SHA-256 of the cluster's cookie, hex. */
+  readonly cookieHash: string;
+  readonly tasks: TaskRegistry;
+  readonly roles: () => RoleHost;
+  readonly migrations: readonly Migration[];
+  readonly logMode: 'write' | 'fsync';
+  readonly memoryBytes: number;
+  readonly rowDatabase: RowDatabase;
+  readonly snapshots: InstanceOptions['snapshots'];
+  readonly config: () => ClusterConfig | undefined;
+  readonly configAge: Pick<ConfigService, 'mayBeOld' | 'isNewest'>;
+  readonly openProvider: (config: StateProviderConfig) => StateProvider;
+  readonly openRenewals: (config: StateProviderConfig) => LeaseRenewals;
+  readonly reporter: LeadershipReporter;
+  /** Rows can be read now. */
+  readonly onOpen: () => Promise<void>;
+  readonly onWritableChange: () => void;
+  /** The leader of any replica set may have changed. */
+  readonly onLeadersChange: () => void;
+  /** Could the instance serve at once if it led? */
+  readonly isReady: () => boolean;
+  readonly fatal: (error: unknown) => void;
+}
+
+/** Tells the launcher what it must give back when this process is dead. */
+export interface LeadershipReporter {
+  /** What is held now, and where. */
+  report(): void;
+  leases(held: readonly HeldLease[]): void;
+  lock(isHeld: boolean): void;
+}
+
+const SNAPSHOT_PATIENCE_MS = 600_000;
+const reseedSchema = z.strictObject({ force: z.boolean().default(false) });
+
+export interface SnapshotAnswer {
+  readonly name: string;
+  readonly position: Position;
+  readonly bytes: number;
+}
+
+export class ReplicaSetServices implements JoinedReplicaSet {
+  readonly replicaSetUuid: string;
+  readonly storage: StorageService;
+  readonly failover: FailoverService;
+  readonly buckets: BucketService;
+  readonly schema: SchemaService;
+  readonly migrations: MigrationService;
+  readonly coordinator: CoordinatorService;
+  readonly changes: AutomaticChanges;
+  readonly rebalancer: RebalancerService;
+  readonly #survey: BucketSurvey;
+  readonly #replication: ReplicationService;
+  readonly #replicaReads: ReplicaReads;
+  readonly #absence: PeerAbsence;
+  readonly #writable: WritableSince;
+  readonly #options: ReplicaSetServicesOptions;
+
+  constructor(options: ReplicaSetServicesOptions) {
+    this.#options = options;
+    this.replicaSetUuid = options.replicaSetUuid;
+    const { identity, clock, random, logger, disk, peers, openProvider, fatal } = options;
+    this.#absence = this.#buildAbsence();
+    const writable = () => ({ writable: this.isWritable, term: this.storage.promisedTerm });
+    this.#writable = new WritableSince(clock, writable);
+    this.changes = new AutomaticChanges({ clock, logger });
+    const { changes } = this;
+    const common = { identity, clock, random, logger, disk, peers, openProvider, changes };
+    this.failover = new FailoverService({
+      ...common,
+      membership: options.membership,
+      isConfigOld: (applied) =>
+        options.configAge.mayBeOld || applied !== topologyOf(options.config()),
+      configVersion: () => options.config()?.meta.version ?? 0,
+      openRenewals: options.openRenewals,
+      storage: leadershipStorage(() => this),
+      isReady: options.isReady,
+      onHeld: (held) => options.reporter.leases(held),
+      onFatal: (_name, error) => fatal(error),
+    });
+    this.storage = new StorageService({
+      disk,
+      clock,
+      logger,
+      identity,
+      replicaSetUuid: options.replicaSetUuid,
+      leadership: this.failover,
+      logMode: options.logMode,
+      memoryBytes: options.memoryBytes,
+      rowDatabase: options.rowDatabase,
+      limits: {
+        snapshotIntervalMs: options.snapshots.intervalMs,
+        snapshotCount: options.snapshots.count,
+        snapshotLogBytes: options.snapshots.logBytes,
+      },
+      fatal,
+      isMember: (uuid) => this.#isMember(uuid),
+      instances: () => this.#instances(),
+    });
+    this.#replication = new ReplicationService({
+      storage: this.storage,
+      leadership: this.failover,
+      peers: options.pullPeers,
+      http: options.httpPeers,
+      clock,
+      logger,
+      addressOf: (uuid) => addressOf(topologyOf(options.config()), uuid),
+    });
+    this.#survey = this.#buildSurvey();
+    this.buckets = this.#buildBuckets();
+    this.#replicaReads = new ReplicaReads({
+      replicaSetUuid: options.replicaSetUuid,
+      roles: options.roles,
+      storage: this.storage,
+      inSyncAgoMs: () => this.#replication.inSyncAgoMs,
+    });
+    this.schema = new SchemaService({ storage: this.storage, name: options.name });
+    this.migrations = this.#buildMigrations();
+    this.coordinator = new CoordinatorService({
+      ...common,
+      cookieHash: options.cookieHash,
+      onLockHeld: (isHeld) => options.reporter.lock(isHeld),
+      onFatal: (_name, error) => fatal(error),
+    });
+    this.rebalancer = this.#buildRebalancer();
+  }
+
+  issues(): readonly Issue[] {
+    return [
+      ...this.failover.issues(),
+      ...this.coordinator.issues(),
+      ...this.changes.issues(),
+      ...this.storage.issues(),
+      ...this.schema.issues(),
+      ...this.migrations.issues(),
+      ...this.#absence.issues(),
+      ...this.buckets.issues(),
+      ...this.rebalancer.issues(),
+    ];
+  }
+
+  get isWritable(): boolean {
+    return this.storage.isWritable;
+  }
+
+  /** Tells the peers why this instance ends; it does not take long, whether they hear it or not. */
+  lastWord(error: unknown): Promise<void> {
+    return this.#absence.stopped(error);
+  }
+
+  async open(): Promise<void> {
+    await this.failover.open();
+    await this.storage.open();
+    const config = this.#options.config();
+    if (config !== undefined) await this.configure(config);
+    this.#options.reporter.report();
+    await this.#options.onOpen();
+  }
+
+  run(): void {
+    const changed = (isWritable: boolean): void => {
+      this.buckets.leadershipChanged();
+      this.#writable.changed();
+      this.#absence.leads(isWritable);
+      this.rebalancer.leadersChanged();
+      this.#options.onWritableChange();
+    };
+    this.storage.onWritableChange(changed);
+    this.failover.onLeadersChange(() => {
+      this.buckets.leadershipChanged();
+      this.rebalancer.leadersChanged();
+      this.#options.onLeadersChange();
+    });
+    this.#options.tasks.run('follow the leader', (signal) => this.#replication.run(signal));
+    this.#options.tasks.run('tell the peers that it runs', (signal) => this.#absence.runs(signal));
+    this.#options.tasks.run('move buckets', (signal) => this.buckets.run(signal));
+    this.#options.tasks.run('balance buckets', (signal) => this.rebalancer.run(signal));
+    if (this.isWritable) changed(true);
+  }
+
+  async configure(config: ClusterConfig): Promise<void> {
+    const topology = topologyOf(config);
+    await this.failover.configure(topology);
+    await this.coordinator.configure(topology, config.meta.version);
+    this.rebalancer.wake();
+  }
+
+  #buildSurvey(): BucketSurvey {
+    const { bucketPeers: peers, config, roles } = this.#options;
+    return new BucketSurvey({
+      peers,
+      topology: () => topologyOf(config()),
+      leaderOf: (uuid) => this.failover.leaderOf(uuid),
+      storesBuckets: (asked) => roles().enabled(asked).includes(VSHARD_STORAGE),
+    });
+  }
+
+  #buildBuckets(): BucketService {
+    const { replicaSetUuid, clock, random, logger, config, configAge, roles } = this.#options;
+    const own = (): ReplicaSetConfig | undefined =>
+      topologyOf(config()).replicasets[replicaSetUuid];
+    return new BucketService({
+      replicaSetUuid,
+      clock,
+      random,
+      logger,
+      roles,
+      storage: this.storage,
+      isConfigNewest: () => configAge.isNewest(),
+      awaitCopies: () => this.storage.copies.awaitAll(),
+      leaderOf: (uuid) => this.failover.leaderOf(uuid),
+      callLeader: (...call) => this.#survey.call(...call),
+      otherReplicaSets: () =>
+        this.#survey
+          .storagesOf(own()?.vshard_group ?? '')
+          .filter((uuid) => uuid !== replicaSetUuid),
+      isLocked: () => own()?.locked === true,
+      hasWeight: () => (own()?.weight ?? 0) > 0,
+    });
+  }
+
+  #buildMigrations(): MigrationService {
+    const { name, identity, replicaSetUuid, migrations, clock, logger, config } = this.#options;
+    return new MigrationService({
+      migrations,
+      clock,
+      logger,
+      storage: this.storage,
+      configVersion: () => config()?.meta.version ?? 0,
+      instance: { uuid: identity.uuid, name, replicaSetUuid },
+    });
+  }
+
+  #buildRebalancer(): RebalancerService {
+    const { replicaSetUuid, clock, logger, membership, config } = this.#options;
+    return new RebalancerService({
+      replicaSetUuid,
+      clock,
+      logger,
+      survey: this.#survey,
+      topology: () => topologyOf(config()),
+      groups: () => vshardGroupsOf(config()),
+      configVersion: () => config()?.meta.version ?? 0,
+      usedBytes: () => this.storage.figures().memoryUsedBytes,
+      isLeader: () => this.isWritable,
+      isLed: (uuid) => {
+        if (uuid === replicaSetUuid && this.isWritable) return true;
+        const leader = this.failover.leaderOf(uuid)?.uuid;
+        const heard = membership.entries().find(({ payload }) => payload['uuid'] === leader);
+        return leader !== undefined && heard?.status !== 'dead' && heard?.status !== 'left';
+      },
+    });
+  }
+
+  #buildAbsence(): PeerAbsence {
+    const { identity, replicaSetUuid, peers, clock } = this.#options;
+    return new PeerAbsence({
+      replicaSetUuid,
+      peers,
+      clock,
+      selfUuid: identity.uuid,
+      topology: () => topologyOf(this.#options.config()),
+      inSync: () => {
+        // A leader knows who acknowledges now; anyone else knows what it was told last.
+        const current = this.failover.current();
+        return current.kind === 'leader' ? current.inSync : this.storage.report().inSync.seats;
+      },
+    });
+  }
+
+  #instances(): readonly string[] {
+    return leaderOrder(topologyOf(this.#options.config()), this.replicaSetUuid)
+      .filter(({ disabled }) => !disabled)
+      .map(({ uuid }) => uuid);
+  }
+
+  #isMember(uuid: string): boolean {
+    const server = topologyOf(this.#options.config()).servers[uuid];
+    return (
+      server !== undefined &&
+      server !== 'expelled' &&
+      server.replicaset_uuid === this.replicaSetUuid
+    );
+  }
+
+  handlers(): InternalHandlers {
+    return new Map([
+      ...this.storage.handlers({ onPull: ({ seat }) => this.#absence.heard(seat.uuid) }),
+      ...this.#absence.handlers(),
+      // Leadership answers `leadership.promise` itself, with the storage's help: it has to void its lease first.
+      ...this.failover.handlers(),
+      ...this.buckets.handlers(),
+      ['bucket.read', this.#replicaReads.read],
+      [LANE_SPACE_METHOD, answerLaneSpace(this.storage, () => this.storage.requests.schemaVersion)],
+      ...this.schema.handlers(),
+      ...this.migrations.handlers(),
+      ...this.coordinator.handlers(),
+      ...this.rebalancer.handlers(),
+      ['leadership.writable', this.#writable.handle],
+      [PAUSE_METHOD, pauseHandler(this.changes)],
+      ['storage.snapshot', () => this.#snapshot()],
+      ['storage.reseed', (body) => this.#reseed(body)],
+    ]);
+  }
+
+  async #snapshot(): Promise<SnapshotAnswer> {
+    const taken = await this.storage.copies.snapshot(AbortSignal.timeout(SNAPSHOT_PATIENCE_MS));
+    if (taken !== undefined) return { name: taken.name, position: taken.end, bytes: taken.bytes };
+    throw new ClusterError('STATE_FORBIDS', {
+      message: 'No snapshot was taken: rows were taken back meanwhile, by a new leader. Try again.',
+    });
+  }
+
+  async #reseed(body: unknown): Promise<Record<string, never>> {
+    await this.#replication.reseed(reseedSchema.parse(body));
+    return {};
+  }
+
+  /** Hands leadership over, or gives it back: while this instance still answers, so that a successor can catch up. */
+  async release(): Promise<void> {
+    await this.coordinator.close();
+    await this.#replication.stops();
+    await this.failover.close();
+  }
+
+  async close(): Promise<void> {
+    await this.storage.close();
+  }
+}
+
+/** Storage obeys leadership, and leadership asks the storage: one of them has to be reached later. */
+function leadershipStorage(
+  services: () => Pick<ReplicaSetServices, 'storage' | 'buckets'>,
+): ReplicaSetStorage {
+  const storage = (): StorageService => services().storage;
+  return {
+    // Not the whole report: whether it is writable depends on leadership itself.
+    report: () => ({
+      position: storage().position,
+      promisedTerm: storage().promisedTerm,
+      logIncarnation: storage().seat.incarnation,
+      followed: storage().followed,
+    }),
+    progress: () => ({
+      acknowledged: storage().acknowledged,
+      isComplete: storage().copies.isComplete,
+    }),
+    seenTerm: () => storage().seenTerm,
+    promise: (term) => storage().promise(term),
+    freeze: async () => {
+      await services().buckets.drain();
+      return storage().freeze();
+    },
+    thaw: () => {
+      storage().thaw();
+      services().buckets.letIn();
+    },
+  };
+}

@@ -1,0 +1,105 @@
+/** Builds what a role may use, from the services of the instance. */
+import type { ClusterConfig } from '../contract/cluster-config.ts';
+import type { ConfigPatch } from '../contract/two-phase.ts';
+import { crudContext } from '../crud/router/crud-context.ts';
+import type { CrudRouter } from '../crud/router/crud-router.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import type { RoleContext, RpcCallOptions } from '../roles/api/role-context.ts';
+import { withSpaces } from '../roles/api/typed-space.ts';
+import type { RoleScope } from '../roles/role-host.ts';
+import { frozenSection } from '../roles/validate-role.ts';
+import type { ClusterSchema } from '../schema/ddl/cluster-schema.ts';
+import type { RouterService } from '../sharding/router/router-service.ts';
+import { makeVshard } from '../sharding/router/vshard-access.ts';
+import {
+  atomic,
+  createSpace,
+  openSpace,
+  type SpaceStorage,
+} from '../sharding/spaces/space-access.ts';
+
+export interface RoleContextOptions {
+  readonly instance: RoleContext['instance'];
+  readonly storage: SpaceStorage;
+  readonly isWritable: () => boolean;
+  readonly router: RouterService;
+  readonly crud: CrudRouter;
+  readonly schema: ClusterSchema;
+  readonly config: () => ClusterConfig | undefined;
+  readonly patchConfig: (patch: ConfigPatch, message: string) => Promise<unknown>;
+  readonly rpcCall: (
+    role: string,
+    fn: string,
+    args: readonly unknown[],
+    options: RpcCallOptions,
+  ) => Promise<unknown>;
+}
+
+const ONCE_SPACE = '_once';
+
+export function makeRoleContext(options: RoleContextOptions, scope: RoleScope): RoleContext {
+  const { storage } = options;
+  /** By key: who asks meanwhile gets the same answer. */
+  const underWay = new Map<string, Promise<void>>();
+  const once = (key: string, fn: () => Promise<void>): Promise<void> => {
+    const running =
+      underWay.get(key) ??
+      runOnce(storage, `${scope.role}/${key}`, fn).finally(() => underWay.delete(key));
+    underWay.set(key, running);
+    return running;
+  };
+  return {
+    instance: options.instance,
+    logger: scope.logger,
+    signal: scope.signal,
+    http: { register: scope.registerHttp },
+    space: (name) => openSpace(storage, name),
+    atomic: (work, options) => atomic(storage, work, options),
+    createSpace: async (definition) => {
+      requireLeader('createSpace', options);
+      await createSpace(storage, definition);
+    },
+    once: async (key, fn) => {
+      requireLeader('once', options);
+      await once(key, fn);
+    },
+    rpc: { call: (role, fn, args, call = {}) => options.rpcCall(role, fn, args, call) },
+    vshard: makeVshard(options.router),
+    crud: withSpaces(crudContext(options.crud)),
+    schema: {
+      get: () => options.schema.content,
+      set: (schema) => options.schema.set(schema),
+      check: (schema) => options.schema.check(schema),
+    },
+    config: {
+      get: (section) => frozenSection(options.config()?.sections ?? {}, section),
+      patch: async (sections, message) => {
+        await options.patchConfig(sections, message ?? `changed by role ${scope.role}`);
+      },
+    },
+  };
+}
+
+function requireLeader(what: string, { isWritable }: RoleContextOptions): void {
+  if (isWritable()) return;
+  throw new ClusterError('NO_LEADER', {
+    message:
+      `Only a leader may call ${what}, and this instance does not lead now. In applyConfig, return early ` +
+      'unless isLeader is true: it is called again when that changes.',
+  });
+}
+
+/** The mark is written after `fn` has succeeded: a crash between the two runs it again, so it must bear that. */
+async function runOnce(storage: SpaceStorage, key: string, fn: () => Promise<void>): Promise<void> {
+  await createSpace(storage, {
+    name: ONCE_SPACE,
+    format: [{ name: 'key', type: 'string' }],
+    indexes: [{ name: 'pk', parts: ['key'] }],
+  });
+  const isDone = await storage.read((reader) => reader.get(ONCE_SPACE, [key]) !== undefined);
+  if (isDone) return;
+  await fn();
+  await storage.write((transaction) => {
+    transaction.replace(ONCE_SPACE, [key]);
+  });
+}

@@ -1,0 +1,169 @@
+/** Wires what roles stand on: their host, and calls to buckets and to functions of roles on other instances. */
+
+import { builtInRoles, VSHARD_STORAGE } from '../built-in-roles/built-in-roles.ts';
+import { CRUD_ROUTER, crudRouter } from '../built-in-roles/crud-router.ts';
+import { ddlManager } from '../built-in-roles/ddl-manager.ts';
+import type { ConfigService } from '../config/config-service.ts';
+import { topologyOf, vshardGroupsOf } from '../config/core/read-sections.ts';
+import type { MigrationsOverview } from '../contract/migrations.ts';
+import type { ConfigPatch } from '../contract/two-phase.ts';
+import { FastLane } from '../crud/fast-path/fast-lane.ts';
+import { LaneTargets } from '../crud/fast-path/lane-targets.ts';
+import { CrudRouter } from '../crud/router/crud-router.ts';
+import type { Leaders } from '../failover/ask-leader.ts';
+import { systemClock } from '../foundation/clock.ts';
+import type { Logger } from '../foundation/logger.ts';
+import { systemRandom } from '../foundation/random.ts';
+import type { Links } from '../net/connections/links.ts';
+import type { Peers } from '../net/peers.ts';
+import type { AnyRole } from '../roles/api/define-role.ts';
+import { appliedHere } from '../roles/applied-here.ts';
+import { RoleHost, type RoleScope } from '../roles/role-host.ts';
+import { RpcService } from '../roles/rpc-service.ts';
+import { ClusterSchema } from '../schema/ddl/cluster-schema.ts';
+import { migrationsOverview } from '../schema/migrations/migrations-overview.ts';
+import { crudRoutes } from '../server/http/crud-routes.ts';
+import { RouterService } from '../sharding/router/router-service.ts';
+import type { OptionValue } from './options/core/parse-options.ts';
+import type { ReplicaSetServices } from './replica-set-services.ts';
+import { makeRoleContext } from './role-contexts.ts';
+
+export interface RoleServicesOptions {
+  readonly uuid: string;
+  readonly name: string;
+  readonly options: ReadonlyMap<string, OptionValue>;
+  readonly roles: readonly AnyRole[];
+  readonly logger: Logger;
+  readonly peers: Peers;
+  readonly links: Links;
+  readonly config: () => ConfigService;
+  /** Rejects where a change of the config would harm the cluster as it runs. */
+  readonly refuseHarm: (patch: ConfigPatch) => Promise<void>;
+  /** Judges the header `Authorization`. */
+  readonly isAuthorized: (header: string | undefined) => boolean;
+  /** Undefined before the instance has joined one. */
+  readonly replicaSet: () => ReplicaSetServices | undefined;
+}
+
+export class RoleServices {
+  readonly host: RoleHost;
+  readonly router: RouterService;
+  readonly rpc: RpcService;
+  readonly crud: CrudRouter;
+  readonly lane: FastLane;
+  readonly schema: ClusterSchema;
+  readonly #leaders: Leaders;
+  readonly #laneTargets: LaneTargets;
+  readonly #options: RoleServicesOptions;
+
+  constructor(options: RoleServicesOptions) {
+    this.#options = options;
+    const { uuid, roles, logger, peers, replicaSet } = options;
+    const config = () => options.config().active;
+    const common = {
+      peers,
+      topology: () => topologyOf(config()),
+      leaderOf: (of: string) => replicaSet()?.failover.leaderOf(of),
+    };
+    this.#leaders = common;
+    const groups = () => vshardGroupsOf(config());
+    this.router = new RouterService({
+      ...common,
+      clock: systemClock,
+      groups,
+      ownUuid: uuid,
+      storesBuckets: (asked) => this.host.enabled(asked).includes(VSHARD_STORAGE),
+      lacksRole: (of, role) => {
+        const asked = common.topology().replicasets[of]?.roles;
+        return asked !== undefined && !this.host.enabled(asked).includes(role);
+      },
+    });
+    const targets = new LaneTargets({
+      ...common,
+      links: options.links,
+      gateOf: (of) => this.router.gateOf(of),
+    });
+    this.#laneTargets = targets;
+    this.crud = new CrudRouter({ ...common, clock: systemClock, router: this.router, targets });
+    this.lane = new FastLane({
+      routes: this.router.routes,
+      spaces: this.crud.spaces,
+      targets,
+      // What passes by is not counted.
+      isServed: () => this.host.isRunning(CRUD_ROUTER) && !this.crud.stats.config.stats,
+    });
+    this.rpc = new RpcService({
+      ...common,
+      clock: systemClock,
+      random: systemRandom,
+      ownUuid: uuid,
+      roles: () => this.host,
+    });
+    this.schema = new ClusterSchema({
+      ...common,
+      sections: () => config()?.sections,
+      patch: (patch, message) => options.config().patch(patch, { author: 'schema', message }),
+      applied: () =>
+        appliedHere({ clock: systemClock, config: options.config(), roles: this.host }),
+    });
+    const buckets = () => replicaSet()?.buckets;
+    const crud = () => this.crud;
+    const storage = () => this.#requireReplicaSet().buckets.storage;
+    this.host = new RoleHost({
+      roles: [
+        // First: others find the spaces of the schema.
+        ddlManager({
+          schema: () => replicaSet()?.schema,
+          migrations: () => replicaSet()?.migrations,
+          clusterSchema: this.schema,
+          config,
+        }),
+        ...builtInRoles({ groups, buckets, storage, clock: systemClock }),
+        crudRouter({ crud, routes: crudRoutes({ crud, isAuthorized: options.isAuthorized }) }),
+        ...roles,
+      ],
+      clock: systemClock,
+      logger,
+      onApplied: () => buckets()?.leadershipChanged(),
+      makeContext: (scope) => this.#makeContext(scope),
+    });
+  }
+
+  migrations(): Promise<MigrationsOverview> {
+    return migrationsOverview(this.#leaders);
+  }
+
+  /** Of any replica set, perhaps. */
+  leadersChanged(): void {
+    this.router.leadersChanged();
+    this.#laneTargets.leadersChanged();
+  }
+
+  #makeContext(scope: RoleScope): ReturnType<typeof makeRoleContext> {
+    const { uuid, name, options, config, refuseHarm } = this.#options;
+    const { replicaSetUuid, buckets, storage } = this.#requireReplicaSet();
+    return makeRoleContext(
+      {
+        instance: { uuid, name, replicaSetUuid, options },
+        storage: buckets.storage,
+        isWritable: () => storage.isWritable,
+        router: this.router,
+        crud: this.crud,
+        schema: this.schema,
+        config: () => config().active,
+        patchConfig: async (patch, message) => {
+          await refuseHarm(patch);
+          return config().patch(patch, { author: scope.role, message });
+        },
+        rpcCall: (role, fn, args, call) => this.rpc.call(role, fn, args, call),
+      },
+      scope,
+    );
+  }
+
+  #requireReplicaSet(): ReplicaSetServices {
+    const replicaSet = this.#options.replicaSet();
+    if (replicaSet !== undefined) return replicaSet;
+    throw new Error('roles run only in an instance that has joined a replica set');
+  }
+}

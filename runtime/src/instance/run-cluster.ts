@@ -1,0 +1,112 @@
+/** The entry point of an application: `await runCluster({ roles })` in its `main.ts`. */
+
+import { flushCompileCache } from 'node:module';
+import { systemClock } from '../foundation/clock.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import { createLogger, type Logger } from '../foundation/logger.ts';
+import type { Migration } from '../roles/api/define-migration.ts';
+import type { AnyRole } from '../roles/api/define-role.ts';
+import { Instance } from './instance.ts';
+import { OptionError } from './options/core/cast-option.ts';
+import type { OptionValue } from './options/core/parse-options.ts';
+import { readSettings, type Settings } from './options/settings.ts';
+
+export interface ClusterOptions {
+  /** Every role that the cluster may use; built-in ones need not be listed. */
+  readonly roles: readonly AnyRole[];
+  /** Changes of rows and spaces that are there: see `defineMigration`. Each runs once in every replica set. */
+  readonly migrations?: readonly Migration[];
+  /** Names the application in `instances.yml` and in logs. Default: none. */
+  readonly appName?: string;
+  /**
+   * Options of lowest rank, by name, e.g. `{ http_port: 8082 }`; the table in `instance/options/core/instance-options.ts` has them.
+   * Others are for the roles, which find them in `context.instance.options`.
+   */
+  readonly options?: Readonly<Record<string, OptionValue>>;
+}
+
+/** systemd and a terminal signal the launcher as well, which passes it on: that is one signal, a moment apart. */
+const SAME_SIGNAL_MS = 2000;
+
+let isRunning = false;
+
+/**
+ * Makes this process an instance: reachable at once, with roles as soon as it has joined a cluster.
+ *
+ * Resolves when the instance answers. Throws a `TypeError` when the roles do not fit, when two
+ * migrations have one name, or when called twice. A wrong option, from wherever it comes, ends the process with code 2 and a message that names it.
+ * SIGTERM and SIGINT stop the instance in order: leadership is handed over, roles stop, the disk is closed.
+ */
+export async function runCluster(options: ClusterOptions): Promise<void> {
+  if (isRunning)
+    throw new TypeError('runCluster was called twice in this process: one process is one instance');
+  isRunning = true;
+  const settings = readOrExit(options);
+  const logger = createLogger({
+    level: settings.options.logLevel,
+    fields: { instance: settings.options.instanceName },
+  });
+  for (const warning of settings.warnings) logger.warn({ warning }, 'a setting was passed over');
+  const { application } = settings;
+  if (application.size > 0) {
+    // One that is misspelt stands here too.
+    logger.info({ options: [...application.keys()] }, 'options left to the application');
+  }
+  const starting = Instance.start({
+    settings: settings.options,
+    application,
+    roles: options.roles,
+    migrations: options.migrations ?? [],
+    logger,
+    onEnd: (code) => process.exit(code),
+  });
+  const instance = await starting.catch((error: unknown) => {
+    // Anything else is a bug, whose stack tells more.
+    if (!(error instanceof ClusterError)) throw error;
+    logger.error({ error }, 'the instance cannot start');
+    process.exit(1);
+  });
+  stopOnSignals(instance, logger);
+  // Node would keep what it has compiled in memory, and write it only when the process ends in order.
+  flushCompileCache();
+}
+
+function readOrExit(options: ClusterOptions): Settings {
+  try {
+    return readSettings({
+      argv: process.argv.slice(2),
+      environment: process.env,
+      code: {
+        ...(options.appName === undefined ? {} : { app_name: options.appName }),
+        ...options.options,
+      },
+    });
+  } catch (error) {
+    if (!(error instanceof OptionError)) throw error;
+    process.stderr.write(`${error.message}\n`);
+    process.exit(2);
+  }
+}
+
+function stopOnSignals(instance: Instance, logger: Logger): void {
+  let firstMs: number | undefined;
+  for (const signal of ['SIGTERM', 'SIGINT'] as const) {
+    process.on(signal, () => {
+      const nowMs = systemClock.monotonicMs();
+      if (firstMs !== undefined) {
+        // A second signal means that the first takes too long.
+        if (nowMs - firstMs > SAME_SIGNAL_MS) process.exit(1);
+        return;
+      }
+      firstMs = nowMs;
+      logger.info({ signal }, 'the instance stops');
+      instance.stop().then(
+        () => process.exit(0),
+        (error: unknown) => {
+          logger.error({ error }, 'the instance did not stop in order');
+          process.exit(1);
+        },
+      );
+    });
+  }
+}

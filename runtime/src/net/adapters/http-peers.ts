@@ -1,0 +1,134 @@
+/** Calls to other instances over HTTP: `POST /internal/<method>` with MessagePack both ways. */
+import { ClusterError } from '../../foundation/errors.ts';
+import { Agent, request } from '../../foundation/http-client.ts';
+import {
+  decodeInternal,
+  encodeInternal,
+  INTERNAL_CONTENT_TYPE,
+  type InternalAnswer,
+  isInternalAnswer,
+  openAnswer,
+} from '../core/internal-codec.ts';
+import { type PeerCallOptions, PeerError, type Peers } from '../peers.ts';
+import { NameCache } from './name-cache.ts';
+
+/** Errors before a request was written: the peer cannot have executed anything. */
+const NOT_SENT_CODES: ReadonlySet<string> = new Set([
+  'ECONNREFUSED',
+  'ENOTFOUND',
+  'EAI_AGAIN',
+  'EHOSTUNREACH',
+  'ENETUNREACH',
+  'UND_ERR_CONNECT_TIMEOUT',
+]);
+
+export interface HttpPeersOptions {
+  readonly authorization: string;
+  readonly connectTimeoutMs?: number;
+}
+
+export class HttpPeers implements Peers {
+  readonly #agent: Agent;
+  readonly #authorization: string;
+  readonly #names = new NameCache();
+
+  constructor(options: HttpPeersOptions) {
+    this.#authorization = options.authorization;
+    this.#agent = new Agent({
+      connect: {
+        timeout: options.connectTimeoutMs ?? 1000,
+        lookup: this.#names.lookup,
+      },
+      keepAliveTimeout: 30_000,
+      // Whatever the peer offers: most calls go over links, once those are open.
+      keepAliveMaxTimeout: 30_000,
+      // Every call has a deadline of its own.
+      headersTimeout: 0,
+      bodyTimeout: 0,
+    });
+  }
+
+  async call(
+    address: string,
+    method: string,
+    body: unknown,
+    options: PeerCallOptions,
+  ): Promise<unknown> {
+    const deadline = AbortSignal.timeout(Math.max(1, Math.ceil(options.timeoutMs)));
+    const signal =
+      options.signal === undefined ? deadline : AbortSignal.any([deadline, options.signal]);
+    const answer = await this.#send({ address, method, body: encodeInternal(body), signal });
+    return open(answer, `${method} at ${address}`);
+  }
+
+  async close(): Promise<void> {
+    await this.#agent.destroy();
+  }
+
+  async #send(call: {
+    readonly address: string;
+    readonly method: string;
+    readonly body: Uint8Array;
+    readonly signal: AbortSignal;
+  }): Promise<{ readonly status: number; readonly bytes: Uint8Array }> {
+    try {
+      const response = await request(`http://${call.address}/internal/${call.method}`, {
+        method: 'POST',
+        dispatcher: this.#agent,
+        headers: { authorization: this.#authorization, 'content-type': INTERNAL_CONTENT_TYPE },
+        body: call.body,
+        signal: call.signal,
+      });
+      return { status: response.statusCode, bytes: await response.body.bytes() };
+    } catch (error) {
+      this.#names.forget(call.address.slice(0, call.address.lastIndexOf(':')));
+      throw asPeerError(error, `${call.method} at ${call.address}`);
+    }
+  }
+}
+
+function asPeerError(error: unknown, what: string): PeerError {
+  const code = codeOf(error);
+  if (NOT_SENT_CODES.has(code)) {
+    return new PeerError('not-sent', `${what}: the peer cannot be reached (${code})`, {
+      cause: error,
+    });
+  }
+  const aborted =
+    error instanceof Error && (error.name === 'TimeoutError' || error.name === 'AbortError');
+  return new PeerError(
+    'unknown',
+    `${what}: ${aborted ? 'no answer in time' : 'the connection broke'} (${code})`,
+    {
+      cause: error,
+    },
+  );
+}
+
+function codeOf(error: unknown): string {
+  if (error instanceof Error && 'code' in error && typeof error.code === 'string')
+    return error.code;
+  return error instanceof Error ? error.name : 'unknown error';
+}
+
+function open(
+  answer: { readonly status: number; readonly bytes: Uint8Array },
+  what: string,
+): unknown {
+  if (answer.status === 401) {
+    throw new ClusterError('UNAUTHORIZED', {
+      message: `${what} was refused: the peer has another cluster cookie`,
+    });
+  }
+  return openAnswer(decodeAnswer(answer.bytes, what));
+}
+
+function decodeAnswer(bytes: Uint8Array, what: string): InternalAnswer {
+  try {
+    const decoded = decodeInternal(bytes);
+    if (isInternalAnswer(decoded)) return decoded;
+  } catch {
+    // Said below: whatever answered, it does not speak our protocol.
+  }
+  throw new PeerError('unknown', `${what}: the answer is not one of an instance`);
+}

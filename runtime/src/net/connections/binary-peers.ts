@@ -1,0 +1,131 @@
+/** Calls to other instances over links: for those that have joined, whose binary port is open. */
+import { ClusterError } from '../../foundation/errors.ts';
+import {
+  decodeLent,
+  encodeInternal,
+  type InternalAnswer,
+  isInternalAnswer,
+  openAnswer,
+} from '../core/internal-codec.ts';
+import type { LinkReply } from '../core/iproto/link-frames.ts';
+import { INTERNAL_FUNCTION, key, requestType } from '../core/iproto/protocol.ts';
+import type { MsgpackWriter } from '../core/msgpack/encode.ts';
+import { type PeerCallOptions, PeerError, type Peers } from '../peers.ts';
+import type { LinkRequest, Loss } from './link-request.ts';
+import type { Links } from './links.ts';
+
+/** Of one call: the server would cut the connection that all share. */
+export const CALL_BYTES_MAX = 64 * 1024 * 1024;
+/** Of the reply's body, before the answer: a map, the key of the data, an array of 32 bits. */
+const ANSWER_AT = 7;
+
+export class BinaryPeers implements Peers {
+  readonly #links: Links;
+
+  constructor(links: Links) {
+    this.#links = links;
+  }
+
+  /** `address` is the `uri` of an instance. */
+  call(
+    address: string,
+    method: string,
+    body: unknown,
+    { timeoutMs, signal }: PeerCallOptions,
+  ): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      const call = new Call(`${method} at ${address}`, { method, body }, { resolve, reject });
+      const link = this.#links.to(address);
+      if (signal?.aborted === true) call.lost('not-sent', 'it was given up');
+      else if (link.isFull) call.lost('not-sent', 'the peer does not read what it is sent');
+      else {
+        link.send(call, timeoutMs);
+        if (signal !== undefined) call.endWith(signal, () => link.giveUp(call, 'it was given up'));
+      }
+    });
+  }
+}
+
+interface Settle {
+  readonly resolve: (value: unknown) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+class Call implements LinkRequest {
+  readonly type = requestType.CALL;
+  readonly #what: string;
+  readonly #method: string;
+  readonly #body: Uint8Array;
+  readonly #settle: Settle;
+  #ended: (() => void) | undefined;
+
+  /** Throws where the body cannot be sent. */
+  constructor(
+    what: string,
+    { method, body }: { readonly method: string; readonly body: unknown },
+    settle: Settle,
+  ) {
+    this.#what = what;
+    this.#method = method;
+    this.#body = encodeInternal(body);
+    this.#settle = settle;
+    if (this.#body.length <= CALL_BYTES_MAX) return;
+    throw new ClusterError('REQUEST_INVALID', {
+      message: `${what} was not sent: it has ${this.#body.length} bytes, and at most ${CALL_BYTES_MAX} are taken.`,
+    });
+  }
+
+  /** Calls `giveUp` when the signal aborts before there is an answer. */
+  endWith(signal: AbortSignal, giveUp: () => void): void {
+    signal.addEventListener('abort', giveUp, { once: true });
+    this.#ended = () => signal.removeEventListener('abort', giveUp);
+  }
+
+  writeBody(out: MsgpackWriter): void {
+    out.mapHeader(2);
+    out.uint(key.FUNCTION_NAME);
+    out.text(INTERNAL_FUNCTION);
+    out.uint(key.TUPLE);
+    out.arrayHeader(2);
+    out.text(this.#method);
+    out.raw(this.#body, 0, this.#body.length);
+  }
+
+  answered({ code, bytes, bodyAt, end }: LinkReply): void {
+    this.#ended?.();
+    const answer = code === 0 ? decodeAnswer(bytes, bodyAt + ANSWER_AT, end) : undefined;
+    if (answer === undefined) {
+      this.lost('unknown', `the answer is not one to a call of an instance (code ${code})`);
+      return;
+    }
+    try {
+      this.#settle.resolve(openAnswer(answer));
+    } catch (refusal) {
+      this.#settle.reject(refusal);
+    }
+  }
+
+  lost(loss: Loss, why: string): void {
+    this.#ended?.();
+    this.#settle.reject(
+      loss === 'refused'
+        ? new ClusterError('UNAUTHORIZED', {
+            message: `${this.#what} was refused: the peer has another cluster cookie`,
+          })
+        : new PeerError(loss, `${this.#what}: ${describe(loss, why)}`),
+    );
+  }
+}
+
+function describe(loss: Loss, why: string): string {
+  return loss === 'not-sent' ? `the peer cannot be reached (${why})` : why;
+}
+
+function decodeAnswer(bytes: Uint8Array, start: number, end: number): InternalAnswer | undefined {
+  try {
+    const decoded = decodeLent(bytes, start, end);
+    return isInternalAnswer(decoded) ? decoded : undefined;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,341 @@
+/** A link on a wire that the test holds in its hands: what leaves, when, and what becomes of what does not. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { errorNumber } from '../../foundation/error-numbers.ts';
+import { SimulatedClock } from '../../testing/simulated-clock.ts';
+import type { ByteConnection, ByteDialer, ByteSession } from '../core/iproto/connection.ts';
+import { greeting } from '../core/iproto/greeting.ts';
+import type { LinkReply } from '../core/iproto/link-frames.ts';
+import { requestType } from '../core/iproto/protocol.ts';
+import { writeError, writeOk } from '../core/iproto/reply.ts';
+import { frameLength, IprotoRequest } from '../core/iproto/request.ts';
+import { MsgpackWriter } from '../core/msgpack/encode.ts';
+import type { LinkLimits } from './link.ts';
+import type { LinkRequest, Loss } from './link-request.ts';
+import { Links } from './links.ts';
+
+/** The peer's end of a connection. */
+class Wire implements ByteConnection {
+  readonly peer = 'peer';
+  unsentBytes = 0;
+  isClosed = false;
+  /** Types of the requests of each write. */
+  readonly writes: number[][] = [];
+  readonly #session: ByteSession;
+  readonly #unanswered: { readonly syncHigh: number; readonly syncLow: number }[] = [];
+  #wakes = false;
+
+  constructor(session: ByteSession) {
+    this.#session = session;
+  }
+
+  greet(): void {
+    this.#give(greeting('uuid', new Uint8Array(32)));
+    this.answer(2);
+  }
+
+  /** Does not accept the password, and answers what came behind it all the same. */
+  refuse(): void {
+    this.#give(greeting('uuid', new Uint8Array(32)));
+    const [proof = assert.fail(), introduction = assert.fail()] = this.#unanswered.splice(0, 2);
+    const out = new MsgpackWriter();
+    const head = { ...proof, schemaVersion: 1, hasStack: false };
+    const message = 'User not found or supplied credentials are invalid';
+    writeError(out, head, { number: errorNumber.PASSWORD_MISMATCH, message, code: undefined });
+    writeOk(out, introduction, 1);
+    this.#give(out.take());
+  }
+
+  /** The oldest ones, all in one piece. */
+  answer(count = 1): void {
+    const out = new MsgpackWriter();
+    for (const head of this.#unanswered.splice(0, count)) writeOk(out, head, 1);
+    this.#give(out.take());
+  }
+
+  turn(): void {
+    if (this.#wakes) this.#session.wake();
+    this.#wakes = false;
+  }
+
+  break(): void {
+    this.isClosed = true;
+    this.#session.closed('ECONNRESET');
+  }
+
+  send(bytes: Uint8Array, start: number, end: number): void {
+    const types: number[] = [];
+    for (let at = start; at < end; at += 5 + frameLength(bytes, at, end)) {
+      const request = new IprotoRequest();
+      assert.equal(request.read(bytes, at + 5, at + 5 + frameLength(bytes, at, end)), undefined);
+      types.push(request.type);
+      this.#unanswered.push({ syncHigh: request.syncHigh, syncLow: request.syncLow });
+    }
+    this.writes.push(types);
+  }
+
+  pause(): void {
+    assert.fail('a link reads always');
+  }
+
+  resume(): void {
+    assert.fail('a link reads always');
+  }
+
+  wakeSoon(): void {
+    this.#wakes = true;
+  }
+
+  end(): void {
+    this.destroy();
+  }
+
+  destroy(): void {
+    this.isClosed = true;
+  }
+
+  #give(bytes: Uint8Array): void {
+    // In two pieces, of a buffer that is used again.
+    const half = bytes.length >> 1;
+    for (const [start, end] of [
+      [0, half],
+      [half, bytes.length],
+    ] as const) {
+      const lent = bytes.slice(start, end);
+      this.#session.received(lent, 0, lent.length);
+      lent.fill(0xc1);
+    }
+  }
+}
+
+class World implements ByteDialer {
+  readonly clock = new SimulatedClock();
+  readonly wires: Wire[] = [];
+  /** Of the request that was lost last. */
+  why = '';
+  readonly links: Links;
+
+  constructor(limits: Partial<LinkLimits> = {}) {
+    this.links = new Links({ dialer: this, cookie: 'c', clock: this.clock, limits });
+  }
+
+  dial(_address: string, session: ByteSession): ByteConnection {
+    const wire = new Wire(session);
+    this.wires.push(wire);
+    return wire;
+  }
+
+  ask(timeoutMs: number): { outcome: string } {
+    const seen = { outcome: 'waits' };
+    const request: LinkRequest = {
+      type: requestType.CALL,
+      writeBody: (out) => out.mapHeader(0),
+      answered: ({ code }: LinkReply) => {
+        seen.outcome = `answered ${code}`;
+      },
+      lost: (loss: Loss, why: string) => {
+        seen.outcome = loss;
+        this.why = why;
+      },
+    };
+    this.links.to('peer').send(request, timeoutMs);
+    return seen;
+  }
+
+  get last(): Wire {
+    return this.wires.at(-1) ?? assert.fail('nobody has dialed');
+  }
+}
+
+const { CALL, PING, AUTH, ID, SELECT } = requestType;
+
+function gathering(): LinkRequest & { loss?: Loss } {
+  return {
+    type: SELECT,
+    writeBody: (out) => out.mapHeader(0),
+    answered: () => undefined,
+    lost(loss) {
+      this.loss = loss;
+    },
+  };
+}
+
+describe('a link', () => {
+  it('sends what was asked in a tick with one write, once the peer knows who it is', () => {
+    const world = new World();
+    const asked = [world.ask(100), world.ask(100)];
+    world.last.turn();
+    assert.deepEqual(world.last.writes, []);
+    world.last.greet();
+    assert.deepEqual(world.last.writes, [
+      [AUTH, ID],
+      [CALL, CALL],
+    ]);
+    world.last.answer(2);
+    assert.deepEqual(asked, Array(2).fill({ outcome: 'answered 0' }));
+    assert.equal(world.wires.length, 1);
+  });
+
+  it('gives the peer parts of many requests to work on before the tick ends', () => {
+    const world = new World();
+    world.links.to('peer');
+    world.last.greet();
+    const asked = Array.from({ length: 200 }, () => world.ask(100));
+    const sizes = world.last.writes.slice(1).map(({ length }) => length);
+    assert.deepEqual(sizes, [32, 32, 64]);
+    world.last.break();
+    const outcomes = asked.map(({ outcome }) => outcome);
+    assert.deepEqual([outcomes.lastIndexOf('unknown'), outcomes.indexOf('not-sent')], [127, 128]);
+  });
+
+  it('lets calls join a request until another is asked, or as many as a part have gathered', () => {
+    const world = new World();
+    const link = world.links.to('peer');
+    world.last.greet();
+    const [first, second] = [gathering(), gathering()];
+    link.gather(first, 100);
+    link.joined();
+    assert.equal(link.isGathering(first), true);
+    world.ask(100);
+    assert.equal(link.isGathering(first), false);
+    link.gather(second, 100);
+    while (link.isGathering(second)) link.joined();
+    assert.deepEqual(world.last.writes.slice(1), [[SELECT, CALL, SELECT]]);
+    assert.equal(link.requestsInFlight, 32);
+    world.last.answer(3);
+    assert.equal(link.requestsInFlight, 0);
+  });
+
+  it('lets no call join a request that was given up, or whose connection broke', async () => {
+    const world = new World();
+    const link = world.links.to('peer');
+    world.last.greet();
+    const [late, cut] = [gathering(), gathering()];
+    link.gather(late, 100);
+    await world.clock.advance(101);
+    assert.equal(link.isGathering(late), false);
+    world.last.turn();
+    assert.deepEqual(world.last.writes.slice(1), [[PING]]);
+    link.gather(cut, 100);
+    world.last.break();
+    assert.deepEqual([link.isGathering(cut), late.loss, cut.loss], [false, 'not-sent', 'not-sent']);
+  });
+
+  it('ends with a reply that comes in pieces, whatever is behind it', () => {
+    const world = new World();
+    const asked = world.ask(100);
+    world.last.refuse();
+    assert.deepEqual([asked.outcome, world.last.isClosed], ['refused', true]);
+  });
+
+  it('waits for a greeting no longer than it may, though short calls were given up', async () => {
+    const world = new World();
+    world.ask(300);
+    await world.clock.advance(301);
+    const patient = world.ask(5000);
+    await world.clock.advance(700);
+    assert.deepEqual([patient.outcome, world.last.isClosed], ['not-sent', true]);
+    assert.match(world.why, /no greeting/);
+  });
+
+  it('never lets out what was given up before it left', async () => {
+    const world = new World();
+    const late = world.ask(100);
+    const inTime = world.ask(800);
+    await world.clock.advance(101);
+    assert.deepEqual(late, { outcome: 'not-sent' });
+    world.last.greet();
+    assert.deepEqual(world.last.writes.at(-1), [PING, CALL]);
+    world.last.answer(2);
+    assert.deepEqual([late.outcome, inTime.outcome], ['not-sent', 'answered 0']);
+  });
+
+  it('does not take a late reply for that of the next request', async () => {
+    const world = new World();
+    world.ask(100);
+    world.last.greet();
+    await world.clock.advance(101);
+    const next = world.ask(5000);
+    world.last.turn();
+    world.last.answer();
+    assert.deepEqual(next, { outcome: 'waits' });
+    world.last.answer();
+    assert.deepEqual(next, { outcome: 'answered 0' });
+  });
+
+  it('tells what was sent from what was not when the connection breaks', () => {
+    const world = new World();
+    const sent = world.ask(100);
+    world.last.greet();
+    const waits = world.ask(100);
+    world.last.break();
+    assert.deepEqual([sent.outcome, waits.outcome], ['unknown', 'not-sent']);
+    world.ask(100);
+    assert.equal(world.wires.length, 2);
+  });
+
+  it('asks a silent peer over a new connection, and waits for what it had asked', async () => {
+    const world = new World();
+    const patient = world.ask(60_000);
+    const hasty = world.ask(1500);
+    world.last.greet();
+    const [old] = world.wires;
+    await world.clock.advance(1501);
+    assert.deepEqual([patient.outcome, hasty.outcome], ['waits', 'unknown']);
+    const next = world.ask(5000);
+    assert.equal(world.wires.length, 2);
+    // It is frozen: the system accepts the connection, and nobody greets.
+    await world.clock.advance(1001);
+    assert.deepEqual(next, { outcome: 'not-sent' });
+    old?.answer();
+    assert.deepEqual([patient.outcome, old?.isClosed], ['answered 0', true]);
+  });
+
+  it('finds a peer silent that leaves one short call after the other without an answer', async () => {
+    const world = new World();
+    world.ask(60_000);
+    world.last.greet();
+    world.last.answer();
+    for (let call = 0; call < 4; call++) {
+      assert.equal(world.wires.length, 1);
+      world.ask(300);
+      world.last.turn();
+      await world.clock.advance(301);
+    }
+    world.ask(300);
+    assert.equal(world.wires.length, 2);
+  });
+
+  it('ends when nothing was asked for a while, but not before its last answer', async () => {
+    const world = new World({ idleMs: 5000 });
+    world.ask(1000);
+    world.last.greet();
+    world.last.answer();
+    await world.clock.advance(4000);
+    const long = world.ask(9000);
+    world.last.turn();
+    await world.clock.advance(6000);
+    assert.equal(world.last.isClosed, false);
+    world.last.answer();
+    assert.deepEqual([long.outcome, world.last.isClosed], ['answered 0', true]);
+    world.ask(1000);
+    world.last.greet();
+    world.last.answer();
+    await world.clock.advance(5010);
+    assert.deepEqual([world.wires.length, world.last.isClosed], [2, true]);
+    assert.equal(world.links.sinceCutMs('peer'), Number.POSITIVE_INFINITY);
+  });
+
+  it('keeps a connection on which one call takes long while others are answered', async () => {
+    const world = new World();
+    const long = world.ask(3000);
+    world.last.greet();
+    await world.clock.advance(1500);
+    world.ask(1000);
+    world.last.turn();
+    world.last.answer(2);
+    assert.deepEqual(long, { outcome: 'answered 0' });
+    world.ask(100);
+    assert.equal(world.wires.length, 1);
+  });
+});

@@ -1,0 +1,67 @@
+/** Bodies of calls among instances, as MessagePack: the same bytes over HTTP and over links. */
+import { addExtension, Packr } from 'msgpackr';
+import { ClusterError, isErrorCode } from '../../foundation/errors.ts';
+import { extensionType } from './msgpack/extension.ts';
+import { DateTime, dateTimeBytes, dateTimeFromBytes } from './values/datetime.ts';
+import { Decimal, decimalBytes, decimalFromBytes } from './values/decimal.ts';
+
+export const INTERNAL_CONTENT_TYPE = 'application/msgpack';
+
+addExtension({
+  Class: Decimal,
+  type: extensionType.decimal,
+  pack: decimalBytes,
+  unpack: (bytes) => decimalFromBytes(bytes, 0, bytes.length),
+});
+addExtension({
+  Class: DateTime,
+  type: extensionType.dateTime,
+  pack: dateTimeBytes,
+  unpack: (bytes) => dateTimeFromBytes(bytes, 0, bytes.length),
+});
+
+/** Maps, arrays and the extensions of rows, of any size: none of one library may become the wire format. */
+const layout = { useRecords: false, mapsAsObjects: true, variableMapSize: true };
+const packr = new Packr(layout);
+const copying = new Packr({ ...layout, copyBuffers: true });
+
+export function encodeInternal(value: unknown): Uint8Array {
+  return packr.pack(value === undefined ? null : value);
+}
+
+/** Binaries in the value are parts of `bytes`. */
+export function decodeInternal(bytes: Uint8Array): unknown {
+  return bytes.length === 0 ? null : (packr.unpack(bytes) as unknown);
+}
+
+/** The same for bytes that are only lent: nothing in the value is a part of them. */
+export function decodeLent(bytes: Uint8Array, start: number, end: number): unknown {
+  return start === end ? null : (copying.unpack(bytes, { start, end }) as unknown);
+}
+
+/** What every call is answered with, whatever its outcome. */
+export type InternalAnswer =
+  | { readonly ok: true; readonly value: unknown }
+  | { readonly ok: false; readonly error: InternalError };
+
+interface InternalError {
+  readonly code: string;
+  readonly message: string;
+  readonly field?: string | null;
+  readonly details?: Readonly<Record<string, unknown>> | null;
+}
+
+export function isInternalAnswer(decoded: unknown): decoded is InternalAnswer {
+  return typeof decoded === 'object' && decoded !== null && 'ok' in decoded;
+}
+
+/** The value; a refusal is thrown as the peer has it. */
+export function openAnswer(answer: InternalAnswer): unknown {
+  if (answer.ok) return answer.value;
+  const { code, message, field, details } = answer.error;
+  throw new ClusterError(isErrorCode(code) ? code : 'INTERNAL', {
+    message,
+    ...(field === undefined || field === null ? {} : { field }),
+    ...(details === undefined || details === null ? {} : { details }),
+  });
+}

@@ -1,0 +1,49 @@
+/** Whatever a function gives or throws, its caller gets an answer. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { ClusterError } from '../foundation/errors.ts';
+import { silentLogger } from '../foundation/logger.ts';
+import { decodeInternal, type InternalAnswer } from './core/internal-codec.ts';
+import { InternalCalls } from './internal-calls.ts';
+
+const MOST_BYTES = 2 * 1024 * 1024;
+
+async function answerTo(give: () => unknown): Promise<InternalAnswer> {
+  const handlers = new Map([['f', async () => give()]]);
+  const calls = new InternalCalls({ handlers: () => handlers, logger: silentLogger });
+  const bytes = await calls.answer('f', new Uint8Array(0), MOST_BYTES);
+  return decodeInternal(bytes) as InternalAnswer;
+}
+
+const circular: Record<string, unknown> = {};
+circular['self'] = circular;
+const tooWide = 2n ** 70n;
+
+describe('an answer to another instance', () => {
+  it('may have more keys than 16 bits can count', async () => {
+    const value = Object.fromEntries(Array.from({ length: 70_000 }, (_, key) => [`k${key}`, key]));
+    assert.deepEqual(await answerTo(() => value), { ok: true, value });
+  });
+
+  const unsendable: readonly (readonly [string, () => unknown, RegExp])[] = [
+    ['is too large', () => new Uint8Array(MOST_BYTES), /at most \d+ are sent/],
+    ['has a number of more than 64 bits', () => tooWide, /64-bit/],
+    ['contains itself', () => circular, /stack/],
+    [
+      'is an error with such details',
+      () => {
+        throw new ClusterError('TUPLE_INVALID', { details: { tooWide } });
+      },
+      /64-bit/,
+    ],
+  ];
+  for (const [what, give, why] of unsendable) {
+    it(`says why when it ${what}`, async () => {
+      const answer = await answerTo(give);
+      assert.ok(!answer.ok);
+      assert.equal(answer.error.code, 'ANSWER_NOT_SENT');
+      assert.match(answer.error.message, /^The answer to f cannot be sent: /);
+      assert.match(answer.error.message, why);
+    });
+  }
+});

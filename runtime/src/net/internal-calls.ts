@@ -1,0 +1,69 @@
+/** Answers the calls of peers, however they have come: the outcome is always an answer, never a failure of the wire. */
+import { ClusterError, renderError } from '../foundation/errors.ts';
+import type { Logger } from '../foundation/logger.ts';
+import { decodeLent, encodeInternal, type InternalAnswer } from './core/internal-codec.ts';
+import { type InternalHandlers, PeerError } from './peers.ts';
+
+export interface InternalCallsOptions {
+  readonly handlers: () => InternalHandlers;
+  readonly logger: Logger;
+}
+
+export class InternalCalls {
+  readonly #options: InternalCallsOptions;
+
+  constructor(options: InternalCallsOptions) {
+    this.#options = options;
+  }
+
+  /** The body is read before this returns; the answer is encoded. */
+  readonly answer = async (
+    method: string,
+    body: Uint8Array,
+    mostBytes = Number.POSITIVE_INFINITY,
+  ): Promise<Uint8Array> => {
+    const answer = await this.#execute(method, body);
+    let why: string;
+    try {
+      const encoded = encodeInternal(answer);
+      if (encoded.length <= mostBytes) return encoded;
+      why = `it has ${encoded.length} bytes, and at most ${mostBytes} are sent`;
+    } catch (error) {
+      why = String(error);
+    }
+    const message = `The answer to ${method} cannot be sent: ${why}.`;
+    this.#options.logger.warn({ method }, message);
+    const error = renderError(new ClusterError('ANSWER_NOT_SENT', { message }));
+    return encodeInternal({ ok: false, error });
+  };
+
+  async #execute(method: string, body: Uint8Array): Promise<InternalAnswer> {
+    const { handlers, logger } = this.#options;
+    try {
+      const handler = handlers().get(method);
+      if (handler === undefined) {
+        throw new ClusterError('NOT_FOUND', {
+          message: `This instance has no internal method "${method}".`,
+          // It may have one soon: what serves calls for buckets comes when the instance has joined.
+          details: { executed: false },
+        });
+      }
+      return { ok: true, value: (await handler(decodeLent(body, 0, body.length))) ?? null };
+    } catch (error) {
+      const answer = asClusterError(error);
+      if (answer.code === 'INTERNAL')
+        logger.error({ error, method }, 'an internal call failed unexpectedly');
+      return { ok: false, error: renderError(answer) };
+    }
+  }
+}
+
+/** What a handler threw, as one of the catalogue; a call to a peer that failed says whether it may have happened. */
+export function asClusterError(error: unknown): ClusterError {
+  if (error instanceof ClusterError) return error;
+  if (error instanceof PeerError) {
+    const code = error.kind === 'not-sent' ? 'PEER_UNREACHABLE' : 'OUTCOME_UNKNOWN';
+    return new ClusterError(code, { message: error.message, cause: error });
+  }
+  return new ClusterError('INTERNAL', { cause: error });
+}

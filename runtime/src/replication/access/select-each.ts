@@ -1,0 +1,54 @@
+/** The storage's side of `net/core/iproto/each-key.ts`. */
+
+import { ClusterError } from '../../foundation/errors.ts';
+import { KEYS_MAX, NO_ROW, REFUSED_ROW } from '../../net/core/iproto/each-key.ts';
+import { readUint } from '../../net/core/iproto/request.ts';
+import { isArrayAt, skip } from '../../net/core/msgpack/skip.ts';
+import type { MemoryEngine } from '../../storage/core/memory/memory-engine.ts';
+import type { MemoryIndex } from '../../storage/core/memory/memory-index.ts';
+import type { MemorySpace } from '../../storage/core/memory/memory-space.ts';
+import { fieldCount, firstField } from '../../storage/core/memory/raw-values.ts';
+import type { DataRequest, TupleSink } from '../../storage/iproto-storage.ts';
+import { findVisible, give } from '../../storage/stored-row.ts';
+
+const NO_ROW_BYTES = Uint8Array.of(NO_ROW);
+const REFUSED_ROW_BYTES = Uint8Array.of(REFUSED_ROW);
+
+export function selectEach(
+  engine: MemoryEngine,
+  space: MemorySpace,
+  { bytes, keyAt: listAt }: Pick<DataRequest, 'bytes' | 'keyAt'>,
+  sink: TupleSink,
+): void {
+  const { buckets } = engine;
+  const index = space.indexById(0);
+  const count = fieldCount(bytes, listAt);
+  if (count > 2 * KEYS_MAX) {
+    const message = `One request asks for the rows of at most ${KEYS_MAX} keys.`;
+    throw new ClusterError('REQUEST_INVALID', { field: 'key', message });
+  }
+  let at = firstField(bytes, listAt);
+  for (let left = count; left > 1; left -= 2) {
+    const isHere = buckets.isThere && buckets.isReadable(readUint(bytes, at));
+    const keyAt = skip(bytes, at);
+    at = skip(bytes, keyAt);
+    if (!isHere || !namesOneRow(index, bytes, keyAt)) {
+      sink.tuple(REFUSED_ROW_BYTES, 0, 1);
+      continue;
+    }
+    const handle = findVisible(space, index, bytes, keyAt);
+    if (handle === 0) sink.tuple(NO_ROW_BYTES, 0, 1);
+    else give(engine, handle, sink);
+  }
+}
+
+/** One caller's wrong key is not the others' business. */
+function namesOneRow(index: MemoryIndex, bytes: Uint8Array, keyAt: number): boolean {
+  if (!index.isExact || !isArrayAt(bytes, keyAt)) return false;
+  try {
+    return index.keys.check(bytes, keyAt) === index.order.ownParts;
+  } catch (error) {
+    if (error instanceof ClusterError) return false;
+    throw error;
+  }
+}

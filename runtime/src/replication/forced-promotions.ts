@@ -1,0 +1,79 @@
+/**
+ * `lost/forced-<term>.json`: that acknowledged rows were given up by a forced promotion, or with the last in-sync members
+ * that were expelled; kept by every instance of the set that learns of it, and shown until somebody removes the file.
+ */
+import { z } from 'zod';
+import { nameIn } from '../config/core/topology/leader-order.ts';
+import type { Topology } from '../contract/cluster-config.ts';
+import type { Issue } from '../contract/instance-status.ts';
+import { type Appointment, appointmentSchema, EXPULSION } from '../contract/provider-records.ts';
+import type { Disk } from '../storage/disk.ts';
+
+const recordSchema = z.strictObject({
+  v: z.literal(1),
+  leader: z.string(),
+  forced: appointmentSchema.shape.forced.unwrap(),
+});
+type ForcedRecord = z.infer<typeof recordSchema>;
+
+const FOLDER = 'lost';
+const NAME = /^forced-\d+\.json$/;
+
+export class ForcedPromotions {
+  readonly #disk: Disk;
+  /** Known before this start: if it has no file, somebody has removed that. */
+  readonly #knownTerm: number | undefined;
+  #records: readonly ForcedRecord[] = [];
+  #nameOf: (uuid: string) => string = String;
+
+  private constructor(disk: Disk, knownTerm: number | undefined) {
+    this.#disk = disk;
+    this.#knownTerm = knownTerm;
+  }
+
+  /** `last`: the newest appointment that the process before knew of. */
+  static async open(disk: Disk, last: Appointment | undefined): Promise<ForcedPromotions> {
+    const opened = new ForcedPromotions(disk, last?.forced?.term);
+    const names = (await disk.list(FOLDER)).filter((name) => NAME.test(name));
+    for (const name of names) {
+      const bytes = await disk.read(`${FOLDER}/${name}`);
+      const text = new TextDecoder().decode(bytes);
+      opened.#records = [...opened.#records, recordSchema.parse(JSON.parse(text))];
+    }
+    return opened;
+  }
+
+  async learn({ leader, forced }: Appointment): Promise<void> {
+    if (forced === undefined || forced.term === this.#knownTerm) return;
+    if (this.#records.some((record) => record.forced.term === forced.term)) return;
+    const record: ForcedRecord = { v: 1, leader, forced };
+    this.#records = [...this.#records, record];
+    const bytes = new TextEncoder().encode(JSON.stringify(record));
+    await this.#disk.writeAtomic(`${FOLDER}/forced-${forced.term}.json`, bytes);
+  }
+
+  /** Instances are called by their names in this topology. */
+  configure(topology: Topology): void {
+    this.#nameOf = nameIn(topology);
+  }
+
+  issues(): readonly Issue[] {
+    const nameOf = this.#nameOf;
+    return this.#records.map(({ leader, forced }) => {
+      const missing = forced.missing.map(nameOf).join(', ');
+      const how =
+        forced.command === EXPULSION
+          ? `because all in-sync members were expelled: ${missing}. Their rows are in their data folders alone`
+          : `by force (${forced.command}), without ${missing}. Where these come back, their rows go to ${FOLDER}/`;
+      const message =
+        `${lossOf(forced)} given up when ${nameOf(leader)} was made the leader of term ${forced.term} ${how}. ` +
+        `Remove ${FOLDER}/forced-${forced.term}.json and restart when this is dealt with.`;
+      return { level: 'critical', topic: 'forced-promotion', message };
+    });
+  }
+}
+
+function lossOf({ rowsLost }: ForcedRecord['forced']): string {
+  if (rowsLost === undefined) return 'Acknowledged rows, nobody knows how many, were';
+  return `At least ${rowsLost} acknowledged rows were`;
+}

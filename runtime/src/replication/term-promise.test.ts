@@ -1,0 +1,70 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import type { Disk } from '../storage/disk.ts';
+import { SeededRandom } from '../testing/seeded-random.ts';
+import { SimulatedClock } from '../testing/simulated-clock.ts';
+import { SimulatedDisk } from '../testing/simulated-disk.ts';
+import { TermPromise } from './term-promise.ts';
+
+async function openPromise(disk: Disk, clock = new SimulatedClock()): Promise<TermPromise> {
+  const promise = new TermPromise({ disk, clock }, assert.ifError);
+  await promise.load();
+  return promise;
+}
+
+describe('a promise of a term', () => {
+  const givenDisk = (): SimulatedDisk =>
+    new SimulatedDisk({ clock: new SimulatedClock(), random: new SeededRandom(1), latencyMs: 0 });
+
+  it('outlives the process', async () => {
+    const disk = givenDisk();
+    const promise = await openPromise(disk.mount());
+    assert.deepEqual([await promise.promise(5), await promise.promise(4)], [true, false]);
+    assert.equal((await openPromise(disk.mount())).record.promisedTerm, 5);
+  });
+
+  it('is of this process alone when it is only expected', async () => {
+    const disk = givenDisk();
+    const promise = await openPromise(disk.mount());
+    assert.deepEqual(
+      [promise.expect(5), promise.expect(5), promise.expect(4)],
+      [true, false, false],
+    );
+    assert.equal(promise.record.promisedTerm, 5);
+    assert.equal((await openPromise(disk.mount())).record.promisedTerm, 0);
+  });
+
+  it('is durable once it is asked for, though it was expected before', async () => {
+    const disk = givenDisk();
+    const promise = await openPromise(disk.mount());
+    promise.expect(5);
+    assert.equal(await promise.promise(5), false);
+    assert.equal((await openPromise(disk.mount())).record.promisedTerm, 5);
+  });
+
+  it('is saved a moment after the first row of its term, and at once when the instance stops', async () => {
+    const files = givenDisk().mount();
+    const clock = new SimulatedClock();
+    const promise = await openPromise(files, clock);
+    const onDisk = async (): Promise<string> =>
+      new TextDecoder().decode(await files.read('promised.json'));
+    promise.lead(5);
+    promise.saveLater();
+    await clock.advance(100);
+    assert.equal(await onDisk(), '');
+    await clock.advance(200);
+    assert.match(await onDisk(), /"ledTerm":5/);
+    promise.lead(6);
+    promise.saveLater();
+    await promise.close();
+    assert.match(await onDisk(), /"ledTerm":6/);
+  });
+
+  it('is durable with whatever is saved after it', async () => {
+    const disk = givenDisk();
+    const promise = await openPromise(disk.mount());
+    promise.expect(5);
+    await promise.save({ logIncarnation: 2 });
+    assert.equal((await openPromise(disk.mount())).record.promisedTerm, 5);
+  });
+});

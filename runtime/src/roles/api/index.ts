@@ -1,0 +1,54 @@
+export { ClusterError, type ErrorCode } from '../../foundation/errors.ts';
+export { DateTime } from '../../net/core/values/datetime.ts';
+export { Decimal, decimal } from '../../net/core/values/decimal.ts';
+export type {
+  Crud,
+  CrudCondition,
+  CrudManyResult,
+  CrudPlan,
+  CrudSelectOptions,
+} from './crud.ts';
+export {
+  type ChangeRow,
+  type ChangeRowsOptions,
+  defineMigration,
+  type Migration,
+  type MigrationContext,
+  type RemakeRow,
+} from './define-migration.ts';
+export {
+  type AnyRole,
+  defineRole,
+  type RoleDefinition,
+  type RoleFunction,
+  type RoleOptions,
+} from './define-role.ts';
+export {
+  type DefinedSpace,
+  defineSpace,
+  type FieldDeclaration,
+  type IndexDeclaration,
+} from './define-space.ts';
+export type {
+  AtomicRows,
+  RoleContext,
+  RpcCallOptions,
+  Schema,
+  SelectRowsOptions,
+  Space,
+  SpaceDefinition,
+  SpaceRow,
+  WriteRowOptions,
+} from './role-context.ts';
+export type { ConditionOf, KeyOf, NewRowOf, OperationOf, RowOf } from './row-types.ts';
+export type { TypedSpace } from './typed-space.ts';
+export type {
+  BucketKey,
+  BucketKeyPart,
+  CallMode,
+  CallOptions,
+  MapWriteOptions,
+  RouterAlert,
+  RouterInfo,
+  Vshard,
+} from './vshard.ts';

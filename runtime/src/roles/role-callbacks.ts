@@ -1,0 +1,74 @@
+/**
+ * Waits for `init` and `applyConfig` of roles, one at a time.
+ *
+ * Changes of the config and of leadership wait for them too. So one that takes long is told of, and one that has been told
+ * to end, but does not, is left behind.
+ */
+import type { Issue } from '../contract/instance-status.ts';
+import type { Clock } from '../foundation/clock.ts';
+import type { Logger } from '../foundation/logger.ts';
+import { within } from '../foundation/within.ts';
+
+/** Work that takes longer belongs into the background. */
+export const LATE_MS = 10_000;
+
+/** A role that needs longer to stop keeps others from stopping. */
+export const STOP_LIMIT_MS = 3000;
+
+export interface Callback {
+  readonly role: string;
+  readonly callback: 'init' | 'applyConfig';
+  readonly signal: AbortSignal;
+}
+
+export class RoleCallbacks {
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  #late: string | undefined;
+
+  constructor(clock: Clock, logger: Logger) {
+    this.#clock = clock;
+    this.#logger = logger;
+  }
+
+  /** Which role everything else waits for; undefined while none takes long. */
+  get late(): string | undefined {
+    return this.#late;
+  }
+
+  issues(): readonly Issue[] {
+    return this.#late === undefined
+      ? []
+      : [{ level: 'warning', topic: 'roles', message: this.#late }];
+  }
+
+  async run(which: Callback, work: () => Promise<void> | void): Promise<void> {
+    const startedMs = this.#clock.monotonicMs();
+    try {
+      await this.#wait(which, Promise.resolve(work()));
+    } finally {
+      this.#late = undefined;
+    }
+    const { role, callback } = which;
+    const tookMs = Math.round(this.#clock.monotonicMs() - startedMs);
+    this.#logger.debug({ role, callback, tookMs }, 'role callback done');
+  }
+
+  async #wait({ role, callback, signal }: Callback, working: Promise<void>): Promise<void> {
+    if (await within(this.#clock, LATE_MS, working)) return;
+    this.#late =
+      `Role "${role}" has been in ${callback} for more than ${LATE_MS / 1000} s. Until it ends, this ` +
+      'instance applies no other role, no config and no change of leader. Disabling the role ends it.';
+    this.#logger.warn({ role, callback }, 'a role takes long, and everything else waits for it');
+    await Promise.race([working, aborted(signal)]);
+    if (!(await within(this.#clock, STOP_LIMIT_MS, working)))
+      throw new Error(`its ${callback} does not end; it is waited for no longer`);
+  }
+}
+
+function aborted(signal: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    if (signal.aborted) resolve();
+    signal.addEventListener('abort', () => resolve(), { once: true });
+  });
+}

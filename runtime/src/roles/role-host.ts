@@ -1,0 +1,325 @@
+/**
+ * Runs the application's roles on this instance, in the order of their registration.
+ *
+ * An error of one role never keeps the others from being applied: the first is kept and returned. A role
+ * whose `init` failed is left out until the next apply tries it again.
+ */
+import type { FastifyPluginAsync } from 'fastify';
+import type { Sections } from '../contract/cluster-config.ts';
+import type { Issue } from '../contract/instance-status.ts';
+import type { Refusal } from '../contract/two-phase.ts';
+import type { Clock } from '../foundation/clock.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import type { Logger } from '../foundation/logger.ts';
+import { within } from '../foundation/within.ts';
+import { PeerError } from '../net/peers.ts';
+import type { AnyRole, RoleDefinition, RoleFunction } from './api/define-role.ts';
+import type { RoleContext } from './api/role-context.ts';
+import {
+  enabledRoles,
+  type ListedRole,
+  listRoles,
+  orderRoles,
+  type RoleDeclaration,
+} from './core/order-roles.ts';
+import { RoleCallbacks, STOP_LIMIT_MS } from './role-callbacks.ts';
+import { parseSection, validateRole } from './validate-role.ts';
+
+export interface RoleScope {
+  readonly role: string;
+  readonly logger: Logger;
+  readonly signal: AbortSignal;
+  readonly registerHttp: (plugin: FastifyPluginAsync) => void;
+}
+
+export interface RoleHostOptions {
+  readonly roles: readonly AnyRole[];
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly makeContext: (scope: RoleScope) => RoleContext;
+  /** All roles have been applied; `appliedAsLeader` may have changed. */
+  readonly onApplied?: () => void;
+}
+
+export interface RoleGoal {
+  readonly sections: Sections;
+  /** Names that the replica set asks for; dependencies and permanent roles are added. */
+  readonly asked: readonly string[];
+  readonly isLeader: boolean;
+  /** Nothing has changed since the last time: only what has failed then is done. Default false. */
+  readonly isRetry?: boolean;
+}
+
+/** For all roles together; less than a call to a peer may take, so that whoever wants the change hears the reason. */
+const VALIDATE_MS = 2500;
+/** At a start the config was accepted before, and the process has much else to do. */
+const VALIDATE_FIRST_MS = 30_000;
+
+const REGISTERS_LATE = 'HTTP routes are registered in init: what comes later would not be served.';
+
+interface RunningRole {
+  readonly context: RoleContext;
+  readonly abort: AbortController;
+  readonly plugins: readonly FastifyPluginAsync[];
+}
+
+export class RoleHost {
+  readonly #options: RoleHostOptions;
+  readonly #roles: ReadonlyMap<string, RoleDefinition>;
+  readonly #declarations: readonly RoleDeclaration[];
+  readonly #order: readonly string[];
+  readonly #running = new Map<string, RunningRole>();
+  /** Of roles that run or are being started. */
+  readonly #aborts = new Map<string, AbortController>();
+  readonly #callbacks: RoleCallbacks;
+  /** Of the newest config, also while an older one is being applied. */
+  #wanted: readonly string[] = [];
+  /** At the last `apply`. */
+  readonly #failed = new Set<string>();
+  #isLeader = false;
+  #appliedAsLeader = false;
+  #isStopping = false;
+
+  constructor(options: RoleHostOptions) {
+    this.#options = options;
+    this.#callbacks = new RoleCallbacks(options.clock, options.logger);
+    const roles = options.roles as readonly RoleDefinition[];
+    this.#declarations = roles.map((role) => ({
+      name: role.name,
+      dependencies: role.dependencies ?? [],
+      permanent: role.permanent ?? false,
+      hidden: (role.hidden ?? false) || (role.permanent ?? false),
+    }));
+    const order = orderRoles(this.#declarations);
+    if (order.kind === 'invalid')
+      throw new TypeError(`the roles given to runCluster do not fit: ${order.reason}`);
+    this.#order = order.names;
+    this.#roles = new Map(roles.map((role) => [role.name, role]));
+  }
+
+  /** Every role that this code knows, permanent and hidden ones too. */
+  get knownRoles(): readonly string[] {
+    return this.#order;
+  }
+
+  get listedRoles(): readonly ListedRole[] {
+    return listRoles(this.#declarations, this.#order);
+  }
+
+  /** Have the roles done what they do on a leader, such as creating their spaces? Calls for buckets wait for it. */
+  get appliedAsLeader(): boolean {
+    return this.#appliedAsLeader;
+  }
+
+  /** The role that everything else waits for, and where it is. */
+  get late(): string | undefined {
+    return this.#callbacks.late;
+  }
+
+  issues(): readonly Issue[] {
+    return this.#callbacks.issues();
+  }
+
+  get runningRoles(): readonly string[] {
+    return this.#order.filter((name) => this.#running.has(name));
+  }
+
+  isRunning(role: string): boolean {
+    return this.#running.has(role);
+  }
+
+  enabled(asked: readonly string[]): readonly string[] {
+    return enabledRoles(this.#declarations, this.#order, asked);
+  }
+
+  /** Routes of the running roles, in their order. */
+  httpPlugins(): readonly { readonly role: string; readonly plugin: FastifyPluginAsync }[] {
+    return this.runningRoles.flatMap((role) =>
+      (this.#running.get(role)?.plugins ?? []).map((plugin) => ({ role, plugin })),
+    );
+  }
+
+  rpcFunction(
+    role: string,
+    fn: string,
+  ): { readonly call: RoleFunction; readonly context: RoleContext } {
+    const running = this.#running.get(role);
+    if (running === undefined) {
+      throw new ClusterError('ROLE_UNKNOWN', {
+        message: `Role "${role}" does not run on this instance.`,
+      });
+    }
+    const functions = this.#roles.get(role)?.rpc ?? {};
+    const call = Object.hasOwn(functions, fn) ? functions[fn] : undefined;
+    if (call === undefined) {
+      throw new ClusterError('ROLE_FUNCTION_UNKNOWN', {
+        message: `Role "${role}" has no function "${fn}".`,
+      });
+    }
+    return { call: this.#tellingErrors(role, fn, call), context: running.context };
+  }
+
+  /** What a function throws is meant for its callers, who may be on other instances. */
+  #tellingErrors(role: string, fn: string, call: RoleFunction): RoleFunction {
+    const fail = (error: unknown): never => {
+      if (error instanceof ClusterError || error instanceof PeerError) throw error;
+      this.#options.logger.warn({ role, fn, error }, 'a function of a role failed');
+      const message = error instanceof Error ? error.message : String(error);
+      throw new ClusterError('ROLE_FAILED', { message, cause: error });
+    };
+    return (context, ...args) => {
+      try {
+        const given = call(context, ...args);
+        return given instanceof Promise ? given.catch(fail) : given;
+      } catch (error) {
+        return fail(error);
+      }
+    };
+  }
+
+  /**
+   * What keeps the wanted sections from being used here; undefined when nothing does. A role that does not answer
+   * refuses, for until then no other change is looked at.
+   */
+  async validate(
+    next: { readonly sections: Sections; readonly asked: readonly string[] },
+    previous: Sections | undefined,
+  ): Promise<Refusal | undefined> {
+    const { clock } = this.#options;
+    const limitMs = previous === undefined ? VALIDATE_FIRST_MS : VALIDATE_MS;
+    const deadlineMs = clock.monotonicMs() + limitMs;
+    for (const name of this.enabled(next.asked)) {
+      const role = this.#roles.get(name);
+      if (role === undefined) continue;
+      const refusal = await validateRole(role, next.sections, previous, { clock, deadlineMs });
+      if (refusal !== undefined) return refusal;
+    }
+    return undefined;
+  }
+
+  /** What the next `apply` will ask for: roles that are to go need not come to the end of what they are doing. */
+  expect(asked: readonly string[]): void {
+    this.#wanted = this.enabled(asked);
+    for (const [name, abort] of this.#aborts) {
+      if (!this.#wanted.includes(name)) abort.abort(new Error(`role "${name}" is disabled`));
+    }
+  }
+
+  /** Starts, applies and stops roles until the instance has what `goal` says. Returns the first error. */
+  async apply(goal: RoleGoal): Promise<Error | undefined> {
+    const wanted = this.enabled(goal.asked);
+    this.#wanted = wanted;
+    this.#isLeader = goal.isLeader;
+    if (!goal.isLeader) this.#appliedAsLeader = false;
+    let firstError: Error | undefined;
+    for (const name of this.#order.toReversed()) {
+      const wasTold = this.#aborts.get(name)?.signal.aborted;
+      if (wasTold === true || !wanted.includes(name)) await this.#stop(name);
+    }
+    for (const name of wanted) {
+      if (this.#isStopping) return firstError;
+      if (!this.#isDue(name, goal)) continue;
+      const error = await this.#applyOne(name, goal);
+      firstError ??= error;
+    }
+    this.#appliedAsLeader = goal.isLeader;
+    this.#options.onApplied?.();
+    return firstError;
+  }
+
+  /** Tells all roles that they end, those that are just being started or applied too. No role starts after this. */
+  abort(reason: string): void {
+    this.#isStopping = true;
+    for (const abort of this.#aborts.values()) abort.abort(new Error(reason));
+  }
+
+  async stopAll(): Promise<void> {
+    for (const name of this.#order.toReversed()) await this.#stop(name);
+  }
+
+  #isDue(name: string, { isRetry = false }: RoleGoal): boolean {
+    const isDone = isRetry && this.#running.has(name) && !this.#failed.has(name);
+    return !isDone && this.#wanted.includes(name);
+  }
+
+  async #applyOne(name: string, goal: RoleGoal): Promise<Error | undefined> {
+    const role = this.#roles.get(name);
+    if (role === undefined) return undefined;
+    try {
+      const running = this.#running.get(name) ?? (await this.#start(role, goal.isLeader));
+      const { signal } = running.abort;
+      if (signal.aborted) return undefined;
+      await this.#callbacks.run({ role: name, callback: 'applyConfig', signal }, () =>
+        role.applyConfig?.(running.context, parseSection(role, goal.sections), {
+          isLeader: goal.isLeader,
+        }),
+      );
+      this.#failed.delete(name);
+      return undefined;
+    } catch (error) {
+      this.#failed.add(name);
+      this.#options.logger.error({ role: name, error }, 'a role failed to apply');
+      return asRoleError(name, error);
+    }
+  }
+
+  async #start(role: RoleDefinition, isLeader: boolean): Promise<RunningRole> {
+    const abort = new AbortController();
+    const plugins: FastifyPluginAsync[] = [];
+    let isStarting = true;
+    const context = this.#options.makeContext({
+      role: role.name,
+      logger: this.#options.logger.child({ role: role.name }),
+      signal: abort.signal,
+      registerHttp: (plugin) => {
+        if (!isStarting) throw new ClusterError('STATE_FORBIDS', { message: REGISTERS_LATE });
+        plugins.push(plugin);
+      },
+    });
+    const { signal } = abort;
+    this.#aborts.set(role.name, abort);
+    try {
+      await this.#callbacks.run({ role: role.name, callback: 'init', signal }, () =>
+        role.init?.(context, { isLeader }),
+      );
+    } catch (error) {
+      this.#aborts.delete(role.name);
+      abort.abort(new Error(`role "${role.name}" failed to start`));
+      throw error;
+    } finally {
+      isStarting = false;
+    }
+    const running = { context, abort, plugins };
+    this.#running.set(role.name, running);
+    return running;
+  }
+
+  /** An error of `stop` is logged and keeps nothing from going on, nor does one that never ends. */
+  async #stop(name: string): Promise<void> {
+    const running = this.#running.get(name);
+    if (running === undefined) return;
+    this.#running.delete(name);
+    running.abort.abort(new Error(`role "${name}" stops`));
+    this.#aborts.delete(name);
+    const { clock, logger } = this.#options;
+    try {
+      const stopping = this.#stopOf(name, running.context);
+      if (!(await within(clock, STOP_LIMIT_MS, stopping)))
+        logger.error({ role: name }, 'a role does not stop; it is waited for no longer');
+    } catch (error) {
+      logger.error({ role: name, error }, 'a role failed to stop');
+    }
+  }
+
+  async #stopOf(name: string, context: RoleContext): Promise<void> {
+    await this.#roles.get(name)?.stop?.(context, { isLeader: this.#isLeader });
+  }
+}
+
+function asRoleError(role: string, error: unknown): Error {
+  const reason = error instanceof Error ? error.message : String(error);
+  return new ClusterError('ROLE_FAILED', {
+    message: `Role "${role}" failed: ${reason}`,
+    cause: error,
+  });
+}

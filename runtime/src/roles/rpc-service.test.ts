@@ -1,0 +1,197 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { type Topology, topologySchema } from '../contract/cluster-config.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import { silentLogger } from '../foundation/logger.ts';
+import { PeerError } from '../net/peers.ts';
+import { SimulatedClock } from '../testing/simulated-clock.ts';
+import { defineRole, type RoleFunction } from './api/define-role.ts';
+import type { RoleContext, RpcCallOptions } from './api/role-context.ts';
+import { RoleHost } from './role-host.ts';
+import { RpcService } from './rpc-service.ts';
+
+const SET_APP = '00000000-0000-4000-8000-0000000000aa';
+const SET_OTHER = '00000000-0000-4000-8000-0000000000bb';
+
+function uuid(letter: string): string {
+  return 'xxxxxxxx-xxxx-4xxx-axxx-xxxxxxxxxxxx'.replaceAll('x', letter);
+}
+
+/** `a !b -c @d`: b is disabled, c expelled, d in a replica set without the role. */
+function topology(members: string): Topology {
+  const servers = members.split(' ').map((text): [string, unknown] => {
+    const letter = text.at(-1) ?? '';
+    const server = {
+      uri: `${letter}:1`,
+      http_uri: `${letter}:2`,
+      alias: letter,
+      replicaset_uuid: text.startsWith('@') ? SET_OTHER : SET_APP,
+      disabled: text.startsWith('!'),
+    };
+    return [uuid(letter), text.startsWith('-') ? 'expelled' : server];
+  });
+  return topologySchema.parse({
+    servers: Object.fromEntries(servers),
+    replicasets: {
+      [SET_APP]: { alias: 'app', roles: ['outer'], failover_priority: [] },
+      [SET_OTHER]: { alias: 'other', roles: ['else'], failover_priority: [] },
+    },
+  });
+}
+
+interface Call {
+  readonly members: string;
+  readonly own: string;
+  readonly leader?: string;
+  readonly options?: RpcCallOptions;
+  /** From 0 to 1: where it begins. */
+  readonly chance?: number;
+  /** What those addresses answer. */
+  readonly errors?: Readonly<Record<string, Error>>;
+}
+
+interface Serving {
+  readonly clock: SimulatedClock;
+  readonly service: RpcService;
+}
+
+/** With a role `app` that has those functions. */
+async function serving(
+  rpc: Readonly<Record<string, RoleFunction>>,
+  { members, own, leader, chance = 0, errors = {} }: Call = { members: 'a', own: 'a' },
+): Promise<Serving> {
+  const clock = new SimulatedClock();
+  const roles = new RoleHost({
+    roles: [
+      // What a replica set asks for brings the roles that it depends on.
+      defineRole({ name: 'outer', dependencies: ['app'] }),
+      defineRole({ name: 'app', rpc }),
+      defineRole({ name: 'else' }),
+    ],
+    clock,
+    logger: silentLogger,
+    makeContext: (scope) => ({ signal: scope.signal }) as RoleContext,
+  });
+  await roles.apply({ sections: {}, asked: ['outer'], isLeader: false });
+  const service = new RpcService({
+    ownUuid: uuid(own),
+    clock,
+    random: { fraction: () => chance },
+    roles: () => roles,
+    topology: () => topology(members),
+    leaderOf: () => (leader === undefined ? undefined : { uuid: uuid(leader) }),
+    peers: {
+      call: async (address, method, body, { timeoutMs }) => {
+        assert.deepEqual([method, body], ['rpc.call', { role: 'app', fn: 'where', args: ['x'] }]);
+        const error = errors[address];
+        if (error === undefined) return `${address} within ${timeoutMs}`;
+        await clock.advance(1000);
+        throw error;
+      },
+    },
+  });
+  return { clock, service };
+}
+
+/** Where the call went: `here`, an address with its time, or the code of the refusal. */
+async function call(given: Call): Promise<string> {
+  const { service } = await serving({ where: (_context, word: string) => `here, ${word}` }, given);
+  try {
+    return (await service.call('app', 'where', ['x'], given.options ?? {})) as string;
+  } catch (error) {
+    return `${error instanceof ClusterError ? error.code : ''}: ${(error as Error).message}`;
+  }
+}
+
+const away = new PeerError('not-sent', 'away');
+const starting = new ClusterError('ROLE_UNKNOWN', { details: { executed: false } });
+const nobody = 'ROLE_UNKNOWN: No enabled instance';
+
+describe('RpcService', () => {
+  const cases: readonly (readonly [string, Call, string])[] = [
+    ['stays here where the role runs', { members: 'a b', own: 'b' }, 'here, x'],
+    ['goes to any that has the role', { members: '@a b c', own: 'a' }, 'b:1 within 5000'],
+    ['goes to each in its turn', { members: '@a b c', own: 'a', chance: 0.5 }, 'c:1 within 5000'],
+    [
+      'goes to the next where one cannot be reached, or does not run the role yet',
+      { members: '@a b c d', own: 'a', chance: 0.5, errors: { 'c:1': away, 'd:1': starting } },
+      'b:1 within 3000',
+    ],
+    [
+      'stays with one that may have done it, whatever its function has thrown',
+      { members: '@a b c', own: 'a', errors: { 'b:1': new ClusterError('ROLE_UNKNOWN') } },
+      'ROLE_UNKNOWN: The role is not enabled here.',
+    ],
+    [
+      'gives up when its time is over',
+      { members: '@a b c', own: 'a', errors: { 'b:1': away }, options: { timeoutMs: 1000 } },
+      ': away',
+    ],
+    [
+      'passes over instances that are disabled or expelled',
+      { members: '!a -b c @d', own: 'd' },
+      'c:1 within 5000',
+    ],
+    [
+      'goes elsewhere when asked to, within the given time',
+      { members: 'a b', own: 'a', options: { preferLocal: false, timeoutMs: 100 } },
+      'b:1 within 100',
+    ],
+    [
+      'comes back here when there is nowhere else',
+      { members: 'a @b', own: 'a', options: { preferLocal: false } },
+      'here, x',
+    ],
+    [
+      'goes to the leader when asked to',
+      { members: 'a b', own: 'a', leader: 'b', options: { leaderOnly: true } },
+      'b:1 within 5000',
+    ],
+    [
+      'stays here when this is the leader',
+      { members: 'a b', own: 'a', leader: 'a', options: { leaderOnly: true } },
+      'here, x',
+    ],
+    [
+      'says that nobody leads',
+      { members: 'a b', own: 'a', options: { leaderOnly: true } },
+      `${nobody} leads a replica set with role "app".`,
+    ],
+    ['says that nobody has the role', { members: '@a !b', own: 'a' }, `${nobody} runs role "app".`],
+  ];
+  for (const [name, given, want] of cases) {
+    it(name, async () => assert.equal(await call(given), want));
+  }
+
+  it('proves to its callers what it has not begun, and nothing that its functions have called', async () => {
+    const { service } = await serving({
+      asks: async () => {
+        throw starting;
+      },
+    });
+    const answer = (role: string) => service.handle({ role, fn: 'asks', args: [] });
+    await assert.rejects(answer('other'), { code: 'ROLE_UNKNOWN', details: { executed: false } });
+    await assert.rejects(answer('app'), { code: 'ROLE_UNKNOWN', details: undefined });
+  });
+
+  it('waits here as long as it is told to, and gives the same as another instance', async () => {
+    const { clock, service } = await serving({
+      nothing: () => undefined,
+      nothingLater: async () => undefined,
+      hangs: () => new Promise(() => undefined),
+      worksLong: async () => {
+        await clock.sleep(60_000);
+        return 'done';
+      },
+    });
+    assert.equal(await service.call('app', 'nothing', [], {}), null);
+    assert.equal(await service.call('app', 'nothingLater', [], {}), null);
+    const late = service.call('app', 'hangs', [], { timeoutMs: 100 });
+    const refused = assert.rejects(late, { kind: 'unknown', message: /no answer in time/ });
+    await clock.advance(100);
+    await refused;
+    const long = service.call('app', 'worksLong', [], {});
+    await clock.advance(60_000);
+    assert.equal(await long, 'done');
+  });
+});

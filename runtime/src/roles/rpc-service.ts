@@ -1,0 +1,132 @@
+/** Calls of role functions on any instance that runs the role (RPC). */
+import { z } from 'zod';
+import type { Topology } from '../contract/cluster-config.ts';
+import type { Clock } from '../foundation/clock.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import type { Random } from '../foundation/random.ts';
+import { within } from '../foundation/within.ts';
+import { isNotExecuted, thrownBefore, thrownWithin } from '../net/core/execution-proof.ts';
+import { addressOf } from '../net/core/instance-address.ts';
+import { type InternalHandler, PeerError, type Peers } from '../net/peers.ts';
+import type { RpcCallOptions } from './api/role-context.ts';
+import type { RoleHost } from './role-host.ts';
+
+export interface RpcServiceOptions {
+  readonly ownUuid: string;
+  readonly peers: Peers;
+  readonly clock: Clock;
+  readonly random: Pick<Random, 'fraction'>;
+  readonly roles: () => RoleHost;
+  readonly topology: () => Topology;
+  readonly leaderOf: (replicaSetUuid: string) => { readonly uuid: string } | undefined;
+}
+
+const callSchema = z.object({ role: z.string(), fn: z.string(), args: z.array(z.unknown()) });
+
+interface Call {
+  readonly role: string;
+  readonly fn: string;
+  readonly args: readonly unknown[];
+}
+
+const CALL_TIMEOUT_MS_DEFAULT = 5000;
+
+export class RpcService {
+  readonly #options: RpcServiceOptions;
+
+  constructor(options: RpcServiceOptions) {
+    this.#options = options;
+  }
+
+  readonly handle: InternalHandler = async (body) => {
+    const { role, fn, args } = callSchema.parse(body);
+    const found = this.#find(role, fn);
+    try {
+      return await found.call(found.context, ...(args as never[]));
+    } catch (error) {
+      throw thrownWithin(error, 'read');
+    }
+  };
+
+  async call(
+    role: string,
+    fn: string,
+    args: readonly unknown[],
+    { leaderOnly = false, preferLocal = true, timeoutMs }: RpcCallOptions,
+  ): Promise<unknown> {
+    const { ownUuid, clock, random, topology } = this.#options;
+    const body = { role, fn, args };
+    const candidates = this.#candidates(role, leaderOnly);
+    const others = candidates.filter((uuid) => uuid !== ownUuid);
+    const isHere = candidates.length > others.length;
+    if (isHere && (preferLocal || others.length === 0)) return this.#callHere(body, timeoutMs);
+    if (others.length > 0) {
+      // Each has its share of the calls.
+      const first = Math.floor(random.fraction() * others.length);
+      const inTurn = [...others.slice(first), ...others.slice(0, first)];
+      const addresses = inTurn.flatMap((uuid) => addressOf(topology(), uuid) ?? []);
+      const endMs = clock.monotonicMs() + (timeoutMs ?? CALL_TIMEOUT_MS_DEFAULT);
+      return this.#callAny(addresses, body, endMs);
+    }
+    const what = leaderOnly ? 'leads a replica set with' : 'runs';
+    throw new ClusterError('ROLE_UNKNOWN', {
+      message: `No enabled instance ${what} role "${role}".`,
+    });
+  }
+
+  /** Nothing comes as null, as from another instance. It may take long, unless the caller says otherwise. */
+  async #callHere({ role, fn, args }: Call, timeoutMs: number | undefined): Promise<unknown> {
+    const { call, context } = this.#options.roles().rpcFunction(role, fn);
+    const given = call(context, ...(args as never[]));
+    const isLimited = timeoutMs !== undefined && given instanceof Promise;
+    if (isLimited && !(await within(this.#options.clock, timeoutMs, given)))
+      throw new PeerError('unknown', `${fn} of role "${role}" on this instance: no answer in time`);
+    return (await given) ?? null;
+  }
+
+  /** The next is asked where one has certainly done nothing. */
+  async #callAny(
+    [address = '', ...others]: readonly string[],
+    body: Call,
+    endMs: number,
+  ): Promise<unknown> {
+    const { peers, clock } = this.#options;
+    try {
+      return await peers.call(address, 'rpc.call', body, {
+        timeoutMs: endMs - clock.monotonicMs(),
+      });
+    } catch (error) {
+      const isOver = others.length === 0 || clock.monotonicMs() >= endMs;
+      if (isOver || !wasNotDone(error)) throw error;
+      return this.#callAny(others, body, endMs);
+    }
+  }
+
+  #find(role: string, fn: string): ReturnType<RoleHost['rpcFunction']> {
+    try {
+      return this.#options.roles().rpcFunction(role, fn);
+    } catch (error) {
+      throw thrownBefore(error);
+    }
+  }
+
+  /** Enabled instances whose replica set has the role, in the order of their UUIDs. */
+  #candidates(role: string, leaderOnly: boolean): readonly string[] {
+    const { servers, replicasets } = this.#options.topology();
+    const roles = this.#options.roles();
+    return Object.entries(servers)
+      .filter(([uuid, server]) => {
+        if (server === 'expelled' || server.disabled) return false;
+        const asked = replicasets[server.replicaset_uuid]?.roles ?? [];
+        if (!roles.enabled(asked).includes(role)) return false;
+        return !leaderOnly || this.#options.leaderOf(server.replicaset_uuid)?.uuid === uuid;
+      })
+      .map(([uuid]) => uuid)
+      .sort();
+  }
+}
+
+function wasNotDone(error: unknown): boolean {
+  if (error instanceof PeerError) return error.kind === 'not-sent';
+  return error instanceof ClusterError && isNotExecuted(error);
+}

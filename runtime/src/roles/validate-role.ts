@@ -1,0 +1,95 @@
+/**
+ * What one role says of a config that is wanted: its schema first, then its `validateConfig`.
+ *
+ * A role that throws refuses, and so does one that does not answer in time: what it says later is not heard.
+ */
+import type { Sections } from '../contract/cluster-config.ts';
+import type { Json } from '../contract/json.ts';
+import type { Refusal } from '../contract/two-phase.ts';
+import type { Clock } from '../foundation/clock.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import { within } from '../foundation/within.ts';
+import type { RoleDefinition } from './api/define-role.ts';
+
+export interface Patience {
+  readonly clock: Clock;
+  /** On the monotonic clock. */
+  readonly deadlineMs: number;
+}
+
+/** Roles get the config itself: whoever writes to it finds out at once. */
+export function frozenSection(sections: Sections, name: string): Json | undefined {
+  return Object.hasOwn(sections, name) ? frozen(sections[name]) : undefined;
+}
+
+function frozen(value: Json | undefined): Json | undefined {
+  if (typeof value === 'object' && value !== null && !Object.isFrozen(value)) {
+    for (const part of Object.values(value)) frozen(part);
+    Object.freeze(value);
+  }
+  return value;
+}
+
+function sectionOf(role: RoleDefinition, sections: Sections): Json | undefined {
+  return frozenSection(sections, nameOf(role));
+}
+
+function nameOf({ name, section = name }: RoleDefinition): string {
+  return section;
+}
+
+export function parseSection(role: RoleDefinition, sections: Sections): unknown {
+  const section = sectionOf(role, sections);
+  return role.config === undefined ? section : role.config.parse(section);
+}
+
+export async function validateRole(
+  role: RoleDefinition,
+  next: Sections,
+  previous: Sections | undefined,
+  patience: Patience,
+): Promise<Refusal | undefined> {
+  try {
+    const refusal = checkSchema(role, next);
+    if (refusal !== undefined) return refusal;
+    const before = previous === undefined ? undefined : previousConfig(role, previous);
+    const answer = role.validateConfig?.(parseSection(role, next), before);
+    // The code of others may give back anything: only that it has come is of interest.
+    const leftMs = patience.deadlineMs - patience.clock.monotonicMs();
+    if (await within(patience.clock, leftMs, Promise.resolve(answer))) return undefined;
+    return {
+      code: 'CONFIG_INVALID',
+      field: `sections.${nameOf(role)}`,
+      message:
+        `role "${role.name}" did not answer in time whether it accepts the config. Its ` +
+        'validateConfig must come to an end soon, and must not wait for a change of the config.',
+    };
+  } catch (error) {
+    const reason = error instanceof Error ? error.message : `validateConfig threw ${String(error)}`;
+    const field = error instanceof ClusterError ? error.field : undefined;
+    return {
+      code: 'CONFIG_INVALID',
+      field: field ?? `sections.${nameOf(role)}`,
+      message: `role "${role.name}" refuses the config: ${reason}`,
+    };
+  }
+}
+
+function checkSchema(role: RoleDefinition, sections: Sections): Refusal | undefined {
+  const issue = role.config?.safeParse(sectionOf(role, sections)).error?.issues[0];
+  if (issue === undefined) return undefined;
+  const path = issue.path.map((part) =>
+    typeof part === 'number' ? `[${part}]` : `.${String(part)}`,
+  );
+  const field = `sections.${nameOf(role)}${path.join('')}`;
+  return { code: 'CONFIG_INVALID', field, message: `${field}: ${issue.message}` };
+}
+
+/** What was accepted once may not fit a newer schema: then there is no previous config to compare with. */
+function previousConfig(role: RoleDefinition, previous: Sections): unknown {
+  try {
+    return parseSection(role, previous);
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,84 @@
+/** The schema of the cluster: a section of its config, which every leader must be able to apply before it is changed. */
+import { parse, stringify } from 'yaml';
+import { z } from 'zod';
+import { renderYaml } from '../../config/core/config-files.ts';
+import type { Sections } from '../../contract/cluster-config.ts';
+import type { ConfigPatch } from '../../contract/two-phase.ts';
+import { askLeader, type Leaders } from '../../failover/ask-leader.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import { schemaExample } from './core/schema-example.ts';
+import { CHECK_SCHEMA_METHOD, type SchemaPreview } from './schema-service.ts';
+
+export const SCHEMA_SECTION = 'schema';
+
+const previewSchema = z.object({ spaces: z.array(z.string()), sequences: z.array(z.string()) });
+
+export interface ClusterSchemaOptions extends Leaders {
+  readonly sections: () => Sections | undefined;
+  readonly patch: (patch: ConfigPatch, message: string) => Promise<unknown>;
+  /** Resolves when this instance has applied what was patched. */
+  readonly applied: () => Promise<void>;
+}
+
+export class ClusterSchema {
+  readonly #options: ClusterSchemaOptions;
+
+  constructor(options: ClusterSchemaOptions) {
+    this.#options = options;
+  }
+
+  /** As YAML; an example in comments where there is none. */
+  get text(): string {
+    const section = this.#sections()[SCHEMA_SECTION] ?? '';
+    if (section === '') return schemaExample;
+    return typeof section === 'string' ? section : renderYaml(section);
+  }
+
+  /** What the text says. */
+  get content(): unknown {
+    const content: unknown = parse(this.text, { schema: 'core' });
+    return content ?? { spaces: {} };
+  }
+
+  /** One two-phase change: every leader has looked at it before any instance has it. */
+  async set(schema: unknown): Promise<void> {
+    const text = asText(schema);
+    const patch: ConfigPatch = { [`${SCHEMA_SECTION}.yml`]: null, [SCHEMA_SECTION]: text };
+    await this.#options.patch(patch, 'the schema was changed');
+  }
+
+  /** The same, and waits until it is applied here: not for a role that is being applied itself. */
+  async apply(schema: unknown): Promise<void> {
+    await this.set(schema);
+    await this.#options.applied();
+  }
+
+  /** What would be created, on any replica set. Throws what keeps the schema from being applied. */
+  async check(schema: unknown): Promise<SchemaPreview> {
+    this.#sections();
+    const text = asText(schema);
+    const { replicasets } = this.#options.topology();
+    const previews = await Promise.all(
+      Object.keys(replicasets).map((uuid) => this.#checkOn(uuid, text)),
+    );
+    const namesOf = (what: keyof SchemaPreview): readonly string[] =>
+      [...new Set(previews.flatMap((preview) => preview[what]))].toSorted();
+    return { spaces: namesOf('spaces'), sequences: namesOf('sequences') };
+  }
+
+  async #checkOn(replicaSetUuid: string, schema: string): Promise<SchemaPreview> {
+    const answer = await askLeader(this.#options, replicaSetUuid, CHECK_SCHEMA_METHOD, { schema });
+    return previewSchema.parse(answer);
+  }
+
+  #sections(): Sections {
+    const sections = this.#options.sections();
+    if (sections === undefined) throw new ClusterError('CONFIG_MISSING');
+    return sections;
+  }
+}
+
+function asText(schema: unknown): string {
+  if (typeof schema === 'string') return schema;
+  return schema === null || schema === undefined ? '' : stringify(schema);
+}

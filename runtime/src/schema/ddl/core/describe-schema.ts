@@ -1,0 +1,111 @@
+/**
+ * A schema as it is, in the form in which people write one. What was applied is found equal when it is described again:
+ * so schemas are compared in this form, and a difference is told by its place in it.
+ */
+
+import { DEFAULT_SHARDING_FUNCTION } from '../../../sharding/core/sharding-functions.ts';
+import type { Sharding } from '../../../sharding/core/space-sharding.ts';
+import {
+  type SequenceDefinition,
+  sequenceDefinition,
+} from '../../../storage/core/spaces/sequences.ts';
+import type {
+  IndexDefinition,
+  IndexPart,
+  SpaceDefinition,
+} from '../../../storage/core/spaces/space-definition.ts';
+
+/** Plain values, but for integers beyond 2^53. */
+export type Described =
+  | string
+  | number
+  | bigint
+  | boolean
+  | readonly Described[]
+  | { readonly [key: string]: Described };
+
+export interface DescribedSchema {
+  readonly [key: string]: Described;
+  readonly spaces: { readonly [name: string]: Described };
+}
+
+export interface ShardedSpace {
+  readonly definition: SpaceDefinition;
+  readonly sharding: Sharding | undefined;
+}
+
+export function describeSchema(schema: {
+  readonly spaces: readonly ShardedSpace[];
+  readonly sequences: readonly SequenceDefinition[];
+}): DescribedSchema {
+  const spaces = schema.spaces.map(
+    (space) => [space.definition.name, describeSpace(space)] as const,
+  );
+  const sequences = schema.sequences.map(
+    (sequence) => [sequence.name, describeSequence(sequence)] as const,
+  );
+  return {
+    spaces: Object.fromEntries(spaces),
+    ...(sequences.length === 0 ? {} : { sequences: Object.fromEntries(sequences) }),
+  };
+}
+
+export function describeSpace({ definition, sharding }: ShardedSpace): Described {
+  const { engine, ack, isSync, format, indexes } = definition;
+  return {
+    engine: engine === 'disk' ? 'vinyl' : 'memtx',
+    is_local: false,
+    temporary: false,
+    ...(ack === undefined ? {} : { ack }),
+    ...(isSync === undefined ? {} : { is_sync: isSync }),
+    format: format.map(({ name, type, isNullable, collation }) => ({
+      name,
+      type,
+      is_nullable: isNullable,
+      ...(collation === undefined ? {} : { collation }),
+    })),
+    indexes: indexes.map((index) => describeIndex(definition, index)),
+    ...(sharding === undefined ? {} : { sharding_key: sharding.key }),
+    ...(sharding === undefined || sharding.func === DEFAULT_SHARDING_FUNCTION
+      ? {}
+      : { sharding_func: sharding.func }),
+  };
+}
+
+function describeIndex(space: SpaceDefinition, index: IndexDefinition): Described {
+  const { name, unique, parts, type, sequence } = index;
+  return {
+    name,
+    type: type === 'hash' ? 'HASH' : 'TREE',
+    unique,
+    parts: parts.map((part) => describePart(space, part)),
+    ...(sequence === undefined ? {} : { sequence }),
+  };
+}
+
+function describePart(space: SpaceDefinition, part: IndexPart): Described {
+  const { field, type, isNullable, excludeNull } = part;
+  const format = space.format[field];
+  // A part that says nothing would have the collation of its field.
+  const collation = part.collation ?? (format?.collation === undefined ? undefined : 'none');
+  return {
+    path: format?.name ?? field,
+    type,
+    is_nullable: isNullable,
+    ...(collation === undefined ? {} : { collation }),
+    ...(excludeNull === undefined ? {} : { exclude_null: true }),
+  };
+}
+
+/** Bounds that say nothing are left out: JSON could not carry them. */
+export function describeSequence({ name, ...options }: SequenceDefinition): Described {
+  const { start, step, cycle } = options;
+  const usual = sequenceDefinition(name, { step });
+  const bounds = (['min', 'max'] as const).filter((bound) => options[bound] !== usual[bound]);
+  return {
+    start,
+    step,
+    cycle,
+    ...Object.fromEntries(bounds.map((bound) => [bound, options[bound]])),
+  };
+}

@@ -1,0 +1,117 @@
+/**
+ * What has to be created so that a schema exists, and what exists otherwise than it is described.
+ *
+ * Only what is missing is created; nothing is altered or dropped, and what the schema does not name is left alone.
+ */
+import { ClusterError } from '../../../foundation/errors.ts';
+import { invalidSchema } from '../../../storage/core/spaces/schema-place.ts';
+import type { SequenceDefinition } from '../../../storage/core/spaces/sequences.ts';
+import {
+  type Described,
+  describeSequence,
+  describeSpace,
+  type ShardedSpace,
+} from './describe-schema.ts';
+import type { WantedSchema, WantedSpace } from './read-schema.ts';
+
+export interface ExistingSchema {
+  readonly spaces: readonly ShardedSpace[];
+  readonly sequences: readonly SequenceDefinition[];
+}
+
+/** In the order in which it is created: an index may take its values from a sequence. */
+export interface MissingParts {
+  readonly sequences: readonly SequenceDefinition[];
+  readonly spaces: readonly WantedSpace[];
+}
+
+export interface Difference {
+  /** In the schema, as `spaces.customer.format[1].type`. */
+  readonly place: string;
+  readonly wanted: Described | undefined;
+  readonly found: Described | undefined;
+}
+
+export function missingParts(wanted: WantedSchema, existing: ExistingSchema): MissingParts {
+  const hasSequence = (name: string): boolean =>
+    [...wanted.sequences, ...existing.sequences].some((sequence) => sequence.name === name);
+  for (const { name, indexes } of wanted.spaces) {
+    const sequence = indexes[0]?.sequence;
+    if (sequence === undefined || hasSequence(sequence)) continue;
+    throw invalidSchema(`spaces.${name}.indexes[0].sequence`, `there is no sequence "${sequence}"`);
+  }
+  return {
+    sequences: wanted.sequences.filter(({ name }) => findSequence(existing, name) === undefined),
+    spaces: wanted.spaces.filter(({ name }) => findSpace(existing, name) === undefined),
+  };
+}
+
+/** Of each space and sequence that is otherwise than it is described, the first. */
+export function differences(wanted: WantedSchema, existing: ExistingSchema): readonly Difference[] {
+  const ofSequences = wanted.sequences.flatMap((sequence) => {
+    const found = findSequence(existing, sequence.name);
+    if (found === undefined) return [];
+    const place = `sequences.${sequence.name}`;
+    return firstDifference(place, describeSequence(sequence), describeSequence(found)) ?? [];
+  });
+  const ofSpaces = wanted.spaces.flatMap((space) => {
+    const found = findSpace(existing, space.name);
+    if (found === undefined) return [];
+    const place = `spaces.${space.name}`;
+    return firstDifference(place, describeSpace(space), describeSpace(found)) ?? [];
+  });
+  return [...ofSequences, ...ofSpaces];
+}
+
+export function tellDifference({ place, wanted, found }: Difference): string {
+  return `${place} is ${show(found)} in the database, and ${show(wanted)} in the schema`;
+}
+
+/** Who wants a schema has to know what is there. `where` names the instance: replica sets may differ. */
+export function refuseDifferences(
+  wanted: WantedSchema,
+  existing: ExistingSchema,
+  where = 'this instance',
+): void {
+  const [difference] = differences(wanted, existing);
+  if (difference === undefined) return;
+  throw new ClusterError('SCHEMA_CONFLICT', {
+    field: difference.place,
+    message:
+      `${tellDifference(difference)} (on ${where}). A schema alters nothing that exists: describe it as it is, ` +
+      'or change it by a migration first.',
+  });
+}
+
+function firstDifference(
+  place: string,
+  wanted: Described | undefined,
+  found: Described | undefined,
+): Difference | undefined {
+  if (typeof wanted !== 'object' || typeof found !== 'object') {
+    return wanted === found ? undefined : { place, wanted, found };
+  }
+  for (const key of new Set([...Object.keys(wanted), ...Object.keys(found)])) {
+    const part = Array.isArray(wanted) ? `${place}[${key}]` : `${place}.${key}`;
+    const difference = firstDifference(part, partOf(wanted, key), partOf(found, key));
+    if (difference !== undefined) return difference;
+  }
+  return undefined;
+}
+
+function partOf(described: object, key: string): Described | undefined {
+  return (described as Readonly<Record<string, Described | undefined>>)[key];
+}
+
+function show(value: Described | undefined): string {
+  if (value === undefined) return 'not there';
+  return typeof value === 'bigint' ? value.toString() : JSON.stringify(value);
+}
+
+function findSpace({ spaces }: ExistingSchema, name: string): ShardedSpace | undefined {
+  return spaces.find(({ definition }) => definition.name === name);
+}
+
+function findSequence({ sequences }: ExistingSchema, name: string): SequenceDefinition | undefined {
+  return sequences.find((sequence) => sequence.name === name);
+}

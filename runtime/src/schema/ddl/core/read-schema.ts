@@ -1,0 +1,179 @@
+/**
+ * What a schema asks for, in the terms of the engine; or an error that names the place in the schema.
+ *
+ * Everything that can be known without looking at data is checked here, so that an instance without any refuses a wrong
+ * schema as well.
+ */
+import { parse } from 'yaml';
+import { brokenRule } from '../../../contract/broken-rule.ts';
+import type { Collation } from '../../../net/core/values/collations.ts';
+import { type Sharding, shardingOf } from '../../../sharding/core/space-sharding.ts';
+import { requireKeptOrder } from '../../../storage/core/disk/index-keys.ts';
+import type { SpaceOptions } from '../../../storage/core/engine.ts';
+import type { FieldFormat } from '../../../storage/core/spaces/field-types.ts';
+import { invalidSchema, wherePath, withPlace } from '../../../storage/core/spaces/schema-place.ts';
+import {
+  type SequenceDefinition,
+  sequenceDefinition,
+} from '../../../storage/core/spaces/sequences.ts';
+import {
+  type IndexOptions,
+  indexDefinition,
+  type PartOptions,
+  type SpaceDefinition,
+  spaceAcknowledgement,
+  spaceEngine,
+  spaceFormat,
+} from '../../../storage/core/spaces/space-definition.ts';
+import {
+  type IndexDescription,
+  type SequenceDescription,
+  type SpaceDescription,
+  schemaDescriptionSchema,
+} from './schema-description.ts';
+
+export interface WantedSpace {
+  readonly name: string;
+  readonly options: SpaceOptions;
+  readonly indexes: readonly IndexOptions[];
+  /** As it would be stored, under another number. */
+  readonly definition: SpaceDefinition;
+  readonly sharding: Sharding | undefined;
+}
+
+export interface WantedSchema {
+  readonly sequences: readonly SequenceDefinition[];
+  readonly spaces: readonly WantedSpace[];
+}
+
+const NOTHING: WantedSchema = { sequences: [], spaces: [] };
+
+/** YAML, or JSON, which is YAML too. A text without content asks for nothing. */
+export function parseSchema(text: string): WantedSchema {
+  let content: unknown;
+  try {
+    content = parse(text, { schema: 'core', intAsBigInt: true });
+  } catch (error) {
+    // The library throws for texts of users: the first line of its message names line and column.
+    const reason = error instanceof Error ? error.message : String(error);
+    throw invalidSchema('schema', `is not valid YAML: ${reason.split('\n')[0] ?? reason}`);
+  }
+  return readSchema(content);
+}
+
+export function readSchema(content: unknown): WantedSchema {
+  if (content === null || content === undefined) return NOTHING;
+  const parsed = schemaDescriptionSchema.safeParse(content);
+  if (!parsed.success) {
+    const [issue] = parsed.error.issues;
+    throw invalidSchema(wherePath(issue?.path ?? []), brokenRule(issue));
+  }
+  const { spaces, sequences } = parsed.data;
+  return {
+    sequences: Object.entries(sequences).map(([name, sequence]) => readSequence(name, sequence)),
+    spaces: Object.entries(spaces).map(([name, space]) => readSpace(name, space)),
+  };
+}
+
+function readSequence(name: string, description: SequenceDescription): SequenceDefinition {
+  const { cache: _ignored, ...options } = description;
+  return withPlace(`sequences.${name}`, () => sequenceDefinition(name, options));
+}
+
+function readSpace(name: string, description: SpaceDescription): WantedSpace {
+  const place = `spaces.${name}`;
+  const options = spaceOptions(description);
+  const base = withPlace(place, () => ({
+    id: 0,
+    name,
+    format: spaceFormat(name, options.format),
+    ...spaceAcknowledgement(name, options),
+    ...spaceEngine(name, options.engine),
+  }));
+  const indexes = description.indexes.map((index, position) =>
+    indexOptions(`${place}.indexes[${position}]`, index, base.format),
+  );
+  let definition: SpaceDefinition = { ...base, indexes: [] };
+  for (const [position, index] of indexes.entries()) {
+    const indexPlace = `${place}.indexes[${position}]`;
+    if (definition.indexes.some((other) => other.name === index.name)) {
+      throw invalidSchema(`${indexPlace}.name`, `two indexes are named "${index.name}"`);
+    }
+    definition = withPlace(indexPlace, () => withIndex(definition, index));
+  }
+  const sharding = shardingOf(place, definition, description);
+  return { name, options, indexes, definition, sharding };
+}
+
+function spaceOptions(description: SpaceDescription): SpaceOptions {
+  const { engine, ack, is_sync: isSync, format } = description;
+  return {
+    engine: engine === 'vinyl' || engine === 'disk' ? 'disk' : 'memory',
+    isSync,
+    ...(ack === undefined ? {} : { ack }),
+    format: format.map(({ name, type, is_nullable: isNullable, collation }) => ({
+      name,
+      type,
+      isNullable,
+      ...withCollation(collation),
+    })),
+  };
+}
+
+function indexOptions(
+  place: string,
+  { name, type, unique, parts, sequence }: IndexDescription,
+  format: readonly FieldFormat[],
+): IndexOptions {
+  return {
+    name,
+    type: type === 'HASH' ? 'hash' : 'tree',
+    unique,
+    parts: parts.map((part, position) => {
+      const partPlace = `${place}.parts[${position}]`;
+      if (parts.findIndex(({ path }) => path === part.path) !== position) {
+        throw invalidSchema(`${partPlace}.path`, `field "${part.path}" is in the index already`);
+      }
+      return partOptions(partPlace, part, format);
+    }),
+    ...(sequence === undefined ? {} : { sequence }),
+  };
+}
+
+function partOptions(
+  place: string,
+  part: IndexDescription['parts'][number],
+  format: readonly FieldFormat[],
+): PartOptions {
+  const { path, type, is_nullable: isNullable, collation, exclude_null: excludeNull } = part;
+  const field = format.find(({ name }) => name === path);
+  if (field === undefined) {
+    const isPath = /[.[]/.test(path);
+    throw invalidSchema(
+      `${place}.path`,
+      isPath
+        ? `"${path}" is none of the fields: parts of a field, and lists, cannot be indexed. Give the value a field of its own`
+        : `there is no field "${path}" in the format`,
+    );
+  }
+  // Values of one type are in the same order among themselves as among all others.
+  if (type !== undefined && type !== field.type && type !== 'scalar') {
+    throw invalidSchema(`${place}.type`, `is ${type}, but field "${path}" is ${field.type}`);
+  }
+  return {
+    field: path,
+    excludeNull,
+    ...(isNullable === undefined ? {} : { isNullable }),
+    ...withCollation(collation),
+  };
+}
+
+function withIndex(space: SpaceDefinition, options: IndexOptions): SpaceDefinition {
+  const index = indexDefinition(space, options);
+  if (space.engine === 'disk') requireKeptOrder(space, index);
+  return { ...space, indexes: [...space.indexes, index] };
+}
+
+function withCollation(collation: Collation | undefined): { readonly collation?: Collation } {
+  return collation === undefined ? {} : { collation };
+}

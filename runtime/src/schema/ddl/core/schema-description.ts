@@ -1,0 +1,149 @@
+/**
+ * The form of a schema as people write it: the names of Tarantool's ddl module, of which most may be left out here.
+ *
+ * Only the form is checked. What this engine does not have is refused here with its reason, so that nobody finds out
+ * later that a part of the schema was passed over.
+ */
+
+import { z } from 'zod';
+import { collations } from '../../../net/core/values/collations.ts';
+import { fieldTypes } from '../../../storage/core/spaces/field-types.ts';
+import { showValue } from '../../../storage/core/spaces/show-value.ts';
+
+/** A key of the original that cannot be kept: it is refused with the reason, whatever its value. */
+function refused(reason: string): z.ZodOptional<z.ZodNever> {
+  return z.never({ error: reason }).optional();
+}
+
+/** `true` asks for what no space has; `false` and nothing are the same. */
+function never(reason: string): z.ZodDefault<z.ZodLiteral<false>> {
+  return z
+    .literal(false, { error: ({ input }) => (input === true ? reason : 'must be true or false') })
+    .default(false);
+}
+
+function oneOf<const T extends readonly string[]>(
+  what: string,
+  known: T,
+  reasons: Readonly<Record<string, string>> = {},
+): z.ZodEnum<{ [Name in T[number]]: Name }> {
+  return z.enum(known, {
+    error: ({ input }) =>
+      reasons[String(input)] ?? `${what} are ${known.join(', ')}, not ${showValue(input)}`,
+  });
+}
+
+const NO_FUNCTIONS = 'functions in the database are not supported: give the application a role';
+const NO_RULES = 'rules for single values are not supported: check them in a role';
+
+const typeSchema = oneOf('types', fieldTypes, {
+  interval: 'intervals are not supported: keep the number of seconds, or a text',
+});
+
+const collationSchema = z.preprocess(
+  (name) => (name === 'none' ? 'binary' : name),
+  oneOf('collations', collations),
+);
+
+/** Attributes of one's own may stand beside these. */
+const fieldSchema = z.looseObject({
+  name: z.string().min(1),
+  type: typeSchema,
+  is_nullable: z.boolean().default(false),
+  collation: collationSchema.exactOptional(),
+  constraint: refused(NO_RULES),
+  foreign_key: refused(NO_RULES),
+  default: refused('defaults are not supported: let the writer give the value'),
+  default_func: refused(NO_FUNCTIONS),
+  compression: refused('compression is not supported: leave it out'),
+});
+
+const partSchema = z.strictObject({
+  /** Name of a field. */
+  path: z.string().min(1),
+  type: typeSchema.exactOptional(),
+  is_nullable: z.boolean().exactOptional(),
+  collation: collationSchema.exactOptional(),
+  exclude_null: z.boolean().default(false),
+});
+
+const indexSchema = z.strictObject({
+  name: z.string().min(1),
+  type: z.preprocess(
+    (type) => (typeof type === 'string' ? type.toUpperCase() : type),
+    oneOf('types of indexes', ['TREE', 'HASH'], {
+      RTREE: 'RTREE indexes are not supported: use a TREE over one coordinate, and filter',
+      BITSET: 'BITSET indexes are not supported: use a field for each bit that is searched for',
+    }).default('TREE'),
+  ),
+  unique: z.boolean().default(true),
+  /** The name of a field stands for a part that says nothing else. */
+  parts: z
+    .array(z.preprocess((part) => (typeof part === 'string' ? { path: part } : part), partSchema))
+    .min(1),
+  sequence: z.string().min(1).exactOptional(),
+  dimension: refused('only an RTREE index has a dimension, and there are none'),
+  distance: refused('only an RTREE index has a distance, and there are none'),
+  func: refused(NO_FUNCTIONS),
+  function: refused(NO_FUNCTIONS),
+});
+
+const spaceSchema = z.strictObject({
+  engine: oneOf('engines', ['memtx', 'vinyl', 'memory', 'disk']).default('memtx'),
+  is_local: never(
+    'spaces that stay on one instance are not supported: leave it out, or see "ack: local"',
+  ),
+  temporary: never(
+    'spaces that are lost with the process are not supported: leave it out, or keep the rows in a role',
+  ),
+  ack: oneOf('ways of acknowledging', ['local']).exactOptional(),
+  is_sync: z.boolean().default(false),
+  format: z.array(fieldSchema).min(1),
+  indexes: z.array(indexSchema).min(1),
+  sharding_key: z.array(z.string().min(1)).min(1).exactOptional(),
+  sharding_func: z
+    .string({ error: 'must name a function: source in Lua is not supported' })
+    .exactOptional(),
+});
+
+/** JSON rounds the ends of 64 bits to powers of two, of which only the lower one is in them. */
+const integerSchema = z
+  .union([z.bigint(), z.number()], { error: 'must be an integer' })
+  .transform((value) => {
+    if (value === 2 ** 63) return 2n ** 63n - 1n;
+    return value === -(2 ** 63) ? BigInt(value) : value;
+  });
+
+const sequenceSchema = z.strictObject({
+  start: integerSchema.exactOptional(),
+  min: integerSchema.exactOptional(),
+  max: integerSchema.exactOptional(),
+  step: integerSchema.exactOptional(),
+  /** Of no effect, as in Tarantool. */
+  cache: integerSchema.exactOptional(),
+  cycle: z.boolean().default(false),
+});
+
+const OWN_NAMES = 'names that begin with "_" belong to the runtime';
+
+const nameSchema = z
+  .string()
+  .min(1)
+  .refine((name) => !name.startsWith('_'), OWN_NAMES);
+
+/** A record passes over this key without a word. */
+function refuseProto(given: unknown, context: z.RefinementCtx): unknown {
+  if (typeof given === 'object' && given !== null && Object.hasOwn(given, '__proto__'))
+    context.addIssue({ code: 'custom', path: ['__proto__'], message: OWN_NAMES });
+  return given;
+}
+
+export const schemaDescriptionSchema = z.strictObject({
+  spaces: z.preprocess(refuseProto, z.record(nameSchema, spaceSchema)),
+  sequences: z.preprocess(refuseProto, z.record(nameSchema, sequenceSchema)).default({}),
+  functions: refused(NO_FUNCTIONS),
+});
+
+export type SpaceDescription = z.infer<typeof spaceSchema>;
+export type IndexDescription = z.infer<typeof indexSchema>;
+export type SequenceDescription = z.infer<typeof sequenceSchema>;

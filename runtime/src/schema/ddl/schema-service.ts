@@ -1,0 +1,169 @@
+/**
+ * Keeps the spaces of this replica set as the schema of the cluster says.
+ *
+ * A schema is looked at before it is committed: by everybody for itself, and by leaders against their data, in a
+ * transaction that is taken back. Leaders apply it, in one transaction, whenever they begin to lead and whenever it
+ * changes. What a migration has changed since is no reason to stop: it is an issue until the schema says so too.
+ */
+
+import { z } from 'zod';
+import { sameJson } from '../../config/core/canonical-json.ts';
+import type { Issue } from '../../contract/instance-status.ts';
+import type { Json } from '../../contract/json.ts';
+import { bucketOfKey } from '../../crud/core/sharding-key.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import type { Value } from '../../net/core/values/values.ts';
+import type { InternalHandlers } from '../../net/peers.ts';
+import { readSharding } from '../../sharding/core/space-sharding.ts';
+import type { SpaceStorage } from '../../sharding/spaces/space-access.ts';
+import { showValue } from '../../storage/core/spaces/show-value.ts';
+import { type DescribedSchema, describeSchema } from './core/describe-schema.ts';
+import {
+  differences,
+  type MissingParts,
+  missingParts,
+  refuseDifferences,
+  tellDifference,
+} from './core/plan-schema.ts';
+import { parseSchema, readSchema, type WantedSchema } from './core/read-schema.ts';
+import { createMissing, readExisting } from './core/schema-rows.ts';
+
+/** Names of what a schema would create. */
+export interface SchemaPreview {
+  readonly spaces: readonly string[];
+  readonly sequences: readonly string[];
+}
+
+export interface SchemaServiceOptions {
+  readonly storage: SpaceStorage & { readonly isWritable: boolean };
+  /** Of this instance, for what is refused. */
+  readonly name?: string;
+}
+
+export const CHECK_SCHEMA_METHOD = 'schema.check';
+const checkSchema = z.object({ schema: z.string() });
+
+/** Ends a transaction that was only made to see whether it can be made. */
+class TakenBack extends Error {}
+
+export class SchemaService {
+  readonly #storage: SchemaServiceOptions['storage'];
+  readonly #name: string | undefined;
+  #differences: readonly string[] = [];
+
+  constructor({ storage, name }: SchemaServiceOptions) {
+    this.#name = name;
+    this.#storage = storage;
+  }
+
+  issues(): readonly Issue[] {
+    if (this.#differences.length === 0 || !this.#storage.isWritable) return [];
+    const message =
+      `The schema of the cluster does not say what is there: ${this.#differences.join('; ')}. ` +
+      'Describe it as it is, or change it by a migration.';
+    return [{ level: 'warning', topic: 'schema', message }];
+  }
+
+  /**
+   * Throws what is wrong with a section. What was accepted once is not refused again, so that others can be changed
+   * while a migration has made the data other than this one says.
+   */
+  async validate(next: Json | undefined, previous: Json | undefined): Promise<void> {
+    if (sameJson(next, previous)) return;
+    const schema = readSchemaSection(next);
+    if (this.#storage.isWritable) await this.check(schema);
+  }
+
+  /** On the leader: what would be created. Throws what keeps the schema from being applied. */
+  async check(schema: WantedSchema): Promise<SchemaPreview> {
+    const missing = await this.#storage.read(
+      (reader) => {
+        const existing = readExisting(reader);
+        refuseDifferences(schema, existing, this.#name);
+        return missingParts(schema, existing);
+      },
+      { consistency: 'acknowledged' },
+    );
+    if (isSomething(missing)) await this.#tryOut(missing);
+    return {
+      spaces: missing.spaces.map(({ name }) => name),
+      sequences: missing.sequences.map(({ name }) => name),
+    };
+  }
+
+  /** On the leader: creates what is missing. */
+  async apply(schema: WantedSchema): Promise<void> {
+    const found = await this.#storage.read((reader) => {
+      const existing = readExisting(reader);
+      return {
+        differences: differences(schema, existing),
+        missing: missingParts(schema, existing),
+      };
+    });
+    this.#differences = found.differences.map(tellDifference);
+    if (!isSomething(found.missing)) return;
+    await this.#storage.write((transaction) => {
+      createMissing(transaction, missingParts(schema, readExisting(transaction)));
+    });
+  }
+
+  handlers(): InternalHandlers {
+    return new Map([
+      [
+        CHECK_SCHEMA_METHOD,
+        async (body: unknown) => this.check(parseSchema(checkSchema.parse(body).schema)),
+      ],
+    ]);
+  }
+
+  /** What is here, whoever has created it. */
+  describe(): Promise<DescribedSchema> {
+    return this.#storage.read((reader) => describeSchema(readExisting(reader)));
+  }
+
+  /** Of the rows of a space that have this sharding key; one value need not be a list. */
+  async bucketId(name: unknown, key: unknown, bucketCount: number): Promise<number> {
+    const space = await this.#storage.read((reader) => {
+      const definition = typeof name === 'string' ? reader.space(name) : undefined;
+      const sharding = definition && readSharding(reader, definition);
+      return sharding && { definition, sharding };
+    });
+    if (space === undefined) {
+      const message = `There is no sharded space ${showValue(name)} here.`;
+      throw new ClusterError('REQUEST_INVALID', { field: 'space', message });
+    }
+    if (bucketCount === 0) {
+      const message = 'This replica set is in no group with buckets.';
+      throw new ClusterError('REQUEST_INVALID', { field: 'group', message });
+    }
+    const values = (Array.isArray(key) ? key : [key]) as readonly Value[];
+    const names = space.sharding.key;
+    if (values.length === names.length && !values.includes(null)) {
+      return bucketOfKey(space, values, bucketCount);
+    }
+    throw new ClusterError('REQUEST_INVALID', {
+      field: 'key',
+      message: `The sharding key of "${space.definition.name}" has the values of ${names.join(', ')}.`,
+    });
+  }
+
+  async #tryOut(missing: MissingParts): Promise<void> {
+    try {
+      await this.#storage.write((transaction) => {
+        createMissing(transaction, missing);
+        throw new TakenBack();
+      });
+    } catch (error) {
+      if (!(error instanceof TakenBack)) throw error;
+    }
+  }
+}
+
+/** A section is a text of YAML, with its comments, or what such a text says. */
+export function readSchemaSection(section: Json | undefined): WantedSchema {
+  return typeof section === 'string' ? parseSchema(section) : readSchema(section);
+}
+
+function isSomething({ spaces, sequences }: MissingParts): boolean {
+  return spaces.length > 0 || sequences.length > 0;
+}

@@ -1,0 +1,135 @@
+/**
+ * Changes all rows of a space, batch by batch: the place where it goes on is stored with each batch.
+ *
+ * Others get as much time as it takes. Rows that come meanwhile behind the place are met; those before it are in the
+ * form that their writer knows.
+ */
+
+import { placeOf } from '../../crud/core/scan-rows.ts';
+import type { Clock } from '../../foundation/clock.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import { decode } from '../../net/core/msgpack/decode.ts';
+import { encode } from '../../net/core/msgpack/encode.ts';
+import type { Tuple, Value } from '../../net/core/values/values.ts';
+import type { ChangeRow } from '../../roles/api/define-migration.ts';
+import type { SpaceRow } from '../../roles/api/role-context.ts';
+import type { StepRecord } from '../../sharding/core/migration-record.ts';
+import { TransactionRows, toRow, toTuple } from '../../sharding/spaces/atomic-rows.ts';
+import type { Transaction } from '../../storage/core/engine.ts';
+import { showValue } from '../../storage/core/spaces/show-value.ts';
+import type { SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
+import { keepBuckets } from './keep-buckets.ts';
+import type { MigrationSteps } from './migration-steps.ts';
+
+const BATCH_SIZE_DEFAULT = 200;
+
+export const BEGINNING = { rows: 0, after: new Uint8Array() };
+
+export interface RowsToChange {
+  /** Of the step. */
+  readonly key: string;
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+  readonly space: string;
+  readonly change: ChangeRow;
+  readonly batchSize: number | undefined;
+}
+
+interface Batch {
+  readonly change: ChangeRow;
+  readonly size: number;
+  /** That were looked at before. */
+  readonly rows: number;
+  readonly after: Uint8Array;
+}
+
+export async function changeRows(steps: MigrationSteps, work: RowsToChange): Promise<void> {
+  const { key, clock, signal, change, space: name, batchSize: size = BATCH_SIZE_DEFAULT } = work;
+  if (!(size >= 1)) {
+    throw new ClusterError('REQUEST_INVALID', {
+      field: 'batchSize',
+      message: `A batch has at least one row, not ${size}.`,
+    });
+  }
+  while (!(await steps.isOver(key))) {
+    let tookMs = 0;
+    await steps.change((transaction, record) => {
+      const beganMs = clock.monotonicMs();
+      const { rows, after } = { ...BEGINNING, ...placeIn(record.steps[key]) };
+      const space = steps.find(transaction, name);
+      const next: StepRecord =
+        space === undefined
+          ? 'passed'
+          : changeBatch(transaction, space, { change, size, rows, after });
+      tookMs = clock.monotonicMs() - beganMs;
+      return { ...record, steps: { ...record.steps, [key]: next } };
+    });
+    await clock.sleep(tookMs, signal);
+  }
+}
+
+function placeIn(step: StepRecord | undefined): Partial<Pick<Batch, 'rows' | 'after'>> {
+  return typeof step === 'object' && 'rows' in step ? step : {};
+}
+
+function changeBatch(transaction: Transaction, space: SpaceDefinition, batch: Batch): StepRecord {
+  const { change, size, rows, after } = batch;
+  const [primary] = space.indexes;
+  if (primary === undefined) return 'passed';
+  const tuples: Tuple[] = [];
+  let last = after;
+  // A hash has no rows behind a key, but it has them behind a place.
+  const range = { index: primary.name, iterator: 'ALL', key: encode([]), limit: size } as const;
+  const place = after.length === 0 ? undefined : after;
+  transaction.visit(space.name, { ...range, after: place }, (bytes, start) => {
+    tuples.push(decode(bytes, start) as Tuple);
+    last = placeOf(primary.parts, bytes, start);
+  });
+  const others = new TransactionRows(transaction);
+  const requireBucket = keepBuckets(transaction, { name: space.name, copy: space.name });
+  for (const tuple of tuples) {
+    const key = primary.parts.map(({ field }) => tuple[field] ?? null);
+    const row = toRow(space, tuple);
+    try {
+      const changed = change(row, others);
+      if (changed instanceof Promise) throw refuseWaiting(changed);
+      if (changed) requireBucket(row, { ...row, ...changed });
+      store(transaction, { space, key, changed });
+    } catch (error) {
+      throw ofRow(error, space, key);
+    }
+  }
+  const seen = rows + tuples.length;
+  return tuples.length < size ? { rows: seen } : { rows: seen, after: last };
+}
+
+/** A promise has no fields: it would count as a row that stays as it is. */
+function refuseWaiting(given: Promise<unknown>): ClusterError {
+  given.catch(() => undefined);
+  const message = 'the function must not be async: it runs within a transaction';
+  return new ClusterError('REQUEST_INVALID', { field: 'change', message });
+}
+
+function store(
+  transaction: Transaction,
+  row: {
+    readonly space: SpaceDefinition;
+    readonly key: readonly Value[];
+    readonly changed: SpaceRow | null | undefined;
+  },
+): void {
+  const { space, key, changed } = row;
+  if (changed === null) transaction.delete(space.name, key);
+  if (changed === null || changed === undefined) return;
+  // Refuses names of fields that the space does not have.
+  toTuple(space, changed);
+  const operations = Object.entries(changed).map(([name, value]) => ['=', name, value] as const);
+  transaction.update(space.name, key, operations);
+}
+
+/** What is wrong with one row of millions is only of use with its key. */
+function ofRow(error: unknown, space: SpaceDefinition, key: readonly Value[]): unknown {
+  if (error instanceof ClusterError && error.code === 'BUCKET_MOVING') return error;
+  const reason = error instanceof Error ? error.message : String(error);
+  return new Error(`row ${showValue(key)} of "${space.name}": ${reason}`, { cause: error });
+}

@@ -1,0 +1,48 @@
+/**
+ * Rows that are remade stay in their buckets: in another one nobody would find them, and a second row could come with the
+ * same key.
+ */
+import { bucketFieldOf, type CrudSpace } from '../../crud/core/crud-space.ts';
+import { bucketOfKey, shardingFieldsOf } from '../../crud/core/sharding-key.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import { storable } from '../../net/core/values/values.ts';
+import type { SpaceRow } from '../../roles/api/role-context.ts';
+import { readSharding } from '../../sharding/core/space-sharding.ts';
+import { requireSpace, toTuple } from '../../sharding/spaces/atomic-rows.ts';
+import type { Reader } from '../../storage/core/engine.ts';
+
+/** So that keys are told apart whatever the number of buckets is. */
+const BUCKETS = 2 ** 32;
+
+/** Gives what throws for a row that would be in another bucket; throws where the copy has another sharding key. */
+export function keepBuckets(
+  reader: Reader,
+  { name, copy }: { readonly name: string; readonly copy: string },
+): (row: SpaceRow, remade: SpaceRow) => void {
+  const [before, after] = [requireSpace(reader, name), requireSpace(reader, copy)];
+  const sharding = readSharding(reader, before);
+  const [key, wanted] = [sharding, readSharding(reader, after)].map(
+    (each) => each?.key.join(', ') ?? 'none',
+  );
+  if (key !== wanted) {
+    throw new ClusterError('SCHEMA_CONFLICT', {
+      field: `${name}.shardingKey`,
+      message: `The sharding key of "${name}" stays when it is remade: it is ${key}, not ${wanted}.`,
+    });
+  }
+  if (sharding === undefined) return () => undefined;
+  return (row, remade) => {
+    const place = placeOf({ definition: before, sharding }, row);
+    if (place === placeOf({ definition: after, sharding }, remade)) return;
+    throw new ClusterError('TUPLE_INVALID', {
+      field: name,
+      message: `its sharding key (${key}) and its bucket_id must stay, or it would not be found`,
+    });
+  };
+}
+
+function placeOf(space: CrudSpace, row: SpaceRow): string {
+  const tuple = toTuple(space.definition, row);
+  const key = shardingFieldsOf(space).map((field) => storable(tuple[field], 'the sharding key'));
+  return `${String(tuple[bucketFieldOf(space)])} ${bucketOfKey(space, key, BUCKETS)}`;
+}

@@ -1,0 +1,158 @@
+/** What a migration may do: steps that happen once, over spaces and rows. */
+import type { Json } from '../../contract/json.ts';
+import type { Clock } from '../../foundation/clock.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import type { Logger } from '../../foundation/logger.ts';
+import type { MigrationContext } from '../../roles/api/define-migration.ts';
+import type { SpaceDefinition } from '../../roles/api/role-context.ts';
+import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
+import type { StepRecord } from '../../sharding/core/migration-record.ts';
+import { createSpaceIn, openSpace } from '../../sharding/spaces/space-access.ts';
+import { BUCKET_ID } from '../../storage/core/buckets/sharding-metadata.ts';
+import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
+import { withFields } from '../../storage/core/spaces/altered-format.ts';
+import { isOwnSpace } from '../../storage/core/spaces/own-spaces.ts';
+import type { SpaceDefinition as StoredSpace } from '../../storage/core/spaces/space-definition.ts';
+import { changeRows } from './change-rows.ts';
+import { MigrationSteps } from './migration-steps.ts';
+import { copySpace, takeCopy } from './remake-space.ts';
+import { dropSpace, renameSpace } from './space-names.ts';
+
+export interface MigrationContextOptions {
+  readonly name: string;
+  readonly instance: MigrationContext['instance'];
+  readonly storage: BucketStorage;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly signal: AbortSignal;
+}
+
+/** A change of a space that is there, and is to be changed by this migration. */
+interface SpaceStep {
+  readonly name: string;
+  readonly what: string;
+  readonly details?: readonly unknown[];
+  /** What of it takes time, for the step of this key; resolves with what is to be done in the end, whatever comes. */
+  readonly prepare?: (space: StoredSpace, key: string) => Promise<() => Promise<void> | void>;
+  readonly work: (transaction: MemoryTransaction, space: StoredSpace) => void;
+  /** Instead, where there is none to change. */
+  readonly create?: (transaction: MemoryTransaction) => StepRecord;
+}
+
+export function makeMigrationContext(options: MigrationContextOptions): MigrationContext {
+  const { instance, logger, storage, signal, clock } = options;
+  const steps = new MigrationSteps(options);
+  const change = (step: SpaceStep): Promise<void> => changeSpace(steps, step);
+  return {
+    instance,
+    logger,
+    signal,
+    space: (name) => openSpace(storage, name),
+    createSpace: (definition) =>
+      change({
+        name: definition.name,
+        what: 'create-space',
+        prepare: () => storage.makeReady(definition.name, { indexes: definition.indexes }),
+        work: (transaction) => createSpaceIn(transaction, definition),
+        create: (transaction) => createMissing(transaction, definition),
+      }),
+    alterSpace: (name, fields) =>
+      change({
+        name,
+        what: 'alter-space',
+        details: [fields],
+        prepare: ({ format }) => storage.makeReady(name, { format: withFields(format, fields) }),
+        work: (transaction, { format }) => transaction.alterSpace(name, withFields(format, fields)),
+      }),
+    createIndex: (name, index) =>
+      change({
+        name,
+        what: 'create-index',
+        details: [index],
+        prepare: () => storage.makeReady(name, { indexes: [index] }),
+        work: (transaction) => transaction.createIndex(name, { ...index, ifNotExists: true }),
+      }),
+    dropIndex: (name, index) =>
+      change({
+        name,
+        what: 'drop-index',
+        details: [index],
+        work: (transaction, space) => dropIndex(transaction, space, index),
+      }),
+    renameSpace: (name, to) =>
+      change({
+        name,
+        what: 'rename-space',
+        details: [to],
+        work: (transaction) => {
+          requireOwn(to);
+          renameSpace(transaction, name, to);
+        },
+      }),
+    dropSpace: (name) =>
+      change({ name, what: 'drop-space', work: (transaction) => dropSpace(transaction, name) }),
+    remakeSpace: (definition, remake, { batchSize } = {}) =>
+      change({
+        name: definition.name,
+        what: 'remake-space',
+        prepare: (_space, key) =>
+          copySpace(steps, { key, storage, clock, signal, definition, remake, batchSize }),
+        work: (transaction) => takeCopy(transaction, definition.name),
+      }),
+    changeRows: (space, changed, { batchSize } = {}) => {
+      const key = steps.keyOf('change-rows', space);
+      return changeRows(steps, { key, clock, signal, space, change: changed, batchSize });
+    },
+    progress: () => steps.read(({ progress }) => (progress ?? undefined) as Json | undefined),
+    saveProgress: (progress) =>
+      steps.change((_transaction, record) => ({ ...record, progress: progress })),
+  };
+}
+
+async function changeSpace(
+  steps: MigrationSteps,
+  { name, what, details = [], prepare, work, create }: SpaceStep,
+): Promise<void> {
+  requireOwn(name);
+  const key = steps.keyOf(what, name, ...details);
+  if (await steps.isOver(key)) return;
+  const found = await steps.read((_record, reader) => steps.find(reader, name));
+  const release = found && (await prepare?.(found, key));
+  try {
+    await steps.once(key, (transaction) => {
+      const space = steps.find(transaction, name);
+      if (space === undefined) return create?.(transaction) ?? 'passed';
+      work(transaction, space);
+      return 'done';
+    });
+  } finally {
+    await release?.();
+  }
+}
+
+/** Unless one of the name came later than the migration: that is in the form of today. */
+function createMissing(transaction: MemoryTransaction, definition: SpaceDefinition): StepRecord {
+  const { name } = definition;
+  if (transaction.space(name) !== undefined) return 'passed';
+  createSpaceIn(transaction, definition);
+  return { created: transaction.space(name)?.id ?? 0 };
+}
+
+function dropIndex(transaction: MemoryTransaction, space: StoredSpace, index: string): void {
+  if (!space.indexes.some(({ name }) => name === index)) return;
+  if (index === BUCKET_ID) {
+    throw new ClusterError('SCHEMA_CONFLICT', {
+      field: 'index',
+      message: `The index "${index}" of "${space.name}" stays: without it rows would not move with their buckets. For another form there is remakeSpace.`,
+    });
+  }
+  transaction.dropIndex(space.name, index);
+}
+
+function requireOwn(space: string): void {
+  if (!isOwnSpace(space)) return;
+  throw new ClusterError('REQUEST_INVALID', {
+    field: 'space',
+    message: `Space "${space}" belongs to the runtime: no migration changes it.`,
+  });
+}

@@ -1,0 +1,253 @@
+/**
+ * Runs the migrations of the application on the leader of a replica set, one after another in the order of their names.
+ *
+ * Roles wait for them, but not for long: what takes longer goes on while the roles serve. A migration that fails keeps
+ * later ones from running until it is tried again. One that only could not reach somebody goes on by itself.
+ */
+import type { Issue } from '../../contract/instance-status.ts';
+import type { MigrationView } from '../../contract/migrations.ts';
+import type { Clock } from '../../foundation/clock.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import type { Logger } from '../../foundation/logger.ts';
+import { within } from '../../foundation/within.ts';
+import type { InternalHandlers } from '../../net/peers.ts';
+import type { Migration, MigrationContext } from '../../roles/api/define-migration.ts';
+import { unsettled } from '../../sharding/buckets/bucket-recovery.ts';
+import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
+import {
+  type MigrationRecord,
+  readRecords,
+  recordLong,
+  recordNew,
+  viewMigrations,
+} from '../../sharding/core/migration-record.ts';
+import { orderMigrations } from './core/order-migrations.ts';
+import { makeMigrationContext } from './migration-context.ts';
+import { MigrationSteps, type MigrationStepsOptions } from './migration-steps.ts';
+
+export interface MigrationServiceOptions {
+  readonly migrations: readonly Migration[];
+  readonly instance: MigrationContext['instance'];
+  readonly storage: BucketStorage;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly configVersion: () => number;
+}
+
+export const MIGRATIONS_METHOD = 'migrations.status';
+
+/** Clients of a leader wait so long at most. */
+export const HOLD_MS = 10_000;
+/** Until what was away may be back. */
+const RETRY_MS = 1000;
+/** Between looks at buckets that are on their way. */
+const MOVING_MS = 50;
+
+interface Run {
+  readonly abort: AbortController;
+  /** All have ended, or one waits for something: for a space, say, which a role is yet to create. */
+  readonly rested: Promise<void>;
+}
+
+export class MigrationService {
+  readonly #options: MigrationServiceOptions;
+  readonly #migrations: readonly Migration[];
+  readonly #names: readonly string[];
+  #run: Run | undefined;
+  /** The version of the config with which they began last. */
+  #begunWith: number | undefined;
+  /** As they were when they were last looked at. */
+  #views: readonly MigrationView[] = [];
+
+  constructor(options: MigrationServiceOptions) {
+    this.#options = options;
+    this.#migrations = orderMigrations(options.migrations);
+    this.#names = this.#migrations.map(({ name }) => name);
+  }
+
+  /** On the leader, before anything else: what is created from now on is in the form of today. */
+  async prepare(): Promise<void> {
+    const records = await this.#look();
+    if (this.#names.every((name) => records.some((record) => record.name === name))) return;
+    await this.#options.storage.write((transaction) => recordNew(transaction, this.#names));
+  }
+
+  /**
+   * On the leader: resolves when all have ended or wait, or after a while; of one that is known to be long, at once.
+   * What has failed begins again only with another config, as roles that fail are applied several times a second.
+   */
+  async apply(signal: AbortSignal): Promise<void> {
+    const { clock, storage, configVersion } = this.#options;
+    const records = await this.#look();
+    const next = this.#next();
+    if (next === undefined) return;
+    if (this.#run === undefined) {
+      if (this.#begunWith === configVersion()) return;
+      this.#begunWith = configVersion();
+      this.#run = this.#begin(signal);
+    }
+    if (records.some(({ name, isLong }) => name === next.name && isLong)) return;
+    if (await within(clock, HOLD_MS, this.#run.rested)) return;
+    const failure = await failureOf(() => storage.write(recordLong));
+    if (failure !== undefined && !isPassing(failure)) throw failure;
+  }
+
+  /** This instance does not lead any more, or is about to stop. */
+  stop(): void {
+    this.#run?.abort.abort(new Error('this instance does not lead any more'));
+    this.#run = undefined;
+    this.#begunWith = undefined;
+    this.#views = [];
+  }
+
+  issues(): readonly Issue[] {
+    if (!this.#options.storage.isWritable) return [];
+    const [first = ''] = this.#names;
+    return this.#views.flatMap((view) => {
+      // An old one that was taken out of the code.
+      const issue = view.state === 'done' && view.name < first ? undefined : issueOf(view);
+      return issue === undefined ? [] : [{ ...issue, topic: 'migrations' }];
+    });
+  }
+
+  handlers(): InternalHandlers {
+    return new Map([[MIGRATIONS_METHOD, async () => ({ migrations: await this.#read() })]]);
+  }
+
+  async #read(): Promise<readonly MigrationView[]> {
+    const records = await this.#options.storage.read(readRecords, { consistency: 'acknowledged' });
+    return viewMigrations(this.#names, records);
+  }
+
+  #begin(outer: AbortSignal): Run {
+    const abort = new AbortController();
+    const signal = AbortSignal.any([abort.signal, outer]);
+    let rest = (): void => undefined;
+    const rested = new Promise<void>((resolve) => {
+      rest = resolve;
+    });
+    const run: Run = { abort, rested };
+    const running = this.#runAll(signal, rest).catch((error: unknown) => {
+      if (!signal.aborted) this.#options.logger.error({ error }, 'migrations do not go on');
+    });
+    void running.finally(() => {
+      if (this.#run === run) this.#run = undefined;
+      rest();
+    });
+    return run;
+  }
+
+  async #runAll(signal: AbortSignal, rest: () => void): Promise<void> {
+    for (let next = this.#next(); next !== undefined; next = this.#next()) {
+      const outcome = await this.#runOne(next, signal);
+      signal.throwIfAborted();
+      if (outcome === 'failed') return;
+      if (outcome === 'done') continue;
+      rest();
+      await this.#options.clock.sleep(RETRY_MS, signal);
+    }
+  }
+
+  async #runOne(
+    migration: Migration,
+    signal: AbortSignal,
+  ): Promise<'done' | 'failed' | 'interrupted'> {
+    const { clock } = this.#options;
+    const { name } = migration;
+    const logger = this.#options.logger.child({ migration: name });
+    const options = { ...this.#options, name, signal, logger };
+    const now = (): string => new Date(clock.wallMs()).toISOString();
+    try {
+      const began = this.#viewOf(name).began ?? now();
+      await this.#record(options, { state: 'running', began, ended: null });
+      const failure = await failureOf(async () => {
+        await this.#settled(signal);
+        await migration.up(makeMigrationContext(options));
+      });
+      if (failure === undefined) {
+        await this.#record(options, { state: 'done', ended: now(), error: null });
+        logger.info({}, 'a migration was made');
+        return 'done';
+      }
+      const error = failure.message;
+      if (isPassing(failure)) {
+        logger.warn({ reason: error }, 'a migration is interrupted');
+        await this.#record(options, { error });
+        return 'interrupted';
+      }
+      logger.error({ error: failure }, 'a migration failed');
+      await this.#record(options, { state: 'failed', ended: now(), error });
+      return 'failed';
+    } catch (error) {
+      // What was to be recorded is not, or not known to be: it is looked at again.
+      if (isPassing(error)) return 'interrupted';
+      throw error;
+    }
+  }
+
+  /** Rows of buckets that are on their way are not seen yet, or not written. No others move until the migration is done. */
+  async #settled(signal: AbortSignal): Promise<void> {
+    const { storage, clock } = this.#options;
+    const isMoving = (): boolean => unsettled.some((status) => storage.buckets.countOf(status) > 0);
+    for (let waitedMs = 0; isMoving(); waitedMs += MOVING_MS) {
+      if (waitedMs >= RETRY_MS) {
+        throw new ClusterError('BUCKET_MOVING', {
+          message: 'Buckets are on their way, and the other side does not answer.',
+        });
+      }
+      await clock.sleep(MOVING_MS, signal);
+    }
+  }
+
+  async #record(options: MigrationStepsOptions, change: Partial<MigrationRecord>): Promise<void> {
+    const steps = new MigrationSteps(options);
+    await steps.change((_transaction, before) => ({ ...before, ...change }));
+    await this.#look();
+  }
+
+  #viewOf(name: string): Partial<MigrationView> {
+    return this.#views.find((view) => view.name === name) ?? {};
+  }
+
+  /** The first that is not done. */
+  #next(): Migration | undefined {
+    return this.#migrations.find(({ name }) => this.#viewOf(name).state !== 'done');
+  }
+
+  async #look(): Promise<readonly MigrationRecord[]> {
+    const records = await this.#options.storage.read(readRecords);
+    this.#views = viewMigrations(this.#names, records);
+    return records;
+  }
+}
+
+async function failureOf(work: () => Promise<void>): Promise<Error | undefined> {
+  try {
+    await work();
+    return undefined;
+  } catch (error) {
+    return error instanceof Error ? error : new Error(String(error));
+  }
+}
+
+/** Nothing is wrong with the migration: somebody did not answer, or this instance does not lead now. */
+function isPassing(error: unknown): boolean {
+  return error instanceof ClusterError && (error.status === 503 || error.status === 504);
+}
+
+function issueOf(view: MigrationView): Omit<Issue, 'topic'> | undefined {
+  const { name, state, isKnown, error } = view;
+  if (!isKnown) {
+    const message = `Migration "${name}" was made here, but the code of this instance does not have it.`;
+    return state === 'pending' ? undefined : { level: 'warning', message };
+  }
+  if (state === 'failed') {
+    const message =
+      `Migration "${name}" failed: ${error ?? ''}. Later ones wait, and buckets do not move. It goes ` +
+      'on where it was at the next start, change of leader or change of the config.';
+    return { level: 'critical', message };
+  }
+  if (state !== 'running') return undefined;
+  const why = error === null ? '' : `, but waits: ${error}`;
+  return { level: 'warning', message: `Migration "${name}" is under way${why}.` };
+}

@@ -1,0 +1,99 @@
+/**
+ * The steps of one run of a migration: each is one transaction that also remembers that it was done, so that it happens
+ * once, whenever the process dies and whoever leads then.
+ *
+ * A step is known by what was asked for, and by how often the same was asked for before in this run.
+ */
+
+import type { Clock } from '../../foundation/clock.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
+import {
+  isOfBefore,
+  type MigrationRecord,
+  readRecords,
+  type StepRecord,
+  writeRecord,
+} from '../../sharding/core/migration-record.ts';
+import type { Reader } from '../../storage/core/engine.ts';
+import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
+import type { SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
+
+export interface MigrationStepsOptions {
+  readonly name: string;
+  readonly storage: BucketStorage;
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+}
+
+/** Until a bucket that moves is here or gone. */
+const MOVING_MS = 50;
+
+export class MigrationSteps {
+  readonly #options: MigrationStepsOptions;
+  readonly #asked = new Map<string, number>();
+
+  constructor(options: MigrationStepsOptions) {
+    this.#options = options;
+  }
+
+  /** The key of a step that is asked for now. */
+  keyOf(what: string, ...details: readonly unknown[]): string {
+    const asked = [what, ...details.map((detail) => JSON.stringify(detail))].join(' ');
+    const before = this.#asked.get(asked) ?? 0;
+    this.#asked.set(asked, before + 1);
+    return before === 0 ? asked : `${asked} #${before + 1}`;
+  }
+
+  async isOver(key: string): Promise<boolean> {
+    const step = await this.read(({ steps }) => steps[key]);
+    return step !== undefined && !(typeof step === 'object' && 'after' in step);
+  }
+
+  /** What `work` gives is remembered in its transaction. */
+  async once(key: string, work: (transaction: MemoryTransaction) => StepRecord): Promise<void> {
+    if (await this.isOver(key)) return;
+    await this.change((transaction, record) => ({
+      ...record,
+      steps: { ...record.steps, [key]: work(transaction) },
+    }));
+  }
+
+  /** One transaction that changes the record of the migration, and anything else. */
+  async change(
+    work: (transaction: MemoryTransaction, record: MigrationRecord) => MigrationRecord,
+  ): Promise<void> {
+    const { storage, clock, signal } = this.#options;
+    for (;;) {
+      signal.throwIfAborted();
+      try {
+        await storage.write((transaction) => {
+          writeRecord(transaction, work(transaction, this.#record(transaction)));
+        });
+        return;
+      } catch (error) {
+        if (!(error instanceof ClusterError) || error.code !== 'BUCKET_MOVING') throw error;
+      }
+      await clock.sleep(MOVING_MS, signal);
+    }
+  }
+
+  read<T>(work: (record: MigrationRecord, reader: Reader) => T): Promise<T> {
+    this.#options.signal.throwIfAborted();
+    return this.#options.storage.read((reader) => work(this.#record(reader), reader));
+  }
+
+  /** The space, if it is one that this migration is to change. */
+  find(reader: Reader, name: string): SpaceDefinition | undefined {
+    const space = reader.space(name);
+    if (space === undefined) return undefined;
+    return isOfBefore(space, this.#record(reader), readRecords(reader)) ? space : undefined;
+  }
+
+  #record(reader: Reader): MigrationRecord {
+    const { name } = this.#options;
+    const record = readRecords(reader).find((each) => each.name === name);
+    if (record !== undefined) return record;
+    throw new ClusterError('INTERNAL', { message: `Nothing is known of the migration "${name}".` });
+  }
+}

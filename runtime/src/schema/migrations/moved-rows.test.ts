@@ -1,0 +1,152 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { silentLogger } from '../../foundation/logger.ts';
+import { PeerError } from '../../net/peers.ts';
+import { defineMigration, type Migration } from '../../roles/api/define-migration.ts';
+import { A, B, BUCKETS, MovingBuckets, rows } from '../../testing/moving-buckets.ts';
+import { MigrationService } from './migration-service.ts';
+
+const mark = defineMigration({
+  name: '0001-mark',
+  up: (context) =>
+    context.changeRows('rows', ({ text }) => ({ text: `${String(text)}!` }), { batchSize: 100 }),
+});
+
+/** What the leader of a replica set does once its code has the migration. */
+async function migrate(
+  world: MovingBuckets,
+  side: 'a' | 'b',
+  migration = mark,
+): Promise<MigrationService> {
+  const { storage, uuid } = world[side];
+  const service = new MigrationService({
+    migrations: [migration],
+    storage,
+    clock: world.clock,
+    logger: silentLogger,
+    configVersion: () => 1,
+    instance: { uuid, name: side, replicaSetUuid: uuid },
+  });
+  await service.prepare();
+  await service.apply(new AbortController().signal);
+  return service;
+}
+
+/** All that was asked for has moved to B, or back. */
+async function hasBuckets(world: MovingBuckets, wanted: number): Promise<void> {
+  const count = (): number => world.b.leader.buckets.count;
+  for (let waits = 0; waits < 50 && count() !== wanted; waits++) await world.clock.advance(200);
+  assert.equal(count(), wanted);
+  await world.clock.advance(1000);
+}
+
+describe('rows that move while replica sets migrate', () => {
+  // Milliseconds after which one and the other begin: before, while and after the first buckets move.
+  const starts = [
+    [300, 0],
+    [10, 35],
+    [35, 10],
+    [500, 40],
+  ] as const;
+  for (const [ofA, ofB] of starts) {
+    it(`meet each migration once: begun after ${ofA} and ${ofB} ms`, async () => {
+      const world = await new MovingBuckets().start();
+      await world.a.ask('bucket.send', { to: B, count: BUCKETS });
+      const begin = async (side: 'a' | 'b', afterMs: number): Promise<void> => {
+        await world.clock.sleep(afterMs);
+        await migrate(world, side);
+      };
+      await world.passing(Promise.all([begin('a', ofA), begin('b', ofB)]));
+      await hasBuckets(world, BUCKETS);
+      await world.b.ask('bucket.send', { to: A, count: BUCKETS / 2 });
+      await hasBuckets(world, BUCKETS / 2);
+      for (const { storage } of [world.a, world.b]) {
+        const rows = await storage.read((reader) => reader.select('rows', []));
+        assert.ok(rows.length > 0);
+        assert.deepEqual(
+          rows.filter(([id, , text]) => text !== `row ${Number(id)}!`),
+          [],
+        );
+      }
+      world.end();
+    });
+  }
+
+  it('wait for the migration of the other side, and say so', async () => {
+    const world = await new MovingBuckets().start();
+    await world.passing(migrate(world, 'b'));
+    await world.a.ask('bucket.send', { to: B, count: 10 });
+    await world.clock.advance(5000);
+    const [move] = world.a.leader.buckets.view().moves;
+    assert.equal(move?.moved, 0);
+    assert.match(move.error ?? '', /"0001-mark" is done in one alone/);
+    world.end();
+  });
+
+  it('go to a replica set whose code never had an old migration, and come back', async () => {
+    const world = await new MovingBuckets().start();
+    const second = defineMigration({ name: '0002-second', up: async () => undefined });
+    await world.passing(migrate(world, 'a'));
+    await world.passing(migrate(world, 'a', second));
+    await world.passing(migrate(world, 'b', second));
+    await world.a.ask('bucket.send', { to: B, count: 10 });
+    await hasBuckets(world, 10);
+    await world.b.ask('bucket.send', { to: A, count: 10 });
+    await hasBuckets(world, 0);
+    world.end();
+  });
+
+  it('wait for buckets whose other side is away, and let the others be written', async () => {
+    const world = await new MovingBuckets().start();
+    let isAway = false;
+    world.onMessage = ({ method }) => {
+      if (method === 'bucket.chunk' && !isAway) {
+        isAway = true;
+        world.a.changeLeader();
+      }
+      if (isAway) throw new PeerError('not-sent', 'it is away');
+    };
+    await world.a.ask('bucket.send', { to: B, count: 1 });
+    await world.clock.advance(1000);
+    const { storage } = world.a;
+    assert.equal(storage.buckets.countOf('sending'), 1);
+    const up: Migration['up'] = (context) => context.remakeSpace(rows, (row) => row);
+    const service = await world.passing(migrate(world, 'a', defineMigration({ name: '1', up })));
+    assert.match(service.issues()[0]?.message ?? '', /is under way, but waits: .* other side/);
+    const [id = 0] = storage.buckets.idsOf('active');
+    await storage.write((transaction) => transaction.insert('rows', [0, id, 'new']));
+    world.onMessage = () => undefined;
+    await world.clock.advance(10_000);
+    assert.deepEqual(service.issues(), []);
+    world.end();
+  });
+
+  it('do not begin to move while a migration is under way', async () => {
+    const world = await new MovingBuckets().start();
+    const up = (): Promise<void> => world.clock.sleep(5000);
+    void migrate(world, 'a', defineMigration({ name: '1', up }));
+    await world.clock.advance(100);
+    const { buckets } = world.a.storage;
+    let hasLeft = false;
+    world.onMessage = () => {
+      hasLeft ||= buckets.countOf('sending') > 0;
+    };
+    await world.a.ask('bucket.send', { to: B, count: 10 });
+    await world.clock.advance(4000);
+    assert.equal(hasLeft, false);
+    world.end();
+  });
+
+  for (const side of ['a', 'b'] as const) {
+    it(`stay when one fails in ${side}, and an issue says why`, async () => {
+      const world = await new MovingBuckets().start();
+      const up = (): Promise<void> => Promise.reject(new Error('no such thing'));
+      await world.passing(migrate(world, side, defineMigration({ name: '0001-broken', up })));
+      await world.a.ask('bucket.send', { to: B, count: 10 });
+      for (let seconds = 0; seconds < 35; seconds++) await world.clock.advance(1000);
+      const [issue] = world.a.leader.buckets.issues();
+      assert.match(issue?.message ?? '', /"0001-broken" is done .*\(no such thing\)/);
+      world.end();
+    });
+  }
+});

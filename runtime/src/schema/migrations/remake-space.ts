@@ -1,0 +1,90 @@
+/**
+ * Gives a space a form that its rows do not fit: they are copied into another one, which then takes its place in one step.
+ *
+ * Nobody writes the space meanwhile, or the copy would lack what was answered. Only this process keeps others from it, so
+ * whoever goes on after it copies anew.
+ */
+
+import { ClusterError } from '../../foundation/errors.ts';
+import type { RemakeRow } from '../../roles/api/define-migration.ts';
+import type { SpaceDefinition } from '../../roles/api/role-context.ts';
+import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
+import { readSharding } from '../../sharding/core/space-sharding.ts';
+import { requireSpace } from '../../sharding/spaces/atomic-rows.ts';
+import { createSpaceIn } from '../../sharding/spaces/space-access.ts';
+import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
+import { BEGINNING, changeRows, type RowsToChange } from './change-rows.ts';
+import { keepBuckets } from './keep-buckets.ts';
+import type { MigrationSteps } from './migration-steps.ts';
+import { dropSpace, renameSpace } from './space-names.ts';
+
+export interface SpaceToCopy extends Omit<RowsToChange, 'space' | 'change'> {
+  readonly storage: BucketStorage;
+  readonly definition: SpaceDefinition;
+  readonly remake: RemakeRow;
+}
+
+/** Resolves with what lets others write again, and drops a copy that was not taken. */
+export async function copySpace(
+  steps: MigrationSteps,
+  { storage, definition, remake, ...walk }: SpaceToCopy,
+): Promise<() => Promise<void>> {
+  const { name } = definition;
+  const copy = copyOf(name);
+  const key = `${walk.key} rows`;
+  let release = (): void => undefined;
+  let requireBucket: ReturnType<typeof keepBuckets> = () => undefined;
+  const end = async (): Promise<void> => {
+    release();
+    // Where this instance does not lead any more, whoever copies anew drops it.
+    await storage.write((transaction) => dropCopy(transaction, name)).catch(() => undefined);
+  };
+  try {
+    await steps.change((transaction, record) => {
+      dropCopy(transaction, name);
+      const sharding = readSharding(transaction, requireSpace(transaction, name));
+      const kept = sharding === undefined ? {} : { shardingKey: sharding.key };
+      createSpaceIn(transaction, { ...kept, ...definition, name: copy });
+      requireBucket = keepBuckets(transaction, { name, copy });
+      release = transaction.makeReadOnly(name);
+      const created = transaction.space(copy)?.id ?? 0;
+      const begun = { [`${walk.key} copy`]: { created }, [key]: BEGINNING };
+      return { ...record, steps: { ...record.steps, ...begun } };
+    });
+    await changeRows(steps, {
+      ...walk,
+      key,
+      space: name,
+      change(row, rows) {
+        const remade = remake(row);
+        if (remade === null) return undefined;
+        requireBucket(row, remade);
+        rows.insert(copy, remade);
+        return undefined;
+      },
+    });
+    return end;
+  } catch (error) {
+    await end();
+    throw error;
+  }
+}
+
+export function takeCopy(transaction: MemoryTransaction, name: string): void {
+  if (!transaction.isReadOnly(name)) {
+    throw new ClusterError('NOT_LEADER', {
+      message: `Another instance has led meanwhile: the rows of "${name}" are copied anew.`,
+    });
+  }
+  // The function that finds buckets stays.
+  transaction.dropSpace(name);
+  renameSpace(transaction, copyOf(name), name);
+}
+
+function dropCopy(transaction: MemoryTransaction, name: string): void {
+  if (transaction.space(copyOf(name)) !== undefined) dropSpace(transaction, copyOf(name));
+}
+
+function copyOf(name: string): string {
+  return `_copy_of_${name}`;
+}

@@ -1,0 +1,37 @@
+/** Spaces that go or get another name, with what is kept of how the buckets of their rows are found. */
+import { ClusterError } from '../../foundation/errors.ts';
+import {
+  shardingFunctionSpace,
+  shardingKeySpace,
+} from '../../storage/core/buckets/sharding-metadata.ts';
+import type { Transaction } from '../../storage/core/engine.ts';
+
+export function dropSpace(transaction: Transaction, name: string): void {
+  transaction.dropSpace(name);
+  for (const metadata of [shardingKeySpace, shardingFunctionSpace]) {
+    if (transaction.space(metadata.name) !== undefined) transaction.delete(metadata.name, [name]);
+  }
+}
+
+/** Where the schema or a role has created the other one already, the one without rows goes. */
+export function renameSpace(transaction: Transaction, name: string, to: string): void {
+  if (name !== to && transaction.space(to) !== undefined) {
+    if (transaction.count(name) === 0) {
+      dropSpace(transaction, name);
+      return;
+    }
+    if (transaction.count(to) > 0) {
+      throw new ClusterError('SCHEMA_CONFLICT', {
+        field: to,
+        message: `Both "${name}" and "${to}" have rows: one name cannot be that of both.`,
+      });
+    }
+    dropSpace(transaction, to);
+  }
+  transaction.renameSpace(name, to);
+  for (const metadata of [shardingKeySpace, shardingFunctionSpace]) {
+    if (transaction.space(metadata.name) === undefined) continue;
+    const row = transaction.delete(metadata.name, [name]);
+    if (row !== undefined) transaction.replace(metadata.name, [to, ...row.slice(1)]);
+  }
+}

@@ -1,0 +1,57 @@
+/** Requests over real sockets, which come together or from clients that do not stay. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { text } from 'node:stream/consumers';
+import { describe, it, type TestContext } from 'node:test';
+import fastify, { type FastifyInstance } from 'fastify';
+import { silentLogger } from '../../foundation/logger.ts';
+import { HttpListener } from './http-listener.ts';
+
+const HOST = '127.0.0.1';
+
+async function echoApp(onClose = (): void => undefined): Promise<FastifyInstance> {
+  const app = fastify();
+  app.post('/echo', async ({ body }) => `<${String(body)}>`);
+  app.addHook('onClose', async () => onClose());
+  await app.ready();
+  return app;
+}
+
+async function serve(test: TestContext, app: FastifyInstance): Promise<[HttpListener, number]> {
+  const listener = new HttpListener(silentLogger);
+  listener.swap(app);
+  test.after(() => listener.close(1000));
+  return [listener, await listener.listen(HOST, 0)];
+}
+
+function post(body: string, more = ''): string {
+  const headers = `host: x\r\ncontent-type: text/plain\r\ncontent-length: ${body.length}\r\n${more}`;
+  return `POST /echo HTTP/1.1\r\n${headers}\r\n${body}`;
+}
+
+describe('the HTTP listener', () => {
+  it('answers requests that come in one piece, each with its own body and in their order', async (test) => {
+    const [, port] = await serve(test, await echoApp());
+    const socket = connect(port, HOST);
+    socket.write(post('a') + post('b') + post('c', 'connection: close\r\n'));
+    assert.deepEqual((await text(socket)).match(/<.>/g), ['<a>', '<b>', '<c>']);
+  });
+
+  it('answers a client that has closed its own side behind the request', async (test) => {
+    const [, port] = await serve(test, await echoApp());
+    assert.match(await text(connect(port, HOST).end(post('a'))), /<a>$/);
+  });
+
+  it('closes an application that was replaced, though a client left without its answer', async (test) => {
+    const closed = new AbortController();
+    const isClosed = once(closed.signal, 'abort');
+    const [listener, port] = await serve(test, await echoApp(() => closed.abort()));
+    const socket = connect(port, HOST);
+    socket.write(post('a'), () => socket.resetAndDestroy());
+    await once(socket, 'close');
+    await text(connect(port, HOST).end(post('b')));
+    listener.swap(await echoApp());
+    await isClosed;
+  });
+});

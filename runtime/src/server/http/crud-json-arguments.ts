@@ -1,0 +1,81 @@
+/** Arguments of calls that came as JSON, with values as the fields of the space have them. */
+import type {
+  IndexDefinition,
+  SpaceDefinition,
+} from '../../storage/core/spaces/space-definition.ts';
+import { type NamedType, valueFromJson } from './crud-json-values.ts';
+
+type Arguments = Readonly<Record<string, unknown>>;
+type Types = readonly (NamedType | undefined)[];
+type Read = (given: unknown) => unknown;
+
+/** `given` has the shape that the call's schema asks for. */
+export function argumentsFromJson(space: SpaceDefinition, given: Arguments): Arguments {
+  const { format, indexes } = space;
+  const tuple: Read = (values) => typed(format, values as readonly unknown[]);
+  const object: Read = (fields) => mapEntries(fields as Arguments, (name) => ofField(space, name));
+  const operations: Read = (list) => (list as readonly (readonly unknown[])[]).map(operation);
+  const operation = (given: readonly unknown[]): readonly unknown[] => {
+    const [operator, field, ...values] = given;
+    // Its value is how many fields are taken out.
+    if (operator === '#') return given;
+    const type = typeOf(space, fromOne(format.length, field));
+    return [operator, field, ...values.map((value) => valueFromJson(type, value))];
+  };
+  const condition = ([operator, operand, ...values]: readonly unknown[]): readonly unknown[] => {
+    const index = indexes.find(({ name }) => name === operand);
+    const parts = index === undefined ? [typeOf(space, operand)] : typesOf(space, index);
+    return [operator, operand, ...values.map((value) => keyOf(parts, value))];
+  };
+  const row: Read = (value) => (Array.isArray(value) ? tuple(value) : object(value));
+  const changes: Read = (list) =>
+    (list as readonly (readonly unknown[])[]).map(([value, of]) => [row(value), operations(of)]);
+  const readers: Readonly<Record<string, Read>> = {
+    tuple,
+    object,
+    operations,
+    tuples: (rows) => (rows as readonly unknown[]).map(tuple),
+    objects: (rows) => (rows as readonly unknown[]).map(object),
+    tuples_operation_data: changes,
+    objects_operation_data: changes,
+    key: (key) => keyOf(typesOf(space, indexes[0]), key),
+    conditions: (list) => (list as readonly (readonly unknown[])[]).map(condition),
+    opts: (options) => mapEntries(options as Arguments, (name) => (name === 'after' ? row : same)),
+  };
+  return mapEntries(given, (name) => readers[name] ?? same);
+}
+
+const same: Read = (value) => value;
+
+function mapEntries(given: Arguments, readerOf: (name: string) => Read): Arguments {
+  return Object.fromEntries(
+    Object.entries(given).map(([name, value]) => [name, readerOf(name)(value)]),
+  );
+}
+
+function ofField(space: SpaceDefinition, name: string): Read {
+  const type = typeOf(space, name);
+  return (value) => valueFromJson(type, value);
+}
+
+function typeOf({ format }: SpaceDefinition, field: unknown): NamedType | undefined {
+  return typeof field === 'number' ? format[field] : format.find(({ name }) => name === field);
+}
+
+function typesOf({ format }: SpaceDefinition, index: IndexDefinition | undefined): Types {
+  return (index?.parts ?? []).map(({ field, type }) => ({ name: format[field]?.name ?? '', type }));
+}
+
+/** Callers count fields from 1, or from the end with -1: of a row that may be shorter, but then a type is a guess. */
+function fromOne(count: number, field: unknown): unknown {
+  if (typeof field !== 'number') return field;
+  return field < 0 ? count + field : field - 1;
+}
+
+function keyOf(parts: Types, key: unknown): unknown {
+  return Array.isArray(key) ? typed(parts, key) : valueFromJson(parts[0], key);
+}
+
+function typed(types: Types, values: readonly unknown[]): readonly unknown[] {
+  return values.map((value, at) => valueFromJson(types[at], value));
+}

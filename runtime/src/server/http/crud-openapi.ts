@@ -1,0 +1,88 @@
+/** The description of `/crud/…` in OpenAPI 3.1, made from the schemas that check the requests. */
+import { z } from 'zod';
+import type { Json } from '../../contract/json.ts';
+import type { CrudFunction } from '../../crud/functions/crud-function.ts';
+
+const row = z.record(z.string(), z.unknown()).describe('Fields by their names.');
+const rows = z.strictObject({
+  rows: z.array(row),
+  metadata: z.array(z.looseObject({ name: z.string(), type: z.string() })),
+  index: z.string().optional().describe('That rows came along: of a select with that option.'),
+});
+const many = rows.omit({ index: true }).extend({
+  errors: z
+    .array(
+      z.strictObject({
+        row: z.unknown(),
+        kind: z
+          .enum(['failed', 'left-out', 'taken-back'])
+          .describe('The last two: because of another row, as the options say.'),
+        code: z.string(),
+        message: z.string(),
+        field: z.string().nullable(),
+      }),
+    )
+    .describe('Rows that were not written.'),
+});
+const error = z.looseObject({
+  code: z.string(),
+  message: z.string(),
+  field: z.string().optional(),
+});
+
+export function crudOpenApi(functions: Readonly<Record<string, CrudFunction>>): Json {
+  const paths = Object.entries(functions).map(([name, definition]) => [
+    `/crud/${name}`,
+    { post: { operationId: name, ...operationOf(definition) } },
+  ]);
+  return {
+    openapi: '3.1.0',
+    info: { title: 'Rows of sharded spaces', version: '1' },
+    security: [{ cookie: [] }, { token: [] }],
+    paths: Object.fromEntries(paths) as Json,
+    components: {
+      securitySchemes: {
+        cookie: { type: 'http', scheme: 'basic', description: 'admin, and the cluster cookie.' },
+        token: { type: 'http', scheme: 'bearer' },
+      },
+      schemas: { Error: jsonSchemaOf(error) },
+    },
+  };
+}
+
+function operationOf({ summary, args, gives }: CrudFunction): { readonly [key: string]: Json } {
+  return {
+    summary,
+    requestBody: { required: true, content: jsonOf(jsonSchemaOf(args)) },
+    responses: {
+      ...resultsOf(gives),
+      default: {
+        description: 'It failed: the code tells whether anything was done.',
+        content: jsonOf({ $ref: '#/components/schemas/Error' }),
+      },
+    },
+  };
+}
+
+function resultsOf(gives: CrudFunction['gives']): { readonly [status: string]: Json } {
+  if (gives === 'rows')
+    return { 200: { description: 'Rows', content: jsonOf(jsonSchemaOf(rows)) } };
+  if (gives === 'many') {
+    const content = jsonOf(jsonSchemaOf(many));
+    return {
+      200: { description: 'All rows were written', content },
+      207: { description: 'Some rows were not written', content },
+    };
+  }
+  const content = jsonOf(jsonSchemaOf(z.strictObject({ value: gives })));
+  return { 200: { description: 'The result', content } };
+}
+
+function jsonOf(schema: Json): Json {
+  return { 'application/json': { schema } };
+}
+
+function jsonSchemaOf(schema: z.ZodType): Json {
+  const { $schema: _dialect, ...made } = z.toJSONSchema(schema, { io: 'input' });
+  return made as Json;
+}

@@ -1,0 +1,104 @@
+/**
+ * `POST /crud/<function>`: what `crud.*` does for clients of the binary protocol, with arguments by their names.
+ *
+ * Rows are objects here, in both directions; `crud-json-values.ts` says how values are written that JSON has not.
+ */
+
+import type { FastifyPluginAsync } from 'fastify';
+import type { Json } from '../../contract/json.ts';
+import { toOptions } from '../../crud/core/call-options.ts';
+import type { CrudFunction } from '../../crud/functions/crud-function.ts';
+import { type CrudAnswer, formatMap } from '../../crud/router/crud-answers.ts';
+import { clusterFunctions, parseArguments } from '../../crud/router/crud-calls.ts';
+import type { CrudRouter } from '../../crud/router/crud-router.ts';
+import { type CrudRows, objectsOf } from '../../crud/router/crud-rows.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import { DEEPEST } from '../../net/core/msgpack/skip.ts';
+import type { Value } from '../../net/core/values/values.ts';
+import { argumentsFromJson } from './crud-json-arguments.ts';
+import { valueToJson } from './crud-json-values.ts';
+import { crudOpenApi } from './crud-openapi.ts';
+import { ADMIN_BODY_BYTES_MAX } from './http-app.ts';
+
+export interface CrudRoutesOptions {
+  readonly crud: () => CrudRouter;
+  readonly isAuthorized: (header: string | undefined) => boolean;
+}
+
+/** Some rows were written, others were not: the body tells of each. */
+const MULTI_STATUS = 207;
+
+export function crudRoutes({ crud, isAuthorized }: CrudRoutesOptions): FastifyPluginAsync {
+  return async (app) => {
+    app.addHook('onRequest', async (request) => {
+      if (!isAuthorized(request.headers.authorization)) throw new ClusterError('UNAUTHORIZED');
+    });
+    app.get('/crud/openapi.json', async () => crudOpenApi(clusterFunctions));
+    for (const [name, definition] of Object.entries(clusterFunctions)) {
+      app.post(`/crud/${name}`, { bodyLimit: ADMIN_BODY_BYTES_MAX }, async (request, reply) => {
+        const answer = await callWithJson(crud(), definition, request.body ?? {});
+        const isPartial = answer.kind === 'many' && answer.outcome.errors.length > 0;
+        return reply.code(isPartial ? MULTI_STATUS : 200).send(answerToJson(answer, definition));
+      });
+    }
+  };
+}
+
+async function callWithJson(
+  crud: CrudRouter,
+  definition: CrudFunction,
+  body: unknown,
+): Promise<CrudAnswer> {
+  const given = parseArguments(definition, body) as {
+    readonly space?: string;
+    readonly opts?: Parameters<typeof toOptions>[0];
+  };
+  refuseNesting(given);
+  if (given.space === undefined) return definition.run(crud, given);
+  const { definition: space } = await crud.info.space(given.space, toOptions(given.opts ?? {}));
+  return definition.run(crud, argumentsFromJson(space, given));
+}
+
+/** As the binary port does, so that nobody who recurses over values runs out of stack. */
+function refuseNesting(given: object): void {
+  for (const [field, value] of Object.entries(given)) {
+    if (!isDeeper(value, DEEPEST)) continue;
+    const message = `${field} has arrays and maps nested beyond ${DEEPEST} levels.`;
+    throw new ClusterError('REQUEST_INVALID', { field, message });
+  }
+}
+
+function isDeeper(value: unknown, levels: number): boolean {
+  if (typeof value !== 'object' || value === null) return false;
+  return levels === 0 || Object.values(value).some((item) => isDeeper(item, levels - 1));
+}
+
+function answerToJson(answer: CrudAnswer, { gives }: CrudFunction): Json {
+  switch (answer.kind) {
+    case 'rows':
+      return rowsToJson(answer.rows);
+    case 'many': {
+      const { written, errors } = answer.outcome;
+      const told = errors.map(({ row, kind, code, message, field = null }) => ({
+        row: valueToJson(row as Value),
+        kind,
+        code,
+        message,
+        field,
+      }));
+      return { ...rowsToJson(written), errors: told };
+    }
+    default:
+      // With `noreturn`: the answer keeps the form that OpenAPI tells.
+      if (gives === 'rows') return { rows: [], metadata: [] };
+      return { value: valueToJson(answer.value) };
+  }
+}
+
+function rowsToJson(found: CrudRows): { readonly [key: string]: Json } {
+  return {
+    ...(found.index === undefined ? {} : { index: found.index }),
+    rows: objectsOf(found).map(valueToJson),
+    metadata: valueToJson(formatMap(found).metadata),
+  };
+}

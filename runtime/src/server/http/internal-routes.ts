@@ -1,0 +1,23 @@
+/** `POST /internal/<method>`: calls of peers. The answer is 200 with `{ ok, value | error }`, whatever the outcome. */
+import type { FastifyPluginAsync } from 'fastify';
+import { INTERNAL_CONTENT_TYPE } from '../../net/core/internal-codec.ts';
+import type { InternalCalls } from '../../net/internal-calls.ts';
+import { ADMIN_BODY_BYTES_MAX } from './http-app.ts';
+
+export function internalRoutes(calls: InternalCalls): FastifyPluginAsync {
+  return async (app) => {
+    app.addContentTypeParser(
+      INTERNAL_CONTENT_TYPE,
+      { parseAs: 'buffer' },
+      async (_request: unknown, body: unknown) => body,
+    );
+    app.post<{ Params: { method: string } }>(
+      '/internal/:method',
+      { bodyLimit: ADMIN_BODY_BYTES_MAX },
+      async (request, reply) => {
+        const answer = await calls.answer(request.params.method, request.body as Uint8Array);
+        return reply.type(INTERNAL_CONTENT_TYPE).send(answer);
+      },
+    );
+  };
+}

@@ -1,0 +1,37 @@
+/** `/admin/schema`: the schema of the cluster as YAML; JSON is YAML as well. `/admin/migrations`: how far they are. */
+import type { FastifyPluginAsync } from 'fastify';
+import type { MigrationsOverview } from '../../contract/migrations.ts';
+import type { ClusterSchema } from '../../schema/ddl/cluster-schema.ts';
+import { ADMIN_BODY_BYTES_MAX } from './http-app.ts';
+
+export interface SchemaApi {
+  readonly schema: ClusterSchema;
+  migrations(): Promise<MigrationsOverview>;
+}
+
+export function schemaRoutes(api: SchemaApi): FastifyPluginAsync {
+  const { schema } = api;
+  return async (app) => {
+    app.get('/admin/migrations', async () => api.migrations());
+    app.removeAllContentTypeParsers();
+    app.addContentTypeParser(
+      '*',
+      { parseAs: 'string' },
+      async (_request: unknown, text: unknown) => text,
+    );
+    const body = { bodyLimit: ADMIN_BODY_BYTES_MAX };
+    app.get('/admin/schema', async (_request, reply) =>
+      reply.type('application/yaml').send(schema.text),
+    );
+    app.put('/admin/schema', body, async (request) => {
+      await schema.apply(textOf(request.body));
+      return {};
+    });
+    app.post('/admin/schema/check', body, async (request) => schema.check(textOf(request.body)));
+  };
+}
+
+/** A request without a body has none. */
+function textOf(body: unknown): string {
+  return typeof body === 'string' ? body : '';
+}

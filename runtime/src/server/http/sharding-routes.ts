@@ -1,0 +1,49 @@
+/** The part of the admin API that is about buckets: options of groups of replica sets, and their rebalancing. */
+import type { FastifyPluginAsync } from 'fastify';
+import { z } from 'zod';
+import { jsonSchema } from '../../contract/json.ts';
+import { previewRequestSchema } from '../../contract/rebalancer-overview.ts';
+import { pinRequestSchema, unpinRequestSchema } from '../../sharding/rebalancer/pin-buckets.ts';
+import type { RebalancerApi } from '../../sharding/rebalancer/rebalancer-api.ts';
+import type { VshardGroupsApi } from '../../sharding/vshard-groups.ts';
+import { parseBody } from './parse-body.ts';
+
+export interface ShardingApi {
+  readonly vshardGroups: VshardGroupsApi;
+  readonly rebalancer: RebalancerApi;
+}
+
+const optionsSchema = z.record(z.string(), jsonSchema);
+const remakeSchema = z.strictObject({ group: z.string().default('default') });
+const pauseSchema = z.strictObject({ group: z.string().optional() });
+
+export function shardingRoutes({ vshardGroups, rebalancer }: ShardingApi): FastifyPluginAsync {
+  return async (app) => {
+    app.get('/admin/vshard-groups', async () => vshardGroups.groups());
+    app.post('/admin/vshard-groups/bootstrap', async () => vshardGroups.bootstrap());
+    app.patch<{ Params: { group: string } }>('/admin/vshard-groups/:group', async (request) =>
+      vshardGroups.edit(request.params.group, parseBody(optionsSchema, request.body)),
+    );
+    app.get('/admin/rebalancer', async () => rebalancer.overview());
+    app.post('/admin/rebalancer/plan', async (request) =>
+      rebalancer.preview(parseBody(previewRequestSchema, request.body ?? {})),
+    );
+    app.post('/admin/rebalancer/remake', async (request) =>
+      rebalancer.remake(parseBody(remakeSchema, request.body ?? {}).group),
+    );
+    app.post('/admin/rebalancer/pin', async (request) =>
+      rebalancer.pin(true, parseBody(pinRequestSchema, request.body)),
+    );
+    app.post('/admin/rebalancer/unpin', async (request) =>
+      rebalancer.pin(false, parseBody(unpinRequestSchema, request.body ?? {})),
+    );
+    for (const [path, isPaused] of [
+      ['pause', true],
+      ['resume', false],
+    ] as const) {
+      app.post(`/admin/rebalancer/${path}`, async (request) =>
+        rebalancer.pause(isPaused, parseBody(pauseSchema, request.body ?? {}).group),
+      );
+    }
+  };
+}

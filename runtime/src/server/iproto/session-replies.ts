@@ -1,0 +1,35 @@
+/** What the parts of a session ask of it. */
+
+import type { LaneCaller } from '../../crud/fast-path/call-lane.ts';
+import type { EncodedValue } from '../../net/core/iproto/call-result.ts';
+import type { ProtocolError } from '../../net/core/iproto/describe-error.ts';
+import type { ReplyHead } from '../../net/core/iproto/reply.ts';
+import type { Value } from '../../net/core/values/values.ts';
+import type { Streams } from './streams.ts';
+
+export interface SessionReplies extends LaneCaller {
+  user: string;
+  /** The client has said that it reads errors with their stack. */
+  hasStack: boolean;
+  /** Another instance has opened it. */
+  isLink: boolean;
+  readonly salt: Uint8Array;
+  readonly streams: Streams;
+  ok(head: ReplyHead): void;
+  /** A reply, or with a type an event, whose body is a map. */
+  body(
+    head: ReplyHead & { readonly type?: number },
+    body: readonly (readonly [number, Value])[],
+  ): void;
+  /** An error, where they cannot be sent. */
+  values(head: ReplyHead, values: readonly (Value | EncodedValue)[]): void;
+  error(head: ReplyHead, error: ProtocolError): void;
+  /** The same for anything that was thrown. It waits for row `after`, which may be the reason; 0 is none. */
+  refuse(head: ReplyHead, error: unknown, after?: number): void;
+  /** A reply without data that waits for a row; 0 is none. */
+  okWhen(number: number, head: ReplyHead): void;
+  /** `answer` writes the reply, and may go on with what has waited for the call. */
+  callEnded(answer: () => void): void;
+  /** A frame of a stream that had to wait. */
+  executeLater(frame: Uint8Array): void;
+}

@@ -1,0 +1,65 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { ClusterError } from '../../foundation/errors.ts';
+import { PeerError } from '../../net/peers.ts';
+import { SimulatedClock } from '../../testing/simulated-clock.ts';
+import { askElsewhere } from './ask-elsewhere.ts';
+
+/** Asks two replica sets, of which `late` has a leader only after a while. Gives the outcome, and who was asked. */
+async function ask(leaderAfterMs: number) {
+  const clock = new SimulatedClock();
+  const ledMs = clock.monotonicMs() + leaderAfterMs;
+  const asked: string[] = [];
+  const options = {
+    clock,
+    storage: { isWritable: true },
+    otherReplicaSets: () => ['prompt', 'late'],
+    isConfigNewest: async () => asked.push('provider') > 0,
+    callLeader: async (peer: string) => {
+      asked.push(peer);
+      if (peer === 'late' && clock.monotonicMs() < ledMs) throw new ClusterError('NO_LEADER');
+      return [null];
+    },
+  };
+  const outcome = askElsewhere(options, [1]).then(({ size }) => size, String);
+  await clock.advance(10_000);
+  return { outcome: await outcome, asked };
+}
+
+describe('a replica set that is to make buckets', () => {
+  it('asks again only those that have not answered, and ever more seldom', async () => {
+    const { outcome, asked } = await ask(2000);
+    assert.equal(outcome, 0);
+    assert.deepEqual(asked, ['provider', 'prompt', ...Array<string>(9).fill('late')]);
+  });
+
+  it('makes none while one is silent', async () => {
+    const { outcome } = await ask(Number.POSITIVE_INFINITY);
+    assert.match(String(outcome), /Replica set late does not say which buckets it has/);
+  });
+
+  it('gets through where all ask all, and each answer takes the longer the more are asked for', async () => {
+    const clock = new SimulatedClock();
+    const peers = Array.from({ length: 40 }, (_, index) => `set-${index}`);
+    let freeMs = 0;
+    const options = {
+      clock,
+      storage: { isWritable: true },
+      otherReplicaSets: () => peers,
+      isConfigNewest: async () => true,
+      // What is given up after two seconds is worked on all the same.
+      callLeader: async (peer: string) => {
+        freeMs = Math.max(freeMs, clock.monotonicMs()) + 200;
+        const takesMs = freeMs - clock.monotonicMs();
+        await clock.sleep(Math.min(takesMs, 2000));
+        if (takesMs > 2000) throw new PeerError('unknown', 'no answer in time');
+        const id = peers.indexOf(peer) + 1;
+        return [{ id, status: 'active', generation: 2, peer: null, transfer: null }];
+      },
+    };
+    const outcome = askElsewhere(options, [1]).then(({ size }) => size, String);
+    await clock.advance(60_000);
+    // Each has a bucket: one that is passed over would get a second owner.
+    assert.equal(await outcome, peers.length);
+  });
+});

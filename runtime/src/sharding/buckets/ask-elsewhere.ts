@@ -1,0 +1,79 @@
+/**
+ * What the other replica sets of a group know of buckets that have no row here, although this replica set is to make them.
+ *
+ * Either they were never made, or the rows of this replica set were lost: then buckets that have moved since are with others.
+ */
+
+import type { Clock } from '../../foundation/clock.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import type { BucketRow } from '../../storage/core/buckets/bucket-row.ts';
+import { bucketRowsSchema } from '../core/transfer-messages.ts';
+import type { BucketStorage, CallLeader } from './bucket-storage.ts';
+
+export interface AskElsewhereOptions {
+  readonly storage: Pick<BucketStorage, 'isWritable'>;
+  readonly clock: Clock;
+  readonly callLeader: CallLeader;
+  readonly otherReplicaSets: () => readonly string[];
+  readonly isConfigNewest: () => Promise<boolean>;
+}
+
+/** Since the last answer. When a group begins, its leaders are appointed within moments of each other. */
+const PATIENCE_MS = 3000;
+const FIRST_RETRY_MS = 50;
+const LAST_RETRY_MS = 400;
+/** All ask all then, over new connections: with all questions at once, on few processors, each would be answered too late. */
+const ASKED_AT_ONCE = 4;
+
+/** As rows of buckets that have gone there. Rejects when not all replica sets answer in time. */
+export async function askElsewhere(
+  options: AskElsewhereOptions,
+  ids: readonly number[],
+): Promise<ReadonlyMap<number, BucketRow>> {
+  const { callLeader, otherReplicaSets, isConfigNewest } = options;
+  const untilAnswered = patiently(options);
+  await untilAnswered(async () => {
+    if (!(await isConfigNewest()))
+      throw new Error('this instance may not know all replica sets yet');
+  });
+  const gone = new Map<number, BucketRow>();
+  const waiting = [...otherReplicaSets()];
+  const askOneByOne = async (): Promise<void> => {
+    for (let peer = waiting.shift(); peer !== undefined; peer = waiting.shift()) {
+      const body = { replicaSetUuid: peer, ids };
+      // Each by itself: one late leader must not make all ask all again.
+      const ask = (): Promise<unknown> => callLeader(body.replicaSetUuid, 'bucket.rows', body);
+      const answer = await untilAnswered(ask).catch((cause: unknown) => {
+        waiting.length = 0;
+        const message = `Replica set ${body.replicaSetUuid} does not say which buckets it has.`;
+        throw new ClusterError('NO_LEADER', { message, cause });
+      });
+      for (const row of bucketRowsSchema.parse(answer)) {
+        if (row === null || row.generation <= (gone.get(row.id)?.generation ?? 0)) continue;
+        gone.set(row.id, { ...row, status: 'gone', peer });
+      }
+    }
+  };
+  await Promise.all(Array.from({ length: ASKED_AT_ONCE }, askOneByOne));
+  return gone;
+}
+
+/** Gives what asks again after a failure, for as long as any of its questions was answered lately. */
+function patiently({
+  clock,
+  storage,
+}: AskElsewhereOptions): (ask: () => Promise<unknown>) => Promise<unknown> {
+  let heardMs = clock.monotonicMs();
+  return async (ask) => {
+    for (let delayMs = FIRST_RETRY_MS; ; delayMs = Math.min(2 * delayMs, LAST_RETRY_MS)) {
+      try {
+        const answer = await ask();
+        heardMs = clock.monotonicMs();
+        return answer;
+      } catch (error) {
+        if (!storage.isWritable || clock.monotonicMs() >= heardMs + PATIENCE_MS) throw error;
+      }
+      await clock.sleep(delayMs);
+    }
+  };
+}

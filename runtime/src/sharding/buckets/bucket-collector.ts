@@ -1,0 +1,56 @@
+/** Removes what is left of buckets that have gone, a few rows at a time, when no reading function needs them any more. */
+import type { BucketRow } from '../../storage/core/buckets/bucket-row.ts';
+import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
+import type { Pace } from '../rebalancer/pace.ts';
+import type { BucketReferences } from './bucket-references.ts';
+import { applyChange, type BucketStorage } from './bucket-storage.ts';
+
+export interface BucketCollectorOptions {
+  readonly storage: BucketStorage;
+  readonly pace: Pace;
+  readonly references: BucketReferences;
+}
+
+/** About half a millisecond. */
+const ROWS_AT_ONCE = 40;
+/** Their own rows change too. */
+const BUCKETS_AT_ONCE = 100;
+
+export class BucketCollector {
+  readonly #options: BucketCollectorOptions;
+
+  constructor(options: BucketCollectorOptions) {
+    this.#options = options;
+  }
+
+  /** Until nothing is left that may go now. Rejects when this instance does not lead any more. */
+  async collect(signal: AbortSignal): Promise<void> {
+    const { storage, pace } = this.#options;
+    while (storage.buckets.countOf('garbage') > 0) {
+      await pace.turn(signal);
+      const ids = this.#ids();
+      if (ids.length === 0) return;
+      await storage.write((transaction) => this.#step(transaction, ids));
+    }
+  }
+
+  #ids(): readonly number[] {
+    const { storage, references } = this.#options;
+    const ids = storage.buckets.idsOf('garbage').filter((id) => !references.isRead(id));
+    return ids.slice(0, BUCKETS_AT_ONCE);
+  }
+
+  #step(transaction: MemoryTransaction, ids: readonly number[]): void {
+    let left = ROWS_AT_ONCE;
+    const emptied: number[] = [];
+    for (const id of ids) {
+      left -= transaction.moving.collect(id, left);
+      // With no room left there may be more rows of this one.
+      if (left === 0) break;
+      emptied.push(id);
+    }
+    const change = (row: BucketRow | undefined): BucketRow | undefined =>
+      row?.status === 'garbage' ? { ...row, status: 'gone' } : undefined;
+    applyChange(this.#options.storage.buckets, transaction, { ids: emptied, change });
+  }
+}

@@ -1,0 +1,141 @@
+/**
+ * Runs functions of roles for buckets, which may move meanwhile.
+ *
+ * A writing function keeps its bucket here. A reading one sees the rows of its bucket to its end, as long as it reads by
+ * the context that it was given; if it may have missed some, its answer is refused, and a router asks the next owner.
+ */
+import { outcomeUnknown, thrownWithin } from '../../net/core/execution-proof.ts';
+import { PeerError } from '../../net/peers.ts';
+import type { RoleContext } from '../../roles/api/role-context.ts';
+import type { RoleHost } from '../../roles/role-host.ts';
+import type { WholeAnswer } from '../../storage/core/buckets/bucket-cover.ts';
+import { bucketRefusal } from '../../storage/core/buckets/bucket-refusal.ts';
+import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
+import { atomic, openSpace, type SpaceStorage } from '../spaces/space-access.ts';
+import type { BucketReferences } from './bucket-references.ts';
+import type { BucketStorage } from './bucket-storage.ts';
+import { covered } from './covered-answer.ts';
+import { FunctionDeeds } from './function-deeds.ts';
+
+export interface BucketFunctionsOptions {
+  readonly storage: BucketStorage;
+  readonly references: BucketReferences;
+  /** Throws unless this instance still leads that replica set. */
+  readonly requireWritable: (replicaSetUuid: string) => void;
+}
+
+export interface BucketCall {
+  readonly replicaSetUuid: string;
+  /** 0: all of the replica set. */
+  readonly bucketId: number;
+  readonly mode: 'read' | 'write';
+  readonly args: readonly unknown[];
+}
+
+type RoleCall = ReturnType<RoleHost['rpcFunction']>;
+
+export class BucketFunctions {
+  /** What roles read and write with, unless a call has given them something better. */
+  readonly storage: SpaceStorage;
+  readonly #options: BucketFunctionsOptions;
+
+  constructor(options: BucketFunctionsOptions) {
+    this.#options = options;
+    const { storage, references } = options;
+    this.storage = reading(storage, () => {
+      references.readAside((id) => !storage.buckets.isReadable(id));
+    });
+  }
+
+  async run(call: BucketCall, fn: RoleCall): Promise<unknown> {
+    if (call.bucketId === 0) return this.#runForAll(call, fn);
+    if (call.mode === 'read') return this.#runReading(call, fn);
+    const release = this.#options.references.write(call.bucketId);
+    try {
+      return await this.#execute(call, fn);
+    } finally {
+      release();
+    }
+  }
+
+  async #runForAll(call: BucketCall, fn: RoleCall): Promise<WholeAnswer> {
+    const end = this.#options.references.readAll();
+    let wasInVain = false;
+    try {
+      const answer = await covered(this.#options.storage, () => this.#execute(call, fn));
+      wasInVain = answer.cover === null;
+      return answer;
+    } finally {
+      end(wasInVain);
+    }
+  }
+
+  async #runReading(call: BucketCall, { call: fn, context }: RoleCall): Promise<unknown> {
+    const { storage, references } = this.#options;
+    const { bucketId } = call;
+    const own = reading(storage, (reader) => {
+      reader.seen = bucketId;
+    });
+    const ownContext: RoleContext = {
+      ...context,
+      space: (name) => openSpace(own, name),
+      atomic: (work, options) => atomic(own, work, options),
+    };
+    const running = references.read(bucketId);
+    const outcome = await this.#execute(call, { call: fn, context: ownContext }).then(
+      (value) => ({ value }),
+      (error: unknown) => ({ error }),
+    );
+    references.end(running);
+    if (running.isBroken) throw bucketRefusal(bucketId, storage.buckets.row(bucketId));
+    if ('error' in outcome) throw outcome.error;
+    return outcome.value;
+  }
+
+  async #execute(call: BucketCall, { call: fn, context }: RoleCall): Promise<unknown> {
+    const { references, requireWritable } = this.#options;
+    const run = (own: RoleContext): Promise<unknown> =>
+      references.begin(async () => fn(own, ...(call.args as never[])));
+    if (call.mode === 'write') return this.#write(run, context);
+    const result = await run(context).catch((error: unknown) => {
+      throw thrownWithin(error, 'read');
+    });
+    // A leader that has lost its lease meanwhile may have read what another leader has since changed.
+    requireWritable(call.replicaSetUuid);
+    return result;
+  }
+
+  async #write(
+    run: (own: RoleContext) => Promise<unknown>,
+    context: RoleContext,
+  ): Promise<unknown> {
+    const deeds = new FunctionDeeds(context, this.storage);
+    try {
+      return await run(deeds.context);
+    } catch (error) {
+      if (deeds.isNothingDone(error)) throw error;
+      if (error instanceof PeerError) throw outcomeUnknown(error);
+      throw thrownWithin(error, 'write');
+    }
+  }
+}
+
+/** The same storage, of which each reading is prepared, also that of a transaction. */
+function reading(
+  storage: BucketStorage,
+  prepare: (reader: MemoryTransaction) => void,
+): SpaceStorage {
+  return {
+    write: (work, options) =>
+      storage.write((transaction) => {
+        prepare(transaction);
+        return work(transaction);
+      }, options),
+    makeReady: (space, plan) => storage.makeReady(space, plan),
+    read: (work, options) =>
+      storage.read((reader) => {
+        prepare(reader);
+        return work(reader);
+      }, options),
+  };
+}

@@ -1,0 +1,114 @@
+/**
+ * Keeps buckets here for a function that is about to run on several replica sets: it begins when all of them have said
+ * that theirs stay. A hold ends with that function, or by itself when nobody comes for it.
+ */
+import { z } from 'zod';
+import { Alarm } from '../../foundation/alarm.ts';
+import type { Clock } from '../../foundation/clock.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import type { Random } from '../../foundation/random.ts';
+import { thrownBefore } from '../../net/core/execution-proof.ts';
+import type { InternalHandlers } from '../../net/peers.ts';
+import { bucketMark } from '../../storage/core/buckets/bucket-cover.ts';
+import { bucketRefusal } from '../../storage/core/buckets/bucket-refusal.ts';
+import type { BucketTable } from '../../storage/core/memory/bucket-table.ts';
+import type { BucketReferences } from './bucket-references.ts';
+
+export interface BucketHoldsOptions {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly references: BucketReferences;
+  readonly buckets: () => BucketTable;
+  /** Throws unless this instance leads that replica set, and takes calls. */
+  readonly requireLeader: (replicaSetUuid: string) => void;
+}
+
+/** So long a hold waits for its function. */
+export const HOLD_TIMEOUT_MS_MAX = 3_600_000;
+
+const holdSchema = z.object({
+  replicaSetUuid: z.string(),
+  /** Null: all that are written here. */
+  bucketIds: z.array(z.int().min(1)).nullable(),
+  timeoutMs: z.number().min(1).max(HOLD_TIMEOUT_MS_MAX),
+});
+const releaseSchema = z.object({
+  hold: z.string(),
+  /** Some of the buckets that were wanted were on their way. */
+  wasInVain: z.boolean().default(false),
+});
+
+interface Hold {
+  readonly release: () => void;
+  readonly alarm: Alarm;
+}
+
+export class BucketHolds {
+  readonly #options: BucketHoldsOptions;
+  readonly #holds = new Map<string, Hold>();
+
+  constructor(options: BucketHoldsOptions) {
+    this.#options = options;
+  }
+
+  handlers(): InternalHandlers {
+    return new Map([
+      ['bucket.hold', async (body: unknown) => this.#hold(holdSchema.parse(body))],
+      ['bucket.release', async (body: unknown) => this.#giveBack(releaseSchema.parse(body))],
+    ]);
+  }
+
+  /** For a function that begins, and releases it. Throws when it has ended: the buckets may have gone. */
+  require(hold: string): void {
+    const found = this.#holds.get(hold);
+    if (found !== undefined) return found.alarm.clear();
+    throw new ClusterError('BUCKET_MOVING', {
+      message: 'The buckets were not held any longer when the function should have begun.',
+    });
+  }
+
+  release(hold: string): void {
+    const found = this.#holds.get(hold);
+    if (found === undefined) return;
+    this.#holds.delete(hold);
+    found.alarm.clear();
+    found.release();
+  }
+
+  #giveBack({ hold, wasInVain }: z.infer<typeof releaseSchema>): void {
+    if (wasInVain) this.#options.references.wroteInVain();
+    this.release(hold);
+  }
+
+  #hold({ replicaSetUuid, bucketIds, timeoutMs }: z.infer<typeof holdSchema>): unknown {
+    const { clock, random, references } = this.#options;
+    const ids = this.#choose(replicaSetUuid, bucketIds);
+    const releases = ids.map((id) => references.write(id));
+    const hold = random.uuid();
+    const alarm = new Alarm(clock, () => this.release(hold));
+    const release = (): void => {
+      for (const one of releases) one();
+    };
+    this.#holds.set(hold, { release, alarm });
+    alarm.set(clock.monotonicMs() + timeoutMs);
+    const sum = ids.reduce((marks, id) => (marks + bucketMark(id)) >>> 0, 0);
+    return { hold, cover: { count: ids.length, sum } };
+  }
+
+  #choose(replicaSetUuid: string, wanted: readonly number[] | null): readonly number[] {
+    const { references, requireLeader } = this.#options;
+    const buckets = this.#options.buckets();
+    const isFree = (id: number): boolean => buckets.isWritable(id) && !references.isClosed(id);
+    try {
+      requireLeader(replicaSetUuid);
+      const lacking = wanted?.find((id) => !isFree(id));
+      if (lacking !== undefined) {
+        references.wroteInVain();
+        throw bucketRefusal(lacking, buckets.row(lacking));
+      }
+    } catch (error) {
+      throw thrownBefore(error);
+    }
+    return wanted ?? buckets.idsOf('active', 'pinned').filter(isFree);
+  }
+}

@@ -1,0 +1,220 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { A, B, BUCKETS, MovingBuckets } from '../../testing/moving-buckets.ts';
+import type { RouterRoutes } from '../router/router-routes.ts';
+import { WholeWrites } from '../router/whole-writes.ts';
+
+describe('buckets that move', () => {
+  it('go with their rows, as many as were asked for, and leave nothing behind', async () => {
+    const world = await new MovingBuckets().start();
+    await world.a.ask('bucket.send', { to: B, count: 50 });
+    await world.clock.advance(10_000);
+    await world.check();
+    assert.equal(world.b.leader.buckets.count, 50);
+    const { counts, moves } = world.a.leader.buckets.view();
+    assert.deepEqual(counts, { active: 150 });
+    assert.deepEqual(
+      moves.map(({ to, moved, left, error }) => ({ to, moved, left, error })),
+      [{ to: B, moved: 50, left: 0, error: null }],
+    );
+    world.end();
+  });
+
+  it('stay where they are pinned, until they are not', async () => {
+    const world = await new MovingBuckets().start();
+    const pin = (isPinned: boolean): Promise<unknown> =>
+      world.passing(world.a.ask('bucket.pin', { ids: [1, 2, 999], isPinned }));
+    assert.deepEqual(await pin(true), { ids: [1, 2] });
+    await world.a.ask('bucket.send', { to: B, count: 200 });
+    await world.clock.advance(40_000);
+    const { counts, moves } = world.a.leader.buckets.view();
+    assert.deepEqual([counts, moves[0]?.left], [{ pinned: 2 }, 2]);
+    assert.match(world.a.leader.buckets.issues()[0]?.message ?? '', /^2 buckets do not move/);
+    const unpinned = world.a.ask('bucket.pin', { isPinned: false });
+    assert.deepEqual(await world.passing(unpinned), { ids: [1, 2] });
+    await world.clock.advance(2000);
+    assert.deepEqual(world.a.leader.buckets.view().counts, {});
+    assert.deepEqual(world.a.leader.buckets.issues(), []);
+    await world.check();
+    world.end();
+  });
+
+  for (const locked of ['a', 'b'] as const) {
+    it(`neither leave nor come where the replica set is locked: ${locked}`, async () => {
+      const world = await new MovingBuckets().start();
+      world[locked].isLocked = true;
+      await world.a.ask('bucket.send', { to: B, count: 10 });
+      await world.clock.advance(5000);
+      assert.equal(world.b.leader.buckets.count, 0);
+      world[locked].isLocked = false;
+      await world.clock.advance(5000);
+      assert.equal(world.b.leader.buckets.count, 10);
+      await world.check();
+      world.end();
+    });
+  }
+
+  it('do not come where the replica set is to have none', async () => {
+    const world = await new MovingBuckets().start();
+    world.b.weight = 0;
+    await world.a.ask('bucket.send', { to: B, count: 10 });
+    await world.clock.advance(5000);
+    assert.deepEqual(world.b.leader.buckets.view().counts, {});
+    assert.match(world.a.leader.buckets.view().moves[0]?.error ?? '', /has weight 0/);
+    world.b.weight = 1;
+    await world.clock.advance(5000);
+    assert.equal(world.b.leader.buckets.count, 10);
+    await world.check();
+    world.end();
+  });
+
+  it('wait for a space that is not the same there, and say so', async () => {
+    const world = await new MovingBuckets().start();
+    await world.b.storage.write((transaction) => transaction.dropIndex('rows', 'bucket_id'));
+    await world.a.ask('bucket.send', { to: B, count: 10 });
+    await world.clock.advance(5000);
+    assert.match(world.a.leader.buckets.view().moves[0]?.error ?? '', /other fields or indexes/);
+    await world.b.storage.write((transaction) => {
+      transaction.createIndex('rows', { name: 'bucket_id', parts: ['bucket_id'], unique: false });
+    });
+    await world.clock.advance(5000);
+    assert.equal(world.b.leader.buckets.count, 10);
+    await world.check();
+    world.end();
+  });
+
+  it('are not held up by one that is refused there', async () => {
+    const world = await new MovingBuckets().start();
+    for (const { storage } of [world.a, world.b]) {
+      await storage.write((transaction) =>
+        transaction.createIndex('rows', { name: 'text', parts: ['text'] }),
+      );
+    }
+    await world.a.ask('bucket.send', { to: B, count: 1 });
+    await world.clock.advance(5000);
+    const write = (text: string): Promise<unknown> =>
+      world.b.storage.write((transaction) => transaction.replace('rows', [199, 200, text]));
+    // The same text is in bucket 199, which is the next to go.
+    await write('row 198');
+    await world.a.ask('bucket.send', { to: B, count: 10 });
+    await world.clock.advance(5000);
+    assert.equal(world.b.leader.buckets.count, 11);
+    await world.a.ask('bucket.send', { to: B, count: BUCKETS - 11 });
+    await world.clock.advance(50_000);
+    assert.deepEqual(world.a.storage.buckets.idsOf('active'), [199]);
+    assert.match(world.a.leader.buckets.issues()[0]?.message ?? '', /^1 buckets do not move/);
+    await write('row 199');
+    await world.clock.advance(5000);
+    await world.check();
+    world.end();
+  });
+
+  it('hold up no handover: those that are not given away stay, and go on after it', async () => {
+    const world = await new MovingBuckets().start();
+    let drainedMs: number | undefined;
+    world.onMessage = ({ method }) => {
+      if (method !== 'bucket.chunk' || drainedMs !== undefined) return;
+      const beganMs = world.clock.monotonicMs();
+      drainedMs = -1;
+      void world.a.leader.buckets.drain().then(() => {
+        drainedMs = world.clock.monotonicMs() - beganMs;
+      });
+    };
+    await world.a.ask('bucket.send', { to: B, count: 50 });
+    await world.clock.advance(1000);
+    assert.ok((drainedMs ?? 100) < 10, `it took ${drainedMs} ms`);
+    const { counts } = world.a.leader.buckets.view();
+    assert.equal(counts.sending, undefined);
+    assert.ok((counts.active ?? 0) > 150);
+    world.a.leader.buckets.letIn();
+    await world.clock.advance(5000);
+    assert.equal(world.b.leader.buckets.count, 50);
+    await world.check();
+    world.end();
+  });
+
+  it('let functions begin that write to all of them, and get their turn all the same', async () => {
+    const world = await new MovingBuckets().start();
+    const call = world.call.bind(world);
+    world.call = async (...message) => {
+      // Else all transfers go in step, with moments between them.
+      await world.clock.sleep(1 + 9 * world.random.fraction());
+      return call(...message);
+    };
+    const writes = new WholeWrites(
+      {
+        routes: {
+          discover: async () => [],
+          whyLost: () => undefined,
+        } as Partial<RouterRoutes> as RouterRoutes,
+        bucketCount: () => BUCKETS,
+        owners: () => [A, B],
+        ownerOf: () => undefined,
+        ask: (to, method, body) => world.call('', to, method, body),
+      },
+      world.clock,
+    );
+    await world.a.ask('bucket.send', { to: B, count: BUCKETS });
+    await world.clock.advance(50);
+    const tookMs: number[] = [];
+    while (world.clock.monotonicMs() < 7000) {
+      const beganMs = world.clock.monotonicMs();
+      await world.passing(writes.write({ role: 'app', fn: 'run', args: [], timeoutMs: 2000 }));
+      tookMs.push(world.clock.monotonicMs() - beganMs);
+    }
+    assert.ok(
+      Math.max(...tookMs.slice(0, 50)) < 200,
+      `it took ${Math.max(...tookMs.slice(0, 50))} ms`,
+    );
+    const { count } = world.b.leader.buckets;
+    assert.ok(count > 50, `only ${count} buckets have moved`);
+    world.end();
+  });
+
+  for (const method of ['bucket.end', 'bucket.outcome']) {
+    for (const when of ['asked', 'answered'] as const) {
+      it(`have one owner when the next leader does not know the destination yet, as ${method} is ${when}`, async () => {
+        const world = await new MovingBuckets().start();
+        world.onMessage = (message) => {
+          if (message.method !== method || message.when !== when || !world.a.knowsOthers) return;
+          world.a.knowsOthers = false;
+          world.a.changeLeader();
+        };
+        await world.a.ask('bucket.send', { to: B, count: 10 });
+        await world.clock.advance(10_000);
+        assert.equal(world.a.knowsOthers, false);
+        world.onMessage = () => undefined;
+        world.a.knowsOthers = true;
+        await world.clock.advance(10_000);
+        await world.check();
+        world.end();
+      });
+    }
+  }
+
+  const methods = ['bucket.begin', 'bucket.chunk', 'bucket.end', 'bucket.outcome'];
+  for (const side of ['source', 'destination'] as const) {
+    for (const method of methods) {
+      for (const when of ['asked', 'answered'] as const) {
+        it(`have one owner when the leader of the ${side} changes as ${method} is ${when}`, async () => {
+          const world = await new MovingBuckets().start();
+          let left = 3;
+          world.onMessage = (message) => {
+            if (message.method !== method || message.when !== when || left === 0) return;
+            left -= 1;
+            (side === 'source' ? world.a : world.b).changeLeader();
+          };
+          // As the rebalancer does: a new leader knows of no orders.
+          for (let asked = 0; asked < 5; asked++) {
+            await world.a.ask('bucket.send', { to: B, count: 30 - world.b.leader.buckets.count });
+            await world.clock.advance(8000);
+          }
+          assert.ok(left < 3);
+          assert.equal(world.b.leader.buckets.count, 30);
+          await world.check();
+          world.end();
+        });
+      }
+    }
+  }
+});

@@ -1,0 +1,232 @@
+/**
+ * Buckets that come, go, and are tidied up after: wires those who do it, and answers what others ask the leader of a
+ * replica set about its buckets.
+ */
+import { z } from 'zod';
+import { uuidSchema } from '../../contract/cluster-config.ts';
+import type { Issue } from '../../contract/instance-status.ts';
+import type { BucketsView } from '../../contract/sharding.ts';
+import type { Clock } from '../../foundation/clock.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import type { Logger } from '../../foundation/logger.ts';
+import type { Random } from '../../foundation/random.ts';
+import { WakeUp } from '../../foundation/wake-up.ts';
+import type { InternalHandlers } from '../../net/peers.ts';
+import type { recoverBucket } from '../core/recover-bucket.ts';
+import { Pace } from '../rebalancer/pace.ts';
+import { BucketCollector } from './bucket-collector.ts';
+import { BucketReceiver } from './bucket-receiver.ts';
+import { BucketRecovery } from './bucket-recovery.ts';
+import type { BucketReferences } from './bucket-references.ts';
+import { BucketSender } from './bucket-sender.ts';
+import {
+  type AwaitCopies,
+  type BucketStorage,
+  type CallLeader,
+  changeBuckets,
+} from './bucket-storage.ts';
+
+export interface BucketMovesOptions {
+  readonly storage: BucketStorage;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly references: BucketReferences;
+  readonly replicaSetUuid: string;
+  /** In which this instance leads. */
+  readonly term: () => number;
+  readonly callLeader: CallLeader;
+  readonly awaitCopies?: AwaitCopies;
+  /** All others that may have buckets of the same group. */
+  readonly otherReplicaSets: () => readonly string[];
+  readonly isConfigNewest: () => Promise<boolean>;
+  /** Its buckets stay, and no others come. */
+  readonly isLocked: () => boolean;
+  readonly hasWeight: () => boolean;
+  /** Throws unless this instance leads that replica set, and takes calls. */
+  readonly requireLeader: (replicaSetUuid: string) => void;
+  /** The same, whether it takes calls or not. */
+  readonly requireWritable: (replicaSetUuid: string) => void;
+  readonly recover?: typeof recoverBucket;
+}
+
+/** While a move waits for its other side, or rows for a reading function. */
+const BUSY_MS = 250;
+const IDLE_MS = 5000;
+/** A move that fails for longer needs somebody to look at it. */
+const STUCK_MS = 30_000;
+
+const sendSchema = z.strictObject({ to: uuidSchema, count: z.int().min(0) });
+const pinSchema = z.strictObject({
+  /** Left out: all that are pinned. */
+  ids: z.array(z.int().min(1)).optional(),
+  isPinned: z.boolean(),
+});
+const routesSchema = z.strictObject({ version: z.string().nullable() });
+
+export class BucketMoves {
+  readonly #options: BucketMovesOptions;
+  readonly #sender: BucketSender;
+  readonly #receiver: BucketReceiver;
+  readonly #recovery: BucketRecovery;
+  readonly #collector: BucketCollector;
+  readonly #toRecover: WakeUp;
+  readonly #toCollect: WakeUp;
+  #unsettledSinceMs: number | undefined;
+
+  constructor(options: BucketMovesOptions) {
+    this.#options = options;
+    const pace = new Pace(options.clock);
+    this.#toRecover = new WakeUp(options.clock);
+    this.#toCollect = new WakeUp(options.clock);
+    this.#collector = new BucketCollector({ ...options, pace });
+    this.#receiver = new BucketReceiver({ ...options, pace, onEnd: () => this.#wake() });
+    this.#recovery = new BucketRecovery({
+      ...options,
+      isUnderWay: (transfer) =>
+        this.#sender.isUnderWay(transfer) || this.#receiver.isUnderWay(transfer),
+    });
+    this.#sender = new BucketSender({
+      ...options,
+      pace,
+      mayMove: () => options.storage.isWritable && !options.isLocked(),
+      settle: async (rows) => {
+        await this.#recovery.settle(rows);
+        this.#wake();
+      },
+    });
+  }
+
+  view(): BucketsView {
+    return { counts: this.#options.storage.buckets.counts, moves: this.#sender.moves };
+  }
+
+  issues(): readonly Issue[] {
+    const nowMs = this.#options.clock.monotonicMs();
+    const stuck = this.#sender.stuck(STUCK_MS).map(({ to, left, error }) => {
+      return `${left} buckets do not move to replica set ${to}: ${error}`;
+    });
+    const { reason } = this.#recovery;
+    if (reason !== null && nowMs - (this.#unsettledSinceMs ?? nowMs) >= STUCK_MS) {
+      stuck.push(`Buckets that were on their way wait for the other side: ${reason}`);
+    }
+    return stuck.map((message) => ({ level: 'warning', topic: 'buckets', message }));
+  }
+
+  handlers(): InternalHandlers {
+    return new Map([
+      ...this.#receiver.handlers(),
+      ['bucket.stat', async () => this.#stat()],
+      ['bucket.send', async (body) => this.#send(sendSchema.parse(body))],
+      ['bucket.pin', async (body) => this.#pin(pinSchema.parse(body))],
+      ['bucket.routes', async (body) => this.#routes(routesSchema.parse(body))],
+    ]);
+  }
+
+  /** Whether this instance leads may have changed. */
+  leadershipChanged(): void {
+    if (this.#options.storage.isWritable) {
+      this.goOn();
+      return;
+    }
+    this.#sender.forget();
+    this.#receiver.forget();
+  }
+
+  /** Before a handover: what is not given away yet stays. */
+  stop(): Promise<void> {
+    return this.#sender.stop();
+  }
+
+  goOn(): void {
+    this.#sender.goOn();
+    this.#wake();
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    await Promise.all([
+      this.#sender.run(signal),
+      this.#repeat(this.#toRecover, signal, () => this.#recover()),
+      this.#repeat(this.#toCollect, signal, () => this.#collect(signal)),
+    ]);
+  }
+
+  #wake(): void {
+    this.#toRecover.wake();
+    this.#toCollect.wake();
+  }
+
+  /** `work` says whether there is more to do. It fails when this instance does not lead any more. */
+  async #repeat(wakeUp: WakeUp, signal: AbortSignal, work: () => Promise<boolean>): Promise<void> {
+    const isOver = (): boolean => signal.aborted;
+    while (!isOver()) {
+      let isBusy = false;
+      try {
+        isBusy = this.#options.storage.isWritable && (await work());
+      } catch (error) {
+        if (isOver()) return;
+        if (!(error instanceof ClusterError)) throw error;
+      }
+      await wakeUp.sleep(isBusy ? BUSY_MS : IDLE_MS, signal);
+    }
+  }
+
+  async #recover(): Promise<boolean> {
+    await this.#recovery.recover();
+    const { reason } = this.#recovery;
+    if (reason === null) this.#unsettledSinceMs = undefined;
+    else this.#unsettledSinceMs ??= this.#options.clock.monotonicMs();
+    this.#toCollect.wake();
+    return this.#recovery.isNeeded;
+  }
+
+  async #collect(signal: AbortSignal): Promise<boolean> {
+    await this.#collector.collect(signal);
+    return this.#options.storage.buckets.countOf('garbage') > 0;
+  }
+
+  #stat(): unknown {
+    const { replicaSetUuid, isLocked } = this.#options;
+    this.#requireWritable();
+    return { replicaSetUuid, view: this.view(), isLocked: isLocked() };
+  }
+
+  #send({ to, count }: z.infer<typeof sendSchema>): unknown {
+    this.#requireWritable();
+    if (count > 0 && !this.#options.otherReplicaSets().includes(to)) {
+      throw new ClusterError('REQUEST_INVALID', {
+        field: 'to',
+        message: `Replica set ${to} is no other storage of the same group.`,
+      });
+    }
+    this.#sender.order(to, count);
+    return {};
+  }
+
+  /** Gives those that are now as they are wanted. */
+  async #pin({ ids: named, isPinned }: z.infer<typeof pinSchema>): Promise<unknown> {
+    const { storage } = this.#options;
+    const ids = named ?? storage.buckets.idsOf('pinned');
+    const [from, status] = isPinned
+      ? (['active', 'pinned'] as const)
+      : (['pinned', 'active'] as const);
+    await changeBuckets(storage, ids, (row) =>
+      row?.status === from ? { ...row, status } : undefined,
+    );
+    return { ids: ids.filter((id) => storage.buckets.statusOf(id) === status) };
+  }
+
+  /** The buckets that can be read here; null when they are those of the version that was given. */
+  #routes({ version }: z.infer<typeof routesSchema>): unknown {
+    this.#requireWritable();
+    const { buckets } = this.#options.storage;
+    // The same on every leader that has the same buckets.
+    const now = `${buckets.cover.count}.${buckets.cover.sum}`;
+    const isReceiving = buckets.countOf('received') > 0;
+    return { version: now, ranges: now === version ? null : buckets.ranges(), isReceiving };
+  }
+
+  #requireWritable(): void {
+    this.#options.requireWritable(this.#options.replicaSetUuid);
+  }
+}

@@ -1,0 +1,247 @@
+/**
+ * The destination's side of a move: takes the rows of buckets that another replica set sends.
+ *
+ * What is under way lives in memory and dies with the leadership of this instance. Each chunk is one short transaction
+ * and counts once, whatever the network repeats. The buckets become active only when the source says that it has given
+ * them away.
+ */
+import type { z } from 'zod';
+import type { BucketStatus } from '../../contract/sharding.ts';
+import type { Clock } from '../../foundation/clock.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import type { InternalHandlers } from '../../net/peers.ts';
+import type { BucketRow } from '../../storage/core/buckets/bucket-row.ts';
+import { crc32 } from '../../storage/wal/core/crc32.ts';
+import { requireMigrated } from '../core/migration-record.ts';
+import {
+  askSchema,
+  beginSchema,
+  chunkSchema,
+  endSchema,
+  outcomeSchema,
+  type Transfer,
+} from '../core/transfer-messages.ts';
+import type { Pace } from '../rebalancer/pace.ts';
+import {
+  type AwaitCopies,
+  acknowledgedRows,
+  type BucketStorage,
+  changeBuckets,
+} from './bucket-storage.ts';
+
+export interface BucketReceiverOptions {
+  readonly storage: BucketStorage;
+  readonly clock: Clock;
+  readonly pace: Pace;
+  readonly awaitCopies?: AwaitCopies;
+  /** Throws unless this instance leads that replica set, and takes calls. */
+  readonly requireLeader: (replicaSetUuid: string) => void;
+  /** The same, whether it takes calls or not: leaders ask each other before they do. */
+  readonly requireWritable: (replicaSetUuid: string) => void;
+  readonly isLocked: () => boolean;
+  /** Without one it is to have no buckets, and may be removed as soon as it has none. */
+  readonly hasWeight: () => boolean;
+  /** Something has ended that others may go on with. */
+  readonly onEnd: () => void;
+}
+
+/** A move that comes in. */
+interface Incoming {
+  readonly transfer: Transfer;
+  readonly ids: readonly number[];
+  /** Of the chunks that were taken. */
+  readonly numbers: Set<number>;
+  checksum: number;
+  heardMs: number;
+}
+
+/** A source that is silent for so long has died, or has given up and could not say so. */
+const SILENCE_MS_MAX = 5000;
+
+export class BucketReceiver {
+  readonly #options: BucketReceiverOptions;
+  readonly #incoming = new Map<string, Incoming>();
+
+  constructor(options: BucketReceiverOptions) {
+    this.#options = options;
+  }
+
+  handlers(): InternalHandlers {
+    return new Map([
+      ['bucket.begin', async (body) => this.#begin(beginSchema.parse(body))],
+      ['bucket.chunk', async (body) => this.#take(chunkSchema.parse(body))],
+      ['bucket.end', async (body) => this.#end(endSchema.parse(body))],
+      ['bucket.outcome', async (body) => this.#conclude(outcomeSchema.parse(body))],
+      ['bucket.rows', async (body) => this.#rows(askSchema.parse(body))],
+    ]);
+  }
+
+  /** Is somebody at work on this move, so that nobody else needs to end it? */
+  isUnderWay(transfer: string): boolean {
+    const incoming = this.#incoming.get(transfer);
+    if (incoming === undefined) return false;
+    if (this.#options.clock.monotonicMs() - incoming.heardMs <= SILENCE_MS_MAX) return true;
+    this.#incoming.delete(transfer);
+    return false;
+  }
+
+  /** This instance does not lead any more: whatever leads next finds the rows as they are. */
+  forget(): void {
+    this.#incoming.clear();
+  }
+
+  async #begin({ buckets, ...transfer }: z.infer<typeof beginSchema>): Promise<unknown> {
+    const { storage, clock, requireLeader } = this.#options;
+    requireLeader(transfer.to);
+    this.#requireOpen(transfer.to);
+    const generations = new Map(buckets.map(({ id, generation }) => [id, generation]));
+    const ids = [...generations.keys()];
+    for (const id of ids) this.#requireRoom(storage.buckets.row(id), generations.get(id) ?? 0);
+    const heardMs = clock.monotonicMs();
+    const numbers = new Set<number>();
+    this.#incoming.set(transfer.transfer, { transfer, ids, numbers, checksum: 0, heardMs });
+    await changeBuckets(storage, ids, (_row, id) => {
+      // Once more, in the step in which they come: whoever counts none after the config has changed can rely on it.
+      this.#requireOpen(transfer.to);
+      return {
+        id,
+        status: 'receiving',
+        generation: generations.get(id) ?? 0,
+        peer: transfer.from,
+        transfer: transfer.transfer,
+      };
+    });
+    // Before rows are sent in vain.
+    await this.#options.awaitCopies?.();
+    return {};
+  }
+
+  #requireOpen(replicaSetUuid: string): void {
+    const { isLocked, hasWeight } = this.#options;
+    if (!isLocked() && hasWeight()) return;
+    const why = isLocked() ? 'is locked' : 'has weight 0';
+    throw new ClusterError('STATE_FORBIDS', {
+      message: `Replica set ${replicaSetUuid} ${why}: it takes no buckets.`,
+    });
+  }
+
+  /** Of a bucket that was here nothing may be left, and its source must know of all its moves. */
+  #requireRoom(row: BucketRow | undefined, generation: number): void {
+    if (row === undefined) return;
+    if (row.generation >= generation) {
+      throw new ClusterError('STATE_FORBIDS', {
+        message: `Bucket ${row.id} was here in generation ${row.generation}: ${generation} is an old one.`,
+      });
+    }
+    if (row.status === 'gone') return;
+    // Its source has begun anew, so nobody will go on with what is here.
+    if (row.transfer !== null) this.#incoming.delete(row.transfer);
+    this.#options.onEnd();
+    throw new ClusterError('BUCKET_MOVING', {
+      message: `Bucket ${row.id} is ${row.status} here: it can come again when that is over.`,
+    });
+  }
+
+  async #take(chunk: z.infer<typeof chunkSchema>): Promise<unknown> {
+    const { number, migrations, parts, ...transfer } = chunk;
+    await this.#options.pace.turn();
+    const incoming = this.#find(transfer);
+    if (incoming.numbers.has(number)) return {};
+    // Before the rows are acknowledged: until then the same chunk may come again.
+    incoming.numbers.add(number);
+    for (const { rows } of parts) incoming.checksum = (incoming.checksum + crc32(rows)) >>> 0;
+    try {
+      await this.#options.storage.write((transaction) => {
+        requireSameMigrations(requireMigrated(transaction), migrations);
+        transaction.moving.receive(parts);
+      });
+    } catch (error) {
+      this.#incoming.delete(transfer.transfer);
+      throw error;
+    }
+    return {};
+  }
+
+  async #end({ chunks, rows, checksum, ...transfer }: z.infer<typeof endSchema>): Promise<unknown> {
+    const { storage } = this.#options;
+    const incoming = this.#find(transfer);
+    const count = await storage.read(
+      ({ moving }) => incoming.ids.reduce((sum, id) => sum + moving.count(id), 0),
+      { consistency: 'local' },
+    );
+    const isWhole =
+      incoming.numbers.size === chunks && incoming.checksum === checksum && count === rows;
+    if (!isWhole) {
+      this.#incoming.delete(transfer.transfer);
+      throw new ClusterError('STATE_FORBIDS', {
+        message: `Other rows have come than were sent: ${count} of ${rows}, in ${incoming.numbers.size} of ${chunks} parts.`,
+      });
+    }
+    await this.#become(transfer.transfer, incoming.ids, ['receiving'], 'received');
+    await this.#options.awaitCopies?.();
+    return {};
+  }
+
+  async #conclude({ outcome, ids, ...transfer }: z.infer<typeof outcomeSchema>): Promise<unknown> {
+    const { storage, requireLeader, onEnd } = this.#options;
+    requireLeader(transfer.to);
+    this.#incoming.delete(transfer.transfer);
+    if (outcome === 'sent') await this.#become(transfer.transfer, ids, ['received'], 'active');
+    else await this.#become(transfer.transfer, ids, ['receiving', 'received'], 'garbage');
+    onEnd();
+    return this.#answer(await acknowledgedRows(storage, ids));
+  }
+
+  async #rows({ replicaSetUuid, ids }: z.infer<typeof askSchema>): Promise<unknown> {
+    this.#options.requireWritable(replicaSetUuid);
+    return this.#answer(await acknowledgedRows(this.#options.storage, ids));
+  }
+
+  async #answer(rows: readonly (BucketRow | undefined)[]): Promise<readonly (BucketRow | null)[]> {
+    // A bucket is on all instances before it is given here: none of them owns one that is unknown, or has gone.
+    if (rows.some((row) => row !== undefined && row.status !== 'gone'))
+      await this.#options.awaitCopies?.();
+    return rows.map((row) => row ?? null);
+  }
+
+  /** Only buckets of this very move, and only from there on: a message may come late. */
+  #become(
+    transfer: string,
+    ids: readonly number[],
+    from: readonly BucketStatus[],
+    status: BucketStatus,
+  ): Promise<unknown> {
+    return changeBuckets(this.#options.storage, ids, (row) =>
+      row?.transfer === transfer && from.includes(row.status) ? { ...row, status } : undefined,
+    );
+  }
+
+  #find(transfer: Transfer): Incoming {
+    this.#options.requireLeader(transfer.to);
+    const incoming = this.#incoming.get(transfer.transfer);
+    if (incoming === undefined || incoming.transfer.term !== transfer.term) {
+      throw new ClusterError('STATE_FORBIDS', {
+        message: 'This instance knows nothing of that transfer, which it may have given up.',
+      });
+    }
+    incoming.heardMs = this.#options.clock.monotonicMs();
+    return incoming;
+  }
+}
+
+/**
+ * What comes before the first that one side knows was taken out of the code before that replica set was made: its rows are in
+ * a later form.
+ */
+function requireSameMigrations(own: readonly string[], others: readonly string[]): void {
+  const [first = '', otherFirst = ''] = [own[0], others[0]];
+  const isDropped = (name: string): boolean =>
+    own.length > 0 && others.length > 0 && (name < first || name < otherFirst);
+  const missing = [...own, ...others].find(
+    (name) => !isDropped(name) && !(own.includes(name) && others.includes(name)),
+  );
+  if (missing === undefined) return;
+  throw new ClusterError('STATE_FORBIDS', {
+    message: `Rows move when both replica sets have the same migrations behind them: "${missing}" is done in one alone.`,
+  });
+}

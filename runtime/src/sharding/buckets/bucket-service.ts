@@ -1,0 +1,288 @@
+/**
+ * The buckets of this replica set: rows of the space `_bucket`, and the calls that come for them.
+ *
+ * Who makes which buckets stands in the cluster config. The leader writes its own ranges, part by part; doing it again
+ * writes what is missing and nothing else, so it may be asked at every apply and be interrupted anywhere. A call for a
+ * bucket that is not here is refused before the role's function is entered, and the answer proves it, so the router
+ * may send it elsewhere.
+ */
+import { z } from 'zod';
+import type { BucketRange, RemadeRange } from '../../contract/cluster-config.ts';
+import type { Issue } from '../../contract/instance-status.ts';
+import type { BucketsView } from '../../contract/sharding.ts';
+import { LeaderNews } from '../../failover/leader-news.ts';
+import type { KnownLeader } from '../../failover/leadership-engine.ts';
+import type { Clock } from '../../foundation/clock.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import type { Logger } from '../../foundation/logger.ts';
+import type { Random } from '../../foundation/random.ts';
+import { within } from '../../foundation/within.ts';
+import { thrownBefore } from '../../net/core/execution-proof.ts';
+import type { InternalHandler, InternalHandlers } from '../../net/peers.ts';
+import type { RoleHost } from '../../roles/role-host.ts';
+import { bucketRefusal } from '../../storage/core/buckets/bucket-refusal.ts';
+import {
+  BUCKET_SPACE,
+  type BucketRow,
+  bucketFormat,
+  bucketIndexes,
+} from '../../storage/core/buckets/bucket-row.ts';
+import type { recoverBucket } from '../core/recover-bucket.ts';
+import { createSpace, type SpaceStorage } from '../spaces/space-access.ts';
+import { askElsewhere } from './ask-elsewhere.ts';
+import { BucketFunctions } from './bucket-functions.ts';
+import { BucketHolds } from './bucket-holds.ts';
+import { BucketMoves } from './bucket-moves.ts';
+import { BucketReferences } from './bucket-references.ts';
+import {
+  type AwaitCopies,
+  acknowledgedRows,
+  type BucketStorage,
+  type CallLeader,
+  changeBuckets,
+} from './bucket-storage.ts';
+
+/** Functions that have been entered may end before leadership is handed over; one that takes longer may fail. */
+const DRAIN_MS = 500;
+
+/** Moves that are given up need one write; who leads next ends those that are late. */
+const STOP_MS = 100;
+
+/** A transaction is one record of the log and one message to a follower, whatever the number of buckets is. */
+export const BUCKETS_PER_TRANSACTION = 5000;
+
+export interface BucketServiceOptions {
+  readonly storage: BucketStorage;
+  readonly roles: () => RoleHost;
+  readonly replicaSetUuid: string;
+  readonly leaderOf: (replicaSetUuid: string) => KnownLeader | undefined;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly callLeader: CallLeader;
+  readonly awaitCopies?: AwaitCopies;
+  readonly otherReplicaSets: () => readonly string[];
+  readonly isConfigNewest: () => Promise<boolean>;
+  readonly isLocked: () => boolean;
+  readonly hasWeight: () => boolean;
+  /** What becomes of a move in which nobody is at work; only tests give another rule. */
+  readonly recover?: typeof recoverBucket;
+  /** Only tests give others. */
+  readonly references?: BucketReferences;
+}
+
+const callSchema = z.object({
+  replicaSetUuid: z.string(),
+  /** 0: the whole replica set, only for reading. */
+  bucketId: z.int().min(0),
+  mode: z.enum(['read', 'write']),
+  role: z.string(),
+  fn: z.string(),
+  args: z.array(z.unknown()),
+  /** What `bucket.hold` has given: it ends with this call. */
+  hold: z.string().optional(),
+});
+
+export class BucketService {
+  readonly #options: BucketServiceOptions;
+  readonly #news: LeaderNews;
+  readonly #references: BucketReferences;
+  readonly #functions: BucketFunctions;
+  readonly #moves: BucketMoves;
+  readonly #holds: BucketHolds;
+  /** Calls that were let in and have not ended. */
+  #entered = 0;
+  #isDraining = false;
+  #drained = (): void => undefined;
+
+  constructor(options: BucketServiceOptions) {
+    this.#options = options;
+    const { clock, leaderOf, replicaSetUuid } = options;
+    const references = options.references ?? new BucketReferences(clock);
+    this.#references = references;
+    this.#functions = new BucketFunctions({
+      storage: options.storage,
+      references,
+      requireWritable: (uuid) => this.#requireWritable(uuid),
+    });
+    this.#moves = new BucketMoves({
+      ...options,
+      references,
+      term: () => leaderOf(replicaSetUuid)?.term ?? 0,
+      requireLeader: (uuid) => this.#requireLeader(uuid),
+      requireWritable: (uuid) => this.#requireWritable(uuid),
+    });
+    this.#holds = new BucketHolds({
+      clock,
+      references,
+      random: options.random,
+      buckets: () => options.storage.buckets,
+      requireLeader: (uuid) => this.#requireLeader(uuid),
+    });
+    this.#news = new LeaderNews({
+      clock,
+      leaderOf,
+      takesCalls: (replicaSetUuid) => {
+        try {
+          this.#requireLeader(replicaSetUuid);
+          return true;
+        } catch {
+          return false;
+        }
+      },
+    });
+  }
+
+  handlers(): InternalHandlers {
+    return new Map([
+      ['bucket.call', this.call],
+      ['bucket.leader', this.#news.handle],
+      ...this.#moves.handlers(),
+      ...this.#holds.handlers(),
+    ]);
+  }
+
+  /** What roles read and write rows with. */
+  get storage(): SpaceStorage {
+    return this.#functions.storage;
+  }
+
+  /** Moves buckets as it is asked for, and tidies up after. */
+  run(signal: AbortSignal): Promise<void> {
+    return this.#moves.run(signal);
+  }
+
+  issues(): readonly Issue[] {
+    return this.#moves.issues();
+  }
+
+  /** Whether calls are taken, or who leads, may have changed: routers may be waiting to hear of it. */
+  leadershipChanged(): void {
+    this.#moves.leadershipChanged();
+    this.#news.notify();
+  }
+
+  /** Before a handover: lets no call in, and waits until those that were let in have ended, but not for long. */
+  async drain(): Promise<void> {
+    const { clock } = this.#options;
+    this.#isDraining = true;
+    const stopped = within(clock, STOP_MS, this.#moves.stop());
+    if (this.#entered > 0) {
+      const drained = new Promise<void>((resolve) => {
+        this.#drained = resolve;
+      });
+      await within(clock, DRAIN_MS, drained);
+    }
+    await stopped;
+  }
+
+  letIn(): void {
+    this.#isDraining = false;
+    this.#moves.goOn();
+    this.#news.notify();
+  }
+
+  readonly call: InternalHandler = async (body) => {
+    const call = callSchema.parse(body);
+    const { hold } = call;
+    this.#entered++;
+    try {
+      return await this.#functions.run(call, this.#enter(call));
+    } finally {
+      if (hold !== undefined) this.#holds.release(hold);
+      this.#entered--;
+      if (this.#entered === 0) this.#drained();
+    }
+  };
+
+  /** On the leader: makes the buckets that this replica set is to make and that were never here, or lost since. */
+  async createAssigned(assignment: readonly (BucketRange | RemadeRange)[]): Promise<void> {
+    const { storage, replicaSetUuid } = this.#options;
+    const own = assignment.filter((range) => range.replicaset_uuid === replicaSetUuid);
+    await createSpace(storage, {
+      name: BUCKET_SPACE,
+      format: bucketFormat,
+      indexes: bucketIndexes,
+    });
+    for (const range of own) {
+      for (let first = range.first; first <= range.last; first += BUCKETS_PER_TRANSACTION) {
+        const last = Math.min(first + BUCKETS_PER_TRANSACTION - 1, range.last);
+        const generation = 'generation' in range ? range.generation : 1;
+        await this.#createMissing({ first, last, generation });
+      }
+    }
+  }
+
+  /** How many can be read here, as far as this instance knows now. */
+  get count(): number {
+    return this.#options.storage.buckets.cover.count;
+  }
+
+  view(): BucketsView {
+    return this.#moves.view();
+  }
+
+  /** All that were never made from `first` to `last`, or none: one that has moved is owned by another set. */
+  async #createMissing(range: Omit<RemadeRange, 'replicaset_uuid'>): Promise<void> {
+    const { storage } = this.#options;
+    const { first, last, generation } = range;
+    const isMissing = (row: BucketRow | undefined): boolean =>
+      row === undefined || (row.status === 'gone' && row.generation < generation);
+    // Calls wait for this on every new leader: rows of buckets that are here are not read.
+    const ids = storage.buckets.absentIds(first, last);
+    const rows = await acknowledgedRows(storage, ids);
+    const missing = ids.filter((_id, index) => isMissing(rows[index]));
+    if (missing.length === 0) return;
+    const elsewhere = await askElsewhere(this.#options, missing);
+    await changeBuckets(storage, missing, (row, id) => {
+      if (!isMissing(row)) return undefined;
+      const gone = elsewhere.get(id);
+      if (gone !== undefined && gone.generation >= generation) return gone;
+      return { id, status: 'active', generation, peer: null, transfer: null };
+    });
+  }
+
+  /** The function, if this instance may run it now. */
+  #enter(call: z.infer<typeof callSchema>): ReturnType<RoleHost['rpcFunction']> {
+    try {
+      this.#requireLeader(call.replicaSetUuid);
+      if (call.hold !== undefined) this.#holds.require(call.hold);
+      if (call.bucketId !== 0) this.#requireBucket(call.bucketId, call.mode);
+      return this.#options.roles().rpcFunction(call.role, call.fn);
+    } catch (error) {
+      throw thrownBefore(error);
+    }
+  }
+
+  #requireLeader(replicaSetUuid: string): void {
+    if (this.#isDraining)
+      throw this.#notLeader(replicaSetUuid, 'hands over leadership, and takes no calls meanwhile');
+    this.#requireWritable(replicaSetUuid);
+    if (!this.#options.roles().appliedAsLeader)
+      throw this.#notLeader(replicaSetUuid, 'has just become leader: its roles are being applied');
+  }
+
+  #requireWritable(replicaSetUuid: string): void {
+    const { storage, replicaSetUuid: own } = this.#options;
+    if (own !== replicaSetUuid) throw this.#notLeader(replicaSetUuid, 'is of another');
+    if (!storage.isWritable) throw this.#notLeader(replicaSetUuid, 'does not lead it now');
+  }
+
+  /** With who leads, if this instance knows: the router may not have heard of it yet. */
+  #notLeader(replicaSetUuid: string, why: string): ClusterError {
+    const leader = this.#options.leaderOf(replicaSetUuid);
+    return new ClusterError('NOT_LEADER', {
+      message: `This instance takes no calls for replica set ${replicaSetUuid}: it ${why}.`,
+      ...(leader === undefined ? {} : { details: { leader } }),
+    });
+  }
+
+  #requireBucket(bucketId: number, mode: 'read' | 'write'): void {
+    const { buckets } = this.#options.storage;
+    const isOpen =
+      mode === 'read'
+        ? buckets.isReadable(bucketId)
+        : buckets.isWritable(bucketId) && !this.#references.isClosed(bucketId);
+    if (!isOpen || !buckets.isThere) throw bucketRefusal(bucketId, buckets.row(bucketId));
+  }
+}

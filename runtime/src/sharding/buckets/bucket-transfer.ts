@@ -1,0 +1,143 @@
+/**
+ * The source's side of one move of some buckets, until they are marked as sent: that moment decides. Whatever fails before
+ * leaves them here.
+ */
+
+import type { BucketRow } from '../../storage/core/buckets/bucket-row.ts';
+import type { ChunkLimits, MovingCursor } from '../../storage/core/memory/moving-rows.ts';
+import { crc32 } from '../../storage/wal/core/crc32.ts';
+import { requireMigrated } from '../core/migration-record.ts';
+import type { Transfer } from '../core/transfer-messages.ts';
+import type { Pace } from '../rebalancer/pace.ts';
+import {
+  type AwaitCopies,
+  applyChange,
+  type BucketStorage,
+  type CallLeader,
+  changeBuckets,
+} from './bucket-storage.ts';
+
+export interface BucketTransferOptions {
+  readonly storage: BucketStorage;
+  readonly pace: Pace;
+  readonly callLeader: CallLeader;
+  readonly awaitCopies?: AwaitCopies;
+}
+
+/** A destination applies as much in about half a millisecond. */
+const CHUNK: ChunkLimits = { bytes: 16 * 1024, rows: 40 };
+/** So that neither side waits for the network. */
+const CHUNKS_UNDER_WAY = 4;
+
+export class BucketTransfer {
+  /** Of the rows that were sent. */
+  bytes = 0;
+  chunks = 0;
+  readonly #options: BucketTransferOptions;
+  readonly #transfer: Transfer;
+  #ids: readonly number[];
+
+  constructor(options: BucketTransferOptions, transfer: Transfer, ids: readonly number[]) {
+    this.#options = options;
+    this.#transfer = transfer;
+    this.#ids = ids;
+  }
+
+  /** Resolves with the buckets that are not here any more. A signal that aborts in time leaves them here. */
+  async run(signal: AbortSignal): Promise<readonly BucketRow[]> {
+    const { to: peer, transfer } = this.#transfer;
+    try {
+      const change = (row: BucketRow | undefined): BucketRow | undefined => {
+        if (row?.status !== 'active') return undefined;
+        return { ...row, status: 'sending', generation: row.generation + 1, peer, transfer };
+      };
+      const { storage, awaitCopies } = this.#options;
+      const marked = await storage.write((transaction) => {
+        requireMigrated(transaction);
+        return applyChange(storage.buckets, transaction, { ids: this.#ids, change });
+      });
+      this.#ids = marked.map(({ id }) => id);
+      await awaitCopies?.();
+      await this.#send(marked, signal);
+      // Behind the decision the buckets would wait for an instance that has gone meanwhile.
+      await awaitCopies?.();
+      signal.throwIfAborted();
+    } catch (error) {
+      await this.#keep();
+      throw error;
+    }
+    // Nobody knows after a failure here whether it will stand: it must not be taken back.
+    return this.#change((row) => ({ ...row, status: 'sent' }));
+  }
+
+  async #send(buckets: readonly BucketRow[], signal: AbortSignal): Promise<void> {
+    const wanted = buckets.map(({ id, generation }) => ({ id, generation }));
+    await this.#call('bucket.begin', { buckets: wanted }, signal);
+    const sent = await this.#sendRows(signal);
+    await this.#call('bucket.end', sent, signal);
+  }
+
+  async #sendRows(
+    signal: AbortSignal,
+  ): Promise<{ chunks: number; rows: number; checksum: number }> {
+    const sent = { chunks: 0, rows: 0, checksum: 0 };
+    const underWay = new Set<Promise<void>>();
+    const failures: unknown[] = [];
+    let from: MovingCursor | undefined;
+    do {
+      await this.#options.pace.turn(signal);
+      const { parts, rowCount, next, migrations } = await this.#options.storage.read(
+        (reader) => ({
+          ...reader.moving.take(this.#ids, from, CHUNK),
+          migrations: requireMigrated(reader),
+        }),
+        { consistency: 'local' },
+      );
+      from = next;
+      if (rowCount === 0) break;
+      const chunk = { number: sent.chunks, migrations, parts };
+      const answered: Promise<void> = this.#call('bucket.chunk', chunk, signal)
+        .then(
+          () => undefined,
+          (error: unknown) => void failures.push(error),
+        )
+        .finally(() => underWay.delete(answered));
+      underWay.add(answered);
+      sent.chunks += 1;
+      this.chunks = sent.chunks;
+      sent.rows += rowCount;
+      for (const { rows } of parts) {
+        sent.checksum = (sent.checksum + crc32(rows)) >>> 0;
+        this.bytes += rows.length;
+      }
+      if (underWay.size >= CHUNKS_UNDER_WAY) await Promise.race(underWay);
+    } while (from !== undefined && failures.length === 0);
+    await Promise.all(underWay);
+    if (failures.length > 0) throw failures[0];
+    return sent;
+  }
+
+  /** Where this instance does not lead any more, the next leader does it. */
+  async #keep(): Promise<void> {
+    try {
+      await this.#change((row) => ({ ...row, status: 'active', peer: null, transfer: null }));
+    } catch {
+      // It does not lead any more: whoever does finds the buckets marked.
+      return;
+    }
+    // The destination would find out by itself, but later.
+    this.#call('bucket.outcome', { outcome: 'kept', ids: this.#ids }).catch(() => undefined);
+  }
+
+  #change(change: (row: BucketRow) => BucketRow): Promise<readonly BucketRow[]> {
+    const { transfer } = this.#transfer;
+    return changeBuckets(this.#options.storage, this.#ids, (row) =>
+      row?.status === 'sending' && row.transfer === transfer ? change(row) : undefined,
+    );
+  }
+
+  #call(method: string, body: object, signal?: AbortSignal): Promise<unknown> {
+    const { to } = this.#transfer;
+    return this.#options.callLeader(to, method, { ...this.#transfer, ...body }, signal);
+  }
+}

@@ -1,0 +1,14 @@
+import type { WholeAnswer } from '../../storage/core/buckets/bucket-cover.ts';
+import type { BucketTable } from '../../storage/core/memory/bucket-table.ts';
+
+/** What `work` gives, with the buckets of which it was made: null if they changed meanwhile. */
+export async function covered(
+  storage: { readonly buckets: BucketTable },
+  work: () => Promise<unknown>,
+): Promise<WholeAnswer> {
+  const { buckets } = storage;
+  const { cover, version } = buckets;
+  const value = await work();
+  const isSame = storage.buckets === buckets && buckets.version === version;
+  return { value, cover: isSame ? cover : null };
+}

@@ -1,0 +1,85 @@
+/**
+ * Answers reads on any instance of a replica set, leader or not, with the rows that it has.
+ *
+ * Such an answer may miss the last writes. It does not miss more: an instance that is not in sync, has not heard from its
+ * leader for a while, or does not know the bucket, refuses, and the router asks another one.
+ */
+import { z } from 'zod';
+import { ClusterError } from '../../foundation/errors.ts';
+import { thrownBefore, thrownWithin } from '../../net/core/execution-proof.ts';
+import type { InternalHandler } from '../../net/peers.ts';
+import type { RoleHost } from '../../roles/role-host.ts';
+import { bucketRefusal } from '../../storage/core/buckets/bucket-refusal.ts';
+import type { BucketTable } from '../../storage/core/memory/bucket-table.ts';
+import { covered } from './covered-answer.ts';
+
+export interface ReplicaReadsOptions {
+  readonly replicaSetUuid: string;
+  readonly storage: { readonly isWritable: boolean; readonly buckets: BucketTable };
+  /** How long ago the leader has said last that this instance is in sync. */
+  readonly inSyncAgoMs: () => number;
+  readonly roles: () => RoleHost;
+}
+
+/** A follower hears that it is in sync at least every second. */
+const IN_SYNC_AGO_MS_MAX = 2000;
+
+const readSchema = z.object({
+  replicaSetUuid: z.string(),
+  /** 0: the whole replica set. */
+  bucketId: z.int().min(0),
+  role: z.string(),
+  fn: z.string(),
+  args: z.array(z.unknown()),
+});
+
+export class ReplicaReads {
+  readonly #options: ReplicaReadsOptions;
+
+  constructor(options: ReplicaReadsOptions) {
+    this.#options = options;
+  }
+
+  readonly read: InternalHandler = async (body) => {
+    const { args, ...read } = readSchema.parse(body);
+    const { call, context } = this.#enter(read);
+    const work = async (): Promise<unknown> => call(context, ...(args as never[]));
+    const answer = read.bucketId === 0 ? covered(this.#options.storage, work) : work();
+    const value = await answer.catch((error: unknown) => {
+      throw thrownWithin(error, 'read');
+    });
+    // Rows of a bucket that has gone meanwhile were perhaps not seen.
+    this.#requireBucket(read.bucketId);
+    return value;
+  };
+
+  #enter(read: Omit<z.infer<typeof readSchema>, 'args'>): ReturnType<RoleHost['rpcFunction']> {
+    const { roles } = this.#options;
+    try {
+      this.#requireCopy(read.replicaSetUuid);
+      this.#requireBucket(read.bucketId);
+      return roles().rpcFunction(read.role, read.fn);
+    } catch (error) {
+      throw thrownBefore(error);
+    }
+  }
+
+  #requireBucket(bucketId: number): void {
+    const { buckets } = this.#options.storage;
+    if (bucketId === 0 || (buckets.isThere && buckets.isReadable(bucketId))) return;
+    throw thrownBefore(bucketRefusal(bucketId, buckets.row(bucketId)));
+  }
+
+  #requireCopy(replicaSetUuid: string): void {
+    const { storage, inSyncAgoMs, replicaSetUuid: own } = this.#options;
+    if (own !== replicaSetUuid) throw refused(replicaSetUuid, 'is of another one');
+    if (!storage.isWritable && inSyncAgoMs() > IN_SYNC_AGO_MS_MAX)
+      throw refused(replicaSetUuid, 'is not in sync, or has not heard that it is for a while');
+  }
+}
+
+function refused(replicaSetUuid: string, why: string): ClusterError {
+  return new ClusterError('NOT_LEADER', {
+    message: `This instance gives no rows of replica set ${replicaSetUuid}: it ${why}.`,
+  });
+}

@@ -1,0 +1,114 @@
+/**
+ * Which bucket a key belongs to: the same as vshard's `bucket_id_strcrc32` and `bucket_id_mpcrc32`, because data and
+ * clients move over.
+ *
+ * Both are CRC-32C over the key's parts, one after another, begun with all ones and without the usual final inversion:
+ * the first over their texts as Lua's `tostring` gives them, the second over texts as they are and MessagePack of all
+ * else. Buckets count from 1.
+ */
+import { ClusterError } from '../../foundation/errors.ts';
+import { encode } from '../../net/core/msgpack/encode.ts';
+import { Extension } from '../../net/core/msgpack/extension.ts';
+import { Decimal } from '../../net/core/values/decimal.ts';
+import { crc32c, crc32cOfText } from './crc32c.ts';
+
+/** A UUID is text for the first function; for the second, which tells it from other texts, it is an `Extension`. */
+export type ShardKeyPart = string | number | bigint | boolean | Decimal | Uint8Array | Extension;
+
+export function bucketIdStrCrc32(
+  key: ShardKeyPart | readonly ShardKeyPart[],
+  bucketCount: number,
+): number {
+  return bucketOfCrc(strCrc32(partsOf(key)), bucketCount);
+}
+
+export function bucketIdMpCrc32(
+  key: ShardKeyPart | readonly ShardKeyPart[],
+  bucketCount: number,
+): number {
+  return bucketOfCrc(mpCrc32(partsOf(key)), bucketCount);
+}
+
+export function bucketOfCrc(crc: number, bucketCount: number): number {
+  // Not `%`, which is many times slower for numbers beyond 31 bits.
+  return crc - Math.floor(crc / bucketCount) * bucketCount + 1;
+}
+
+export function strCrc32(parts: readonly ShardKeyPart[]): number {
+  return crcOf(parts, (part) => (part instanceof Uint8Array ? part : luaText(part)));
+}
+
+export function mpCrc32(parts: readonly ShardKeyPart[]): number {
+  return crcOf(parts, (part) =>
+    part instanceof Uint8Array || typeof part === 'string' ? part : encode(asLuaNumber(part)),
+  );
+}
+
+function partsOf(key: ShardKeyPart | readonly ShardKeyPart[]): readonly ShardKeyPart[] {
+  return Array.isArray(key) ? (key as readonly ShardKeyPart[]) : [key as ShardKeyPart];
+}
+
+function crcOf(
+  parts: readonly ShardKeyPart[],
+  contentOf: (part: ShardKeyPart) => Uint8Array | string,
+): number {
+  let crc = 0xffff_ffff;
+  for (const part of parts) {
+    const content = contentOf(part);
+    crc =
+      typeof content === 'string'
+        ? crc32cOfText(crc, content)
+        : crc32c(crc, content, 0, content.length);
+  }
+  return crc;
+}
+
+/** Lua has one kind of number: what has no fraction is written as an integer, if it has 64 bits at most. */
+function asLuaNumber(part: Exclude<ShardKeyPart, Uint8Array>): typeof part {
+  if (typeof part === 'bigint')
+    return part >= -(2n ** 63n) && part < 2n ** 64n ? part : Number(part);
+  return typeof part === 'number' && Number.isInteger(part) && Math.abs(part) < 2 ** 63
+    ? BigInt(part)
+    : part;
+}
+
+/** Tarantool reads whole numbers from 10^14 on as 64-bit integers, which Lua writes with a suffix. */
+const WIDE = 100_000_000_000_000n;
+
+function luaText(part: Exclude<ShardKeyPart, Uint8Array>): string {
+  switch (typeof part) {
+    case 'string':
+      return part;
+    case 'boolean':
+      return String(part);
+    case 'bigint':
+      return wholeText(part);
+    case 'number':
+      return Number.isSafeInteger(part) ? wholeText(BigInt(part)) : floatText(part);
+    default:
+      if (part instanceof Decimal) return part.toString();
+      throw new ClusterError('REQUEST_INVALID', {
+        message: 'A sharding key has texts, numbers, booleans and binaries only.',
+      });
+  }
+}
+
+function wholeText(value: bigint): string {
+  if (value > -WIDE && value < WIDE) return value.toString();
+  return `${value.toString()}${value < 0n ? 'LL' : 'ULL'}`;
+}
+
+/** `%.14g` of C. */
+function floatText(value: number): string {
+  if (Number.isNaN(value)) return 'nan';
+  if (!Number.isFinite(value)) return value > 0 ? 'inf' : '-inf';
+  const [digits = '', power = '0'] = value.toExponential(13).split('e');
+  const exponent = Number(power);
+  if (exponent >= -4 && exponent < 14) return trimZeros(value.toFixed(13 - exponent));
+  const sign = exponent < 0 ? '-' : '+';
+  return `${trimZeros(digits)}e${sign}${String(Math.abs(exponent)).padStart(2, '0')}`;
+}
+
+function trimZeros(digits: string): string {
+  return digits.includes('.') ? digits.replace(/\.?0+$/, '') : digits;
+}

@@ -1,0 +1,159 @@
+/** How the buckets of a space's rows are found: what a schema says of it, checked against the space. */
+
+import type { Tuple } from '../../net/core/values/values.ts';
+import {
+  BUCKET_ID,
+  isSharded,
+  type MetadataSpace,
+  shardingFunctionSpace,
+  shardingKeySpace,
+} from '../../storage/core/buckets/sharding-metadata.ts';
+import type { Reader, Transaction } from '../../storage/core/engine.ts';
+import type { FieldFormat } from '../../storage/core/spaces/field-types.ts';
+import { invalidSchema } from '../../storage/core/spaces/schema-place.ts';
+import type { SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
+import {
+  DEFAULT_SHARDING_FUNCTION,
+  type ShardingFunctionName,
+  shardingFunctionName,
+  shardingFunctionNames,
+} from './sharding-functions.ts';
+
+export interface Sharding {
+  /** Names of fields. */
+  readonly key: readonly string[];
+  readonly func: ShardingFunctionName;
+}
+
+export interface ShardingDescription {
+  readonly sharding_key?: readonly string[] | undefined;
+  readonly sharding_func?: string | undefined;
+}
+
+/** Undefined for a space whose rows belong to no bucket. */
+export function shardingOf(
+  place: string,
+  space: SpaceDefinition,
+  description: ShardingDescription,
+): Sharding | undefined {
+  const { sharding_key: key, sharding_func: func } = description;
+  if (key === undefined) {
+    refuseBuckets(place, space);
+    if (func === undefined) return undefined;
+    throw invalidSchema(`${place}.sharding_func`, 'a function needs a "sharding_key"');
+  }
+  requireBuckets(place, space);
+  for (const [position, name] of key.entries()) {
+    const keyPlace = `${place}.sharding_key[${position}]`;
+    if (key.indexOf(name) !== position) throw invalidSchema(keyPlace, `"${name}" is there twice`);
+    requireKeyField(keyPlace, name, space.format);
+  }
+  requireOwnBucket(place, space, key);
+  return { key, func: functionOf(place, func) };
+}
+
+function functionOf(place: string, name: string | undefined): ShardingFunctionName {
+  if (name === undefined) return DEFAULT_SHARDING_FUNCTION;
+  const known = shardingFunctionName(name);
+  if (known !== undefined) return known;
+  throw invalidSchema(
+    `${place}.sharding_func`,
+    `functions are ${shardingFunctionNames.join(' and ')}, not "${name}"`,
+  );
+}
+
+function requireKeyField(place: string, name: string, format: readonly FieldFormat[]): void {
+  const field = format.find((each) => each.name === name);
+  if (field === undefined) throw invalidSchema(place, `there is no field "${name}" in the format`);
+  if (field.type !== 'map' && field.type !== 'array') return;
+  throw invalidSchema(place, `field "${name}" is of type ${field.type}, which has no single value`);
+}
+
+/**
+ * What the primary index takes for equal must have one bucket: else two such rows come, on two replica sets, and those
+ * buckets can never be together.
+ */
+export function requireOwnBucket(
+  place: string,
+  { format, indexes: [primary] }: SpaceDefinition,
+  key: readonly string[],
+): void {
+  const parts = (primary?.parts ?? []).map(({ field, collation }) => ({
+    name: format[field]?.name ?? '',
+    collation,
+  }));
+  const loose = parts.find(({ name, collation }) => collation !== undefined && key.includes(name));
+  if (loose !== undefined) {
+    throw invalidSchema(
+      `${place}.indexes[0]`,
+      `"${loose.name}" decides the bucket by its bytes: it needs the collation "none" here`,
+    );
+  }
+  if (primary?.sequence === undefined || parts.some(({ name }) => name === BUCKET_ID)) return;
+  throw invalidSchema(
+    `${place}.indexes[0].sequence`,
+    `each replica set counts by itself: add "${BUCKET_ID}" to the parts, so that rows of several can be together`,
+  );
+}
+
+export function requireBuckets(place: string, space: SpaceDefinition): void {
+  const field = space.format.findIndex(({ name }) => name === BUCKET_ID);
+  const format = space.format[field];
+  if (format?.type !== 'unsigned' || format.isNullable) {
+    throw invalidSchema(
+      `${place}.format`,
+      `a sharded space needs a field "${BUCKET_ID}" of type unsigned, not nullable`,
+    );
+  }
+  const index = space.indexes.find(({ name }) => name === BUCKET_ID);
+  if (isSharded(space) && index?.parts[0]?.field === field) return;
+  throw invalidSchema(
+    `${place}.indexes`,
+    `a sharded space needs an index "${BUCKET_ID}" over the field "${BUCKET_ID}" alone, with "unique: false"`,
+  );
+}
+
+function refuseBuckets(place: string, space: SpaceDefinition): void {
+  const what = (parts: readonly { readonly name: string }[]): boolean =>
+    parts.some(({ name }) => name === BUCKET_ID);
+  const where = what(space.format) ? 'format' : 'indexes';
+  if (!what(space.format) && !what(space.indexes)) return;
+  throw invalidSchema(
+    `${place}.${where}`,
+    `"${BUCKET_ID}" is for spaces with a "sharding_key": give one, or another name`,
+  );
+}
+
+/** Where nothing is said, rows are found by their primary key. Undefined for a space that is not sharded. */
+export function readSharding(reader: Reader, space: SpaceDefinition): Sharding | undefined {
+  if (!isSharded(space)) return undefined;
+  const primary = space.indexes[0]?.parts ?? [];
+  const key = metadataOf(reader, shardingKeySpace, space.name)?.[1] as
+    | readonly string[]
+    | undefined;
+  const func = metadataOf(reader, shardingFunctionSpace, space.name)?.[1];
+  return {
+    key: key ?? primary.map(({ field }) => space.format[field]?.name ?? ''),
+    func:
+      (typeof func === 'string' ? shardingFunctionName(func) : undefined) ??
+      DEFAULT_SHARDING_FUNCTION,
+  };
+}
+
+export function storeSharding(transaction: Transaction, space: string, sharding: Sharding): void {
+  createMetadata(transaction);
+  transaction.replace(shardingKeySpace.name, [space, sharding.key]);
+  if (sharding.func === DEFAULT_SHARDING_FUNCTION) return;
+  transaction.replace(shardingFunctionSpace.name, [space, sharding.func, null]);
+}
+
+export function createMetadata(transaction: Transaction): void {
+  for (const { name, format, index } of [shardingKeySpace, shardingFunctionSpace]) {
+    transaction.createSpace(name, { format, ifNotExists: true });
+    transaction.createIndex(name, { ...index, ifNotExists: true });
+  }
+}
+
+function metadataOf(reader: Reader, { name }: MetadataSpace, space: string): Tuple | undefined {
+  return reader.space(name) === undefined ? undefined : reader.get(name, [space]);
+}

@@ -1,0 +1,99 @@
+/** What people are told of the rebalancer of a group: its view, and what is wrong. Pure. */
+import type { VshardGroup } from '../../../contract/cluster-config.ts';
+import type { Issue } from '../../../contract/instance-status.ts';
+import type { RebalancerView } from '../../../contract/sharding.ts';
+import type { Miscount, RebalanceDecision } from './decide-rebalance.ts';
+import { type RebalanceProgress, secondsLeft } from './rebalance-progress.ts';
+
+/** What one instance knows of the group while it balances it. */
+export interface RebalancerWork {
+  readonly name: string;
+  /** The last that could be made. */
+  readonly decision: RebalanceDecision | undefined;
+  /** Of the config that the decision is by. */
+  readonly configVersion: number;
+  readonly progress: RebalanceProgress;
+  /** While it is paused or off: the replica sets whose orders it has taken back. */
+  readonly atRest: readonly string[];
+  readonly lastError: string | null;
+  readonly miscount: KnownMiscount | undefined;
+}
+
+export interface KnownMiscount extends Miscount {
+  readonly sinceMs: number;
+  /** Its patience is over: it does not come right by itself. */
+  readonly isLasting: boolean;
+  /** Which buckets are wrong; empty until somebody has looked. */
+  readonly strays: string;
+}
+
+/** Transfers take a second or so: whatever keeps a bucket for longer does not end by itself. */
+const STUCK_MS = 60_000;
+
+export function pauseOf(group: VshardGroup): 'paused' | 'off' | undefined {
+  if (group.rebalancer_mode === 'off') return 'off';
+  return group.rebalancer_paused === true ? 'paused' : undefined;
+}
+
+export function describeWork(work: RebalancerWork, group: VshardGroup): RebalancerView {
+  const { name, decision, progress, lastError, configVersion } = work;
+  const { moved, bytes, left } = progress;
+  return {
+    group: name,
+    moved,
+    bytes,
+    left,
+    lastError,
+    configVersion,
+    ...describeState(work, group),
+    secondsLeft: secondsLeft(progress),
+    plan: [...(decision?.plan ?? [])],
+  };
+}
+
+function describeState(
+  { decision, miscount }: RebalancerWork,
+  group: VshardGroup,
+): Pick<RebalancerView, 'state' | 'reason'> {
+  const pause = pauseOf(group);
+  if (pause === 'paused') return { state: pause, reason: 'rebalancer_paused is true' };
+  if (pause === 'off') return { state: pause, reason: 'rebalancer_mode is "off"' };
+  // What is there is balanced all the same, which must not hide what is not.
+  if (miscount !== undefined && (miscount.isLasting || decision === undefined)) {
+    const reason = `counts ${miscount.counted} buckets instead of ${group.bucket_count}`;
+    return { state: 'waiting', reason };
+  }
+  if (decision !== undefined) return { state: decision.state, reason: decision.reason };
+  return { state: 'moving', reason: 'buckets are on their way' };
+}
+
+export function issuesOfWork(
+  work: RebalancerWork,
+  group: VshardGroup,
+  nowMs: number,
+): readonly Issue[] {
+  const { name, decision, progress, lastError, miscount } = work;
+  const issues: Issue[] = [];
+  const issue = (level: Issue['level'], message: string): void => {
+    issues.push({ level, topic: 'vshard', message });
+  };
+  if (miscount?.isLasting === true) {
+    issue(
+      'critical',
+      `The replica sets of group "${name}" have ${miscount.counted} buckets, and there are ${group.bucket_count}. ${miscount.strays}`.trim(),
+    );
+  }
+  if (pauseOf(group) === 'paused') {
+    issue(
+      'warning',
+      `The buckets of group "${name}" are not kept balanced: "tonearm rebalance resume" ends the pause.`,
+    );
+  } else if (progress.left > 0 && nowMs - progress.changedMs >= STUCK_MS) {
+    const why = lastError ?? decision?.reason ?? '';
+    issue(
+      'warning',
+      `${progress.left} buckets of group "${name}" are to move, and none has for ${Math.floor((nowMs - progress.changedMs) / 1000)} seconds: ${why}.`,
+    );
+  }
+  return issues;
+}

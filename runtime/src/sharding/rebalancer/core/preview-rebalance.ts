@@ -1,0 +1,41 @@
+/** What would move if replica sets had other weights: the plan that the rebalancer would make, all at once. Pure. */
+import type { VshardGroup } from '../../../contract/cluster-config.ts';
+import type { RebalancePreview } from '../../../contract/rebalancer-overview.ts';
+import { describePlan, loadsOf, type ObservedReplicaSet } from './decide-rebalance.ts';
+import { planRebalance } from './plan-rebalance.ts';
+
+export interface WeighedReplicaSet extends ObservedReplicaSet {
+  /** Memory that its rows take, all in all; undefined when it did not say. */
+  readonly bytes: number | undefined;
+}
+
+export function previewRebalance(
+  observed: readonly WeighedReplicaSet[],
+  group: VshardGroup,
+): Omit<RebalancePreview, 'group'> {
+  const loads = loadsOf(observed, group.bucket_count);
+  const plan = planRebalance(loads, {
+    thresholdPercent: group.rebalancer_disbalance_threshold ?? 1,
+    receivingMax: Number.POSITIVE_INFINITY,
+    sourcesMax: Number.POSITIVE_INFINITY,
+    destinationsMax: Number.POSITIVE_INFINITY,
+  });
+  const moves = plan.kind === 'move' ? plan.moves : [];
+  const sum = (of: readonly (typeof moves)[number][]): number =>
+    of.reduce((total, { buckets }) => total + buckets, 0);
+  return {
+    reason: describePlan(plan, observed).reason,
+    moves: moves.map((move) => {
+      const source = observed.find(({ uuid }) => uuid === move.from);
+      const has = loads.find(({ uuid }) => uuid === move.from)?.buckets ?? 0;
+      const bytes = source?.bytes === undefined ? null : (source.bytes * move.buckets) / has;
+      return { ...move, bytes: bytes === null ? null : Math.round(bytes) };
+    }),
+    replicaSets: loads.map(({ uuid, weight, buckets }) => {
+      const name = observed.find((one) => one.uuid === uuid)?.name ?? uuid;
+      const given = sum(moves.filter(({ from }) => from === uuid));
+      const taken = sum(moves.filter(({ to }) => to === uuid));
+      return { uuid, name, weight, buckets, then: buckets - given + taken };
+    }),
+  };
+}

@@ -1,0 +1,58 @@
+/**
+ * Pins buckets where they are, or lets them move again: whoever leads the replica set that has one changes its row. One
+ * that is on its way is not pinned, and those that are stay so: it may be asked for again.
+ */
+import { z } from 'zod';
+import type { VshardGroup } from '../../contract/cluster-config.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import { PeerError } from '../../net/peers.ts';
+import type { BucketSurvey } from '../buckets/bucket-survey.ts';
+
+export const pinRequestSchema = z.strictObject({
+  group: z.string().default('default'),
+  buckets: z.array(z.int().min(1)).min(1),
+});
+/** Without buckets: all that are pinned. */
+export const unpinRequestSchema = pinRequestSchema.partial({ buckets: true });
+export type PinRequest = z.infer<typeof unpinRequestSchema>;
+
+const pinnedSchema = z.object({ ids: z.array(z.int()) });
+
+/** Gives those that are as they should be; rejects with PARTLY_DONE where not all are. */
+export async function pinBuckets(
+  survey: Pick<BucketSurvey, 'ask' | 'call'>,
+  { bucket_count: bucketCount }: VshardGroup,
+  { group, buckets: ids, isPinned }: PinRequest & { readonly isPinned: boolean },
+): Promise<readonly number[]> {
+  const stranger = ids?.find((id) => id > bucketCount);
+  if (stranger !== undefined) {
+    throw new ClusterError('REQUEST_INVALID', {
+      field: 'buckets',
+      message: `There is no bucket ${stranger}: group "${group}" has ${bucketCount}.`,
+    });
+  }
+  const silent: string[] = [];
+  const storages = await survey.ask(group);
+  const answers = await Promise.all(
+    storages.map(async ({ uuid, name }) => {
+      try {
+        return pinnedSchema.parse(await survey.call(uuid, 'bucket.pin', { ids, isPinned })).ids;
+      } catch (error) {
+        if (!(error instanceof PeerError || error instanceof ClusterError)) throw error;
+        silent.push(name);
+        return [];
+      }
+    }),
+  );
+  const done = new Set(answers.flat());
+  const left = ids?.filter((id) => !done.has(id)) ?? [];
+  if (left.length === 0 && (ids !== undefined || silent.length === 0)) return ids ?? [...done];
+  const why =
+    ids === undefined
+      ? `the leader of ${silent.join(', ')} does not answer`
+      : `not ${left.join(', ')}: they are on their way, or the leader that has them does not answer`;
+  throw new ClusterError('PARTLY_DONE', {
+    message: `${done.size} buckets are ${isPinned ? 'pinned' : 'free to move'}, and ${why}. Try again in a moment.`,
+    details: { done: [...done], left },
+  });
+}

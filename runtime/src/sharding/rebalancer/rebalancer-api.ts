@@ -1,0 +1,147 @@
+/** What the admin API tells of rebalancing, and lets people do about it: through any instance. */
+import { z } from 'zod';
+import type { VshardGroup } from '../../contract/cluster-config.ts';
+import type {
+  BalancedGroup,
+  PreviewRequest,
+  RebalancePreview,
+  RebalancerOverview,
+} from '../../contract/rebalancer-overview.ts';
+import { rebalancerViewSchema } from '../../contract/sharding.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import { PeerError } from '../../net/peers.ts';
+import type { BucketSurvey } from '../buckets/bucket-survey.ts';
+import { describeStorages } from '../core/describe-storages.ts';
+import { findGroup, type VshardGroupsApi } from '../vshard-groups.ts';
+import { previewRebalance } from './core/preview-rebalance.ts';
+import { type PinRequest, pinBuckets } from './pin-buckets.ts';
+import { remakeLostBuckets } from './remake-buckets.ts';
+
+export interface RebalancerApi {
+  overview(): Promise<RebalancerOverview>;
+  preview(request: PreviewRequest): Promise<RebalancePreview>;
+  /** Of one group or of all. It stands in the cluster config, so it outlives whoever balances them. */
+  pause(isPaused: boolean, group: string | undefined): Promise<PausedGroups>;
+  /** Keeps buckets where they are, or lets them move again. */
+  pin(isPinned: boolean, request: PinRequest): Promise<PinnedBuckets>;
+  /** Has buckets made anew, empty, that no replica set has any more. */
+  remake(group: string): Promise<RemadeBuckets>;
+}
+
+export interface RemadeBuckets {
+  readonly group: string;
+  readonly buckets: number;
+}
+
+export interface PinnedBuckets {
+  readonly group: string;
+  readonly buckets: readonly number[];
+  readonly isPinned: boolean;
+}
+
+export interface PausedGroups {
+  readonly isPaused: boolean;
+  readonly groups: readonly string[];
+}
+
+/** The part of `RebalancerService` that any instance can be asked for. */
+export interface GroupKeeper {
+  readonly survey: Pick<BucketSurvey, 'ask' | 'call'>;
+  chosenFor(group: string): string | undefined;
+}
+
+export interface RebalancerApiOptions {
+  /** Undefined before this instance has joined a replica set. */
+  readonly rebalancer: () => GroupKeeper | undefined;
+  readonly groups: Pick<VshardGroupsApi, 'groups' | 'editAll' | 'remake'>;
+}
+
+export function rebalancerApi({ rebalancer, groups }: RebalancerApiOptions): RebalancerApi {
+  const own = (): GroupKeeper => {
+    const service = rebalancer();
+    if (service === undefined) throw new ClusterError('CONFIG_MISSING');
+    return service;
+  };
+  return {
+    overview: async () => ({
+      groups: await Promise.all(
+        Object.entries(groups.groups()).map(([name, group]) => describeGroup(own(), name, group)),
+      ),
+    }),
+    preview: async ({ group: name, weights }) => {
+      const group = findGroup(groups.groups(), name);
+      const observed = await own().survey.ask(name);
+      const stranger = Object.keys(weights).find(
+        (wanted) => !observed.some(({ uuid, name: alias }) => [uuid, alias].includes(wanted)),
+      );
+      if (stranger !== undefined) {
+        const known = observed.map(({ name: alias }) => alias).join(', ') || 'none';
+        throw new ClusterError('NOT_FOUND', {
+          message: `No replica set "${stranger}" stores buckets of group "${name}"; it has ${known}.`,
+          field: 'weights',
+        });
+      }
+      const weighed = await Promise.all(
+        observed.map(async (one) => ({
+          ...one,
+          weight: weights[one.uuid] ?? weights[one.name] ?? one.weight,
+          bytes: await ask(own(), one.uuid, 'rebalancer.bytes', z.number()),
+        })),
+      );
+      return { group: name, ...previewRebalance(weighed, group) };
+    },
+    pause: async (isPaused, only) => {
+      const names = only === undefined ? Object.keys(groups.groups()) : [only];
+      await groups.editAll(names, { rebalancer_paused: isPaused ? true : null });
+      return { isPaused, groups: names };
+    },
+    pin: async (isPinned, request) => {
+      const group = findGroup(groups.groups(), request.group);
+      const buckets = await pinBuckets(own().survey, group, { ...request, isPinned });
+      return { group: request.group, buckets, isPinned };
+    },
+    remake: async (name) => {
+      const group = findGroup(groups.groups(), name);
+      const { survey } = own();
+      return { group: name, buckets: await remakeLostBuckets({ survey, groups }, name, group) };
+    },
+  };
+}
+
+async function describeGroup(
+  rebalancer: GroupKeeper,
+  name: string,
+  group: VshardGroup,
+): Promise<BalancedGroup> {
+  const chosen = rebalancer.chosenFor(name);
+  const [observed, views] = await Promise.all([
+    rebalancer.survey.ask(name),
+    chosen === undefined
+      ? undefined
+      : ask(rebalancer, chosen, 'rebalancer.view', z.array(rebalancerViewSchema)),
+  ]);
+  const found = observed.find(({ uuid }) => uuid === chosen);
+  return {
+    group: name,
+    bucketCount: group.bucket_count,
+    isBootstrapped: group.bootstrapped,
+    rebalancer: found === undefined ? null : { uuid: found.uuid, name: found.name },
+    view: views?.find((view) => view.group === name) ?? null,
+    replicaSets: describeStorages(observed, group.bucket_count),
+  };
+}
+
+/** Undefined when its leader does not answer. */
+async function ask<T>(
+  { survey }: GroupKeeper,
+  replicaSetUuid: string,
+  method: string,
+  answer: z.ZodType<T>,
+): Promise<T | undefined> {
+  try {
+    return answer.parse(await survey.call(replicaSetUuid, method, {}));
+  } catch (error) {
+    if (error instanceof PeerError || error instanceof ClusterError) return undefined;
+    throw error;
+  }
+}

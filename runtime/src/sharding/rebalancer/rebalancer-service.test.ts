@@ -1,0 +1,328 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import {
+  type ReplicaSetConfig,
+  topologySchema,
+  type VshardGroup,
+} from '../../contract/cluster-config.ts';
+import type { BucketMove } from '../../contract/sharding.ts';
+import { silentLogger } from '../../foundation/logger.ts';
+import { PeerError, type Peers } from '../../net/peers.ts';
+import { SimulatedClock } from '../../testing/simulated-clock.ts';
+import { BucketSurvey } from '../buckets/bucket-survey.ts';
+import { RebalancerService } from './rebalancer-service.ts';
+
+const A = '00000000-0000-4000-8000-00000000000a';
+const B = '00000000-0000-4000-8000-00000000000b';
+const C = '00000000-0000-4000-8000-00000000000c';
+
+interface Source {
+  buckets: number;
+  isAnswering: boolean;
+  readonly moves: Map<string, { moved: number; left: number }>;
+}
+
+/** Storages whose leaders have the UUIDs of their sets, and move ten buckets in 100 ms. */
+class World {
+  readonly clock = new SimulatedClock();
+  readonly storages = new Map<string, Source>();
+  readonly orders: string[] = [];
+  readonly #weights: Record<string, Partial<ReplicaSetConfig>>;
+  readonly #ended = new AbortController();
+  group: VshardGroup;
+  isMoving = true;
+  configVersion = 1;
+
+  constructor(buckets: Record<string, number>, group: Partial<VshardGroup> = {}) {
+    for (const [uuid, count] of Object.entries(buckets)) {
+      this.storages.set(uuid, { buckets: count, isAnswering: true, moves: new Map() });
+    }
+    this.#weights = Object.fromEntries(Object.keys(buckets).map((uuid) => [uuid, { weight: 1 }]));
+    const total = Object.values(buckets).reduce((sum, count) => sum + count, 0);
+    this.group = { bucket_count: total, bootstrapped: true, assignment: [], ...group };
+  }
+
+  rebalancer(replicaSetUuid: string): RebalancerService {
+    const { clock } = this;
+    const topology = () => this.#topology();
+    const survey = new BucketSurvey({
+      topology,
+      peers: this.#peers,
+      leaderOf: (uuid) => ({ uuid }),
+      storesBuckets: () => true,
+    });
+    const service = new RebalancerService({
+      replicaSetUuid,
+      survey,
+      clock,
+      logger: silentLogger,
+      topology,
+      groups: () => ({ default: this.group }),
+      configVersion: () => this.configVersion,
+      isLeader: () => true,
+      usedBytes: () => 0,
+      isLed: (uuid) => this.storages.get(uuid)?.isAnswering === true,
+    });
+    void service.run(this.#ended.signal);
+    return service;
+  }
+
+  weigh(uuid: string, weight: number): void {
+    this.#weights[uuid] = { weight };
+  }
+
+  async pass(durationMs: number): Promise<void> {
+    for (let passedMs = 0; passedMs < durationMs; passedMs += 100) {
+      await this.clock.advance(100);
+      if (this.isMoving) this.#move();
+    }
+  }
+
+  counts(): readonly number[] {
+    return [...this.storages.values()].map(({ buckets }) => buckets);
+  }
+
+  end(): void {
+    this.#ended.abort();
+  }
+
+  #move(): void {
+    for (const source of this.storages.values()) {
+      for (const [to, order] of source.moves) {
+        const destination = this.storages.get(to);
+        if (!source.isAnswering || destination?.isAnswering !== true) continue;
+        const count = Math.min(10, order.left);
+        source.buckets -= count;
+        destination.buckets += count;
+        order.moved += count;
+        order.left -= count;
+      }
+    }
+  }
+
+  #topology(): ReturnType<typeof topologySchema.parse> {
+    const uuids = [...this.storages.keys()];
+    const set = (uuid: string) => ({ alias: uuid.slice(-1), failover_priority: [uuid] });
+    const server = (uuid: string) => ({
+      uri: `${uuid}:1`,
+      http_uri: `${uuid}:2`,
+      alias: uuid,
+      replicaset_uuid: uuid,
+    });
+    return topologySchema.parse({
+      servers: Object.fromEntries(uuids.map((uuid) => [uuid, server(uuid)])),
+      replicasets: Object.fromEntries(
+        uuids.map((uuid) => [uuid, { ...set(uuid), ...this.#weights[uuid] }]),
+      ),
+    });
+  }
+
+  readonly #peers: Peers = {
+    call: async (address, method, body) => {
+      const replicaSetUuid = address.slice(0, -2);
+      const source = this.storages.get(replicaSetUuid);
+      if (source?.isAnswering !== true) throw new PeerError('not-sent', 'refused');
+      if (method === 'bucket.stat') {
+        const moves = [...source.moves].map(
+          ([to, { moved, left }]): BucketMove => ({
+            to,
+            moved,
+            left,
+            bytes: moved * 1000,
+            error: this.isMoving ? null : 'the disk is full',
+          }),
+        );
+        const view = { counts: { active: source.buckets }, moves };
+        return { replicaSetUuid, isLocked: false, view };
+      }
+      if (method === 'bucket.routes') {
+        const first = replicaSetUuid === A ? 1 : 50;
+        return { version: '', ranges: [{ first, last: first + source.buckets - 1 }] };
+      }
+      assert.equal(method, 'bucket.send');
+      const { to, count } = body as { to: string; count: number };
+      this.orders.push(`${replicaSetUuid.slice(-1)}>${to.slice(-1)} ${count}`);
+      source.moves.set(to, { moved: source.moves.get(to)?.moved ?? 0, left: count });
+      return {};
+    },
+  };
+}
+
+describe('the rebalancer', () => {
+  /** The orders that follow a change of leader: none before so long, and those a moment later. */
+  async function ordersAfter(pauseMs: number, sets: readonly string[]): Promise<string[]> {
+    const world = new World(Object.fromEntries(sets.map((uuid) => [uuid, 100])));
+    const rebalancer = world.rebalancer(A);
+    await world.pass(1000);
+    world.weigh(B, 0);
+    rebalancer.leadersChanged();
+    await world.pass(pauseMs - 100);
+    assert.equal(world.orders.length, 0);
+    await world.pass(200);
+    world.end();
+    return world.orders;
+  }
+
+  it('leaves new leaders a moment before it gives orders', async () => {
+    assert.deepEqual(await ordersAfter(500, [A, B]), ['b>a 100']);
+  });
+
+  it('leaves them alone for longer where there are many', async () => {
+    const others = Array.from({ length: 18 }, (_, index) => `${A.slice(0, -3)}f${10 + index}`);
+    assert.notEqual((await ordersAfter(2000, [A, B, ...others])).length, 0);
+  });
+
+  it('gives each source one order, and tells how far it is', async () => {
+    const world = new World({ [A]: 300, [B]: 0, [C]: 0 });
+    const rebalancer = world.rebalancer(A);
+    await world.pass(5000);
+    assert.deepEqual(world.orders, ['a>b 100', 'a>c 100']);
+    const [view] = rebalancer.views();
+    assert.deepEqual(view, {
+      group: 'default',
+      state: 'balanced',
+      reason: 'balanced',
+      plan: [],
+      lastError: null,
+      moved: 200,
+      left: 0,
+      bytes: 200_000,
+      secondsLeft: null,
+      configVersion: 1,
+    });
+    assert.deepEqual(world.counts(), [100, 100, 100]);
+    world.end();
+  });
+
+  it('estimates when it is done by the speed of the last seconds', async () => {
+    const world = new World({ [A]: 2000, [B]: 0 });
+    const rebalancer = world.rebalancer(A);
+    await world.pass(4000);
+    const [view] = rebalancer.views();
+    assert.equal(view?.state, 'moving');
+    assert.deepEqual(view.plan, [{ from: A, to: B, buckets: view.left }]);
+    assert.ok(view.moved > 300 && view.moved + view.left === 1000);
+    assert.ok(Math.abs((view.secondsLeft ?? 0) - view.left / 100) < 1);
+    world.end();
+  });
+
+  it('is the leader of one replica set, and of the next when that has none', async () => {
+    const world = new World({ [A]: 50, [B]: 50 });
+    const [first, second] = [world.rebalancer(A), world.rebalancer(B)];
+    await world.pass(100);
+    assert.deepEqual([first.views().length, second.views().length], [1, 0]);
+    const a = world.storages.get(A);
+    if (a !== undefined) a.isAnswering = false;
+    second.wake();
+    await world.pass(100);
+    assert.equal(second.views().length, 1);
+    world.end();
+  });
+
+  it('tells by which config it has decided', async () => {
+    const world = new World({ [A]: 50, [B]: 50 });
+    const rebalancer = world.rebalancer(A);
+    await world.pass(100);
+    world.configVersion = 2;
+    assert.equal(rebalancer.views()[0]?.configVersion, 1);
+    rebalancer.wake();
+    await world.pass(100);
+    assert.equal(rebalancer.views()[0]?.configVersion, 2);
+    world.group = { ...world.group, bucket_count: 200 };
+    world.configVersion = 3;
+    rebalancer.wake();
+    await world.pass(100);
+    assert.equal(rebalancer.views()[0]?.configVersion, 2, 'the numbers do not add up');
+    world.end();
+  });
+
+  it('takes other weights up at once, and what was ordered back', async () => {
+    const world = new World({ [A]: 1000, [B]: 0 });
+    const rebalancer = world.rebalancer(A);
+    await world.pass(1000);
+    world.weigh(B, 0);
+    rebalancer.wake();
+    await world.pass(20_000);
+    assert.deepEqual(world.counts(), [1000, 0]);
+    world.end();
+  });
+
+  it('stops while it is paused, leaves what people order then, and goes on', async () => {
+    const world = new World({ [A]: 1000, [B]: 0 });
+    const rebalancer = world.rebalancer(A);
+    await world.pass(1000);
+    world.group = { ...world.group, rebalancer_paused: true };
+    rebalancer.wake();
+    await world.pass(1000);
+    const paused = world.counts();
+    assert.equal(world.orders.at(-1), 'a>b 0');
+    assert.equal(rebalancer.views()[0]?.state, 'paused');
+    assert.equal(rebalancer.views()[0]?.left, (paused[0] ?? 0) - 500);
+    assert.match(rebalancer.issues()[0]?.message ?? '', /tonearm rebalance resume/);
+    world.storages.get(A)?.moves.set(B, { moved: 0, left: 10 });
+    await world.pass(100_000);
+    assert.deepEqual(world.counts(), [(paused[0] ?? 0) - 10, (paused[1] ?? 0) + 10]);
+    world.group = { ...world.group, rebalancer_paused: false };
+    rebalancer.wake();
+    await world.pass(20_000);
+    assert.deepEqual(world.counts(), [500, 500]);
+    world.end();
+  });
+
+  it('stops a source as well that was silent when the pause began', async () => {
+    const world = new World({ [A]: 0, [B]: 1000 });
+    const rebalancer = world.rebalancer(A);
+    await world.pass(1000);
+    const source = world.storages.get(B);
+    assert.ok(source);
+    source.isAnswering = false;
+    world.group = { ...world.group, rebalancer_paused: true };
+    rebalancer.wake();
+    await world.pass(10_000);
+    source.isAnswering = true;
+    await world.pass(100_000);
+    assert.equal(world.orders.at(-1), 'b>a 0');
+    assert.ok(source.buckets > 500);
+    world.end();
+  });
+
+  it('says what keeps buckets from moving, first in its view and then as an issue', async () => {
+    const world = new World({ [A]: 100, [B]: 0 });
+    world.isMoving = false;
+    const rebalancer = world.rebalancer(A);
+    await world.pass(10_000);
+    assert.equal(rebalancer.views()[0]?.lastError, 'a: the disk is full');
+    assert.deepEqual(rebalancer.issues(), []);
+    await world.pass(60_000);
+    assert.match(rebalancer.issues()[0]?.message ?? '', /^50 buckets .* to move.*the disk is full/);
+    world.end();
+  });
+
+  it('tells once of a group that is not bootstrapped', () => {
+    const world = new World({ [A]: 0, [B]: 0 }, { bucket_count: 100, bootstrapped: false });
+    const [first, second] = [world.rebalancer(A), world.rebalancer(B)];
+    assert.match(first.issues()[0]?.message ?? '', /no buckets yet: POST/);
+    assert.deepEqual(second.issues(), []);
+    world.end();
+  });
+
+  it('tells of buckets that are lost, and balances those that are there', async () => {
+    const world = new World({ [A]: 98, [B]: 0 }, { bucket_count: 100 });
+    const rebalancer = world.rebalancer(A);
+    await world.pass(10_000);
+    assert.deepEqual([world.orders, rebalancer.issues()], [[], []]);
+    assert.equal(rebalancer.views()[0]?.reason, 'counts 98 buckets instead of 100');
+    await world.pass(20_000);
+    assert.deepEqual(world.counts(), [49, 49]);
+    const [view] = rebalancer.views();
+    assert.deepEqual([view?.state, view?.reason], ['waiting', 'counts 98 buckets instead of 100']);
+    const [issue] = rebalancer.issues();
+    assert.equal(issue?.level, 'critical');
+    assert.match(issue.message, /have 98 buckets, and there are 100\. Nobody has 99, 100: /);
+    // They are made anew, of which it hears nothing.
+    Object.assign(world.storages.get(A) ?? {}, { buckets: 51 });
+    await world.pass(3000);
+    assert.deepEqual([world.counts(), rebalancer.issues()], [[50, 50], []]);
+    world.end();
+  });
+});

@@ -1,0 +1,319 @@
+/**
+ * Keeps the buckets of a group of replica sets balanced: asks all leaders what they have, decides, and tells sources how
+ * many buckets are still to go where. They move them by themselves, as fast as their load permits.
+ *
+ * It runs in every instance, and works where `choose-rebalancer.ts` says. Nothing has to survive it: what is ordered
+ * stands in the answers of the sources, what is wanted in the cluster config. Who takes over after an order was taken
+ * back only does not know that the threshold no longer counts.
+ */
+import { z } from 'zod';
+import type { Topology, VshardGroup, VshardGroups } from '../../contract/cluster-config.ts';
+import type { Issue } from '../../contract/instance-status.ts';
+import type { RebalancerView } from '../../contract/sharding.ts';
+import type { Clock } from '../../foundation/clock.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import type { Logger } from '../../foundation/logger.ts';
+import { WakeUp } from '../../foundation/wake-up.ts';
+import { type InternalHandler, type InternalHandlers, PeerError } from '../../net/peers.ts';
+import type { BucketSurvey } from '../buckets/bucket-survey.ts';
+import { findStrays } from '../core/find-strays.ts';
+import { chooseRebalancer } from './core/choose-rebalancer.ts';
+import {
+  type BucketOrder,
+  decideRebalance,
+  findMiscount,
+  type ObservedReplicaSet,
+  withdrawOrders,
+} from './core/decide-rebalance.ts';
+import {
+  describeWork,
+  issuesOfWork,
+  type KnownMiscount,
+  pauseOf,
+  type RebalancerWork,
+} from './core/describe-rebalancer.ts';
+import { noteProgress, startProgress } from './core/rebalance-progress.ts';
+
+export interface RebalancerServiceOptions {
+  readonly replicaSetUuid: string;
+  readonly survey: BucketSurvey;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly topology: () => Topology;
+  readonly groups: () => VshardGroups;
+  readonly configVersion: () => number;
+  /** Does this instance lead its replica set now? */
+  readonly isLeader: () => boolean;
+  /** Has the replica set a leader that seems to be alive? */
+  readonly isLed: (replicaSetUuid: string) => boolean;
+  /** Memory that the rows here take. */
+  readonly usedBytes: () => number;
+}
+
+/** While buckets move: often enough to see the end of it, and to give new orders to who has none left. */
+const BUSY_MS = 500;
+/** A leader that did not answer may do so again without any news of it. */
+const WAITING_MS = 2000;
+const BALANCED_MS = 30_000;
+/** New leaders first take the writes that have waited for them; and many changes at once cost one round. */
+const NEW_LEADERS_MS = 500;
+/** A round asks every leader, and a new rebalancer has to connect to each: the more there are, the more that is in the way. */
+const NEW_LEADERS_MS_PER_SET = 100;
+const NEW_LEADERS_MS_MAX = 3000;
+
+const routesSchema = z.object({
+  ranges: z.array(z.object({ first: z.int(), last: z.int() })),
+});
+
+export class RebalancerService {
+  readonly #options: RebalancerServiceOptions;
+  readonly #wakeUp: WakeUp;
+  #work: RebalancerWork | undefined;
+  #hasNewLeaders = false;
+
+  constructor(options: RebalancerServiceOptions) {
+    this.#options = options;
+    this.#wakeUp = new WakeUp(options.clock);
+  }
+
+  /** Who leads may have changed. */
+  leadersChanged(): void {
+    this.#hasNewLeaders = true;
+    this.wake();
+  }
+
+  /** The config may have changed. */
+  wake(): void {
+    this.#wakeUp.wake();
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      const delayMs = await this.#round();
+      await this.#wakeUp.sleep(delayMs, signal);
+      if (!this.#hasNewLeaders) continue;
+      await this.#options.clock.sleep(this.#newLeadersMs(), signal).catch(() => undefined);
+      this.#hasNewLeaders = false;
+    }
+  }
+
+  handlers(): InternalHandlers {
+    return new Map<string, InternalHandler>([
+      ['rebalancer.view', async () => this.views()],
+      ['rebalancer.bytes', async () => this.#options.usedBytes()],
+    ]);
+  }
+
+  get survey(): BucketSurvey {
+    return this.#options.survey;
+  }
+
+  /** The UUID of the replica set whose leader balances the group, for all that is known here. */
+  chosenFor(group: string): string | undefined {
+    const { survey, topology, groups, isLed } = this.#options;
+    const { replicasets } = topology();
+    const candidates = survey
+      .storagesOf(group)
+      .map((uuid) => ({ uuid, flag: replicasets[uuid]?.rebalancer, isLed: isLed(uuid) }));
+    return chooseRebalancer(candidates, groups()[group]?.rebalancer_mode);
+  }
+
+  /** Of the group that this instance balances now; none on all others. */
+  views(): RebalancerView[] {
+    const group = this.#work && this.#options.groups()[this.#work.name];
+    return this.#work === undefined || group === undefined ? [] : [describeWork(this.#work, group)];
+  }
+
+  issues(): readonly Issue[] {
+    const { replicaSetUuid, survey, topology, groups, clock } = this.#options;
+    const name = topology().replicasets[replicaSetUuid]?.vshard_group ?? '';
+    const group = groups()[name];
+    if (group === undefined) return [];
+    const isFirst = survey.storagesOf(name)[0] === replicaSetUuid && this.#options.isLeader();
+    if (!group.bootstrapped && isFirst) return [notBootstrapped(name)];
+    return this.#work === undefined ? [] : issuesOfWork(this.#work, group, clock.monotonicMs());
+  }
+
+  #newLeadersMs(): number {
+    const sets = Object.keys(this.#options.topology().replicasets).length;
+    return Math.min(NEW_LEADERS_MS_MAX, Math.max(NEW_LEADERS_MS, sets * NEW_LEADERS_MS_PER_SET));
+  }
+
+  /** Resolves with the time until the next one. */
+  async #round(): Promise<number> {
+    const chosen = this.#groupToBalance();
+    if (chosen === undefined) {
+      this.#work = undefined;
+      return BALANCED_MS;
+    }
+    const { name, group } = chosen;
+    const work = this.#work?.name === name ? this.#work : this.#begin(name);
+    this.#work = work;
+    const configVersion = this.#options.configVersion();
+    const replicaSets = await this.#options.survey.ask(name);
+    const isResting = pauseOf(group) !== undefined;
+    const done = isResting
+      ? await this.#rest(work, group, replicaSets)
+      : await this.#balance(work, group, replicaSets);
+    // While the numbers do not add up, the decision stays that of before.
+    const next = done.decision === work.decision ? done : { ...done, configVersion };
+    this.#log(work, next, group);
+    this.#work = next;
+    // Who begins to be waited for is mostly just applying the config that has brought this round.
+    if (next.decision?.state === 'waiting' && work.decision?.state !== 'waiting') return BUSY_MS;
+    return pauseUntilNext(next, isResting);
+  }
+
+  /** That of the own replica set, if this is the instance that balances it. */
+  #groupToBalance(): { readonly name: string; readonly group: VshardGroup } | undefined {
+    const { replicaSetUuid, topology, groups, isLeader } = this.#options;
+    const name = topology().replicasets[replicaSetUuid]?.vshard_group;
+    const group = name === undefined ? undefined : groups()[name];
+    if (name === undefined || group?.bootstrapped !== true || !isLeader()) return undefined;
+    return this.chosenFor(name) === replicaSetUuid ? { name, group } : undefined;
+  }
+
+  #begin(name: string): RebalancerWork {
+    const progress = startProgress(this.#options.clock.monotonicMs());
+    return {
+      name,
+      progress,
+      atRest: [],
+      lastError: null,
+      decision: undefined,
+      configVersion: 0,
+      miscount: undefined,
+    };
+  }
+
+  async #balance(
+    work: RebalancerWork,
+    group: VshardGroup,
+    replicaSets: readonly ObservedReplicaSet[],
+  ): Promise<RebalancerWork> {
+    const nowMs = this.#options.clock.monotonicMs();
+    const miscountedMs = nowMs - (work.miscount?.sinceMs ?? nowMs);
+    const decided = decideRebalance({ group, replicaSets, miscountedMs, before: work.decision });
+    const refused = await this.#order(decided?.orders ?? [], replicaSets);
+    const decision = decided ?? work.decision;
+    const miscount = await this.#judgeMiscount(work, group, replicaSets);
+    return {
+      ...work,
+      atRest: [],
+      decision,
+      miscount,
+      progress: noteProgress(work.progress, nowMs, decision?.left ?? 0, replicaSets),
+      lastError: refused ?? errorOfMoves(replicaSets),
+    };
+  }
+
+  async #judgeMiscount(
+    { miscount: before }: RebalancerWork,
+    group: VshardGroup,
+    replicaSets: readonly ObservedReplicaSet[],
+  ): Promise<KnownMiscount | undefined> {
+    const miscount = findMiscount(replicaSets, group.bucket_count);
+    if (miscount === undefined) return undefined;
+    const nowMs = this.#options.clock.monotonicMs();
+    const { sinceMs = nowMs, strays = '' } = before ?? {};
+    const isLasting = nowMs - sinceMs >= miscount.patienceMs;
+    const found = isLasting && strays === '' ? await this.#findStrays(replicaSets, group) : strays;
+    return { ...miscount, sinceMs, isLasting, strays: found };
+  }
+
+  /** Empty when not all answer, or all is well by now. */
+  async #findStrays(
+    replicaSets: readonly ObservedReplicaSet[],
+    { bucket_count: bucketCount }: VshardGroup,
+  ): Promise<string> {
+    try {
+      const owned = await Promise.all(
+        replicaSets.map(async ({ uuid, name }) => {
+          const answer = await this.#options.survey.call(uuid, 'bucket.routes', { version: null });
+          return { name, ranges: routesSchema.parse(answer).ranges };
+        }),
+      );
+      return findStrays(owned, bucketCount);
+    } catch (error) {
+      if (error instanceof PeerError || error instanceof ClusterError) return '';
+      throw error;
+    }
+  }
+
+  /**
+   * What is to move is still counted, for those who wait for it. Each source is told once, as soon as it answers, to take
+   * back its orders: those that a person gives during the pause stand.
+   */
+  async #rest(
+    work: RebalancerWork,
+    group: VshardGroup,
+    replicaSets: readonly ObservedReplicaSet[],
+  ): Promise<RebalancerWork> {
+    const nowMs = this.#options.clock.monotonicMs();
+    const heard = replicaSets.filter(
+      ({ uuid, buckets }) => buckets !== undefined && !work.atRest.includes(uuid),
+    );
+    const lastError = await this.#order(withdrawOrders(heard), replicaSets);
+    const decided = decideRebalance({ group, replicaSets, miscountedMs: 0, before: work.decision });
+    const decision = decided ?? work.decision;
+    return {
+      ...work,
+      decision,
+      miscount: undefined,
+      lastError,
+      progress: noteProgress(work.progress, nowMs, decision?.left ?? 0, replicaSets),
+      atRest: lastError === null ? [...work.atRest, ...heard.map(({ uuid }) => uuid)] : work.atRest,
+    };
+  }
+
+  /** What was not heard is ordered again in the next round. Resolves with why it was not. */
+  async #order(
+    orders: readonly BucketOrder[],
+    replicaSets: readonly ObservedReplicaSet[],
+  ): Promise<string | null> {
+    const errors = await Promise.all(
+      orders.map(({ from, to, buckets: count }) =>
+        this.#options.survey.call(from, 'bucket.send', { to, count }).then(
+          () => [],
+          (error: unknown) => {
+            const name = replicaSets.find(({ uuid }) => uuid === from)?.name ?? from;
+            return [`${name}: ${error instanceof Error ? error.message : String(error)}`];
+          },
+        ),
+      ),
+    );
+    return errors.flat()[0] ?? null;
+  }
+
+  #log(before: RebalancerWork, after: RebalancerWork, group: VshardGroup): void {
+    const isSame =
+      before.decision?.reason === after.decision?.reason &&
+      before.atRest.length === after.atRest.length;
+    if (isSame) return;
+    const { state, reason, left, plan } = describeWork(after, group);
+    const told = { group: after.name, state, reason, left, plan };
+    this.#options.logger.info(told, 'what becomes of the buckets');
+  }
+}
+
+function pauseUntilNext({ miscount, decision }: RebalancerWork, isResting: boolean): number {
+  if (isResting || decision?.state === 'waiting') return WAITING_MS;
+  // Soon the numbers may add up; if they do not, it is known which buckets are wrong.
+  const isUnclear = miscount?.strays === '';
+  if (decision?.state !== 'balanced' || isUnclear) return BUSY_MS;
+  // Lost ones may be made anew at any time.
+  return miscount === undefined ? BALANCED_MS : WAITING_MS;
+}
+
+function notBootstrapped(group: string): Issue {
+  const message = `Group "${group}" has replica sets and no buckets yet: POST /admin/vshard-groups/bootstrap gives them theirs.`;
+  return { level: 'warning', topic: 'vshard', message };
+}
+
+function errorOfMoves(replicaSets: readonly ObservedReplicaSet[]): string | null {
+  for (const { name, buckets } of replicaSets) {
+    const error = buckets?.moves.find((move) => move.left > 0 && move.error !== null)?.error;
+    if (error != null) return `${name}: ${error}`;
+  }
+  return null;
+}

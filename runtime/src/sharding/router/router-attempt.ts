@@ -1,0 +1,105 @@
+/** One attempt of a router to have a call answered: what came of it, and whether another one may follow. */
+
+import type { KnownLeader } from '../../failover/leadership-engine.ts';
+import { ClusterError, type ErrorCode } from '../../foundation/errors.ts';
+import {
+  destinationInRefusal,
+  isNotExecuted,
+  leaderInRefusal,
+  maySucceedSoon,
+  outcomeUnknown,
+} from '../../net/core/execution-proof.ts';
+import { PeerError } from '../../net/peers.ts';
+import { type BucketCall, DEFAULT_GROUP } from '../buckets/bucket-call.ts';
+import type { ReplicaSetGate } from './replica-set-gate.ts';
+import type { RouterRoutes } from './router-routes.ts';
+
+export type Attempt =
+  | { readonly kind: 'answered'; readonly value: unknown }
+  /** As soon as the gate lets it pass. */
+  | { readonly kind: 'again'; readonly reason: string }
+  /** Where the bucket is now, if that is known. */
+  | { readonly kind: 'moved'; readonly to: string | undefined; readonly reason: string }
+  /** After a while: no news of it will be heard. */
+  | { readonly kind: 'later'; readonly reason: string; readonly code?: ErrorCode }
+  /** It has waited for a leader until its deadline. */
+  | { readonly kind: 'late'; readonly reason: string }
+  | { readonly kind: 'failed'; readonly error: Error };
+
+type CallTerms = Pick<BucketCall, 'mode' | 'requestTimeoutMs'>;
+
+export function judge(
+  error: unknown,
+  call: CallTerms,
+  { gate, leader }: { readonly gate: ReplicaSetGate; readonly leader: KnownLeader },
+): Attempt {
+  if (error instanceof PeerError) return judgeSilence(error, call, { gate, leader });
+  if (!(error instanceof ClusterError)) return { kind: 'failed', error: error as Error };
+  gate.heard();
+  const isRepeatable = isNotExecuted(error) || (call.mode === 'read' && maySucceedSoon(error));
+  if (!isRepeatable) return { kind: 'failed', error };
+  const { code, message: reason } = error;
+  if (!isNotExecuted(error)) return { kind: 'later', reason, code };
+  if (code === 'WRONG_BUCKET') return { kind: 'moved', to: destinationInRefusal(error), reason };
+  if (code !== 'NOT_LEADER' && code !== 'NO_LEADER') return { kind: 'later', reason, code };
+  const successor = leaderInRefusal(error);
+  if (successor !== undefined) gate.learn(successor);
+  gate.refused(leader, reason);
+  return { kind: 'again', reason };
+}
+
+function judgeSilence(
+  error: PeerError,
+  { mode, requestTimeoutMs }: CallTerms,
+  { gate, leader }: { readonly gate: ReplicaSetGate; readonly leader: KnownLeader },
+): Attempt {
+  const isSafe = error.kind === 'not-sent' || mode === 'read';
+  if (!isSafe) return { kind: 'failed', error: outcomeUnknown(error) };
+  // The haste of one caller says nothing of the leader.
+  if (error.kind === 'unknown' && requestTimeoutMs !== undefined)
+    return { kind: 'later', reason: error.message };
+  gate.refused(leader, error.message);
+  return { kind: 'again', reason: error.message };
+}
+
+export function overtaken(call: CallTerms, leader: KnownLeader, by: KnownLeader): Attempt {
+  const reason = `instance ${leader.uuid} did not answer, and ${by.uuid} leads in term ${by.term}`;
+  if (call.mode === 'read') return { kind: 'again', reason };
+  return { kind: 'failed', error: outcomeUnknown(new Error(reason)) };
+}
+
+/** What is waited for as a leader is, and said. */
+const OWN_CODES: ReadonlySet<ErrorCode> = new Set([
+  'BUCKET_MOVING',
+  'SCHEMA_STALE',
+  'ROLE_UNKNOWN',
+]);
+
+export function notDone(
+  { reason, code = 'NO_LEADER' }: { readonly reason: string; readonly code?: ErrorCode },
+  timeoutMs: number,
+): ClusterError {
+  // Somebody may have to do something about a role first.
+  const advice = code === 'ROLE_UNKNOWN' ? '' : ' It is safe to try again.';
+  return new ClusterError(OWN_CODES.has(code) ? code : 'NO_LEADER', {
+    message: `Nothing was written or read within ${timeoutMs} ms: ${reason.replace(/\.$/, '')}.${advice}`,
+  });
+}
+
+export function lackingRole(replicaSetUuid: string, role: string): Attempt {
+  const message = `Replica set ${replicaSetUuid} does not have the role "${role}".`;
+  return { kind: 'failed', error: new ClusterError('ROLE_UNKNOWN', { message }) };
+}
+
+/** At the deadline of a call: throws if it could not have succeeded later either. */
+export function refuseLost(
+  routes: Pick<RouterRoutes, 'whyLost'>,
+  { group = DEFAULT_GROUP, timeoutMs }: Pick<BucketCall, 'group' | 'timeoutMs'>,
+  bucketIds?: readonly number[],
+): void {
+  const why = routes.whyLost(group, bucketIds);
+  if (why === undefined) return;
+  throw new ClusterError('NO_ROUTE_TO_BUCKET', {
+    message: `Nothing was written or read within ${timeoutMs} ms: ${why}`,
+  });
+}

@@ -1,0 +1,117 @@
+/**
+ * Reads for a bucket, or of a whole replica set, that any instance may answer, with rows that may be a moment old.
+ *
+ * Whoever cannot answer is passed over, and asked last for a while. The leader is asked as for every other read: so these
+ * fail only where those would.
+ */
+
+import { enabledServers } from '../../config/core/read-sections.ts';
+import type { Topology } from '../../contract/cluster-config.ts';
+import type { KnownLeader } from '../../failover/leadership-engine.ts';
+import type { Clock } from '../../foundation/clock.ts';
+import { ClusterError, type ErrorCode } from '../../foundation/errors.ts';
+import { destinationInRefusal, isNotExecuted } from '../../net/core/execution-proof.ts';
+import { PeerError, type Peers } from '../../net/peers.ts';
+import { type BucketCall, DEFAULT_GROUP } from '../buckets/bucket-call.ts';
+import { orderReplicas, type ReplicaChoice } from './core/order-replicas.ts';
+import type { RouterRoutes } from './router-routes.ts';
+
+export interface RouterReplicasOptions {
+  readonly clock: Clock;
+  readonly peers: Peers;
+  readonly topology: () => Topology;
+  readonly ownUuid: string;
+  readonly leaderOf: (replicaSetUuid: string) => KnownLeader | undefined;
+  readonly routes: RouterRoutes;
+  /** `owner` tells the replica set, also when it changes meanwhile. */
+  readonly callLeader: (call: BucketCall, owner: Owner) => Promise<unknown>;
+}
+
+type Owner = () => string | undefined;
+
+const AVOIDED_MS = 5000;
+
+/** Whoever refuses with these may have all other buckets. */
+const OF_ONE_BUCKET: ReadonlySet<ErrorCode> = new Set(['BUCKET_MOVING', 'WRONG_BUCKET']);
+
+export class RouterReplicas {
+  readonly #options: RouterReplicasOptions;
+  readonly #avoidedUntilMs = new Map<string, number>();
+  #turn = 0;
+
+  constructor(options: RouterReplicasOptions) {
+    this.#options = options;
+  }
+
+  async read(call: BucketCall, choice: ReplicaChoice, ownerNow: Owner): Promise<unknown> {
+    const { clock, callLeader } = this.#options;
+    const deadlineMs = clock.monotonicMs() + call.timeoutMs;
+    const leftMs = (): number => Math.max(1, Math.ceil(deadlineMs - clock.monotonicMs()));
+    const owner = ownerNow();
+    for (const uuid of this.#beforeLeader(owner, choice)) {
+      // A frozen one may take half of the time that is left, and no more.
+      const answer = await this.#ask(uuid, { ...call, timeoutMs: leftMs() / 2 }, owner);
+      if (answer !== undefined) return answer.value;
+      if (ownerNow() !== owner) break;
+    }
+    return callLeader({ ...call, timeoutMs: leftMs() }, ownerNow);
+  }
+
+  /** Who is asked before the leader, in order; all where there is none. */
+  #beforeLeader(replicaSetUuid: string | undefined, choice: ReplicaChoice): readonly string[] {
+    if (replicaSetUuid === undefined) return [];
+    const { topology, ownUuid, clock, leaderOf } = this.#options;
+    const servers = enabledServers(topology());
+    const members = servers.filter(([, server]) => server.replicaset_uuid === replicaSetUuid);
+    const nowMs = clock.monotonicMs();
+    const leader = leaderOf(replicaSetUuid)?.uuid;
+    const order = orderReplicas(
+      members.map(([uuid, { zone }]) => ({ uuid, zone })),
+      choice,
+      {
+        leader,
+        zone: servers.find(([uuid]) => uuid === ownUuid)?.[1].zone,
+        turn: this.#turn++,
+        isAvoided: (uuid) => (this.#avoidedUntilMs.get(uuid) ?? 0) > nowMs,
+      },
+    );
+    const leaderAt = leader === undefined ? -1 : order.indexOf(leader);
+    return leaderAt === -1 ? order : order.slice(0, leaderAt);
+  }
+
+  /** Undefined: another one is to be asked. */
+  async #ask(
+    uuid: string,
+    call: BucketCall,
+    replicaSetUuid: string | undefined,
+  ): Promise<{ readonly value: unknown } | undefined> {
+    const { peers, topology } = this.#options;
+    const { bucketId, role, fn, args, requestTimeoutMs = call.timeoutMs } = call;
+    const timeoutMs = Math.min(requestTimeoutMs, call.timeoutMs);
+    const server = topology().servers[uuid];
+    if (server === undefined || server === 'expelled') return undefined;
+    const body = { replicaSetUuid, bucketId, role, fn, args };
+    try {
+      return { value: await peers.call(server.uri, 'bucket.read', body, { timeoutMs }) };
+    } catch (error) {
+      this.#passOver(uuid, call, error);
+      return undefined;
+    }
+  }
+
+  /** Throws what others would say as well. */
+  #passOver(uuid: string, { group = DEFAULT_GROUP, bucketId }: BucketCall, error: unknown): void {
+    const { routes, clock } = this.#options;
+    const isRefusal = error instanceof ClusterError && isNotExecuted(error);
+    if (isRefusal || error instanceof PeerError) {
+      const destination = isRefusal ? destinationInRefusal(error) : undefined;
+      if (destination !== undefined) routes.moved(group, bucketId, destination);
+      else if (!isRefusal || !OF_ONE_BUCKET.has(error.code))
+        this.#avoidedUntilMs.set(uuid, clock.monotonicMs() + AVOIDED_MS);
+      return;
+    }
+    // What the function did not find here, such as a new space, the leader has.
+    const isBehind = error instanceof ClusterError && error.status === 503;
+    if (!isBehind) throw error;
+  }
+}

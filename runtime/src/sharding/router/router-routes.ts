@@ -1,0 +1,207 @@
+/**
+ * Where the buckets of each group are, as this router knows it.
+ *
+ * Storages are asked only while calls come, and tell no more than that nothing has changed if that is so. In between, a
+ * refusal says where a bucket went, and that replica set is asked what else it has got. What is known outlives every
+ * change of the config.
+ */
+import { z } from 'zod';
+import type { Topology, VshardGroups } from '../../contract/cluster-config.ts';
+import type { Clock } from '../../foundation/clock.ts';
+import { WakeUp } from '../../foundation/wake-up.ts';
+import { BucketRoutes, type OwnedRange } from './core/bucket-routes.ts';
+import { LostBuckets } from './core/lost-buckets.ts';
+
+export interface RouterRoutesOptions {
+  readonly clock: Clock;
+  readonly groups: () => VshardGroups;
+  readonly topology: () => Topology;
+  /** Does a replica set with these roles store buckets? */
+  readonly storesBuckets: (roles: readonly string[]) => boolean;
+  readonly callLeader: (replicaSetUuid: string, method: string, body: unknown) => Promise<unknown>;
+  /** Buckets may have other owners than before. */
+  readonly onChanged: () => void;
+}
+
+/** While somebody asks for a bucket that nobody has. */
+const SEARCH_MS = 1000;
+const LOOK_MS = 10_000;
+/** Between two rounds, whatever comes up. */
+const PAUSE_MS = 50;
+
+const answerSchema = z.object({
+  version: z.string(),
+  /** Null: as in the version that was named. */
+  ranges: z.array(z.object({ first: z.int(), last: z.int() })).nullable(),
+  /** Some are there that nobody can read yet: they are not lost. */
+  isReceiving: z.boolean().default(false),
+});
+
+interface Told {
+  readonly version: string;
+  readonly ranges: readonly OwnedRange[];
+  readonly isReceiving: boolean;
+}
+
+export class RouterRoutes {
+  readonly #options: RouterRoutesOptions;
+  readonly #routes = new Map<string, BucketRoutes>();
+  readonly #told = new Map<string, Told>();
+  readonly #lost = new Map<string, LostBuckets>();
+  readonly #rounds = new Map<string, Promise<readonly string[]>>();
+  readonly #wanted = new Set<string>();
+  /** By replica set: from when on it may be asked again what it has got. */
+  readonly #restsUntilMs = new Map<string, number>();
+  readonly #wakeUp: WakeUp;
+  #groups: VshardGroups | undefined;
+  #topology: Topology | undefined;
+
+  constructor(options: RouterRoutesOptions) {
+    this.#options = options;
+    this.#wakeUp = new WakeUp(options.clock);
+  }
+
+  /** Undefined where there is no such group, or it has no buckets yet. */
+  of(group: string): BucketRoutes | undefined {
+    this.#readConfig();
+    return this.#routes.get(group);
+  }
+
+  get groups(): readonly string[] {
+    this.#readConfig();
+    return [...this.#routes.keys()];
+  }
+
+  /** Buckets of the group are asked for: storages are to be asked where they are. */
+  want(group: string): void {
+    this.#wanted.add(group);
+    // Before the first round nothing is known but the first assignment, which may be long past.
+    if (!this.#lost.has(group)) this.#wakeUp.wake();
+  }
+
+  /** Somebody says where a bucket went. False: that replica set is not in the topology, so it is looked for. */
+  moved(group: string, bucketId: number, to: string): boolean {
+    const isThere = this.#options.topology().replicasets[to] !== undefined;
+    const routes = this.of(group);
+    if (!isThere) this.doubt(group);
+    else if (routes !== undefined && routes.ownerOf(bucketId) !== to) {
+      routes.moved(bucketId, to);
+      this.#options.onChanged();
+      void this.#askDestination(group, to);
+    }
+    return isThere;
+  }
+
+  /** A bucket seldom moves alone, and each of the others would cost a call its refusal. */
+  async #askDestination(group: string, uuid: string): Promise<void> {
+    const { clock, onChanged } = this.#options;
+    if (clock.monotonicMs() < (this.#restsUntilMs.get(uuid) ?? 0)) return;
+    this.#restsUntilMs.set(uuid, Number.POSITIVE_INFINITY);
+    const told = await this.#ask(uuid);
+    this.#restsUntilMs.set(uuid, clock.monotonicMs() + PAUSE_MS);
+    if (told === undefined || !this.storagesOf(group).includes(uuid)) return;
+    this.of(group)?.told(uuid, told.ranges);
+    onChanged();
+  }
+
+  /** In any group, as far as is known. */
+  hasBuckets(replicaSetUuid: string): boolean {
+    return this.groups.some((group) => this.of(group)?.owners().has(replicaSetUuid) === true);
+  }
+
+  /** What is known of the group was wrong, or is not enough. */
+  doubt(group: string): void {
+    this.#wanted.add(group);
+    this.#wakeUp.wake();
+  }
+
+  /** Why no call for these buckets, or for all of the group, can succeed; undefined: it may. */
+  whyLost(group: string, bucketIds?: readonly number[]): string | undefined {
+    return this.#lost.get(group)?.reason(bucketIds);
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock } = this.#options;
+    while (!signal.aborted) {
+      const wanted = [...this.#wanted];
+      this.#wanted.clear();
+      await Promise.all(wanted.map((group) => this.discover(group)));
+      const isSearching = wanted.some((group) => (this.of(group)?.unknownCount ?? 0) > 0);
+      await clock.sleep(PAUSE_MS, signal).catch(() => undefined);
+      await this.#wakeUp.sleep(isSearching ? SEARCH_MS : LOOK_MS, signal);
+    }
+  }
+
+  /** Asks every storage of the group; gives those that did not answer. */
+  discover(group: string): Promise<readonly string[]> {
+    const running = this.#rounds.get(group);
+    if (running !== undefined) return running;
+    const round = this.#discover(group).finally(() => this.#rounds.delete(group));
+    this.#rounds.set(group, round);
+    return round;
+  }
+
+  async #discover(group: string): Promise<readonly string[]> {
+    const storages = this.storagesOf(group);
+    const answers = await Promise.all(storages.map((uuid) => this.#ask(uuid)));
+    const routes = this.of(group);
+    answers.forEach((told, index) => {
+      if (told !== undefined) routes?.told(storages[index] as string, told.ranges);
+    });
+    const lost = this.#lost.get(group) ?? new LostBuckets();
+    this.#lost.set(group, lost);
+    const owned = answers.map((told) => (told?.isReceiving === false ? told.ranges : undefined));
+    lost.heard(owned, routes?.bucketCount ?? 0);
+    this.#options.onChanged();
+    return storages.filter((_uuid, index) => answers[index] === undefined);
+  }
+
+  async #ask(replicaSetUuid: string): Promise<Told | undefined> {
+    const known = this.#told.get(replicaSetUuid);
+    const body = { version: known?.version ?? null };
+    const answer = await this.#options
+      .callLeader(replicaSetUuid, 'bucket.routes', body)
+      .catch(() => undefined);
+    const parsed = answerSchema.safeParse(answer);
+    if (!parsed.success) return undefined;
+    const { version, ranges, isReceiving } = parsed.data;
+    const told = { version, ranges: ranges ?? known?.ranges ?? [], isReceiving };
+    this.#told.set(replicaSetUuid, told);
+    return told;
+  }
+
+  storagesOf(group: string): readonly string[] {
+    const { topology, storesBuckets } = this.#options;
+    return Object.entries(topology().replicasets)
+      .filter(([, { vshard_group: of, roles }]) => of === group && storesBuckets(roles))
+      .map(([uuid]) => uuid);
+  }
+
+  #readGroups(groups: VshardGroups): void {
+    if (groups === this.#groups) return;
+    this.#groups = groups;
+    for (const name of this.#routes.keys()) {
+      if (groups[name] === undefined) this.#routes.delete(name);
+    }
+    for (const [name, group] of Object.entries(groups)) {
+      const known = this.#routes.get(name);
+      const isNew = known === undefined || known.unknownCount === known.bucketCount;
+      if (isNew && group.assignment.length > 0) this.#routes.set(name, new BucketRoutes(group));
+    }
+  }
+
+  #readConfig(): void {
+    this.#readGroups(this.#options.groups());
+    const topology = this.#options.topology();
+    if (topology === this.#topology) return;
+    const gone = Object.keys(this.#topology?.replicasets ?? {}).filter(
+      (uuid) => topology.replicasets[uuid] === undefined,
+    );
+    this.#topology = topology;
+    for (const uuid of gone) {
+      this.#told.delete(uuid);
+      this.#restsUntilMs.delete(uuid);
+      for (const routes of this.#routes.values()) routes.forget(uuid);
+    }
+  }
+}

@@ -1,0 +1,221 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { topologySchema, type VshardGroups } from '../../contract/cluster-config.ts';
+import { ClusterError, type ErrorCode } from '../../foundation/errors.ts';
+import { PeerError, type Peers } from '../../net/peers.ts';
+import { SimulatedClock } from '../../testing/simulated-clock.ts';
+import type { BucketCall } from '../buckets/bucket-call.ts';
+import { RouterService } from './router-service.ts';
+
+const SET_A = '00000000-0000-4000-8000-00000000000a';
+const SET_B = '00000000-0000-4000-8000-00000000000b';
+const LEADER_A = '00000000-0000-4000-8000-0000000000a1';
+const OTHER_A = '00000000-0000-4000-8000-0000000000a2';
+
+const groups: VshardGroups = {
+  default: {
+    bucket_count: 10,
+    bootstrapped: true,
+    assignment: [
+      { replicaset_uuid: SET_B, first: 6, last: 10 },
+      { replicaset_uuid: SET_A, first: 1, last: 5 },
+    ],
+  },
+};
+
+const server = (name: string): Record<string, unknown> => ({
+  uri: `${name}:3301`,
+  http_uri: `${name}:8081`,
+  alias: name,
+  replicaset_uuid: SET_A,
+});
+const topology = topologySchema.parse({
+  servers: { [LEADER_A]: server('a1'), [OTHER_A]: server('a2') },
+});
+
+type Answer = ({ value: unknown } | { error: Error }) & { afterMs?: number };
+
+/** A router whose peers give the scripted answers, in order; the last one is repeated. */
+function routerWith(
+  answers: readonly Answer[],
+  leaders: readonly (string | undefined)[] = [LEADER_A],
+  lacksRole = false,
+) {
+  const clock = new SimulatedClock();
+  const asked: string[] = [];
+  const peers: Peers = {
+    call: async (address, method, _body, { timeoutMs }) => {
+      // Whoever leads says so at once.
+      if (method === 'bucket.leader') return { takesCalls: true, leader: null };
+      const answer = answers[Math.min(asked.length, answers.length - 1)];
+      asked.push(address);
+      if (answer === undefined) throw new Error('no answer scripted');
+      const { afterMs = 0 } = answer;
+      if (afterMs > 0) await clock.sleep(Math.min(afterMs, timeoutMs));
+      if (afterMs > timeoutMs) throw new PeerError('unknown', 'no answer in time');
+      if ('error' in answer) throw answer.error;
+      return answer.value;
+    },
+  };
+  const router = new RouterService({
+    storesBuckets: () => true,
+    lacksRole: () => lacksRole,
+    ownUuid: '',
+    clock,
+    peers,
+    topology: () => topology,
+    groups: () => groups,
+    leaderOf: () => {
+      const uuid = leaders[Math.min(asked.length, leaders.length - 1)];
+      return uuid === undefined ? undefined : { uuid, term: 1 };
+    },
+  });
+  const call = async (over: Partial<BucketCall> = {}): Promise<unknown> => {
+    const done = router.call({
+      bucketId: 3,
+      mode: 'write',
+      role: 'r',
+      fn: 'f',
+      args: [],
+      timeoutMs: 1000,
+      ...over,
+    });
+    const settled = done.then(
+      () => true,
+      () => true,
+    );
+    while (!(await Promise.race([settled, Promise.resolve(false)])) && (await clock.next()));
+    return done;
+  };
+  return { call, asked, router };
+}
+
+const refusal = (code: ErrorCode): Answer => ({ error: new ClusterError(code) });
+/** As an instance refuses what it has not begun. */
+const notEntered = (code: ErrorCode): Answer => ({
+  error: new ClusterError(code, { details: { executed: false } }),
+});
+const network = (kind: 'not-sent' | 'unknown'): Answer => ({
+  error: new PeerError(kind, 'broken'),
+});
+
+function failsWith(code: ErrorCode): (error: unknown) => boolean {
+  return (error) => error instanceof ClusterError && error.code === code;
+}
+
+describe('RouterService', () => {
+  it('calls the leader of the owner', async () => {
+    const { call, asked } = routerWith([{ value: 42 }]);
+    assert.equal(await call(), 42);
+    assert.deepEqual(asked, ['a1:3301']);
+  });
+
+  it('follows the leader when nothing was executed', async () => {
+    const { call, asked } = routerWith(
+      [notEntered('NOT_LEADER'), network('not-sent'), { value: 1 }],
+      [LEADER_A, OTHER_A],
+    );
+    assert.equal(await call(), 1);
+    assert.deepEqual(asked, ['a1:3301', 'a2:3301', 'a2:3301']);
+  });
+
+  it('never sends a write again whose outcome is not known', async () => {
+    const { call, asked } = routerWith([network('unknown'), { value: 1 }]);
+    await assert.rejects(call(), failsWith('OUTCOME_UNKNOWN'));
+    assert.equal(asked.length, 1);
+  });
+
+  const fromWithin: readonly ErrorCode[] = [
+    'ROLE_UNKNOWN',
+    'NOT_LEADER',
+    'WRONG_BUCKET',
+    'STATE_FORBIDS',
+    'NO_LEADER',
+  ];
+  for (const code of fromWithin) {
+    it(`never sends a write again that the function itself answered with ${code}`, async () => {
+      const { call, asked } = routerWith([refusal(code), { value: 1 }]);
+      await assert.rejects(call(), failsWith(code));
+      assert.equal(asked.length, 1);
+    });
+  }
+
+  it('sends a write again to an instance that is not yet there for calls', async () => {
+    const { call, asked } = routerWith([notEntered('NOT_FOUND'), { value: 1 }]);
+    assert.equal(await call(), 1);
+    assert.equal(asked.length, 2);
+  });
+
+  it('does not send a write again with so little time that its outcome would be unknown', async () => {
+    for (let timeoutMs = 300; timeoutMs < 600; timeoutMs += 10) {
+      const { call } = routerWith([{ ...notEntered('BUCKET_MOVING'), afterMs: 30 }]);
+      await assert.rejects(call({ timeoutMs }), failsWith('BUCKET_MOVING'));
+    }
+  });
+
+  it('sends a read again when what broke may pass', async () => {
+    const { call } = routerWith([network('unknown'), refusal('SCHEMA_STALE'), { value: 1 }]);
+    assert.equal(await call({ mode: 'read' }), 1);
+  });
+
+  it('sends a read again when one request has had its time, until that of the call is up', async () => {
+    const slow: Answer = { value: 1, afterMs: 1000 };
+    const times = { mode: 'read', timeoutMs: 5000, requestTimeoutMs: 200 } as const;
+    const { call, asked } = routerWith([slow, slow, { value: 2 }]);
+    assert.equal(await call(times), 2);
+    assert.equal(asked.length, 3);
+    const late = routerWith([slow]);
+    await assert.rejects(late.call(times), /within 5000 ms/);
+    assert.ok(late.router.gateOf(SET_A).isCalm, 'calls of others are not held for it');
+  });
+
+  it('passes on at once what a reading function misses, such as a space', async () => {
+    const { call, asked } = routerWith([refusal('SCHEMA_MISSING'), { value: 1 }]);
+    await assert.rejects(call({ mode: 'read' }), failsWith('SCHEMA_MISSING'));
+    assert.equal(asked.length, 1);
+  });
+
+  it('says at its deadline that the schema is still being changed', async () => {
+    const { call } = routerWith([refusal('SCHEMA_STALE')]);
+    await assert.rejects(call({ mode: 'read' }), failsWith('SCHEMA_STALE'));
+  });
+
+  it('waits for a role that the replica set is to have, and does not advise to try again', async () => {
+    const { call, asked } = routerWith([notEntered('ROLE_UNKNOWN')]);
+    const told = (error: unknown): boolean =>
+      failsWith('ROLE_UNKNOWN')(error) && !/try again/.test(String(error));
+    await assert.rejects(call(), told);
+    assert.ok(asked.length > 1);
+  });
+
+  it('does not wait for a role that the replica set is not to have', async () => {
+    const { call, asked } = routerWith([notEntered('ROLE_UNKNOWN')], [LEADER_A], true);
+    await assert.rejects(call(), { code: 'ROLE_UNKNOWN', message: /"r"/ });
+    assert.equal(asked.length, 1);
+  });
+
+  it('passes on what the role refused', async () => {
+    const { call, asked } = routerWith([refusal('DUPLICATE_KEY'), { value: 1 }]);
+    await assert.rejects(call(), failsWith('DUPLICATE_KEY'));
+    assert.equal(asked.length, 1);
+  });
+
+  it('says why it gave up at its deadline, when nothing was executed', async () => {
+    const { call } = routerWith([{ value: 1 }], [undefined]);
+    await assert.rejects(
+      call(),
+      (error) => failsWith('NO_LEADER')(error) && /has no leader/.test(String(error)),
+    );
+  });
+
+  for (const bucketId of [0, 11, 1.5]) {
+    it(`refuses bucket ${bucketId} of 10 and names the field`, async () => {
+      const { call, asked } = routerWith([{ value: 1 }]);
+      await assert.rejects(
+        call({ bucketId }),
+        (error) => error instanceof ClusterError && error.field === 'bucketId',
+      );
+      assert.equal(asked.length, 0);
+    });
+  }
+});

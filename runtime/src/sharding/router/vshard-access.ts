@@ -1,0 +1,89 @@
+/** What roles use of the router: names and defaults of the ancestor's calls. */
+import { ClusterError } from '../../foundation/errors.ts';
+import type {
+  BucketKey,
+  CallMode,
+  CallOptions,
+  MapWriteOptions,
+  Vshard,
+} from '../../roles/api/vshard.ts';
+import { DEFAULT_GROUP, requireBuckets } from '../buckets/bucket-call.ts';
+import { bucketIdMpCrc32, bucketIdStrCrc32 } from '../core/bucket-id.ts';
+import type { BucketRoutes } from './core/bucket-routes.ts';
+import { callTimeoutMs } from './core/call-timeout.ts';
+import { describeRouter } from './describe-router.ts';
+import type { RouterService } from './router-service.ts';
+import type { WholeWrite } from './whole-writes.ts';
+
+const CALL_TIMEOUT_MS_DEFAULT = 5000;
+
+type CallBucket = Vshard['callrw'];
+
+export function makeVshard(router: RouterService, group = DEFAULT_GROUP): Vshard {
+  const calling =
+    (how: CallMode): CallBucket =>
+    async (bucketId, fn, args, options) => {
+      const { mode, preferReplica = false, balance = false } = how;
+      const request = { group, bucketId, args, ...named(fn), timeoutMs: timeoutOf(options) };
+      return mode === 'read' && (preferReplica || balance)
+        ? router.readReplica(request, { preferReplica, balance })
+        : router.call({ ...request, mode });
+    };
+  const strCrc32 = (key: BucketKey): number => bucketIdStrCrc32(key, requireBuckets(router, group));
+  const routes = (): BucketRoutes | undefined => {
+    const known = router.routes.of(group);
+    if (known !== undefined) router.routes.want(group);
+    return known;
+  };
+  return {
+    get bucketCount() {
+      return router.bucketCount(group);
+    },
+    bucketId: strCrc32,
+    bucketIdStrCrc32: strCrc32,
+    bucketIdMpCrc32: (key) => bucketIdMpCrc32(key, requireBuckets(router, group)),
+    call: async (bucketId, mode, ...call) =>
+      calling(typeof mode === 'string' ? { mode } : mode)(bucketId, ...call),
+    callrw: calling({ mode: 'write' }),
+    callro: calling({ mode: 'read' }),
+    callbro: calling({ mode: 'read', balance: true }),
+    callre: calling({ mode: 'read', preferReplica: true }),
+    callbre: calling({ mode: 'read', preferReplica: true, balance: true }),
+    mapCallro: async (fn, args, options) =>
+      router.whole.read({ group, args, ...named(fn), timeoutMs: timeoutOf(options) }),
+    mapCallrw: async (fn, args, options) =>
+      router.wholeWrites.write({
+        group,
+        args,
+        ...bucketsOf(options?.bucketIds),
+        ...named(fn),
+        timeoutMs: timeoutOf(options),
+      }),
+    route: (bucketId) => routes()?.ownerOf(bucketId),
+    routeAll: () => routes()?.owners() ?? new Map<string, number>(),
+    info: () => describeRouter(router, group),
+    group: (name) => makeVshard(router, name),
+  };
+}
+
+function bucketsOf(
+  given: MapWriteOptions['bucketIds'],
+): Pick<WholeWrite, 'bucketIds' | 'byBucket'> {
+  if (given === undefined || !('get' in given)) return { bucketIds: given };
+  return { bucketIds: [...given.keys()], byBucket: given };
+}
+
+function timeoutOf(options: CallOptions | undefined): number {
+  return callTimeoutMs(options?.timeoutMs ?? CALL_TIMEOUT_MS_DEFAULT);
+}
+
+/** `app.roles.storage.add` is the function `add` of the role `app.roles.storage`. */
+function named(name: string): { readonly role: string; readonly fn: string } {
+  const dot = name.lastIndexOf('.');
+  if (dot > 0 && dot < name.length - 1)
+    return { role: name.slice(0, dot), fn: name.slice(dot + 1) };
+  throw new ClusterError('REQUEST_INVALID', {
+    field: 'fn',
+    message: `${JSON.stringify(name)} does not name a function: give "<role>.<function>"`,
+  });
+}

@@ -1,0 +1,77 @@
+/**
+ * Calls to all replica sets of a group, which see each bucket once although some move meanwhile: every answer says which
+ * buckets it was made of, and where these do not add up all are asked again.
+ */
+
+import type { Clock } from '../../foundation/clock.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import { within } from '../../foundation/within.ts';
+import {
+  type BucketCover,
+  coversAll,
+  type WholeAnswer,
+} from '../../storage/core/buckets/bucket-cover.ts';
+import { type BucketCall, DEFAULT_GROUP, requireBuckets } from '../buckets/bucket-call.ts';
+import { refuseLost } from './router-attempt.ts';
+import type { RouterRoutes } from './router-routes.ts';
+
+/** A step of a move takes about as long. */
+const RETRY_DELAY_MS = 10;
+const RETRY_DELAY_MS_MAX = 200;
+
+export type WholeCall = Omit<BucketCall, 'bucketId' | 'mode'>;
+
+/** What it needs of the router. */
+export interface CalledReplicaSets {
+  readonly routes: RouterRoutes;
+  bucketCount(group: string): number;
+  owners(group: string): readonly string[];
+  callWhole(replicaSetUuid: string, call: Omit<BucketCall, 'bucketId'>): Promise<WholeAnswer>;
+}
+
+export class WholeCalls {
+  readonly #router: CalledReplicaSets;
+  readonly #clock: Clock;
+
+  constructor(router: CalledReplicaSets, clock: Clock) {
+    this.#router = router;
+    this.#clock = clock;
+  }
+
+  /** Results by replica set. */
+  async read(call: WholeCall): Promise<ReadonlyMap<string, unknown>> {
+    const { group = DEFAULT_GROUP, timeoutMs } = call;
+    const deadlineMs = this.#clock.monotonicMs() + timeoutMs;
+    let delayMs = RETRY_DELAY_MS;
+    for (;;) {
+      const leftMs = Math.max(1, deadlineMs - this.#clock.monotonicMs());
+      const found = await this.#readOnce({ ...call, timeoutMs: leftMs }, group);
+      if (found !== undefined) return found;
+      if (this.#clock.monotonicMs() + delayMs >= deadlineMs) {
+        refuseLost(this.#router.routes, call);
+        throw new ClusterError('BUCKET_MOVING', {
+          message: `Within ${timeoutMs} ms the replica sets never had each bucket once while they were asked: buckets move. Try again.`,
+        });
+      }
+      await this.#clock.sleep(delayMs);
+      delayMs = Math.min(2 * delayMs, RETRY_DELAY_MS_MAX);
+      const leftToAskMs = Math.max(1, deadlineMs - this.#clock.monotonicMs());
+      await within(this.#clock, leftToAskMs, this.#router.routes.discover(group));
+    }
+  }
+
+  async #readOnce(
+    call: WholeCall,
+    group: string,
+  ): Promise<ReadonlyMap<string, unknown> | undefined> {
+    const bucketCount = requireBuckets(this.#router, group);
+    const owners = this.#router.owners(group);
+    const answers = await Promise.all(
+      owners.map((owner) => this.#router.callWhole(owner, { ...call, mode: 'read' })),
+    );
+    const covers = answers.flatMap(({ cover }): BucketCover[] => (cover === null ? [] : [cover]));
+    const isWhole = covers.length === answers.length && coversAll(covers, bucketCount);
+    if (!isWhole) return undefined;
+    return new Map(owners.map((owner, index) => [owner, answers[index]?.value]));
+  }
+}

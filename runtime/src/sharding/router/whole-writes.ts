@@ -1,0 +1,207 @@
+/**
+ * Runs a writing function on several replica sets at once, while their buckets stay where they are: it begins nowhere
+ * before all of them have said so. Until then everything is given back and tried again; after that nothing is repeated.
+ */
+import { z } from 'zod';
+import type { Clock } from '../../foundation/clock.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import { within } from '../../foundation/within.ts';
+import { isNotExecuted, outcomeUnknown } from '../../net/core/execution-proof.ts';
+import { PeerError } from '../../net/peers.ts';
+import { bucketCoverSchema, coversAll } from '../../storage/core/buckets/bucket-cover.ts';
+import { DEFAULT_GROUP, requireBuckets } from '../buckets/bucket-call.ts';
+import { HOLD_TIMEOUT_MS_MAX } from '../buckets/bucket-holds.ts';
+import { refuseLost } from './router-attempt.ts';
+import type { CalledReplicaSets, WholeCall } from './whole-calls.ts';
+
+export interface WholeWrite extends WholeCall {
+  /** Only the replica sets that have these; undefined: all. */
+  readonly bucketIds?: readonly number[] | undefined;
+  /** A value for each of them, which only its owner is sent. */
+  readonly byBucket?: ReadonlyMap<number, unknown>;
+}
+
+/** What it needs of the router. */
+export interface HeldReplicaSets extends Omit<CalledReplicaSets, 'callWhole'> {
+  ownerOf(bucketId: number, group: string): string | undefined;
+  /** Once, whatever comes of it. */
+  ask(replicaSetUuid: string, method: string, body: unknown, timeoutMs?: number): Promise<unknown>;
+}
+
+const RETRY_DELAY_MS = 10;
+const RETRY_DELAY_MS_MAX = 200;
+/** So long a replica set may take to promise anything. */
+const HOLD_MS_MAX = 2000;
+/** Of the whole time: with less the function does not begin, for it might do so on some replica sets only. */
+const LEAST_SHARE_LEFT = 0.1;
+
+const heldSchema = z.object({ hold: z.string(), cover: bucketCoverSchema });
+
+/** By replica set: the name of its hold, and its buckets; null: all that it has. */
+interface Holds {
+  readonly holds: ReadonlyMap<string, string>;
+  readonly wanted: ReadonlyMap<string, readonly number[] | null>;
+}
+
+type Held = Holds | { readonly holds: undefined; readonly reason: ClusterError };
+
+export class WholeWrites {
+  readonly #router: HeldReplicaSets;
+  readonly #clock: Clock;
+
+  constructor(router: HeldReplicaSets, clock: Clock) {
+    this.#router = router;
+    this.#clock = clock;
+  }
+
+  /** Results by replica set. */
+  async write(call: WholeWrite): Promise<ReadonlyMap<string, unknown>> {
+    const deadlineMs = this.#clock.monotonicMs() + call.timeoutMs;
+    const leftMs = (): number => Math.max(1, deadlineMs - this.#clock.monotonicMs());
+    let delayMs = RETRY_DELAY_MS;
+    for (;;) {
+      const held = await this.#hold(call, leftMs);
+      if (held.holds !== undefined) return this.#run(call, held, leftMs());
+      if (leftMs() <= delayMs) {
+        refuseLost(this.#router.routes, call, call.bucketIds);
+        throw new ClusterError(held.reason.code, {
+          message: `Nothing was written within ${call.timeoutMs} ms: ${held.reason.message} It is safe to try again.`,
+        });
+      }
+      await this.#clock.sleep(delayMs);
+      delayMs = Math.min(2 * delayMs, RETRY_DELAY_MS_MAX);
+      const asked = this.#router.routes.discover(call.group ?? DEFAULT_GROUP);
+      await within(this.#clock, leftMs(), asked);
+    }
+  }
+
+  async #hold(call: WholeWrite, leftMs: () => number): Promise<Held> {
+    const { group = DEFAULT_GROUP, bucketIds } = call;
+    const bucketCount = requireBuckets(this.#router, group);
+    const wanted = this.#wanted(group, bucketIds);
+    const answers = await Promise.allSettled(
+      [...wanted].map(async ([replicaSetUuid, ids]) => {
+        const timeoutMs = leftMs();
+        const holdMs = Math.min(timeoutMs, HOLD_TIMEOUT_MS_MAX);
+        const body = { replicaSetUuid, bucketIds: ids, timeoutMs: holdMs };
+        const limitMs = Math.min(timeoutMs, HOLD_MS_MAX);
+        const answer = await this.#router.ask(replicaSetUuid, 'bucket.hold', body, limitMs);
+        return { replicaSetUuid, ...heldSchema.parse(answer) };
+      }),
+    );
+    const held = answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : []));
+    const holds = new Map(held.map(({ replicaSetUuid, hold }) => [replicaSetUuid, hold]));
+    const covers = held.map(({ cover }) => cover);
+    const isWhole = bucketIds !== undefined || coversAll(covers, bucketCount);
+    const isHeld = holds.size === wanted.size && isWhole;
+    const isLate = leftMs() < LEAST_SHARE_LEFT * call.timeoutMs;
+    if (isHeld && !isLate) return { holds, wanted };
+    const failures = answers.flatMap((answer): readonly unknown[] =>
+      answer.status === 'rejected' ? [answer.reason] : [],
+    );
+    // Whoever is slow to answer holds up nobody.
+    void this.#release(holds, !isHeld && failures.every(isOfBuckets));
+    return { holds: undefined, reason: isHeld ? tooLate() : reasonOf(failures[0]) };
+  }
+
+  #wanted(group: string, bucketIds: readonly number[] | undefined): Holds['wanted'] {
+    if (bucketIds === undefined)
+      return new Map(this.#router.owners(group).map((owner) => [owner, null]));
+    const wanted = new Map<string, number[]>();
+    for (const bucketId of new Set(bucketIds)) {
+      // Nobody answers for a replica set without a name: the storages are asked then, and it is tried again.
+      const owner = this.#router.ownerOf(bucketId, group) ?? '';
+      const ids = wanted.get(owner);
+      if (ids === undefined) wanted.set(owner, [bucketId]);
+      else ids.push(bucketId);
+    }
+    return wanted;
+  }
+
+  async #run(
+    { role, fn, args: common, byBucket }: WholeWrite,
+    { holds, wanted }: Holds,
+    timeoutMs: number,
+  ): Promise<ReadonlyMap<string, unknown>> {
+    const results = new Map<string, unknown>();
+    const failures = new Map<string, ClusterError>();
+    const running = [...holds].map(async ([replicaSetUuid, hold]) => {
+      const own = byBucket && wanted.get(replicaSetUuid)?.map((id) => [id, byBucket.get(id)]);
+      const args = own === undefined ? common : [...common, own];
+      const call = { replicaSetUuid, bucketId: 0, mode: 'write', role, fn, args, hold };
+      try {
+        const answer = await this.#router.ask(replicaSetUuid, 'bucket.call', call, timeoutMs);
+        results.set(replicaSetUuid, (answer as { readonly value: unknown }).value);
+      } catch (error) {
+        failures.set(replicaSetUuid, failureOf(error));
+      }
+    });
+    await Promise.all(running);
+    if (failures.size > 0) throw partlyDone([...results.keys()], failures);
+    return new Map([...holds.keys()].map((uuid) => [uuid, results.get(uuid)]));
+  }
+
+  /** Buckets that were on their way arrive, and others wait, when the storages hear that this was in vain. */
+  async #release(holds: ReadonlyMap<string, string>, wasInVain: boolean): Promise<void> {
+    // What cannot be given back ends by itself.
+    await Promise.allSettled(
+      [...holds].map(([uuid, hold]) =>
+        this.#router.ask(uuid, 'bucket.release', { hold, wasInVain }),
+      ),
+    );
+  }
+}
+
+/** A bucket was on its way, or has just gone. */
+function isOfBuckets(failure: unknown): boolean {
+  return (
+    failure instanceof ClusterError &&
+    (failure.code === 'BUCKET_MOVING' || failure.code === 'WRONG_BUCKET')
+  );
+}
+
+function tooLate(): ClusterError {
+  return new ClusterError('NO_LEADER', {
+    message: 'A replica set was slow to promise that it keeps its buckets.',
+  });
+}
+
+function reasonOf(failure: unknown): ClusterError {
+  if (failure === undefined) {
+    return new ClusterError('BUCKET_MOVING', {
+      message: 'Some buckets were on their way to other replica sets.',
+    });
+  }
+  if (failure instanceof ClusterError && failure.status === 503) return failure;
+  const message = failure instanceof Error ? failure.message : 'a replica set did not answer';
+  return new ClusterError('NO_LEADER', { message: `${message}.` });
+}
+
+function failureOf(error: unknown): ClusterError {
+  if (error instanceof ClusterError) return error;
+  if (error instanceof PeerError && error.kind === 'not-sent')
+    return new ClusterError('NO_LEADER', { message: error.message, details: { executed: false } });
+  return outcomeUnknown(error instanceof Error ? error : new Error(String(error)));
+}
+
+function partlyDone(
+  done: readonly string[],
+  failures: ReadonlyMap<string, ClusterError>,
+): ClusterError {
+  const errors = [...failures.values()];
+  // What is the same everywhere is said once; so is what proves that nothing was done.
+  const [first] = errors;
+  if (first !== undefined && done.length === 0) {
+    const isOne =
+      errors.length === 1 ||
+      errors.every((error) => isNotExecuted(error) || error.code === 'ROLE_FUNCTION_UNKNOWN');
+    if (isOne) return first;
+  }
+  const reasons = [...failures].map(([uuid, { message }]) => `${uuid}: ${message}`);
+  return new ClusterError('PARTLY_DONE', {
+    message:
+      `The function succeeded on ${done.length} replica sets and failed on ${failures.size}, ` +
+      `where it may have written: ${reasons.join('; ')}`,
+    details: { done, failed: [...failures.keys()] },
+  });
+}

@@ -1,0 +1,108 @@
+/** Spaces as roles see them: rows as objects by field name, over the tuples of the storage. */
+
+import { ClusterError } from '../../foundation/errors.ts';
+import type {
+  AtomicRows,
+  Space,
+  SpaceDefinition,
+  WriteRowOptions,
+} from '../../roles/api/role-context.ts';
+import { BUCKET_ID } from '../../storage/core/buckets/sharding-metadata.ts';
+import type { Reader, Transaction } from '../../storage/core/engine.ts';
+import type { SpacePlan } from '../../storage/index-builds.ts';
+import {
+  readSharding,
+  requireBuckets,
+  requireOwnBucket,
+  shardingOf,
+  storeSharding,
+} from '../core/space-sharding.ts';
+import { getRow, requireSpace, selectRows, TransactionRows } from './atomic-rows.ts';
+
+/** What roles need of the storage service. */
+export interface SpaceStorage {
+  write<T>(work: (transaction: Transaction) => T, options?: WriteRowOptions): Promise<T>;
+  /** Makes what a transaction is about to do with a space, without stopping anything else; gives how to release it. */
+  makeReady(space: string, plan: SpacePlan): Promise<() => void>;
+  read<T>(
+    work: (reader: Reader) => T,
+    options?: { readonly consistency?: 'acknowledged' | 'local' },
+  ): Promise<T>;
+}
+
+/** As `RoleContext.atomic`. */
+export function atomic<T>(
+  storage: SpaceStorage,
+  work: (rows: AtomicRows) => T,
+  options?: WriteRowOptions,
+): Promise<T> {
+  return storage.write((transaction) => work(new TransactionRows(transaction)), options);
+}
+
+export function openSpace(storage: SpaceStorage, name: string): Space {
+  const change = <T>(work: (rows: AtomicRows) => T, options?: WriteRowOptions): Promise<T> =>
+    atomic(storage, work, options);
+  return {
+    insert: (row, options) => change((rows) => rows.insert(name, row), options),
+    replace: (row, options) => change((rows) => rows.replace(name, row), options),
+    update: (key, operations, options) =>
+      change((rows) => rows.update(name, key, operations), options),
+    delete: (key, options) => change((rows) => rows.delete(name, key), options),
+    get: (key, index) => storage.read((reader) => getRow(reader, name, key, index)),
+    select: (options) => storage.read((reader) => selectRows(reader, name, options)),
+    count: () => storage.read((reader) => reader.count(name)),
+  };
+}
+
+/** One transaction creates the space with all its indexes, or none of it. */
+export async function createSpace(
+  storage: SpaceStorage,
+  definition: SpaceDefinition,
+): Promise<void> {
+  const { name, indexes } = definition;
+  const release = await storage.makeReady(name, { indexes });
+  try {
+    await storage.write((transaction) => createSpaceIn(transaction, definition));
+  } finally {
+    release();
+  }
+}
+
+export function createSpaceIn(transaction: Transaction, definition: SpaceDefinition): void {
+  const { name, format, indexes, engine = 'memory', ack, isSync, shardingKey } = definition;
+  const isNew = transaction.space(name) === undefined;
+  transaction.createSpace(name, { format, engine, ack, isSync, ifNotExists: true });
+  for (const index of indexes) transaction.createIndex(name, { ...index, ifNotExists: true });
+  // Without the index its rows would stay where they are when their buckets move.
+  if (format.some((field) => field.name === BUCKET_ID)) {
+    const space = requireSpace(transaction, name);
+    requireBuckets(name, space);
+    requireOwnBucket(name, space, shardingKey ?? readSharding(transaction, space)?.key ?? []);
+  }
+  if (shardingKey !== undefined) keepShardingKey(transaction, { name, isNew, shardingKey });
+}
+
+function keepShardingKey(
+  transaction: Transaction,
+  wanted: {
+    readonly name: string;
+    readonly isNew: boolean;
+    readonly shardingKey: readonly string[];
+  },
+): void {
+  const { name, isNew, shardingKey } = wanted;
+  const space = requireSpace(transaction, name);
+  const sharding = shardingOf(name, space, { sharding_key: shardingKey });
+  if (isNew) {
+    if (sharding !== undefined) storeSharding(transaction, name, sharding);
+    return;
+  }
+  const found = readSharding(transaction, space)?.key ?? [];
+  if (JSON.stringify(found) === JSON.stringify(shardingKey)) return;
+  throw new ClusterError('SCHEMA_CONFLICT', {
+    field: `${name}.shardingKey`,
+    message:
+      `The rows of "${name}" are in the buckets of ${found.join(', ')}, not of ` +
+      `${shardingKey.join(', ')}: they would not be found.`,
+  });
+}

@@ -1,0 +1,106 @@
+/** The groups of replica sets that share buckets, as the admin API shows and changes them. */
+
+import type { ConfigService } from '../config/config-service.ts';
+import { topologyOf, toSection, vshardGroupsOf } from '../config/core/read-sections.ts';
+import { editGroup, type GroupPatch, planBootstrap } from '../config/core/topology/edit-groups.ts';
+import type { ConfigVersion, RemadeRange, VshardGroup } from '../contract/cluster-config.ts';
+import type { Json } from '../contract/json.ts';
+import type { ConfigPatch } from '../contract/two-phase.ts';
+import { ClusterError } from '../foundation/errors.ts';
+
+export interface GroupsBootstrap {
+  readonly bootstrapped: readonly string[];
+  /** Groups to which no replica set with a weight belongs yet. */
+  readonly empty: readonly string[];
+}
+
+export interface VshardGroupsApi {
+  groups(): Readonly<Record<string, VshardGroup>>;
+  /** Changes the options that are given; null goes back to the default. */
+  edit(group: string, patch: GroupPatch): Promise<VshardGroup>;
+  /** The same for several, in one change. */
+  editAll(groups: readonly string[], patch: GroupPatch): Promise<void>;
+  /** Has the leaders of these replica sets make buckets anew that were lost. */
+  remake(group: string, ranges: readonly RemadeRange[]): Promise<void>;
+  /** Gives the buckets of all groups that have none yet to their replica sets. */
+  bootstrap(): Promise<GroupsBootstrap>;
+}
+
+export interface VshardGroupsOptions {
+  readonly config: Pick<ConfigService, 'active'>;
+  readonly change: (patch: ConfigPatch, message: string) => Promise<ConfigVersion>;
+}
+
+/** How many buckets there are and who made them is decided once, when a group is bootstrapped. */
+const FIXED: readonly string[] = ['bucket_count', 'bootstrapped', 'assignment', 'remade'];
+
+export function vshardGroupsApi({ config, change }: VshardGroupsOptions): VshardGroupsApi {
+  const sections = () => {
+    if (config.active === undefined) throw new ClusterError('CONFIG_MISSING');
+    return config.active.sections;
+  };
+  const groups = () => vshardGroupsOf({ sections: sections() });
+  const editAll = async (names: readonly string[], patch: GroupPatch): Promise<void> => {
+    for (const name of names) findGroup(groups(), name);
+    const fixed = FIXED.find((field) => Object.hasOwn(patch, field));
+    if (fixed !== undefined) {
+      throw new ClusterError('REQUEST_INVALID', {
+        message: `${fixed} is no option: it is settled when a group is bootstrapped.`,
+        field: fixed,
+      });
+    }
+    const edited = names.reduce<Json>(
+      (section, name) => editGroup(section, name, patch),
+      sections()['vshard_groups'] ?? {},
+    );
+    const message = `${Object.keys(patch).join(', ')} changed for ${names.join(', ')}`;
+    await change({ vshard_groups: edited }, message);
+  };
+  return {
+    groups,
+    editAll,
+    edit: async (name, patch) => {
+      await editAll([name], patch);
+      return findGroup(groups(), name);
+    },
+    remake: async (name, ranges) => {
+      const group = findGroup(groups(), name);
+      const remade = [...(group.remade ?? []), ...ranges];
+      const edited = toSection({ ...groups(), [name]: { ...group, remade } });
+      await change({ vshard_groups: edited }, `lost buckets are made anew: ${name}`);
+    },
+    bootstrap: async () => {
+      const { groups: next, ...done } = planBootstrap(
+        groups(),
+        topologyOf({ sections: sections() }),
+      );
+      if (done.bootstrapped.length > 0) {
+        const names = done.bootstrapped.join(', ');
+        await change({ vshard_groups: toSection(next) }, `buckets were assigned: ${names}`);
+      } else if (done.empty.length === 0) {
+        throw new ClusterError('STATE_FORBIDS', { message: nothingToDo(groups()) });
+      }
+      return done;
+    },
+  };
+}
+
+/** Throws NOT_FOUND. */
+export function findGroup(
+  groups: Readonly<Record<string, VshardGroup>>,
+  name: string,
+): VshardGroup {
+  const group = Object.hasOwn(groups, name) ? groups[name] : undefined;
+  if (group !== undefined) return group;
+  const known = Object.keys(groups).join(', ') || 'none';
+  throw new ClusterError('NOT_FOUND', {
+    message: `There is no group "${name}" of replica sets; the config has ${known}.`,
+    field: 'group',
+  });
+}
+
+function nothingToDo(groups: Readonly<Record<string, VshardGroup>>): string {
+  return Object.keys(groups).length === 0
+    ? 'The cluster config has no group of replica sets: add the section "vshard_groups" first.'
+    : 'All groups of replica sets are bootstrapped already.';
+}

@@ -1,0 +1,101 @@
+/**
+ * A client of the state provider that a cluster config names.
+ *
+ * Only the client that is needed is loaded: that of etcd is by far the largest package of an instance, and the thread that
+ * renews a lease loads its own, soon after each change of leader.
+ */
+import { flushCompileCache } from 'node:module';
+import type { StateProviderConfig } from '../../contract/cluster-config.ts';
+import {
+  type ProviderCallOptions,
+  type ProviderChange,
+  type ProviderEntry,
+  ProviderError,
+  type ProviderListing,
+  type ProviderOutcome,
+  type ProviderPlace,
+  type ProviderTransaction,
+  type StateProvider,
+} from '../state-provider.ts';
+
+export function createStateProvider(config: StateProviderConfig): StateProvider {
+  return new LoadingStateProvider(open(config).finally(flushCompileCache));
+}
+
+async function open(config: StateProviderConfig): Promise<StateProvider> {
+  if (config.kind === 'stateboard') {
+    const { StateboardStateProvider } = await import('./stateboard/stateboard-state-provider.ts');
+    return new StateboardStateProvider(config);
+  }
+  const { EtcdStateProvider } = await import('./etcd/etcd-state-provider.ts');
+  const { endpoints, prefix, username, password } = config;
+  return new EtcdStateProvider({
+    endpoints,
+    prefix,
+    ...(username === undefined ? {} : { username }),
+    ...(password === undefined ? {} : { password }),
+  });
+}
+
+/** Calls wait for the client; one that cannot be loaded has sent nothing. */
+class LoadingStateProvider implements StateProvider {
+  readonly #client: Promise<StateProvider>;
+
+  constructor(client: Promise<StateProvider>) {
+    this.#client = client.catch((cause: unknown) => {
+      const why = cause instanceof Error ? cause.message : String(cause);
+      throw new ProviderError(
+        'refused',
+        `the client of the state provider cannot be loaded: ${why}`,
+        { cause },
+      );
+    });
+    // Each call tells; there may be none.
+    this.#client.catch(() => undefined);
+  }
+
+  async get(key: string, options: ProviderCallOptions): Promise<ProviderEntry | undefined> {
+    return (await this.#client).get(key, options);
+  }
+
+  async list(
+    prefix: string | readonly string[],
+    options: ProviderCallOptions,
+  ): Promise<ProviderListing> {
+    return (await this.#client).list(prefix, options);
+  }
+
+  async transact(
+    transaction: ProviderTransaction,
+    options: ProviderCallOptions,
+  ): Promise<ProviderOutcome> {
+    return (await this.#client).transact(transaction, options);
+  }
+
+  async watch(
+    prefix: string,
+    fromRevision: number,
+    onChanges: (changes: readonly ProviderChange[]) => void,
+    signal: AbortSignal,
+  ): Promise<void> {
+    return (await this.#client).watch(prefix, fromRevision, onChanges, signal);
+  }
+
+  async placeOf(revision: number): Promise<ProviderPlace> {
+    return (await this.#client).placeOf(revision);
+  }
+
+  async revisionAt(place: ProviderPlace): Promise<number> {
+    return (await this.#client).revisionAt(place);
+  }
+
+  async check(options: ProviderCallOptions): Promise<readonly string[]> {
+    const client = await this.#client.catch(() => undefined);
+    return (await client?.check?.(options)) ?? [];
+  }
+
+  async close(): Promise<void> {
+    const client = await this.#client.catch(() => undefined);
+    await client?.close();
+  }
+}

@@ -1,0 +1,29 @@
+/** What is said to who asks for a bucket that cannot be read or written here: where it is, or that it comes in a moment. */
+import { ClusterError } from '../../../foundation/errors.ts';
+import type { BucketRow } from './bucket-row.ts';
+
+/** `row` is undefined for a bucket that was never here. */
+export function bucketRefusal(id: number, row: BucketRow | undefined): ClusterError {
+  switch (row?.status) {
+    case undefined:
+      return new ClusterError('WRONG_BUCKET', {
+        message: `Bucket ${id} is not on this replica set (yet).`,
+      });
+    case 'sent':
+    case 'garbage':
+    case 'gone':
+      return new ClusterError('WRONG_BUCKET', {
+        message: `Bucket ${id} is on replica set ${row.peer} now.`,
+        details: { destination: row.peer },
+      });
+    case 'receiving':
+    case 'received':
+      return new ClusterError('BUCKET_MOVING', {
+        message: `Bucket ${id} is on its way here: ask again in a moment.`,
+      });
+    default:
+      return new ClusterError('BUCKET_MOVING', {
+        message: `Bucket ${id} is on its way to another replica set: write again in a moment.`,
+      });
+  }
+}

@@ -1,0 +1,47 @@
+/**
+ * The two spaces that say how buckets of rows are found, as Tarantool's ddl module keeps them, so that clients find
+ * them there. A sharded space without a row in them goes by its primary key and the default function.
+ */
+import type { FieldOptions, IndexOptions, SpaceDefinition } from '../spaces/space-definition.ts';
+
+/** Of the field that says where a row is, and of the index over it. */
+export const BUCKET_ID = 'bucket_id';
+
+export interface MetadataSpace {
+  readonly name: string;
+  readonly format: readonly FieldOptions[];
+  readonly index: IndexOptions;
+}
+
+const SPACE_NAME: FieldOptions = { name: 'space_name', type: 'string' };
+const index: IndexOptions = { name: 'space_name', parts: ['space_name'] };
+
+/** The key is a list of names of fields. */
+export const shardingKeySpace: MetadataSpace = {
+  name: '_ddl_sharding_key',
+  format: [SPACE_NAME, { name: 'sharding_key', type: 'array' }],
+  index,
+};
+
+/** The name is one of `shardingFunctionNames`; the body, which is source in Lua there, is always nil here. */
+export const shardingFunctionSpace: MetadataSpace = {
+  name: '_ddl_sharding_func',
+  format: [
+    SPACE_NAME,
+    { name: 'sharding_func_name', type: 'string', isNullable: true },
+    { name: 'sharding_func_body', type: 'string', isNullable: true },
+  ],
+  index,
+};
+
+/** Whoever finds buckets by themselves has to hear of changes in these as of those of the spaces. */
+export function saysSharding(space: string): boolean {
+  return space === shardingKeySpace.name || space === shardingFunctionSpace.name;
+}
+
+/** Do its rows belong to buckets? Then it has an index that tells those of each. */
+export function isSharded({ indexes }: SpaceDefinition): boolean {
+  const ofBuckets = indexes.find(({ name }) => name === BUCKET_ID);
+  const [part, ...others] = ofBuckets?.parts ?? [];
+  return ofBuckets?.unique === false && others.length === 0 && part?.type === 'unsigned';
+}

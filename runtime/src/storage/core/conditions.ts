@@ -1,0 +1,48 @@
+/** Conditions of select and count as callers write them: `[operator, field or index, value or list of values]`. */
+
+import { ClusterError } from '../../foundation/errors.ts';
+import { showValue } from './spaces/show-value.ts';
+
+export const operators = ['=', '>', '>=', '<', '<='] as const;
+export type Operator = (typeof operators)[number];
+
+export interface Condition {
+  readonly operator: Operator;
+  /** Name of an index, or else of a field. */
+  readonly operand: string;
+  /** Parts of a key, or the beginning of one; without any, every row is meant. */
+  readonly values: readonly unknown[];
+}
+
+const spellings: Readonly<Record<string, Operator>> = {
+  ...Object.fromEntries(operators.map((operator) => [operator, operator])),
+  '==': '=',
+};
+
+/** Null is no condition. */
+export function parseConditions(given: unknown): readonly Condition[] {
+  if (given === undefined || given === null) return [];
+  if (!Array.isArray(given)) throw refusal('conditions', 'must be a list of conditions');
+  return given.map(parseCondition);
+}
+
+function parseCondition(given: unknown, position: number): Condition {
+  const field = `conditions[${position}]`;
+  if (!Array.isArray(given) || given.length < 2 || given.length > 3) {
+    throw refusal(field, 'must be [operator, field or index, value]');
+  }
+  const [sign, operand, value] = given as readonly unknown[];
+  const operator =
+    typeof sign === 'string' && Object.hasOwn(spellings, sign) ? spellings[sign] : undefined;
+  if (operator === undefined) {
+    const known = operators.join(' ');
+    throw refusal(field, `has the operator ${showValue(sign)}; operators are ${known}`);
+  }
+  if (typeof operand !== 'string') throw refusal(field, 'must name a field or an index');
+  if (given.length === 2) return { operator, operand, values: [] };
+  return { operator, operand, values: Array.isArray(value) ? value : [value] };
+}
+
+function refusal(field: string, what: string): ClusterError {
+  return new ClusterError('REQUEST_INVALID', { field, message: `${field} ${what}.` });
+}

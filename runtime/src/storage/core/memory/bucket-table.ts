@@ -1,0 +1,190 @@
+/**
+ * Which buckets are here, in a form that every statement can ask: a byte per bucket.
+ *
+ * It follows the rows of the space `_bucket` in every way in which they change: statements, what takes them back, the
+ * log, and snapshots. While there is no such space every bucket may be written. Rows of a bucket that is being received,
+ * was sent, or is garbage are *hidden*: so a bucket that moves is seen once, never twice.
+ */
+import type { BucketRange } from '../../../contract/cluster-config.ts';
+import { type BucketStatus, bucketStatuses } from '../../../contract/sharding.ts';
+import { decode } from '../../../net/core/msgpack/decode.ts';
+import { type BucketCover, bucketMark } from '../buckets/bucket-cover.ts';
+import { type BucketRow, fromBucketTuple } from '../buckets/bucket-row.ts';
+import type { Arena } from './arena.ts';
+
+/** In this order one comparison tells what may be done. */
+const order: readonly BucketStatus[] = [
+  ...(['gone', 'active', 'pinned', 'sending'] as const),
+  ...(['receiving', 'received', 'sent', 'garbage'] as const),
+];
+const NONE = 0;
+const ACTIVE = codeOf('active');
+const PINNED = codeOf('pinned');
+const SENDING = codeOf('sending');
+
+/** No group has more; a row beyond, which nobody but a user can have written, is no bucket. */
+const BUCKETS_MOST = 1_000_000;
+
+export class BucketTable {
+  /** Grows with each change of what can be read. */
+  version = 1;
+  /** How many buckets have rows that nobody may see. */
+  hiddenCount = 0;
+  readonly #arena: Arena;
+  #codes = new Uint8Array(0);
+  /** Of their rows. */
+  #handles = new Uint32Array(0);
+  readonly #counts = new Uint32Array(order.length + 1);
+  #isThere = false;
+  #coverCount = 0;
+  #coverSum = 0;
+
+  constructor(arena: Arena) {
+    this.#arena = arena;
+  }
+
+  /** Is there a space of buckets? */
+  get isThere(): boolean {
+    return this.#isThere;
+  }
+
+  /** Of the buckets that can be read. */
+  get cover(): BucketCover {
+    return { count: this.#coverCount, sum: this.#coverSum };
+  }
+
+  /** All but those that are gone. */
+  get counts(): Partial<Record<BucketStatus, number>> {
+    const held = bucketStatuses.filter((status) => status !== 'gone' && this.countOf(status) > 0);
+    return Object.fromEntries(held.map((status) => [status, this.countOf(status)]));
+  }
+
+  countOf(status: BucketStatus): number {
+    return this.#counts[codeOf(status)] as number;
+  }
+
+  statusOf(id: number): BucketStatus | undefined {
+    return order[(this.#codes[id] ?? NONE) - 1];
+  }
+
+  isWritable(id: number): boolean {
+    const code = this.#codes[id];
+    return code === ACTIVE || code === PINNED || !this.#isThere;
+  }
+
+  isReadable(id: number): boolean {
+    const code = this.#codes[id] ?? NONE;
+    return (code >= ACTIVE && code <= SENDING) || !this.#isThere;
+  }
+
+  isHidden(id: number): boolean {
+    return (this.#codes[id] ?? NONE) > SENDING;
+  }
+
+  row(id: number): BucketRow | undefined {
+    const handle = this.#handles[id] ?? 0;
+    return handle === 0 ? undefined : this.#rowAt(handle);
+  }
+
+  /** In ascending order. */
+  idsOf(...statuses: readonly BucketStatus[]): readonly number[] {
+    const wanted = statuses.reduce((bits, status) => bits | (1 << codeOf(status)), 0);
+    const codes = this.#codes;
+    const ids: number[] = [];
+    for (let id = 0; id < codes.length; id++) {
+      if ((wanted & (1 << (codes[id] as number))) !== 0) ids.push(id);
+    }
+    return ids;
+  }
+
+  /** Those from `first` to `last` that were never here, or are gone. */
+  absentIds(first: number, last: number): readonly number[] {
+    const ids: number[] = [];
+    for (let id = first; id <= last; id++) if ((this.#codes[id] ?? NONE) < ACTIVE) ids.push(id);
+    return ids;
+  }
+
+  hiddenIds(): readonly number[] {
+    return this.idsOf('receiving', 'received', 'sent', 'garbage');
+  }
+
+  /** Those that can be read. */
+  ranges(): readonly Omit<BucketRange, 'replicaset_uuid'>[] {
+    const ranges: { first: number; last: number }[] = [];
+    for (const id of this.idsOf('active', 'pinned', 'sending')) {
+      const before = ranges.at(-1);
+      if (before?.last === id - 1) before.last = id;
+      else ranges.push({ first: id, last: id });
+    }
+    return ranges;
+  }
+
+  /** There is such a space now, with these rows. */
+  follow(handles: Iterable<number>): void {
+    this.forget();
+    this.#isThere = true;
+    for (const handle of handles) this.stored(handle);
+  }
+
+  forget(): void {
+    this.#isThere = false;
+    this.#codes.forEach((code, id) => {
+      if (code !== NONE) this.#set(id, NONE, 0);
+    });
+    this.version += 1;
+  }
+
+  /** A row came, maybe in the place of another one of that bucket. */
+  stored(handle: number): void {
+    const row = this.#rowAt(handle);
+    if (row !== undefined) this.#set(row.id, codeOf(row.status), handle);
+  }
+
+  removed(handle: number): void {
+    const row = this.#rowAt(handle);
+    if (row !== undefined) this.#set(row.id, NONE, 0);
+  }
+
+  #rowAt(handle: number): BucketRow | undefined {
+    const tuple = decode(this.#arena.chunkOf(handle), this.#arena.startOf(handle));
+    const row = fromBucketTuple(tuple as readonly unknown[]);
+    return row !== undefined && row.id > 0 && row.id <= BUCKETS_MOST ? row : undefined;
+  }
+
+  #set(id: number, code: number, handle: number): void {
+    if (id >= this.#codes.length) this.#grow(id);
+    const before = this.#codes[id] as number;
+    this.#codes[id] = code;
+    this.#handles[id] = handle;
+    if (before === code) return;
+    (this.#counts[before] as number) -= 1;
+    (this.#counts[code] as number) += 1;
+    this.hiddenCount += Number(code > SENDING) - Number(before > SENDING);
+    this.#cover(id, Number(isReadable(code)) - Number(isReadable(before)));
+  }
+
+  #cover(id: number, change: number): void {
+    if (change === 0) return;
+    this.version += 1;
+    this.#coverCount += change;
+    this.#coverSum = (this.#coverSum + change * bucketMark(id)) >>> 0;
+  }
+
+  #grow(id: number): void {
+    const size = Math.min(BUCKETS_MOST + 1, Math.max(id + 1, 2 * this.#codes.length));
+    const codes = new Uint8Array(size);
+    const handles = new Uint32Array(size);
+    codes.set(this.#codes);
+    handles.set(this.#handles);
+    this.#codes = codes;
+    this.#handles = handles;
+  }
+}
+
+function isReadable(code: number): boolean {
+  return code >= ACTIVE && code <= SENDING;
+}
+
+function codeOf(status: BucketStatus): number {
+  return order.indexOf(status) + 1;
+}

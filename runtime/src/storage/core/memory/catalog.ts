@@ -1,0 +1,104 @@
+import { errorNumber } from '../../../foundation/error-numbers.ts';
+import { ClusterError } from '../../../foundation/errors.ts';
+import { BUCKET_SPACE } from '../buckets/bucket-row.ts';
+import type { Integer, SequenceDefinition } from '../spaces/sequences.ts';
+import type { SpaceDefinition } from '../spaces/space-definition.ts';
+import type { BucketTable } from './bucket-table.ts';
+import type { MemorySpace } from './memory-space.ts';
+
+/** Ids below are left to Tarantool's system spaces. */
+const FIRST_SPACE_ID = 512;
+
+export interface Sequence {
+  readonly definition: SequenceDefinition;
+  /** The value that it gave last; undefined before the first. */
+  last: Integer | undefined;
+}
+
+/** The spaces of an engine, by name and by id, and its sequences. */
+export class Catalog {
+  readonly sequences = new Map<string, Sequence>();
+  /** No number is given twice: rows of a space that was dropped must not come to another one. */
+  #highestId = FIRST_SPACE_ID - 1;
+  readonly #byName = new Map<string, MemorySpace>();
+  readonly #byId = new Map<number, MemorySpace>();
+  readonly #buckets: BucketTable;
+
+  constructor(buckets: BucketTable) {
+    this.#buckets = buckets;
+  }
+
+  get nextId(): number {
+    return this.#highestId + 1;
+  }
+
+  add(space: MemorySpace): void {
+    this.#highestId = Math.max(this.#highestId, space.id);
+    this.#byName.set(space.name, space);
+    this.#byId.set(space.id, space);
+    if (space.name !== BUCKET_SPACE) return;
+    this.#buckets.follow(space.indexes.length === 0 ? [] : space.handles());
+  }
+
+  remove(space: MemorySpace): void {
+    this.#byName.delete(space.name);
+    this.#byId.delete(space.id);
+    if (space.name === BUCKET_SPACE) this.#buckets.forget();
+  }
+
+  /** Gives a space another name or format. */
+  alter(space: MemorySpace, change: Pick<SpaceDefinition, 'name' | 'format'>): void {
+    // While the log is read again another space may have that name by now.
+    if (this.#byName.get(space.name) === space) this.#byName.delete(space.name);
+    space.alter(change);
+    this.#byName.set(space.name, space);
+  }
+
+  /** Takes back that a space was ever added: the log has never heard of its number. */
+  revoke(space: MemorySpace): void {
+    this.remove(space);
+    if (this.#highestId === space.id) this.#highestId -= 1;
+  }
+
+  find(name: string): MemorySpace | undefined {
+    return this.#byName.get(name);
+  }
+
+  findId(id: number): MemorySpace | undefined {
+    return this.#byId.get(id);
+  }
+
+  byName(name: string): MemorySpace {
+    return this.#byName.get(name) ?? refuse(`"${name}"`, name);
+  }
+
+  byId(id: number): MemorySpace {
+    return this.#byId.get(id) ?? refuse(`of number ${id}`, id);
+  }
+
+  sequence(name: string): Sequence {
+    const sequence = this.sequences.get(name);
+    if (sequence !== undefined) return sequence;
+    throw new ClusterError('SCHEMA_MISSING', {
+      message: `There is no sequence "${name}".`,
+      details: { sequence: name },
+      protocolNumber: errorNumber.NO_SUCH_SEQUENCE,
+    });
+  }
+
+  inOrder(): readonly MemorySpace[] {
+    return [...this.#byId.values()].toSorted((a, b) => a.id - b.id);
+  }
+
+  definitions(): readonly SpaceDefinition[] {
+    return this.inOrder().map((space) => space.definition);
+  }
+}
+
+function refuse(which: string, space: string | number): never {
+  throw new ClusterError('SCHEMA_MISSING', {
+    message: `There is no space ${which}.`,
+    details: { space },
+    protocolNumber: errorNumber.NO_SUCH_SPACE,
+  });
+}

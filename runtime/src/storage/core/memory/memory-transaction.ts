@@ -1,0 +1,371 @@
+/** A transaction of the memory engine, with rows as JavaScript values. */
+import { assert } from '../../../foundation/assert.ts';
+import { ClusterError } from '../../../foundation/errors.ts';
+import { decode } from '../../../net/core/msgpack/decode.ts';
+import { MsgpackWriter } from '../../../net/core/msgpack/encode.ts';
+import type { Tuple } from '../../../net/core/values/values.ts';
+import { type WalkOptions, walkDisk } from '../disk/disk-walk.ts';
+import type {
+  CreateOptions,
+  IteratorType,
+  OpenTransaction,
+  RawRange,
+  RawVisitor,
+  SelectOptions,
+  SpaceOptions,
+  UpdateOperation,
+} from '../engine.ts';
+import type { Integer, SequenceDefinition, SequenceOptions } from '../spaces/sequences.ts';
+import {
+  type FieldOptions,
+  type IndexDefinition,
+  type IndexOptions,
+  type SpaceDefinition,
+  storedKey,
+  storedTuple,
+} from '../spaces/space-definition.ts';
+import { encodeKey, encodeTuple } from '../spaces/tuple-bytes.ts';
+import { countHidden } from './bucket-walk.ts';
+import { encodedOperations } from './encoded-operations.ts';
+import type { MemoryIndex } from './memory-index.ts';
+import type { MemoryRows } from './memory-rows.ts';
+import { MemorySchema } from './memory-schema.ts';
+import type { MemorySpace } from './memory-space.ts';
+import { MovingRows } from './moving-rows.ts';
+import { fieldCount } from './raw-values.ts';
+import { iterators, noOrder, Selection } from './selection.ts';
+
+export class MemoryTransaction implements OpenTransaction {
+  readonly touched = new Set<number>();
+  /** A bucket whose rows are read even if it is not here any more; 0 for none. */
+  seen = 0;
+  readonly #engine: MemoryRows;
+  readonly #schema: MemorySchema;
+  readonly #writer: MsgpackWriter;
+  #ended = false;
+
+  constructor(engine: MemoryRows) {
+    this.#engine = engine;
+    this.#schema = new MemorySchema(engine);
+    this.#writer = engine.lendWriter();
+  }
+
+  commit(): number {
+    this.#ended = true;
+    return this.#engine.commitChanges();
+  }
+
+  rollback(): void {
+    this.#ended = true;
+    this.#engine.rollbackChanges();
+  }
+
+  /** For what moves buckets and their rows. */
+  get moving(): MovingRows {
+    assert(!this.#ended, 'a transaction is not used after its end');
+    return new MovingRows(this.#engine, this.touched);
+  }
+
+  /** Nobody writes the space until what this gives is called, or another leader has written it. */
+  makeReadOnly(name: string): () => void {
+    const space = this.#space(name);
+    space.isReadOnly = true;
+    return () => {
+      space.isReadOnly = false;
+    };
+  }
+
+  isReadOnly(name: string): boolean {
+    return this.#engine.catalog.find(name)?.isReadOnly === true;
+  }
+
+  spaces(): readonly SpaceDefinition[] {
+    return this.#engine.catalog.definitions();
+  }
+
+  space(name: string): SpaceDefinition | undefined {
+    return this.#engine.catalog.find(name)?.definition;
+  }
+
+  get(spaceName: string, key: readonly unknown[], indexName?: string): Tuple | undefined {
+    const space = this.#space(spaceName);
+    const handle = this.#find(space, space.indexByName(indexName), key);
+    return handle === 0 || space.sharding?.isHidden(handle, this.seen) === true
+      ? undefined
+      : this.#tuple(handle);
+  }
+
+  select(space: string, key: readonly unknown[], options: SelectOptions = {}): readonly Tuple[] {
+    const tuples: Tuple[] = [];
+    this.#walk(space, key, options, (handle) => tuples.push(this.#tuple(handle)));
+    return tuples;
+  }
+
+  count(space: string, key: readonly unknown[] = [], options: SelectOptions = {}): number {
+    // Nobody should wait for a walk through all rows whose number is known.
+    if (key.length === 0 && Object.keys(options).length === 0) {
+      const counted = this.#space(space);
+      return (counted.overlay?.count() ?? counted.primary().size) - countHidden(counted, this.seen);
+    }
+    let count = 0;
+    this.#walk(space, key, options, () => {
+      count += 1;
+    });
+    return count;
+  }
+
+  visit(spaceName: string, given: RawRange, visitor: RawVisitor): void {
+    const space = this.#space(spaceName);
+    const index = space.indexByName(given.index);
+    const { key, after, limit } = given;
+    const writer = new MsgpackWriter(key.length + (after?.length ?? 0));
+    writer.raw(key, 0, key.length);
+    if (after !== undefined) writer.raw(after, 0, after.length);
+    const range = {
+      bytes: writer.bytes,
+      iterator: numberOf(given.iterator),
+      keyAt: 0,
+      keyParts: index.keys.check(key, 0),
+      afterAt: after === undefined ? -1 : key.length,
+    };
+    const { arena } = this.#engine.memory;
+    this.#walkRange({ space, index, range, offset: 0, limit }, (handle) => {
+      const start = arena.startOf(handle);
+      visitor(arena.chunkOf(handle), start, start + arena.sizeOf(handle));
+    });
+  }
+
+  min(space: string, key: readonly unknown[] = [], index?: string): Tuple | undefined {
+    return this.#end(space, key, { index, iterator: 'EQ' });
+  }
+
+  max(space: string, key: readonly unknown[] = [], index?: string): Tuple | undefined {
+    return this.#end(space, key, { index, iterator: 'REQ' });
+  }
+
+  insert(spaceName: string, values: readonly unknown[]): Tuple {
+    const space = this.#space(spaceName);
+    const tuple = this.#stored(space, values);
+    const { bytes, length } = this.#encoded(space, tuple);
+    this.#engine.insert(space, bytes, 0, length);
+    return tuple;
+  }
+
+  replace(spaceName: string, values: readonly unknown[]): Tuple {
+    const space = this.#space(spaceName);
+    const tuple = this.#stored(space, values);
+    const { bytes, length } = this.#encoded(space, tuple);
+    this.#engine.replace(space, bytes, 0, length);
+    return tuple;
+  }
+
+  update(
+    spaceName: string,
+    key: readonly unknown[],
+    operations: readonly UpdateOperation[],
+    kept: readonly number[] = [],
+  ): Tuple | undefined {
+    const space = this.#space(spaceName);
+    const handle = this.#find(space, space.primary(), key);
+    if (handle === 0) return undefined;
+    const encoded = encodedOperations(space, operations, () => this.#fieldCount(handle));
+    const fields = { ...space.repeatableFields, kept };
+    return this.#tuple(this.#engine.update(space, handle, encoded, fields));
+  }
+
+  upsert(
+    spaceName: string,
+    values: readonly unknown[],
+    operations: readonly UpdateOperation[],
+    kept: readonly number[] = [],
+  ): void {
+    const space = this.#space(spaceName);
+    const tuple = this.#stored(space, values);
+    const encoded = encodedOperations(space, operations, () => {
+      const key = space.primary().definition.parts.map(({ field }) => tuple[field]);
+      const handle = this.#find(space, space.primary(), key);
+      return handle === 0 ? tuple.length : this.#fieldCount(handle);
+    });
+    const { bytes, length } = this.#encoded(space, tuple);
+    const inserted = { bytes, start: 0, end: length };
+    this.#engine.upsert(space, inserted, encoded, { ...space.repeatableFields, kept });
+  }
+
+  delete(spaceName: string, key: readonly unknown[]): Tuple | undefined {
+    const space = this.#space(spaceName);
+    const handle = this.#find(space, space.primary(), key);
+    if (handle === 0) return undefined;
+    const tuple = this.#tuple(handle);
+    this.#engine.remove(space, handle);
+    return tuple;
+  }
+
+  createSpace(name: string, options: SpaceOptions): SpaceDefinition {
+    const space = this.#schema.createSpace(name, options);
+    this.touched.add(space.id);
+    return space;
+  }
+
+  alterSpace(name: string, format: readonly FieldOptions[]): SpaceDefinition {
+    return this.#schema.alterSpace(this.#space(name), format);
+  }
+
+  renameSpace(name: string, to: string): void {
+    this.#schema.renameSpace(this.#space(name), to);
+  }
+
+  dropSpace(name: string): void {
+    this.#schema.dropSpace(this.#space(name));
+  }
+
+  truncate(name: string): void {
+    this.#schema.truncate(this.#space(name));
+  }
+
+  createIndex(spaceName: string, options: IndexOptions & CreateOptions): IndexDefinition {
+    return this.#schema.createIndex(this.#space(spaceName), options);
+  }
+
+  dropIndex(spaceName: string, indexName: string): void {
+    this.#schema.dropIndex(this.#space(spaceName), indexName);
+  }
+
+  sequences(): readonly SequenceDefinition[] {
+    return [...this.#engine.catalog.sequences.values()].map(({ definition }) => definition);
+  }
+
+  createSequence(name: string, options: SequenceOptions & CreateOptions = {}): SequenceDefinition {
+    return this.#schema.createSequence(name, options);
+  }
+
+  dropSequence(name: string): void {
+    this.#schema.dropSequence(name);
+  }
+
+  nextOf(sequence: string): Integer {
+    return this.#schema.nextOf(sequence);
+  }
+
+  setSequence(name: string, value?: Integer): void {
+    this.#schema.setSequence(name, value);
+  }
+
+  #space(name: string): MemorySpace {
+    assert(!this.#ended, 'a transaction is not used after its end');
+    const space = this.#engine.catalog.byName(name);
+    this.touched.add(space.id);
+    return space;
+  }
+
+  #tuple(handle: number): Tuple {
+    const { arena } = this.#engine.memory;
+    return Object.freeze(decode(arena.chunkOf(handle), arena.startOf(handle))) as Tuple;
+  }
+
+  #fieldCount(handle: number): number {
+    const { arena } = this.#engine.memory;
+    return fieldCount(arena.chunkOf(handle), arena.startOf(handle));
+  }
+
+  /** A key of a sequence that was left out is its next value. */
+  #stored(space: MemorySpace, values: readonly unknown[]): Tuple {
+    const { sequence, parts } = space.primary().definition;
+    const field = parts[0]?.field ?? 0;
+    if (sequence === undefined) return storedTuple(space.definition, values);
+    if ((values[field] ?? null) !== null) {
+      const tuple = storedTuple(space.definition, values);
+      this.#schema.passSequence(sequence, tuple[field] as Integer);
+      return tuple;
+    }
+    const filled = [...values];
+    while (filled.length < field) filled.push(null);
+    filled[field] = this.#schema.nextOf(sequence);
+    return storedTuple(space.definition, filled);
+  }
+
+  #end(
+    space: string,
+    key: readonly unknown[],
+    options: { readonly index: string | undefined; readonly iterator: IteratorType },
+  ): Tuple | undefined {
+    const { index, iterator } = options;
+    const owner = this.#space(space);
+    const { definition } = owner.indexByName(index);
+    if (definition.type === 'hash') throw noOrder(owner, definition, 'ends');
+    const named = index === undefined ? {} : { index };
+    return this.select(space, key, { ...named, iterator, limit: 1 })[0];
+  }
+
+  /** Located too. */
+  #encoded(space: MemorySpace, tuple: Tuple): MsgpackWriter {
+    const writer = this.#writer;
+    writer.length = 0;
+    encodeTuple(space.definition, tuple, writer);
+    space.check.checkSize(writer.length);
+    space.check.locate(writer.bytes, 0);
+    return writer;
+  }
+
+  #find(space: MemorySpace, index: MemoryIndex, key: readonly unknown[]): number {
+    const { definition } = index;
+    const stored = storedKey(space.definition, definition, key);
+    if (!definition.unique || stored.length !== definition.parts.length) {
+      const name = `${space.name}.${definition.name}`;
+      throw new ClusterError('TUPLE_INVALID', {
+        field: name,
+        message: `"get" needs a full key of a unique index, which "${name}" was not given.`,
+      });
+    }
+    const writer = this.#writer;
+    writer.length = 0;
+    encodeKey(definition, stored, writer);
+    space.overlay?.warmKey(index, writer.bytes, 0);
+    return index.findKey(writer.bytes, 0);
+  }
+
+  #walk(
+    spaceName: string,
+    key: readonly unknown[],
+    options: SelectOptions,
+    visit: (handle: number) => void,
+  ): void {
+    const space = this.#space(spaceName);
+    const index = space.indexByName(options.index);
+    const stored = storedKey(space.definition, index.definition, key);
+    const { iterator = 'EQ', after, offset = 0, limit = Number.POSITIVE_INFINITY } = options;
+    const writer = new MsgpackWriter();
+    encodeKey(index.definition, stored, writer);
+    const afterAt = after === undefined ? -1 : writer.length;
+    if (after !== undefined) {
+      encodeTuple(space.definition, storedTuple(space.definition, after), writer);
+    }
+    const range = {
+      bytes: writer.bytes,
+      iterator: numberOf(iterator),
+      keyAt: 0,
+      keyParts: stored.length,
+      afterAt,
+    };
+    this.#walkRange({ space, index, range, offset, limit }, visit);
+  }
+
+  #walkRange(options: WalkOptions, visit: (handle: number) => void): void {
+    const { space, index, range, offset, limit } = options;
+    const selection = new Selection();
+    if (space.overlay !== undefined) {
+      walkDisk(selection, { ...options, seen: this.seen }, visit);
+      return;
+    }
+    selection.start(space, index, range, this.seen);
+    for (let skipped = 0; skipped < offset; skipped++) if (selection.next() === 0) return;
+    for (let given = 0; given < limit; given++) {
+      const handle = selection.next();
+      if (handle === 0) return;
+      visit(handle);
+    }
+  }
+}
+
+function numberOf(iterator: IteratorType): number {
+  return iterators[iterator];
+}

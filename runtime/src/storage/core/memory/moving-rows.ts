@@ -1,0 +1,194 @@
+/**
+ * Rows on their way from one replica set to another, as bytes that nobody decodes, and the removal of what stays behind.
+ *
+ * It goes around what others must mind: rows come to buckets that are being received, and go from those that nobody may
+ * see. Spaces are known by their names, and must be the same on both sides.
+ */
+import { ClusterError } from '../../../foundation/errors.ts';
+import { decode } from '../../../net/core/msgpack/decode.ts';
+import { MsgpackWriter } from '../../../net/core/msgpack/encode.ts';
+import { skip } from '../../../net/core/msgpack/skip.ts';
+import { crc32 } from '../../wal/core/crc32.ts';
+import { advanced, type Integer } from '../spaces/sequences.ts';
+import type { IndexPart, SpaceDefinition } from '../spaces/space-definition.ts';
+import { walkBucket } from './bucket-walk.ts';
+import type { MemoryRows } from './memory-rows.ts';
+import { MemorySchema } from './memory-schema.ts';
+import type { MemorySpace } from './memory-space.ts';
+import { locateField } from './raw-values.ts';
+
+/** Tuples of one space, one behind another. */
+export interface RowsOfSpace {
+  readonly space: string;
+  /** Of its fields and indexes. */
+  readonly schema: number;
+  readonly rows: Uint8Array;
+}
+
+export interface MovingChunk {
+  readonly parts: readonly RowsOfSpace[];
+  readonly rowCount: number;
+  /** Where to go on; undefined behind the last row. */
+  readonly next: MovingCursor | undefined;
+}
+
+export interface MovingCursor {
+  readonly space: number;
+  readonly bucketId: number;
+  /** The last tuple that was taken. */
+  readonly after: Uint8Array;
+}
+
+export interface ChunkLimits {
+  readonly bytes: number;
+  readonly rows: number;
+}
+
+/** One for all chunks: V8 looks through its whole heap after each 64 MiB of new buffers. */
+const writer = new MsgpackWriter();
+
+export class MovingRows {
+  readonly #engine: MemoryRows;
+  readonly #touched: Set<number>;
+
+  constructor(engine: MemoryRows, touched: Set<number>) {
+    this.#engine = engine;
+    this.#touched = touched;
+  }
+
+  /** Some of the rows of buckets, which must not change until all are taken. */
+  take(
+    bucketIds: readonly number[],
+    from: MovingCursor | undefined,
+    limits: ChunkLimits,
+  ): MovingChunk {
+    const parts: RowsOfSpace[] = [];
+    let left = limits;
+    let rowCount = 0;
+    for (const space of this.#spaces()) {
+      if (space.id < (from?.space ?? 0)) continue;
+      const begun = space.id === from?.space ? from : undefined;
+      const taken = this.#takeOf(space, bucketIds, { from: begun, limits: left });
+      if (taken.rowCount > 0) {
+        parts.push({ space: space.name, schema: schemaOf(space.definition), rows: taken.rows });
+      }
+      rowCount += taken.rowCount;
+      left = { bytes: left.bytes - taken.rows.length, rows: left.rows - taken.rowCount };
+      if (taken.next !== undefined) return { parts, rowCount, next: taken.next };
+    }
+    return { parts, rowCount, next: undefined };
+  }
+
+  /** Puts what another replica set has taken. */
+  receive(parts: readonly RowsOfSpace[]): void {
+    for (const { space: name, schema, rows } of parts) {
+      const space = this.#engine.catalog.find(name);
+      if (space === undefined || schemaOf(space.definition) !== schema) refuseSchema(name);
+      this.#touched.add(space.id);
+      for (let at = 0; at < rows.length; ) {
+        const end = skip(rows, at);
+        space.check.check(rows, at, end);
+        this.#engine.receive(space, rows, at, end);
+        at = end;
+      }
+      this.#passSequence(space, rows);
+    }
+  }
+
+  /** A sequence that stayed behind the keys that come would give one of them, again and again. */
+  #passSequence({ definition, sequenceField }: MemorySpace, rows: Uint8Array): void {
+    const name = definition.indexes[0]?.sequence;
+    if (name === undefined) return;
+    const sequence = this.#engine.catalog.sequence(name);
+    let { last } = sequence;
+    for (let at = 0; at < rows.length; at = skip(rows, at)) {
+      const given = decode(rows, locateField(rows, at, sequenceField)) as Integer;
+      last = advanced(sequence.definition, last, given);
+    }
+    if (last !== undefined) new MemorySchema(this.#engine).passSequence(name, last);
+  }
+
+  /** How many rows there are of a bucket. */
+  count(bucketId: number): number {
+    let count = 0;
+    for (const space of this.#spaces()) {
+      walkBucket(space, { bucketId }, () => {
+        count += 1;
+      });
+    }
+    return count;
+  }
+
+  /** Removes up to `most` rows of a bucket, and says how many there were. */
+  collect(bucketId: number, most: number): number {
+    let count = 0;
+    for (const space of this.#spaces()) {
+      const handles: number[] = [];
+      walkBucket(space, { bucketId, limit: most - count }, (handle) => handles.push(handle));
+      if (handles.length === 0) continue;
+      this.#touched.add(space.id);
+      for (const handle of handles) this.#engine.collect(space, handle);
+      count += handles.length;
+    }
+    return count;
+  }
+
+  #spaces(): readonly MemorySpace[] {
+    return this.#engine.catalog.inOrder().filter(({ sharding }) => sharding !== undefined);
+  }
+
+  #takeOf(
+    space: MemorySpace,
+    bucketIds: readonly number[],
+    { from, limits }: { readonly from: MovingCursor | undefined; readonly limits: ChunkLimits },
+  ): { readonly rows: Uint8Array; readonly rowCount: number; readonly next?: MovingCursor } {
+    const { arena } = this.#engine.memory;
+    writer.length = 0;
+    const taken = { rowCount: 0, isFull: false, last: 0 };
+    for (const bucketId of bucketIds.slice(Math.max(0, bucketIds.indexOf(from?.bucketId ?? 0)))) {
+      const after = bucketId === from?.bucketId ? from.after : undefined;
+      walkBucket(space, { bucketId, after }, (handle) => {
+        const start = arena.startOf(handle);
+        writer.raw(arena.chunkOf(handle), start, start + arena.sizeOf(handle));
+        taken.rowCount += 1;
+        taken.last = handle;
+        taken.isFull = taken.rowCount >= limits.rows || writer.length >= limits.bytes;
+        return !taken.isFull;
+      });
+      if (!taken.isFull) continue;
+      const start = arena.startOf(taken.last);
+      const last = arena.chunkOf(taken.last).slice(start, start + arena.sizeOf(taken.last));
+      const next = { space: space.id, bucketId, after: last };
+      return { rows: writer.take(), rowCount: taken.rowCount, next };
+    }
+    return { rows: writer.take(), rowCount: taken.rowCount };
+  }
+}
+
+const schemas = new WeakMap<SpaceDefinition, number>();
+
+/** Equal where rows mean the same: numbers of spaces and indexes may differ. */
+function schemaOf(definition: SpaceDefinition): number {
+  const known = schemas.get(definition);
+  if (known !== undefined) return known;
+  const indexes = definition.indexes
+    .map(({ name, unique, type = 'tree', parts }) => [name, unique, type, ...parts.map(partOf)])
+    .toSorted((a, b) => (String(a[0]) < String(b[0]) ? -1 : 1));
+  const fields = definition.format.map(({ name, type, isNullable }) => [name, type, isNullable]);
+  const schema = crc32(new TextEncoder().encode(JSON.stringify([fields, indexes])));
+  schemas.set(definition, schema);
+  return schema;
+}
+
+function partOf({ field, type, isNullable, collation, excludeNull }: IndexPart): unknown {
+  return [field, type, isNullable, collation ?? null, excludeNull ?? false];
+}
+
+function refuseSchema(space: string): never {
+  throw new ClusterError('SCHEMA_CONFLICT', {
+    message:
+      `Space "${space}" is not here, or has other fields or indexes than on the replica set that ` +
+      'sends its rows: make them the same, and the buckets will move.',
+    details: { space },
+  });
+}

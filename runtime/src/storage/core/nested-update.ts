@@ -1,0 +1,140 @@
+/**
+ * Updates of a value within a field, from bytes to bytes: what is beside it is copied, not read.
+ *
+ * As in Tarantool, a new key of a map comes before the others.
+ */
+import type { ClusterError } from '../../foundation/errors.ts';
+import { decode } from '../../net/core/msgpack/decode.ts';
+import type { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
+import { skip, skipMany } from '../../net/core/msgpack/skip.ts';
+import type { PathStep } from './field-path.ts';
+import {
+  arrayStart,
+  invalid,
+  isText,
+  itemCount,
+  operators,
+  type RawOperation,
+} from './tuple-update-operations.ts';
+import { writeChanged } from './tuple-update-values.ts';
+
+/** Where an item of a map or a list is, or would be put. */
+interface Slot {
+  readonly isMap: boolean;
+  /** Items that there are. */
+  readonly count: number;
+  readonly firstAt: number;
+  /** Its key in a map, its value in a list. */
+  readonly at: number;
+  /** Undefined where it is not there. */
+  readonly valueAt: number | undefined;
+}
+
+/** An operation, and the path from its field to the value that it changes. */
+export interface NestedUpdate {
+  readonly operation: RawOperation;
+  readonly path: readonly PathStep[];
+  /** Those of the operation. */
+  readonly operations: Uint8Array;
+  readonly writer: MsgpackWriter;
+}
+
+/** Writes the map or list at `at` as it is after the update. */
+export function writeNested(update: NestedUpdate, bytes: Uint8Array, at: number): void {
+  const { operation, path, operations, writer } = update;
+  const [step = 0, ...deeper] = path;
+  const slot = slotOf(bytes, at, step);
+  const end = skip(bytes, at);
+  const { operator } = operation;
+  const isAssigned = operator === operators.assign;
+  const isLast = deeper.length === 0;
+  if (isLast && (operator === operators.insert || (isAssigned && slot.valueAt === undefined)))
+    return writeAdded(update, slot, { bytes, end });
+  if (slot.valueAt === undefined) throw notThere(step);
+  if (isLast && operator === operators.remove) return writeRest(update, slot, { bytes, end });
+  writeHeader(writer, slot, slot.count);
+  writer.raw(bytes, slot.firstAt, slot.valueAt);
+  if (!isLast) writeNested({ ...update, path: deeper }, bytes, slot.valueAt);
+  else if (isAssigned) writer.raw(operations, operation.valueAt, operation.valueEnd);
+  else writeChanged(operation, { bytes, at: slot.valueAt }, operations, writer);
+  writer.raw(bytes, skip(bytes, slot.valueAt), end);
+}
+
+interface Source {
+  readonly bytes: Uint8Array;
+  readonly end: number;
+}
+
+function writeAdded(update: NestedUpdate, slot: Slot, { bytes, end }: Source): void {
+  const { operation, path, operations, writer } = update;
+  const [step = 0] = path;
+  if (slot.isMap && slot.valueAt !== undefined)
+    throw invalid('UPDATE_FIELD', `There is a key ${JSON.stringify(step)} already.`);
+  writeHeader(writer, slot, slot.count + 1);
+  writer.raw(bytes, slot.firstAt, slot.at);
+  if (slot.isMap) writer.text(String(step));
+  writer.raw(operations, operation.valueAt, operation.valueEnd);
+  writer.raw(bytes, slot.at, end);
+}
+
+function writeRest(update: NestedUpdate, slot: Slot, { bytes, end }: Source): void {
+  const { operation, path, writer } = update;
+  if (slot.isMap && operation.count !== 1)
+    throw invalid('UPDATE_FIELD', 'An operation "#" takes one key out of a map.');
+  const behind = slot.isMap ? 1 : slot.count - Number(path[0]);
+  const removed = Math.min(operation.count, behind);
+  writeHeader(writer, slot, slot.count - removed);
+  writer.raw(bytes, slot.firstAt, slot.at);
+  writer.raw(bytes, skipMany(bytes, slot.at, slot.isMap ? 2 : removed), end);
+}
+
+function writeHeader(writer: MsgpackWriter, { isMap }: Slot, count: number): void {
+  if (isMap) writer.mapHeader(count);
+  else writer.arrayHeader(count);
+}
+
+function slotOf(bytes: Uint8Array, at: number, step: PathStep): Slot {
+  return typeof step === 'number' ? slotInList(bytes, at, step) : slotInMap(bytes, at, step);
+}
+
+function slotInList(bytes: Uint8Array, at: number, place: number): Slot {
+  const firstAt = arrayStart(bytes, at);
+  if (firstAt < 0)
+    throw invalid('UPDATE_FIELD', `There is no list that could have the place [${place + 1}].`);
+  const count = itemCount(bytes, at, firstAt);
+  if (place > count) throw notThere(place);
+  const itemAt = skipMany(bytes, firstAt, place);
+  const valueAt = place < count ? itemAt : undefined;
+  return { isMap: false, count, firstAt, at: itemAt, valueAt };
+}
+
+function slotInMap(bytes: Uint8Array, at: number, key: string): Slot {
+  const firstAt = mapStart(bytes, at);
+  if (firstAt < 0)
+    throw invalid(
+      'UPDATE_FIELD',
+      `There is no map that could have the key ${JSON.stringify(key)}.`,
+    );
+  const count = itemCount(bytes, at, firstAt);
+  let keyAt = firstAt;
+  for (let left = count; left > 0; left--) {
+    const valueAt = skip(bytes, keyAt);
+    if (isText(bytes[keyAt] as number) && decode(bytes, keyAt) === key)
+      return { isMap: true, count, firstAt, at: keyAt, valueAt };
+    keyAt = skip(bytes, valueAt);
+  }
+  return { isMap: true, count, firstAt, at: firstAt, valueAt: undefined };
+}
+
+/** -1 where there is no map. */
+export function mapStart(bytes: Uint8Array, at: number): number {
+  const first = bytes[at] as number;
+  if (first >= 0x80 && first < 0x90) return at + 1;
+  if (first === 0xde) return at + 3;
+  return first === 0xdf ? at + 5 : -1;
+}
+
+function notThere(step: PathStep): ClusterError {
+  const name = typeof step === 'number' ? `[${step + 1}]` : JSON.stringify(step);
+  return invalid('NO_SUCH_FIELD_NAME', `There is no ${name} that could be updated.`);
+}

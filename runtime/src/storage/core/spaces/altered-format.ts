@@ -1,0 +1,101 @@
+/**
+ * Which formats a space with rows may get: those that admit all rows of the present one.
+ *
+ * Fields stay where they are. A field may come to hold nil, or values of a wider type, as long as no index stores it in
+ * its own order; further fields come behind the others, and may be nil. So code that knows the format of before reads
+ * and writes such a space as ever.
+ */
+import { ClusterError } from '../../../foundation/errors.ts';
+import type { FieldFormat, FieldType } from './field-types.ts';
+import { type FieldOptions, type SpaceDefinition, spaceFormat } from './space-definition.ts';
+
+const SCALARS: readonly FieldType[] = ['scalar', 'any'];
+
+/** Types whose values are written in the same way, but for UUIDs, which are text elsewhere. */
+const widerTypes: Readonly<Record<FieldType, readonly FieldType[]>> = {
+  unsigned: ['integer', 'number', ...SCALARS],
+  integer: ['number', ...SCALARS],
+  double: ['number', ...SCALARS],
+  number: SCALARS,
+  decimal: ['number', ...SCALARS],
+  string: SCALARS,
+  boolean: SCALARS,
+  varbinary: SCALARS,
+  scalar: ['any'],
+  datetime: ['any'],
+  array: ['any'],
+  map: ['any'],
+  uuid: [],
+  any: [],
+};
+
+/** The format that was asked for; refuses one that rows of this space might not fit. */
+export function alteredFormat(
+  space: SpaceDefinition,
+  fields: readonly FieldOptions[],
+): readonly FieldFormat[] {
+  const format = spaceFormat(space.name, fields);
+  for (const [index, field] of space.format.entries()) {
+    const next = format[index];
+    const what = `Field "${field.name}" of "${space.name}"`;
+    if (next?.name !== field.name) {
+      throw refusal(space, index, `${what} must stay field ${index + 1}: none can be taken out.`);
+    }
+    if (!admits(next, field)) {
+      throw refusal(space, index, `${what} may only get a wider type, or become nullable.`);
+    }
+    const isSame = next.type === field.type && next.isNullable === field.isNullable;
+    const user = space.indexes.find(({ parts }) => parts.some((part) => part.field === index));
+    if (isSame || user === undefined) continue;
+    throw refusal(space, index, `${what} is in the index "${user.name}": drop that first.`);
+  }
+  const needed = format.findIndex((field, at) => at >= space.format.length && !mayBeMissing(field));
+  if (needed === -1) return format;
+  throw refusal(
+    space,
+    needed,
+    `Field "${format[needed]?.name ?? ''}" must be nullable: the rows of "${space.name}" have none.`,
+  );
+}
+
+/** The format with these fields in it: by their names, or behind the others. One that takes the same and more stays. */
+export function withFields(
+  format: readonly FieldOptions[],
+  fields: readonly FieldOptions[],
+): readonly FieldOptions[] {
+  const next = [...format];
+  for (const field of fields) {
+    const index = next.findIndex(({ name }) => name === field.name);
+    const [wanted] = spaceFormat(field.name, [field]);
+    const found = index === -1 ? [] : spaceFormat(field.name, [next[index] as FieldOptions]);
+    if (index === -1) next.push(field);
+    else if (wanted !== undefined && !admits(found[0], wanted)) next[index] = field;
+  }
+  return next;
+}
+
+/** Does a space of this format take all rows that fit the other one? */
+export function admitsFormat(
+  format: readonly FieldFormat[],
+  other: readonly FieldFormat[],
+): boolean {
+  return (
+    other.length <= format.length &&
+    other.every((field, index) => admits(format[index], field)) &&
+    format.slice(other.length).every(mayBeMissing)
+  );
+}
+
+function admits(wide: FieldFormat | undefined, narrow: FieldFormat): boolean {
+  if (wide?.name !== narrow.name || wide.collation !== narrow.collation) return false;
+  if (narrow.isNullable && !wide.isNullable) return false;
+  return wide.type === narrow.type || widerTypes[narrow.type].includes(wide.type);
+}
+
+function mayBeMissing({ isNullable, type }: FieldFormat): boolean {
+  return isNullable || type === 'any';
+}
+
+function refusal(space: SpaceDefinition, index: number, message: string): ClusterError {
+  return new ClusterError('REQUEST_INVALID', { field: `${space.name}.format[${index}]`, message });
+}

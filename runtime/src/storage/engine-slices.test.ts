@@ -1,0 +1,58 @@
+import assert from 'node:assert/strict';
+import { constants, PerformanceObserver } from 'node:perf_hooks';
+import { describe, it } from 'node:test';
+import { setTimeout as delay } from 'node:timers/promises';
+import { defaultStorageLimits } from '../replication/storage-limits.ts';
+import { SimulatedClock } from '../testing/simulated-clock.ts';
+import { MemoryEngine } from './core/memory/memory-engine.ts';
+import { NodePool } from './core/memory/node-pool.ts';
+import { freeMemory } from './engine-slices.ts';
+
+/** As those of an index of three million rows. */
+function takeNodes({ memory }: MemoryEngine): NodePool {
+  const pool = new NodePool(false, memory.budget);
+  while (pool.usedBytes < 40 * 1024 * 1024) pool.take();
+  return pool;
+}
+
+/** Does V8 look through its whole heap after this was done with the engine? */
+async function isCollectedAfter(change: (engine: MemoryEngine) => MemoryEngine): Promise<boolean> {
+  const clock = new SimulatedClock();
+  const ended = new AbortController();
+  let engine = new MemoryEngine({});
+  const freeing = freeMemory(() => engine, { clock, limits: defaultStorageLimits }, ended.signal);
+  engine = change(engine);
+  // What began before is over then.
+  await delay(200);
+  const kinds: unknown[] = [];
+  const observer = new PerformanceObserver((list) => {
+    for (const entry of list.getEntries())
+      kinds.push((entry as { detail?: { kind: number } }).detail?.kind);
+  });
+  observer.observe({ entryTypes: ['gc'] });
+  await clock.advance(1000);
+  const isCollected = (): boolean => kinds.includes(constants.NODE_PERFORMANCE_GC_MAJOR);
+  for (let turn = 0; turn < 300 && !isCollected(); turn++) await delay(10);
+  observer.disconnect();
+  ended.abort();
+  await freeing.catch(() => undefined);
+  return isCollected();
+}
+
+describe('freeMemory', () => {
+  it('has the memory of a large index collected that was dropped', async () => {
+    const drop = (engine: MemoryEngine): MemoryEngine => {
+      takeNodes(engine).dispose();
+      return engine;
+    };
+    assert.equal(await isCollectedAfter(drop), true);
+  });
+
+  it('has that of a large engine collected when another has taken its place', async () => {
+    const replace = (engine: MemoryEngine): MemoryEngine => {
+      takeNodes(engine);
+      return new MemoryEngine({});
+    };
+    assert.equal(await isCollectedAfter(replace), true);
+  });
+});
