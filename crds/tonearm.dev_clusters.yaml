@@ -184,6 +184,10 @@ spec:
                                 minLength: 1
                                 maxLength: 253
                                 description: The key in it.
+                podTemplate:
+                  type: object
+                  description: Merged into the pod template of every instance, like a strategic merge patch. The main container is named instance.
+                  x-kubernetes-preserve-unknown-fields: true
                 bucketCount:
                   type: integer
                   format: int32
@@ -269,6 +273,44 @@ spec:
                               type: object
                               description: The operator runs etcd, on volumes that are kept.
                               properties:
+                                resources:
+                                  type: object
+                                  description: CPU and memory of each etcd member.
+                                  properties:
+                                    requests:
+                                      type: object
+                                      description: What the scheduler reserves.
+                                      additionalProperties:
+                                        x-kubernetes-int-or-string: true
+                                        pattern: ^[0-9]+(\.[0-9]+)?([KMGTPE]i|[numkMGTPE]|[eE][0-9]+)?$
+                                    limits:
+                                      type: object
+                                      description: What the container may use at most.
+                                      additionalProperties:
+                                        x-kubernetes-int-or-string: true
+                                        pattern: ^[0-9]+(\.[0-9]+)?([KMGTPE]i|[numkMGTPE]|[eE][0-9]+)?$
+                                volume:
+                                  type: object
+                                  description: The volume of each etcd member. The size defaults to 2Gi.
+                                  properties:
+                                    size:
+                                      type: string
+                                      minLength: 1
+                                      maxLength: 20
+                                      pattern: ^[0-9]{1,15}(\.[0-9]{1,6})?(Ki|Mi|Gi|Ti|Pi|k|M|G|T|P)?$
+                                      description: The size of the volume of each instance, such as 10Gi.
+                                      x-kubernetes-validations:
+                                        - rule: quantity(self).isGreaterThan(quantity("0"))
+                                          message: a volume needs a size above zero
+                                    storageClassName:
+                                      type: string
+                                      description: The storage class. Defaults to that of the Kubernetes cluster. It can be corrected until a PVC is bound.
+                                      minLength: 1
+                                      maxLength: 253
+                                podTemplate:
+                                  type: object
+                                  description: Merged into the pod template of etcd, like a strategic merge patch. The main container is named etcd.
+                                  x-kubernetes-preserve-unknown-fields: true
                                 replicas:
                                   type: integer
                                   format: int64
@@ -688,15 +730,15 @@ spec:
                                       minLength: 1
                                       maxLength: 253
                                       description: The key in it.
+                      podTemplate:
+                        type: object
+                        description: Merged into the pod template after spec.podTemplate of the Cluster, like a strategic merge patch. The main container is named instance.
+                        x-kubernetes-preserve-unknown-fields: true
                       volume:
                         type: object
                         required:
                           - size
                         description: A volume for the data of each instance. It is kept when the instance is removed.
-                        x-kubernetes-validations:
-                          - rule: has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)
-                            message: the storage class of a volume cannot be changed
-                            fieldPath: .storageClassName
                         properties:
                           size:
                             type: string
@@ -709,13 +751,67 @@ spec:
                                 message: a volume needs a size above zero
                           storageClassName:
                             type: string
-                            description: "The storage class; left out: the default of the Kubernetes cluster."
+                            description: The storage class. Defaults to that of the Kubernetes cluster. It can be corrected until a PVC is bound.
                             minLength: 1
                             maxLength: 253
                       ephemeral:
                         type: boolean
                         default: false
                         description: "Allows storages without a volume: their rows are lost with their pods."
+                      service:
+                        type: object
+                        description: The Service <cluster>-<name>, which leads to the ready instances of this template.
+                        x-kubernetes-validations:
+                          - rule: "!has(self.externalTrafficPolicy) || (has(self.type) && self.type != 'ClusterIP')"
+                            message: externalTrafficPolicy requires type NodePort or LoadBalancer
+                            fieldPath: .externalTrafficPolicy
+                          - rule: "!(has(self.loadBalancerClass) || has(self.loadBalancerSourceRanges)) || (has(self.type) && self.type == 'LoadBalancer')"
+                            message: loadBalancerClass and loadBalancerSourceRanges require type LoadBalancer
+                            fieldPath: .type
+                        properties:
+                          type:
+                            type: string
+                            description: The type of the Service. Defaults to ClusterIP.
+                            enum:
+                              - ClusterIP
+                              - NodePort
+                              - LoadBalancer
+                          labels:
+                            type: object
+                            description: Extra labels of the Service.
+                            additionalProperties:
+                              type: string
+                          annotations:
+                            type: object
+                            description: Annotations of the Service.
+                            additionalProperties:
+                              type: string
+                          ipFamilyPolicy:
+                            type: string
+                            description: Whether the Service gets both an IPv4 and an IPv6 address.
+                            enum:
+                              - SingleStack
+                              - PreferDualStack
+                              - RequireDualStack
+                          externalTrafficPolicy:
+                            type: string
+                            description: How external traffic is routed. For NodePort and LoadBalancer.
+                            enum:
+                              - Cluster
+                              - Local
+                          loadBalancerClass:
+                            type: string
+                            description: The load balancer implementation. For LoadBalancer.
+                            minLength: 1
+                            maxLength: 253
+                          loadBalancerSourceRanges:
+                            type: array
+                            description: The CIDR ranges that may connect. For LoadBalancer.
+                            maxItems: 128
+                            items:
+                              type: string
+                              minLength: 1
+                              maxLength: 64
             status:
               type: object
               description: What is.

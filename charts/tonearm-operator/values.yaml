@@ -26,6 +26,9 @@ stateboard:
 # With watchNamespaces, this ClusterRole is also what lets the operator move leaders off cordoned nodes.
 nodeZones: false
 
+# On OpenShift, pods name no user or group ID. auto detects it; set true when rendering without a cluster.
+openshift: auto
+
 logLevel: info
 # Clusters and replica sets worked on at the same time.
 workers: 4

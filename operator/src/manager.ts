@@ -170,6 +170,7 @@ class Operator {
       etcdImage: settings.etcdImage,
       defaultStateProvider: defaultStateProvider ?? providerOf(settings),
       publicKey: keys.publicKey,
+      platformAssignsUser: settings.openshift,
       guardsReplicaSets: settings.watchNamespaces.length === 0,
     };
     const parser = yamlSectionParser;

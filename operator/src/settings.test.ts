@@ -15,6 +15,7 @@ describe('settings of the operator', () => {
         defaultStateProvider: 'managed-etcd',
         etcdImage: 'quay.io/coreos/etcd:v3.6.16',
         nodeZones: false,
+        openshift: false,
         keysSecretName: 'tonearm-operator-keys',
         httpPort: 8080,
         workers: 4,

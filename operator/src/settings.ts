@@ -36,6 +36,8 @@ const settingsSchema = z.strictObject({
   stateboardPasswordFile: z.string().min(1).optional(),
   /** Whether zones of instances are read from their nodes, which takes a right in the whole cluster. */
   nodeZones: z.stringbool().default(false),
+  /** Pods name no user or group ID, because OpenShift assigns them. */
+  openshift: z.stringbool().default(false),
   /** In the operator's namespace; made once, with the keys that sign tokens for the admin API. */
   keysSecretName: name.default('tonearm-operator-keys'),
   /** A PEM file with the private key, instead of the Secret. */

@@ -35,7 +35,7 @@ What the operator may do where clusters live. Secrets are read by name only: wit
   verbs: [create]
 - apiGroups: [""]
   resources: [persistentvolumeclaims]
-  verbs: [get, list, watch, patch]
+  verbs: [get, list, watch, patch, delete]
 - apiGroups: [""]
   resources: [configmaps]
   verbs: [get, list, watch]

@@ -1,3 +1,7 @@
+{{- $openshift := .Capabilities.APIVersions.Has "security.openshift.io/v1" }}
+{{- if kindIs "bool" .Values.openshift }}
+{{- $openshift = .Values.openshift }}
+{{- end }}
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -29,8 +33,10 @@ spec:
       {{- end }}
       securityContext:
         runAsNonRoot: true
+        {{- if not $openshift }}
         runAsUser: 65532
         runAsGroup: 65532
+        {{- end }}
         seccompProfile: { type: RuntimeDefault }
       # Time to end the work in hand and to release the lease.
       terminationGracePeriodSeconds: 30
@@ -66,6 +72,8 @@ spec:
               value: {{ .Values.stateboard.url | quote }}
             - name: TONEARM_NODE_ZONES
               value: {{ .Values.nodeZones | quote }}
+            - name: TONEARM_OPENSHIFT
+              value: {{ $openshift | quote }}
             - name: TONEARM_LOG_LEVEL
               value: {{ .Values.logLevel }}
             - name: TONEARM_WORKERS
@@ -114,6 +122,16 @@ spec:
       {{- with .Values.affinity }}
       affinity:
         {{- toYaml . | nindent 8 }}
+      {{- else }}
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+            - weight: 100
+              podAffinityTerm:
+                topologyKey: kubernetes.io/hostname
+                labelSelector:
+                  matchLabels:
+                    {{- include "operator.selector" . | nindent 20 }}
       {{- end }}
       {{- with .Values.topologySpreadConstraints }}
       topologySpreadConstraints:

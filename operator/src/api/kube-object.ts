@@ -102,6 +102,7 @@ export interface PodVolume {
 
 export interface PodSpec {
   readonly containers: readonly Container[];
+  readonly initContainers?: readonly Container[] | undefined;
   readonly volumes?: readonly PodVolume[] | undefined;
   readonly nodeName?: string | undefined;
   readonly hostname?: string | undefined;

@@ -146,6 +146,8 @@ export class PlanApplier {
         const name = { namespace, name: action.replicaSet };
         return kube.scale(RESOURCES.replicaSets, name, action.replicas);
       }
+      case 'discard':
+        return this.#discard(namespace, action);
       case 'resize-claim':
         return this.#resizeClaim(namespace, action);
       case 'delete': {
@@ -251,6 +253,20 @@ export class PlanApplier {
       RESOURCES.secrets,
       { namespace, name },
       { patch: { kind: 'merge', body }, options: { fieldManager: FIELD_MANAGERS.spec } },
+    );
+  }
+
+  async #discard(
+    namespace: string,
+    { resource, name, uid, resourceVersion }: Extract<Action, { kind: 'discard' }>,
+  ): Promise<void> {
+    await this.#options.kube.delete(
+      RESOURCES[resource],
+      { namespace, name },
+      {
+        preconditions: { uid, resourceVersion },
+        propagation: resource === 'statefulSets' ? 'Orphan' : 'Background',
+      },
     );
   }
 

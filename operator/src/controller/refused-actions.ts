@@ -100,10 +100,15 @@ function explainRefusal(
     const name = 'address' in action ? action.address : '';
     return { by: 'instance', message: `Instance ${name} refused it: ${error.message}` };
   }
-  if (!(error instanceof KubeError) || !REFUSED.includes(error.status)) return undefined;
+  if (!(error instanceof KubeError) || !isRefusal(error)) return undefined;
   const object = nameObject(action);
   if (object === undefined) return undefined;
   return { by: 'kubernetes', message: `Kubernetes refused ${object}: ${error.message}` };
+}
+
+/** Server-side apply reports an unknown field or a wrong type, as a pod template overlay may have, with status 500. */
+function isRefusal({ status, message }: KubeError): boolean {
+  return REFUSED.includes(status) || message.includes('failed to create typed patch object');
 }
 
 function nameObject(action: Action): string | undefined {

@@ -15,6 +15,7 @@ import { assignBuckets } from './rules/assign-buckets.ts';
 import { awaitBalance } from './rules/await-balance.ts';
 import { awaitFirstInstances } from './rules/await-first-instances.ts';
 import { awaitLeavingPods } from './rules/await-leaving-pods.ts';
+import { correctStorageClasses } from './rules/correct-storage-classes.ts';
 import { expelLastInstances } from './rules/expel-last-instances.ts';
 import { finishChange } from './rules/finish-change.ts';
 import { joinInstances } from './rules/join-instances.ts';
@@ -59,6 +60,7 @@ const rules: readonly Rule[] = [
 
   // Objects of Kubernetes.
   keepCookie,
+  correctStorageClasses,
   keepStateProvider,
   keepServices,
   keepReplicaSets,

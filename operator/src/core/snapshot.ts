@@ -29,6 +29,8 @@ export interface OperatorFacts {
    * any: deleting the namespace takes its rights first, and the finalizer would hold the namespace for ever.
    */
   readonly guardsReplicaSets: boolean;
+  /** On OpenShift: pods name no user or group ID. */
+  readonly platformAssignsUser?: boolean;
 }
 
 /** What one pod of a replica set says of itself. */

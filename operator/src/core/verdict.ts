@@ -56,6 +56,14 @@ export type Action =
   | { readonly kind: 'create-cookie'; readonly name: string; readonly keys: string }
   | { readonly kind: 'publish-operator-key'; readonly name: string; readonly keys: string }
   | { readonly kind: 'scale'; readonly replicaSet: string; readonly replicas: number }
+  /** Deletes an object that cannot be edited, so that it is created again: only if unchanged, and without its pods. */
+  | {
+      readonly kind: 'discard';
+      readonly resource: 'statefulSets' | 'claims';
+      readonly name: string;
+      readonly uid: string;
+      readonly resourceVersion: string;
+    }
   | { readonly kind: 'resize-claim'; readonly name: string; readonly size: string }
   | {
       readonly kind: 'delete';

@@ -248,12 +248,13 @@ export const AGAINST_RULES: readonly ManifestCase[] = [
     },
   },
   {
-    title: 'another storage class',
-    old: replicaSetManifest({ volume: { size: '1Gi' } }),
-    object: replicaSetManifest({ volume: { size: '1Gi', storageClassName: 'fast' } }),
+    title: 'a load balancer class without a load balancer',
+    object: clusterManifest({
+      replicaSets: [{ name: 'router', service: { loadBalancerClass: 'a' } }],
+    }),
     problem: {
-      field: 'spec.volume.storageClassName',
-      message: 'the storage class of a volume cannot be changed',
+      field: 'spec.replicaSets[0].service.type',
+      message: 'loadBalancerClass and loadBalancerSourceRanges require type LoadBalancer',
     },
   },
   {

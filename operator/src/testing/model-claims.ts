@@ -1,6 +1,9 @@
 /** The claims of a model world: made by StatefulSets, bound and grown at once, and kept whatever becomes of the pods. */
 import type { PersistentVolumeClaim, StatefulSet } from '../api/kube-object.ts';
 
+/** PVCs of this class are never bound. */
+export const UNKNOWN_STORAGE_CLASS = 'mistyped';
+
 export class ModelClaims {
   readonly #claims = new Map<string, PersistentVolumeClaim>();
 
@@ -20,6 +23,10 @@ export class ModelClaims {
     this.#put({ apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata, spec: template.spec });
   }
 
+  remove(name: string): void {
+    this.#claims.delete(name);
+  }
+
   resize(name: string, size: string): void {
     const claim = this.#claims.get(name);
     if (claim === undefined) throw new Error(`there is no claim ${name}`);
@@ -28,7 +35,10 @@ export class ModelClaims {
 
   #put(claim: PersistentVolumeClaim): void {
     const { storage = '' } = claim.spec.resources?.requests ?? {};
-    const status = { phase: 'Bound', capacity: { storage: String(storage) } };
+    const status =
+      claim.spec.storageClassName === UNKNOWN_STORAGE_CLASS
+        ? { phase: 'Pending' }
+        : { phase: 'Bound', capacity: { storage: String(storage) } };
     this.#claims.set(claim.metadata.name, { ...claim, status });
   }
 }

@@ -209,6 +209,10 @@ export class ModelWorld {
         return this.#apply(action.resource, withMemory(action.intent));
       case 'scale':
         return this.scale(action.replicaSet, action.replicas);
+      case 'discard':
+        if (action.resource === 'claims') this.#claims.remove(action.name);
+        else this.statefulSets.delete(action.name);
+        return;
       case 'resize-claim':
         return this.#claims.resize(action.name, action.size);
       case 'delete':

@@ -15,6 +15,7 @@ import {
   replicasSchema,
 } from './instances.ts';
 import { metadataSchema, referenceSchema } from './metadata.ts';
+import { podTemplateSchema, serviceSchema } from './pod-settings.ts';
 import { rolloutSpecSchema, rolloutStatusSchema } from './rollout.ts';
 import { failoverSchema } from './state-provider.ts';
 
@@ -54,6 +55,7 @@ const templateSchema = withRules(
       .optional()
       .describe('Instances of each ReplicaSet, enforced: a different scale is set back.'),
     ...instancesShape,
+    service: serviceSchema.optional(),
   }),
   [
     {
@@ -165,6 +167,9 @@ export const clusterSpecSchema = z
         'x-kubernetes-list-map-keys': ['name'],
       }),
     env: environmentSchema.optional(),
+    podTemplate: podTemplateSchema(
+      'Merged into the pod template of every instance, like a strategic merge patch. The main container is named instance.',
+    ),
     bucketCount: bucketCountSchema,
     vshardGroups: z
       .array(vshardGroupSchema)

@@ -3,6 +3,7 @@ import { z } from 'zod';
 import { RESERVED_ENVIRONMENT } from '../names.ts';
 import { BYTES_PATTERN, parseBytes } from '../quantity.ts';
 import { type Rule, withRules } from '../rules.ts';
+import { podTemplateSchema } from './pod-settings.ts';
 
 /** Each is a pod; more copies of the same data make every write wait for more acknowledgements. */
 export const REPLICAS_MAX = 31;
@@ -17,13 +18,13 @@ export const replicasSchema = z.int().min(0).max(REPLICAS_MAX);
 /** `500m`, `1.5`, `2Gi`; but not `512MB`, for which no pod could be made. */
 const QUANTITY = /^[0-9]+(\.[0-9]+)?([KMGTPE]i|[numkMGTPE]|[eE][0-9]+)?$/;
 
-const quantitySchema = z
+export const quantitySchema = z
   .union([z.int(), z.string().max(32).regex(QUANTITY)])
   .meta({ 'x-kubernetes-int-or-string': true, pattern: QUANTITY.source });
 
 const quantitiesSchema = z.record(z.string(), quantitySchema);
 
-const resourcesSchema = z
+export const resourcesSchema = z
   .object({
     requests: quantitiesSchema.optional().describe('What the scheduler reserves.'),
     limits: quantitiesSchema.optional().describe('What the container may use at most.'),
@@ -84,42 +85,33 @@ export const environmentSchema = z
     'x-kubernetes-list-map-keys': ['name'],
   });
 
-const volumeSchema = withRules(
-  z
-    .object({
-      size: withRules(
-        z
-          .string()
-          .min(1)
-          .max(20)
-          .regex(BYTES_PATTERN)
-          .describe('The size of the volume of each instance, such as 10Gi.'),
-        [
-          {
-            rule: 'quantity(self).isGreaterThan(quantity("0"))',
-            message: 'a volume needs a size above zero',
-            holds: (self) => parseBytes(self) > 0,
-          },
-        ],
-      ),
-      storageClassName: z
+export const volumeSchema = z
+  .object({
+    size: withRules(
+      z
         .string()
         .min(1)
-        .max(253)
-        .optional()
-        .describe('The storage class; left out: the default of the Kubernetes cluster.'),
-    })
-    .describe('A volume for the data of each instance. It is kept when the instance is removed.'),
-  [
-    {
-      rule: 'has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)',
-      message: 'the storage class of a volume cannot be changed',
-      fieldPath: '.storageClassName',
-      transition: true,
-      holds: (self, old) => self.storageClassName === old.storageClassName,
-    },
-  ],
-);
+        .max(20)
+        .regex(BYTES_PATTERN)
+        .describe('The size of the volume of each instance, such as 10Gi.'),
+      [
+        {
+          rule: 'quantity(self).isGreaterThan(quantity("0"))',
+          message: 'a volume needs a size above zero',
+          holds: (self) => parseBytes(self) > 0,
+        },
+      ],
+    ),
+    storageClassName: z
+      .string()
+      .min(1)
+      .max(253)
+      .optional()
+      .describe(
+        'The storage class. Defaults to that of the Kubernetes cluster. It can be corrected until a PVC is bound.',
+      ),
+  })
+  .describe('A volume for the data of each instance. It is kept when the instance is removed.');
 
 export const instancesShape = {
   roles: z
@@ -158,6 +150,9 @@ export const instancesShape = {
     .describe('The zone of the instances, where the node tells none.'),
   resources: resourcesSchema.optional(),
   env: environmentSchema.optional(),
+  podTemplate: podTemplateSchema(
+    'Merged into the pod template after spec.podTemplate of the Cluster, like a strategic merge patch. The main container is named instance.',
+  ),
   volume: volumeSchema.optional(),
   ephemeral: z
     .boolean()

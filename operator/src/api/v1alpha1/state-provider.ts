@@ -1,7 +1,9 @@
 /** How a Cluster finds its state provider, and how failover works with it. */
 import { z } from 'zod';
 import { withRules } from '../rules.ts';
+import { resourcesSchema, volumeSchema } from './instances.ts';
 import { referenceSchema } from './metadata.ts';
+import { podTemplateSchema } from './pod-settings.ts';
 
 const ENDPOINT = /^https?:\/\/[^/?#@\s]+\/?$/;
 
@@ -17,6 +19,14 @@ const etcdSchema = withRules(
   z.object({
     managed: z
       .object({
+        resources: resourcesSchema.describe('CPU and memory of each etcd member.').optional(),
+        volume: volumeSchema
+          .partial()
+          .describe('The volume of each etcd member. The size defaults to 2Gi.')
+          .optional(),
+        podTemplate: podTemplateSchema(
+          'Merged into the pod template of etcd, like a strategic merge patch. The main container is named etcd.',
+        ),
         replicas: z
           .literal([1, 3, 5])
           .default(1)

@@ -2,20 +2,24 @@
  * The etcd that the operator runs for a cluster: a StatefulSet with a retained claim, and the headless Service by
  * which its members find each other. Its size is fixed at creation: etcd's own membership is not edited here.
  */
-import type { StatefulSet } from '../../api/kube-object.ts';
+import type { PodSpec, StatefulSet } from '../../api/kube-object.ts';
 import { LABELS } from '../../api/names.ts';
 import type { Cluster } from '../../api/v1alpha1/cluster.ts';
-import type { Intent } from '../verdict.ts';
+import type { Intent, Reason } from '../verdict.ts';
+import { checkPodTemplate } from './check-pod-template.ts';
 import { keptClaimTemplates } from './claim-templates.ts';
 import { clusterLabels, ownerlessLabels } from './labels.ts';
 import { CLAIM_LABELS, etcdName, namespaceOf, PORTS, podName } from './names.ts';
 import { ownerReference } from './owner.ts';
+import { podSecurityContext, selectPeers, spreadAffinity } from './pod-defaults.ts';
+import { customizePodTemplate, type Overlay, type PodTemplate } from './pod-overlay.ts';
 
 export interface EtcdWish {
   readonly cluster: Cluster;
   readonly clusterUuid: string;
   readonly replicas: number;
   readonly image: string;
+  readonly platformAssignsUser?: boolean | undefined;
   /** The present one: what cannot change is taken over from it. */
   readonly found: StatefulSet | undefined;
 }
@@ -29,7 +33,6 @@ const RESOURCES = {
   limits: { cpu: '1', memory: '1Gi' },
 };
 const DATA_MOUNT = '/var/lib/etcd';
-const USER_ID = 10001;
 
 export function etcdEndpoints(cluster: Cluster, replicas: number): readonly string[] {
   return ordinals(replicas).map(
@@ -63,6 +66,8 @@ export function buildEtcdService(cluster: Cluster): Intent {
 
 export function buildEtcdStatefulSet(wish: EtcdWish): Intent {
   const { cluster } = wish;
+  const { size = VOLUME_SIZE, storageClassName } =
+    cluster.spec.failover.stateProvider?.etcd?.managed?.volume ?? {};
   const name = etcdName(cluster.metadata.name);
   const labels = clusterLabels(cluster.metadata.name, 'etcd');
   return {
@@ -82,7 +87,10 @@ export function buildEtcdStatefulSet(wish: EtcdWish): Intent {
       revisionHistoryLimit: 5,
       persistentVolumeClaimRetentionPolicy: { whenDeleted: 'Retain', whenScaled: 'Retain' },
       selector: { matchLabels: etcdSelector(cluster) },
-      template: { metadata: { labels }, spec: buildPodSpec(wish) },
+      template: selectPeers(
+        customizePodTemplate(basePodTemplate(wish), overlaysOf(cluster)),
+        etcdSelector(cluster),
+      ),
       volumeClaimTemplates: keptClaimTemplates(wish.found) ?? [
         {
           metadata: {
@@ -94,7 +102,8 @@ export function buildEtcdStatefulSet(wish: EtcdWish): Intent {
           },
           spec: {
             accessModes: ['ReadWriteOnce'],
-            resources: { requests: { storage: VOLUME_SIZE } },
+            ...(storageClassName === undefined ? {} : { storageClassName }),
+            resources: { requests: { storage: size } },
           },
         },
       ],
@@ -106,18 +115,36 @@ export function etcdSelector(cluster: Cluster): Record<string, string> {
   return { [LABELS.cluster]: cluster.metadata.name, [LABELS.component]: 'etcd' };
 }
 
-function buildPodSpec(wish: EtcdWish): Record<string, unknown> {
+/** Why the StatefulSet must not be built from this spec, if there is a reason. */
+export function checkEtcdPods(cluster: Cluster): Reason | undefined {
+  const base = basePodTemplate({
+    cluster,
+    clusterUuid: '',
+    replicas: 1,
+    image: 'etcd',
+    found: undefined,
+  });
+  const message = checkPodTemplate(base, overlaysOf(cluster));
+  return message === undefined ? undefined : { reason: 'PodTemplateInvalid', message };
+}
+
+function overlaysOf({ spec }: Cluster): readonly Overlay[] {
+  const patch = spec.failover.stateProvider?.etcd?.managed?.podTemplate;
+  return [{ field: 'spec.failover.stateProvider.etcd.managed.podTemplate', patch }];
+}
+
+function basePodTemplate(wish: EtcdWish): PodTemplate {
+  const { cluster } = wish;
+  const labels = clusterLabels(cluster.metadata.name, 'etcd');
+  return { metadata: { labels }, spec: buildPodSpec(wish) };
+}
+
+function buildPodSpec(wish: EtcdWish): PodSpec {
   return {
     automountServiceAccountToken: false,
     terminationGracePeriodSeconds: 30,
-    securityContext: {
-      runAsNonRoot: true,
-      runAsUser: USER_ID,
-      runAsGroup: USER_ID,
-      fsGroup: USER_ID,
-      fsGroupChangePolicy: 'OnRootMismatch',
-      seccompProfile: { type: 'RuntimeDefault' },
-    },
+    securityContext: podSecurityContext(wish.platformAssignsUser === true),
+    affinity: spreadAffinity(etcdSelector(wish.cluster)),
     containers: [
       {
         name: 'etcd',
@@ -129,7 +156,7 @@ function buildPodSpec(wish: EtcdWish): Record<string, unknown> {
           { name: 'peer', containerPort: PORTS.etcdPeer, protocol: 'TCP' },
           { name: 'metrics', containerPort: PORTS.etcdMetrics, protocol: 'TCP' },
         ],
-        resources: RESOURCES,
+        resources: wish.cluster.spec.failover.stateProvider?.etcd?.managed?.resources ?? RESOURCES,
         volumeMounts: [{ name: 'data', mountPath: DATA_MOUNT }],
         // "serializable" asks this member alone: losing the others must not restart it.
         livenessProbe: probe('/health?serializable=true', {

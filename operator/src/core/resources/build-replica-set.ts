@@ -57,7 +57,7 @@ export function buildReplicaSet(wish: ReplicaSetWish): Intent {
 
 /** Absent, not undefined: an applier that sends a field owns it. */
 function optionalFields(template: ReplicaSetTemplate): Record<string, unknown> {
-  const { zone, resources, env, volume } = template;
-  const given = Object.entries({ zone, resources, env, volume });
+  const { zone, resources, env, podTemplate, volume } = template;
+  const given = Object.entries({ zone, resources, env, podTemplate, volume });
   return Object.fromEntries(given.filter(([, value]) => value !== undefined));
 }

@@ -1,6 +1,6 @@
 /** The Services of a cluster: one by which instances find each other, one for people, one for each template. */
 import { LABELS } from '../../api/names.ts';
-import type { Cluster } from '../../api/v1alpha1/cluster.ts';
+import type { Cluster, ReplicaSetTemplate } from '../../api/v1alpha1/cluster.ts';
 import type { Intent } from '../verdict.ts';
 import { clusterLabels, instanceSelector } from './labels.ts';
 import { adminServiceName, namespaceOf, PORTS, templateServiceName } from './names.ts';
@@ -21,13 +21,26 @@ export function buildServices(cluster: Cluster): readonly Intent[] {
       ports: [HTTP, IPROTO],
     }),
     build(cluster, adminServiceName(name), { selector: instances, ports: [HTTP] }),
-    ...cluster.spec.replicaSets.map((template) =>
-      build(cluster, templateServiceName(name, template.name), {
-        selector: { ...instances, [LABELS.template]: template.name },
-        ports: [HTTP, IPROTO],
-      }),
-    ),
+    ...cluster.spec.replicaSets.map((template) => buildTemplateService(cluster, template)),
   ];
+}
+
+function buildTemplateService(cluster: Cluster, template: ReplicaSetTemplate): Intent {
+  const { name } = cluster.metadata;
+  const { labels, annotations, ...settings } = template.service ?? {};
+  const service = build(cluster, templateServiceName(name, template.name), {
+    ...settings,
+    selector: { ...instanceSelector(name), [LABELS.template]: template.name },
+    ports: [HTTP, IPROTO],
+  });
+  return {
+    ...service,
+    metadata: {
+      ...service.metadata,
+      labels: { ...labels, ...service.metadata.labels },
+      ...(annotations === undefined ? {} : { annotations }),
+    },
+  };
 }
 
 function build(cluster: Cluster, name: string, spec: Record<string, unknown>): Intent {

@@ -6,9 +6,9 @@ import type { StatefulSet } from '../../api/kube-object.ts';
 import { buildCluster, buildReplicaSetObject, CLUSTER_UID } from '../../testing/cluster-objects.ts';
 import { buildEtcdService, buildEtcdStatefulSet } from './build-etcd.ts';
 import { buildServices } from './build-services.ts';
-import { buildStatefulSet, type StatefulSetWish, TEMPLATE_VERSION } from './build-stateful-set.ts';
+import { buildStatefulSet, type StatefulSetWish } from './build-stateful-set.ts';
 
-/** Regenerate with UPDATE_GOLDENS=1, and read the difference: it restarts the pods of every user. */
+/** Regenerate with UPDATE_GOLDENS=1, and read the difference: it reaches the pods of every user. */
 function assertGolden(name: string, value: unknown): void {
   const file = path.join(import.meta.dirname, 'testdata', `${name}.json`);
   const text = `${JSON.stringify(value, null, 2)}\n`;
@@ -43,19 +43,19 @@ function wishFor(fields: Partial<StatefulSetWish> = {}): StatefulSetWish {
 }
 
 describe('buildStatefulSet', () => {
-  it(`builds version ${TEMPLATE_VERSION} with a volume as it always has`, () => {
-    assertGolden(`storage-v${TEMPLATE_VERSION}`, buildStatefulSet(wishFor()));
+  it('builds a storage', () => {
+    assertGolden('storage', buildStatefulSet(wishFor()));
   });
 
-  it(`builds version ${TEMPLATE_VERSION} without a volume as it always has`, () => {
+  it('builds a router', () => {
     const replicaSet = buildReplicaSetObject('employees-router-1', { roles: ['app.roles.api'] });
     assertGolden(
-      `router-v${TEMPLATE_VERSION}`,
+      'router',
       buildStatefulSet(wishFor({ cluster: buildCluster(), replicaSet, replicas: 1 })),
     );
   });
 
-  it('keeps the version and the claim templates of a StatefulSet that exists', () => {
+  it('keeps the claim templates of a StatefulSet that exists', () => {
     const before = buildStatefulSet(wishFor());
     const found = JSON.parse(JSON.stringify(before)) as StatefulSet;
     const grown = buildReplicaSetObject(

@@ -13,20 +13,14 @@ import type {
 import { LABELS } from '../../api/names.ts';
 import type { Cluster } from '../../api/v1alpha1/cluster.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
-import type { Intent } from '../verdict.ts';
+import type { Intent, Reason } from '../verdict.ts';
+import { checkPodTemplate } from './check-pod-template.ts';
 import { keptClaimTemplates } from './claim-templates.ts';
 import { clusterLabels, ownerlessLabels, replicaSetSelector } from './labels.ts';
-import {
-  CLAIM_LABELS,
-  cookieSecretName,
-  DATA_VOLUME,
-  MEMORY,
-  namespaceOf,
-  PORTS,
-} from './names.ts';
+import { CLAIM_LABELS, cookieSecretName, DATA_VOLUME, namespaceOf, PORTS } from './names.ts';
 import { ownerReference } from './owner.ts';
-
-export const TEMPLATE_VERSION = 1;
+import { podSecurityContext, selectPeers, spreadAffinity } from './pod-defaults.ts';
+import { customizePodTemplate, type Overlay, type PodTemplate } from './pod-overlay.ts';
 
 export interface StatefulSetWish {
   readonly cluster: Cluster;
@@ -34,15 +28,13 @@ export interface StatefulSetWish {
   readonly replicaSet: ReplicaSet;
   readonly replicaSetUuid: string;
   readonly replicas: number;
+  readonly platformAssignsUser?: boolean | undefined;
   /** The present one: what cannot change is taken over from it. */
   readonly found: StatefulSet | undefined;
 }
 
 const WORKDIR_MOUNT = '/var/lib/tonearm';
 const SECRETS_MOUNT = '/etc/tonearm';
-
-/** Any user that is not root; numeric, because the kubelet cannot check names against runAsNonRoot. */
-const USER_ID = 10001;
 
 /** Handover at most 10 s, requests at most 10 s, the last sync of the log and a margin. */
 const TERMINATION_GRACE_SECONDS = 60;
@@ -62,7 +54,6 @@ export function buildStatefulSet(wish: StatefulSetWish): Intent {
       name,
       namespace: namespaceOf(cluster),
       labels,
-      annotations: { [MEMORY.templateVersion]: String(templateVersionOf(wish.found)) },
       ownerReferences: [ownerReference(replicaSet)],
     },
     spec: {
@@ -73,7 +64,7 @@ export function buildStatefulSet(wish: StatefulSetWish): Intent {
       revisionHistoryLimit: 5,
       persistentVolumeClaimRetentionPolicy: { whenDeleted: 'Retain', whenScaled: 'Retain' },
       selector: { matchLabels: selector },
-      template: { metadata: { labels }, spec: buildPodSpec(wish) },
+      template: buildPodTemplate(wish),
       ...(replicaSet.spec.volume === undefined
         ? {}
         : { volumeClaimTemplates: buildClaimTemplates(wish) }),
@@ -81,10 +72,38 @@ export function buildStatefulSet(wish: StatefulSetWish): Intent {
   };
 }
 
-/** The version of the builder that made the present pod template; the newest for a new StatefulSet. */
-export function templateVersionOf(found: StatefulSet | undefined): number {
-  const recorded = found?.metadata.annotations?.[MEMORY.templateVersion];
-  return recorded === undefined ? TEMPLATE_VERSION : Number(recorded);
+/** Why the StatefulSet must not be built from this spec, if there is a reason. */
+export function checkInstancePods(wish: StatefulSetWish): Reason | undefined {
+  const message = checkPodTemplate(basePodTemplate(wish), overlaysOf(wish));
+  return message === undefined ? undefined : { reason: 'PodTemplateInvalid', message };
+}
+
+function buildPodTemplate(wish: StatefulSetWish): PodTemplate {
+  return selectPeers(customizePodTemplate(basePodTemplate(wish), overlaysOf(wish)), peersOf(wish));
+}
+
+function basePodTemplate(wish: StatefulSetWish): PodTemplate {
+  return { metadata: { labels: instanceLabels(wish) }, spec: buildPodSpec(wish) };
+}
+
+/** From the general to the specific: what a replica set says wins over what its cluster says. */
+function overlaysOf(wish: StatefulSetWish): readonly Overlay[] {
+  const shared = wish.cluster.spec.podTemplate;
+  const { resources = {}, env = [], podTemplate } = wish.replicaSet.spec;
+  const own = { spec: { containers: [{ name: 'instance', resources, env }] } };
+  const field = specFieldOf(wish);
+  return [
+    { field: 'spec.podTemplate', patch: shared },
+    { field, patch: shared === undefined ? undefined : own },
+    { field: `${field}.podTemplate`, patch: podTemplate },
+  ];
+}
+
+/** Where the user wrote the settings of this replica set. */
+function specFieldOf({ cluster, replicaSet: { metadata } }: StatefulSetWish): string {
+  const template = metadata.labels?.[LABELS.template];
+  const index = cluster.spec.replicaSets.findIndex(({ name }) => name === template);
+  return index < 0 ? `ReplicaSet ${metadata.name}: spec` : `spec.replicaSets[${index}]`;
 }
 
 function instanceLabels({ cluster, replicaSet }: StatefulSetWish): Record<string, string> {
@@ -103,15 +122,8 @@ function buildPodSpec(wish: StatefulSetWish): PodSpec {
     automountServiceAccountToken: false,
     terminationGracePeriodSeconds: TERMINATION_GRACE_SECONDS,
     ...(pullSecrets === undefined ? {} : { imagePullSecrets: pullSecrets }),
-    securityContext: {
-      runAsNonRoot: true,
-      runAsUser: USER_ID,
-      runAsGroup: USER_ID,
-      fsGroup: USER_ID,
-      fsGroupChangePolicy: 'OnRootMismatch',
-      seccompProfile: { type: 'RuntimeDefault' },
-    },
-    affinity: buildAffinity(wish),
+    securityContext: podSecurityContext(wish.platformAssignsUser === true),
+    affinity: spreadAffinity(peersOf(wish)),
     containers: [buildContainer(wish)],
     volumes: [
       { name: 'secrets', secret: { secretName: cookieSecretName(cluster.metadata.name) } },
@@ -121,23 +133,13 @@ function buildPodSpec(wish: StatefulSetWish): PodSpec {
   };
 }
 
-/** Instances of one replica set on different nodes, where there are enough. */
-function buildAffinity({ cluster, replicaSet }: StatefulSetWish): Record<string, unknown> {
-  return {
-    podAntiAffinity: {
-      preferredDuringSchedulingIgnoredDuringExecution: [
-        {
-          weight: 100,
-          podAffinityTerm: {
-            topologyKey: 'kubernetes.io/hostname',
-            labelSelector: {
-              matchLabels: replicaSetSelector(cluster.metadata.name, replicaSet.metadata.name),
-            },
-          },
-        },
-      ],
-    },
-  };
+/** The pods to keep apart: the members of a replica set, or all routers of a template, which are interchangeable. */
+function peersOf({ cluster, replicaSet }: StatefulSetWish): Record<string, string> {
+  const template = replicaSet.metadata.labels?.[LABELS.template];
+  const hasData = replicaSet.spec.volume !== undefined || replicaSet.spec.ephemeral;
+  return hasData || template === undefined
+    ? replicaSetSelector(cluster.metadata.name, replicaSet.metadata.name)
+    : { [LABELS.cluster]: cluster.metadata.name, [LABELS.template]: template };
 }
 
 function buildContainer(wish: StatefulSetWish): Container {

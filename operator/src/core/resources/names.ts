@@ -24,8 +24,6 @@ export const CLAIM_LABELS = {
 export const MEMORY = {
   /** Of the intent that was last applied: finds fields that the present intent no longer has. */
   intent: 'tonearm.dev/intent',
-  /** Which builder made the pod template: a newer operator goes on using it. */
-  templateVersion: 'tonearm.dev/template-version',
   /** The number of replicas that a template enforced last. */
   enforcedReplicas: 'tonearm.dev/enforced-replicas',
   /** On pods and their template: the hash of the declared settings that they were built from. */

@@ -3,7 +3,7 @@ import type { StatefulSet } from '../../api/kube-object.ts';
 import { applyNeeded } from '../apply-needed.ts';
 import { clusterUuidOf } from '../identity.ts';
 import { isBootstrapped } from '../progress.ts';
-import { buildEtcdService, buildEtcdStatefulSet } from '../resources/build-etcd.ts';
+import { buildEtcdService, buildEtcdStatefulSet, checkEtcdPods } from '../resources/build-etcd.ts';
 import { etcdName } from '../resources/names.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { explainManagedEtcd, wantedProvider } from '../state-provider.ts';
@@ -15,6 +15,8 @@ export function keepStateProvider(snapshot: ClusterSnapshot): readonly Verdict[]
   if (refuseFailover(snapshot) !== undefined) return [];
   const provider = wantedProvider(snapshot);
   if (provider.kind !== 'usable' || provider.managedReplicas === undefined) return [];
+  const mistake = checkEtcdPods(snapshot.cluster);
+  if (mistake !== undefined) return [{ kind: 'refuse', ...mistake }];
   const replicas = provider.managedReplicas;
   const name = etcdName(snapshot.cluster.metadata.name);
   const found = snapshot.statefulSets.find((set) => set.metadata.name === name);
@@ -41,6 +43,7 @@ function applyStatefulSet(
     // With a config at hand, a number that its endpoints do not have was refused.
     replicas: snapshot.config === undefined ? (found?.spec.replicas ?? replicas) : replicas,
     image: chooseImage(snapshot, found),
+    platformAssignsUser: snapshot.operator.platformAssignsUser,
     found,
   });
   return applyNeeded(snapshot, 'statefulSets', intent);

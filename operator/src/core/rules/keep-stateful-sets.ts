@@ -10,7 +10,7 @@ import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { applyNeeded } from '../apply-needed.ts';
 import { clusterUuidOf, isIdentified, replicaSetUuidOf } from '../identity.ts';
 import { isBootstrapped, mayHideConfig } from '../progress.ts';
-import { buildStatefulSet } from '../resources/build-stateful-set.ts';
+import { buildStatefulSet, checkInstancePods } from '../resources/build-stateful-set.ts';
 import { planRollout } from '../rollout/plan-rollout.ts';
 import { withSettings } from '../rollout/pod-settings.ts';
 import { awaitsAdoption, recordRevisions } from '../rollout/revisions.ts';
@@ -59,13 +59,18 @@ function keepStatefulSet(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): rea
   if (record === undefined || awaitsAdoption(found)) {
     return [wait('ApplyingStatefulSet', `Kubernetes has not yet observed StatefulSet ${name}.`)];
   }
-  const intent = buildStatefulSet({
-    ...withSettings({ cluster: snapshot.cluster, replicaSet }, record.template.settings),
+  const wish = {
+    cluster: snapshot.cluster,
+    replicaSet,
     clusterUuid: clusterUuidOf(snapshot),
     replicaSetUuid: replicaSetUuidOf(snapshot, replicaSet),
     replicas,
+    platformAssignsUser: snapshot.operator.platformAssignsUser,
     found,
-  });
+  };
+  const mistake = checkInstancePods(wish);
+  if (mistake !== undefined) return [{ kind: 'refuse', ...mistake }];
+  const intent = buildStatefulSet({ ...wish, ...withSettings(wish, record.template.settings) });
   const actions = applyNeeded(snapshot, 'statefulSets', recordRevisions(intent, record));
   if (actions.length === 0) return [];
   const message = `StatefulSet ${name} is applied with ${replicas} replicas.`;

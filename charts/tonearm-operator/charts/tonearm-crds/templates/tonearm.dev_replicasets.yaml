@@ -243,15 +243,15 @@ spec:
                                 minLength: 1
                                 maxLength: 253
                                 description: The key in it.
+                podTemplate:
+                  type: object
+                  description: Merged into the pod template after spec.podTemplate of the Cluster, like a strategic merge patch. The main container is named instance.
+                  x-kubernetes-preserve-unknown-fields: true
                 volume:
                   type: object
                   required:
                     - size
                   description: A volume for the data of each instance. It is kept when the instance is removed.
-                  x-kubernetes-validations:
-                    - rule: has(self.storageClassName) == has(oldSelf.storageClassName) && (!has(self.storageClassName) || self.storageClassName == oldSelf.storageClassName)
-                      message: the storage class of a volume cannot be changed
-                      fieldPath: .storageClassName
                   properties:
                     size:
                       type: string
@@ -264,7 +264,7 @@ spec:
                           message: a volume needs a size above zero
                     storageClassName:
                       type: string
-                      description: "The storage class; left out: the default of the Kubernetes cluster."
+                      description: The storage class. Defaults to that of the Kubernetes cluster. It can be corrected until a PVC is bound.
                       minLength: 1
                       maxLength: 253
                 ephemeral:

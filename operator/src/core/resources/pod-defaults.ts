@@ -1,0 +1,47 @@
+/** What the pods of instances and of etcd have in common: their user, and how they are spread. */
+import type { Fields, PodTemplate } from './pod-overlay.ts';
+
+/** Any user that is not root; numeric, because the kubelet cannot check names against runAsNonRoot. */
+const USER_ID = 10001;
+
+/** OpenShift assigns each namespace a range of IDs and rejects pods that ask for another. */
+export function podSecurityContext(platformAssignsUser: boolean): Fields {
+  return {
+    runAsNonRoot: true,
+    ...(platformAssignsUser ? {} : { runAsUser: USER_ID, runAsGroup: USER_ID, fsGroup: USER_ID }),
+    fsGroupChangePolicy: 'OnRootMismatch',
+    seccompProfile: { type: 'RuntimeDefault' },
+  };
+}
+
+const NODES = { topologyKey: 'kubernetes.io/hostname', weight: 100 };
+const ZONES = { topologyKey: 'topology.kubernetes.io/zone', weight: 50 };
+
+/**
+ * A preference, so that everything still runs on a single node. It is anti-affinity and not a topology spread
+ * constraint, because the scheduler leaves nodes without a zone label out of all soft constraints of a pod.
+ */
+export function spreadAffinity(peers: Readonly<Record<string, string>>): Fields {
+  return {
+    podAntiAffinity: {
+      preferredDuringSchedulingIgnoredDuringExecution: [NODES, ZONES].map(
+        ({ topologyKey, weight }) => ({
+          weight,
+          podAffinityTerm: { topologyKey, labelSelector: { matchLabels: peers } },
+        }),
+      ),
+    },
+  };
+}
+
+/** One overlay serves many replica sets, so a spread constraint without a selector gets that of the pod's peers. */
+export function selectPeers(
+  template: PodTemplate,
+  peers: Readonly<Record<string, string>>,
+): PodTemplate {
+  const constraints = template.spec.topologySpreadConstraints;
+  if (constraints === undefined) return template;
+  const labelSelector = { matchLabels: peers };
+  const topologySpreadConstraints = constraints.map((one) => ({ labelSelector, ...one }));
+  return { ...template, spec: { ...template.spec, topologySpreadConstraints } };
+}

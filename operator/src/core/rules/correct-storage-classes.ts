@@ -1,0 +1,90 @@
+/**
+ * Lets users correct a storage class while no volume was made with it.
+ *
+ * Neither the claim template of a StatefulSet nor the class of a PVC can be edited. So the StatefulSet is deleted,
+ * leaving its pods, and then its unbound PVCs; later rules apply it again, and it creates new PVCs. This rule comes
+ * before those, so the PVCs are gone first. A bound PVC is never deleted.
+ */
+import type { KubeObject, PersistentVolumeClaim } from '../../api/kube-object.ts';
+import { CLAIM_LABELS, claimName, etcdName, ordinalOf, podName } from '../resources/names.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
+import type { Action, Verdict } from '../verdict.ts';
+import { act, wait } from '../verdict.ts';
+import { claimOf, memberSets } from '../wanted-sets.ts';
+
+interface Wish {
+  readonly statefulSet: string;
+  readonly owner: KubeObject;
+  /** Undefined: the default class. */
+  readonly storageClass: string | undefined;
+}
+
+const REASON = 'CorrectingStorageClass';
+
+export function correctStorageClasses(snapshot: ClusterSnapshot): readonly Verdict[] {
+  const { cluster } = snapshot;
+  const wishes = memberSets(snapshot).flatMap((owner): readonly Wish[] => {
+    const { volume } = owner.spec;
+    if (volume === undefined) return [];
+    return [{ statefulSet: owner.metadata.name, owner, storageClass: volume.storageClassName }];
+  });
+  const etcd = cluster.spec.failover.stateProvider?.etcd?.managed;
+  if (etcd !== undefined) {
+    const storageClass = etcd.volume?.storageClassName;
+    wishes.push({ statefulSet: etcdName(cluster.metadata.name), owner: cluster, storageClass });
+  }
+  return wishes.flatMap((wish) => correct(snapshot, wish));
+}
+
+function correct(snapshot: ClusterSnapshot, wish: Wish): readonly Verdict[] {
+  const { statefulSet: name, storageClass } = wish;
+  const found = snapshot.statefulSets.find(({ metadata }) => metadata.name === name);
+  const ownership = claimOf(found, snapshot.cluster.metadata.name, wish.owner.metadata.uid);
+  if (ownership === 'foreign') return [];
+  if (ownership === 'leaving')
+    return [wait('StatefulSetLeaving', `StatefulSet ${name} is being deleted.`)];
+  const others = claimsOf(snapshot, name).filter(
+    ({ spec }) => spec.storageClassName !== storageClass,
+  );
+  const wanted = describeClass(storageClass);
+  const present = found?.spec.volumeClaimTemplates?.[0]?.spec.storageClassName;
+  if (found !== undefined && present !== storageClass) {
+    const bound = others.find((claim) => !isUnbound(claim));
+    if (bound !== undefined) {
+      const message = `volume.storageClassName of ${name} cannot be changed to ${wanted}, because PVC ${bound.metadata.name} is bound: set it back to ${describeClass(present)}.`;
+      return [{ kind: 'refuse', reason: 'StorageClassFixed', message }];
+    }
+    const message = `StatefulSet ${name} is being recreated with ${wanted}.`;
+    return [act([discard('statefulSets', found)], REASON, message)];
+  }
+  // Kubernetes writes the name of the default class into new PVCs, so theirs tells nothing.
+  if (found !== undefined && storageClass === undefined) return [];
+  const actions = others.filter(isUnbound).map((claim) => discard('claims', claim));
+  if (actions.length === 0) return [];
+  return [act(actions, REASON, `The unbound PVCs of ${name} are being recreated with ${wanted}.`)];
+}
+
+function claimsOf({ claims }: ClusterSnapshot, set: string): readonly PersistentVolumeClaim[] {
+  return claims.filter(
+    ({ metadata }) =>
+      metadata.name === claimName(podName(set, ordinalOf(metadata.name) ?? 0)) &&
+      metadata.deletionTimestamp === undefined,
+  );
+}
+
+/** And made by a StatefulSet of ours: a PVC that a user prepared may be waiting for a restore. */
+function isUnbound({ metadata, spec, status }: PersistentVolumeClaim): boolean {
+  const isOwn = metadata.labels?.[CLAIM_LABELS.clusterUuid] !== undefined;
+  const isEmpty = !('dataSource' in spec || 'dataSourceRef' in spec);
+  const isPending = (status?.phase ?? 'Pending') === 'Pending' && (spec.volumeName ?? '') === '';
+  return isOwn && isEmpty && isPending;
+}
+
+function discard(resource: 'statefulSets' | 'claims', { metadata }: KubeObject): Action {
+  const { name, uid = '', resourceVersion = '' } = metadata;
+  return { kind: 'discard', resource, name, uid, resourceVersion };
+}
+
+function describeClass(storageClass: string | undefined): string {
+  return storageClass === undefined ? 'the default storage class' : `storage class ${storageClass}`;
+}
