@@ -63,7 +63,7 @@ export class HttpAdminApi implements AdminApi {
   status(target: AdminTarget): Promise<InstanceStatus> {
     return this.#call(target, {
       method: 'GET',
-      path: '/admin/status',
+      path: '/admin/status?extended=true',
       timeoutMs: STATUS_TIMEOUT_MS,
       answer: instanceStatusSchema,
     });

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { uuidSchema } from './cluster-config.ts';
 import { issueSchema } from './instance-status.ts';
 
-const memberSchema = z.strictObject({
+const memberSchema = z.object({
   uuid: uuidSchema,
   name: z.string(),
   isDisabled: z.boolean(),
@@ -15,10 +15,10 @@ const memberSchema = z.strictObject({
 
 export const leadershipStates = ['writable', 'peer-leases', 'read-only', 'silent', 'none'] as const;
 
-export const ledReplicaSetSchema = z.strictObject({
+export const ledReplicaSetSchema = z.object({
   uuid: uuidSchema,
   name: z.string(),
-  leader: z.strictObject({ uuid: uuidSchema, name: z.string() }).nullable(),
+  leader: z.object({ uuid: uuidSchema, name: z.string() }).nullable(),
   term: z.int().min(0),
   /**
    * `writable`: the leader holds what its mode asks for, a lease or votes, and takes writes. `peer-leases`: it does so by
@@ -32,7 +32,7 @@ export const ledReplicaSetSchema = z.strictObject({
 });
 export type LedReplicaSet = z.infer<typeof ledReplicaSetSchema>;
 
-export const failoverOverviewSchema = z.strictObject({
+export const failoverOverviewSchema = z.object({
   mode: z.enum(['disabled', 'eventual', 'stateful', 'raft']),
   stateProvider: z.string().nullable(),
   /** Name of the active coordinator; null: there is none, or the mode needs none. */

@@ -1,3 +1,4 @@
+export * from './capabilities.ts';
 export * from './cluster-config.ts';
 export * from './error-body.ts';
 export * from './failover-overview.ts';

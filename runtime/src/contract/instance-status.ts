@@ -23,17 +23,17 @@ export const instanceStates = [
 export type InstanceStateName = (typeof instanceStates)[number];
 
 /** A place in a replica set's log. `{ term: 0, sequence: 0 }` is before the first row. */
-export const positionSchema = z.strictObject({ term: z.int().min(0), sequence: z.int().min(0) });
+export const positionSchema = z.object({ term: z.int().min(0), sequence: z.int().min(0) });
 export type Position = z.infer<typeof positionSchema>;
 
-export const issueSchema = z.strictObject({
+export const issueSchema = z.object({
   level: z.enum(['warning', 'critical']),
   topic: z.string(),
   message: z.string(),
 });
 export type Issue = z.infer<typeof issueSchema>;
 
-export const followerViewSchema = z.strictObject({
+export const followerViewSchema = z.object({
   uuid: uuidSchema,
   isInSync: z.boolean(),
   /** Rows of the leader's log that it is not known to have. */
@@ -44,7 +44,7 @@ export const followerViewSchema = z.strictObject({
   idleMs: z.number().min(0),
 });
 
-export const replicaSetViewSchema = z.strictObject({
+export const replicaSetViewSchema = z.object({
   uuid: uuidSchema,
   /** Whom this instance believes to lead; null when it knows of none. */
   leader: uuidSchema.nullable(),
@@ -67,7 +67,7 @@ export const replicaSetViewSchema = z.strictObject({
 export type ReplicaSetView = z.infer<typeof replicaSetViewSchema>;
 
 /** One instance of the cluster, as this one has heard of it by gossip. */
-export const gossipViewSchema = z.strictObject({
+export const gossipViewSchema = z.object({
   uri: hostPortSchema,
   /** What it tells of itself; null until it was heard. */
   uuid: z.string().nullable(),
@@ -82,7 +82,8 @@ export const gossipViewSchema = z.strictObject({
 });
 export type GossipView = z.infer<typeof gossipViewSchema>;
 
-export const instanceStatusSchema = z.strictObject({
+/** The status as version 0.1.0 reads it. That reader rejects unknown fields at any depth, so these never change. */
+const baseStatusSchema = z.object({
   name: z.string(),
   uuid: uuidSchema,
   incarnation: z.int().min(1),
@@ -114,4 +115,21 @@ export const instanceStatusSchema = z.strictObject({
   /** Every instance that this one has heard of by gossip, itself too, by `uri`. */
   membership: z.array(gossipViewSchema).default([]),
 });
+
+/** Returned only to readers that ask for the extended status. New fields go here, and are optional. */
+const extendedFields = {
+  /** What this instance's runtime can do. */
+  capabilities: z.array(z.string()).optional(),
+  /** The capabilities that every instance of the cluster has, as far as this one knows. */
+  clusterCapabilities: z.array(z.string()).optional(),
+};
+
+export const instanceStatusSchema = baseStatusSchema.extend(extendedFields);
 export type InstanceStatus = z.infer<typeof instanceStatusSchema>;
+
+/** The status for a reader that did or did not ask for the extended fields. */
+export function statusFor(status: InstanceStatus, isExtended: boolean): InstanceStatus {
+  if (isExtended) return status;
+  const base = Object.entries(status).filter(([name]) => !Object.hasOwn(extendedFields, name));
+  return Object.fromEntries(base) as InstanceStatus;
+}

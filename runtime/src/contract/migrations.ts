@@ -5,7 +5,7 @@ import { uuidSchema } from './cluster-config.ts';
 export const migrationStates = ['pending', 'running', 'failed', 'done'] as const;
 export type MigrationState = (typeof migrationStates)[number];
 
-export const migrationViewSchema = z.strictObject({
+export const migrationViewSchema = z.object({
   name: z.string(),
   state: z.enum(migrationStates),
   /** Does the code of the leader have it? */
@@ -20,7 +20,7 @@ export const migrationViewSchema = z.strictObject({
 });
 export type MigrationView = z.infer<typeof migrationViewSchema>;
 
-export const migratedReplicaSetSchema = z.strictObject({
+export const migratedReplicaSetSchema = z.object({
   uuid: uuidSchema,
   name: z.string(),
   /** Why nothing is known of it. */
@@ -29,7 +29,7 @@ export const migratedReplicaSetSchema = z.strictObject({
 });
 export type MigratedReplicaSet = z.infer<typeof migratedReplicaSetSchema>;
 
-export const migrationsOverviewSchema = z.strictObject({
+export const migrationsOverviewSchema = z.object({
   replicaSets: z.array(migratedReplicaSetSchema),
 });
 export type MigrationsOverview = z.infer<typeof migrationsOverviewSchema>;

@@ -10,10 +10,10 @@ import { configVersionSchema, uuidSchema } from './cluster-config.ts';
 export { providerKeys } from './provider-keys.ts';
 
 /** A seat in the in-sync members; `incarnation` is the `logIncarnation` of its instance (`identity.ts`). */
-export const seatSchema = z.strictObject({ uuid: uuidSchema, incarnation: z.int().min(1) });
+export const seatSchema = z.object({ uuid: uuidSchema, incarnation: z.int().min(1) });
 export type Seat = z.infer<typeof seatSchema>;
 
-export const appointmentSchema = z.strictObject({
+export const appointmentSchema = z.object({
   v: z.literal(1),
   term: z.int().min(1),
   leader: uuidSchema,
@@ -22,7 +22,7 @@ export const appointmentSchema = z.strictObject({
   reason: z.string(),
   /** The leader of this term was not in sync: somebody has given up what the missing members had. */
   forced: z
-    .strictObject({
+    .object({
       term: z.int().min(1),
       command: z.string(),
       missing: z.array(uuidSchema),
@@ -33,7 +33,7 @@ export const appointmentSchema = z.strictObject({
 });
 export type Appointment = z.infer<typeof appointmentSchema>;
 
-export const leaseSchema = z.strictObject({
+export const leaseSchema = z.object({
   v: z.literal(1),
   term: z.int().min(1),
   holder: uuidSchema,
@@ -48,7 +48,7 @@ export const leaseSchema = z.strictObject({
 });
 export type Lease = z.infer<typeof leaseSchema>;
 
-export const coordinatorLockSchema = z.strictObject({
+export const coordinatorLockSchema = z.object({
   v: z.literal(1),
   holder: uuidSchema,
   incarnation: z.int().min(1),
@@ -57,14 +57,14 @@ export const coordinatorLockSchema = z.strictObject({
 });
 export type CoordinatorLock = z.infer<typeof coordinatorLockSchema>;
 
-export const configHeadSchema = z.strictObject({
+export const configHeadSchema = z.object({
   v: z.literal(1),
   config: configVersionSchema,
   changeId: z.string(),
 });
 export type ConfigHead = z.infer<typeof configHeadSchema>;
 
-export const decisionSchema = z.strictObject({
+export const decisionSchema = z.object({
   v: z.literal(1),
   decision: z.enum(['commit', 'abort']),
   reason: z.string(),
@@ -73,10 +73,10 @@ export const decisionSchema = z.strictObject({
 export type Decision = z.infer<typeof decisionSchema>;
 
 /** Written once, by the first active coordinator: which cluster's cookie belongs to this prefix. */
-export const cookieHashSchema = z.strictObject({ v: z.literal(1), sha256: z.string().max(64) });
+export const cookieHashSchema = z.object({ v: z.literal(1), sha256: z.string().max(64) });
 
 /** Written once at bootstrap: a provider without it, or with another, has forgotten this cluster. */
-export const identitySchema = z.strictObject({ v: z.literal(1), clusterUuid: uuidSchema });
+export const identitySchema = z.object({ v: z.literal(1), clusterUuid: uuidSchema });
 export type Identity = z.infer<typeof identitySchema>;
 
 /** Stands for the command where nobody was promoted, but all in-sync members were expelled. */

@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { uuidSchema } from './cluster-config.ts';
 import { bucketMoveSchema, plannedMoveSchema, rebalancerViewSchema } from './sharding.ts';
 
-const storageSchema = z.strictObject({
+const storageSchema = z.object({
   uuid: uuidSchema,
   name: z.string(),
   weight: z.number().min(0),
@@ -16,19 +16,19 @@ const storageSchema = z.strictObject({
   moves: z.array(bucketMoveSchema),
 });
 
-export const balancedGroupSchema = z.strictObject({
+export const balancedGroupSchema = z.object({
   group: z.string(),
   bucketCount: z.int().min(1),
   isBootstrapped: z.boolean(),
   /** The replica set whose leader balances the group; null: none does. */
-  rebalancer: z.strictObject({ uuid: uuidSchema, name: z.string() }).nullable(),
+  rebalancer: z.object({ uuid: uuidSchema, name: z.string() }).nullable(),
   /** Null when there is no rebalancer, or it did not answer. */
   view: rebalancerViewSchema.nullable(),
   replicaSets: z.array(storageSchema),
 });
 export type BalancedGroup = z.infer<typeof balancedGroupSchema>;
 
-export const rebalancerOverviewSchema = z.strictObject({ groups: z.array(balancedGroupSchema) });
+export const rebalancerOverviewSchema = z.object({ groups: z.array(balancedGroupSchema) });
 export type RebalancerOverview = z.infer<typeof rebalancerOverviewSchema>;
 
 export const previewRequestSchema = z.strictObject({
@@ -39,7 +39,7 @@ export const previewRequestSchema = z.strictObject({
 export type PreviewRequest = z.infer<typeof previewRequestSchema>;
 
 /** What would happen. Nothing does. */
-export const rebalancePreviewSchema = z.strictObject({
+export const rebalancePreviewSchema = z.object({
   group: z.string(),
   /** Why nothing would move, or not all; `buckets move` when all would. */
   reason: z.string(),
@@ -50,7 +50,7 @@ export const rebalancePreviewSchema = z.strictObject({
     }),
   ),
   replicaSets: z.array(
-    z.strictObject({
+    z.object({
       uuid: uuidSchema,
       name: z.string(),
       weight: z.number().min(0),

@@ -15,7 +15,7 @@ export const bucketStatuses = [
 export type BucketStatus = (typeof bucketStatuses)[number];
 
 /** Buckets that this leader gives to one other replica set, at the request of the rebalancer or of a person. */
-export const bucketMoveSchema = z.strictObject({
+export const bucketMoveSchema = z.object({
   to: uuidSchema,
   moved: z.int().min(0),
   left: z.int().min(0),
@@ -26,14 +26,14 @@ export const bucketMoveSchema = z.strictObject({
 export type BucketMove = z.infer<typeof bucketMoveSchema>;
 
 /** The buckets of a replica set, as its leader counts them. */
-export const bucketsViewSchema = z.strictObject({
+export const bucketsViewSchema = z.object({
   /** By status; `gone` is left out. */
   counts: z.partialRecord(z.enum(bucketStatuses), z.int().min(0)),
   moves: z.array(bucketMoveSchema),
 });
 export type BucketsView = z.infer<typeof bucketsViewSchema>;
 
-export const plannedMoveSchema = z.strictObject({
+export const plannedMoveSchema = z.object({
   from: uuidSchema,
   to: uuidSchema,
   buckets: z.int().min(1),
@@ -41,7 +41,7 @@ export const plannedMoveSchema = z.strictObject({
 export type PlannedMove = z.infer<typeof plannedMoveSchema>;
 
 /** What the one rebalancer of a group of replica sets does now. */
-export const rebalancerViewSchema = z.strictObject({
+export const rebalancerViewSchema = z.object({
   group: z.string(),
   /** `waiting`: there is something to move, and `reason` says what keeps it from going on. */
   state: z.enum(['balanced', 'moving', 'waiting', 'paused', 'off']),

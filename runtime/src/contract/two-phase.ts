@@ -20,10 +20,10 @@ const wantedSectionSchema = z
 export const configPatchSchema = z.record(sectionNameSchema, wantedSectionSchema);
 export type ConfigPatch = z.infer<typeof configPatchSchema>;
 
-export const participantSchema = z.strictObject({ uuid: uuidSchema, httpUri: hostPortSchema });
+export const participantSchema = z.object({ uuid: uuidSchema, httpUri: hostPortSchema });
 export type Participant = z.infer<typeof participantSchema>;
 
-export const changeSchema = z.strictObject({
+export const changeSchema = z.object({
   /** Hash of cluster, base, wanted sections and attempt: the same wish of the same coordinator finds itself again. */
   changeId: z.string().regex(/^[0-9a-f]{64}$/),
   clusterUuid: uuidSchema,
@@ -38,7 +38,7 @@ export const changeSchema = z.strictObject({
 });
 export type Change = z.infer<typeof changeSchema>;
 
-export const prepareRequestSchema = z.strictObject({
+export const prepareRequestSchema = z.object({
   change: changeSchema,
   /** Version and checksum that the result must have: every participant computes it and compares. */
   result: configVersionSchema,
@@ -48,7 +48,7 @@ export const prepareRequestSchema = z.strictObject({
 });
 export type PrepareRequest = z.infer<typeof prepareRequestSchema>;
 
-export const refusalSchema = z.strictObject({
+export const refusalSchema = z.object({
   code: z.string(),
   message: z.string(),
   /** Path of the field that is wrong, e.g. `sections.metrics.export[0].path`. */
@@ -57,21 +57,21 @@ export const refusalSchema = z.strictObject({
 export type Refusal = z.infer<typeof refusalSchema>;
 
 export const prepareAnswerSchema = z.discriminatedUnion('kind', [
-  z.strictObject({ kind: z.literal('prepared') }),
+  z.object({ kind: z.literal('prepared') }),
   /** Its config is not the base: send `full`. */
-  z.strictObject({ kind: z.literal('base-differs'), has: configVersionSchema }),
-  z.strictObject({ kind: z.literal('refused'), refusal: refusalSchema }),
-  z.strictObject({ kind: z.literal('decided'), decision: z.enum(['commit', 'abort']) }),
+  z.object({ kind: z.literal('base-differs'), has: configVersionSchema }),
+  z.object({ kind: z.literal('refused'), refusal: refusalSchema }),
+  z.object({ kind: z.literal('decided'), decision: z.enum(['commit', 'abort']) }),
 ]);
 export type PrepareAnswer = z.infer<typeof prepareAnswerSchema>;
 
-export const finishRequestSchema = z.strictObject({
+export const finishRequestSchema = z.object({
   changeId: z.string(),
   reason: z.string().max(1000).default(''),
 });
 export type FinishRequest = z.infer<typeof finishRequestSchema>;
 
-export const stateRequestSchema = z.strictObject({
+export const stateRequestSchema = z.object({
   changeId: z.string(),
   reason: z.string().max(1000).default(''),
   /** Who is asked: another instance at its address refuses. */
@@ -79,7 +79,7 @@ export const stateRequestSchema = z.strictObject({
 });
 
 /** What became of a change here; `prepared` = locked and waiting for its decision, `unknown` = never seen. */
-export const changeStateSchema = z.strictObject({
+export const changeStateSchema = z.object({
   changeId: z.string(),
   state: z.enum(['unknown', 'prepared', 'committed', 'aborted']),
   reason: z.string(),

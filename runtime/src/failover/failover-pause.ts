@@ -14,7 +14,7 @@ export interface PauseAnswer {
 
 const TIMEOUT_MS = 3000;
 export const PAUSE_METHOD = 'failover.pause';
-const pauseSchema = z.strictObject({ isPaused: z.boolean() });
+const pauseSchema = z.object({ isPaused: z.boolean() });
 
 export function pauseHandler(changes: AutomaticChanges): InternalHandler {
   return async (body) => {

@@ -91,25 +91,25 @@ interface Running {
 
 const RAFT_METHODS = ['leadership.vote', 'leadership.heartbeat', 'leadership.stand'] as const;
 
-const promiseRequestSchema = z.strictObject({ replicaSetUuid: uuidSchema, term: z.int().min(1) });
-const reportRequestSchema = z.strictObject({
+const promiseRequestSchema = z.object({ replicaSetUuid: uuidSchema, term: z.int().min(1) });
+const reportRequestSchema = z.object({
   replicaSetUuid: uuidSchema,
   /** Answered only by one that can read the state provider: it is about to be handed leadership. */
   probe: z.boolean().default(false),
 });
 const appointedSchema = toldAppointmentSchema.extend({ replicaSetUuid: uuidSchema });
-const prepareRequestSchema = z.strictObject({
+const prepareRequestSchema = z.object({
   replicaSetUuid: uuidSchema,
   term: z.int().min(1),
   position: positionSchema,
 });
-const handoverRequestSchema = z.strictObject({
+const handoverRequestSchema = z.object({
   replicaSetUuid: uuidSchema,
   to: uuidSchema.optional(),
   reason: z.string().max(200),
 });
 
-const takeRequestSchema = z.strictObject({
+const takeRequestSchema = z.object({
   replicaSetUuid: uuidSchema,
   from: uuidSchema,
   term: z.int().min(1),

@@ -3,6 +3,7 @@
 import type { ConfigService } from '../config/config-service.ts';
 import { versionOf } from '../config/core/apply-patch.ts';
 import { topologyOf } from '../config/core/read-sections.ts';
+import { capabilities } from '../contract/capabilities.ts';
 import type { InstanceIdentity } from '../contract/identity.ts';
 import type {
   GossipView,
@@ -12,6 +13,7 @@ import type {
 } from '../contract/instance-status.ts';
 import type { RebalancerView } from '../contract/sharding.ts';
 import type { FailoverService } from '../failover/failover-service.ts';
+import type { ClusterCapabilities } from '../membership/cluster-capabilities.ts';
 import type { StorageService } from '../replication/storage-service.ts';
 import type { RoleHost } from '../roles/role-host.ts';
 import type { BucketService } from '../sharding/buckets/bucket-service.ts';
@@ -38,7 +40,10 @@ export interface DescribedInstance {
   readonly config: ConfigService;
   readonly roles: RoleHost;
   readonly replicaSet: DescribedReplicaSet | undefined;
-  readonly membership: { view(): GossipView[] };
+  readonly membership: {
+    view(): GossipView[];
+    readonly capabilities: Pick<ClusterCapabilities, 'shared'>;
+  };
 }
 
 export async function describeInstance(instance: DescribedInstance): Promise<InstanceStatus> {
@@ -65,6 +70,8 @@ export async function describeInstance(instance: DescribedInstance): Promise<Ins
     issues: issuesOf(instance, membership),
     rebalancers: replicaSet?.rebalancer.views() ?? [],
     membership,
+    capabilities: [...capabilities],
+    clusterCapabilities: [...instance.membership.capabilities.shared],
   };
 }
 

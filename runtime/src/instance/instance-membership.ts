@@ -8,6 +8,7 @@ import { systemClock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
 import { systemRandom } from '../foundation/random.ts';
 import { within } from '../foundation/within.ts';
+import { ClusterCapabilities } from '../membership/cluster-capabilities.ts';
 import { describeMembership } from '../membership/describe-membership.ts';
 import { MembershipService } from '../membership/membership-service.ts';
 import { UdpDatagrams } from '../net/adapters/udp-datagrams.ts';
@@ -24,6 +25,7 @@ const LEAVE_MS = 200;
 
 export class InstanceMembership {
   readonly service: MembershipService;
+  readonly capabilities: ClusterCapabilities;
 
   /** Rejects when the port is taken: others would never hear of this instance. */
   static async open(options: InstanceMembershipOptions): Promise<InstanceMembership> {
@@ -45,6 +47,7 @@ export class InstanceMembership {
     });
     this.service.setPayload('uuid', identity.uuid);
     this.service.setPayload('alias', settings.instanceName);
+    this.capabilities = new ClusterCapabilities(this.service);
   }
 
   readonly stateChanged = (state: InstanceStateName): void => {
@@ -58,6 +61,7 @@ export class InstanceMembership {
       server === 'expelled' ? [] : [server.uri],
     );
     this.service.configure(uris, failover.failover_timeout * 1000);
+    this.capabilities.configure(servers);
   }
 
   view(): GossipView[] {

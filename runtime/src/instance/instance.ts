@@ -4,6 +4,7 @@
  * The HTTP server is first and last: whatever the instance cannot do, it can say why.
  */
 import type { FastifyPluginAsync } from 'fastify';
+import { z } from 'zod';
 import { buildAdminApi } from '../admin/admin-service.ts';
 import { refuseHarm } from '../admin/refuse-harm.ts';
 import { VSHARD_STORAGE } from '../built-in-roles/built-in-roles.ts';
@@ -11,6 +12,7 @@ import { ConfigService } from '../config/config-service.ts';
 import { rolesAskedOf, stateProviderOf, topologyOf } from '../config/core/read-sections.ts';
 import type { ClusterConfig } from '../contract/cluster-config.ts';
 import type { InstanceIdentity } from '../contract/identity.ts';
+import { statusFor } from '../contract/instance-status.ts';
 import { ThreadRenewals } from '../failover/lease/adapters/thread-renewals.ts';
 import { systemClock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
@@ -67,6 +69,8 @@ export interface InstanceStartOptions {
   /** The instance has ended by itself: 0 after it was expelled, 1 after a failure. */
   readonly onEnd: (code: number) => void;
 }
+
+const extendedSchema = z.object({ extended: z.literal(true) });
 
 /** Requests, tasks and clients get this long each when the instance stops. */
 const GRACE_MS = 2000;
@@ -312,7 +316,10 @@ export class Instance {
   #handlers(): InternalHandlers {
     // Asked for with every call; they change when the instance joins.
     this.#methods ??= new Map([
-      ['status', () => this.#status()],
+      [
+        'status',
+        async (body) => statusFor(await this.#status(), extendedSchema.safeParse(body).success),
+      ],
       ['rpc.call', this.#services.rpc.handle],
       ...this.#config.handlers(),
       ...(this.#replicaSet?.handlers() ?? []),

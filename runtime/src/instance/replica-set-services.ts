@@ -93,7 +93,7 @@ export interface LeadershipReporter {
 }
 
 const SNAPSHOT_PATIENCE_MS = 600_000;
-const reseedSchema = z.strictObject({ force: z.boolean().default(false) });
+const reseedSchema = z.object({ force: z.boolean().default(false) });
 
 export interface SnapshotAnswer {
   readonly name: string;

@@ -1,10 +1,12 @@
 /** Whatever a function gives or throws, its caller gets an answer. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { z } from 'zod';
 import { ClusterError } from '../foundation/errors.ts';
 import { silentLogger } from '../foundation/logger.ts';
-import { decodeInternal, type InternalAnswer } from './core/internal-codec.ts';
+import { decodeInternal, encodeInternal, type InternalAnswer } from './core/internal-codec.ts';
 import { InternalCalls } from './internal-calls.ts';
+import { mergeHandlers } from './peers.ts';
 
 const MOST_BYTES = 2 * 1024 * 1024;
 
@@ -46,4 +48,27 @@ describe('an answer to another instance', () => {
       assert.match(answer.error.message, why);
     });
   }
+});
+
+describe('a malformed peer request', () => {
+  const handlers = new Map([['f', async (body: unknown) => z.object({ n: z.int() }).parse(body)]]);
+  const calls = new InternalCalls({ handlers: () => handlers, logger: silentLogger });
+  const ask = async (body: Uint8Array) =>
+    decodeInternal(await calls.answer('f', body)) as InternalAnswer;
+
+  for (const [what, body, field] of [
+    ['a field of the wrong type', encodeInternal({ n: 'one' }), 'n'],
+    ['a truncated body', encodeInternal({ n: 1 }).subarray(0, 2), 'body'],
+  ] as const) {
+    it(`with ${what} is a client error that names the field`, async () => {
+      const answer = await ask(body);
+      assert.ok(!answer.ok);
+      assert.match(JSON.stringify(answer.error), new RegExp(`"REQUEST_INVALID".*"${field}: `));
+    });
+  }
+});
+
+it('rejects a peer method that is registered twice', () => {
+  const one = new Map([['leadership.promise', async () => null]]);
+  assert.throws(() => mergeHandlers(one, one), /"leadership.promise" is registered twice/);
 });

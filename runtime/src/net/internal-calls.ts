@@ -1,4 +1,6 @@
 /** Answers the calls of peers, however they have come: the outcome is always an answer, never a failure of the wire. */
+import { ZodError } from 'zod';
+import { brokenRule } from '../contract/broken-rule.ts';
 import { ClusterError, renderError } from '../foundation/errors.ts';
 import type { Logger } from '../foundation/logger.ts';
 import { decodeLent, encodeInternal, type InternalAnswer } from './core/internal-codec.ts';
@@ -48,14 +50,29 @@ export class InternalCalls {
           details: { executed: false },
         });
       }
-      return { ok: true, value: (await handler(decodeLent(body, 0, body.length))) ?? null };
+      return { ok: true, value: (await handler(decodeRequest(body))) ?? null };
     } catch (error) {
-      const answer = asClusterError(error);
+      const answer = error instanceof ZodError ? malformed(error) : asClusterError(error);
       if (answer.code === 'INTERNAL')
         logger.error({ error, method }, 'an internal call failed unexpectedly');
       return { ok: false, error: renderError(answer) };
     }
   }
+}
+
+function decodeRequest(body: Uint8Array): unknown {
+  try {
+    return decodeLent(body, 0, body.length);
+  } catch (cause) {
+    const message = 'body: is not valid MessagePack';
+    throw new ClusterError('REQUEST_INVALID', { field: 'body', message, cause });
+  }
+}
+
+/** Handlers validate their request with a schema. */
+function malformed({ issues: [issue] }: ZodError): ClusterError {
+  const field = issue?.path.join('.') || 'body';
+  return new ClusterError('REQUEST_INVALID', { field, message: `${field}: ${brokenRule(issue)}` });
 }
 
 /** What a handler threw, as one of the catalogue; a call to a peer that failed says whether it may have happened. */

@@ -31,3 +31,15 @@ export class PeerError extends Error {
 /** What this instance answers to its peers, by method name. Bodies are validated by the handler. */
 export type InternalHandler = (body: unknown) => Promise<unknown>;
 export type InternalHandlers = ReadonlyMap<string, InternalHandler>;
+
+/** Throws when two subsystems register the same method: one would silently replace the other. */
+export function mergeHandlers(
+  ...groups: readonly Iterable<readonly [string, InternalHandler]>[]
+): InternalHandlers {
+  const merged = new Map<string, InternalHandler>();
+  for (const [method, handler] of groups.flatMap((group) => [...group])) {
+    if (merged.has(method)) throw new Error(`The peer method "${method}" is registered twice.`);
+    merged.set(method, handler);
+  }
+  return merged;
+}

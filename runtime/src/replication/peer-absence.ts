@@ -13,8 +13,8 @@ import type { Seat } from '../contract/provider-records.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { InternalHandlers, Peers } from '../net/peers.ts';
 
-const stoppedSchema = z.strictObject({ uuid: uuidSchema, reason: z.string().max(2000) });
-const runsSchema = z.strictObject({ uuid: uuidSchema });
+const stoppedSchema = z.object({ uuid: uuidSchema, reason: z.string().max(2000) });
+const runsSchema = z.object({ uuid: uuidSchema });
 
 /** An instance that ends waits for so long, and its successor with it. */
 const LAST_WORD_MS = 300;

@@ -21,7 +21,7 @@ const common = {
 /** Of a read that is good for other forms of the space as well. */
 const otherHashes = z.array(z.int().min(0)).readonly().optional();
 
-export const getRequestSchema = z.strictObject({
+export const getRequestSchema = z.object({
   ...common,
   key: bytesSchema,
   fields: fieldsSchema,
@@ -31,7 +31,7 @@ export type GetRequest = z.infer<typeof getRequestSchema>;
 export const changes = ['insert', 'replace', 'upsert', 'update', 'delete'] as const;
 export type Change = (typeof changes)[number];
 
-export const writeRequestSchema = z.strictObject({
+export const writeRequestSchema = z.object({
   ...common,
   change: z.enum(changes),
   /** A tuple; of `update` and `delete` a key. */
@@ -43,7 +43,7 @@ export const writeRequestSchema = z.strictObject({
 });
 export type WriteRequest = z.infer<typeof writeRequestSchema>;
 
-export const writeManyRequestSchema = z.strictObject({
+export const writeManyRequestSchema = z.object({
   ...common,
   change: z.enum(['insert', 'replace', 'upsert']),
   /** A list of tuples. */
@@ -56,7 +56,7 @@ export const writeManyRequestSchema = z.strictObject({
 });
 export type WriteManyRequest = z.infer<typeof writeManyRequestSchema>;
 
-const filterSchema = z.strictObject({
+const filterSchema = z.object({
   operator: z.enum(operators),
   parts: z.array(z.custom<ComparedPart>((value) => typeof value === 'object' && value !== null)),
   values: bytesSchema,
@@ -75,7 +75,7 @@ const scan = {
   seenMax: z.int().min(1).nullable(),
 };
 
-export const selectRequestSchema = z.strictObject({
+export const selectRequestSchema = z.object({
   ...common,
   ...scan,
   after: bytesSchema.nullable(),
@@ -86,7 +86,7 @@ export const selectRequestSchema = z.strictObject({
 });
 export type SelectRequest = z.infer<typeof selectRequestSchema>;
 
-export const countRequestSchema = z.strictObject({
+export const countRequestSchema = z.object({
   ...common,
   ...scan,
   /** It gives up then. */
@@ -94,7 +94,7 @@ export const countRequestSchema = z.strictObject({
 });
 export type CountRequest = z.infer<typeof countRequestSchema>;
 
-export const borderRequestSchema = z.strictObject({
+export const borderRequestSchema = z.object({
   ...common,
   otherHashes,
   index: z.string(),
@@ -103,7 +103,7 @@ export const borderRequestSchema = z.strictObject({
 });
 export type BorderRequest = z.infer<typeof borderRequestSchema>;
 
-export const spaceRequestSchema = z.strictObject({ space: z.string() });
+export const spaceRequestSchema = z.object({ space: z.string() });
 export type SpaceRequest = z.infer<typeof spaceRequestSchema>;
 
 /** Nothing was done, and another try may succeed. */

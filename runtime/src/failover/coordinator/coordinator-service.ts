@@ -69,11 +69,11 @@ const IDLE_PERIOD = 5;
 /** How soon it is tried again while the state provider is away: when it is back, there may be a leader to appoint. */
 const RETRY_PERIOD = 1 / 20;
 
-const promoteSchema = z.strictObject({
+const promoteSchema = z.object({
   replicaSetUuid: uuidSchema,
   to: uuidSchema.optional(),
   reason: z.string().max(200),
-  force: z.strictObject({ command: z.string().max(1000), stopped: z.array(uuidSchema) }).optional(),
+  force: z.object({ command: z.string().max(1000), stopped: z.array(uuidSchema) }).optional(),
 });
 
 const releasedSchema = z.object({ released: z.literal(true) });

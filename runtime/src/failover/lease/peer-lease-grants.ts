@@ -22,7 +22,7 @@ import {
   laterGrant,
 } from '../core/lease/peer-lease.ts';
 
-export const grantRequestSchema = z.strictObject({
+export const grantRequestSchema = z.object({
   replicaSetUuid: uuidSchema,
   term: z.int().min(1),
   holder: uuidSchema,
@@ -30,7 +30,7 @@ export const grantRequestSchema = z.strictObject({
   ttlMs: z.number().min(1),
 });
 
-export const grantEndSchema = z.strictObject({
+export const grantEndSchema = z.object({
   replicaSetUuid: uuidSchema,
   term: z.int().min(1),
   holder: uuidSchema,

@@ -41,8 +41,8 @@ export interface PeerLeaseHolderOptions {
 }
 
 export const grantAnswerSchema = z.discriminatedUnion('kind', [
-  z.strictObject({ kind: z.literal('granted'), seat: seatSchema }),
-  z.strictObject({ kind: z.literal('refused'), reason: z.string() }),
+  z.object({ kind: z.literal('granted'), seat: seatSchema }),
+  z.object({ kind: z.literal('refused'), reason: z.string() }),
 ]);
 export type GrantAnswer = z.infer<typeof grantAnswerSchema>;
 

@@ -83,9 +83,9 @@ const prepareReportSchema = seatReportSchema.extend({
 export type PrepareReport = z.infer<typeof prepareReportSchema>;
 
 /** In `leadership.appointed`: what the state provider has stored, and where: the revisions of one client mean nothing to another. */
-export const toldAppointmentSchema = z.strictObject({
+export const toldAppointmentSchema = z.object({
   appointment: appointmentSchema,
-  place: z.strictObject({ epoch: z.string(), revision: z.int().min(1) }),
+  place: z.object({ epoch: z.string(), revision: z.int().min(1) }),
   /** Of the lease that was stored with it: the successor may have prepared it. */
   nonce: z.string(),
 });

@@ -6,7 +6,7 @@ import { seatSchema } from '../../contract/provider-records.ts';
 
 const bytesSchema = z.custom<Uint8Array>((value) => value instanceof Uint8Array, 'must be bytes');
 
-export const pullRequestSchema = z.strictObject({
+export const pullRequestSchema = z.object({
   replicaSetUuid: uuidSchema,
   seat: seatSchema,
   /** The term that the follower has promised; its rows count in that term only. */
@@ -25,7 +25,7 @@ export const pullRequestSchema = z.strictObject({
 });
 export type PullRequest = z.infer<typeof pullRequestSchema>;
 
-export const batchSchema = z.strictObject({
+export const batchSchema = z.object({
   term: z.int().min(1),
   firstSequence: z.int().min(1),
   rowCount: z.int().min(1),
@@ -40,15 +40,15 @@ const common = {
 
 export const pullAnswerSchema = z.discriminatedUnion('kind', [
   /** The position is in the leader's log, and these follow it; none when the wait was over first. */
-  z.strictObject({ kind: z.literal('rows'), ...common, batches: z.array(batchSchema) }),
-  z.strictObject({ kind: z.literal('conflict'), ...common, hint: positionSchema }),
+  z.object({ kind: z.literal('rows'), ...common, batches: z.array(batchSchema) }),
+  z.object({ kind: z.literal('conflict'), ...common, hint: positionSchema }),
   /** The leader had the position, but what follows it is not in its log any more, or a snapshot is quicker. */
-  z.strictObject({ kind: z.literal('join'), ...common }),
+  z.object({ kind: z.literal('join'), ...common }),
 ]);
 export type PullAnswer = z.infer<typeof pullAnswerSchema>;
 export type RowsAnswer = Exclude<PullAnswer, { readonly kind: 'join' }>;
 
-export const snapshotRequestSchema = z.strictObject({
+export const snapshotRequestSchema = z.object({
   replicaSetUuid: uuidSchema,
   /** Of the leader, as for a pull. */
   term: z.int().min(1),
@@ -60,18 +60,18 @@ export const snapshotRequestSchema = z.strictObject({
 export type SnapshotRequest = z.infer<typeof snapshotRequestSchema>;
 
 export const snapshotAnswerSchema = z.discriminatedUnion('kind', [
-  z.strictObject({
+  z.object({
     kind: z.literal('part'),
     name: z.string().regex(/^\d+\.snap$/),
     total: z.int().min(1),
     bytes: bytesSchema,
   }),
   /** It is being written, or the one that was named is gone: ask anew. */
-  z.strictObject({ kind: z.literal('later') }),
+  z.object({ kind: z.literal('later') }),
 ]);
 export type SnapshotAnswer = z.infer<typeof snapshotAnswerSchema>;
 
-export const leaveRequestSchema = z.strictObject({
+export const leaveRequestSchema = z.object({
   replicaSetUuid: uuidSchema,
   term: z.int().min(1),
   /** It is about to lose its rows, or to stop. */
@@ -84,15 +84,15 @@ export const leaveRequestSchema = z.strictObject({
 export type LeaveRequest = z.infer<typeof leaveRequestSchema>;
 
 /** Is the seat none of the in-sync members, now and for the rest of the session or the term? */
-export const leaveAnswerSchema = z.strictObject({ hasLeft: z.boolean() });
+export const leaveAnswerSchema = z.object({ hasLeft: z.boolean() });
 export type LeaveAnswer = z.infer<typeof leaveAnswerSchema>;
 
-export const promiseRequestSchema = z.strictObject({
+export const promiseRequestSchema = z.object({
   replicaSetUuid: uuidSchema,
   term: z.int().min(1),
 });
 
-export const promiseAnswerSchema = z.strictObject({
+export const promiseAnswerSchema = z.object({
   position: positionSchema,
   promisedTerm: z.int().min(0),
   logIncarnation: z.int().min(1),

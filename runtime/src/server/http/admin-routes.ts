@@ -9,6 +9,7 @@ import {
   configVersionSchema,
   uuidSchema,
 } from '../../contract/cluster-config.ts';
+import { statusFor } from '../../contract/instance-status.ts';
 import { jsonSchema } from '../../contract/json.ts';
 import {
   configPatchSchema,
@@ -54,7 +55,9 @@ const patchSchema = z.strictObject({
 export function adminRoutes(api: () => AdminApi): FastifyPluginAsync {
   return async (app) => {
     const body = { bodyLimit: ADMIN_BODY_BYTES_MAX };
-    app.get('/admin/status', async () => api().status());
+    app.get<{ Querystring: { extended?: string } }>('/admin/status', async (request) =>
+      statusFor(await api().status(), request.query.extended === 'true'),
+    );
     app.get('/admin/roles', async () => ({ roles: api().roles() }));
     // As it is only for those who ask for it, as the operator does: it makes the next config from this one.
     app.get<{ Querystring: { secrets?: string } }>('/admin/cluster-config', async (request) => {

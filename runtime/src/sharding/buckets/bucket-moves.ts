@@ -56,13 +56,13 @@ const IDLE_MS = 5000;
 /** A move that fails for longer needs somebody to look at it. */
 const STUCK_MS = 30_000;
 
-const sendSchema = z.strictObject({ to: uuidSchema, count: z.int().min(0) });
-const pinSchema = z.strictObject({
+const sendSchema = z.object({ to: uuidSchema, count: z.int().min(0) });
+const pinSchema = z.object({
   /** Left out: all that are pinned. */
   ids: z.array(z.int().min(1)).optional(),
   isPinned: z.boolean(),
 });
-const routesSchema = z.strictObject({ version: z.string().nullable() });
+const routesSchema = z.object({ version: z.string().nullable() });
 
 export class BucketMoves {
   readonly #options: BucketMovesOptions;

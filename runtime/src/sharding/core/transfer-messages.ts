@@ -9,7 +9,7 @@ import { bucketStatuses } from '../../contract/sharding.ts';
 const bucketIdSchema = z.int().min(1);
 
 /** Who speaks, and of which move. */
-const transferSchema = z.strictObject({
+const transferSchema = z.object({
   /** The replica set that must answer. */
   to: uuidSchema,
   from: uuidSchema,
@@ -20,7 +20,7 @@ const transferSchema = z.strictObject({
 export type Transfer = z.infer<typeof transferSchema>;
 
 export const beginSchema = transferSchema.extend({
-  buckets: z.array(z.strictObject({ id: bucketIdSchema, generation: z.int().min(1) })).min(1),
+  buckets: z.array(z.object({ id: bucketIdSchema, generation: z.int().min(1) })).min(1),
 });
 
 export const chunkSchema = transferSchema.extend({
@@ -28,9 +28,7 @@ export const chunkSchema = transferSchema.extend({
   number: z.int().min(0),
   /** That the rows have behind them. */
   migrations: z.array(z.string()),
-  parts: z.array(
-    z.strictObject({ space: z.string(), schema: z.int(), rows: z.instanceof(Uint8Array) }),
-  ),
+  parts: z.array(z.object({ space: z.string(), schema: z.int(), rows: z.instanceof(Uint8Array) })),
 });
 
 export const endSchema = transferSchema.extend({
@@ -45,7 +43,7 @@ export const outcomeSchema = transferSchema.extend({
   ids: z.array(bucketIdSchema),
 });
 
-export const askSchema = z.strictObject({
+export const askSchema = z.object({
   replicaSetUuid: uuidSchema,
   ids: z.array(bucketIdSchema),
 });
@@ -53,7 +51,7 @@ export const askSchema = z.strictObject({
 /** What a leader has of each bucket that it was asked for, acknowledged; null where it never had one. */
 export const bucketRowsSchema = z.array(
   z
-    .strictObject({
+    .object({
       id: bucketIdSchema,
       status: z.enum(bucketStatuses),
       generation: z.int().min(1),

@@ -8,7 +8,7 @@ const termSchema = z.int().min(1);
 /** A day: as long as a failover timeout may be. */
 const LONGEST_QUIET_MS = 86_400_000;
 
-export const voteRequestSchema = z.strictObject({
+export const voteRequestSchema = z.object({
   replicaSetUuid: uuidSchema,
   kind: z.enum(['pre-vote', 'vote']),
   term: termSchema,
@@ -17,7 +17,7 @@ export const voteRequestSchema = z.strictObject({
   releasedTerm: z.int().min(0),
 });
 
-export const voteAnswerSchema = z.strictObject({
+export const voteAnswerSchema = z.object({
   /** The highest that the voter has promised. */
   term: z.int().min(0),
   isGranted: z.boolean(),
@@ -27,7 +27,7 @@ export const voteAnswerSchema = z.strictObject({
 });
 export type VoteAnswer = z.infer<typeof voteAnswerSchema>;
 
-export const heartbeatRequestSchema = z.strictObject({
+export const heartbeatRequestSchema = z.object({
   replicaSetUuid: uuidSchema,
   term: termSchema,
   leader: uuidSchema,
@@ -39,7 +39,7 @@ export const heartbeatRequestSchema = z.strictObject({
 });
 export type HeartbeatRequest = z.infer<typeof heartbeatRequestSchema>;
 
-export const heartbeatAnswerSchema = z.strictObject({
+export const heartbeatAnswerSchema = z.object({
   term: z.int().min(0),
   /** It votes for nobody else for as long as it was asked to. */
   isHeard: z.boolean(),
@@ -48,7 +48,7 @@ export const heartbeatAnswerSchema = z.strictObject({
 export type HeartbeatAnswer = z.infer<typeof heartbeatAnswerSchema>;
 
 /** The leader of the term has laid down its lease, and wants the receiver to take its place. */
-export const standRequestSchema = z.strictObject({
+export const standRequestSchema = z.object({
   replicaSetUuid: uuidSchema,
   term: termSchema,
 });

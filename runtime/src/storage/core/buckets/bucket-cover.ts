@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 
-export const bucketCoverSchema = z.strictObject({
+export const bucketCoverSchema = z.object({
   count: z.int().min(0),
   /** Of `bucketMark`, modulo 2^32. */
   sum: z.int().min(0),
@@ -12,7 +12,7 @@ export const bucketCoverSchema = z.strictObject({
 export type BucketCover = z.infer<typeof bucketCoverSchema>;
 
 /** The answer of a function that was called for all buckets of a replica set. */
-export const wholeAnswerSchema = z.strictObject({
+export const wholeAnswerSchema = z.object({
   value: z.unknown(),
   /** Null when the buckets were others at its end than at its beginning. */
   cover: bucketCoverSchema.nullable(),

@@ -1,0 +1,19 @@
+/**
+ * What a runtime can do that an older one cannot. During a rolling upgrade an instance uses a
+ * capability only when every instance has it.
+ *
+ * The list is only ever appended to, so a runtime advertises it as one integer: its length. Version
+ * 0.1.0 advertises nothing, which counts as 0.
+ */
+export const capabilities = [
+  /** Ignores unknown fields in peer messages, status and state provider records. */
+  'tolerant-readers',
+] as const;
+export type Capability = (typeof capabilities)[number];
+
+/** The capability level of this runtime. */
+export const CAPABILITY_LEVEL: number = capabilities.length;
+
+export function capabilitiesAt(level: number): readonly Capability[] {
+  return capabilities.slice(0, level);
+}

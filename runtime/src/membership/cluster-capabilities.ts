@@ -1,0 +1,34 @@
+/** Advertises this runtime's capabilities, and tracks which of them every instance has. */
+import { CAPABILITY_LEVEL, type Capability, capabilitiesAt } from '../contract/capabilities.ts';
+import type { Topology } from '../contract/cluster-config.ts';
+import { clusterLevel, LEVEL_KEY } from './core/capability-level.ts';
+import type { Membership } from './membership.ts';
+
+export class ClusterCapabilities {
+  readonly #membership: Membership;
+  #servers: Topology['servers'] = {};
+  #shared: readonly Capability[] | undefined;
+
+  constructor(membership: Membership) {
+    this.#membership = membership;
+    membership.setPayload(LEVEL_KEY, String(CAPABILITY_LEVEL));
+    membership.onChange(() => {
+      this.#shared = undefined;
+    });
+  }
+
+  configure(servers: Topology['servers']): void {
+    this.#servers = servers;
+    this.#shared = undefined;
+  }
+
+  /** The list shrinks again when an instance is rolled back. */
+  get shared(): readonly Capability[] {
+    this.#shared ??= capabilitiesAt(clusterLevel(this.#servers, this.#membership.entries()));
+    return this.#shared;
+  }
+
+  has(capability: Capability): boolean {
+    return this.shared.includes(capability);
+  }
+}

@@ -1,0 +1,35 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import type { Topology } from '../../contract/cluster-config.ts';
+import { clusterLevel } from './capability-level.ts';
+
+const servers = (given: Record<string, unknown>) => given as Topology['servers'];
+const up = { disabled: false };
+const heard = (uuid: string, level?: string) => ({
+  payload: { uuid, ...(level === undefined ? {} : { level }) },
+});
+
+describe('the capability level of a cluster', () => {
+  for (const [what, given, entries, level] of [
+    ['the lowest advertised', { a: up, b: up }, [heard('a', '3'), heard('b', '2')], 2],
+    ['0 beside an instance of 0.1.0', { a: up, b: up }, [heard('a', '3'), heard('b')], 0],
+    ['0 until every instance is heard', { a: up, b: up }, [heard('a', '3')], 0],
+    ['0 without a topology', {}, [heard('a', '3')], 0],
+    ['0 for a malformed level', { a: up }, [heard('a', '1e3')], 0],
+    ['not lowered by an expelled one', { a: up, b: 'expelled' }, [heard('a', '3'), heard('b')], 3],
+    [
+      'not lowered by a silent disabled one',
+      { a: up, b: { disabled: true } },
+      [heard('a', '3')],
+      3,
+    ],
+    [
+      'lowered by a running disabled one',
+      { a: up, b: { disabled: true } },
+      [heard('a', '3'), heard('b', '1')],
+      1,
+    ],
+  ] as const) {
+    it(`is ${what}`, () => assert.equal(clusterLevel(servers(given), entries), level));
+  }
+});

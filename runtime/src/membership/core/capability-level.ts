@@ -1,0 +1,26 @@
+/** The capability level of a cluster: the lowest that any of its instances advertises by gossip. */
+import type { Topology } from '../../contract/cluster-config.ts';
+import type { GossipEntry } from './entry.ts';
+
+/** The key of the level in an instance's gossip payload. */
+export const LEVEL_KEY = 'level';
+
+/**
+ * An instance that has not been heard from counts as 0, because it may run any version. The exception
+ * is a disabled one, which would otherwise hold back the cluster for as long as it is down.
+ */
+export function clusterLevel(
+  servers: Topology['servers'],
+  entries: readonly Pick<GossipEntry, 'payload'>[],
+): number {
+  const heard = new Map<string | undefined, number>();
+  for (const { payload } of entries) {
+    const level = /^\d{1,6}$/.test(payload[LEVEL_KEY] ?? '') ? Number(payload[LEVEL_KEY]) : 0;
+    heard.set(payload['uuid'], Math.min(level, heard.get(payload['uuid']) ?? level));
+  }
+  const levels = Object.entries(servers).flatMap(([uuid, server]) => {
+    if (server === 'expelled' || (server.disabled && !heard.has(uuid))) return [];
+    return [heard.get(uuid) ?? 0];
+  });
+  return levels.length === 0 ? 0 : Math.min(...levels);
+}
