@@ -315,11 +315,20 @@ spec:
                                   type: integer
                                   format: int64
                                   default: 1
-                                  description: How many etcd instances the operator runs; 3 for production.
+                                  description: The number of etcd members; 3 for production. Can be changed at any time.
                                   enum:
                                     - 1
                                     - 3
                                     - 5
+                                image:
+                                  type: string
+                                  description: The etcd image. A change restarts the members one at a time. Defaults to the image in use, or the operator's for a new etcd.
+                                  minLength: 1
+                                  maxLength: 512
+                                  pattern: ^\S+$
+                                networkPolicy:
+                                  type: boolean
+                                  description: Whether a NetworkPolicy admits only the cluster's pods and the operator to etcd. Defaults to true.
                             endpoints:
                               type: array
                               description: The URLs of an etcd that somebody else runs.
@@ -832,6 +841,32 @@ spec:
                     - ManagedEtcd
                     - Etcd
                     - Stateboard
+                etcdMembers:
+                  type: array
+                  description: The voting members of the managed etcd, as last seen healthy.
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys:
+                    - name
+                  maxItems: 5
+                  items:
+                    type: object
+                    required:
+                      - name
+                      - id
+                      - volumeUid
+                    properties:
+                      name:
+                        type: string
+                        maxLength: 63
+                        description: The name of the member and of its pod.
+                      id:
+                        type: string
+                        maxLength: 20
+                        description: Its member ID, in decimal.
+                      volumeUid:
+                        type: string
+                        maxLength: 36
+                        description: The UID of the PVC that holds its data.
                 configVersion:
                   type: integer
                   format: int64

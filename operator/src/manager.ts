@@ -7,6 +7,7 @@ import { type Clock, type Logger, type Random, systemRandom } from '@tonearm/run
 import { KubeEventRecorder } from './adapters/event-recorder.ts';
 import { HealthServer } from './adapters/health-server.ts';
 import { HttpAdminApi } from './adapters/http-admin-api.ts';
+import { HttpEtcdAdmin } from './adapters/http-etcd-admin.ts';
 import { KubeClient } from './adapters/kube-client.ts';
 import { type KubeConfigSource, type KubeServer, openKubeServer } from './adapters/kube-server.ts';
 import { LeaderElector } from './adapters/leader-elector.ts';
@@ -149,7 +150,8 @@ class Operator {
     if (keys === undefined) return;
     while (!this.#watches.hasSynced() && !signal.aborted) await this.#pause(SYNC_POLL_MS, signal);
     const admin = new HttpAdminApi(new OperatorTokens(keys.privateKey, clock));
-    const controller = this.#controller(admin, keys);
+    const etcd = new HttpEtcdAdmin();
+    const controller = this.#controller(admin, etcd, keys);
     for (const { metadata } of this.#watches.caches.clusters.list()) {
       this.#queue.add(`${metadata.namespace ?? 'default'}/${metadata.name}`, 'low');
     }
@@ -157,9 +159,10 @@ class Operator {
     const workers = Array.from({ length: settings.workers }, () => this.#work(controller, signal));
     await Promise.all([this.#recorder.run(signal), ...workers]);
     await admin.close();
+    await etcd.close();
   }
 
-  #controller(admin: HttpAdminApi, keys: OperatorKeys): ClusterController {
+  #controller(admin: HttpAdminApi, etcd: HttpEtcdAdmin, keys: OperatorKeys): ClusterController {
     const { clock, logger, settings, defaultStateProvider } = this.#options;
     const kube = this.#kube;
     const { caches } = this.#watches;
@@ -167,6 +170,7 @@ class Operator {
     const driver = new ChangeDriver({ admin, clock, logger });
     const refused = new RefusedActions(clock, logger);
     const operator = {
+      namespace: settings.namespace,
       etcdImage: settings.etcdImage,
       defaultStateProvider: defaultStateProvider ?? providerOf(settings),
       publicKey: keys.publicKey,
@@ -184,13 +188,23 @@ class Operator {
         kube,
         caches,
         admin,
+        etcd,
         parser,
         clock,
         operator,
         nodeCordons: new NodeCordons({ kube, clock, logger }),
         nodeZones: settings.nodeZones ? new NodeZones({ kube, clock, logger }) : undefined,
       }),
-      applier: new PlanApplier({ kube, caches, admin, driver, recorder, refused, makeCookie }),
+      applier: new PlanApplier({
+        kube,
+        caches,
+        admin,
+        etcd,
+        driver,
+        recorder,
+        refused,
+        makeCookie,
+      }),
       refused,
       driver,
       recorder,

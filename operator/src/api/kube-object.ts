@@ -125,10 +125,16 @@ export interface ContainerStatus {
   readonly name: string;
   readonly ready: boolean;
   readonly restartCount: number;
-  readonly state?: Readonly<
-    Record<string, { readonly reason?: string; readonly message?: string }>
-  >;
+  readonly state?: ContainerState;
+  readonly lastState?: ContainerState;
 }
+
+type ContainerState = Readonly<
+  Record<
+    string,
+    { readonly reason?: string; readonly message?: string; readonly exitCode?: number }
+  >
+>;
 
 export interface Pod extends KubeObject {
   readonly spec: PodSpec;

@@ -77,6 +77,12 @@ export const RESOURCES = {
     plural: 'poddisruptionbudgets',
     kind: 'PodDisruptionBudget',
   }),
+  networkPolicies: namespaced({
+    group: 'networking.k8s.io',
+    version: 'v1',
+    plural: 'networkpolicies',
+    kind: 'NetworkPolicy',
+  }),
   leases: namespaced<Lease>({
     group: 'coordination.k8s.io',
     version: 'v1',

@@ -14,6 +14,7 @@ import { buildCluster, buildReplicaSetObject, CLUSTER_UID } from '../testing/clu
 import { GivenAdminApi } from '../testing/given-admin-api.ts';
 import { GivenCache, MemoryKube } from '../testing/memory-kube.ts';
 import { ModelWorld } from '../testing/model-world.ts';
+import { NO_ETCD } from '../testing/no-etcd.ts';
 import { settledWorld } from '../testing/snapshots.ts';
 import { PlanApplier } from './apply-plan.ts';
 import { ChangeDriver } from './change-driver.ts';
@@ -42,6 +43,7 @@ class Fixture {
   readonly clock = new SimulatedClock();
   readonly refused = new RefusedActions(this.clock, silentLogger);
   readonly applier = new PlanApplier({
+    etcd: NO_ETCD,
     kube: this.kube,
     caches: this.caches,
     admin: this.admin,

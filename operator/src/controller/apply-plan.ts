@@ -8,6 +8,7 @@ import { groupVersion, RESOURCES, type Resource } from '../api/resources.ts';
 import type { Cluster } from '../api/v1alpha1/cluster.ts';
 import type { ReplicaSet, ReplicaSetStatus } from '../api/v1alpha1/replica-set.ts';
 import { withMemory } from '../core/diff/needs-apply.ts';
+import type { EtcdAction } from '../core/etcd/facts.ts';
 import { clusterUuidOf } from '../core/identity.ts';
 import type { ClusterPlan } from '../core/plan-cluster.ts';
 import { ownerlessLabels } from '../core/resources/labels.ts';
@@ -15,6 +16,7 @@ import { namespaceOf } from '../core/resources/names.ts';
 import type { ClusterSnapshot } from '../core/snapshot.ts';
 import type { Action, AppliedKind, Intent } from '../core/verdict.ts';
 import type { AdminApi } from '../ports/admin-api.ts';
+import type { EtcdAdmin } from '../ports/etcd-admin.ts';
 import type { EventRecorder } from '../ports/events.ts';
 import { type Kube, KubeError } from '../ports/kube.ts';
 import type { ObjectCache } from '../ports/object-cache.ts';
@@ -27,6 +29,7 @@ export interface PlanApplierOptions {
   readonly kube: Kube;
   readonly caches: ClusterCaches;
   readonly admin: AdminApi;
+  readonly etcd: EtcdAdmin;
   readonly driver: ChangeDriver;
   readonly recorder: EventRecorder;
   readonly refused: RefusedActions;
@@ -168,11 +171,29 @@ export class PlanApplier {
           { namespace, name: action.name },
           { annotations: { [ANNOTATIONS.acceptDataLoss]: null } },
         );
+      case 'etcd':
+        return this.#changeEtcd(namespace, action);
       case 'event':
         this.#record(action, snapshot);
         return;
       default:
         return action satisfies never;
+    }
+  }
+
+  async #changeEtcd(
+    namespace: string,
+    { call, deleteClaim, deletePod }: EtcdAction,
+  ): Promise<void> {
+    const { etcd, kube } = this.#options;
+    if (call !== undefined) await etcd.perform(call);
+    for (const [resource, object] of [
+      [RESOURCES.claims, deleteClaim],
+      [RESOURCES.pods, deletePod],
+    ] as const) {
+      if (object === undefined) continue;
+      const preconditions = { uid: object.uid };
+      await kube.delete(resource, { namespace, name: object.name }, { preconditions });
     }
   }
 
@@ -192,6 +213,8 @@ export class PlanApplier {
         return this.#applyAs(RESOURCES.services, caches.services, intent);
       case 'disruptionBudgets':
         return this.#applyAs(RESOURCES.disruptionBudgets, caches.disruptionBudgets, intent);
+      case 'networkPolicies':
+        return this.#applyAs(RESOURCES.networkPolicies, undefined, intent);
       default:
         return resource satisfies never;
     }
@@ -199,12 +222,12 @@ export class PlanApplier {
 
   async #applyAs<T extends KubeObject>(
     resource: Resource<T>,
-    cache: ObjectCache<T>,
+    cache: ObjectCache<T> | undefined,
     intent: Intent,
   ): Promise<KubeObject> {
     const options = { fieldManager: FIELD_MANAGERS.spec, force: true };
     const stored = await this.#options.kube.apply(resource, intent, options);
-    cache.offer(stored);
+    cache?.offer(stored);
     return stored;
   }
 

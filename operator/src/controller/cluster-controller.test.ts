@@ -9,6 +9,7 @@ import { AdminApiError } from '../ports/admin-api.ts';
 import { buildReplicaSetObject, OPERATOR_FACTS } from '../testing/cluster-objects.ts';
 import { GivenAdminApi, type GivenInstance } from '../testing/given-admin-api.ts';
 import { GivenCache, MemoryKube } from '../testing/memory-kube.ts';
+import { NO_ETCD } from '../testing/no-etcd.ts';
 import { settledWorld } from '../testing/snapshots.ts';
 import { PlanApplier } from './apply-plan.ts';
 import { ChangeDriver } from './change-driver.ts';
@@ -73,7 +74,7 @@ function open(
     record: ({ regarding, reason }: { regarding: { name: string }; reason: string }) =>
       void events.push(`${regarding.name} ${reason}`),
   };
-  const common = { kube, caches, admin, recorder, logger: silentLogger };
+  const common = { etcd: NO_ETCD, kube, caches, admin, recorder, logger: silentLogger };
   const clock = new SimulatedClock();
   const driver = new ChangeDriver({ ...common, clock });
   const refused = new RefusedActions(clock, silentLogger);

@@ -7,6 +7,7 @@ import type { Cluster } from '../api/v1alpha1/cluster.ts';
 import { buildCluster, NOTHING_REMEMBERED, OPERATOR_FACTS } from '../testing/cluster-objects.ts';
 import { GivenAdminApi } from '../testing/given-admin-api.ts';
 import { GivenCache, MemoryKube } from '../testing/memory-kube.ts';
+import { NO_ETCD } from '../testing/no-etcd.ts';
 import { settledWorld } from '../testing/snapshots.ts';
 import { ClusterObserver, type Observed } from './observe-cluster.ts';
 
@@ -26,6 +27,7 @@ async function observe({
 }: Seen): Promise<{ observed: Observed; kube: MemoryKube }> {
   const kube = new MemoryKube().put(...stored);
   const observer = new ClusterObserver({
+    etcd: NO_ETCD,
     kube,
     caches: {
       clusters: new GivenCache(cached === undefined ? [] : [cached]),

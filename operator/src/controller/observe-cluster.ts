@@ -17,6 +17,7 @@ import { etcdName } from '../core/resources/names.ts';
 import type { ClusterSnapshot, OperatorFacts, Remembered } from '../core/snapshot.ts';
 import { wantedTemplated } from '../core/wanted-sets.ts';
 import type { AdminApi } from '../ports/admin-api.ts';
+import type { EtcdAdmin } from '../ports/etcd-admin.ts';
 import type { Kube } from '../ports/kube.ts';
 import type { ObjectCache } from '../ports/object-cache.ts';
 import type { SectionParser } from '../ports/section-parser.ts';
@@ -24,12 +25,14 @@ import { BY_CLUSTER, type ClusterCaches, keyOfCluster, parseKey } from './cluste
 import { ConfigSourceReader } from './config-sources.ts';
 import type { NodeCordons } from './node-cordons.ts';
 import type { NodeZones } from './node-zones.ts';
+import { observeEtcd, readNetworkPolicies } from './observe-etcd.ts';
 import { InstanceObserver } from './observe-instances.ts';
 
 export interface ClusterObserverOptions {
   readonly kube: Kube;
   readonly caches: ClusterCaches;
   readonly admin: AdminApi;
+  readonly etcd: EtcdAdmin;
   readonly parser: SectionParser;
   readonly clock: Clock;
   readonly operator: OperatorFacts;
@@ -71,7 +74,7 @@ export class ClusterObserver {
   }
 
   async #snapshot(cluster: Cluster, remembered: Remembered): Promise<ClusterSnapshot> {
-    const { caches, clock, operator, nodeZones, nodeCordons } = this.#options;
+    const { kube, etcd, caches, clock, operator, nodeZones, nodeCordons } = this.#options;
     const key = keyOfCluster(cluster.metadata);
     const { namespace } = parseKey(key);
     const claims = await this.#claims(cluster, key);
@@ -79,13 +82,21 @@ export class ClusterObserver {
     const clusterUuid = clusterUuidOf({ cluster, claims });
     const objects = await this.#objects(cluster, key);
     const cookie = await this.#sources.readCookie(cluster, namespace);
-    const view = await this.#instances.observe(pods, clusterUuid);
+    const [view, etcdStatuses] = await Promise.all([
+      this.#instances.observe(pods, clusterUuid),
+      observeEtcd(etcd, cluster, pods),
+    ]);
+    const hasEtcd = objects.services.some(
+      ({ metadata }) => metadata.name === etcdName(cluster.metadata.name),
+    );
     const nodes = view.instances.map(({ node }) => node);
     return {
       nowMs: clock.wallMs(),
       operator,
       cluster,
       ...objects,
+      networkPolicies: hasEtcd ? await readNetworkPolicies(kube, cluster) : [],
+      etcdStatuses,
       pods,
       claims,
       cookie,

@@ -9,6 +9,7 @@ import type { RefusedAction } from '../core/snapshot.ts';
 import type { Action } from '../core/verdict.ts';
 import { identifyAction } from '../core/withhold-refused.ts';
 import { AdminApiError } from '../ports/admin-api.ts';
+import { EtcdError } from '../ports/etcd-admin.ts';
 import { KubeError } from '../ports/kube.ts';
 
 /** Invalid, forbidden by a policy or a quota, or not to be changed: repeating it at once would not help. */
@@ -100,6 +101,9 @@ function explainRefusal(
     const name = 'address' in action ? action.address : '';
     return { by: 'instance', message: `Instance ${name} refused it: ${error.message}` };
   }
+  if (error instanceof EtcdError) {
+    return { by: 'instance', message: `etcd has not accepted it yet: ${error.message}.` };
+  }
   if (!(error instanceof KubeError) || !isRefusal(error)) return undefined;
   const object = nameObject(action);
   if (object === undefined) return undefined;
@@ -123,6 +127,8 @@ function nameObject(action: Action): string | undefined {
       return `the restart of pod ${action.name}`;
     case 'resize-claim':
       return `${action.size} for claim ${action.name}`;
+    case 'etcd':
+      return `to delete ${(action.deleteClaim ?? action.deletePod)?.name ?? ''}`;
     default:
       return undefined;
   }

@@ -34,6 +34,7 @@ import { refuseUnsupported } from './rules/refuse-unsupported.ts';
 import { removeReplicaSets } from './rules/remove-replica-sets.ts';
 import { reportHealth } from './rules/report-health.ts';
 import { reportNoCoordinator } from './rules/report-no-coordinator.ts';
+import { reportStateProvider } from './rules/report-state-provider.ts';
 import { resizeVolumes } from './rules/resize-volumes.ts';
 import { rollPods } from './rules/roll-pods.ts';
 import { settleIdentity } from './rules/settle-identity.ts';
@@ -49,6 +50,7 @@ import { memberSets } from './wanted-sets.ts';
 import { withholdRefused } from './withhold-refused.ts';
 
 const rules: readonly Rule[] = [
+  reportStateProvider,
   reportHealth,
   reportNoCoordinator,
 

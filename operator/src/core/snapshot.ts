@@ -4,6 +4,7 @@
  */
 import type { ClusterConfig, InstanceStatus, Json } from '@tonearm/runtime/contract';
 import type {
+  KubeObject,
   PersistentVolumeClaim,
   Pod,
   PodDisruptionBudget,
@@ -12,6 +13,7 @@ import type {
 } from '../api/kube-object.ts';
 import type { Cluster } from '../api/v1alpha1/cluster.ts';
 import type { ReplicaSet } from '../api/v1alpha1/replica-set.ts';
+import type { EtcdStatus } from './etcd/facts.ts';
 
 /** The provider of clusters that name none, and where the operator finds what it does not run itself. */
 export type DefaultStateProvider =
@@ -20,6 +22,8 @@ export type DefaultStateProvider =
   | { readonly kind: 'Stateboard'; readonly uri: string; readonly password: string };
 
 export interface OperatorFacts {
+  /** Where the operator's own pods run. */
+  readonly namespace: string;
   readonly etcdImage: string;
   readonly defaultStateProvider: DefaultStateProvider;
   /** PEM; instances verify the operator's tokens with it. */
@@ -114,6 +118,7 @@ export interface ClusterSnapshot {
   readonly statefulSets: readonly StatefulSet[];
   readonly services: readonly Service[];
   readonly disruptionBudgets: readonly PodDisruptionBudget[];
+  readonly networkPolicies: readonly KubeObject[];
   readonly pods: readonly Pod[];
   readonly claims: readonly PersistentVolumeClaim[];
   readonly cookie: CookieSecret | undefined;
@@ -122,6 +127,8 @@ export interface ClusterSnapshot {
   readonly configSources: readonly ConfigSource[];
   /** Sorted by replica set and ordinal. */
   readonly instances: readonly InstanceFacts[];
+  /** By pod name, of the members of the managed etcd that responded. */
+  readonly etcdStatuses: ReadonlyMap<string, EtcdStatus>;
   /** Zones of the nodes that tell one, if the operator may ask them. */
   readonly nodeZones: ReadonlyMap<string, string>;
   /** The nodes of instances that are marked unschedulable, if the operator may read nodes. */

@@ -11,6 +11,7 @@ import { oldPods } from './old-pods.ts';
 import { etcdEndpoints } from './resources/build-etcd.ts';
 import { etcdName, namespaceOf } from './resources/names.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
+import { readTopology } from './topology.ts';
 import type { Reason } from './verdict.ts';
 
 export type ProviderKind = NonNullable<ClusterStatus['stateProvider']>;
@@ -54,6 +55,20 @@ export function explainManagedEtcd(snapshot: ClusterSnapshot): Reason | undefine
     reason: 'WaitingForEtcd',
     message: `${ready} of ${provider.managedReplicas} etcd of StatefulSet ${etcdName(name)} are ready${advice}.`,
   };
+}
+
+export function isManagedEtcd(
+  { cluster }: Pick<ClusterSnapshot, 'cluster'>,
+  provider: StateProviderConfig | undefined,
+): boolean {
+  return provider?.kind === 'etcd' && provider.endpoints[0] === etcdEndpoints(cluster, 1)[0];
+}
+
+/** How many members of the managed etcd the cluster config names. */
+export function configuredEtcdSize(snapshot: ClusterSnapshot): number {
+  const provider = readTopology(snapshot.config).failover.state_provider;
+  const isManaged = provider?.kind === 'etcd' && isManagedEtcd(snapshot, provider);
+  return isManaged ? provider.endpoints.length : 0;
 }
 
 function defaultProvider(snapshot: ClusterSnapshot): WantedProvider {

@@ -4,6 +4,7 @@
  */
 import type { Sections } from '@tonearm/runtime/contract';
 import type { Edit } from './config-draft.ts';
+import type { EtcdAction } from './etcd/facts.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
 
 /** Why, as one CamelCase word for programs and a sentence for people that names the object and the next command. */
@@ -29,7 +30,12 @@ export type Verdict =
   | ({ readonly kind: 'stop'; readonly refused: boolean } & Reason);
 
 /** Kinds of objects that plans write; `api/resources.ts` tells where they are found. */
-export type AppliedKind = 'replicaSets' | 'statefulSets' | 'services' | 'disruptionBudgets';
+export type AppliedKind =
+  | 'replicaSets'
+  | 'statefulSets'
+  | 'services'
+  | 'disruptionBudgets'
+  | 'networkPolicies';
 
 export interface Intent {
   readonly apiVersion: string;
@@ -67,7 +73,7 @@ export type Action =
   | { readonly kind: 'resize-claim'; readonly name: string; readonly size: string }
   | {
       readonly kind: 'delete';
-      readonly resource: 'replicaSets' | 'services';
+      readonly resource: AppliedKind;
       readonly name: string;
       readonly uid: string;
     }
@@ -103,6 +109,7 @@ export type Action =
       readonly changeId: string;
       readonly addresses: readonly string[];
     }
+  | EtcdAction
   | ChangeAction;
 
 export interface ChangeAction {

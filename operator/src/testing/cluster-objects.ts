@@ -7,6 +7,7 @@ import type { OperatorFacts, Remembered } from '../core/snapshot.ts';
 export const CLUSTER_UID = '0a000000-0000-4000-8000-000000000001';
 
 export const OPERATOR_FACTS: OperatorFacts = {
+  namespace: 'tonearm-system',
   etcdImage: 'etcd:test',
   defaultStateProvider: { kind: 'Stateboard', uri: '127.0.0.1:4401', password: 'secret' },
   publicKey: '-----BEGIN PUBLIC KEY-----\nMCowBQYDK2VwAyEA\n-----END PUBLIC KEY-----\n',

@@ -11,6 +11,7 @@ import { ANNOTATIONS, FINALIZER } from '../api/names.ts';
 import type { Cluster } from '../api/v1alpha1/cluster.ts';
 import { type ReplicaSet, replicaSetSchema } from '../api/v1alpha1/replica-set.ts';
 import { withMemory } from '../core/diff/needs-apply.ts';
+import type { EtcdAction } from '../core/etcd/facts.ts';
 import { type ClusterPlan, planCluster } from '../core/plan-cluster.ts';
 import type { ClusterSnapshot, CookieSecret, InstanceFacts, Remembered } from '../core/snapshot.ts';
 import type { Action, AppliedKind, ChangeAction, Intent } from '../core/verdict.ts';
@@ -34,6 +35,7 @@ export class ModelWorld {
   readonly statefulSets = new Map<string, StatefulSet>();
   readonly services = new Map<string, Service>();
   readonly disruptionBudgets = new Map<string, PodDisruptionBudget>();
+  readonly networkPolicies = new Map<string, KubeObject>();
   readonly pods = new Set<string>();
   /** By pod name: the template that it was created from. */
   readonly templates = new Map<string, StatefulSet['spec']['template'] | undefined>();
@@ -96,6 +98,7 @@ export class ModelWorld {
     this.statefulSets.clear();
     this.services.clear();
     this.disruptionBudgets.clear();
+    this.networkPolicies.clear();
     this.#leaders.clear();
     for (const pod of this.pods) this.#removePod(pod);
     this.cluster = cluster;
@@ -142,6 +145,8 @@ export class ModelWorld {
       statefulSets: [...this.statefulSets.values()],
       services: [...this.services.values()],
       disruptionBudgets: [...this.disruptionBudgets.values()],
+      networkPolicies: [...this.networkPolicies.values()],
+      etcdStatuses: new Map(),
       pods: [...this.pods].map((pod) =>
         describePod(pod, this.templates.get(pod), this.#isReady(pod)),
       ),
@@ -156,6 +161,11 @@ export class ModelWorld {
       roles: known.length > 0 ? ROLES : undefined,
       ...this.remembered,
     };
+  }
+
+  /** Only an EtcdWorld has members that could be changed. */
+  protected onEtcd(action: EtcdAction): void {
+    throw new Error(`no etcd runs here: ${JSON.stringify(action)}`);
   }
 
   topology(): Topology {
@@ -234,14 +244,16 @@ export class ModelWorld {
         return this.loseDisk(action.instance);
       case 'change':
         return this.#change(action);
+      case 'etcd':
+        return this.onEtcd(action);
       default: // Events, and commits that the model's instances hear of at once.
         return;
     }
   }
 
-  #delete(resource: 'services' | 'replicaSets', name: string): void {
-    if (resource === 'services') this.services.delete(name);
-    else this.deleteReplicaSet(name);
+  #delete(resource: AppliedKind, name: string): void {
+    if (resource === 'replicaSets') this.deleteReplicaSet(name);
+    else this[resource].delete(name);
   }
 
   #apply(resource: AppliedKind, intent: Intent): void {
@@ -261,7 +273,7 @@ export class ModelWorld {
       this.replicaSets.set(name, { ...replicaSetSchema.parse(object), status });
     } else if (resource === 'statefulSets') {
       const next = object as unknown as StatefulSet;
-      guardLowering(this.statefulSets.get(name), next, this.joined());
+      if (!name.endsWith('-etcd')) guardLowering(this.statefulSets.get(name), next, this.joined());
       const status = { observedGeneration: object.metadata.generation };
       this.statefulSets.set(name, { ...next, status });
     } else {

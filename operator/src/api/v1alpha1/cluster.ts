@@ -218,6 +218,12 @@ const replicaSetSummarySchema = z.object({
   leader: z.string().max(63).optional().describe('The instance that leads.'),
 });
 
+const etcdMemberSchema = z.object({
+  name: z.string().max(63).describe('The name of the member and of its pod.'),
+  id: z.string().max(20).describe('Its member ID, in decimal.'),
+  volumeUid: z.string().max(36).describe('The UID of the PVC that holds its data.'),
+});
+
 export const clusterStatusSchema = z
   .object({
     observedGeneration: z
@@ -231,6 +237,15 @@ export const clusterStatusSchema = z
       .enum(['ManagedEtcd', 'Etcd', 'Stateboard'])
       .optional()
       .describe("The state provider in use; kept when the operator's default changes."),
+    etcdMembers: z
+      .array(etcdMemberSchema)
+      .max(5)
+      .optional()
+      .meta({
+        description: 'The voting members of the managed etcd, as last seen healthy.',
+        'x-kubernetes-list-type': 'map',
+        'x-kubernetes-list-map-keys': ['name'],
+      }),
     configVersion: z
       .int()
       .min(0)

@@ -30,7 +30,22 @@ const etcdSchema = withRules(
         replicas: z
           .literal([1, 3, 5])
           .default(1)
-          .describe('How many etcd instances the operator runs; 3 for production.'),
+          .describe('The number of etcd members; 3 for production. Can be changed at any time.'),
+        image: z
+          .string()
+          .min(1)
+          .max(512)
+          .regex(/^\S+$/)
+          .optional()
+          .describe(
+            "The etcd image. A change restarts the members one at a time. Defaults to the image in use, or the operator's for a new etcd.",
+          ),
+        networkPolicy: z
+          .boolean()
+          .optional()
+          .describe(
+            "Whether a NetworkPolicy admits only the cluster's pods and the operator to etcd. Defaults to true.",
+          ),
       })
       .optional()
       .describe('The operator runs etcd, on volumes that are kept.'),

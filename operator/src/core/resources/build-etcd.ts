@@ -1,15 +1,18 @@
 /**
  * The etcd that the operator runs for a cluster: a StatefulSet with a retained claim, and the headless Service by
- * which its members find each other. Its size is fixed at creation: etcd's own membership is not edited here.
+ * which its members find each other. `core/etcd/` decides which members there are.
  */
+import { hashJson } from '@tonearm/runtime/config';
 import type { PodSpec, StatefulSet } from '../../api/kube-object.ts';
 import { LABELS } from '../../api/names.ts';
 import type { Cluster } from '../../api/v1alpha1/cluster.ts';
+import { toJson } from '../config-draft.ts';
+import { ETCD_STORAGE_FLAGS } from '../etcd/plan-maintenance.ts';
 import type { Intent, Reason } from '../verdict.ts';
 import { checkPodTemplate } from './check-pod-template.ts';
 import { keptClaimTemplates } from './claim-templates.ts';
 import { clusterLabels, ownerlessLabels } from './labels.ts';
-import { CLAIM_LABELS, etcdName, namespaceOf, PORTS, podName } from './names.ts';
+import { CLAIM_LABELS, etcdName, MEMORY, namespaceOf, PORTS, podName } from './names.ts';
 import { ownerReference } from './owner.ts';
 import { podSecurityContext, selectPeers, spreadAffinity } from './pod-defaults.ts';
 import { customizePodTemplate, type Overlay, type PodTemplate } from './pod-overlay.ts';
@@ -18,14 +21,15 @@ export interface EtcdWish {
   readonly cluster: Cluster;
   readonly clusterUuid: string;
   readonly replicas: number;
+  /** The ordinals of the running cluster that a member without data joins. Left out: all found a new one together. */
+  readonly joining?: readonly number[];
+  readonly isRebuilding?: boolean;
   readonly image: string;
   readonly platformAssignsUser?: boolean | undefined;
   /** The present one: what cannot change is taken over from it. */
   readonly found: StatefulSet | undefined;
 }
 
-/** Appointments, leases and decisions of a large cluster take a few megabytes; the rest is history until compacted. */
-const QUOTA_BYTES = 512 * 1024 * 1024;
 const VOLUME_SIZE = '2Gi';
 /** Named, because namespaces with a quota take no pod without them; a small cluster uses a tenth. */
 const RESOURCES = {
@@ -38,6 +42,16 @@ export function etcdEndpoints(cluster: Cluster, replicas: number): readonly stri
   return ordinals(replicas).map(
     (ordinal) => `http://${memberHost(cluster, ordinal)}:${PORTS.etcdClient}`,
   );
+}
+
+export function etcdPeerUrl(cluster: Cluster, ordinal: number): string {
+  return `http://${memberHost(cluster, ordinal)}:${PORTS.etcdPeer}`;
+}
+
+/** The value of a command-line flag of the etcd container. */
+export function etcdFlag(spec: PodSpec | undefined, flag: string): string | undefined {
+  const command = spec?.containers.find(({ name }) => name === 'etcd')?.command;
+  return command?.find((word) => word.startsWith(`--${flag}=`))?.slice(flag.length + 3);
 }
 
 export function buildEtcdService(cluster: Cluster): Intent {
@@ -77,6 +91,7 @@ export function buildEtcdStatefulSet(wish: EtcdWish): Intent {
       name,
       namespace: namespaceOf(cluster),
       labels,
+      ...(wish.isRebuilding === true ? { annotations: { [MEMORY.etcdRebuild]: 'true' } } : {}),
       ownerReferences: [ownerReference(cluster)],
     },
     spec: {
@@ -136,7 +151,20 @@ function overlaysOf({ spec }: Cluster): readonly Overlay[] {
 function basePodTemplate(wish: EtcdWish): PodTemplate {
   const { cluster } = wish;
   const labels = clusterLabels(cluster.metadata.name, 'etcd');
-  return { metadata: { labels }, spec: buildPodSpec(wish) };
+  return { metadata: { labels, ...settingsAnnotation(cluster) }, spec: buildPodSpec(wish) };
+}
+
+/** Fields of `managed` that change without a restart. */
+const LIVE_SETTINGS: readonly string[] = ['replicas', 'networkPolicy', 'volume'];
+
+/** Pods are restarted when this differs from theirs. A spec that sets nothing has none, like the pods of earlier versions. */
+function settingsAnnotation(cluster: Cluster): object {
+  const settings = Object.entries(cluster.spec.failover.stateProvider?.etcd?.managed ?? {}).filter(
+    ([field]) => !LIVE_SETTINGS.includes(field),
+  );
+  if (settings.length === 0) return {};
+  const hash = hashJson(toJson(Object.fromEntries(settings))).slice(0, 16);
+  return { annotations: { [MEMORY.etcdSettings]: hash } };
 }
 
 function buildPodSpec(wish: EtcdWish): PodSpec {
@@ -158,8 +186,8 @@ function buildPodSpec(wish: EtcdWish): PodSpec {
         ],
         resources: wish.cluster.spec.failover.stateProvider?.etcd?.managed?.resources ?? RESOURCES,
         volumeMounts: [{ name: 'data', mountPath: DATA_MOUNT }],
-        // "serializable" asks this member alone: losing the others must not restart it.
-        livenessProbe: probe('/health?serializable=true', {
+        // "serializable" asks this member alone: losing the others must not restart it. Nor does a restart free space.
+        livenessProbe: probe('/health?serializable=true&exclude=NOSPACE', {
           periodSeconds: 10,
           failureThreshold: 6,
         }),
@@ -183,11 +211,11 @@ function probe(path: string, timing: ProbeTiming): Record<string, unknown> {
   return { httpGet: { path, port: 'metrics' }, timeoutSeconds: 5, ...timing };
 }
 
-function buildArguments({ cluster, clusterUuid, replicas }: EtcdWish): readonly string[] {
+function buildArguments({ cluster, clusterUuid, replicas, joining }: EtcdWish): readonly string[] {
   const own = `$(POD_NAME).${domain(cluster)}`;
-  const members = ordinals(replicas).map((ordinal) => {
+  const members = (joining ?? ordinals(replicas)).map((ordinal) => {
     const member = podName(etcdName(cluster.metadata.name), ordinal);
-    return `${member}=http://${memberHost(cluster, ordinal)}:${PORTS.etcdPeer}`;
+    return `${member}=${etcdPeerUrl(cluster, ordinal)}`;
   });
   return [
     '--name=$(POD_NAME)',
@@ -198,11 +226,9 @@ function buildArguments({ cluster, clusterUuid, replicas }: EtcdWish): readonly 
     `--initial-advertise-peer-urls=http://${own}:${PORTS.etcdPeer}`,
     `--listen-metrics-urls=http://0.0.0.0:${PORTS.etcdMetrics}`,
     `--initial-cluster=${members.join(',')}`,
-    '--initial-cluster-state=new',
+    `--initial-cluster-state=${joining === undefined ? 'new' : 'existing'}`,
     `--initial-cluster-token=${clusterUuid}`,
-    '--auto-compaction-mode=periodic',
-    '--auto-compaction-retention=1h',
-    `--quota-backend-bytes=${QUOTA_BYTES}`,
+    ...ETCD_STORAGE_FLAGS,
   ];
 }
 

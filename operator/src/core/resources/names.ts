@@ -35,6 +35,10 @@ export const MEMORY = {
   stableSettings: 'tonearm.dev/stable-settings',
   /** The revision of pods that do not carry one. */
   adoptedRevision: 'tonearm.dev/adopted-revision',
+  /** On etcd pods: a hash of the settings from the spec that they were started with. */
+  etcdSettings: 'tonearm.dev/etcd-settings',
+  /** On the etcd StatefulSet while its volumes are being replaced with empty ones. */
+  etcdRebuild: 'tonearm.dev/etcd-rebuild',
 } as const;
 
 export function templatedReplicaSetName(

@@ -19,8 +19,9 @@ const SPREADS = { None: 'none', Zone: 'zone', Node: 'node' } as const;
 /** How leaders are chosen, from `spec.failover` to the config. Changes of mode and provider are refused. */
 export function keepFailover(snapshot: ClusterSnapshot): readonly Verdict[] {
   if (refuseFailover(snapshot) !== undefined) return [];
-  const failover = wantedFailover(snapshot);
   const present = readTopology(snapshot.config).failover;
+  const kept = present.state_provider && { state_provider: present.state_provider };
+  const failover = { ...wantedFailover(snapshot), ...kept };
   if (snapshot.config !== undefined && sameJson(toJson(present), toJson(failover))) return [];
   return [
     {

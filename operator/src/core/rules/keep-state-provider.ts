@@ -1,57 +1,139 @@
-/** The etcd that the operator runs: made before the instances, which cannot bootstrap without it. */
-import type { StatefulSet } from '../../api/kube-object.ts';
+/**
+ * The managed etcd: created before the instances, which cannot bootstrap without it, then resized, repaired and
+ * compacted. The StatefulSet follows etcd's member list, never the spec directly.
+ */
 import { applyNeeded } from '../apply-needed.ts';
-import { clusterUuidOf } from '../identity.ts';
+import { isNearQuota, planMaintenance } from '../etcd/plan-maintenance.ts';
+import { etcdStep, hasLostQuorumForGood, planMembers, toDelete } from '../etcd/plan-members.ts';
+import { maintainedMembers } from '../etcd/report.ts';
+import { type EtcdView, retainedSize, viewEtcd } from '../etcd/view.ts';
+import { clusterUuidOf, inheritedSets } from '../identity.ts';
 import { isBootstrapped } from '../progress.ts';
-import { buildEtcdService, buildEtcdStatefulSet, checkEtcdPods } from '../resources/build-etcd.ts';
+import {
+  buildEtcdService,
+  buildEtcdStatefulSet,
+  checkEtcdPods,
+  type EtcdWish,
+  etcdFlag,
+} from '../resources/build-etcd.ts';
+import { buildEtcdNetworkPolicy } from '../resources/build-etcd-network-policy.ts';
 import { etcdName } from '../resources/names.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
-import { explainManagedEtcd, wantedProvider } from '../state-provider.ts';
-import type { Action, Verdict } from '../verdict.ts';
-import { act } from '../verdict.ts';
-import { refuseFailover } from './refuse-unsupported.ts';
+import { configuredEtcdSize, wantedProvider } from '../state-provider.ts';
+import { type Action, act, type Verdict, wait } from '../verdict.ts';
+import { claimOf } from '../wanted-sets.ts';
+
+type Shape = Pick<EtcdWish, 'replicas' | 'joining' | 'isRebuilding'>;
 
 export function keepStateProvider(snapshot: ClusterSnapshot): readonly Verdict[] {
-  if (refuseFailover(snapshot) !== undefined) return [];
+  const { cluster } = snapshot;
+  const view = viewEtcd(snapshot);
   const provider = wantedProvider(snapshot);
-  if (provider.kind !== 'usable' || provider.managedReplicas === undefined) return [];
-  const mistake = checkEtcdPods(snapshot.cluster);
+  const wanted = provider.kind === 'usable' ? provider.managedReplicas : undefined;
+  if (wanted === undefined) return [];
+  const mistake = checkEtcdPods(cluster);
   if (mistake !== undefined) return [{ kind: 'refuse', ...mistake }];
-  const replicas = provider.managedReplicas;
-  const name = etcdName(snapshot.cluster.metadata.name);
-  const found = snapshot.statefulSets.find((set) => set.metadata.name === name);
-  const actions = [
-    ...applyNeeded(snapshot, 'services', buildEtcdService(snapshot.cluster)),
-    ...applyStatefulSet(snapshot, replicas, found),
-  ];
-  if (actions.length > 0) {
-    return [act(actions, 'ApplyingEtcd', `StatefulSet ${name} with ${replicas} etcd is applied.`)];
-  }
-  // Before the bootstrap everything waits for it, as a later rule says; afterwards the cluster goes on without it.
-  const problem = snapshot.config === undefined ? undefined : explainManagedEtcd(snapshot);
-  return problem === undefined ? [] : [{ kind: 'complain', ...problem, reason: 'EtcdNotReady' }];
-}
-
-function applyStatefulSet(
-  snapshot: ClusterSnapshot,
-  replicas: number,
-  found: StatefulSet | undefined,
-): readonly Action[] {
-  const intent = buildEtcdStatefulSet({
-    cluster: snapshot.cluster,
+  // No member goes while instances still list it among their endpoints.
+  const size = Math.max(wanted, configuredEtcdSize(snapshot));
+  const shape = chooseShape(snapshot, view, size);
+  const statefulSet = buildEtcdStatefulSet({
+    cluster,
     clusterUuid: clusterUuidOf(snapshot),
-    // With a config at hand, a number that its endpoints do not have was refused.
-    replicas: snapshot.config === undefined ? (found?.spec.replicas ?? replicas) : replicas,
-    image: chooseImage(snapshot, found),
+    image: chooseImage(snapshot, view),
     platformAssignsUser: snapshot.operator.platformAssignsUser,
-    found,
+    found: view.statefulSet,
+    ...shape,
   });
-  return applyNeeded(snapshot, 'statefulSets', intent);
+  const resizing = applyNeeded(snapshot, 'statefulSets', statefulSet);
+  const actions = [
+    ...applyNeeded(snapshot, 'services', buildEtcdService(cluster)),
+    ...keepNetworkPolicy(snapshot),
+    ...resizing,
+  ];
+  const message = `StatefulSet ${etcdName(cluster.metadata.name)} with ${shape.replicas} etcd is applied.`;
+  const applying = actions.length === 0 ? [] : [act(actions, 'ApplyingEtcd', message)];
+  if (resizing.length > 0 || view.statefulSet === undefined) return applying;
+  if (view.isRebuilding) return [...applying, clearVolumes(view)];
+  const step = planMembers(view, { cluster, size }) ?? awaitQuorum(view, size);
+  return [...applying, maintain(view), step].filter((verdict) => verdict !== undefined);
 }
 
-/** Of use once, it stays: a new operator with another default must not restart the provider of a cluster that runs. */
-function chooseImage(snapshot: ClusterSnapshot, found: StatefulSet | undefined): string {
-  const isUsed = isBootstrapped(snapshot) || (found?.status?.readyReplicas ?? 0) > 0;
-  const present = isUsed ? found?.spec.template.spec.containers[0]?.image : undefined;
-  return present ?? snapshot.operator.etcdImage;
+function chooseShape(snapshot: ClusterSnapshot, view: EtcdView, size: number): Shape {
+  const { statefulSet, slots, quorum } = view;
+  // Empty members beside retained ones would found a second cluster.
+  if (statefulSet === undefined) return { replicas: retainedSize(snapshot, view) || size };
+  if (view.isRebuilding) {
+    const isCleared = slots.every(({ pod, claim }) => pod === undefined && claim === undefined);
+    return isCleared ? { replicas: size } : { replicas: 0, isRebuilding: true };
+  }
+  if (quorum === undefined) return shapeWithoutQuorum(snapshot, view, size);
+  const listed = slots.filter(({ member }) => member !== undefined).map(({ ordinal }) => ordinal);
+  const replicas = Math.max(Math.min(view.replicas, size), ...listed.map((ordinal) => ordinal + 1));
+  // A single member that has lost its volume starts empty, and the instances restore its records.
+  if (replicas === 1) return { replicas };
+  const isJoining = slots.some(({ member }) => member?.name === '');
+  return { replicas, joining: isJoining ? listed : ordinalsBelow(replicas) };
+}
+
+function shapeWithoutQuorum(snapshot: ClusterSnapshot, view: EtcdView, size: number): Shape {
+  const template = view.statefulSet?.spec.template.spec;
+  const isFormed = etcdFlag(template, 'initial-cluster-state') === 'existing';
+  const isUnused = !isBootstrapped(snapshot) && inheritedSets(snapshot).length === 0;
+  if ((isFormed && hasLostQuorumForGood(view)) || (isUnused && view.replicas !== size)) {
+    return { replicas: 0, isRebuilding: true };
+  }
+  // Somebody has scaled the StatefulSet down by hand.
+  const retained = isFormed || view.replicas === 0 ? retainedSize(snapshot, view) : 0;
+  const replicas = Math.max(view.replicas, retained, 1);
+  return isFormed ? { replicas, joining: ordinalsBelow(replicas) } : { replicas };
+}
+
+/** The instances hold everything that etcd stored, and write it back into the empty one. */
+function clearVolumes({ slots }: EtcdView): Verdict {
+  const message = 'etcd cannot get a quorum and is recreated with empty volumes.';
+  const deleteClaim = slots.map(({ claim }) => toDelete(claim)).find((one) => one !== undefined);
+  if (deleteClaim === undefined) return wait('RebuildingEtcd', message);
+  return etcdStep({ deleteClaim }, 'RebuildingEtcd', message);
+}
+
+function maintain(view: EtcdView): Verdict | undefined {
+  const members = maintainedMembers(view);
+  // A member does not serve while it defragments, which only an emergency justifies while another is down.
+  const isUrgent = members.some((member) => member.status.isFull || isNearQuota(member));
+  const call = members.length >= view.replicas || isUrgent ? planMaintenance(members) : undefined;
+  return call && etcdStep({ call }, 'MaintainingEtcd', 'Compacting and defragmenting etcd.');
+}
+
+function awaitQuorum({ quorum, replicas }: EtcdView, size: number): Verdict | undefined {
+  if (quorum !== undefined || replicas === size) return undefined;
+  const message = `etcd is resized from ${replicas} to ${size} members once it has a quorum and the operator can reach its pods on port 2379.`;
+  return wait('WaitingForEtcd', message);
+}
+
+function keepNetworkPolicy(snapshot: ClusterSnapshot): readonly Action[] {
+  const { cluster, operator, networkPolicies } = snapshot;
+  if (cluster.spec.failover.stateProvider?.etcd?.managed?.networkPolicy !== false) {
+    const policy = buildEtcdNetworkPolicy(cluster, operator.namespace);
+    return applyNeeded(snapshot, 'networkPolicies', policy);
+  }
+  return networkPolicies
+    .filter((policy) => claimOf(policy, cluster.metadata.name, cluster.metadata.uid) === 'ours')
+    .map(({ metadata: { name, uid = '' } }) => ({
+      kind: 'delete',
+      resource: 'networkPolicies',
+      name,
+      uid,
+    }));
+}
+
+/** Once in use an image stays, so that an operator with a newer default does not upgrade a running etcd. */
+function chooseImage(snapshot: ClusterSnapshot, { statefulSet }: EtcdView): string {
+  const named = snapshot.cluster.spec.failover.stateProvider?.etcd?.managed?.image;
+  const isUsed = isBootstrapped(snapshot) || (statefulSet?.status?.readyReplicas ?? 0) > 0;
+  const container = statefulSet?.spec.template.spec.containers.find(({ name }) => name === 'etcd');
+  return named ?? (isUsed ? container?.image : undefined) ?? snapshot.operator.etcdImage;
+}
+
+function ordinalsBelow(count: number): readonly number[] {
+  return Array.from({ length: count }, (_, ordinal) => ordinal);
 }

@@ -6,15 +6,12 @@ import { sameJson } from '@tonearm/runtime/config';
 import type { Json, StateProviderConfig } from '@tonearm/runtime/contract';
 import type { Cluster } from '../../api/v1alpha1/cluster.ts';
 import { toJson } from '../config-draft.ts';
-import { inheritedSets } from '../identity.ts';
-import { isBootstrapped, mayHideConfig, refuse } from '../progress.ts';
-import { etcdName } from '../resources/names.ts';
+import { refuse } from '../progress.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
-import { wantedProvider } from '../state-provider.ts';
+import { configuredEtcdSize, wantedProvider } from '../state-provider.ts';
 import { readGroups, readTopology } from '../topology.ts';
 import type { Reason, Verdict } from '../verdict.ts';
 import { wantedGroups } from '../wanted-groups.ts';
-import { claimOf } from '../wanted-sets.ts';
 
 const CREDENTIALS: readonly string[] = ['username', 'password'];
 
@@ -60,9 +57,13 @@ function refuseProvider(snapshot: ClusterSnapshot): Reason | undefined {
   const wanted = wantedProvider(snapshot);
   if (wanted.kind === 'unusable') return { reason: wanted.reason, message: wanted.message };
   if (wanted.kind === 'none') return undefined;
-  if (snapshot.config === undefined) return refuseEtcdSize(snapshot, wanted.managedReplicas);
+  if (snapshot.config === undefined) return undefined;
   const present = readTopology(snapshot.config).failover.state_provider;
   if (present === undefined || sameJson(toJson(present), toJson(wanted.config))) return undefined;
+  const size = configuredEtcdSize(snapshot);
+  if (size > 0 && size < (wanted.managedReplicas ?? 0) && present.prefix === wanted.config.prefix) {
+    return undefined;
+  }
   if (sameJson(withoutCredentials(present), withoutCredentials(wanted.config))) {
     const secret = snapshot.cluster.spec.failover.stateProvider?.etcd?.credentialsSecretName;
     return {
@@ -74,24 +75,6 @@ function refuseProvider(snapshot: ClusterSnapshot): Reason | undefined {
     reason: 'ProviderChangeUnsupported',
     message:
       'The state provider of a bootstrapped cluster cannot be changed yet: set spec.failover.stateProvider back.',
-  };
-}
-
-/** The first members have made a cluster of so many already: more would not join it, and fewer not find the others. */
-function refuseEtcdSize(snapshot: ClusterSnapshot, wanted: number | undefined): Reason | undefined {
-  const { cluster, statefulSets } = snapshot;
-  const { name } = cluster.metadata;
-  const found = statefulSets.find((set) => set.metadata.name === etcdName(name));
-  const made =
-    claimOf(found, name, cluster.metadata.uid) === 'ours' ? found?.spec.replicas : undefined;
-  if (wanted === undefined || made === undefined || made === wanted) return undefined;
-  const isContinued = inheritedSets(snapshot).length > 0;
-  // The config of the earlier cluster, which is yet to be told, says how many there must be.
-  if (isBootstrapped(snapshot) || (isContinued && mayHideConfig(snapshot))) return undefined;
-  const anew = `; or have it made anew, as nothing is in it yet, by kubectl delete pvc,sts -l tonearm.dev/cluster=${name},app.kubernetes.io/component=etcd`;
-  return {
-    reason: 'EtcdSizeFixed',
-    message: `StatefulSet ${etcdName(name)} was made with ${made} etcd, not ${wanted}: set spec.failover.stateProvider.etcd.managed.replicas to ${made}${isContinued ? '' : anew}.`,
   };
 }
 

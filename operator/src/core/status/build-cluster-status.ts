@@ -3,6 +3,8 @@ import { sameJson } from '@tonearm/runtime/config';
 import type { ClusterStatus } from '../../api/v1alpha1/cluster.ts';
 import { mayHaveBuckets } from '../buckets.ts';
 import { toJson } from '../config-draft.ts';
+import { explainProviderOutage } from '../etcd/report.ts';
+import { recordMembers } from '../etcd/view.ts';
 import { clusterUuidOf, replicaSetUuidOf } from '../identity.ts';
 import { isBootstrapped } from '../progress.ts';
 import { planRollout } from '../rollout/plan-rollout.ts';
@@ -44,7 +46,10 @@ export function buildClusterStatus(
   return before !== undefined && sameJson(toJson(before), toJson(status)) ? undefined : status;
 }
 
-type Memory = Pick<ClusterStatus, 'uuid' | 'stateProvider' | 'configVersion' | 'managedSections'>;
+type Memory = Pick<
+  ClusterStatus,
+  'uuid' | 'stateProvider' | 'etcdMembers' | 'configVersion' | 'managedSections'
+>;
 
 /** What later rounds read from the status. */
 function memory(snapshot: ClusterSnapshot): Memory {
@@ -55,14 +60,21 @@ function memory(snapshot: ClusterSnapshot): Memory {
   return present({
     uuid: clusterUuidOf(snapshot),
     stateProvider: before?.stateProvider ?? offered,
+    etcdMembers: recordMembers(snapshot),
     configVersion: settled ?? before?.configVersion,
     managedSections: [...managedSections(snapshot)],
   });
 }
 
 function recordedMemory(before: ClusterStatus | undefined): Memory {
-  const { uuid, stateProvider, configVersion, managedSections: sections } = before ?? {};
-  return present({ uuid, stateProvider, configVersion, managedSections: sections });
+  const {
+    uuid,
+    stateProvider,
+    etcdMembers,
+    configVersion,
+    managedSections: sections,
+  } = before ?? {};
+  return present({ uuid, stateProvider, etcdMembers, configVersion, managedSections: sections });
 }
 
 function present(
@@ -103,7 +115,10 @@ function ready(snapshot: ClusterSnapshot, verdicts: readonly Verdict[]): Fact {
       !isLeaving(snapshot, each) || mayHaveBuckets(snapshot, replicaSetUuidOf(snapshot, each)),
   );
   const problem = explainReplicaSets(snapshot, serving);
-  if (problem !== undefined) return { type: 'Ready', status: 'False', ...problem };
+  if (problem !== undefined) {
+    const message = `${problem.message} ${explainProviderOutage(snapshot)?.message ?? ''}`.trim();
+    return { type: 'Ready', status: 'False', reason: problem.reason, message };
+  }
   return { type: 'Ready', status: 'True', reason: 'Serving', message: 'Every replica set serves.' };
 }
 

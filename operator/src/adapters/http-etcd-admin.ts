@@ -1,0 +1,147 @@
+/** etcd's cluster and maintenance APIs through its JSON gateway, which omits zero values and sends integers as strings. */
+import { Agent, request } from '@tonearm/runtime/http-client';
+import { z } from 'zod';
+import type { EtcdCall, EtcdMember, EtcdStatus } from '../core/etcd/facts.ts';
+import { type EtcdAdmin, EtcdError } from '../ports/etcd-admin.ts';
+
+const STATUS_TIMEOUT_MS = 2000;
+const CHANGE_TIMEOUT_MS = 10_000;
+const MAINTENANCE_TIMEOUT_MS = 30_000;
+
+/** A database that stays large holds live data, and defragmenting it in a loop would only stall the member. */
+const RECLAIM_PAUSE_MS = 30_000;
+
+const idSchema = z.string().default('0');
+const countSchema = z.coerce.number().default(0);
+
+const statusSchema = z.object({
+  header: z.object({ cluster_id: idSchema, member_id: idSchema, revision: countSchema }),
+  leader: idSchema,
+  dbSize: countSchema,
+  errors: z.array(z.string()).default([]),
+  isLearner: z.boolean().default(false),
+});
+
+const membersSchema = z.object({
+  members: z.array(
+    z.object({
+      ID: idSchema,
+      name: z.string().default(''),
+      peerURLs: z.array(z.string()).default([]),
+      isLearner: z.boolean().default(false),
+    }),
+  ),
+});
+
+const alarmsSchema = z.object({
+  alarms: z.array(z.object({ memberID: idSchema, alarm: z.string().default('') })).default([]),
+});
+
+const errorSchema = z.object({ message: z.string() });
+
+type Post = (path: string, body: object) => Promise<unknown>;
+
+export class HttpEtcdAdmin implements EtcdAdmin {
+  readonly #agent = new Agent({ connect: { timeout: STATUS_TIMEOUT_MS } });
+  /** By endpoint, when it was last defragmented. */
+  readonly #reclaimedMs = new Map<string, number>();
+
+  async close(): Promise<void> {
+    await this.#agent.destroy();
+  }
+
+  async status(endpoint: string): Promise<EtcdStatus | undefined> {
+    const signal = AbortSignal.timeout(STATUS_TIMEOUT_MS);
+    const reply = await this.#post(endpoint, 'maintenance/status', {}, signal).catch(ignore);
+    const { data } = statusSchema.safeParse(reply);
+    if (data === undefined) return undefined;
+    const mayHaveQuorum = data.leader !== '0' && !data.isLearner;
+    return {
+      clusterId: data.header.cluster_id,
+      memberId: data.header.member_id,
+      leaderId: data.leader,
+      revision: data.header.revision,
+      sizeBytes: data.dbSize,
+      isFull: data.errors.some((error) => error.includes('NOSPACE')),
+      members: mayHaveQuorum ? await this.#members(endpoint, signal).catch(ignore) : undefined,
+    };
+  }
+
+  async perform(call: EtcdCall): Promise<void> {
+    const isSlow = call.kind === 'reclaim';
+    const signal = AbortSignal.timeout(isSlow ? MAINTENANCE_TIMEOUT_MS : CHANGE_TIMEOUT_MS);
+    try {
+      await this.#perform(call, (path, body) => this.#post(call.endpoint, path, body, signal));
+    } catch (cause) {
+      const reason = cause instanceof Error ? cause.message : String(cause);
+      throw new EtcdError(reason, { cause });
+    }
+  }
+
+  async #perform(call: EtcdCall, post: Post): Promise<unknown> {
+    switch (call.kind) {
+      case 'add-learner':
+        return post('cluster/member/add', { peerURLs: [call.peerUrl], isLearner: true });
+      case 'promote':
+      case 'remove':
+        return post(`cluster/member/${call.kind}`, { ID: call.memberId });
+      case 'move-leader':
+        return post('maintenance/transfer-leadership', { targetID: call.memberId });
+      case 'reclaim':
+        return this.#reclaim(call.endpoint, call.revision, post);
+      case 'disarm': {
+        const { alarms } = alarmsSchema.parse(await post('maintenance/alarm', { action: 'GET' }));
+        for (const alarm of alarms.filter((one) => one.alarm === 'NOSPACE')) {
+          await post('maintenance/alarm', { action: 'DEACTIVATE', ...alarm });
+        }
+        return undefined;
+      }
+      default:
+        return call satisfies never;
+    }
+  }
+
+  async #reclaim(endpoint: string, revision: number, post: Post): Promise<void> {
+    for (const [known, atMs] of this.#reclaimedMs) {
+      if (performance.now() - atMs > RECLAIM_PAUSE_MS) this.#reclaimedMs.delete(known);
+    }
+    if (this.#reclaimedMs.has(endpoint)) throw new Error('the member was defragmented just now');
+    await post('kv/compaction', { revision: String(revision), physical: true }).catch(
+      (error: unknown) => {
+        if (!String(error).includes('required revision has been compacted')) throw error;
+      },
+    );
+    await post('maintenance/defragment', {});
+    this.#reclaimedMs.set(endpoint, performance.now());
+  }
+
+  /** The read proves a quorum and brings the member up to date: etcd 3.4 lists members from its local state. */
+  async #members(endpoint: string, signal: AbortSignal): Promise<readonly EtcdMember[]> {
+    await this.#post(endpoint, 'kv/range', { key: btoa('health') }, signal);
+    const reply = await this.#post(endpoint, 'cluster/member/list', {}, signal);
+    return membersSchema.parse(reply).members.map(({ ID, name, peerURLs, isLearner }) => ({
+      id: ID,
+      name,
+      peerUrl: peerURLs[0] ?? '',
+      isLearner,
+    }));
+  }
+
+  async #post(endpoint: string, path: string, body: object, signal: AbortSignal): Promise<unknown> {
+    const response = await request(`${endpoint}/v3/${path}`, {
+      dispatcher: this.#agent,
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify(body),
+      signal,
+    });
+    const reply: unknown = await response.body.json();
+    if (response.statusCode < 300) return reply;
+    throw new Error(errorSchema.safeParse(reply).data?.message ?? `HTTP ${response.statusCode}`);
+  }
+}
+
+/** No response is an observation like any other. */
+function ignore(): undefined {
+  return undefined;
+}

@@ -1,0 +1,45 @@
+/** What the members of an etcd report, and the steps that the operator can take on them. */
+
+export interface EtcdMember {
+  /** A 64-bit integer in decimal. */
+  readonly id: string;
+  /** Empty until the member has started for the first time. */
+  readonly name: string;
+  readonly peerUrl: string;
+  readonly isLearner: boolean;
+}
+
+export interface EtcdStatus {
+  readonly clusterId: string;
+  readonly memberId: string;
+  /** '0' when the member knows of no leader. */
+  readonly leaderId: string;
+  readonly revision: number;
+  readonly sizeBytes: number;
+  /** The NOSPACE alarm is raised: etcd rejects every write. */
+  readonly isFull: boolean;
+  /** The member list, present only if this member has just served a linearizable read. */
+  readonly members: readonly EtcdMember[] | undefined;
+}
+
+/** One call that changes etcd, sent to the member at `endpoint`. */
+export type EtcdCall = { readonly endpoint: string } & (
+  | { readonly kind: 'add-learner'; readonly peerUrl: string }
+  | { readonly kind: 'promote' | 'remove' | 'move-leader'; readonly memberId: string }
+  /** Compacts the history of all members up to the revision, then defragments this one. */
+  | { readonly kind: 'reclaim'; readonly revision: number }
+  | { readonly kind: 'disarm' }
+);
+
+export interface ObjectIdentity {
+  readonly name: string;
+  readonly uid: string;
+}
+
+/** Carried out in this order, and no part after one that failed. */
+export interface EtcdAction {
+  readonly kind: 'etcd';
+  readonly call?: EtcdCall | undefined;
+  readonly deleteClaim?: ObjectIdentity | undefined;
+  readonly deletePod?: ObjectIdentity | undefined;
+}

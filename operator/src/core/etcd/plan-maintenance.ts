@@ -1,0 +1,51 @@
+/**
+ * Keeps an etcd database below its quota: compact, defragment one member at a time, then clear the NOSPACE alarm.
+ *
+ * Members compact by themselves every five minutes, so this normally has nothing to do. It matters after a burst of
+ * writes, and for members that were started with a longer retention.
+ */
+import type { EtcdCall, EtcdStatus } from './facts.ts';
+
+/**
+ * A lease renewal adds about 500 bytes, 1.5 times a second per replica set. Five minutes of that for 1000 replica sets
+ * are 225 MB, below the half of the quota at which the operator steps in.
+ */
+export const ETCD_QUOTA_BYTES = 1024 * 1024 * 1024;
+
+/** A watcher that falls further behind lists the keys again. */
+const REVISIONS_KEPT = 1000;
+
+export const ETCD_STORAGE_FLAGS: readonly string[] = [
+  '--auto-compaction-mode=revision',
+  `--auto-compaction-retention=${REVISIONS_KEPT}`,
+  `--quota-backend-bytes=${ETCD_QUOTA_BYTES}`,
+];
+
+const MAINTENANCE_SHARE = 0.5;
+const WARNING_SHARE = 0.8;
+
+export interface MaintainedMember {
+  readonly endpoint: string;
+  readonly status: EtcdStatus;
+  readonly quotaBytes: number;
+}
+
+export function isNearQuota({ status, quotaBytes }: MaintainedMember): boolean {
+  return status.sizeBytes > WARNING_SHARE * quotaBytes;
+}
+
+/** The next call, given the members that respond. */
+export function planMaintenance(members: readonly MaintainedMember[]): EtcdCall | undefined {
+  const [large] = members
+    .filter(({ status, quotaBytes }) => status.sizeBytes > MAINTENANCE_SHARE * quotaBytes)
+    .toSorted((a, b) => Number(isLeader(a)) - Number(isLeader(b)));
+  const full = members.find(({ status }) => status.isFull);
+  if (full !== undefined && !members.some(isNearQuota)) {
+    return { kind: 'disarm', endpoint: full.endpoint };
+  }
+  return large && { kind: 'reclaim', endpoint: large.endpoint, revision: large.status.revision };
+}
+
+function isLeader({ status }: MaintainedMember): boolean {
+  return status.memberId === status.leaderId;
+}

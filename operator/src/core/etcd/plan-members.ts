@@ -1,0 +1,235 @@
+/**
+ * The next change to the members of the managed etcd. Each step follows from what is observed, so an operator that
+ * was killed continues where it stopped.
+ *
+ * A member joins as a learner and is promoted once it has caught up, so a pod that cannot start never costs the quorum.
+ * A member that has lost its data is removed, gets an empty volume, and joins like a new one.
+ */
+import type { PersistentVolumeClaim, Pod } from '../../api/kube-object.ts';
+import type { Cluster } from '../../api/v1alpha1/cluster.ts';
+import { etcdFlag, etcdPeerUrl } from '../resources/build-etcd.ts';
+import { MEMORY } from '../resources/names.ts';
+import { isPodReady } from '../status/replica-set-facts.ts';
+import { act, type Verdict, wait } from '../verdict.ts';
+import type { EtcdAction, EtcdCall, ObjectIdentity } from './facts.ts';
+import { type EtcdSlot, type EtcdView, isTerminating, isVoter } from './view.ts';
+
+export interface MembersWish {
+  readonly cluster: Cluster;
+  readonly size: number;
+}
+
+/** The kubelet has restarted a container this often about half a minute after its first crash. */
+const CRASHES_MIN = 3;
+/** etcd exits with 0 once removed, 1 on a fatal error and 2 on a panic. An empty volume would not cure an OOM kill. */
+const OWN_EXIT_CODES: readonly number[] = [0, 1, 2];
+
+export function planMembers(view: EtcdView, wish: MembersWish): Verdict | undefined {
+  const failed = restartFailedPod(view);
+  const endpoint = view.quorum;
+  if (failed !== undefined || endpoint === undefined) return failed;
+  return (
+    deleteLeftovers(view) ??
+    removeSurplus(view, wish, endpoint) ??
+    restartMisinformed(view) ??
+    replaceBroken(view, endpoint) ??
+    promoteLearner(view, endpoint) ??
+    addLearner(view, wish, endpoint) ??
+    restartHealthyPod(view, endpoint)
+  );
+}
+
+/** So many voters have lost their volumes that the rest can never have a quorum again. */
+export function hasLostQuorumForGood({ slots, quorum }: EtcdView): boolean {
+  const voters = slots.filter(({ record }) => record !== undefined);
+  const lost = voters.filter((slot) => hasNewVolume(slot) && isCrashing(slot));
+  return quorum === undefined && lost.length > 0 && lost.length * 2 >= voters.length;
+}
+
+export function hasNewVolume({ record, claim }: EtcdSlot): boolean {
+  return record !== undefined && claim !== undefined && claim.metadata.uid !== record.volumeUid;
+}
+
+export function etcdStep(
+  parts: Omit<EtcdAction, 'kind'>,
+  reason: string,
+  message: string,
+): Verdict {
+  return act([{ kind: 'etcd', ...parts }], reason, message);
+}
+
+/** Nothing for an object that is gone or already being deleted. */
+export function toDelete(
+  object: Pod | PersistentVolumeClaim | undefined,
+): ObjectIdentity | undefined {
+  if (object === undefined || isTerminating(object)) return undefined;
+  return { name: object.metadata.name, uid: object.metadata.uid ?? '' };
+}
+
+/** The data of a removed member is of no use, and would keep a later member from starting. */
+function deleteLeftovers({ slots, replicas }: EtcdView): Verdict | undefined {
+  const slot = slots
+    .slice(replicas)
+    .find(({ member, claim }) => member === undefined && toDelete(claim) !== undefined);
+  if (slot === undefined) return undefined;
+  const message = `Deleting the PVC of former etcd member ${slot.name}.`;
+  return etcdStep({ deleteClaim: toDelete(slot.claim) }, 'ShrinkingEtcd', message);
+}
+
+function removeSurplus(
+  { slots }: EtcdView,
+  { size }: MembersWish,
+  endpoint: string,
+): Verdict | undefined {
+  const surplus = slots.slice(size).filter(({ member }) => member !== undefined);
+  const slot = surplus.findLast(({ isHealthy }) => !isHealthy) ?? surplus.at(-1);
+  if (slot?.member === undefined) return undefined;
+  const staying = slots.slice(0, size);
+  // A member that stays is repaired first, while the others still make up the quorum.
+  if (isVoter(slot) && slot.isHealthy && !staying.every(isHealthyVoter)) return undefined;
+  const call: EtcdCall = moveLeaderAway(slot, staying) ?? {
+    kind: 'remove',
+    endpoint: staying.find(isHealthyVoter)?.endpoint ?? endpoint,
+    memberId: slot.member.id,
+  };
+  return etcdStep({ call }, 'ShrinkingEtcd', `Removing etcd member ${slot.name}.`);
+}
+
+/** A member can join only if its command line lists exactly the present members. */
+function restartMisinformed({ slots, statefulSet }: EtcdView): Verdict | undefined {
+  const slot = slots.find(({ member }) => member?.isLearner === true && member.name === '');
+  const deletePod = toDelete(slot?.pod);
+  if (slot === undefined || deletePod === undefined || slot.status !== undefined) return undefined;
+  const wanted = etcdFlag(statefulSet?.spec.template.spec, 'initial-cluster');
+  if (etcdFlag(slot.pod?.spec, 'initial-cluster') === wanted) return undefined;
+  const message = `Restarting pod ${slot.name} with the current member list.`;
+  return etcdStep({ deletePod }, joinReason(slot), message);
+}
+
+function replaceBroken({ slots, replicas }: EtcdView, endpoint: string): Verdict | undefined {
+  const joinsNext =
+    slots.find(({ member }) => member?.isLearner === true) ??
+    slots.find(({ member }) => member === undefined);
+  for (const slot of slots.slice(0, replicas)) {
+    const { name, member, pod, claim } = slot;
+    if (slot.isHealthy || isTerminating(pod)) continue;
+    const deletePod = toDelete(pod);
+    if (isTerminating(claim)) {
+      if (deletePod === undefined) continue;
+      const message = `Deleting pod ${name}, so that its PVC can be replaced.`;
+      return etcdStep({ deletePod }, 'ReplacingEtcdMember', message);
+    }
+    // A pod crashes until it is its turn to join.
+    const cause = member === undefined && slot !== joinsNext ? undefined : explainBroken(slot);
+    if (cause === undefined) continue;
+    const call: EtcdCall | undefined = member && { kind: 'remove', endpoint, memberId: member.id };
+    const message = `Replacing etcd member ${name}, which ${cause}.`;
+    return etcdStep(
+      { call, deleteClaim: toDelete(claim), deletePod },
+      'ReplacingEtcdMember',
+      message,
+    );
+  }
+  return undefined;
+}
+
+function explainBroken(slot: EtcdSlot): string | undefined {
+  if (hasNewVolume(slot) && slot.member?.id === slot.record?.id) return 'has lost its volume';
+  if (slot.isForeign) return 'has the data of another etcd member or cluster';
+  return isCrashing(slot) ? 'keeps crashing' : undefined;
+}
+
+function isCrashing({ pod, status }: EtcdSlot): boolean {
+  const container = pod?.status?.containerStatuses?.find(({ name }) => name === 'etcd');
+  if (status !== undefined || container === undefined) return false;
+  // One that runs may be replaying its WAL after crashes of long ago.
+  if (container.state?.['running'] !== undefined) return false;
+  const ended = container.state?.['terminated'] ?? container.lastState?.['terminated'];
+  return container.restartCount >= CRASHES_MIN && OWN_EXIT_CODES.includes(ended?.exitCode ?? -1);
+}
+
+function promoteLearner({ slots }: EtcdView, endpoint: string): Verdict | undefined {
+  const slot = slots.find(({ member }) => member?.isLearner === true);
+  if (slot?.member === undefined) return undefined;
+  if (!slot.isHealthy) {
+    const message = `Waiting for etcd member ${slot.name} to start; see kubectl describe pod ${slot.name}.`;
+    return wait(joinReason(slot), message);
+  }
+  const call: EtcdCall = { kind: 'promote', endpoint, memberId: slot.member.id };
+  return etcdStep({ call }, joinReason(slot), `Promoting etcd member ${slot.name} to a voter.`);
+}
+
+function addLearner(
+  { slots }: EtcdView,
+  { cluster, size }: MembersWish,
+  endpoint: string,
+): Verdict | undefined {
+  const slot = slots.slice(0, size).find(({ member }) => member === undefined);
+  if (slot === undefined) return undefined;
+  if (isTerminating(slot.pod) || isTerminating(slot.claim)) {
+    return wait(joinReason(slot), `Waiting for the old pod and PVC of ${slot.name} to be deleted.`);
+  }
+  const call: EtcdCall = {
+    kind: 'add-learner',
+    endpoint,
+    peerUrl: etcdPeerUrl(cluster, slot.ordinal),
+  };
+  return etcdStep({ call }, joinReason(slot), `Adding etcd member ${slot.name} as a learner.`);
+}
+
+function joinReason({ record }: EtcdSlot): string {
+  return record === undefined ? 'GrowingEtcd' : 'ReplacingEtcdMember';
+}
+
+/** It serves nobody, so it needs no quorum to go: this is how a corrected setting heals a pod that cannot start. */
+function restartFailedPod(view: EtcdView): Verdict | undefined {
+  const slot = outdated(view).find(({ pod, status }) => status === undefined && !isReady(pod));
+  return slot && restart(slot);
+}
+
+/** One at a time while all members are healthy, the leader last. */
+function restartHealthyPod(view: EtcdView, endpoint: string): Verdict | undefined {
+  const candidates = outdated(view);
+  const slot = candidates.findLast((one) => one.endpoint !== endpoint) ?? candidates[0];
+  if (slot === undefined) return undefined;
+  const members = view.slots.slice(0, view.replicas);
+  const down = members.find((one) => !isHealthyVoter(one) || !isReady(one.pod));
+  if (down !== undefined) {
+    return wait('UpdatingEtcd', `Pod ${slot.name} is updated when ${down.name} is healthy.`);
+  }
+  const call = moveLeaderAway(slot, members);
+  if (call === undefined) return restart(slot);
+  return etcdStep({ call }, 'UpdatingEtcd', `Moving etcd's leader away from ${slot.name}.`);
+}
+
+/** Only settings from the spec count. What a newer operator changes in the template waits for the next restart. */
+function outdated({ statefulSet, slots, replicas }: EtcdView): readonly EtcdSlot[] {
+  if (statefulSet === undefined || slots.some(({ pod }) => isTerminating(pod))) return [];
+  if (statefulSet.status?.observedGeneration !== statefulSet.metadata.generation) return [];
+  const wanted = statefulSet.spec.template.metadata.annotations?.[MEMORY.etcdSettings];
+  return slots
+    .slice(0, replicas)
+    .filter(({ pod }) => pod && pod.metadata.annotations?.[MEMORY.etcdSettings] !== wanted);
+}
+
+function restart({ name, pod }: EtcdSlot): Verdict {
+  const message = `Restarting pod ${name} with the new settings.`;
+  return etcdStep({ deletePod: toDelete(pod) }, 'UpdatingEtcd', message);
+}
+
+/** Spares the clients an election. */
+function moveLeaderAway(slot: EtcdSlot, others: readonly EtcdSlot[]): EtcdCall | undefined {
+  if (!slot.isHealthy || slot.status?.leaderId !== slot.member?.id) return undefined;
+  const memberId = others.find((other) => other !== slot && isHealthyVoter(other))?.member?.id;
+  return memberId === undefined
+    ? undefined
+    : { kind: 'move-leader', endpoint: slot.endpoint, memberId };
+}
+
+export function isHealthyVoter(slot: EtcdSlot): boolean {
+  return slot.isHealthy && isVoter(slot);
+}
+
+function isReady(pod: Pod | undefined): boolean {
+  return pod !== undefined && isPodReady(pod);
+}

@@ -1,0 +1,103 @@
+/** What is wrong with the state provider, for the conditions of a Cluster. */
+import { etcdFlag } from '../resources/build-etcd.ts';
+import { etcdName } from '../resources/names.ts';
+import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
+import { isManagedEtcd } from '../state-provider.ts';
+import { isPodReady } from '../status/replica-set-facts.ts';
+import { readTopology } from '../topology.ts';
+import type { Reason } from '../verdict.ts';
+import { ETCD_QUOTA_BYTES, isNearQuota, type MaintainedMember } from './plan-maintenance.ts';
+import { hasNewVolume, isHealthyVoter } from './plan-members.ts';
+import { type EtcdSlot, type EtcdView, viewEtcd } from './view.ts';
+
+/** How instances begin the issue that says they cannot read the state provider. */
+const UNREADABLE = 'The appointments cannot be read: ';
+
+/** Why the state provider in the cluster config cannot be used now. */
+export function explainProviderOutage(snapshot: ClusterSnapshot): Reason | undefined {
+  const provider = readTopology(snapshot.config).failover.state_provider;
+  if (provider === undefined) return undefined;
+  const trouble = troubleOfInstances(snapshot);
+  const own = isManagedEtcd(snapshot, provider) ? explainEtcdOutage(snapshot, trouble) : undefined;
+  if (own !== undefined || trouble === undefined) return own;
+  const where =
+    provider.kind === 'etcd'
+      ? `etcd at ${provider.endpoints.join(', ')}`
+      : `the stateboard at ${provider.uri}`;
+  return {
+    reason: 'StateProviderUnreachable',
+    message: `Instances cannot use ${where}, so no leader can be appointed: ${trouble}`,
+  };
+}
+
+/** What makes a managed etcd that still serves less safe. */
+export function explainEtcdWeakness(view: EtcdView): readonly Reason[] {
+  if (view.quorum === undefined) return [];
+  const down = view.slots
+    .slice(0, view.replicas)
+    // A member that joins for the first time is progress.
+    .filter((slot) => !isHealthyVoter(slot))
+    .filter(({ record, member }) => record !== undefined || member?.isLearner === false)
+    .map((slot) => ({ reason: 'EtcdMemberDown', message: explainMember(slot) }));
+  const large = maintainedMembers(view).find(isNearQuota);
+  if (large === undefined) return down;
+  const sizes = `${mebibytes(large.status.sizeBytes)} of its ${mebibytes(large.quotaBytes)} MiB quota`;
+  const message = `etcd uses ${sizes}. If compaction does not shrink it, find out what else writes to it.`;
+  return [...down, { reason: 'EtcdNearQuota', message }];
+}
+
+export function maintainedMembers({ slots }: EtcdView): readonly MaintainedMember[] {
+  return slots.filter(isHealthyVoter).flatMap(({ endpoint, status, pod }) => {
+    const quotaBytes = Number(etcdFlag(pod?.spec, 'quota-backend-bytes') ?? ETCD_QUOTA_BYTES);
+    return status === undefined ? [] : [{ endpoint, status, quotaBytes }];
+  });
+}
+
+function explainEtcdOutage(
+  snapshot: ClusterSnapshot,
+  trouble: string | undefined,
+): Reason | undefined {
+  const view = viewEtcd(snapshot);
+  const { name } = snapshot.cluster.metadata;
+  if (view.slots.some(({ status, isHealthy }) => isHealthy && status?.isFull === true)) {
+    const message = `etcd ${etcdName(name)} is full (alarm NOSPACE) and rejects writes. The operator compacts and defragments it.`;
+    return { reason: 'EtcdNoSpace', message };
+  }
+  if (view.quorum !== undefined) return undefined;
+  // The operator alone may be cut off from etcd; the readiness probe needs a quorum too.
+  const ready = view.statefulSet?.status?.readyReplicas ?? 0;
+  if (ready > view.replicas / 2 && trouble === undefined) return undefined;
+  const silent = view.slots.slice(0, view.replicas).filter(({ status }) => status === undefined);
+  const who =
+    silent.length === 0 ? '' : ` (no response from ${silent.map((slot) => slot.name).join(', ')})`;
+  return {
+    reason: 'EtcdNotReady',
+    message: `etcd ${etcdName(name)} is unavailable${who}, so no leader can be appointed and the config cannot change. See kubectl describe sts,pods -l tonearm.dev/cluster=${name},app.kubernetes.io/component=etcd.`,
+  };
+}
+
+/** The cause that most instances give for not reaching the provider. A few that are cut off are no outage. */
+function troubleOfInstances({ instances }: ClusterSnapshot): string | undefined {
+  const joined = instances
+    .flatMap((instance) => statusOf(instance) ?? [])
+    .filter(({ replicaSet }) => replicaSet !== null);
+  const troubles = joined.flatMap(({ issues, replicaSet }) => {
+    const issue = issues.find(({ message }) => message.startsWith(UNREADABLE));
+    if (issue !== undefined) return [issue.message.slice(UNREADABLE.length)];
+    return replicaSet?.peerLeases === true ? ['leases cannot be renewed'] : [];
+  });
+  return troubles.length * 2 > joined.length ? troubles[0] : undefined;
+}
+
+function explainMember(slot: EtcdSlot): string {
+  const { name, pod, member } = slot;
+  if (hasNewVolume(slot) || member?.isLearner !== false) {
+    return `etcd member ${name} has lost its data and is being replaced.`;
+  }
+  const state = pod !== undefined && isPodReady(pod) ? 'does not respond' : 'is not ready';
+  return `etcd member ${name} ${state}; see kubectl describe pod ${name}. If its volume is permanently lost, delete its PVC and pod, and the operator replaces it.`;
+}
+
+function mebibytes(bytes: number): number {
+  return Math.round(bytes / 1024 / 1024);
+}

@@ -1,0 +1,160 @@
+/** The managed etcd by ordinal: pod, PVC, entry in etcd's member list and reported status side by side. */
+import type { PersistentVolumeClaim, Pod, StatefulSet } from '../../api/kube-object.ts';
+import type { Cluster, ClusterStatus } from '../../api/v1alpha1/cluster.ts';
+import { clusterUuidOf } from '../identity.ts';
+import { etcdPeerUrl } from '../resources/build-etcd.ts';
+import {
+  CLAIM_LABELS,
+  claimName,
+  etcdName,
+  MEMORY,
+  ordinalOf,
+  PORTS,
+  podName,
+} from '../resources/names.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
+import { claimOf } from '../wanted-sets.ts';
+import type { EtcdMember, EtcdStatus } from './facts.ts';
+
+type MemberRecord = NonNullable<ClusterStatus['etcdMembers']>[number];
+
+export interface EtcdSlot {
+  readonly ordinal: number;
+  /** Of the pod and of the member. */
+  readonly name: string;
+  readonly pod: Pod | undefined;
+  readonly claim: PersistentVolumeClaim | undefined;
+  /** Empty while the pod does not run. */
+  readonly endpoint: string;
+  readonly status: EtcdStatus | undefined;
+  /** Known only while etcd has a quorum. */
+  readonly member: EtcdMember | undefined;
+  /** What the slot held when it was last seen as a healthy voter. */
+  readonly record: MemberRecord | undefined;
+  /** The process responds, but is not the member that the others expect here. */
+  readonly isForeign: boolean;
+  readonly isHealthy: boolean;
+}
+
+export interface EtcdView {
+  readonly statefulSet: StatefulSet | undefined;
+  readonly replicas: number;
+  readonly isRebuilding: boolean;
+  readonly slots: readonly EtcdSlot[];
+  /** The endpoint of a member that has a quorum, the leader if possible. */
+  readonly quorum: string | undefined;
+}
+
+const MEMBERS_MAX = 5;
+
+export function viewEtcd(snapshot: ClusterSnapshot): EtcdView {
+  const { cluster } = snapshot;
+  const name = etcdName(cluster.metadata.name);
+  const found = snapshot.statefulSets.find(({ metadata }) => metadata.name === name);
+  const isOurs = claimOf(found, cluster.metadata.name, cluster.metadata.uid) === 'ours';
+  const statefulSet = isOurs ? found : undefined;
+  const witness = chooseWitness(snapshot.etcdStatuses);
+  const slots = Array.from({ length: MEMBERS_MAX }, (_, ordinal) =>
+    viewSlot(snapshot, ordinal, witness),
+  );
+  return {
+    statefulSet,
+    replicas: statefulSet?.spec.replicas ?? 0,
+    isRebuilding: statefulSet?.metadata.annotations?.[MEMORY.etcdRebuild] !== undefined,
+    slots,
+    quorum: slots.find(({ status }) => status !== undefined && status === witness)?.endpoint,
+  };
+}
+
+/** A member that was wiped may have founded a cluster of its own, so the longest member list counts. */
+function chooseWitness(statuses: ReadonlyMap<string, EtcdStatus>): EtcdStatus | undefined {
+  const leads = (status: EtcdStatus): number => Number(status.memberId === status.leaderId);
+  const size = (status: EtcdStatus): number => status.members?.length ?? 0;
+  return [...statuses.values()]
+    .filter((status) => size(status) > 0)
+    .toSorted((a, b) => size(b) - size(a) || leads(b) - leads(a))[0];
+}
+
+function viewSlot(
+  snapshot: ClusterSnapshot,
+  ordinal: number,
+  witness: EtcdStatus | undefined,
+): EtcdSlot {
+  const { cluster } = snapshot;
+  const name = podName(etcdName(cluster.metadata.name), ordinal);
+  const pod = snapshot.pods.find(({ metadata }) => metadata.name === name);
+  const status = snapshot.etcdStatuses.get(name);
+  const member = witness?.members?.find(({ peerUrl }) => peerUrl === etcdPeerUrl(cluster, ordinal));
+  const isForeign = isStranger(status, member, witness);
+  return {
+    ordinal,
+    name,
+    pod,
+    claim: snapshot.claims.find(({ metadata }) => metadata.name === claimName(name)),
+    endpoint: (pod && etcdPodEndpoint(pod)) ?? '',
+    status,
+    member,
+    record: cluster.status?.etcdMembers?.find((record) => record.name === name),
+    isForeign,
+    isHealthy:
+      member !== undefined &&
+      !isForeign &&
+      status !== undefined &&
+      status.leaderId !== '0' &&
+      pod?.metadata.deletionTimestamp === undefined,
+  };
+}
+
+function isStranger(
+  status: EtcdStatus | undefined,
+  member: EtcdMember | undefined,
+  witness: EtcdStatus | undefined,
+): boolean {
+  if (status === undefined || witness === undefined) return false;
+  if (status.clusterId !== witness.clusterId || status.memberId !== member?.id) return true;
+  return status.members?.every(({ id }) => id !== witness.memberId) ?? false;
+}
+
+/** By IP address: DNS caches would hide a new pod for up to half a minute. */
+export function etcdPodEndpoint({ status }: Pod): string | undefined {
+  const address = status?.podIP;
+  if (status?.phase !== 'Running' || address === undefined) return undefined;
+  return `http://${address.includes(':') ? `[${address}]` : address}:${PORTS.etcdClient}`;
+}
+
+export function isEtcdPod(cluster: Cluster, { metadata }: Pod): boolean {
+  const ordinal = ordinalOf(metadata.name) ?? 0;
+  return metadata.name === podName(etcdName(cluster.metadata.name), ordinal);
+}
+
+export function isVoter({ member }: EtcdSlot): boolean {
+  return member?.isLearner === false;
+}
+
+export function isTerminating(object: Pod | PersistentVolumeClaim | undefined): boolean {
+  return object?.metadata.deletionTimestamp !== undefined;
+}
+
+/** How many members the PVCs of a deleted StatefulSet belong to. */
+export function retainedSize(snapshot: ClusterSnapshot, { slots }: EtcdView): number {
+  const uuid = clusterUuidOf(snapshot);
+  const last = slots.findLast(
+    ({ claim }) =>
+      claim?.metadata.labels?.[CLAIM_LABELS.clusterUuid] === uuid && !isTerminating(claim),
+  );
+  return (last?.ordinal ?? -1) + 1;
+}
+
+/** For the status: a later reconcile tells by these records that a member's PVC is a different one. */
+export function recordMembers(snapshot: ClusterSnapshot): MemberRecord[] | undefined {
+  const { slots, replicas } = viewEtcd(snapshot);
+  const records = slots.slice(0, replicas).flatMap((slot) => {
+    const { name, member, claim, record } = slot;
+    const volumeUid = claim?.metadata.uid;
+    if (!slot.isHealthy || member?.isLearner !== false || volumeUid === undefined) {
+      return record ?? [];
+    }
+    return [{ name, id: member.id, volumeUid }];
+  });
+  return records.length === 0 ? undefined : records;
+}

@@ -1,0 +1,42 @@
+/** The managed etcd has no authentication, so only the cluster's own pods and the operator may connect to it. */
+import { LABELS } from '../../api/names.ts';
+import type { Cluster } from '../../api/v1alpha1/cluster.ts';
+import type { Intent } from '../verdict.ts';
+import { etcdSelector } from './build-etcd.ts';
+import { clusterLabels, instanceSelector } from './labels.ts';
+import { etcdName, namespaceOf, PORTS } from './names.ts';
+import { ownerReference } from './owner.ts';
+
+export function buildEtcdNetworkPolicy(cluster: Cluster, operatorNamespace: string): Intent {
+  const { name } = cluster.metadata;
+  const members = { podSelector: { matchLabels: etcdSelector(cluster) } };
+  const instances = { podSelector: { matchLabels: instanceSelector(name) } };
+  const operator = {
+    namespaceSelector: { matchLabels: { 'kubernetes.io/metadata.name': operatorNamespace } },
+    podSelector: { matchLabels: { [LABELS.partOf]: 'tonearm', [LABELS.component]: 'operator' } },
+  };
+  return {
+    apiVersion: 'networking.k8s.io/v1',
+    kind: 'NetworkPolicy',
+    metadata: {
+      name: etcdName(name),
+      namespace: namespaceOf(cluster),
+      labels: clusterLabels(name, 'etcd'),
+      ownerReferences: [ownerReference(cluster)],
+    },
+    spec: {
+      ...members,
+      policyTypes: ['Ingress'],
+      ingress: [
+        { from: [instances, members, operator], ports: tcp(PORTS.etcdClient) },
+        { from: [members], ports: tcp(PORTS.etcdPeer) },
+        // Only health and metrics are served here.
+        { ports: tcp(PORTS.etcdMetrics) },
+      ],
+    },
+  };
+}
+
+function tcp(port: number): readonly object[] {
+  return [{ protocol: 'TCP', port }];
+}

@@ -1,0 +1,13 @@
+/** What the operator asks of an etcd that it runs. Every call has a deadline and is tried once. */
+import type { EtcdCall, EtcdStatus } from '../core/etcd/facts.ts';
+
+export interface EtcdAdmin {
+  /** Nothing when the member does not respond. */
+  status(endpoint: string): Promise<EtcdStatus | undefined>;
+  /** Throws an EtcdError and nothing else. */
+  perform(call: EtcdCall): Promise<void>;
+}
+
+export class EtcdError extends Error {
+  override readonly name = 'EtcdError';
+}

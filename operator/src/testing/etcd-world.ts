@@ -1,0 +1,139 @@
+/**
+ * A model world whose etcd pods and PVCs behave as on Kubernetes: a pod keeps the template it was created with, and a
+ * deleted PVC stays until its pod is gone. What runs in the pods is up to the test: a model, or real processes.
+ */
+import type { ContainerStatus, PersistentVolumeClaim, Pod } from '../api/kube-object.ts';
+import type { EtcdAction, EtcdStatus } from '../core/etcd/facts.ts';
+import type { ClusterSnapshot } from '../core/snapshot.ts';
+import { ModelWorld } from './model-world.ts';
+
+export const ETCD = 'employees-etcd';
+
+export interface EtcdPod {
+  readonly name: string;
+  readonly ordinal: number;
+  readonly uid: string;
+  readonly volumeUid: string;
+  readonly template: Pick<Pod, 'spec'> & { readonly metadata: Omit<Pod['metadata'], 'name'> };
+  crashes: number;
+  /** Of the last process, while none runs. */
+  exitCode: number | undefined;
+}
+
+export class EtcdWorld extends ModelWorld {
+  readonly etcdPods = new Map<string, EtcdPod>();
+  readonly etcdClaims = new Map<string, PersistentVolumeClaim>();
+  statuses: ReadonlyMap<string, EtcdStatus> = new Map();
+  addressOf = (ordinal: number): string => `10.0.0.${ordinal}`;
+  #uids = 0;
+
+  setManaged(managed: { replicas: 1 | 3 | 5; image?: string; networkPolicy?: boolean }): void {
+    this.editSpec((spec) => ({
+      ...spec,
+      failover: { ...spec.failover, stateProvider: { etcd: { managed } } },
+    }));
+  }
+
+  /** As `kubectl delete pvc,pod` does. */
+  loseVolume(ordinal: number): void {
+    this.#deleteClaim(`data-${ETCD}-${ordinal}`);
+    this.etcdPods.delete(`${ETCD}-${ordinal}`);
+  }
+
+  deleteObjects({ deleteClaim, deletePod }: Omit<EtcdAction, 'kind'>): void {
+    if (deleteClaim !== undefined) this.#deleteClaim(deleteClaim.name);
+    if (deletePod !== undefined) this.etcdPods.delete(deletePod.name);
+  }
+
+  override tick(): void {
+    super.tick();
+    const set = this.statefulSets.get(ETCD);
+    const replicas = set?.spec.replicas ?? 0;
+    for (const pod of this.etcdPods.values()) {
+      if (pod.ordinal >= replicas) this.etcdPods.delete(pod.name);
+    }
+    for (const [name, { metadata }] of this.etcdClaims) {
+      const isInUse = this.etcdPods.has(name.replace('data-', ''));
+      if (metadata.deletionTimestamp !== undefined && !isInUse) this.etcdClaims.delete(name);
+    }
+    for (let ordinal = 0; ordinal < replicas; ordinal++) this.#keepPod(ordinal);
+  }
+
+  override snapshot(): ClusterSnapshot {
+    const snapshot = super.snapshot();
+    const isOther = ({ metadata }: Pod | PersistentVolumeClaim): boolean =>
+      !metadata.name.includes(ETCD);
+    const pods = [...this.etcdPods.values()];
+    const readyReplicas = pods.filter((pod) => this.#isReady(pod)).length;
+    return {
+      ...snapshot,
+      statefulSets: snapshot.statefulSets.map((set) =>
+        set.metadata.name === ETCD
+          ? { ...set, status: { readyReplicas, observedGeneration: set.metadata.generation } }
+          : set,
+      ),
+      pods: [...snapshot.pods.filter(isOther), ...pods.map((pod) => this.#describe(pod))],
+      claims: [...snapshot.claims.filter(isOther), ...this.etcdClaims.values()],
+      instances: snapshot.instances.filter(({ replicaSet }) => replicaSet !== ETCD),
+      etcdStatuses: new Map([...this.statuses].filter(([name]) => this.etcdPods.has(name))),
+    };
+  }
+
+  #keepPod(ordinal: number): void {
+    const name = `${ETCD}-${ordinal}`;
+    const spec = this.statefulSets.get(ETCD)?.spec;
+    const wanted = spec?.volumeClaimTemplates?.[0];
+    if (spec === undefined || wanted === undefined || this.etcdPods.has(name)) return;
+    const claim = this.etcdClaims.get(`data-${name}`) ?? {
+      apiVersion: 'v1',
+      kind: 'PersistentVolumeClaim',
+      metadata: { ...wanted.metadata, name: `data-${name}`, uid: `volume-${this.#uids++}` },
+      spec: wanted.spec,
+      status: { phase: 'Bound' },
+    };
+    this.etcdClaims.set(claim.metadata.name, claim);
+    this.etcdPods.set(name, {
+      name,
+      ordinal,
+      uid: `pod-${this.#uids++}`,
+      volumeUid: claim.metadata.uid ?? '',
+      template: spec.template,
+      crashes: 0,
+      exitCode: undefined,
+    });
+  }
+
+  #deleteClaim(name: string): void {
+    const claim = this.etcdClaims.get(name);
+    if (claim === undefined) return;
+    const metadata = { ...claim.metadata, deletionTimestamp: '2026-01-01T00:00:00Z' };
+    this.etcdClaims.set(name, { ...claim, metadata });
+  }
+
+  #isReady({ name }: EtcdPod): boolean {
+    return this.statuses.get(name)?.members !== undefined;
+  }
+
+  #describe(pod: EtcdPod): Pod {
+    const { name, uid, template, crashes, exitCode } = pod;
+    const ready = this.#isReady(pod);
+    const container: ContainerStatus = {
+      name: 'etcd',
+      ready,
+      restartCount: crashes,
+      state: exitCode === undefined ? { running: {} } : { terminated: { exitCode } },
+    };
+    return {
+      apiVersion: 'v1',
+      kind: 'Pod',
+      metadata: { ...template.metadata, name, uid },
+      spec: template.spec,
+      status: {
+        phase: 'Running',
+        podIP: this.addressOf(pod.ordinal),
+        conditions: [{ type: 'Ready', status: ready ? 'True' : 'False' }],
+        containerStatuses: [container],
+      },
+    };
+  }
+}
