@@ -22,6 +22,9 @@ const pages = [
     'docs/reference/crud.md',
   ],
   'docs/guides/first-application.md',
+  'docs/guides/scaling.md',
+  'docs/guides/troubleshooting.md',
+  'docs/guides/failover.md',
 ];
 
 interface TestedCommand {

@@ -120,9 +120,9 @@ describe('the error catalogue', () => {
 });
 
 describe('the reasons of conditions', () => {
-  it('in docs/guides/deploying-on-kubernetes.md are those that the operator gives', () => {
+  it('in docs/guides/troubleshooting.md are those that the operator gives', () => {
     const [table] =
-      /^\| reason \| means \|\n(\|.*\n)+/m.exec(read('docs/guides/deploying-on-kubernetes.md')) ??
+      /^\| Reason \| Meaning \|\n(\|.*\n)+/m.exec(read('docs/guides/troubleshooting.md')) ??
       assert.fail();
     const named = [...table.matchAll(/`([A-Z][A-Za-z]+)`/g)].map((match) => match[1] ?? '');
     const product = sources
