@@ -27,6 +27,13 @@ const steps: readonly (readonly [name: string, command: string, ...args: string[
     'operator/src/api/generate-crds.ts',
     '--check',
   ],
+  [
+    'generated reference pages',
+    process.execPath,
+    '--conditions=source',
+    'scripts/generate-reference.ts',
+    '--check',
+  ],
 ];
 
 let failed = 0;

@@ -1,87 +1,232 @@
 import type { ErrorNumber } from './error-numbers.ts';
 
-/** The catalogue of every error that a user or an operator can meet; `docs/reference/errors.md` lists the same codes. */
+interface ErrorDefinition {
+  readonly status: number;
+  /** The default message. */
+  readonly message: string;
+  /** What to do about it. */
+  readonly hint: string;
+}
+
+/** Every error that a user can see. `npm run generate` writes `docs/reference/errors.md` from it. */
 const catalog = {
-  CONFIG_LOCKED: { status: 409, message: 'Another change of the cluster config is in progress.' },
+  CONFIG_LOCKED: {
+    status: 409,
+    message: 'Another cluster config change is in progress.',
+    hint: 'Wait for it to finish (`GET /admin/twophase/<id>`), then retry.',
+  },
   CONFIG_STALE_BASE: {
     status: 409,
-    message: 'The change was made from another config than the present one.',
+    message: 'The change is based on an outdated cluster config.',
+    hint: 'Read the current config and redo the change.',
   },
-  CONFIG_INVALID: { status: 400, message: 'The cluster config is not valid.' },
-  CONFIG_ABORTED: { status: 409, message: 'The change of the cluster config was aborted.' },
-  CONFIG_UNDECIDED: { status: 504, message: 'The outcome of the change is not known yet.' },
-  CONFIG_MISSING: { status: 409, message: 'The cluster is not bootstrapped.' },
-  STATE_FORBIDS: { status: 409, message: 'The instance is in a state that does not allow this.' },
-  NOT_READY: { status: 503, message: 'The instance does not serve its roles yet.' },
+  CONFIG_INVALID: {
+    status: 400,
+    message: 'The cluster config is invalid.',
+    hint: 'Fix the field named in `field`. Nothing was changed.',
+  },
+  CONFIG_ABORTED: {
+    status: 409,
+    message: 'The cluster config change was aborted.',
+    hint: 'The message says which instance rejected it and why. Nothing was changed.',
+  },
+  CONFIG_UNDECIDED: {
+    status: 504,
+    message: 'The outcome of the config change is not known yet.',
+    hint: 'Ask again with the same change id. The change commits or aborts by itself.',
+  },
+  CONFIG_MISSING: {
+    status: 409,
+    message: 'The cluster is not bootstrapped.',
+    hint: 'Bootstrap the cluster by applying its manifest.',
+  },
+  STATE_FORBIDS: {
+    status: 409,
+    message: 'The operation is not allowed in the current state of the instance.',
+    hint: 'Check `state` and `error` in `GET /admin/status`.',
+  },
+  NOT_READY: {
+    status: 503,
+    message: 'The instance is not serving its roles yet.',
+    hint: 'Nothing was applied. Retry, or use an instance that is ready.',
+  },
   UNAUTHORIZED: {
     status: 401,
-    message: 'The request carries neither the cluster cookie nor a valid token.',
+    message: 'The request has neither the cluster cookie nor a valid token.',
+    hint: 'Authenticate as `admin`, with the cluster cookie as password.',
   },
-  REQUEST_INVALID: { status: 400, message: 'The request is not valid.' },
-  NOT_FOUND: { status: 404, message: 'There is no such thing.' },
-  DUPLICATE_KEY: { status: 409, message: 'A row with the same unique key exists.' },
-  NO_LEADER: { status: 503, message: 'The replica set has no leader that accepts writes now.' },
-  NOT_LEADER: { status: 503, message: 'This instance does not lead the replica set.' },
-  STALE_TERM: { status: 409, message: 'A higher term has been promised.' },
-  PEER_LEASE_HELD: { status: 409, message: 'A peer lease forbids to promise another term yet.' },
-  OUTCOME_UNKNOWN: { status: 504, message: 'The write may or may not have happened.' },
-  WRONG_BUCKET: { status: 503, message: 'The bucket is not on this replica set.' },
-  NO_ROUTE_TO_BUCKET: { status: 503, message: 'No replica set has the bucket.' },
+  REQUEST_INVALID: {
+    status: 400,
+    message: 'The request is invalid.',
+    hint: 'Fix the field named in `field`. The status is 413 for an oversized body, 414 for an overlong path parameter and 415 for an unsupported media type.',
+  },
+  NOT_FOUND: {
+    status: 404,
+    message: 'The requested resource was not found.',
+    hint: 'Check the name or the key.',
+  },
+  DUPLICATE_KEY: {
+    status: 409,
+    message: 'A row with the same unique key exists.',
+    hint: 'Replace the row, or use another key.',
+  },
+  NO_LEADER: {
+    status: 503,
+    message: 'The replica set has no writable leader.',
+    hint: 'Nothing was applied, so it is safe to retry.',
+  },
+  NOT_LEADER: {
+    status: 503,
+    message: 'This instance is not the leader of its replica set.',
+    hint: 'Nothing was applied. Send the request to the leader or a router.',
+  },
+  STALE_TERM: {
+    status: 409,
+    message: 'The term is stale: a higher one has been promised.',
+    hint: 'Used between instances. The leader that receives it has been replaced.',
+  },
+  PEER_LEASE_HELD: {
+    status: 409,
+    message: 'An active peer lease prevents promising a new term.',
+    hint: 'Used between instances while the state provider is unavailable. The leader is still writing, for at least `remainingMs`.',
+  },
+  OUTCOME_UNKNOWN: {
+    status: 504,
+    message: 'The write may or may not have happened.',
+    hint: 'Read the data before you retry.',
+  },
+  WRONG_BUCKET: {
+    status: 503,
+    message: 'The bucket is not on this replica set.',
+    hint: 'Nothing was applied. Routers retry at the new owner automatically.',
+  },
+  NO_ROUTE_TO_BUCKET: {
+    status: 503,
+    message: 'No replica set owns the bucket.',
+    hint: 'Its replica set was removed with its data. Retries fail until `tonearm rebalance remake` recreates the bucket, empty.',
+  },
   BUCKET_MOVING: {
     status: 503,
-    message: 'The bucket moves to another replica set: it is written again in a moment.',
+    message: 'The bucket is moving to another replica set and is briefly read-only.',
+    hint: 'Nothing was applied. Routers retry automatically.',
   },
-  SCHEMA_MISSING: { status: 503, message: 'The space or index does not exist.' },
-  SCHEMA_STALE: { status: 503, message: 'The schema of the space is being changed.' },
-  SCHEMA_CONFLICT: { status: 409, message: 'The space or index exists with another definition.' },
-  TUPLE_INVALID: { status: 400, message: 'The row does not fit the format of its space.' },
-  PROVIDER_UNAVAILABLE: { status: 503, message: 'The state provider does not answer.' },
-  NO_COORDINATOR: { status: 503, message: 'No failover coordinator is active.' },
-  NOT_IN_SYNC: { status: 409, message: 'The instance does not have every acknowledged write.' },
+  SCHEMA_MISSING: {
+    status: 503,
+    message: 'The space or index does not exist.',
+    hint: 'Check the name, or wait until the leader has applied its roles. Routers do not retry.',
+  },
+  SCHEMA_STALE: {
+    status: 503,
+    message: 'The schema of the space is being changed.',
+    hint: 'Nothing was applied. Routers retry until the deadline.',
+  },
+  SCHEMA_CONFLICT: {
+    status: 409,
+    message: 'The space or index already exists with a different definition.',
+    hint: 'Use the existing definition, or another name.',
+  },
+  TUPLE_INVALID: {
+    status: 400,
+    message: 'The row does not match the format of its space.',
+    hint: 'Fix the field named in `field`.',
+  },
+  PROVIDER_UNAVAILABLE: {
+    status: 503,
+    message: 'The state provider is unavailable.',
+    hint: 'Check the endpoint named in the message. Leaders keep writing while they hold a lease.',
+  },
+  NO_COORDINATOR: {
+    status: 503,
+    message: 'No failover coordinator is active.',
+    hint: 'Start an instance with the `failover-coordinator` role, or retry after the previous lock has expired.',
+  },
+  NOT_IN_SYNC: {
+    status: 409,
+    message: 'The instance does not have every acknowledged write.',
+    hint: 'Wait for it to catch up. Force a promotion only if all in-sync members are permanently lost.',
+  },
   PROMOTION_PENDING: {
     status: 504,
-    message: 'The instance is appointed, but does not take writes yet.',
+    message: 'The instance is appointed, but is not accepting writes yet.',
+    hint: 'The promotion continues by itself. Check the status and issues of the instance.',
   },
-  PARTLY_DONE: { status: 504, message: 'Some instances did it, others did not answer.' },
-  ROLE_UNKNOWN: { status: 404, message: 'The role is not enabled here.' },
-  ROLE_FUNCTION_UNKNOWN: { status: 404, message: 'The role has no such function.' },
-  ROLE_FAILED: { status: 500, message: 'A role failed.' },
-  ANSWER_NOT_SENT: { status: 500, message: 'The answer of a function cannot be sent.' },
+  PARTLY_DONE: {
+    status: 504,
+    message:
+      'The operation succeeded on some instances; its outcome on the others is not confirmed.',
+    hint: 'Repeat the request once the named instances respond, or disable or expel them.',
+  },
+  ROLE_UNKNOWN: {
+    status: 404,
+    message: 'The role is not enabled here.',
+    hint: 'Enable the role on that replica set.',
+  },
+  ROLE_FUNCTION_UNKNOWN: {
+    status: 404,
+    message: 'The role has no such function.',
+    hint: 'Check the function name.',
+  },
+  ROLE_FAILED: {
+    status: 500,
+    message: 'A role failed.',
+    hint: 'The message includes the error of the role. See the instance logs for details.',
+  },
+  ANSWER_NOT_SENT: {
+    status: 500,
+    message: 'The result of the function is too large or cannot be encoded.',
+    hint: 'The function ran and its writes stand. Return less data, or values that MessagePack supports.',
+  },
   PEER_UNREACHABLE: {
     status: 503,
     message: 'A peer could not be reached; the request was not executed.',
+    hint: 'It is safe to retry.',
   },
-  NOT_SUPPORTED: { status: 501, message: 'This is not supported.' },
-  MEMORY_FULL: { status: 507, message: 'The memory for rows is full.' },
+  NOT_SUPPORTED: {
+    status: 501,
+    message: 'The operation is not supported.',
+    hint: 'The message suggests an alternative.',
+  },
+  MEMORY_FULL: {
+    status: 507,
+    message: 'The memory limit for rows and indexes has been reached.',
+    hint: 'Delete rows, raise `memtx_memory`, or add replica sets.',
+  },
   TRANSACTION_CONFLICT: {
     status: 409,
-    message: 'What the transaction had read was changed meanwhile.',
+    message: 'Data that the transaction read has changed.',
+    hint: 'Retry the whole transaction.',
   },
-  STORAGE_FAILED: { status: 500, message: 'The disk failed; the instance stops.' },
-  INTERNAL: { status: 500, message: 'An unexpected error.' },
-} as const satisfies Record<string, { status: number; message: string }>;
+  STORAGE_FAILED: {
+    status: 500,
+    message: 'A disk operation failed; the instance is stopping.',
+    hint: 'Free space or repair the disk, then restart the instance.',
+  },
+  INTERNAL: {
+    status: 500,
+    message: 'An unexpected error occurred.',
+    hint: 'This is a bug. Report it with the instance logs.',
+  },
+} as const satisfies Record<string, ErrorDefinition>;
 
 export type ErrorCode = keyof typeof catalog;
 
-export const errorCatalog: Readonly<
-  Record<ErrorCode, { readonly status: number; readonly message: string }>
-> = catalog;
+export const errorCatalog: Readonly<Record<ErrorCode, ErrorDefinition>> = catalog;
 
 export function isErrorCode(code: string): code is ErrorCode {
   return Object.hasOwn(catalog, code);
 }
 
 export interface ClusterErrorOptions {
-  /** Says more than the catalogue: what, why, what to do. */
+  /** Replaces the default message: say what happened, why, and what to do. */
   readonly message?: string;
   readonly field?: string;
   readonly details?: Readonly<Record<string, unknown>>;
-  /** What connectors of the binary protocol are told; default: what fits the code best. */
+  /** The IPROTO error number. Default: the closest match for the code. */
   readonly protocolNumber?: ErrorNumber;
   readonly cause?: unknown;
 }
 
-/** A refusal or failure with a code of the catalogue. Anything else that is thrown is a bug of ours. */
+/** An error with a code from the catalogue. Any other exception is a bug. */
 export class ClusterError extends Error {
   override readonly name = 'ClusterError';
   readonly code: ErrorCode;

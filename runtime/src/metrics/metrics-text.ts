@@ -68,13 +68,17 @@ function issuesGauge(issues: readonly Issue[]): Gauge {
 }
 
 function peerLeasesGauge({ peerLeases }: { readonly peerLeases: boolean }): Gauge {
-  const help = '1 if the instance leads by peer leases, as the state provider does not answer';
+  const help = '1 if the instance leads by peer leases because the state provider is unavailable';
   return gauge('tonearm_peer_leases', help, [peerLeases ? 1 : 0]);
 }
 
 function bucketsGauge({ counts }: BucketsView): Gauge {
   const samples = Object.entries(counts).map(([status, value]) => ({ labels: { status }, value }));
-  return { name: 'tonearm_buckets', help: 'Buckets of the replica set, by its leader', samples };
+  return {
+    name: 'tonearm_buckets',
+    help: 'Buckets of the replica set by status, reported by its leader',
+    samples,
+  };
 }
 
 function ofRebalancers(views: readonly RebalancerView[]): readonly Gauge[] {
@@ -88,17 +92,17 @@ function ofRebalancers(views: readonly RebalancerView[]): readonly Gauge[] {
     },
     {
       name: 'tonearm_rebalancer_buckets_moved',
-      help: 'Buckets that have moved since the group was balanced last',
+      help: 'Buckets moved since the group was last balanced',
       samples: of(({ moved }) => moved),
     },
     {
       name: 'tonearm_rebalancer_bytes_moved',
-      help: 'Bytes of rows that went with them',
+      help: 'Bytes moved since the group was last balanced',
       samples: of(({ bytes }) => bytes),
     },
     {
       name: 'tonearm_rebalancer_waiting',
-      help: '1 if there is something to move that cannot: the status says why',
+      help: '1 if rebalancing is blocked; the status gives the reason',
       samples: of(({ state }) => (state === 'waiting' ? 1 : 0)),
     },
   ];
@@ -108,12 +112,18 @@ function ofStorage(storage: StorageFigures, uuid: string): readonly Gauge[] {
   const { followers, memoryLimitBytes } = storage;
   const limit = Number.isFinite(memoryLimitBytes) ? [memoryLimitBytes] : [];
   return [
-    gauge('tnt_slab_quota_used', 'Bytes that rows and indexes take', [storage.memoryUsedBytes]),
-    gauge('tnt_slab_quota_size', 'Bytes that they may take (memtx_memory)', limit),
+    gauge('tnt_slab_quota_used', 'Bytes used by rows and indexes', [storage.memoryUsedBytes]),
+    gauge(
+      'tnt_slab_quota_size',
+      'Memory limit for rows and indexes in bytes (memtx_memory)',
+      limit,
+    ),
     gauge('tnt_read_only', '1 if no writes are accepted', [storage.isWritable ? 0 : 1]),
-    gauge('tnt_info_lsn', 'Last row of the own log', [storage.position.sequence]),
+    gauge('tnt_info_lsn', 'Sequence number of the last WAL row', [storage.position.sequence]),
     gauge('tonearm_log_term', 'Term of the last row', [storage.position.term]),
-    gauge('tonearm_log_synced', 'Last row known to survive the machine', [storage.syncedSequence]),
+    gauge('tonearm_log_synced', 'Last WAL row known to be synced to disk', [
+      storage.syncedSequence,
+    ]),
     gauge('tonearm_log_acknowledged', 'Last row known to be on all in-sync members', [
       storage.acknowledged.sequence,
     ]),
@@ -122,7 +132,7 @@ function ofStorage(storage: StorageFigures, uuid: string): readonly Gauge[] {
     ]),
     {
       name: 'tonearm_in_sync',
-      help: '1 if the instance is an in-sync member; of others only a leader knows it',
+      help: '1 if the instance is an in-sync member; a leader also reports its followers',
       samples: [
         { labels: { id: uuid }, value: storage.isInSync ? 1 : 0 },
         ...followers.map((one) => ({ labels: { id: one.uuid }, value: one.isInSync ? 1 : 0 })),
@@ -130,7 +140,7 @@ function ofStorage(storage: StorageFigures, uuid: string): readonly Gauge[] {
     },
     {
       name: 'tnt_replication_lag',
-      help: 'Seconds since a follower had everything; 0 while it has',
+      help: 'Seconds since a follower was last caught up; 0 while it is',
       samples: followers.map((one) => ({
         labels: { id: one.uuid, stream: 'downstream' },
         value: one.lagMs / 1000,
@@ -138,7 +148,7 @@ function ofStorage(storage: StorageFigures, uuid: string): readonly Gauge[] {
     },
     {
       name: 'tonearm_replication_idle_seconds',
-      help: 'Seconds since a follower asked for rows; up to 1 is as it should be',
+      help: 'Seconds since a follower last requested rows; up to 1 is normal',
       samples: followers.map((one) => ({ labels: { id: one.uuid }, value: one.idleMs / 1000 })),
     },
     {
@@ -178,15 +188,15 @@ function ofCrud({ operations, selects }: CrudFigures): readonly Gauge[] {
       name: 'tnt_crud_stats',
       type: 'summary',
       samples: latencies,
-      help: 'Seconds that operations of crud took',
+      help: 'Duration of crud operations in seconds',
     },
     ofSelects('tnt_crud_map_reduces', 'Selects that went to all replica sets', (details) => {
       return details.map_reduces;
     }),
-    ofSelects('tnt_crud_tuples_fetched', 'Rows that storages gave for selects', (details) => {
+    ofSelects('tnt_crud_tuples_fetched', 'Rows returned by storages for selects', (details) => {
       return details.tuples_fetched;
     }),
-    ofSelects('tnt_crud_tuples_lookup', 'Rows that storages looked at for them', (details) => {
+    ofSelects('tnt_crud_tuples_lookup', 'Rows scanned by storages for selects', (details) => {
       return details.tuples_lookup;
     }),
   ];

@@ -12,53 +12,143 @@ import { normalizeOptionName, type OptionValue } from './parse-options.ts';
 interface OptionDefinition {
   readonly type: OptionType;
   readonly default: string | number | boolean;
+  /** For `docs/reference/options.md`, which `npm run generate` writes. */
+  readonly description: string;
 }
 
-const definitions = {
-  /** Folder of data and config; made absolute and created. */
-  workdir: { type: 'string', default: '.' },
-  /** `HOST:PORT`, `HOST:` or `PORT`: where peers find this instance. */
-  advertise_uri: { type: 'string', default: '' },
-  /** Host of `advertise_uri` when that is not given. */
-  advertise_host: { type: 'string', default: '' },
-  port: { type: 'number', default: 3301 },
-  /** Only true: peers and the operator reach an instance over HTTP alone. */
-  http_enabled: { type: 'boolean', default: true },
-  http_host: { type: 'string', default: '0.0.0.0' },
-  http_port: { type: 'number', default: 8081 },
-  /** Isolates clusters on one network and opens the admin API. */
-  cluster_cookie: { type: 'string', default: 'secret-cluster-cookie' },
-  /** A file that holds the cookie; wins over `cluster_cookie`. */
-  cluster_cookie_file: { type: 'string', default: '' },
-  /** A file of PEM public keys whose tokens open the admin API. */
-  operator_keys_file: { type: 'string', default: '' },
-  cluster_uuid: { type: 'string', default: '' },
-  cluster_name: { type: 'string', default: '' },
-  replica_set_uuid: { type: 'string', default: '' },
-  replica_set_name: { type: 'string', default: '' },
-  instance_name: { type: 'string', default: '' },
-  app_name: { type: 'string', default: '' },
-  alias: { type: 'string', default: '' },
-  /** `instances.yml`, or a folder of such files. */
-  cfg: { type: 'string', default: '' },
-  /** How a write gets to the disk before it counts as appended: `write` survives the process, `fsync` the machine. */
-  wal_mode: { type: 'string', default: 'write' },
-  /** Bytes that rows and their indexes may take. */
-  memtx_memory: { type: 'number', default: 268_435_456 },
-  /** What a connection to the binary port may do without a password: `none`, `read` or `write`. */
-  guest_access: { type: 'string', default: 'none' },
-  /** Connections to the binary port, those of other instances among them; more are closed. */
-  connections_limit: { type: 'number', default: 10_000 },
-  /** Seconds between two snapshots, if anything was written; 0 for none. */
-  checkpoint_interval: { type: 'number', default: 3600 },
-  /** How many snapshots are kept. */
-  checkpoint_count: { type: 'number', default: 2 },
-  /** Bytes of the log behind the last snapshot, from which on another is taken. */
-  checkpoint_wal_threshold: { type: 'number', default: 268_435_456 },
-  log_level: { type: 'string', default: 'info' },
+export const optionDefinitions = {
+  workdir: {
+    type: 'string',
+    default: '.',
+    description: 'Directory for data and config. Created if missing.',
+  },
+  advertise_uri: {
+    type: 'string',
+    default: '',
+    description: 'Address at which peers reach this instance: `HOST:PORT`, `HOST:` or `PORT`.',
+  },
+  advertise_host: {
+    type: 'string',
+    default: '',
+    description: 'Host to advertise if `advertise_uri` has none. Falls back to `localhost`.',
+  },
+  port: {
+    type: 'number',
+    default: 3301,
+    description:
+      'Binary protocol (TCP) and gossip (UDP) port, if `advertise_uri` has none. An instance named `…_N` uses 3300+N.',
+  },
+  http_enabled: {
+    type: 'boolean',
+    default: true,
+    description: 'Must be true, because peers and the operator need HTTP.',
+  },
+  http_host: {
+    type: 'string',
+    default: '0.0.0.0',
+    description: 'Address that the HTTP server binds to.',
+  },
+  http_port: {
+    type: 'number',
+    default: 8081,
+    description: 'HTTP port. For an instance named `…_N` the default is 8080+N.',
+  },
+  cluster_cookie: {
+    type: 'string',
+    default: 'secret-cluster-cookie',
+    description: 'Shared secret that authenticates peers, and the password of `admin`.',
+  },
+  cluster_cookie_file: {
+    type: 'string',
+    default: '',
+    description: 'File that contains the cookie. Overrides `cluster_cookie`.',
+  },
+  operator_keys_file: {
+    type: 'string',
+    default: '',
+    description: 'File of PEM public keys whose tokens the admin API accepts.',
+  },
+  cluster_uuid: {
+    type: 'string',
+    default: '',
+    description: 'UUID of the cluster. Set by the operator.',
+  },
+  cluster_name: {
+    type: 'string',
+    default: '',
+    description: 'Name of the cluster. Set by the operator.',
+  },
+  replica_set_uuid: {
+    type: 'string',
+    default: '',
+    description: 'UUID of the replica set. Set by the operator.',
+  },
+  replica_set_name: {
+    type: 'string',
+    default: '',
+    description: 'Name of the replica set. Set by the operator.',
+  },
+  instance_name: {
+    type: 'string',
+    default: '',
+    description: 'Name of this instance. Selects its section of `instances.yml`.',
+  },
+  app_name: {
+    type: 'string',
+    default: '',
+    description: 'Name of the application, in `instances.yml` and in logs.',
+  },
+  alias: {
+    type: 'string',
+    default: '',
+    description: 'Display name. Falls back to `instance_name`.',
+  },
+  cfg: {
+    type: 'string',
+    default: '',
+    description: 'Path of `instances.yml`, or of a directory of such files.',
+  },
+  wal_mode: {
+    type: 'string',
+    default: 'write',
+    description: 'WAL durability: `write` survives a process crash, `fsync` a machine crash.',
+  },
+  memtx_memory: {
+    type: 'number',
+    default: 268_435_456,
+    description: 'Memory limit for rows and indexes, in bytes. At least 32 MiB.',
+  },
+  guest_access: {
+    type: 'string',
+    default: 'none',
+    description:
+      'What unauthenticated binary protocol connections may do: `none`, `read` or `write`.',
+  },
+  connections_limit: {
+    type: 'number',
+    default: 10_000,
+    description: 'Maximum number of binary protocol connections, including those from peers.',
+  },
+  checkpoint_interval: {
+    type: 'number',
+    default: 3600,
+    description:
+      'Seconds between snapshots, if anything was written. 0 disables periodic snapshots.',
+  },
+  checkpoint_count: { type: 'number', default: 2, description: 'Number of snapshots to keep.' },
+  checkpoint_wal_threshold: {
+    type: 'number',
+    default: 268_435_456,
+    description: 'Bytes of WAL since the last snapshot that trigger a new one. At least 1 MiB.',
+  },
+  log_level: {
+    type: 'string',
+    default: 'info',
+    description: '`debug`, `info`, `warn`, `error` or `silent`.',
+  },
 } as const satisfies Record<string, OptionDefinition>;
 
-export type OptionName = keyof typeof definitions;
+export type OptionName = keyof typeof optionDefinitions;
 
 export interface InstanceOptions {
   readonly workdir: string;
@@ -157,12 +247,12 @@ export function buildInstanceOptions(given: ReadonlyMap<string, OptionValue>): I
 }
 
 export function isInstanceOption(name: string): boolean {
-  return Object.hasOwn(definitions, name);
+  return Object.hasOwn(optionDefinitions, name);
 }
 
 /** Is the empty text no value of this option? Options of the application are texts. */
 export function refusesEmpty(name: string): boolean {
-  const table: Readonly<Record<string, OptionDefinition>> = definitions;
+  const table: Readonly<Record<string, OptionDefinition>> = optionDefinitions;
   return Object.hasOwn(table, name) && table[name]?.type !== 'string';
 }
 
@@ -174,7 +264,7 @@ interface Reader {
 
 function reader(given: ReadonlyMap<string, OptionValue>): Reader {
   const value = (name: OptionName): string | number | boolean => {
-    const definition: OptionDefinition = definitions[name];
+    const definition: OptionDefinition = optionDefinitions[name];
     const present = given.get(normalizeOptionName(name));
     return present === undefined ? definition.default : castOption(name, present, definition.type);
   };
