@@ -1,9 +1,11 @@
 /** A call of a function by the binary protocol: one attempt of it, and how that ended. */
+
 import { ClusterError, isErrorCode } from '../foundation/errors.ts';
 import type { LinkRequest, Loss } from '../net/connections/link-request.ts';
 import type { LinkReply } from '../net/core/iproto/link-frames.ts';
 import { key, requestType } from '../net/core/iproto/protocol.ts';
 import { MsgpackReader } from '../net/core/msgpack/decode.ts';
+import { readRemembering } from '../net/core/msgpack/decode-remembering.ts';
 import { MsgpackWriter } from '../net/core/msgpack/encode.ts';
 import { storable, type Value } from '../net/core/values/values.ts';
 
@@ -82,7 +84,10 @@ const reader = new MsgpackReader(new Uint8Array(1));
 
 function readOutcome({ code, bytes, bodyAt }: LinkReply): Outcome {
   reader.reset(bytes, bodyAt);
-  const body = reader.value() as Readonly<Record<string, Value>>;
+  const body: Record<string, Value> = {};
+  for (let left = reader.mapHeader(); left > 0; left--) {
+    body[reader.value() as number] = readRemembering(reader);
+  }
   if (code === 0) return { kind: 'returned', values: body[key.DATA] as readonly Value[] };
   return { kind: 'refused', error: errorOf(body) };
 }

@@ -32,6 +32,7 @@ export function binaryPort(options: BinaryPortOptions): IprotoServer {
   const server = new IprotoServer({
     storage: replicaSet.storage.requests,
     call: callRole(roles),
+    takesEncoded: (name) => roleOf(name) === CRUD_ROUTER,
     callInternally: internalCalls.answer,
     lane,
     limits: { connections: settings.connectionsLimit },
@@ -52,6 +53,11 @@ const roleOfModule: ReadonlyMap<string, string> = new Map([
   ['crud', CRUD_ROUTER],
 ]);
 
+function roleOf(name: string): string {
+  const module = name.slice(0, name.lastIndexOf('.'));
+  return roleOfModule.get(module) ?? module;
+}
+
 /** `<role>.<function>`, as for calls among instances. */
 function callRole(roles: RoleHost): CallFunction {
   return async (name, args) => {
@@ -61,9 +67,7 @@ function callRole(roles: RoleHost): CallFunction {
         message: `Procedure '${name}' is not defined: functions of roles are called as <role>.<function>.`,
       });
     }
-    const module = name.slice(0, dot);
-    const role = roleOfModule.get(module) ?? module;
-    const { call, context } = roles.rpcFunction(role, name.slice(dot + 1));
+    const { call, context } = roles.rpcFunction(roleOf(name), name.slice(dot + 1));
     return call(context, ...(args as never[]));
   };
 }

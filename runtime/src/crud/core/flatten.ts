@@ -1,5 +1,7 @@
 /** Rows as objects by field name, and back. */
+
 import { ClusterError } from '../../foundation/errors.ts';
+import { exactItem, rememberFields } from '../../net/core/values/remembered.ts';
 import { setKey, type Value } from '../../net/core/values/values.ts';
 import type { FieldFormat } from '../../storage/core/spaces/field-types.ts';
 import type { SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
@@ -30,7 +32,7 @@ export function flatten(
   return format.map(({ name, isNullable, type }, field) => {
     const value = (Object.hasOwn(object, name) ? object[name] : undefined) ?? null;
     const isFree = isNullable || type === 'any' || field === bucketField || skipsNullability;
-    if (value !== null || isFree) return value;
+    if (value !== null || isFree) return exactItem(object, name, value);
     throw refusal(
       name,
       `Field "${name}" of "${space}" must not be nil. If a sequence gives it its value, set ` +
@@ -46,6 +48,7 @@ export function unflatten(
   const object: Record<string, Value> = {};
   let field = 0;
   for (const { name } of format) setKey(object, name, tuple[field++] ?? null);
+  rememberFields(tuple, object, format);
   return object;
 }
 

@@ -7,6 +7,7 @@
 
 import { errorNumber } from '../../foundation/error-numbers.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import { plainValue } from '../../net/core/msgpack/decode-exact.ts';
 import { Extension, extensionType, writeUuid } from '../../net/core/msgpack/extension.ts';
 import { DateTime } from '../../net/core/values/datetime.ts';
 import { Decimal } from '../../net/core/values/decimal.ts';
@@ -95,7 +96,7 @@ function namedBucket(
   value: Value | undefined,
   { bucketCount, bucketId }: BucketOptions,
 ): number | undefined {
-  const own = givenBucket(value ?? undefined, bucketCount, `the ${what}`);
+  const own = givenBucket(plainValue(value) ?? undefined, bucketCount, `the ${what}`);
   const wanted = givenBucket(bucketId, bucketCount, 'the options');
   if (own === undefined || wanted === undefined || own === wanted) return own ?? wanted;
   throw bucketRefusal(`The ${what} has bucket ${own}, and the options ask for bucket ${wanted}.`);
@@ -128,7 +129,8 @@ export function isFoundByKey(space: CrudSpace): boolean {
 export function bucketOfKey(space: CrudSpace, key: readonly Value[], bucketCount: number): number {
   const { func } = space.sharding;
   const fields = shardingFieldsOf(space);
-  const parts = key.map((value, at) => {
+  const parts = key.map((given, at) => {
+    const value = plainValue(given);
     const { name = 'key', type } = space.definition.format[fields[at] ?? 0] ?? {};
     if (type !== 'uuid' || typeof value !== 'string') return shardKeyPart(value, name);
     return func === DEFAULT_SHARDING_FUNCTION ? value.toLowerCase() : uuidExtension(value);

@@ -1,7 +1,8 @@
 /** Functions `crud.*` that tell of spaces and storages. */
+
 import { z } from 'zod';
-import { EncodedValue } from '../../net/core/iproto/call-result.ts';
 import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
+import { EncodedValue } from '../../net/core/values/encoded-value.ts';
 import { optionSchemas } from '../core/call-options.ts';
 import { type DescribedSpace, writeSpace } from '../core/describe-space.ts';
 import { spaceRoutesSchema } from '../core/space-routes.ts';

@@ -1,9 +1,9 @@
 /** What operations give, as clients of the ancestor know it: `{ rows, metadata }`, and errors as maps. */
 
 import { ClusterError } from '../../foundation/errors.ts';
-import { EncodedValue } from '../../net/core/iproto/call-result.ts';
 import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import { skip } from '../../net/core/msgpack/skip.ts';
+import { EncodedValue } from '../../net/core/values/encoded-value.ts';
 import type { Value } from '../../net/core/values/values.ts';
 import { describeField } from '../core/fields.ts';
 import { type CrudRows, toValues } from './crud-rows.ts';

@@ -4,6 +4,7 @@
  * As in the ancestor, arguments of a wrong kind are errors of the call itself; whatever goes wrong later is the second
  * value.
  */
+
 import type { z } from 'zod';
 import { brokenRule } from '../../contract/broken-rule.ts';
 import { errorNumber } from '../../foundation/error-numbers.ts';
@@ -18,6 +19,7 @@ import { spaceFunctions } from '../functions/space-functions.ts';
 import { statsFunctions } from '../functions/stats-functions.ts';
 import { errorMap, returnedBy } from './crud-answers.ts';
 import type { CrudRouter } from './crud-router.ts';
+import { openArgument } from './encoded-arguments.ts';
 
 /** Those that need the storages. */
 export const clusterFunctions: Readonly<Record<string, CrudFunction>> = {
@@ -78,8 +80,9 @@ function named(
   given: readonly unknown[],
 ): Readonly<Record<string, unknown>> {
   const names = Object.keys(args.shape);
-  const entries = given.flatMap((value, at) => {
+  const entries = given.flatMap((argument, at) => {
     const name = names[at] ?? `argument ${at + 1}`;
+    const value = openArgument(name, argument);
     if (value === null || value === undefined) return [];
     return [[name, name === 'opts' ? givenOptions(value) : value]];
   });

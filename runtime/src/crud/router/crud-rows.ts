@@ -1,6 +1,7 @@
 /** Rows as storages give them, with the format that tells what they are. */
 
 import { MsgpackReader } from '../../net/core/msgpack/decode.ts';
+import { readItem } from '../../net/core/msgpack/decode-remembering.ts';
 import { skipMany } from '../../net/core/msgpack/skip.ts';
 import { setKey, storable, type Tuple, type Value } from '../../net/core/values/values.ts';
 import type { FieldFormat } from '../../storage/core/spaces/field-types.ts';
@@ -31,7 +32,11 @@ export function objectsOf({ format, rows }: CrudRows): readonly Readonly<Record<
   while (reader.position < rows.length) {
     const object: Record<string, Value> = {};
     let left = reader.arrayHeader();
-    for (const { name } of format) setKey(object, name, left-- > 0 ? reader.value() : null);
+    for (const { name, type } of format) {
+      if (left-- <= 0) setKey(object, name, null);
+      // The field's type restores a UUID: there is nothing to remember.
+      else setKey(object, name, type === 'uuid' ? reader.value() : readItem(reader, object, name));
+    }
     reader.position = skipMany(rows, reader.position, left);
     objects.push(object);
   }
@@ -49,5 +54,5 @@ export function returnedFields(
 
 /** As it can be sent; whether it fits the space is for the storage to say. */
 export function toValues(given: readonly unknown[], name: string): Tuple {
-  return given.map((value, at) => storable(value, `${name}[${at}]`));
+  return storable(given, name) as Tuple;
 }

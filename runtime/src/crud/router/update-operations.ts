@@ -1,5 +1,7 @@
 /** Changes of rows as clients write them: they count fields and places of texts from 1, the engine from 0. */
+
 import { ClusterError } from '../../foundation/errors.ts';
+import { plainValue } from '../../net/core/msgpack/decode-exact.ts';
 import type { UpdateOperation } from '../../storage/core/engine.ts';
 
 export function parseOperations(
@@ -9,7 +11,7 @@ export function parseOperations(
     const [operator, field, ...values] = operation;
     const where = `operations[${position}]`;
     const isSplice = operator === ':';
-    const moved = isSplice ? [fromOne(values[0], where), ...values.slice(1)] : values;
+    const moved = isSplice ? [fromOne(plainValue(values[0]), where), ...values.slice(1)] : values;
     return [operator, fromOne(field, where), ...moved] as unknown as UpdateOperation;
   });
 }

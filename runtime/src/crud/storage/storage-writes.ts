@@ -6,11 +6,18 @@
  */
 
 import { ClusterError } from '../../foundation/errors.ts';
-import { decode } from '../../net/core/msgpack/decode.ts';
+import {
+  copyTuple,
+  decodeAs,
+  exactOperations,
+  exactTuple,
+  listOf,
+} from '../../net/core/msgpack/decode-exact.ts';
 import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
-import type { Tuple, Value } from '../../net/core/values/values.ts';
+import type { Tuple } from '../../net/core/values/values.ts';
 import type { SpaceStorage } from '../../sharding/spaces/space-access.ts';
 import type { Transaction, UpdateOperation } from '../../storage/core/engine.ts';
+import { fieldCount } from '../../storage/core/memory/raw-values.ts';
 import { refuseOwnSpace } from '../../storage/core/spaces/own-spaces.ts';
 import { encodeTuple } from '../../storage/core/spaces/tuple-bytes.ts';
 import type { CrudSpace } from '../core/crud-space.ts';
@@ -43,8 +50,9 @@ export class StorageWrites {
   async write(request: WriteRequest): Promise<RowsResult | Stale> {
     refuseOwnSpace(request.space);
     const { storage } = this.#options;
-    const values = decode(request.values) as Tuple;
-    const operations = request.operations === null ? [] : (decode(request.operations) as never);
+    const values = decodeAs(exactTuple, request.values) as Tuple;
+    const operations =
+      request.operations === null ? [] : (decodeAs(exactOperations, request.operations) as never);
     return storage().write((transaction) => {
       const space = openCrudSpace(transaction, request);
       if ('kind' in space) return space;
@@ -85,9 +93,11 @@ export class StorageWrites {
   #writeEach(transaction: Transaction, request: WriteManyRequest): WriteManyResult | Stale {
     const space = openCrudSpace(transaction, request);
     if ('kind' in space) return space;
-    const tuples = decode(request.tuples) as readonly Tuple[];
+    const tuples = decodeAs(listOf(exactTuple), request.tuples) as readonly Tuple[];
     const operations =
-      request.operations === null ? [] : (decode(request.operations) as Operations[]);
+      request.operations === null
+        ? []
+        : (decodeAs(listOf(exactOperations), request.operations) as Operations[]);
     const rows = new MsgpackWriter();
     const errors: RowError[] = [];
     const moved: Moved[] = [];
@@ -131,9 +141,9 @@ function change(
     case 'replace':
       return transaction.replace(name, values);
     case 'update':
-      return transaction.update(name, values, operations, fixedFieldsOf(space));
+      return transaction.update(name, values, operations, fixedFieldsOf(space), copyTuple);
     case 'delete':
-      return transaction.delete(name, values);
+      return transaction.delete(name, values, copyTuple);
     default:
       transaction.upsert(name, values, operations, fixedFieldsOf(space));
       return undefined;
@@ -193,7 +203,7 @@ class TakenBack extends Error {
 }
 
 function takeBack({ errors }: WriteManyResult, request: WriteManyRequest): WriteManyResult {
-  const count = (decode(request.tuples) as readonly Value[]).length;
+  const count = fieldCount(request.tuples, 0);
   const message = 'The row was taken back, because another one of the request failed.';
   const others = Array.from({ length: count }, (_, at) => at)
     .filter((at) => errors.every((error) => error.at !== at))

@@ -10,9 +10,9 @@ import { ClusterError } from '../../foundation/errors.ts';
 import { type AwaitedRow, awaited, later } from '../../net/core/iproto/awaited-row.ts';
 import { EACH_KEY } from '../../net/core/iproto/each-key.ts';
 import { decode } from '../../net/core/msgpack/decode.ts';
+import { copyTuple } from '../../net/core/msgpack/decode-exact.ts';
 import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import { skip } from '../../net/core/msgpack/skip.ts';
-import type { Tuple } from '../../net/core/values/values.ts';
 import { bucketRefusal } from '../../storage/core/buckets/bucket-refusal.ts';
 import { walkDisk } from '../../storage/core/disk/disk-walk.ts';
 import type { MemoryEngine } from '../../storage/core/memory/memory-engine.ts';
@@ -358,7 +358,7 @@ export class RequestStorage implements IprotoStorage {
       schema.passSequence(sequence, decode(bytes, at) as Integer);
       return given;
     }
-    const tuple = [...(decode(bytes, start) as Tuple)];
+    const tuple = [...copyTuple(bytes, start)];
     while (tuple.length < sequenceField) tuple.push(null);
     tuple[sequenceField] = schema.nextOf(sequence);
     const writer = this.#tuples;

@@ -8,8 +8,9 @@
 import { placeOf } from '../../crud/core/scan-rows.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import { decode } from '../../net/core/msgpack/decode.ts';
+import { decodeRemembering } from '../../net/core/msgpack/decode-remembering.ts';
 import { encode } from '../../net/core/msgpack/encode.ts';
+import { exactItem } from '../../net/core/values/remembered.ts';
 import type { Tuple, Value } from '../../net/core/values/values.ts';
 import type { ChangeRow } from '../../roles/api/define-migration.ts';
 import type { SpaceRow } from '../../roles/api/role-context.ts';
@@ -19,11 +20,19 @@ import type { Transaction } from '../../storage/core/engine.ts';
 import { showValue } from '../../storage/core/spaces/show-value.ts';
 import type { SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
 import { keepBuckets } from './keep-buckets.ts';
+import { keepUnchanged } from './keep-unchanged.ts';
 import type { MigrationSteps } from './migration-steps.ts';
 
 const BATCH_SIZE_DEFAULT = 200;
 
 export const BEGINNING = { rows: 0, after: new Uint8Array() };
+
+type ChangeStoredRow = (
+  row: SpaceRow,
+  others: TransactionRows,
+  /** `surplus`: the fields of the row beyond the format, which have no names. */
+  stored: { readonly transaction: Transaction; readonly surplus: readonly unknown[] },
+) => ReturnType<ChangeRow>;
 
 export interface RowsToChange {
   /** Of the step. */
@@ -31,12 +40,12 @@ export interface RowsToChange {
   readonly clock: Clock;
   readonly signal: AbortSignal;
   readonly space: string;
-  readonly change: ChangeRow;
+  readonly change: ChangeStoredRow;
   readonly batchSize: number | undefined;
 }
 
 interface Batch {
-  readonly change: ChangeRow;
+  readonly change: ChangeStoredRow;
   readonly size: number;
   /** That were looked at before. */
   readonly rows: number;
@@ -82,7 +91,7 @@ function changeBatch(transaction: Transaction, space: SpaceDefinition, batch: Ba
   const range = { index: primary.name, iterator: 'ALL', key: encode([]), limit: size } as const;
   const place = after.length === 0 ? undefined : after;
   transaction.visit(space.name, { ...range, after: place }, (bytes, start) => {
-    tuples.push(decode(bytes, start) as Tuple);
+    tuples.push(decodeRemembering(bytes, start) as Tuple);
     last = placeOf(primary.parts, bytes, start);
   });
   const others = new TransactionRows(transaction);
@@ -91,10 +100,13 @@ function changeBatch(transaction: Transaction, space: SpaceDefinition, batch: Ba
     const key = primary.parts.map(({ field }) => tuple[field] ?? null);
     const row = toRow(space, tuple);
     try {
-      const changed = change(row, others);
+      const surplus = tuple
+        .map((value, at) => exactItem(tuple, at, value))
+        .slice(space.format.length);
+      const changed = change(row, others, { transaction, surplus });
       if (changed instanceof Promise) throw refuseWaiting(changed);
       if (changed) requireBucket(row, { ...row, ...changed });
-      store(transaction, { space, key, changed });
+      store(transaction, { space, key, changed: changed && keepUnchanged(row, changed) });
     } catch (error) {
       throw ofRow(error, space, key);
     }

@@ -2,9 +2,11 @@
  * Rows that are remade stay in their buckets: in another one nobody would find them, and a second row could come with the
  * same key.
  */
+
 import { bucketFieldOf, type CrudSpace } from '../../crud/core/crud-space.ts';
 import { bucketOfKey, shardingFieldsOf } from '../../crud/core/sharding-key.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import { plainValue } from '../../net/core/msgpack/decode-exact.ts';
 import { storable } from '../../net/core/values/values.ts';
 import type { SpaceRow } from '../../roles/api/role-context.ts';
 import { readSharding } from '../../sharding/core/space-sharding.ts';
@@ -44,5 +46,5 @@ export function keepBuckets(
 function placeOf(space: CrudSpace, row: SpaceRow): string {
   const tuple = toTuple(space.definition, row);
   const key = shardingFieldsOf(space).map((field) => storable(tuple[field], 'the sharding key'));
-  return `${String(tuple[bucketFieldOf(space)])} ${bucketOfKey(space, key, BUCKETS)}`;
+  return `${String(plainValue(tuple[bucketFieldOf(space)]))} ${bucketOfKey(space, key, BUCKETS)}`;
 }

@@ -101,7 +101,8 @@ export function makeMigrationContext(options: MigrationContextOptions): Migratio
       }),
     changeRows: (space, changed, { batchSize } = {}) => {
       const key = steps.keyOf('change-rows', space);
-      return changeRows(steps, { key, clock, signal, space, change: changed, batchSize });
+      const walk = { key, clock, signal, space, batchSize };
+      return changeRows(steps, { ...walk, change: (row, others) => changed(row, others) });
     },
     progress: () => steps.read(({ progress }) => (progress ?? undefined) as Json | undefined),
     saveProgress: (progress) =>

@@ -10,11 +10,12 @@ import type { RemakeRow } from '../../roles/api/define-migration.ts';
 import type { SpaceDefinition } from '../../roles/api/role-context.ts';
 import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
 import { readSharding } from '../../sharding/core/space-sharding.ts';
-import { requireSpace } from '../../sharding/spaces/atomic-rows.ts';
+import { requireSpace, toTuple } from '../../sharding/spaces/atomic-rows.ts';
 import { createSpaceIn } from '../../sharding/spaces/space-access.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
 import { BEGINNING, changeRows, type RowsToChange } from './change-rows.ts';
 import { keepBuckets } from './keep-buckets.ts';
+import { keepUnchanged } from './keep-unchanged.ts';
 import type { MigrationSteps } from './migration-steps.ts';
 import { dropSpace, renameSpace } from './space-names.ts';
 
@@ -55,11 +56,12 @@ export async function copySpace(
       ...walk,
       key,
       space: name,
-      change(row, rows) {
+      change(row, _others, { transaction, surplus }) {
         const remade = remake(row);
         if (remade === null) return undefined;
         requireBucket(row, remade);
-        rows.insert(copy, remade);
+        const tuple = toTuple(requireSpace(transaction, copy), keepUnchanged(row, remade));
+        transaction.insert(copy, [...tuple, ...surplus]);
         return undefined;
       },
     });

@@ -92,6 +92,8 @@ export type Identified = Pick<SessionHandle, 'isLink'>;
 export interface IprotoContext {
   readonly storage: IprotoStorage;
   readonly call: CallFunction;
+  /** Is this function given each argument as an `EncodedValue`? */
+  readonly takesEncoded: (name: string) => boolean;
   /** Undefined: no links are taken. */
   readonly callInternally: InternalCall | undefined;
   readonly lane: CallLane | undefined;

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ClusterError } from '../../foundation/errors.ts';
-import { EncodedValue } from '../../net/core/iproto/call-result.ts';
 import { chapSha1 } from '../../net/core/iproto/greeting.ts';
 import { key, requestType } from '../../net/core/iproto/protocol.ts';
 import { encode } from '../../net/core/msgpack/encode.ts';
+import { EncodedValue } from '../../net/core/values/encoded-value.ts';
 import { type Fields, requestFrame, spoilText } from '../../testing/iproto-frames.ts';
 import {
   call,

@@ -36,6 +36,8 @@ import { IprotoSession } from './session.ts';
 export interface IprotoServerOptions {
   readonly storage: IprotoStorage;
   readonly call: CallFunction;
+  /** Left out: all functions are given plain values. */
+  readonly takesEncoded?: (name: string) => boolean;
   /** Left out: other instances open no links to it. */
   readonly callInternally?: InternalCall;
   readonly lane?: CallLane;
@@ -75,6 +77,7 @@ export class IprotoServer {
     this.#context = {
       storage,
       call,
+      takesEncoded: options.takesEncoded ?? (() => false),
       callInternally: options.callInternally,
       lane: options.lane,
       users,

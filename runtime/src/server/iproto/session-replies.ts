@@ -1,7 +1,6 @@
 /** What the parts of a session ask of it. */
 
 import type { LaneCaller } from '../../crud/fast-path/call-lane.ts';
-import type { EncodedValue } from '../../net/core/iproto/call-result.ts';
 import type { ProtocolError } from '../../net/core/iproto/describe-error.ts';
 import type { ReplyHead } from '../../net/core/iproto/reply.ts';
 import type { Value } from '../../net/core/values/values.ts';
@@ -22,7 +21,7 @@ export interface SessionReplies extends LaneCaller {
     body: readonly (readonly [number, Value])[],
   ): void;
   /** An error, where they cannot be sent. */
-  values(head: ReplyHead, values: readonly (Value | EncodedValue)[]): void;
+  values(head: ReplyHead, values: readonly Value[]): void;
   error(head: ReplyHead, error: ProtocolError): void;
   /** The same for anything that was thrown. It waits for row `after`, which may be the reason; 0 is none. */
   refuse(head: ReplyHead, error: unknown, after?: number): void;

@@ -2,7 +2,7 @@
 
 import { errorNumber } from '../../foundation/error-numbers.ts';
 import { ClusterError } from '../../foundation/errors.ts';
-import { call16Result, callResult, EncodedValue } from '../../net/core/iproto/call-result.ts';
+import { call16Result, callResult } from '../../net/core/iproto/call-result.ts';
 import { describeCallError } from '../../net/core/iproto/describe-error.ts';
 import { SCRAMBLE_SIZE } from '../../net/core/iproto/greeting.ts';
 import {
@@ -17,8 +17,11 @@ import {
 import { eventHead, REPLY_DATA_AT, type ReplyHead } from '../../net/core/iproto/reply.ts';
 import { type IprotoRequest, rawContent } from '../../net/core/iproto/request.ts';
 import { hasOnlyUtf8 } from '../../net/core/msgpack/check-texts.ts';
-import { decode, MsgpackReader } from '../../net/core/msgpack/decode.ts';
+import { MsgpackReader } from '../../net/core/msgpack/decode.ts';
+import { readRemembering } from '../../net/core/msgpack/decode-remembering.ts';
+import { pooledCopy } from '../../net/core/msgpack/pooled-copy.ts';
 import { skip } from '../../net/core/msgpack/skip.ts';
+import { EncodedValue } from '../../net/core/values/encoded-value.ts';
 import type { Value } from '../../net/core/values/values.ts';
 import { boxInfo, statusKeys } from './box-info.ts';
 import { accessDenied } from './data-requests.ts';
@@ -95,7 +98,7 @@ export class SessionRequests implements Watcher {
 
   /** What the lane could not carry. */
   callAgain({ syncHigh, syncLow }: ReplyHead, name: string, args: Uint8Array): void {
-    const given = decode(args) as readonly Value[];
+    const given = this.#arguments({ bytes: args, tupleAt: 0 }, name);
     void this.#run({
       syncHigh,
       syncLow,
@@ -184,12 +187,16 @@ export class SessionRequests implements Watcher {
     void this.#run({ syncHigh, syncLow, type, name, args, busy });
   }
 
-  #arguments({ bytes, tupleAt }: IprotoRequest, name: string): readonly Value[] {
+  #arguments(
+    { bytes, tupleAt }: Pick<IprotoRequest, 'bytes' | 'tupleAt'>,
+    name: string,
+  ): readonly Value[] {
     const reader = this.#reader;
+    const read = this.#context.takesEncoded(name) ? copyEncoded : readRemembering;
     reader.reset(bytes, tupleAt);
     return Array.from({ length: reader.arrayHeader() }, (_, index) => {
       const at = reader.position;
-      const value = reader.value();
+      const value = read(reader);
       if (hasOnlyUtf8(bytes, at, reader.position)) return value;
       throw new ClusterError('REQUEST_INVALID', {
         message: `Argument ${index + 1} of ${name} has a text that is not UTF-8. Send such bytes as binary, for a field of type varbinary.`,
@@ -306,6 +313,12 @@ interface RunningCall extends ReplyHead {
   readonly name: string;
   readonly args: readonly Value[];
   readonly busy: Stream | undefined;
+}
+
+function copyEncoded(reader: MsgpackReader): EncodedValue {
+  const { bytes, position } = reader;
+  reader.position = skip(bytes, position);
+  return new EncodedValue(pooledCopy(bytes, position, reader.position));
 }
 
 function misplaced(

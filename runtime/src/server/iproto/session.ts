@@ -9,7 +9,6 @@ import type { LaneCaller } from '../../crud/fast-path/call-lane.ts';
 import { errorNumber } from '../../foundation/error-numbers.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { FrameAssembler } from '../../net/connections/frame-assembler.ts';
-import type { EncodedValue } from '../../net/core/iproto/call-result.ts';
 import type { ByteConnection, ByteSession } from '../../net/core/iproto/connection.ts';
 import { demandValid } from '../../net/core/iproto/demand-valid.ts';
 import { describeError, type ProtocolError } from '../../net/core/iproto/describe-error.ts';
@@ -149,7 +148,7 @@ export class IprotoSession implements ByteSession, SessionHandle, SessionReplies
     this.#flushSoon();
   }
 
-  values(head: ReplyHead, values: readonly (Value | EncodedValue)[]): void {
+  values(head: ReplyHead, values: readonly Value[]): void {
     this.#reply.open(this.#out, head, this.#context.storage.schemaVersion);
     try {
       for (const value of values) this.#reply.value(value);

@@ -1,5 +1,7 @@
 /** Rows of one transaction as roles see them: objects by field name. */
+
 import { ClusterError } from '../../foundation/errors.ts';
+import { exactItem, rememberFields } from '../../net/core/values/remembered.ts';
 import type { AtomicRows, SelectRowsOptions, SpaceRow } from '../../roles/api/role-context.ts';
 import type { Reader, Transaction, UpdateOperation } from '../../storage/core/engine.ts';
 import type { SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
@@ -81,9 +83,12 @@ export function toTuple(space: SpaceDefinition, row: SpaceRow): readonly unknown
       message: `Space "${space.name}" has no field "${unknown}"; its fields are ${names.join(', ')}.`,
     });
   }
-  return names.map((name) => row[name] ?? null);
+  return names.map((name) => exactItem(row, name, row[name] ?? null));
 }
 
 export function toRow(space: SpaceDefinition, tuple: readonly unknown[]): SpaceRow {
-  return Object.fromEntries(space.format.map((field, index) => [field.name, tuple[index] ?? null]));
+  const { format } = space;
+  const row = Object.fromEntries(format.map(({ name }, index) => [name, tuple[index] ?? null]));
+  rememberFields(tuple, row, format);
+  return row;
 }

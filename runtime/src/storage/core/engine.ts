@@ -91,6 +91,9 @@ export interface SpaceOptions extends CreateOptions, AcknowledgementOptions {
   readonly engine?: SpaceEngine;
 }
 
+/** Makes a tuple of stored bytes, which are only lent. By default its fields are plain values. */
+export type TupleDecoder = (bytes: Uint8Array, at: number) => Tuple;
+
 export interface Transaction extends Reader {
   insert(space: string, tuple: readonly unknown[]): Tuple;
   replace(space: string, tuple: readonly unknown[]): Tuple;
@@ -100,6 +103,7 @@ export interface Transaction extends Reader {
     key: readonly unknown[],
     operations: readonly UpdateOperation[],
     kept?: readonly number[],
+    decoder?: TupleDecoder,
   ): Tuple | undefined;
   /**
    * Inserts the tuple, or does the operations on the row that has its primary key. Operations that cannot be done on
@@ -112,7 +116,7 @@ export interface Transaction extends Reader {
     kept?: readonly number[],
   ): void;
   /** The row that was there. */
-  delete(space: string, key: readonly unknown[]): Tuple | undefined;
+  delete(space: string, key: readonly unknown[], decoder?: TupleDecoder): Tuple | undefined;
   /** Takes out all rows. */
   truncate(space: string): void;
   createSpace(name: string, options: SpaceOptions): SpaceDefinition;

@@ -9,7 +9,7 @@ import { type ErrorNumber, errorNumber } from '../../foundation/error-numbers.ts
 import { ClusterError } from '../../foundation/errors.ts';
 import { decode } from '../../net/core/msgpack/decode.ts';
 import { extensionType } from '../../net/core/msgpack/extension.ts';
-import { skip } from '../../net/core/msgpack/skip.ts';
+import { DEEPEST, isNestedBeyond, skip } from '../../net/core/msgpack/skip.ts';
 import { type PathStep, parseFieldPath } from './field-path.ts';
 
 /** An array of operations within bytes that are known to be valid MessagePack. */
@@ -101,7 +101,20 @@ function readOperation(
     operator === operators.splice
       ? readSplice(bytes, first, field, indexBase)
       : readValue(bytes, first, field, operator);
+  requireNesting(bytes, operation, typeof target === 'number' ? 0 : target.path.length);
   return typeof target === 'number' ? operation : { ...operation, path: target.path };
+}
+
+/** Otherwise a series of updates could make a row that no request could hold. */
+function requireNesting(bytes: Uint8Array, operation: RawOperation, pathLength: number): void {
+  const { operator, valueAt, valueEnd } = operation;
+  if (operator !== operators.assign && operator !== operators.insert) return;
+  // The tuple itself is the first level.
+  if (!isNestedBeyond(bytes, valueAt, valueEnd, DEEPEST - 1 - pathLength)) return;
+  throw invalid(
+    'UPDATE_FIELD',
+    `The update would nest the row beyond the limit of ${DEEPEST} levels of arrays and maps.`,
+  );
 }
 
 function readSplice(

@@ -4,8 +4,8 @@
  */
 import { ClusterError } from '../../../foundation/errors.ts';
 import { MsgpackWriter } from '../msgpack/encode.ts';
+import { EncodedValue } from '../values/encoded-value.ts';
 import type { Value } from '../values/values.ts';
-import { EncodedValue } from './call-result.ts';
 import type { ProtocolError } from './describe-error.ts';
 import { base64 } from './greeting.ts';
 import { ERROR_FLAG, key, requestType } from './protocol.ts';
@@ -67,7 +67,7 @@ export class ReplyWriter {
     this.#count += 1;
   }
 
-  value(value: Value | EncodedValue): void {
+  value(value: Value): void {
     if (value instanceof EncodedValue) return this.tuple(value.bytes, 0, value.bytes.length);
     this.#lastAt = this.#out.length;
     this.#out.value(value);

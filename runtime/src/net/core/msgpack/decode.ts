@@ -3,6 +3,7 @@
  *
  * The bytes are known to be valid (`checkedEnd` has accepted them, or we wrote them). Integers are numbers where these
  * are exact and bigints beyond 2^53. Keys of maps become text: a number its digits. A UUID is its text.
+ * What is stored again must be read with `decode-exact.ts` or `decode-remembering.ts`, which lose nothing.
  */
 import { DateTime, dateTimeFromBytes } from '../values/datetime.ts';
 import { Decimal, decimalFromBytes } from '../values/decimal.ts';
@@ -32,6 +33,10 @@ export class MsgpackReader {
     this.position = at;
   }
 
+  get bytes(): Uint8Array {
+    return this.#bytes;
+  }
+
   reset(bytes: Uint8Array, at: number): void {
     if (bytes !== this.#bytes) {
       this.#bytes = bytes;
@@ -54,6 +59,13 @@ export class MsgpackReader {
     const first = this.#bytes[this.position++] as number;
     if (first < 0xa0) return first & 0x0f;
     return first === 0xdc ? this.#uint16() : this.#uint32();
+  }
+
+  /** The number of entries in the map here; the position is then that of the first key. */
+  mapHeader(): number {
+    const first = this.#bytes[this.position++] as number;
+    if (first < 0x90) return first & 0x0f;
+    return first === 0xde ? this.#uint16() : this.#uint32();
   }
 
   #long(first: number): Value {
@@ -207,8 +219,8 @@ export class MsgpackReader {
   }
 }
 
-/** Arrays and maps as keys have no text of their own. */
-function keyText(key: Value): string {
+/** The property that stands for a key. Arrays, maps and binaries have no name of their own. */
+export function keyText(key: Value): string {
   if (typeof key !== 'object' || key === null) return String(key);
   return key instanceof Decimal || key instanceof DateTime ? key.toString() : '[object]';
 }

@@ -4,9 +4,11 @@
  * A number without a fraction is an integer up to 2^53; beyond, where a number may already have lost digits, only a
  * bigint is one.
  */
+
 import { assert } from '../../../foundation/assert.ts';
 import { DateTime, dateTimeBytes } from '../values/datetime.ts';
 import { Decimal, decimalBytes } from '../values/decimal.ts';
+import { EncodedValue, MapEntries } from '../values/encoded-value.ts';
 import type { Value } from '../values/values.ts';
 import { Extension, extensionType, writeUuid } from './extension.ts';
 import { IN_HEAP_BYTES, pooledCopy } from './pooled-copy.ts';
@@ -256,11 +258,13 @@ export class MsgpackWriter {
     if (Array.isArray(value)) {
       this.arrayHeader(value.length);
       for (const item of value as readonly Value[]) this.value(item);
-    } else if (value instanceof Uint8Array) this.binary(value);
+    } else if (value instanceof EncodedValue) this.raw(value.bytes, 0, value.bytes.length);
+    else if (value instanceof Uint8Array) this.binary(value);
     else if (value instanceof Decimal) this.#extension(extensionType.decimal, decimalBytes(value));
     else if (value instanceof DateTime)
       this.#extension(extensionType.dateTime, dateTimeBytes(value));
     else if (value instanceof Extension) this.#extension(value.type, value.bytes);
+    else if (value instanceof MapEntries) this.#entries(value as MapEntries<Value>);
     else {
       const entries = Object.entries(value as { readonly [key: string]: Value });
       this.mapHeader(entries.length);
@@ -268,6 +272,14 @@ export class MsgpackWriter {
         this.text(key);
         this.value(item);
       }
+    }
+  }
+
+  #entries({ entries }: MapEntries<Value>): void {
+    this.mapHeader(entries.length);
+    for (const [key, item] of entries) {
+      this.value(key);
+      this.value(item);
     }
   }
 

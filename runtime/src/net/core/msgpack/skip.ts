@@ -167,3 +167,31 @@ export function isArrayAt(bytes: Uint8Array, at: number): boolean {
   const first = bytes[at] as number;
   return (first & 0xf0) === 0x90 || first === 0xdc || first === 0xdd;
 }
+
+export function isMapAt(bytes: Uint8Array, at: number): boolean {
+  const first = bytes[at] as number;
+  return (first & 0xf0) === 0x80 || first === 0xde || first === 0xdf;
+}
+
+/** Does the valid value from `at` to `end` have more than so many levels of arrays and maps? */
+export function isNestedBeyond(
+  bytes: Uint8Array,
+  at: number,
+  end: number,
+  levels: number,
+): boolean {
+  // Each level takes a byte at least.
+  return end - at > levels && endWithin(bytes, at, levels) < 0;
+}
+
+/** The end of the value, or -1 where it has more levels. */
+function endWithin(bytes: Uint8Array, at: number, levels: number): number {
+  const first = bytes[at] as number;
+  if (FIXED_SIZES[first] !== 0 || !isContainer(first)) return levels < 0 ? -1 : skip(bytes, at);
+  if (levels <= 0) return -1;
+  let end = contentAt(bytes, at);
+  for (let left = within(bytes, at, first); left > 0 && end >= 0; left--) {
+    end = endWithin(bytes, end, levels - 1);
+  }
+  return end;
+}

@@ -5,11 +5,14 @@
  * bytes, or a collation), binaries, points in time. A UUID is kept as lower-case text, whose order is that of its
  * bytes. Stored values are private frozen copies, so that no caller can change a row behind its indexes.
  */
+
 import { ClusterError } from '../../../foundation/errors.ts';
 import { Extension } from '../msgpack/extension.ts';
 import { type Collation, compareTexts } from './collations.ts';
 import { DateTime } from './datetime.ts';
 import { Decimal } from './decimal.ts';
+import { EncodedValue, MapEntries } from './encoded-value.ts';
+import { exactItem, type RememberedKey, rememberedKeys } from './remembered.ts';
 
 export type Value =
   | null
@@ -21,6 +24,8 @@ export type Value =
   | Decimal
   | DateTime
   | Extension
+  | EncodedValue
+  | MapEntries<Value>
   | readonly Value[]
   | { readonly [key: string]: Value };
 
@@ -85,8 +90,18 @@ function compareBytes(a: Uint8Array, b: Uint8Array): number {
   return a.length - b.length;
 }
 
-/** A private frozen copy; integers are numbers where these are exact. Refuses what the log could not give back. */
+/** Far above the nesting limit of a row, and far below what the stack holds. */
+const COPIED_LEVELS_MAX = 1000;
+
+/**
+ * A private frozen copy, for encoding; integers are numbers where these are exact. What was decoded by
+ * `decodeRemembering` and has not been changed gets its original encoding. Refuses what the log could not give back.
+ */
 export function storable(value: unknown, field: string): Value {
+  return copyOf(value, field, 0);
+}
+
+function copyOf(value: unknown, field: string, depth: number): Value {
   switch (typeof value) {
     case 'boolean':
       return value;
@@ -104,7 +119,7 @@ export function storable(value: unknown, field: string): Value {
     case 'undefined':
       return null;
     case 'object':
-      return value === null ? null : storableObject(value, field);
+      return value === null ? null : storableObject(value, field, depth);
     default:
       throw notStorable(value, field);
   }
@@ -132,20 +147,48 @@ export function setKey(map: Record<string, Value>, name: string, value: Value): 
   else map[name] = value;
 }
 
-function storableObject(value: object, field: string): Value {
+function storableObject(value: object, field: string, depth: number): Value {
+  if (value instanceof EncodedValue) return value;
   if (value instanceof Uint8Array) return Uint8Array.from(value);
   if (value instanceof Decimal || value instanceof DateTime) return value;
   if (value instanceof Extension) return new Extension(value.type, Uint8Array.from(value.bytes));
+  if (depth >= COPIED_LEVELS_MAX) throw tooDeep(field);
   if (Array.isArray(value)) {
-    return Object.freeze(value.map((item, index) => storable(item, `${field}[${index}]`)));
+    return Object.freeze(
+      value.map((item, index) =>
+        copyOf(exactItem(value, index, item), `${field}[${index}]`, depth + 1),
+      ),
+    );
   }
+  if (value instanceof MapEntries) return value as MapEntries<Value>;
   const prototype: unknown = Object.getPrototypeOf(value);
   if (prototype !== Object.prototype && prototype !== null) throw notStorable(value, field);
   const copy: Record<string, Value> = {};
   for (const [key, item] of Object.entries(value)) {
-    setKey(copy, storable(key, field) as string, storable(item, `${field}.${key}`));
+    const stored = copyOf(exactItem(value, key, item), `${field}.${key}`, depth + 1);
+    setKey(copy, storable(key, field) as string, stored);
   }
-  return Object.freeze(copy);
+  const keys = rememberedKeys(value);
+  return keys === undefined ? Object.freeze(copy) : withKeys(copy, keys);
+}
+
+/** The map with the keys it had before it was decoded; properties that were added since have string keys. */
+function withKeys(map: Record<string, Value>, keys: readonly RememberedKey[]): Value {
+  const names = new Set(keys.map(({ name }) => name));
+  return new MapEntries<Value>([
+    ...keys
+      .filter(({ name }) => Object.hasOwn(map, name))
+      .map(({ name, key, shadowed }) => [key, shadowed ?? map[name] ?? null] as const),
+    ...Object.entries(map).filter(([name]) => !names.has(name)),
+  ]);
+}
+
+function tooDeep(path: string): ClusterError {
+  const field = path.slice(0, 60);
+  return new ClusterError('TUPLE_INVALID', {
+    field,
+    message: `Field "${field}" is nested more than ${COPIED_LEVELS_MAX} levels deep, or contains itself.`,
+  });
 }
 
 function notStorable(value: unknown, field: string): ClusterError {

@@ -1,6 +1,9 @@
+import { plainValue } from '../../../net/core/msgpack/decode-exact.ts';
 import { MsgpackWriter } from '../../../net/core/msgpack/encode.ts';
-import { storable } from '../../../net/core/values/values.ts';
+import { EncodedValue } from '../../../net/core/values/encoded-value.ts';
+import { storable, type Value } from '../../../net/core/values/values.ts';
 import type { FieldRef, UpdateOperation } from '../engine.ts';
+import { type FieldType, keepsEncoding } from '../spaces/field-types.ts';
 import type { EncodedOperations } from '../tuple-update-operations.ts';
 import type { MemorySpace } from './memory-space.ts';
 
@@ -18,14 +21,22 @@ export function encodedOperations(
     writer.value(operator);
     writer.value(field);
     for (const value of values) {
-      const stored = storable(value, String(field));
-      const isUuid = typeof stored === 'string' && isUuidText(stored);
-      if (isUuid && typeOf(space, placeOf(operator, field, fieldCountOf)) === 'uuid') {
+      const type = (): FieldType | undefined =>
+        typeOf(space, placeOf(operator, field, fieldCountOf));
+      const stored = operand(operator, storable(value, String(field)), type);
+      if (typeof stored === 'string' && isUuidText(stored) && type() === 'uuid')
         writer.uuid(stored);
-      } else writer.value(stored);
+      else writer.value(stored);
     }
   }
   return { bytes: writer.bytes, at: 0, indexBase: 0 };
+}
+
+/** Keeps its encoding where that becomes part of the row, and the field's type allows it. */
+function operand(operator: string, value: Value, type: () => FieldType | undefined): Value {
+  if (!(value instanceof EncodedValue)) return value;
+  const isStored = ['=', '!', '+', '-'].includes(operator);
+  return isStored && keepsEncoding(type() ?? 'any', value) ? value : plainValue(value);
 }
 
 /** Negative numbers count from the end; what is put in there comes behind the field that -1 is for others. */
@@ -34,7 +45,7 @@ function placeOf(operator: string, field: FieldRef, fieldCountOf: () => number):
   return fieldCountOf() + field + (operator === '!' ? 1 : 0);
 }
 
-function typeOf({ definition, fields }: MemorySpace, field: FieldRef): string | undefined {
+function typeOf({ definition, fields }: MemorySpace, field: FieldRef): FieldType | undefined {
   const number = typeof field === 'number' ? field : fields.numberOf(field);
   return number === undefined ? undefined : definition.format[number]?.type;
 }

@@ -1,8 +1,11 @@
 /** A transaction of the memory engine, with rows as JavaScript values. */
+
 import { assert } from '../../../foundation/assert.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
-import { decode } from '../../../net/core/msgpack/decode.ts';
+import { plainValue } from '../../../net/core/msgpack/decode-exact.ts';
+import { decodeRemembering } from '../../../net/core/msgpack/decode-remembering.ts';
 import { MsgpackWriter } from '../../../net/core/msgpack/encode.ts';
+import { DEEPEST, isNestedBeyond } from '../../../net/core/msgpack/skip.ts';
 import type { Tuple } from '../../../net/core/values/values.ts';
 import { type WalkOptions, walkDisk } from '../disk/disk-walk.ts';
 import type {
@@ -13,6 +16,7 @@ import type {
   RawVisitor,
   SelectOptions,
   SpaceOptions,
+  TupleDecoder,
   UpdateOperation,
 } from '../engine.ts';
 import type { Integer, SequenceDefinition, SequenceOptions } from '../spaces/sequences.ts';
@@ -164,13 +168,14 @@ export class MemoryTransaction implements OpenTransaction {
     key: readonly unknown[],
     operations: readonly UpdateOperation[],
     kept: readonly number[] = [],
+    decoder?: TupleDecoder,
   ): Tuple | undefined {
     const space = this.#space(spaceName);
     const handle = this.#find(space, space.primary(), key);
     if (handle === 0) return undefined;
     const encoded = encodedOperations(space, operations, () => this.#fieldCount(handle));
     const fields = { ...space.repeatableFields, kept };
-    return this.#tuple(this.#engine.update(space, handle, encoded, fields));
+    return this.#tuple(this.#engine.update(space, handle, encoded, fields), decoder);
   }
 
   upsert(
@@ -191,11 +196,11 @@ export class MemoryTransaction implements OpenTransaction {
     this.#engine.upsert(space, inserted, encoded, { ...space.repeatableFields, kept });
   }
 
-  delete(spaceName: string, key: readonly unknown[]): Tuple | undefined {
+  delete(spaceName: string, key: readonly unknown[], decoder?: TupleDecoder): Tuple | undefined {
     const space = this.#space(spaceName);
     const handle = this.#find(space, space.primary(), key);
     if (handle === 0) return undefined;
-    const tuple = this.#tuple(handle);
+    const tuple = this.#tuple(handle, decoder);
     this.#engine.remove(space, handle);
     return tuple;
   }
@@ -257,9 +262,9 @@ export class MemoryTransaction implements OpenTransaction {
     return space;
   }
 
-  #tuple(handle: number): Tuple {
+  #tuple(handle: number, decoder = plainTuple): Tuple {
     const { arena } = this.#engine.memory;
-    return Object.freeze(decode(arena.chunkOf(handle), arena.startOf(handle))) as Tuple;
+    return decoder(arena.chunkOf(handle), arena.startOf(handle));
   }
 
   #fieldCount(handle: number): number {
@@ -274,7 +279,7 @@ export class MemoryTransaction implements OpenTransaction {
     if (sequence === undefined) return storedTuple(space.definition, values);
     if ((values[field] ?? null) !== null) {
       const tuple = storedTuple(space.definition, values);
-      this.#schema.passSequence(sequence, tuple[field] as Integer);
+      this.#schema.passSequence(sequence, plainValue(tuple[field]) as Integer);
       return tuple;
     }
     const filled = [...values];
@@ -302,6 +307,7 @@ export class MemoryTransaction implements OpenTransaction {
     writer.length = 0;
     encodeTuple(space.definition, tuple, writer);
     space.check.checkSize(writer.length);
+    if (isNestedBeyond(writer.bytes, 0, writer.length, DEEPEST)) refuseNesting(space);
     space.check.locate(writer.bytes, 0);
     return writer;
   }
@@ -364,6 +370,16 @@ export class MemoryTransaction implements OpenTransaction {
       visit(handle);
     }
   }
+}
+
+function plainTuple(bytes: Uint8Array, at: number): Tuple {
+  return Object.freeze(decodeRemembering(bytes, at)) as Tuple;
+}
+
+function refuseNesting({ name }: MemorySpace): never {
+  throw new ClusterError('TUPLE_INVALID', {
+    message: `A row of "${name}" is nested beyond the limit of ${DEEPEST} levels of arrays and maps.`,
+  });
 }
 
 function numberOf(iterator: IteratorType): number {

@@ -21,7 +21,7 @@ const DOUBLE = 2;
 const DECIMAL = 3;
 const UUID = 4;
 const DATE_TIME = 5;
-const DECIMAL_OR_DATE_TIME = 6;
+const SCALAR_EXTENSION = 6;
 
 export class TupleCheck {
   /** Where the fields of the tuple that was located last begin; `MISSING` where it has none. */
@@ -181,7 +181,8 @@ function isAdmitted(admitted: number, bytes: Uint8Array, at: number): boolean {
   if (admitted === REFUSED) return false;
   if (admitted === DOUBLE) return !Number.isNaN(doubleAt(bytes, at));
   const type = extensionAt(bytes, at);
-  if (admitted === UUID) return type === extensionType.uuid;
+  if (type === extensionType.uuid) return admitted === UUID || admitted === SCALAR_EXTENSION;
+  if (admitted === UUID) return false;
   return (
     (type === extensionType.decimal && admitted !== DATE_TIME) ||
     (type === extensionType.dateTime && admitted !== DECIMAL)
@@ -242,7 +243,7 @@ function tableOf({ type, isNullable }: Pick<FieldFormat, 'type' | 'isNullable'>)
   };
   if (['number', 'double', 'decimal'].includes(type)) admit(extensionBytes, DECIMAL);
   if (type === 'datetime') admit(extensionBytes, DATE_TIME);
-  if (type === 'scalar') admit(extensionBytes, DECIMAL_OR_DATE_TIME);
+  if (type === 'scalar') admit(extensionBytes, SCALAR_EXTENSION);
   if (type === 'uuid') admit(uuidBytes, UUID);
   if (['number', 'double', 'scalar'].includes(type)) admit(doubleBytes, DOUBLE);
   admit(admittedBytes[type] ?? [], ADMITTED);

@@ -2,10 +2,13 @@
 
 import { errorNumber } from '../../../foundation/error-numbers.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
+import { decode } from '../../../net/core/msgpack/decode.ts';
 import { Extension } from '../../../net/core/msgpack/extension.ts';
+import { isArrayAt, isMapAt } from '../../../net/core/msgpack/skip.ts';
 import type { Collation } from '../../../net/core/values/collations.ts';
 import { DateTime } from '../../../net/core/values/datetime.ts';
 import { Decimal } from '../../../net/core/values/decimal.ts';
+import { EncodedValue } from '../../../net/core/values/encoded-value.ts';
 import { isNumeric, storable, type Value } from '../../../net/core/values/values.ts';
 
 export const fieldTypes = [
@@ -49,12 +52,45 @@ export function hasCollation(type: FieldType): boolean {
 /** The value as it is stored, or `TUPLE_INVALID` naming the field. */
 export function fieldValue(value: unknown, format: FieldFormat): Value {
   const stored = storable(value, format.name);
+  if (stored instanceof EncodedValue) return encodedFieldValue(stored, format);
   if (stored === null) {
     if (format.isNullable || format.type === 'any') return null;
     throw wrongType(format, 'nil');
   }
   if (!admits(format.type, stored)) throw wrongType(format, describe(stored));
   return format.type === 'uuid' ? (stored as string).toLowerCase() : stored;
+}
+
+function encodedFieldValue(value: EncodedValue, format: FieldFormat): Value {
+  const { bytes } = value;
+  const { type } = format;
+  const isContainer = type === 'array' ? isArrayAt(bytes, 0) : type === 'map' && isMapAt(bytes, 0);
+  if (isContainer || type === 'any') return value;
+  const plain = fieldValue(decode(bytes), format);
+  return keepsEncoding(type, value) ? value : plain;
+}
+
+/**
+ * Does a field of this type store the value as it is encoded? If not, it stores the same value in its own type: the
+ * double 2.0 in an `unsigned` field is the integer 2, and the text of a UUID in a `uuid` field is that UUID.
+ */
+export function keepsEncoding(type: FieldType, { bytes }: EncodedValue): boolean {
+  const first = bytes[0] as number;
+  switch (type) {
+    case 'any':
+      return true;
+    case 'unsigned':
+      return first < 0x80 || (first >= 0xcc && first <= 0xcf);
+    case 'integer':
+      return first !== 0xca && first !== 0xcb;
+    case 'uuid':
+      return first === 0xd8;
+    case 'string':
+      return first < 0xc7 || first > 0xd8;
+    default:
+      // Extensions with needlessly wide lengths.
+      return first !== 0xc8 && first !== 0xc9;
+  }
 }
 
 const UUID = /^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$/i;

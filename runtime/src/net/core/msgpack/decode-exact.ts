@@ -1,0 +1,92 @@
+/**
+ * Reads MessagePack so that it is written again byte for byte.
+ *
+ * Only the outer structure is decoded: a tuple into its fields, a batch into its tuples. A field is a plain value where
+ * that encodes to the same bytes, and otherwise an `EncodedValue`: a view of the input, which must not change.
+ */
+import { EncodedValue } from '../values/encoded-value.ts';
+import { setKey, type Tuple, type Value } from '../values/values.ts';
+import { decode, keyText, MsgpackReader } from './decode.ts';
+import { pooledCopy } from './pooled-copy.ts';
+import { isArrayAt, isMapAt, skip } from './skip.ts';
+
+/** Reads one value. One of another shape than expected is decoded plainly, for the caller to reject. */
+export type Shape = (reader: MsgpackReader) => Value;
+
+export function decodeAs(shape: Shape, bytes: Uint8Array): Value {
+  return shape(new MsgpackReader(bytes));
+}
+
+export function exactField(reader: MsgpackReader): Value {
+  const { bytes, position: start } = reader;
+  if (mayBePlain(bytes[start] as number)) {
+    const value = reader.value();
+    if (encodesTheSame(value, bytes[start] as number, reader.position - start)) return value;
+  }
+  reader.position = skip(bytes, start);
+  return new EncodedValue(bytes.subarray(start, reader.position));
+}
+
+export function listOf(item: (reader: MsgpackReader, index: number) => Value): Shape {
+  return (reader) => {
+    if (!isArrayAt(reader.bytes, reader.position)) return reader.value();
+    const count = reader.arrayHeader();
+    const items: Value[] = [];
+    for (let index = 0; index < count; index++) items.push(item(reader, index));
+    return items;
+  };
+}
+
+export const exactTuple: Shape = listOf(exactField);
+
+/** A row by the names of its fields. */
+export function exactObject(reader: MsgpackReader): Value {
+  if (!isMapAt(reader.bytes, reader.position)) return reader.value();
+  const object: Record<string, Value> = {};
+  for (let left = reader.mapHeader(); left > 0; left--) {
+    setKey(object, keyText(reader.value()), exactField(reader));
+  }
+  return object;
+}
+
+/** Update operations: the operator and the field are plain, the operands exact. */
+export const exactOperations: Shape = listOf(
+  listOf((reader, index) => {
+    const isOperand = index === 2;
+    return isOperand ? exactField(reader) : reader.value();
+  }),
+);
+
+/** A tuple in bytes that are only lent. */
+export function copyTuple(bytes: Uint8Array, at: number): Tuple {
+  return decodeAs(exactTuple, pooledCopy(bytes, at, skip(bytes, at))) as Tuple;
+}
+
+/** The JavaScript value, for comparing or hashing. */
+export function plainValue<Given>(value: Given): Exclude<Given, EncodedValue> | Value {
+  return value instanceof EncodedValue
+    ? decode(value.bytes)
+    : (value as Exclude<Given, EncodedValue>);
+}
+
+/** Nil, booleans, integers, doubles and short strings. */
+function mayBePlain(first: number): boolean {
+  if (first < 0x80 || first >= 0xe0) return true;
+  return (first >= 0xa0 && first <= 0xc3) || (first >= 0xcb && first <= 0xd3);
+}
+
+function encodesTheSame(value: Value, first: number, size: number): boolean {
+  if (size === 1) return true;
+  if (typeof value === 'string') return !value.includes('\ufffd');
+  if (first === 0xcb) return !Number.isSafeInteger(value) && !Number.isNaN(value);
+  const integer = Number(value);
+  return integer < 0 === first >= 0xd0 && size === integerSize(integer);
+}
+
+function integerSize(value: number): number {
+  const magnitude = value < 0 ? -2 * value - 1 : value;
+  if (value >= -0x20 && value < 0x80) return 1;
+  if (magnitude < 0x100) return 2;
+  if (magnitude < 0x1_0000) return 3;
+  return magnitude < 0x1_0000_0000 ? 5 : 9;
+}

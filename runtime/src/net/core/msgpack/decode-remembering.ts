@@ -1,0 +1,80 @@
+/** Decodes for application code: the same plain values as `decode`, which remember what they have lost. */
+import { EncodedValue } from '../values/encoded-value.ts';
+import { type RememberedKey, rememberItem, rememberKeys } from '../values/remembered.ts';
+import { setKey, type Value } from '../values/values.ts';
+import { decode, keyText, MsgpackReader } from './decode.ts';
+import { pooledCopy } from './pooled-copy.ts';
+import { isArrayAt, isMapAt, skip } from './skip.ts';
+
+export function decodeRemembering(bytes: Uint8Array, at = 0): Value {
+  return readRemembering(new MsgpackReader(bytes, at));
+}
+
+export function readRemembering(reader: MsgpackReader): Value {
+  const { bytes, position } = reader;
+  if (isArrayAt(bytes, position)) return readArray(reader);
+  return isMapAt(bytes, position) ? readMap(reader) : reader.value();
+}
+
+/** The next value, which the caller puts at `place` in the container. */
+export function readItem(reader: MsgpackReader, container: object, place: string | number): Value {
+  const { bytes, position: start } = reader;
+  const plain = readRemembering(reader);
+  if (isLossy(plain, bytes[start] as number))
+    rememberItem(container, place, { plain, encoded: copy(bytes, start, reader.position) });
+  return plain;
+}
+
+function readArray(reader: MsgpackReader): Value {
+  const count = reader.arrayHeader();
+  const items: Value[] = [];
+  for (let index = 0; index < count; index++) items.push(readItem(reader, items, index));
+  return items;
+}
+
+function readMap(reader: MsgpackReader): Value {
+  const { bytes } = reader;
+  const count = reader.mapHeader();
+  const start = reader.position;
+  const map: Record<string, Value> = {};
+  let hasLossyKeys = false;
+  for (let index = 0; index < count; index++) {
+    const first = bytes[reader.position] as number;
+    const key = reader.value();
+    hasLossyKeys ||= typeof key !== 'string' || isLossy(key, first);
+    const name = keyText(key);
+    setKey(map, name, readItem(reader, map, name));
+  }
+  if (hasLossyKeys) rememberKeys(map, keysOf(bytes, start, count));
+  return map;
+}
+
+function keysOf(bytes: Uint8Array, start: number, count: number): readonly RememberedKey[] {
+  const entries = [];
+  const lastOfName = new Map<string, number>();
+  for (let index = 0, at = start; index < count; index++) {
+    const valueAt = skip(bytes, at);
+    const end = skip(bytes, valueAt);
+    const name = keyText(decode(bytes, at));
+    entries.push({ name, at, valueAt, end });
+    lastOfName.set(name, index);
+    at = end;
+  }
+  return entries.map(({ name, at, valueAt, end }, index) => ({
+    name,
+    key: copy(bytes, at, valueAt),
+    shadowed: lastOfName.get(name) === index ? undefined : copy(bytes, valueAt, end),
+  }));
+}
+
+/** Floats, whole doubles, UUIDs, and strings that are not UTF-8. */
+function isLossy(plain: Value, first: number): boolean {
+  if (typeof plain === 'number')
+    return first === 0xca || (first === 0xcb && Number.isSafeInteger(plain));
+  if (typeof plain !== 'string') return false;
+  return (first >= 0xc7 && first <= 0xd8) || plain.includes('\ufffd');
+}
+
+function copy(bytes: Uint8Array, start: number, end: number): EncodedValue {
+  return new EncodedValue(pooledCopy(bytes, start, end));
+}

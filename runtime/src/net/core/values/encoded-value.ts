@@ -1,0 +1,22 @@
+/**
+ * Values that JavaScript cannot hold exactly: a map with integer keys, a UUID outside of a `uuid` field, the double 2.0.
+ * They only exist inside the runtime. Roles and clients are given plain values.
+ */
+
+/** One valid MessagePack value, which is written again byte for byte. Nobody changes the bytes. */
+export class EncodedValue {
+  readonly bytes: Uint8Array;
+
+  constructor(bytes: Uint8Array) {
+    this.bytes = bytes;
+  }
+}
+
+/** A map whose keys may be of any type. */
+export class MapEntries<Item> {
+  readonly entries: readonly (readonly [key: Item, value: Item])[];
+
+  constructor(entries: readonly (readonly [Item, Item])[]) {
+    this.entries = entries;
+  }
+}
