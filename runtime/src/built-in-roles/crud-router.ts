@@ -3,7 +3,7 @@
  * `context.crud`, wherever they run.
  */
 import type { FastifyPluginAsync } from 'fastify';
-import { type StatsConfig, statsConfigSchema } from '../crud/core/stats-config.ts';
+import { CRUD_SECTION, type StatsConfig, statsConfigSchema } from '../crud/core/stats-config.ts';
 import { crudRoleFunctions } from '../crud/router/crud-calls.ts';
 import type { CrudRouter } from '../crud/router/crud-router.ts';
 import { type AnyRole, defineRole } from '../roles/api/define-role.ts';
@@ -18,7 +18,7 @@ export interface CrudRouterRoleOptions {
 export function crudRouter({ crud, routes }: CrudRouterRoleOptions): AnyRole {
   return defineRole<StatsConfig>({
     name: CRUD_ROUTER,
-    section: 'crud',
+    section: CRUD_SECTION,
     config: statsConfigSchema,
     dependencies: ['vshard-router'],
     init(context) {

@@ -35,6 +35,7 @@ describe('ddl.bucket_id', () => {
       config: () => ({ sections }),
       schema: () => schema,
       migrations: () => undefined,
+      shardedSpaces: async () => [],
       clusterSchema: {} as ClusterSchema,
     });
     const context = { instance: { replicaSetUuid: HOT } } as RoleContext;
@@ -49,6 +50,7 @@ describe('ddl.bucket_id', () => {
       config: () => ({ sections: {} }),
       schema: () => schema,
       migrations: () => undefined,
+      shardedSpaces: async () => [],
       clusterSchema: {} as ClusterSchema,
     });
     const context = { instance: { replicaSetUuid: HOT } } as RoleContext;

@@ -9,11 +9,16 @@
 import { topologyOf, vshardGroupsOf } from '../config/core/read-sections.ts';
 import type { ClusterConfig } from '../contract/cluster-config.ts';
 import type { Json } from '../contract/json.ts';
+import type { CrudSpace } from '../crud/core/crud-space.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { ReturnedValues } from '../net/core/iproto/call-result.ts';
 import { type AnyRole, defineRole } from '../roles/api/define-role.ts';
 import { type ClusterSchema, SCHEMA_SECTION } from '../schema/ddl/cluster-schema.ts';
-import { readSchemaSection, type SchemaService } from '../schema/ddl/schema-service.ts';
+import {
+  bucketOfGivenKey,
+  readSchemaSection,
+  type SchemaService,
+} from '../schema/ddl/schema-service.ts';
 import type { MigrationService } from '../schema/migrations/migration-service.ts';
 
 export const DDL_MANAGER = 'ddl-manager';
@@ -24,6 +29,12 @@ export interface DdlManagerOptions {
   readonly migrations: () => MigrationService | undefined;
   readonly clusterSchema: ClusterSchema;
   readonly config: () => Pick<ClusterConfig, 'sections'> | undefined;
+  /** Asks the storages of a group for their sharded spaces; with `cached`, only if none is known yet. */
+  readonly shardedSpaces: (group: string, cached: boolean) => Promise<readonly CrudSpace[]>;
+}
+
+interface RemoteSpace extends CrudSpace {
+  readonly bucketCount: number;
 }
 
 export function ddlManager(options: DdlManagerOptions): AnyRole {
@@ -47,7 +58,7 @@ export function ddlManager(options: DdlManagerOptions): AnyRole {
       await migrations()?.apply(signal);
     },
     rpc: {
-      get_schema: () => schema()?.describe(),
+      get_schema: async () => schema()?.describe(await remoteSpaces(options, false)),
       check_schema: (_context, wanted: unknown) =>
         toldAsValue(async () => {
           await clusterSchema.check(wanted);
@@ -60,12 +71,33 @@ export function ddlManager(options: DdlManagerOptions): AnyRole {
         }),
       bucket_id: ({ instance }, space: unknown, key: unknown) =>
         toldAsValue(async () => {
+          const named = ({ definition }: CrudSpace): boolean => definition.name === space;
+          const remote =
+            (await remoteSpaces(options, true)).find(named) ??
+            (await remoteSpaces(options, false)).find(named);
+          if (remote !== undefined) return bucketOfGivenKey(remote, key, remote.bucketCount);
           const own = topologyOf(config()).replicasets[instance.replicaSetUuid];
           const group = vshardGroupsOf(config())[own?.vshard_group ?? ''];
           return schema()?.bucketId(space, key, group?.bucket_count ?? 0);
         }),
     },
   });
+}
+
+/** Clients ask a router about spaces that only the storages have. If those do not answer, the last known ones are used. */
+async function remoteSpaces(
+  { config, shardedSpaces }: DdlManagerOptions,
+  cached: boolean,
+): Promise<readonly RemoteSpace[]> {
+  const groups = Object.entries(vshardGroupsOf(config())).filter(([, group]) => group.bootstrapped);
+  const found = groups.map(async ([name, { bucket_count: bucketCount }]) => {
+    const spaces = await shardedSpaces(name, cached).catch((error: unknown) => {
+      if (cached) throw error;
+      return shardedSpaces(name, true);
+    });
+    return spaces.map((space) => ({ ...space, bucketCount }));
+  });
+  return (await Promise.all(found)).flat();
 }
 
 async function toldAsValue(work: () => Promise<unknown>): Promise<unknown> {

@@ -9,6 +9,7 @@ import type { Logger } from '../foundation/logger.ts';
 import type { InternalCalls } from '../net/internal-calls.ts';
 import type { RoleHost } from '../roles/role-host.ts';
 import { IprotoListener } from '../server/adapters/iproto-listener.ts';
+import { callBoxSpace, parseBoxSpaceCall } from '../server/iproto/box-space-calls.ts';
 import type { CallFunction } from '../server/iproto/iproto-context.ts';
 import { IprotoServer } from '../server/iproto/iproto-server.ts';
 import { usersOf } from '../server/iproto/iproto-users.ts';
@@ -29,10 +30,14 @@ export interface BinaryPortOptions {
 export function binaryPort(options: BinaryPortOptions): IprotoServer {
   const { settings, uuid, replicaSet, roles, internalCalls, lane, clock, logger } = options;
   const port = Number(settings.uri.slice(settings.uri.lastIndexOf(':') + 1));
+  const ofRole = callRole(roles);
   const server = new IprotoServer({
     storage: replicaSet.storage.requests,
-    call: callRole(roles),
     takesEncoded: (name) => roleOf(name) === CRUD_ROUTER,
+    call: (name, args, caller) => {
+      const ofSpace = parseBoxSpaceCall(name);
+      return ofSpace ? callBoxSpace(replicaSet.storage, ofSpace, args) : ofRole(name, args, caller);
+    },
     callInternally: internalCalls.answer,
     lane,
     limits: { connections: settings.connectionsLimit },

@@ -7,9 +7,12 @@ import type { ConfigService } from '../config/config-service.ts';
 import { topologyOf, vshardGroupsOf } from '../config/core/read-sections.ts';
 import type { MigrationsOverview } from '../contract/migrations.ts';
 import type { ConfigPatch } from '../contract/two-phase.ts';
+import type { CrudSpace } from '../crud/core/crud-space.ts';
+import { CRUD_SECTION, checksBucketId } from '../crud/core/stats-config.ts';
 import { FastLane } from '../crud/fast-path/fast-lane.ts';
 import { LaneTargets } from '../crud/fast-path/lane-targets.ts';
 import { CrudRouter } from '../crud/router/crud-router.ts';
+import { CRUD_STORAGE } from '../crud/router/storage-calls.ts';
 import type { Leaders } from '../failover/ask-leader.ts';
 import { systemClock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
@@ -84,10 +87,18 @@ export class RoleServices {
       gateOf: (of) => this.router.gateOf(of),
     });
     this.#laneTargets = targets;
-    this.crud = new CrudRouter({ ...common, clock: systemClock, router: this.router, targets });
+    this.crud = new CrudRouter({
+      ...common,
+      clock: systemClock,
+      router: this.router,
+      targets,
+      checksBucket: () => checksBucketId(config()?.sections[CRUD_SECTION]),
+      notNullFields: () => this.schema.notNullFields,
+    });
     this.lane = new FastLane({
       routes: this.router.routes,
       spaces: this.crud.spaces,
+      notNullFields: this.crud.notNullFields,
       targets,
       // What passes by is not counted.
       isServed: () => this.host.isRunning(CRUD_ROUTER) && !this.crud.stats.config.stats,
@@ -116,6 +127,7 @@ export class RoleServices {
           schema: () => replicaSet()?.schema,
           migrations: () => replicaSet()?.migrations,
           clusterSchema: this.schema,
+          shardedSpaces: (group, cached) => this.#remoteSpaces(group, cached),
           config,
         }),
         ...builtInRoles({ groups, buckets, storage, clock: systemClock }),
@@ -127,6 +139,16 @@ export class RoleServices {
       onApplied: () => buckets()?.leadershipChanged(),
       makeContext: (scope) => this.#makeContext(scope),
     });
+  }
+
+  /** A storage has the spaces itself, and storages without `crud-storage` cannot be asked for theirs. */
+  async #remoteSpaces(group: string, cached: boolean): Promise<readonly CrudSpace[]> {
+    const isServed = Object.values(this.#leaders.topology().replicasets).some(
+      ({ vshard_group: of, roles }) =>
+        of === group && this.host.enabled(roles).includes(CRUD_STORAGE),
+    );
+    if (!isServed || this.host.isRunning(VSHARD_STORAGE)) return [];
+    return this.crud.info.spaces({ group, cached });
   }
 
   migrations(): Promise<MigrationsOverview> {

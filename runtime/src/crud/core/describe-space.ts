@@ -7,7 +7,7 @@ import type { Value } from '../../net/core/values/values.ts';
 import { BUCKET_ID } from '../../storage/core/buckets/sharding-metadata.ts';
 import type { IndexDefinition } from '../../storage/core/spaces/space-definition.ts';
 import { bucketFieldOf, type CrudSpace } from './crud-space.ts';
-import { describeField } from './fields.ts';
+import { describeFormat, type NotNullFields } from './fields.ts';
 
 export interface DescribedSpace {
   readonly format: readonly Value[];
@@ -15,12 +15,13 @@ export interface DescribedSpace {
   readonly indexes: { readonly [id: string]: Value };
 }
 
-export function describeSpace(space: CrudSpace): DescribedSpace {
+export function describeSpace(space: CrudSpace, notNull: NotNullFields): DescribedSpace {
   const { format, indexes } = space.definition;
   const bucket = bucketFieldOf(space);
   return {
-    format: format.map((field, at) =>
-      describeField(at === bucket ? { ...field, isNullable: true } : field),
+    format: describeFormat(
+      format.map((field, at) => (at === bucket ? { ...field, isNullable: true } : field)),
+      notNull.get(space.definition.name),
     ),
     indexes: Object.fromEntries(
       indexes

@@ -47,11 +47,21 @@ export function formatOf(
     : fields.map((field) => format[field]).filter((field) => field !== undefined);
 }
 
-/** A field as connectors know it from the format of a space. */
-export function describeField({ name, type, isNullable }: FieldFormat): {
-  readonly [key: string]: Value;
-} {
-  return isNullable ? { name, type, is_nullable: true } : { name, type };
+/** By space, the fields for which the cluster's schema spells out `is_nullable: false`. */
+export type NotNullFields = ReadonlyMap<string, ReadonlySet<string>>;
+
+export const noNotNullFields: NotNullFields = new Map();
+
+/** Tarantool returns a format as it was declared: `is_nullable: false` appears only where it was written. */
+export function describeFormat(
+  format: readonly FieldFormat[],
+  notNull: ReadonlySet<string> | undefined,
+): readonly { readonly [key: string]: Value }[] {
+  return format.map(({ name, type, isNullable }) =>
+    isNullable || notNull?.has(name) === true
+      ? { name, type, is_nullable: isNullable }
+      : { name, type },
+  );
 }
 
 export interface CutRows {

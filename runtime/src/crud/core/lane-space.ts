@@ -6,12 +6,13 @@
 
 import { ReplyTemplate } from '../../net/core/iproto/reply-template.ts';
 import { isArrayAt, skip } from '../../net/core/msgpack/skip.ts';
+import type { Value } from '../../net/core/values/values.ts';
 import { bucketOfCrc } from '../../sharding/core/bucket-id.ts';
 import { DEFAULT_SHARDING_FUNCTION } from '../../sharding/core/sharding-functions.ts';
 import { fieldCount, firstField, isNil } from '../../storage/core/memory/raw-values.ts';
 import type { FieldType } from '../../storage/core/spaces/field-types.ts';
 import { bucketFieldOf, type CrudSpace, primaryOf } from './crud-space.ts';
-import { describeField } from './fields.ts';
+import { describeFormat } from './fields.ts';
 import { LaneRow } from './lane-row.ts';
 import { addEncoded, addText, FIRST_CRC, UNKNOWN_PART } from './raw-sharding-key.ts';
 import { isFoundByKey, shardingFieldsOf } from './sharding-key.ts';
@@ -40,7 +41,7 @@ export class LaneSpace {
   readonly #add: typeof addText;
   readonly #positions: Int32Array;
 
-  private constructor(space: CrudSpace) {
+  private constructor(space: CrudSpace, notNull: ReadonlySet<string> | undefined) {
     this.source = space;
     this.#fields = shardingFieldsOf(space);
     this.#bucketField = bucketFieldOf(space);
@@ -53,16 +54,19 @@ export class LaneSpace {
     this.isChangeable = isFoundByKey(space);
     this.#add = space.sharding.func === DEFAULT_SHARDING_FUNCTION ? addText : addEncoded;
     this.row = new LaneRow(space);
-    this.oneRow = replyOf(space, 1);
-    this.noRow = replyOf(space, 0);
+    const metadata = describeFormat(space.definition.format, notNull);
+    this.oneRow = replyOf(metadata, 1);
+    this.noRow = replyOf(metadata, 0);
   }
 
   /** Undefined where buckets cannot be found without decoding. */
-  static of(space: CrudSpace): LaneSpace | undefined {
+  static of(space: CrudSpace, notNull?: ReadonlySet<string>): LaneSpace | undefined {
     const { format } = space.definition;
     const fields = shardingFieldsOf(space);
     const isPlain = fields.every((field) => plainTypes.has(format[field]?.type ?? 'any'));
-    return isPlain && space.definition.indexes.length > 0 ? new LaneSpace(space) : undefined;
+    return isPlain && space.definition.indexes.length > 0
+      ? new LaneSpace(space, notNull)
+      : undefined;
   }
 
   /** Of the row with this key: an array of its parts, or the only one. */
@@ -101,8 +105,7 @@ export class LaneSpace {
 }
 
 /** `{ metadata, rows }` and no error, as `crud.*` returns them. */
-function replyOf({ definition }: CrudSpace, rowCount: number): ReplyTemplate {
-  const metadata = definition.format.map(describeField);
+function replyOf(metadata: Value, rowCount: number): ReplyTemplate {
   return new ReplyTemplate(
     2,
     (out) => {

@@ -59,11 +59,12 @@ describe('placeTuple', () => {
     assert.deepEqual(placeTuple(plain, [1, 5], { bucketCount, bucketId: 5 }), own);
   });
 
-  it('takes the bucket that the row has if it follows from its key', () => {
+  it('takes the bucket that the row has and checks it against the key only on request', () => {
     const own = { tuple: [1, 477], bucketId: 477 };
     assert.deepEqual(placeTuple(plain, [1, 477], { bucketCount }), own);
     // As a row that was read, and gets another key.
-    assert.throws(() => placeTuple(plain, [2, 477], { bucketCount }), {
+    assert.equal(placeTuple(plain, [2, 477], { bucketCount }).bucketId, 477);
+    assert.throws(() => placeTuple(plain, [2, 477], { bucketCount, checksBucket: true }), {
       code: 'REQUEST_INVALID',
       field: 'bucket_id',
       details: { class: 'BucketIDError' },
@@ -75,7 +76,10 @@ describe('placeTuple', () => {
   it('refuses nil where the bucket is decided, though a sequence would give a value', () => {
     const refused = { code: 'TUPLE_INVALID', field: 'id' };
     assert.throws(() => placeTuple(plain, [null, null, 'x'], { bucketCount }), refused);
-    assert.throws(() => placeTuple(plain, [null, 7, 'x'], { bucketCount }), refused);
+    assert.throws(
+      () => placeTuple(plain, [null, 7, 'x'], { bucketCount, checksBucket: true }),
+      refused,
+    );
     assert.equal(placeTuple(plain, [null], { bucketCount, bucketId: 7 }).bucketId, 7);
     assert.ok(placeTuple(space(['id'], ['code']), [1], { bucketCount }).bucketId > 0);
   });

@@ -24,6 +24,8 @@ export interface BucketOptions {
   readonly bucketCount: number;
   /** As the caller gives it; undefined: it follows from the sharding key. */
   readonly bucketId?: unknown;
+  /** Reject a row whose own bucket does not follow from its sharding key, unless `bucketId` confirms it. */
+  readonly checksBucket?: boolean | undefined;
 }
 
 /** The tuple with its bucket in its place, and that bucket: where the row will be looked for, unless the caller names it. */
@@ -35,7 +37,7 @@ export function placeTuple(
   const field = bucketFieldOf(space);
   const named = namedBucket('row', tuple[field], options);
   const isInKey = primaryOf(space).parts.some((part) => part.field === field);
-  const isFree = options.bucketId !== undefined || isInKey;
+  const isFree = options.checksBucket !== true || options.bucketId !== undefined || isInKey;
   const bucketId =
     isFree && named !== undefined
       ? named
@@ -44,7 +46,7 @@ export function placeTuple(
     return { tuple: withField(tuple, field, bucketId), bucketId };
   throw bucketRefusal(
     `The row has bucket ${named}, and by its sharding key it would be looked for in ${bucketId}: ` +
-      'leave its bucket nil, or give bucket_id in the options.',
+      'leave its bucket nil, give bucket_id in the options, or turn off crud.check_bucket_id.',
   );
 }
 

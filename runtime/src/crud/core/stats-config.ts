@@ -39,7 +39,23 @@ export const defaultStatsConfig: StatsConfig = {
   stats_quantile_max_age_time: 60,
 };
 
-/** Of the cluster config: absent is the default. */
+export const CRUD_SECTION = 'crud';
+
+/** Validates the whole section and returns its statistics settings, with defaults. */
 export const statsConfigSchema: z.ZodType<StatsConfig> = statsChangeSchema
+  .extend({
+    check_bucket_id: z
+      .boolean()
+      .optional()
+      .describe('Reject rows whose bucket does not follow from their sharding key. Default false.'),
+  })
   .optional()
-  .transform((given = {}) => ({ ...defaultStatsConfig, ...given }) as StatsConfig);
+  .transform((section = {}) => {
+    const { check_bucket_id: _readSeparately, ...given } = section;
+    return { ...defaultStatsConfig, ...given } as StatsConfig;
+  });
+
+/** Read straight from the section, because `context.crud` also works where the role `crud-router` does not run. */
+export function checksBucketId(section: unknown): boolean {
+  return (section as { readonly check_bucket_id?: unknown } | undefined)?.check_bucket_id === true;
+}

@@ -18,6 +18,7 @@ import type { SpaceDefinition } from '../../storage/core/spaces/space-definition
 import { readReplies, requestFrame, spoilText } from '../../testing/iproto-frames.ts';
 import { ReferenceEngine } from '../../testing/reference-engine/reference-engine.ts';
 import type { CrudSpace } from '../core/crud-space.ts';
+import { noNotNullFields } from '../core/fields.ts';
 import type { SpaceCache } from '../router/space-cache.ts';
 import type { LaneCaller } from './call-lane.ts';
 import { FastLane } from './fast-lane.ts';
@@ -65,6 +66,7 @@ class World {
       assignment: [{ replicaset_uuid: 'set', first: 1, last: 10 }],
     });
     this.lane = new FastLane({
+      notNullFields: () => noNotNullFields,
       routes: { of: () => routes } as Partial<RouterRoutes> as RouterRoutes,
       spaces: { version: 1, all: () => new Map([['goods', space()]]) } as unknown as SpaceCache,
       targets: {

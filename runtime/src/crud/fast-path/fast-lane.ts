@@ -14,6 +14,7 @@ import { DEFAULT_GROUP } from '../../sharding/buckets/bucket-call.ts';
 import type { BucketRoutes } from '../../sharding/router/core/bucket-routes.ts';
 import type { RouterRoutes } from '../../sharding/router/router-routes.ts';
 import { fieldCount, firstField } from '../../storage/core/memory/raw-values.ts';
+import type { NotNullFields } from '../core/fields.ts';
 import { isSame, type LaneOperation, operationAt } from '../core/lane-operations.ts';
 import { LaneSpace } from '../core/lane-space.ts';
 import { ArgumentBuffers, BUFFER_BYTES_MAX } from '../router/argument-buffers.ts';
@@ -29,6 +30,8 @@ export interface FastLaneOptions {
   readonly targets: LaneTargets;
   /** Does this instance serve `crud.*` now? */
   readonly isServed: () => boolean;
+  /** The same object until the schema changes. */
+  readonly notNullFields: () => NotNullFields;
 }
 
 /** Reads may be asked again after that, so they wait for less. */
@@ -68,6 +71,7 @@ export class FastLane implements CallLane {
   };
   #spaces: NamedSpace[] = [];
   #spacesVersion = -1;
+  #notNull: NotNullFields | undefined;
   /** Undefined where nothing is served. */
   #routes: BucketRoutes | undefined;
   /** The last that were sent to each replica set, and to any. */
@@ -99,9 +103,11 @@ export class FastLane implements CallLane {
   /** What was found for a get that has not left yet does for the next one: the storage checks all of it. */
   #routesFor({ isWrite }: LaneOperation): BucketRoutes | undefined {
     if (!isWrite && this.#lastGets?.isOpen === true) return this.#routes;
-    const { routes, spaces, isServed } = this.#options;
+    const { routes, spaces, isServed, notNullFields } = this.#options;
     this.#routes = isServed() ? routes.of(DEFAULT_GROUP) : undefined;
-    if (spaces.version !== this.#spacesVersion) this.#readSpaces();
+    const notNull = notNullFields();
+    if (spaces.version !== this.#spacesVersion || notNull !== this.#notNull)
+      this.#readSpaces(notNull);
     return this.#routes;
   }
 
@@ -189,12 +195,16 @@ export class FastLane implements CallLane {
     return true;
   }
 
-  #readSpaces(): void {
+  #readSpaces(notNull: NotNullFields): void {
     const { spaces } = this.#options;
     this.#spacesVersion = spaces.version;
-    const before = new Map(this.#spaces.map((known) => [known.space?.source, known]));
+    const kept = notNull === this.#notNull ? this.#spaces : [];
+    this.#notNull = notNull;
+    const before = new Map(kept.map((known) => [known.space?.source, known]));
     this.#spaces = [...spaces.all(DEFAULT_GROUP)].map(([name, source]) => {
-      return before.get(source) ?? { name: encode(name), space: LaneSpace.of(source) };
+      return (
+        before.get(source) ?? { name: encode(name), space: LaneSpace.of(source, notNull.get(name)) }
+      );
     });
   }
 

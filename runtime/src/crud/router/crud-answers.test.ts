@@ -7,10 +7,10 @@ describe('answers of crud', () => {
   it('tell what was written beside a row that cannot be sent back', () => {
     const row = [2, null, 2n ** 64n];
     const error = { at: 1, row, tuple: undefined, field: undefined, message: 'No.' };
-    const written = { format: [], rows: encode([1, 5]) };
+    const written = { space: 'goods', format: [], rows: encode([1, 5]) };
     const errors = [{ ...error, kind: 'failed', code: 'TUPLE_INVALID' }] as const;
     const answer = { kind: 'many', outcome: { written, count: 1, errors }, gives: 'rows' } as const;
-    const [result, told] = returnedBy(answer, 'InsertManyError');
+    const [result, told] = returnedBy(answer, 'InsertManyError', new Map());
     assert.notEqual(result, null);
     assert.partialDeepStrictEqual(told, [{ code: 'TUPLE_INVALID', at: 1, operation_data: null }]);
   });

@@ -5,7 +5,7 @@ import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import { skip } from '../../net/core/msgpack/skip.ts';
 import { EncodedValue } from '../../net/core/values/encoded-value.ts';
 import type { Value } from '../../net/core/values/values.ts';
-import { describeField } from '../core/fields.ts';
+import { describeFormat, type NotNullFields } from '../core/fields.ts';
 import { type CrudRows, toValues } from './crud-rows.ts';
 import type { ManyError, ManyOutcome } from './many-operations.ts';
 import type { GivenRow } from './place-rows.ts';
@@ -27,14 +27,19 @@ export type CrudAnswer =
 export type ErrorMap = { readonly [key: string]: Value };
 
 /** The two values that a function returns over the binary protocol: a result, and an error. */
-export function returnedBy(answer: CrudAnswer, errorClass: string): readonly unknown[] {
+export function returnedBy(
+  answer: CrudAnswer,
+  errorClass: string,
+  notNull: NotNullFields,
+): readonly unknown[] {
   switch (answer.kind) {
     case 'rows':
-      return [encodedRows(answer.rows), null];
+      return [encodedRows(answer.rows, notNull), null];
     case 'many': {
       const { written, count, errors } = answer.outcome;
       const isEmpty = answer.gives === 'nothing' || count === 0;
-      const result = answer.gives === 'format' ? formatMap(written) : encodedRows(written);
+      const result =
+        answer.gives === 'format' ? formatMap(written, notNull) : encodedRows(written, notNull);
       const told = errors.map((error) => manyErrorMap(errorClass, error));
       return [isEmpty ? null : result, told.length === 0 ? null : told];
     }
@@ -43,11 +48,14 @@ export function returnedBy(answer: CrudAnswer, errorClass: string): readonly unk
   }
 }
 
-export function formatMap({ format }: CrudRows): { readonly metadata: readonly Value[] } {
-  return { metadata: format.map(describeField) };
+export function formatMap(
+  { space, format }: CrudRows,
+  notNull: NotNullFields,
+): { readonly metadata: readonly Value[] } {
+  return { metadata: describeFormat(format, notNull.get(space)) };
 }
 
-function encodedRows(found: CrudRows): EncodedValue {
+function encodedRows(found: CrudRows, notNull: NotNullFields): EncodedValue {
   const { rows, index } = found;
   let count = 0;
   for (let at = 0; at < rows.length; at = skip(rows, at)) count++;
@@ -58,7 +66,7 @@ function encodedRows(found: CrudRows): EncodedValue {
     writer.text(index);
   }
   writer.text('metadata');
-  writer.value(formatMap(found).metadata);
+  writer.value(formatMap(found, notNull).metadata);
   writer.text('rows');
   writer.arrayHeader(count);
   writer.raw(rows, 0, rows.length);

@@ -49,7 +49,8 @@ async function callCrud(
   const args = parseArguments(definition, given);
   const { errorClass } = definition;
   try {
-    return new ReturnedValues(...returnedBy(await definition.run(crud, args), errorClass));
+    const answer = await definition.run(crud, args);
+    return new ReturnedValues(...returnedBy(answer, errorClass, crud.notNullFields()));
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
     const told = errorMap(errorClass, error);

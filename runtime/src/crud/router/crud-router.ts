@@ -1,6 +1,7 @@
 /** All operations of crud, from any instance of the cluster. */
 import type { Clock } from '../../foundation/clock.ts';
 import type { RouterService } from '../../sharding/router/router-service.ts';
+import { type NotNullFields, noNotNullFields } from '../core/fields.ts';
 import type { LaneTargets } from '../fast-path/lane-targets.ts';
 import type { StorageInfoOptions } from '../storage/storage-info.ts';
 import { CrudStats } from './crud-stats.ts';
@@ -25,6 +26,10 @@ export interface CrudRouterOptions extends StorageInfoOptions {
   readonly clock: Clock;
   /** Without them all requests are calls of `crud-storage`. */
   readonly targets?: LaneTargets;
+  /** Is the setting `crud.check_bucket_id` on? Default: no. */
+  readonly checksBucket?: () => boolean;
+  /** Default: none. */
+  readonly notNullFields?: () => NotNullFields;
 }
 
 export class CrudRouter {
@@ -36,10 +41,12 @@ export class CrudRouter {
   readonly whole: ReturnType<typeof measuredWhole>;
   readonly info: InfoOperations;
   readonly stats: CrudStats;
+  readonly notNullFields: () => NotNullFields;
 
   constructor(options: CrudRouterOptions) {
     const { router, clock, targets } = options;
-    const calls = new StorageCalls(router);
+    const calls = new StorageCalls(router, options.checksBucket);
+    this.notNullFields = options.notNullFields ?? (() => noNotNullFields);
     const spaces = new SpaceCache(calls, clock);
     this.spaces = spaces;
     const requests = new SpaceRequests(spaces, clock);
@@ -50,6 +57,6 @@ export class CrudRouter {
     this.many = measuredMany(new ManyOperations(requests, calls), stats);
     this.selects = measuredSelects(new SelectOperations({ requests, spaces, calls, stats }), stats);
     this.whole = measuredWhole(new SpaceOperations(requests, calls), stats);
-    this.info = new InfoOperations(options, spaces, calls);
+    this.info = new InfoOperations(options, spaces, calls, this.notNullFields);
   }
 }

@@ -9,7 +9,7 @@ describe('rows as objects', () => {
     const rows = encodeWith((writer) => {
       for (const tuple of [[1], [2, 'x', [3, 4], 5], [], [6, 7]]) writer.value(tuple);
     });
-    assert.deepEqual(objectsOf({ format, rows }), [
+    assert.deepEqual(objectsOf({ space: 'goods', format, rows }), [
       { a: 1, b: null },
       { a: 2, b: 'x' },
       { a: null, b: null },

@@ -10,6 +10,7 @@ import type { CrudSpace } from '../core/crud-space.ts';
 import { fieldNumbers, formatOf } from '../core/fields.ts';
 
 export interface CrudRows {
+  readonly space: string;
   readonly format: readonly FieldFormat[];
   /** Tuples one behind the other. */
   readonly rows: Uint8Array;
@@ -22,7 +23,7 @@ export function rowsOf(
   rows: Uint8Array,
   fields: readonly number[] | undefined,
 ): CrudRows {
-  return { format: formatOf(space.definition, fields), rows };
+  return { space: space.definition.name, format: formatOf(space.definition, fields), rows };
 }
 
 /** As `unflatten` makes them, without a tuple between. */

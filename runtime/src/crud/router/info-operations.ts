@@ -5,6 +5,7 @@ import { isOwnSpace } from '../../storage/core/spaces/own-spaces.ts';
 import type { CrudOptions } from '../core/call-options.ts';
 import { type CrudSpace, primaryOf } from '../core/crud-space.ts';
 import { type DescribedSpace, describeSpace } from '../core/describe-space.ts';
+import type { NotNullFields } from '../core/fields.ts';
 import { rangesOf, type SpaceRoutes } from '../core/space-routes.ts';
 import {
   type InstanceInfo,
@@ -19,8 +20,15 @@ export class InfoOperations {
   readonly #options: StorageInfoOptions;
   readonly #spaces: SpaceCache;
   readonly #calls: StorageCalls;
+  readonly #notNull: () => NotNullFields;
 
-  constructor(options: StorageInfoOptions, spaces: SpaceCache, calls: StorageCalls) {
+  constructor(
+    options: StorageInfoOptions,
+    spaces: SpaceCache,
+    calls: StorageCalls,
+    notNull: () => NotNullFields,
+  ) {
+    this.#notNull = notNull;
     this.#options = options;
     this.#spaces = spaces;
     this.#calls = calls;
@@ -34,15 +42,24 @@ export class InfoOperations {
   async schema(name: string, options: CrudOptions): Promise<DescribedSpace> {
     const { group = DEFAULT_GROUP, timeoutMs = TIMEOUT_MS_DEFAULT, cached = false } = options;
     if (!cached) await this.#spaces.load(group, timeoutMs, name);
-    return describeSpace(await this.#spaces.open(group, name, timeoutMs));
+    return describeSpace(await this.#spaces.open(group, name, timeoutMs), this.#notNull());
   }
 
   /** Of all spaces but those of the runtime itself. */
   async schemas(options: CrudOptions): Promise<ReadonlyMap<string, DescribedSpace>> {
+    const spaces = await this.spaces(options);
+    return new Map(
+      spaces.map((space) => [space.definition.name, describeSpace(space, this.#notNull())]),
+    );
+  }
+
+  /** The application's sharded spaces in a group. */
+  async spaces(options: CrudOptions): Promise<readonly CrudSpace[]> {
     const { group = DEFAULT_GROUP, timeoutMs = TIMEOUT_MS_DEFAULT, cached = false } = options;
     if (!cached || this.#spaces.all(group).size === 0) await this.#spaces.load(group, timeoutMs);
-    const shown = [...this.#spaces.all(group)].filter(([name]) => !isOwnSpace(name));
-    return new Map(shown.map(([name, space]) => [name, describeSpace(space)]));
+    return [...this.#spaces.all(group).values()].filter(
+      ({ definition }) => !isOwnSpace(definition.name),
+    );
   }
 
   /** As this instance knows them. */

@@ -170,7 +170,11 @@ class ManyWork {
     const { options, calls } = this.#options;
     const { group = DEFAULT_GROUP, skipsNullability } = options;
     const { stopOnError, rollbackOnError = false } = options;
-    const placing = { skipsNullability, bucketCount: calls.bucketCount(group) };
+    const placing = {
+      skipsNullability,
+      bucketCount: calls.bucketCount(group),
+      checksBucket: calls.checksBucket(),
+    };
     const pending: Pending[] = [];
     for (const one of this.#left) {
       try {

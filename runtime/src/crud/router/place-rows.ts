@@ -22,6 +22,7 @@ export interface Placed {
 
 export interface PlaceOptions extends Pick<CrudOptions, 'bucketId' | 'skipsNullability'> {
   readonly bucketCount: number;
+  readonly checksBucket?: boolean | undefined;
 }
 
 export function placeGivenRow(space: CommonSpace, row: GivenRow, options: PlaceOptions): Placed {

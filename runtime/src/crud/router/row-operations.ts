@@ -104,7 +104,8 @@ export class RowOperations {
   #prepare(space: CrudSpace, { change, given, operations }: Asked, options: CrudOptions): Prepared {
     const { group = DEFAULT_GROUP, skipsNullability, noReturn = false } = options;
     const bucketCount = this.#calls.bucketCount(group);
-    const placing = { bucketId: options.bucketId, skipsNullability, bucketCount };
+    const checksBucket = this.#calls.checksBucket();
+    const placing = { bucketId: options.bucketId, skipsNullability, bucketCount, checksBucket };
     const isOfKey = change === 'get' || change === 'update' || change === 'delete';
     const { bucketId, values } = isOfKey
       ? placeGivenKey(space, given, placing)

@@ -91,7 +91,7 @@ class World {
   ask(row: RowRequest, options: CrudOptions = {}): Promise<unknown> | undefined {
     const usual = async (timeoutMs: number): Promise<CrudRows> => {
       this.usualMs.push(timeoutMs);
-      return { format: [], rows: encode('usual') };
+      return { space: 'goods', format: [], rows: encode('usual') };
     };
     return this.#shortcut.take(row, options, usual)?.then(
       (found) => tuplesOf(found)[0],

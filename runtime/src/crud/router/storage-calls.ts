@@ -28,9 +28,12 @@ export interface CoveredAnswer<Result> {
 
 export class StorageCalls {
   readonly #router: RouterService;
+  /** Is the setting `crud.check_bucket_id` on? */
+  readonly checksBucket: () => boolean;
 
-  constructor(router: RouterService) {
+  constructor(router: RouterService, checksBucket: () => boolean = () => false) {
     this.#router = router;
+    this.checksBucket = checksBucket;
   }
 
   bucketCount(group: string): number {

@@ -3,11 +3,13 @@ import { parse, stringify } from 'yaml';
 import { z } from 'zod';
 import { renderYaml } from '../../config/core/config-files.ts';
 import type { Sections } from '../../contract/cluster-config.ts';
+import type { Json } from '../../contract/json.ts';
 import type { ConfigPatch } from '../../contract/two-phase.ts';
+import { type NotNullFields, noNotNullFields } from '../../crud/core/fields.ts';
 import { askLeader, type Leaders } from '../../failover/ask-leader.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { schemaExample } from './core/schema-example.ts';
-import { CHECK_SCHEMA_METHOD, type SchemaPreview } from './schema-service.ts';
+import { CHECK_SCHEMA_METHOD, readSchemaSection, type SchemaPreview } from './schema-service.ts';
 
 export const SCHEMA_SECTION = 'schema';
 
@@ -22,6 +24,7 @@ export interface ClusterSchemaOptions extends Leaders {
 
 export class ClusterSchema {
   readonly #options: ClusterSchemaOptions;
+  #read: { readonly section: Json | undefined; readonly fields: NotNullFields } | undefined;
 
   constructor(options: ClusterSchemaOptions) {
     this.#options = options;
@@ -38,6 +41,15 @@ export class ClusterSchema {
   get content(): unknown {
     const content: unknown = parse(this.text, { schema: 'core' });
     return content ?? { spaces: {} };
+  }
+
+  /** The same object until the schema changes. */
+  get notNullFields(): NotNullFields {
+    const section = this.#options.sections()?.[SCHEMA_SECTION];
+    if (this.#read === undefined || this.#read.section !== section) {
+      this.#read = { section, fields: notNullFieldsOf(section) };
+    }
+    return this.#read.fields;
   }
 
   /** One two-phase change: every leader has looked at it before any instance has it. */
@@ -75,6 +87,17 @@ export class ClusterSchema {
     const sections = this.#options.sections();
     if (sections === undefined) throw new ClusterError('CONFIG_MISSING');
     return sections;
+  }
+}
+
+function notNullFieldsOf(section: Json | undefined): NotNullFields {
+  try {
+    const { spaces } = readSchemaSection(section);
+    return new Map(spaces.map(({ name, notNull }) => [name, new Set(notNull)]));
+  } catch (error) {
+    // The role ddl-manager reports an invalid schema; requests for rows go on.
+    if (error instanceof ClusterError) return noNotNullFields;
+    throw error;
   }
 }
 

@@ -10,14 +10,15 @@ import { z } from 'zod';
 import { sameJson } from '../../config/core/canonical-json.ts';
 import type { Issue } from '../../contract/instance-status.ts';
 import type { Json } from '../../contract/json.ts';
+import type { CrudSpace } from '../../crud/core/crud-space.ts';
 import { bucketOfKey } from '../../crud/core/sharding-key.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Value } from '../../net/core/values/values.ts';
 import type { InternalHandlers } from '../../net/peers.ts';
-import { readSharding } from '../../sharding/core/space-sharding.ts';
+import { duplicateKeyRisk, readSharding } from '../../sharding/core/space-sharding.ts';
 import type { SpaceStorage } from '../../sharding/spaces/space-access.ts';
 import { showValue } from '../../storage/core/spaces/show-value.ts';
-import { type DescribedSchema, describeSchema } from './core/describe-schema.ts';
+import { type DescribedSchema, describeSchema, type ShardedSpace } from './core/describe-schema.ts';
 import {
   differences,
   type MissingParts,
@@ -50,6 +51,7 @@ export class SchemaService {
   readonly #storage: SchemaServiceOptions['storage'];
   readonly #name: string | undefined;
   #differences: readonly string[] = [];
+  #risks: readonly string[] = [];
 
   constructor({ storage, name }: SchemaServiceOptions) {
     this.#name = name;
@@ -57,11 +59,12 @@ export class SchemaService {
   }
 
   issues(): readonly Issue[] {
-    if (this.#differences.length === 0 || !this.#storage.isWritable) return [];
-    const message =
+    if (!this.#storage.isWritable) return [];
+    const mismatch =
       `The schema of the cluster does not say what is there: ${this.#differences.join('; ')}. ` +
       'Describe it as it is, or change it by a migration.';
-    return [{ level: 'warning', topic: 'schema', message }];
+    const messages = this.#differences.length === 0 ? this.#risks : [mismatch, ...this.#risks];
+    return messages.map((message) => ({ level: 'warning', topic: 'schema', message }));
   }
 
   /**
@@ -101,6 +104,7 @@ export class SchemaService {
       };
     });
     this.#differences = found.differences.map(tellDifference);
+    this.#risks = shardingRisks(schema);
     if (!isSomething(found.missing)) return;
     await this.#storage.write((transaction) => {
       createMissing(transaction, missingParts(schema, readExisting(transaction)));
@@ -116,9 +120,12 @@ export class SchemaService {
     ]);
   }
 
-  /** What is here, whoever has created it. */
-  describe(): Promise<DescribedSchema> {
-    return this.#storage.read((reader) => describeSchema(readExisting(reader)));
+  /** What is here, whoever created it, and the `remote` spaces that are not. */
+  async describe(remote: readonly ShardedSpace[] = []): Promise<DescribedSchema> {
+    const { spaces, sequences } = await this.#storage.read(readExisting);
+    const names = new Set(spaces.map(({ definition }) => definition.name));
+    const others = remote.filter(({ definition }) => !names.has(definition.name));
+    return describeSchema({ spaces: [...spaces, ...others], sequences });
   }
 
   /** Of the rows of a space that have this sharding key; one value need not be a list. */
@@ -136,15 +143,7 @@ export class SchemaService {
       const message = 'This replica set is in no group with buckets.';
       throw new ClusterError('REQUEST_INVALID', { field: 'group', message });
     }
-    const values = (Array.isArray(key) ? key : [key]) as readonly Value[];
-    const names = space.sharding.key;
-    if (values.length === names.length && !values.includes(null)) {
-      return bucketOfKey(space, values, bucketCount);
-    }
-    throw new ClusterError('REQUEST_INVALID', {
-      field: 'key',
-      message: `The sharding key of "${space.definition.name}" has the values of ${names.join(', ')}.`,
-    });
+    return bucketOfGivenKey(space, key, bucketCount);
   }
 
   async #tryOut(missing: MissingParts): Promise<void> {
@@ -162,6 +161,28 @@ export class SchemaService {
 /** A section is a text of YAML, with its comments, or what such a text says. */
 export function readSchemaSection(section: Json | undefined): WantedSchema {
   return typeof section === 'string' ? parseSchema(section) : readSchema(section);
+}
+
+/** A sharding key of one field need not be a list. */
+export function bucketOfGivenKey(space: CrudSpace, key: unknown, bucketCount: number): number {
+  const values = (Array.isArray(key) ? key : [key]) as readonly Value[];
+  const names = space.sharding.key;
+  if (values.length === names.length && !values.includes(null)) {
+    return bucketOfKey(space, values, bucketCount);
+  }
+  throw new ClusterError('REQUEST_INVALID', {
+    field: 'key',
+    message: `The sharding key of "${space.definition.name}" has the values of ${names.join(', ')}.`,
+  });
+}
+
+/** Tarantool's ddl module accepts these definitions, so they are warnings here. */
+function shardingRisks({ spaces }: WantedSchema): readonly string[] {
+  return spaces.flatMap(({ name, definition, sharding }) => {
+    const risk = sharding && duplicateKeyRisk(`spaces.${name}`, definition, sharding.key);
+    if (risk === undefined) return [];
+    return `Two replica sets can hold rows of "${name}" with the same primary key, which blocks moving their buckets. ${risk.place}: ${risk.reason}.`;
+  });
 }
 
 function isSomething({ spaces, sequences }: MissingParts): boolean {

@@ -7,6 +7,7 @@
 import type { FastifyPluginAsync } from 'fastify';
 import type { Json } from '../../contract/json.ts';
 import { toOptions } from '../../crud/core/call-options.ts';
+import type { NotNullFields } from '../../crud/core/fields.ts';
 import type { CrudFunction } from '../../crud/functions/crud-function.ts';
 import { type CrudAnswer, formatMap } from '../../crud/router/crud-answers.ts';
 import { clusterFunctions, parseArguments } from '../../crud/router/crud-calls.ts';
@@ -38,7 +39,9 @@ export function crudRoutes({ crud, isAuthorized }: CrudRoutesOptions): FastifyPl
       app.post(`/crud/${name}`, { bodyLimit: ADMIN_BODY_BYTES_MAX }, async (request, reply) => {
         const answer = await callWithJson(crud(), definition, request.body ?? {});
         const isPartial = answer.kind === 'many' && answer.outcome.errors.length > 0;
-        return reply.code(isPartial ? MULTI_STATUS : 200).send(answerToJson(answer, definition));
+        return reply
+          .code(isPartial ? MULTI_STATUS : 200)
+          .send(answerToJson(answer, definition, crud().notNullFields()));
       });
     }
   };
@@ -73,10 +76,10 @@ function isDeeper(value: unknown, levels: number): boolean {
   return levels === 0 || Object.values(value).some((item) => isDeeper(item, levels - 1));
 }
 
-function answerToJson(answer: CrudAnswer, { gives }: CrudFunction): Json {
+function answerToJson(answer: CrudAnswer, { gives }: CrudFunction, notNull: NotNullFields): Json {
   switch (answer.kind) {
     case 'rows':
-      return rowsToJson(answer.rows);
+      return rowsToJson(answer.rows, notNull);
     case 'many': {
       const { written, errors } = answer.outcome;
       const told = errors.map(({ row, kind, code, message, field = null }) => ({
@@ -86,7 +89,7 @@ function answerToJson(answer: CrudAnswer, { gives }: CrudFunction): Json {
         message,
         field,
       }));
-      return { ...rowsToJson(written), errors: told };
+      return { ...rowsToJson(written, notNull), errors: told };
     }
     default:
       // With `noreturn`: the answer keeps the form that OpenAPI tells.
@@ -95,10 +98,10 @@ function answerToJson(answer: CrudAnswer, { gives }: CrudFunction): Json {
   }
 }
 
-function rowsToJson(found: CrudRows): { readonly [key: string]: Json } {
+function rowsToJson(found: CrudRows, notNull: NotNullFields): { readonly [key: string]: Json } {
   return {
     ...(found.index === undefined ? {} : { index: found.index }),
     rows: objectsOf(found).map(valueToJson),
-    metadata: valueToJson(formatMap(found).metadata),
+    metadata: valueToJson(formatMap(found, notNull).metadata),
   };
 }

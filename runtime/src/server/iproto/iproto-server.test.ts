@@ -467,6 +467,15 @@ describe('a stream', () => {
     assert.deepEqual(storage.rows('numbers'), []);
   });
 
+  it('takes a timeout of 0 as the default one', async () => {
+    const { connection, clock, storage } = await world();
+    connection.give(begin(1, 1, [[key.TIMEOUT, 0]]), insert(2, [1], inStream(1)));
+    await clock.advance(30_000);
+    connection.give(commit(3, 1));
+    assert.deepEqual(summary(connection.take()).at(-1), [3, 'ok']);
+    assert.deepEqual(storage.rows('numbers'), [[1]]);
+  });
+
   it('executes its requests one after another, other streams beside it', async () => {
     const finished: ((value: unknown) => void)[] = [];
     const { connection, server } = await world({

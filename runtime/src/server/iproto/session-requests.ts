@@ -24,6 +24,7 @@ import { skip } from '../../net/core/msgpack/skip.ts';
 import { EncodedValue } from '../../net/core/values/encoded-value.ts';
 import type { Value } from '../../net/core/values/values.ts';
 import { boxInfo, statusKeys } from './box-info.ts';
+import { readsSystemView } from './box-space-calls.ts';
 import { accessDenied } from './data-requests.ts';
 import type { Watcher } from './events.ts';
 import type { IprotoContext } from './iproto-context.ts';
@@ -174,7 +175,8 @@ export class SessionRequests implements Watcher {
       return;
     }
     if (name === INTERNAL_FUNCTION) return this.#callInternally(request);
-    if (!users.mayCall(user)) throw accessDenied('Execute', `function '${name}'`, user);
+    if (!users.mayCall(user) && !readsSystemView(name))
+      throw accessDenied('Execute', `function '${name}'`, user);
     const stream = request.streamId === 0 ? undefined : request.streamId;
     if (stream !== undefined && this.#session.streams.find(stream)?.transaction !== undefined) {
       throw new ClusterError('NOT_SUPPORTED', {

@@ -132,10 +132,12 @@ export class Streams {
   #timeoutMs(request: IprotoRequest): number {
     if (request.timeoutAt < 0) return this.#context.limits.transactionTimeoutMs;
     const seconds = new MsgpackReader(request.bytes, request.timeoutAt).value();
+    // Connectors send 0 when their caller sets no timeout.
+    if (seconds === 0) return this.#context.limits.transactionTimeoutMs;
     if (typeof seconds === 'number' && seconds > 0) return Math.min(seconds * 1000, LONGEST_MS);
     throw new ClusterError('REQUEST_INVALID', {
       field: 'timeout',
-      message: 'timeout must be a number greater than 0',
+      message: 'timeout must be a positive number of seconds, or 0 for the default',
     });
   }
 }

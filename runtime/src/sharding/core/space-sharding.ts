@@ -48,7 +48,6 @@ export function shardingOf(
     if (key.indexOf(name) !== position) throw invalidSchema(keyPlace, `"${name}" is there twice`);
     requireKeyField(keyPlace, name, space.format);
   }
-  requireOwnBucket(place, space, key);
   return { key, func: functionOf(place, func) };
 }
 
@@ -75,34 +74,45 @@ function requireKeyField(place: string, name: string, format: readonly FieldForm
  */
 export function requireOwnBucket(
   place: string,
-  { format, indexes: [primary] }: SpaceDefinition,
+  space: SpaceDefinition,
   key: readonly string[],
 ): void {
+  const risk = duplicateKeyRisk(place, space, key);
+  if (risk !== undefined) throw invalidSchema(risk.place, risk.reason);
+}
+
+/** Why two replica sets could come to hold rows with equal primary keys. */
+export function duplicateKeyRisk(
+  place: string,
+  { format, indexes: [primary] }: SpaceDefinition,
+  key: readonly string[],
+): { readonly place: string; readonly reason: string } | undefined {
   const parts = (primary?.parts ?? []).map(({ field, collation }) => ({
     name: format[field]?.name ?? '',
     collation,
   }));
   const loose = parts.find(({ name, collation }) => collation !== undefined && key.includes(name));
   if (loose !== undefined) {
-    throw invalidSchema(
-      `${place}.indexes[0]`,
-      `"${loose.name}" decides the bucket by its bytes: it needs the collation "none" here`,
-    );
+    return {
+      place: `${place}.indexes[0]`,
+      reason: `"${loose.name}" decides the bucket by its bytes: it needs the collation "none" here`,
+    };
   }
-  if (primary?.sequence === undefined || parts.some(({ name }) => name === BUCKET_ID)) return;
-  throw invalidSchema(
-    `${place}.indexes[0].sequence`,
-    `each replica set counts by itself: add "${BUCKET_ID}" to the parts, so that rows of several can be together`,
-  );
+  if (primary?.sequence === undefined || parts.some(({ name }) => name === BUCKET_ID))
+    return undefined;
+  return {
+    place: `${place}.indexes[0].sequence`,
+    reason: `each replica set counts by itself: add "${BUCKET_ID}" to the parts, so that rows of several can be together`,
+  };
 }
 
 export function requireBuckets(place: string, space: SpaceDefinition): void {
   const field = space.format.findIndex(({ name }) => name === BUCKET_ID);
   const format = space.format[field];
-  if (format?.type !== 'unsigned' || format.isNullable) {
+  if (format?.type !== 'unsigned') {
     throw invalidSchema(
       `${place}.format`,
-      `a sharded space needs a field "${BUCKET_ID}" of type unsigned, not nullable`,
+      `a sharded space needs a field "${BUCKET_ID}" of type unsigned`,
     );
   }
   const index = space.indexes.find(({ name }) => name === BUCKET_ID);

@@ -237,7 +237,7 @@ describe('a schema', () => {
     [
       'a key without a field for buckets',
       { ...PLAIN, sharding_key: ['customer_id'] },
-      '.format: a sharded space needs a field "bucket_id" of type unsigned, not nullable',
+      '.format: a sharded space needs a field "bucket_id" of type unsigned',
     ],
     [
       'a key without an index for buckets',
@@ -253,20 +253,6 @@ describe('a schema', () => {
       'a key of a map',
       { ...CUSTOMER, format: [ID, BUCKET, { ...NAME, type: 'map' }], sharding_key: ['fullname'] },
       '.sharding_key[0]: field "fullname" is of type map, which has no single value',
-    ],
-    [
-      'a key whose texts the primary index takes for equal',
-      {
-        ...CUSTOMER,
-        format: [{ ...ID, type: 'string', collation: 'unicode_ci' }, BUCKET, NAME],
-        indexes: [{ name: 'customer_id', parts: ['customer_id'] }, BUCKETS],
-      },
-      '.indexes[0]: "customer_id" decides the bucket by its bytes: it needs the collation "none" here',
-    ],
-    [
-      'keys that each replica set counts for itself',
-      { ...CUSTOMER, indexes: [{ ...PRIMARY, sequence: 'ids' }, BUCKETS] },
-      '.indexes[0].sequence: each replica set counts by itself: add "bucket_id" to the parts, so that rows of several can be together',
     ],
     [
       'a key with a field twice',
@@ -289,9 +275,9 @@ describe('a schema', () => {
       '.sharding_func: a function needs a "sharding_key"',
     ],
     [
-      'no index',
-      { ...PLAIN, indexes: [] },
-      '.indexes: Too small: expected array to have >=1 items',
+      'a part without a type for a field beyond the format',
+      { ...PLAIN, indexes: [{ name: 'pk', parts: [{ path: 3 }] }] },
+      '.indexes[0].parts[0].type: is required, because field 3 is not in the format',
     ],
     ['what is none of a space', { ...PLAIN, rows: 5 }, ': Unrecognized key: "rows"'],
   ];
@@ -299,6 +285,25 @@ describe('a schema', () => {
     it(`refuses ${name}`, () =>
       assertRefusal({ spaces: { customer: space } }, `spaces.customer${message}`));
   }
+
+  it('takes the type of an indexed field from its part where the format leaves it open', () => {
+    const parts = [
+      { path: 'id', type: 'string' },
+      { path: 3, type: 'unsigned' },
+    ];
+    const space = { format: [{ name: 'id', type: 'any' }], indexes: [{ name: 'pk', parts }] };
+    assert.deepEqual(readSchema({ spaces: { space } }).spaces[0]?.definition.format, [
+      { name: 'id', type: 'string', isNullable: false },
+      { name: 'field_2', type: 'any', isNullable: true },
+      { name: 'field_3', type: 'unsigned', isNullable: false },
+    ]);
+  });
+
+  it('reads empty Lua tables in either spelling', () => {
+    assert.deepEqual(parseSchema('spaces: []'), { spaces: [], sequences: [] });
+    const [space] = parseSchema('spaces: { bare: { format: {}, indexes: {} } }').spaces;
+    assert.deepEqual(space?.definition, { id: 0, name: 'bare', format: [], indexes: [] });
+  });
 
   it('names the line of what is no YAML', () => {
     assert.throws(() => parseSchema('spaces: {\n  a: ]'), {

@@ -25,6 +25,7 @@ import {
   spaceEngine,
   spaceFormat,
 } from '../../../storage/core/spaces/space-definition.ts';
+import { completeFormat } from './complete-format.ts';
 import {
   type IndexDescription,
   type SequenceDescription,
@@ -39,6 +40,8 @@ export interface WantedSpace {
   /** As it would be stored, under another number. */
   readonly definition: SpaceDefinition;
   readonly sharding: Sharding | undefined;
+  /** Names of the fields that spell out `is_nullable: false`. */
+  readonly notNull: readonly string[];
 }
 
 export interface WantedSchema {
@@ -82,7 +85,8 @@ function readSequence(name: string, description: SequenceDescription): SequenceD
 
 function readSpace(name: string, description: SpaceDescription): WantedSpace {
   const place = `spaces.${name}`;
-  const options = spaceOptions(description);
+  const format = completeFormat(place, description);
+  const options = spaceOptions({ ...description, format: [...format] });
   const base = withPlace(place, () => ({
     id: 0,
     name,
@@ -102,7 +106,8 @@ function readSpace(name: string, description: SpaceDescription): WantedSpace {
     definition = withPlace(indexPlace, () => withIndex(definition, index));
   }
   const sharding = shardingOf(place, definition, description);
-  return { name, options, indexes, definition, sharding };
+  const notNull = format.filter((field) => field.is_nullable === false).map((field) => field.name);
+  return { name, options, indexes, definition, sharding, notNull };
 }
 
 function spaceOptions(description: SpaceDescription): SpaceOptions {
@@ -111,7 +116,7 @@ function spaceOptions(description: SpaceDescription): SpaceOptions {
     engine: engine === 'vinyl' || engine === 'disk' ? 'disk' : 'memory',
     isSync,
     ...(ack === undefined ? {} : { ack }),
-    format: format.map(({ name, type, is_nullable: isNullable, collation }) => ({
+    format: format.map(({ name, type, is_nullable: isNullable = false, collation }) => ({
       name,
       type,
       isNullable,
@@ -125,13 +130,17 @@ function indexOptions(
   { name, type, unique, parts, sequence }: IndexDescription,
   format: readonly FieldFormat[],
 ): IndexOptions {
+  const named = parts.map(({ path, ...part }) => ({
+    ...part,
+    path: typeof path === 'number' ? (format[path - 1]?.name ?? '') : path,
+  }));
   return {
     name,
     type: type === 'HASH' ? 'hash' : 'tree',
     unique,
-    parts: parts.map((part, position) => {
+    parts: named.map((part, position) => {
       const partPlace = `${place}.parts[${position}]`;
-      if (parts.findIndex(({ path }) => path === part.path) !== position) {
+      if (named.findIndex(({ path }) => path === part.path) !== position) {
         throw invalidSchema(`${partPlace}.path`, `field "${part.path}" is in the index already`);
       }
       return partOptions(partPlace, part, format);
@@ -142,7 +151,7 @@ function indexOptions(
 
 function partOptions(
   place: string,
-  part: IndexDescription['parts'][number],
+  part: IndexDescription['parts'][number] & { readonly path: string },
   format: readonly FieldFormat[],
 ): PartOptions {
   const { path, type, is_nullable: isNullable, collation, exclude_null: excludeNull } = part;

@@ -49,7 +49,7 @@ const collationSchema = z.preprocess(
 const fieldSchema = z.looseObject({
   name: z.string().min(1),
   type: typeSchema,
-  is_nullable: z.boolean().default(false),
+  is_nullable: z.boolean().exactOptional(),
   collation: collationSchema.exactOptional(),
   constraint: refused(NO_RULES),
   foreign_key: refused(NO_RULES),
@@ -58,9 +58,16 @@ const fieldSchema = z.looseObject({
   compression: refused('compression is not supported: leave it out'),
 });
 
+const FIELD_NUMBER_MAX = 1000;
+
 const partSchema = z.strictObject({
-  /** Name of a field. */
-  path: z.string().min(1),
+  /** A field's name, or its number counted from 1. */
+  path: z.preprocess(
+    (path) => (typeof path === 'bigint' ? Number(path) : path),
+    z.union([z.string().min(1), z.int().min(1).max(FIELD_NUMBER_MAX)], {
+      error: `must be a field's name, or its number from 1 to ${FIELD_NUMBER_MAX}`,
+    }),
+  ),
   type: typeSchema.exactOptional(),
   is_nullable: z.boolean().exactOptional(),
   collation: collationSchema.exactOptional(),
@@ -88,6 +95,15 @@ const indexSchema = z.strictObject({
   function: refused(NO_FUNCTIONS),
 });
 
+/** Lua has one empty table, which tools write as `[]` or as `{}`. */
+function isEmptyTable(given: unknown): boolean {
+  return typeof given === 'object' && given !== null && Object.keys(given).length === 0;
+}
+
+function emptyAsList(given: unknown): unknown {
+  return isEmptyTable(given) ? [] : given;
+}
+
 const spaceSchema = z.strictObject({
   engine: oneOf('engines', ['memtx', 'vinyl', 'memory', 'disk']).default('memtx'),
   is_local: never(
@@ -98,8 +114,8 @@ const spaceSchema = z.strictObject({
   ),
   ack: oneOf('ways of acknowledging', ['local']).exactOptional(),
   is_sync: z.boolean().default(false),
-  format: z.array(fieldSchema).min(1),
-  indexes: z.array(indexSchema).min(1),
+  format: z.preprocess(emptyAsList, z.array(fieldSchema)).default([]),
+  indexes: z.preprocess(emptyAsList, z.array(indexSchema)),
   sharding_key: z.array(z.string().min(1)).min(1).exactOptional(),
   sharding_func: z
     .string({ error: 'must name a function: source in Lua is not supported' })
@@ -131,16 +147,17 @@ const nameSchema = z
   .min(1)
   .refine((name) => !name.startsWith('_'), OWN_NAMES);
 
-/** A record passes over this key without a word. */
-function refuseProto(given: unknown, context: z.RefinementCtx): unknown {
+function asRecord(given: unknown, context: z.RefinementCtx): unknown {
+  if (isEmptyTable(given)) return {};
+  // A record would skip this key silently.
   if (typeof given === 'object' && given !== null && Object.hasOwn(given, '__proto__'))
     context.addIssue({ code: 'custom', path: ['__proto__'], message: OWN_NAMES });
   return given;
 }
 
 export const schemaDescriptionSchema = z.strictObject({
-  spaces: z.preprocess(refuseProto, z.record(nameSchema, spaceSchema)),
-  sequences: z.preprocess(refuseProto, z.record(nameSchema, sequenceSchema)).default({}),
+  spaces: z.preprocess(asRecord, z.record(nameSchema, spaceSchema)),
+  sequences: z.preprocess(asRecord, z.record(nameSchema, sequenceSchema)).default({}),
   functions: refused(NO_FUNCTIONS),
 });
 

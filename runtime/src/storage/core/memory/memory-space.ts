@@ -363,7 +363,8 @@ export class MemorySpace {
   #shardingOf(definition: SpaceDefinition): ShardedRows | undefined {
     const field = bucketFieldOf(definition);
     const { arena, buckets } = this.#memory;
-    return field === undefined ? undefined : new ShardedRows(arena, buckets, field);
+    if (field === undefined) return undefined;
+    return new ShardedRows(arena, buckets, field, definition.format[field]?.isNullable === true);
   }
 
   #refuseDuplicate({ definition }: MemoryIndex): never {

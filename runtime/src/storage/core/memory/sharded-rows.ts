@@ -27,8 +27,10 @@ export class ShardedRows {
   readonly kept: readonly number[];
   readonly #arena: Arena;
   readonly #field: number;
+  readonly #isNullable: boolean;
 
-  constructor(arena: Arena, buckets: BucketTable, field: number) {
+  constructor(arena: Arena, buckets: BucketTable, field: number, isNullable: boolean) {
+    this.#isNullable = isNullable;
     this.#arena = arena;
     this.buckets = buckets;
     this.#field = field;
@@ -57,8 +59,8 @@ export class ShardedRows {
   requireWritable(bytes: Uint8Array, positions: Int32Array, previous: number): void {
     if (!this.buckets.isThere) return;
     const id = bucketIn(bytes, positions[this.#field] as number);
-    if (id === 0) this.#refuseNone();
-    if (!this.buckets.isWritable(id)) this.#refuse(id);
+    if (id === 0) this.#requireNil(bytes, positions[this.#field] as number);
+    else if (!this.buckets.isWritable(id)) this.#refuse(id);
     if (previous !== 0) this.requireFree(previous);
   }
 
@@ -96,7 +98,9 @@ export class ShardedRows {
     throw bucketRefusal(id, this.buckets.row(id));
   }
 
-  #refuseNone(): never {
+  /** Where the format allows nil, such a row belongs to no bucket and stays on this replica set. */
+  #requireNil(bytes: Uint8Array, at: number): void {
+    if (this.#isNullable && (at === MISSING || isNil(bytes, at))) return;
     throw new ClusterError('TUPLE_INVALID', {
       field: BUCKET_INDEX,
       message: 'A row of a sharded space needs the number of its bucket.',

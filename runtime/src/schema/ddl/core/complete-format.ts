@@ -1,0 +1,39 @@
+/**
+ * Tarantool lets an index say more about a field than the format does, and enforces it on every row. The engine
+ * takes types from the format alone, so what the indexes say is copied there.
+ */
+import { invalidSchema } from '../../../storage/core/spaces/schema-place.ts';
+import type { SpaceDescription } from './schema-description.ts';
+
+type Field = SpaceDescription['format'][number];
+
+/**
+ * Indexed fields beyond the format are named `field_<number>`; gaps before them accept anything. An indexed field of
+ * type `any` or `scalar` gets the type of its index part.
+ */
+export function completeFormat(place: string, space: SpaceDescription): readonly Field[] {
+  const format = [...space.format];
+  const undescribed = new Set<number>();
+  for (const [indexAt, { parts }] of space.indexes.entries()) {
+    for (const [partAt, { path, type, is_nullable: isNullable = false }] of parts.entries()) {
+      const at =
+        typeof path === 'number' ? path - 1 : format.findIndex(({ name }) => name === path);
+      while (format.length <= at) {
+        undescribed.add(format.length);
+        format.push({ name: `field_${format.length + 1}`, type: 'any', is_nullable: true });
+      }
+      const field = format[at];
+      if (field === undefined) continue;
+      if (undescribed.delete(at)) {
+        if (type === undefined) {
+          const partPlace = `${place}.indexes[${indexAt}].parts[${partAt}].type`;
+          throw invalidSchema(partPlace, `is required, because field ${path} is not in the format`);
+        }
+        format[at] = { name: field.name, type, ...(isNullable ? { is_nullable: true } : {}) };
+      } else if (type !== undefined && (field.type === 'any' || field.type === 'scalar')) {
+        format[at] = { ...field, type };
+      }
+    }
+  }
+  return format;
+}

@@ -1,0 +1,163 @@
+/**
+ * Methods of spaces and indexes that connectors call by name, such as `box.space._vspace:select` and
+ * `box.space.books.index.title:count`. They work on this replica set's rows, like the plain requests.
+ */
+import { z } from 'zod';
+import { brokenRule } from '../../contract/broken-rule.ts';
+import { errorNumber } from '../../foundation/error-numbers.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import { EncodedValue } from '../../net/core/values/encoded-value.ts';
+import { encodeWith, MsgpackWriter } from '../../net/core/msgpack/encode.ts';
+import { storable, type Tuple } from '../../net/core/values/values.ts';
+import type { SpaceStorage } from '../../sharding/spaces/space-access.ts';
+import type { IteratorType, Reader } from '../../storage/core/engine.ts';
+import { refuseOwnSpace } from '../../storage/core/spaces/own-spaces.ts';
+import { selectView, viewId, viewIndexId } from '../../storage/core/spaces/schema-views.ts';
+import { type IndexDefinition, storedKey } from '../../storage/core/spaces/space-definition.ts';
+import { encodeKey } from '../../storage/core/spaces/tuple-bytes.ts';
+import { defaultLimits } from './iproto-context.ts';
+
+export interface BoxSpaceCall {
+  readonly space: string;
+  /** Undefined: the primary index. */
+  readonly index: string | undefined;
+  readonly method: string;
+}
+
+/** In the order of their numbers in the protocol. */
+const iterators = ['EQ', 'REQ', 'ALL', 'LT', 'LE', 'GE', 'GT'] as const;
+
+const optionsSchema = z.strictObject({
+  iterator: z
+    .preprocess(
+      (given) =>
+        (typeof given === 'number' ? iterators[given] : String(given).toUpperCase()) ?? given,
+      z.enum(iterators),
+    )
+    .default('EQ'),
+  limit: z
+    .int()
+    .min(0)
+    .default(2 ** 31 - 1),
+  offset: z.int().min(0).default(0),
+});
+
+interface Query {
+  readonly key: Tuple;
+  readonly iterator: IteratorType;
+  readonly limit: number;
+  readonly offset: number;
+}
+
+/** Undefined for any other function name. */
+export function parseBoxSpaceCall(name: string): BoxSpaceCall | undefined {
+  const [, space, index, method] =
+    /^box\.space\.([^.:]+)(?:\.index\.([^.:]+))?:(\w+)$/.exec(name) ?? [];
+  return space === undefined || method === undefined ? undefined : { space, index, method };
+}
+
+/** Everybody may read the schema. */
+export function readsSystemView(name: string): boolean {
+  const call = parseBoxSpaceCall(name);
+  return call !== undefined && viewId(call.space) !== undefined;
+}
+
+export async function callBoxSpace(
+  storage: Pick<SpaceStorage, 'read' | 'write'>,
+  call: BoxSpaceCall,
+  args: readonly unknown[],
+): Promise<unknown> {
+  const { space, index, method } = call;
+  if (method === 'truncate' && index === undefined) {
+    refuseOwnSpace(space);
+    return storage.write((transaction) => transaction.truncate(space));
+  }
+  if (method !== 'select' && method !== 'count' && method !== 'len') {
+    throw new ClusterError('ROLE_FUNCTION_UNKNOWN', {
+      message: `The method "${method}" cannot be called: spaces have select, count, len and truncate; indexes have the first three.`,
+    });
+  }
+  const query = queryOf(method === 'len' ? [] : args);
+  const view = viewId(space);
+  return storage.read((reader) => {
+    if (view !== undefined) {
+      const rows = viewRows(reader, { view, index }, query);
+      return method === 'select' ? rows : rows.length;
+    }
+    const found = indexOf(reader, call);
+    if (method === 'select') return rawRows(reader, { space, index: found }, query);
+    return reader.count(space, query.key, { index: found.name, iterator: query.iterator });
+  });
+}
+
+function queryOf([key = null, options = null]: readonly unknown[]): Query {
+  // Lua writes an empty table as a list.
+  const isEmpty = options === null || (Array.isArray(options) && options.length === 0);
+  const given = typeof options === 'string' ? { iterator: options } : options;
+  const parsed = optionsSchema.safeParse(isEmpty ? {} : given);
+  if (!parsed.success) {
+    const [issue] = parsed.error.issues;
+    const field = ['opts', ...(issue?.path ?? [])].join('.');
+    throw new ClusterError('REQUEST_INVALID', { field, message: `${field}: ${brokenRule(issue)}` });
+  }
+  const parts = Array.isArray(key) ? key : [key];
+  return { ...parsed.data, key: key === null ? [] : (storable(parts, 'key') as Tuple) };
+}
+
+function viewRows(
+  reader: Reader,
+  { view, index }: { readonly view: number; readonly index: string | undefined },
+  query: Query,
+): readonly Tuple[] {
+  const id = index === undefined ? 0 : viewIndexId(view, index);
+  if (id === undefined) throw noIndex(index, String(view));
+  const iterator = iterators.indexOf(query.iterator);
+  return selectView({ ...query, space: view, index: id, iterator }, reader.spaces());
+}
+
+function indexOf(reader: Reader, { space, index }: BoxSpaceCall): IndexDefinition {
+  const definition = reader.space(space);
+  if (definition === undefined) {
+    throw new ClusterError('SCHEMA_MISSING', {
+      message: `Space '${space}' does not exist`,
+      protocolNumber: errorNumber.NO_SUCH_SPACE,
+    });
+  }
+  const found = definition.indexes.find(({ name }) => index === undefined || name === index);
+  if (found === undefined) throw noIndex(index, space);
+  return found;
+}
+
+/** Rows are copied as they are stored. */
+function rawRows(
+  reader: Reader,
+  { space, index }: { readonly space: string; readonly index: IndexDefinition },
+  { key, iterator, limit, offset }: Query,
+): EncodedValue {
+  const definition = reader.space(space);
+  const parts = definition === undefined ? key : storedKey(definition, index, key);
+  const keyBytes = encodeWith((writer) => encodeKey(index, parts, writer));
+  const rows = new MsgpackWriter();
+  let seen = 0;
+  const range = { index: index.name, iterator, key: keyBytes, limit: limit + offset };
+  reader.visit(space, range, (bytes, start, end) => {
+    if (seen++ < offset) return;
+    rows.raw(bytes, start, end);
+    if (rows.length <= defaultLimits.replyBytes) return;
+    throw new ClusterError('REQUEST_INVALID', {
+      field: 'opts.limit',
+      message: `The rows exceed the reply limit of ${defaultLimits.replyBytes} bytes: select fewer.`,
+    });
+  });
+  const list = new MsgpackWriter(rows.length + 8);
+  list.arrayHeader(Math.max(0, seen - offset));
+  list.raw(rows.bytes, 0, rows.length);
+  return new EncodedValue(list.bytes.subarray(0, list.length));
+}
+
+function noIndex(index: string | undefined, space: string): ClusterError {
+  return new ClusterError('SCHEMA_MISSING', {
+    message: `No index '${index ?? '#0'}' is defined in space '${space}'`,
+    protocolNumber: errorNumber.NO_SUCH_INDEX_ID,
+  });
+}

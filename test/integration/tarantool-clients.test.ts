@@ -1,0 +1,155 @@
+/** What clients and schemas written for Tarantool rely on, against a router and two storages. */
+import assert from 'node:assert/strict';
+import path from 'node:path';
+import { after, before, describe, it } from 'node:test';
+import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
+import type { Value } from '../../runtime/src/net/core/values/values.ts';
+import { bucketIdStrCrc32 } from '../../runtime/src/sharding/core/bucket-id.ts';
+import { IprotoClient } from '../support/iproto-client.ts';
+import { LocalCluster } from '../support/local-cluster.ts';
+import { COOKIE } from '../support/local-instance.ts';
+import { waitUntil } from '../support/wait-until.ts';
+
+const SCHEMA = `
+spaces:
+  things:
+    sharding_key: [id]
+    format:
+      - { name: id, type: unsigned }
+      - { name: bucket_id, type: unsigned, is_nullable: true }
+      - { name: label, type: string, is_nullable: false }
+    indexes:
+      - { name: primary, parts: [id] }
+      - { name: bucket_id, parts: [bucket_id], unique: false }
+  pairs:
+    format: []
+    indexes:
+      - { name: primary, parts: [{ path: 1, type: unsigned, is_nullable: false }] }
+      - { name: third, unique: false, parts: [{ path: 3, type: string }] }
+sequences: []
+`;
+
+interface Reply {
+  readonly rows: readonly Value[];
+  readonly metadata: readonly Value[];
+}
+
+describe('clients of Tarantool', () => {
+  const running = new AsyncDisposableStack();
+  let cluster: LocalCluster;
+  let router: IprotoClient;
+  /** Has the buckets 1 to 150. */
+  let storage: IprotoClient;
+
+  const connect = async (port: number, user = 'admin', password = COOKIE): Promise<IprotoClient> =>
+    running.adopt(await IprotoClient.connect(port, { user, password }), (client) => client.close());
+  const call = (client: IprotoClient, name: string, ...args: Value[]): Promise<readonly Value[]> =>
+    client.request(requestType.CALL, [
+      [key.FUNCTION_NAME, name],
+      [key.TUPLE, args],
+    ]);
+  const crud = async (name: string, ...args: Value[]): Promise<Reply> => {
+    const [result, error] = await call(router, `crud.${name}`, 'things', ...args);
+    assert.equal(error, null);
+    return result as unknown as Reply;
+  };
+  const replace = (space: string, tuple: Value): Promise<readonly Value[]> =>
+    storage.request(requestType.REPLACE, [
+      [key.SPACE_NAME, space],
+      [key.TUPLE, tuple],
+    ]);
+
+  before(async () => {
+    const application = path.join(import.meta.dirname, '../local/fixtures/crud-application.ts');
+    const starting = LocalCluster.start({ provider: undefined, storages: [1, 1], application });
+    cluster = running.adopt(await starting, (started) => started.stop());
+    router = await connect(cluster.router.port);
+    storage = await connect((await cluster.leaderOf(0)).port);
+    assert.deepEqual(await call(router, 'ddl.set_schema', SCHEMA), [true]);
+    await waitUntil('both storages have the space', async () => {
+      const [isDone] = await call(router, 'crud.truncate', 'things');
+      return isDone === true;
+    });
+  });
+  after(() => running.disposeAsync());
+
+  it('write rows to the buckets that the rows name', async () => {
+    assert.deepEqual((await crud('replace', [1, 7, 'a'])).rows, [[1, 7, 'a']]);
+    const batch = [
+      { id: 2, bucket_id: 7, label: 'b' },
+      { id: 3, bucket_id: 290, label: 'c' },
+    ];
+    await crud('insert_object_many', batch);
+    assert.deepEqual((await crud('get', 3, { bucket_id: 290 })).rows, [[3, 290, 'c']]);
+    assert.deepEqual(await call(storage, 'box.space.things.index.bucket_id:select', 7), [
+      [
+        [1, 7, 'a'],
+        [2, 7, 'b'],
+      ],
+    ]);
+  });
+
+  it('get is_nullable in metadata where the schema spells it out, on every path', async () => {
+    const metadata = [
+      { name: 'id', type: 'unsigned' },
+      { name: 'bucket_id', type: 'unsigned', is_nullable: true },
+      { name: 'label', type: 'string', is_nullable: false },
+    ];
+    // The first calls teach the fast path about the space.
+    for (let round = 0; round < 5; round++)
+      assert.deepEqual((await crud('get', 1)).metadata, metadata);
+    assert.deepEqual((await crud('select', [], { first: 1 })).metadata, metadata);
+    assert.partialDeepStrictEqual(await crud('schema'), { format: metadata });
+    const { body } = await cluster.router.request('POST', '/crud/get', { space: 'things', key: 1 });
+    assert.partialDeepStrictEqual(body, { metadata });
+  });
+
+  it('store nil in a nullable bucket field by a plain request, but not bucket 0', async () => {
+    assert.deepEqual(await replace('things', [50, null, 'x']), [[50, null, 'x']]);
+    assert.deepEqual((await crud('select', [['>=', 'id', 50]])).rows, [[50, null, 'x']]);
+    await assert.rejects(replace('things', [51, 0, 'x']), /needs the number of its bucket/);
+  });
+
+  it('use a space without a format', async () => {
+    await replace('pairs', [1, { any: 'thing' }, 'b', 'more']);
+    await replace('pairs', [2, null, 'a']);
+    await assert.rejects(replace('pairs', [3, null, 5]), /field_3/);
+    const options = { iterator: 'GE', offset: 1, limit: 1 };
+    assert.deepEqual(await call(storage, 'box.space.pairs.index.third:select', 'a', options), [
+      [[1, { any: 'thing' }, 'b', 'more']],
+    ]);
+    assert.deepEqual(await call(storage, 'box.space.pairs:count', [1], { iterator: 6 }), [1]);
+    await call(storage, 'box.space.pairs:truncate');
+    assert.deepEqual(await call(storage, 'box.space.pairs:len'), [0]);
+  });
+
+  it('find on a router the spaces that a role created on the storages', async () => {
+    const [schema] = await call(router, 'ddl.get_schema');
+    assert.partialDeepStrictEqual(schema, {
+      spaces: { customers: { sharding_key: ['id'] }, things: {}, pairs: {} },
+    });
+    assert.deepEqual(await call(router, 'ddl.bucket_id', 'customers', 5), [
+      bucketIdStrCrc32(5, 300),
+    ]);
+  });
+
+  it('call the system views as a guest, and no other space', async () => {
+    const guest = await connect(cluster.router.port, 'guest', '');
+    const [spaces] = await call(guest, 'box.space._vspace:select');
+    assert.match(JSON.stringify(spaces), /"things","memtx"/);
+    await assert.rejects(call(guest, 'box.space.things:select'), /error 42/);
+    await assert.rejects(call(guest, 'box.space._vspace:truncate'), /belongs to the runtime/);
+    await assert.rejects(call(storage, 'box.space._bucket:truncate'), /belongs to the runtime/);
+  });
+
+  it('are refused a bucket that does not follow from the key once check_bucket_id is on', async () => {
+    const { status } = await cluster.patch(cluster.router, { crud: { check_bucket_id: true } });
+    assert.equal(status, 200);
+    const refusal = { class_name: 'BucketIDError', field: 'bucket_id' };
+    const [, error] = await call(router, 'crud.replace', 'things', [1, 7, 'a']);
+    assert.partialDeepStrictEqual(error, refusal);
+    const [, errors] = await call(router, 'crud.replace_many', 'things', [[1, 7, 'a']]);
+    assert.partialDeepStrictEqual(errors, [{ field: 'bucket_id' }]);
+    await crud('replace', [1, 7, 'a'], { bucket_id: 7 });
+  });
+});
