@@ -23,7 +23,7 @@ import { waitUntil } from '../support/wait-until.ts';
 
 const TTL_MS = 200;
 const HOLDER = '00000000-0000-4000-8000-000000000001';
-const options = { timeoutMs: 1000 };
+const options = { timeoutMs: 10_000 };
 
 interface Board {
   /** Another prefix each time. */

@@ -51,7 +51,7 @@ export function describePeers(name: string, setUp: PeersSetUp): void {
     });
     after(() => running.disposeAsync());
 
-    const call = (method: string, body?: unknown, timeoutMs = 2000): Promise<unknown> =>
+    const call = (method: string, body?: unknown, timeoutMs = 30_000): Promise<unknown> =>
       peers.call(address, method, body, { timeoutMs });
 
     it('carries values both ways as they are', async () => {
@@ -104,7 +104,7 @@ export function describePeers(name: string, setUp: PeersSetUp): void {
     });
 
     it('knows that nothing was sent when nobody listens', async () => {
-      const refused = peers.call('127.0.0.1:1', 'echo', {}, { timeoutMs: 1000 });
+      const refused = peers.call('127.0.0.1:1', 'echo', {}, { timeoutMs: 10_000 });
       await assert.rejects(refused, isPeerError('not-sent'));
     });
 
@@ -120,7 +120,7 @@ export function describePeers(name: string, setUp: PeersSetUp): void {
     it('sends nothing that was given up before', async () => {
       const signal = AbortSignal.abort();
       await assert.rejects(
-        peers.call(address, 'hear', 'given up', { timeoutMs: 1000, signal }),
+        peers.call(address, 'hear', 'given up', { timeoutMs: 10_000, signal }),
         PeerError,
       );
       await call('hear', 'wanted');
@@ -131,7 +131,7 @@ export function describePeers(name: string, setUp: PeersSetUp): void {
       const stranger = setUp.open('other');
       running.defer(() => stranger.close());
       await assert.rejects(
-        stranger.peers.call(address, 'echo', {}, { timeoutMs: 1000 }),
+        stranger.peers.call(address, 'echo', {}, { timeoutMs: 10_000 }),
         (error) => error instanceof ClusterError && error.code === 'UNAUTHORIZED',
       );
       const greetings = ['SSH-2.0-OpenSSH_9.2\r\n', 'x'.repeat(500), ''];
@@ -156,7 +156,7 @@ export function describePeers(name: string, setUp: PeersSetUp): void {
       const first = await setUp.serve(handlers);
       const { port } = first;
       const ask = (): Promise<unknown> =>
-        peers.call(`127.0.0.1:${port}`, 'echo', 1, { timeoutMs: 1000 });
+        peers.call(`127.0.0.1:${port}`, 'echo', 1, { timeoutMs: 10_000 });
       assert.equal(await ask(), 1);
       await first.close();
       await assert.rejects(ask(), PeerError);

@@ -88,7 +88,7 @@ async function finished(child: ChildProcess): Promise<Run> {
 }
 
 async function until<T>(what: string, observe: () => Promise<T | undefined>): Promise<T> {
-  const deadlineMs = performance.now() + 20_000;
+  const deadlineMs = performance.now() + 60_000;
   while (performance.now() < deadlineMs) {
     const found = await observe();
     if (found !== undefined) return found;

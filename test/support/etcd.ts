@@ -3,13 +3,14 @@
  *
  * The binary is `ETCD_BIN`, else `etcd` on the PATH, else Debian's package (as root), else `.tools/etcd`.
  */
-import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { accessSync, constants, mkdtempSync, rmSync } from 'node:fs';
-import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
+import { freePorts } from '../../runtime/src/testing/free-ports.ts';
+import { installWithApt } from './debian-packages.ts';
 import { killAtExit } from './processes.ts';
 
 export interface RealEtcd {
@@ -55,8 +56,9 @@ export function findEtcd(): string | undefined {
 
 export async function startEtcd(binary: string): Promise<RealEtcd> {
   const folder = mkdtempSync(path.join(tmpdir(), 'tonearm-etcd-'));
-  const endpoint = `http://127.0.0.1:${await freePort()}`;
-  const peer = `http://127.0.0.1:${await freePort()}`;
+  const [clientPort = 0, peerPort = 0] = await freePorts(2);
+  const endpoint = `http://127.0.0.1:${clientPort}`;
+  const peer = `http://127.0.0.1:${peerPort}`;
   const start = (): Promise<ChildProcess> =>
     startMember(binary, endpoint, [
       ...['--name', 'one', '--data-dir', folder],
@@ -86,7 +88,7 @@ export async function startEtcdCluster(binary: string, size: number): Promise<Et
   const folder = mkdtempSync(path.join(tmpdir(), 'tonearm-etcd-'));
   const urls: { readonly endpoint: string; readonly peer: string }[] = [];
   for (let index = 0; index < size; index++) {
-    const [endpoint, peer] = [await freePort(), await freePort()];
+    const [endpoint = 0, peer = 0] = await freePorts(2);
     urls.push({ endpoint: `http://127.0.0.1:${endpoint}`, peer: `http://127.0.0.1:${peer}` });
   }
   const initial = urls.map(({ peer }, index) => `m${index}=${peer}`).join(',');
@@ -187,7 +189,7 @@ async function compact(endpoint: string): Promise<void> {
 }
 
 async function answering(endpoint: string, child: ChildProcess): Promise<void> {
-  for (let attempt = 0; attempt < 200; attempt++) {
+  for (let attempt = 0; attempt < 1200; attempt++) {
     if (child.exitCode !== null) throw new Error(`it exited with ${child.exitCode}`);
     const healthy = await fetch(`${endpoint}/health`).then(
       (response) => response.ok,
@@ -196,7 +198,7 @@ async function answering(endpoint: string, child: ChildProcess): Promise<void> {
     if (healthy) return;
     await delay(50);
   }
-  throw new Error('it was not healthy within 10 s');
+  throw new Error('it was not healthy within 60 s');
 }
 
 async function ended(child: ChildProcess): Promise<void> {
@@ -204,17 +206,6 @@ async function ended(child: ChildProcess): Promise<void> {
   const exit = new Promise((resolve) => child.once('exit', resolve));
   child.kill('SIGKILL');
   await exit;
-}
-
-function freePort(): Promise<number> {
-  return new Promise((resolve, reject) => {
-    const server = createServer();
-    server.once('error', reject);
-    server.listen(0, '127.0.0.1', () => {
-      const { port } = server.address() as AddressInfo;
-      server.close(() => resolve(port));
-    });
-  });
 }
 
 function fromEnvironment(): string | undefined {
@@ -230,15 +221,7 @@ function onPath(): string | undefined {
 }
 
 function fromDebian(): string | undefined {
-  if (process.getuid?.() !== 0 || !executable('/usr/bin/apt-get')) return undefined;
-  try {
-    execFileSync('/usr/bin/apt-get', ['install', '-y', 'etcd-server', 'etcd-client'], {
-      stdio: 'ignore',
-      env: { ...process.env, DEBIAN_FRONTEND: 'noninteractive' },
-    });
-  } catch {
-    return undefined;
-  }
+  installWithApt('etcd-server', 'etcd-client');
   return onPath();
 }
 

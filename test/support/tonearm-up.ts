@@ -9,7 +9,7 @@ import { waitUntil } from './wait-until.ts';
 
 const root = path.resolve(import.meta.dirname, '../..');
 const MAIN = path.join(root, 'cli/src/main.ts');
-const PATIENCE_MS = 60_000;
+const PATIENCE_MS = 120_000;
 
 const hasKubectl = (process.env['PATH'] ?? '')
   .split(path.delimiter)

@@ -8,6 +8,7 @@ import { execFileSync } from 'node:child_process';
 import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import path from 'node:path';
+import { installWithApt } from '../../support/debian-packages.ts';
 import { isOnPath } from '../../support/is-on-path.ts';
 
 /** A program that is given the port of the server, or those of all servers of a pool, as its last arguments. */
@@ -60,6 +61,13 @@ export function findCaller(name: (typeof callerNames)[number]): Connector | unde
   if (name === 'go') return goProgram('./calls', 'go-tarantool-calls-v2.3.0');
   const file = path.join(here, name === 'pypi' ? 'calls.py' : 'calls.lua');
   return { ...connector, args: [...connector.args.slice(0, -1), file] };
+}
+
+/** Before suites run side by side, so that none of them compiles while another one measures a lease. */
+export function installConnectors(): void {
+  for (const name of connectorNames) findConnector(name);
+  findPool('go');
+  findCaller('go');
 }
 
 function netBox(): Connector | undefined {
@@ -115,14 +123,4 @@ function once(name: string, install: (target: string) => void): string {
 
 function run(command: string, args: readonly string[], cwd: string): void {
   execFileSync(command, args, { cwd, stdio: ['ignore', 'ignore', 'pipe'], timeout: 300_000 });
-}
-
-function installWithApt(name: string): void {
-  if (process.getuid?.() !== 0 || !existsSync('/usr/bin/apt-get')) return;
-  const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' };
-  try {
-    execFileSync('/usr/bin/apt-get', ['install', '-y', name], { stdio: 'ignore', env });
-  } catch {
-    // The caller looks whether it is there.
-  }
 }

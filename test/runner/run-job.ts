@@ -1,0 +1,67 @@
+/** Runs one job in a worker process. A worker that crashes or hangs becomes a failed result. */
+import { fork } from 'node:child_process';
+import { once } from 'node:events';
+import { constants, setPriority } from 'node:os';
+import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { FileResult } from './results.ts';
+import type { Job } from './schedule.ts';
+
+export interface JobOptions {
+  readonly root: string;
+  readonly limitMs: number;
+  /** Show the worker's output as it comes instead of collecting it. */
+  readonly isLive: boolean;
+}
+
+export interface JobOutcome {
+  readonly results: readonly FileResult[];
+  readonly output: string;
+}
+
+const WORKER = path.join(import.meta.dirname, 'worker.ts');
+const GRACE_MS = 5000;
+
+export async function runJob(job: Job, { root, limitMs, isLive }: JobOptions): Promise<JobOutcome> {
+  const startedMs = performance.now();
+  const files = job.files.map((file) => path.resolve(root, file));
+  const stdio = isLive ? 'inherit' : 'pipe';
+  const child = fork(WORKER, files, { cwd: root, stdio: ['ignore', stdio, stdio, 'ipc'] });
+  if (job.isBackground === true && child.pid !== undefined)
+    setPriority(child.pid, constants.priority.PRIORITY_LOW);
+
+  const chunks: Buffer[] = [];
+  const streams = [child.stdout, child.stderr];
+  for (const stream of streams) stream?.on('data', (chunk: Buffer) => chunks.push(chunk));
+  const reports: FileResult[][] = [];
+  child.on('message', (message) => reports.push(message as FileResult[]));
+
+  const timers = [
+    setTimeout(() => child.kill('SIGTERM'), limitMs),
+    setTimeout(() => child.kill('SIGKILL'), limitMs + GRACE_MS),
+  ];
+  const closed = new Promise((resolve) => child.once('close', resolve));
+  await once(child, 'exit');
+  for (const timer of timers) clearTimeout(timer);
+  // A process that a test left behind can hold the pipes open.
+  await Promise.race([closed, sleep(GRACE_MS, undefined, { ref: false })]);
+  for (const stream of streams) stream?.destroy();
+
+  const output = Buffer.concat(chunks).toString();
+  const [results] = reports;
+  const isExplained = results?.some(({ failures }) => failures.length > 0) === true;
+  if (results !== undefined && !child.killed && (child.exitCode === 0 || isExplained))
+    return { results, output };
+  const ending = child.killed
+    ? `did not end within ${limitMs / 1000} s`
+    : `ended unexpectedly (${child.signalCode ?? `exit code ${child.exitCode ?? '?'}`})`;
+  const others = files.length > 1 ? ` of this file and ${files.length - 1} more` : '';
+  const broken: FileResult = {
+    file: files[0] ?? root,
+    passed: 0,
+    skipped: 0,
+    failures: [`the worker process${others} ${ending}`],
+    durationMs: performance.now() - startedMs,
+  };
+  return { results: [...(results ?? []), broken], output };
+}

@@ -1,0 +1,91 @@
+/** The tiers of tests: which files each has, and how they are divided into jobs. */
+import { availableParallelism } from 'node:os';
+import type { Job } from './schedule.ts';
+
+export interface Tier {
+  readonly patterns: readonly string[];
+  /** A worker that runs for longer counts as hung. */
+  readonly limitMinutes: number;
+  /** Installs what the tests need, once, so that workers do not race to do it. */
+  readonly prepare?: (files: readonly string[]) => Promise<void>;
+  /** In the order in which they are to start. */
+  readonly plan: (files: readonly string[]) => readonly Job[];
+}
+
+/** One cluster for each core. With more, the one-second leases that tests use expire by accident. */
+export const defaultSlots = Math.min(8, availableParallelism());
+
+/** Importing the code takes longer than most unit tests, so this many files share a process. */
+const FILES_IN_A_BATCH = 50;
+
+const SIMULATION = /^test\/simulation\/(simulation|main)\.test\.ts$/;
+const UNIT = /^(runtime|operator|cli|examples)\/|^test\/(?!local|contract|integration)/;
+
+/** Suites that take two slots: they keep two cores busy, or assert what happens within a short lease. */
+const DEMANDING = new RegExp(
+  `/(${[
+    'busy-leader',
+    'direct-client',
+    'etcd-members',
+    'handover-writes',
+    'provider-away',
+    'raft',
+  ].join('|')})\\.test\\.ts$`,
+);
+
+/** Suites that run `tonearm up`. They compete for its default ports, and start many processes at once. */
+const UP = /\/(up|up-[\w-]+|first-application|vshard-groups)\.test\.ts$/;
+
+/** They start first, so that no long suite is left to run alone at the end. */
+const LONG = /\/(cluster|config-kills|failover-command|replaced-storages|rebalance[\w-]*)\.test/;
+
+function inParallel(files: readonly string[]): readonly Job[] {
+  const left = new Set(files);
+  const take = (pattern: RegExp): string[] =>
+    [...left].filter((file) => pattern.test(file) && left.delete(file));
+  const simulations = take(SIMULATION).map((file) => ({ files: [file], isBackground: true }));
+  const units = take(UNIT);
+  const batches = Array.from({ length: Math.ceil(units.length / FILES_IN_A_BATCH) }, (_, index) => ({
+    files: units.slice(index * FILES_IN_A_BATCH, (index + 1) * FILES_IN_A_BATCH),
+  }));
+  return [
+    ...simulations,
+    ...batches,
+    ...take(UP).map((file) => ({ files: [file], slots: 2, lock: 'tonearm up' })),
+    ...take(DEMANDING).map((file) => ({ files: [file], slots: 2 })),
+    ...[...take(LONG), ...left].map((file) => ({ files: [file] })),
+  ];
+}
+
+/** For suites that share one cluster. */
+function inOneProcess(files: readonly string[]): readonly Job[] {
+  return [{ files }];
+}
+
+async function installServersAndConnectors(files: readonly string[]): Promise<void> {
+  const { findEtcd } = await import('../support/etcd.ts');
+  findEtcd();
+  if (!files.some((file) => file.includes('connectors'))) return;
+  const { installConnectors } = await import('../integration/connectors/install.ts');
+  installConnectors();
+}
+
+export const tiers: Readonly<Record<string, Tier>> = {
+  fast: {
+    patterns: [
+      '{runtime,operator,cli}/src/**/*.test.ts',
+      'examples/*/**/*.test.ts',
+      'test/!(integration|kubernetes|containers|node_modules)/**/*.test.ts',
+    ],
+    limitMinutes: 30,
+    plan: inParallel,
+  },
+  integration: {
+    patterns: ['test/integration/**/*.test.ts'],
+    limitMinutes: 15,
+    prepare: installServersAndConnectors,
+    plan: inParallel,
+  },
+  kubernetes: { patterns: ['test/kubernetes/**/*.test.ts'], limitMinutes: 60, plan: inOneProcess },
+  containers: { patterns: ['test/containers/**/*.test.ts'], limitMinutes: 30, plan: inOneProcess },
+};

@@ -1,0 +1,16 @@
+import { spawnSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
+
+const APT = '/usr/bin/apt-get';
+
+/** Does nothing unless this is root on a system with apt. The caller checks whether the program is there afterwards. */
+export function installWithApt(...packages: readonly string[]): void {
+  if (process.getuid?.() !== 0 || !existsSync(APT)) return;
+  const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' };
+  const apt = (...args: readonly string[]): boolean =>
+    spawnSync(APT, ['-o', 'DPkg::Lock::Timeout=300', ...args], { stdio: 'ignore', env }).status === 0;
+  if (apt('install', '-y', ...packages)) return;
+  // The package lists of a new machine may be missing or out of date.
+  apt('update');
+  apt('install', '-y', ...packages);
+}
