@@ -8,6 +8,7 @@
 import { randomBytes } from 'node:crypto';
 import path from 'node:path';
 import { stringify } from 'yaml';
+import { collectionPath, connectAsAdmin } from './box/api.ts';
 import { binary, type Layout } from './box/layout.ts';
 import { run, waitUntil } from './box/processes.ts';
 import { type BoxNodes, boxNodes } from './box-nodes.ts';
@@ -24,6 +25,7 @@ export interface Kubernetes {
   helm(args: readonly string[]): Promise<string>;
   /** The object as it is now, or undefined when there is none. */
   get<T = KubernetesObject>(reference: ObjectReference): Promise<T | undefined>;
+  list<T = KubernetesObject>(kind: string, namespace: string): Promise<readonly T[]>;
   /** Applies objects, or a manifest as text. */
   apply(manifest: string | readonly object[], namespace?: string): Promise<void>;
   /** Runs etcdctl inside a pod of the etcd image. */
@@ -63,12 +65,22 @@ function connect(kubeconfig: string, registry: string, layout: Layout | undefine
       deadlineMs: 120_000,
       ...(input === undefined ? {} : { input }),
     });
-  const get = async <T>(reference: ObjectReference): Promise<T | undefined> => {
-    const { kind, name, namespace = 'default' } = reference;
-    const args = ['get', kind, name, '-n', namespace, '-o', 'json', '--ignore-not-found'];
-    const found = await kubectl(args);
-    return found === '' ? undefined : (JSON.parse(found) as T);
+  const api = layout === undefined ? undefined : connectAsAdmin(layout);
+  const read = async (kind: string, namespace: string, name?: string): Promise<unknown> => {
+    const collection = collectionPath(kind, namespace);
+    const names = name === undefined ? [] : [name];
+    if (api === undefined || collection === undefined) {
+      const args = ['get', kind, ...names, '-n', namespace, '-o', 'json', '--ignore-not-found'];
+      const found = await kubectl(args);
+      return found === '' ? undefined : JSON.parse(found);
+    }
+    const { code, body } = await api.request('GET', [collection, ...names].join('/'));
+    if (code === 404) return undefined;
+    if (code !== 200) throw new Error(`GET ${collection}: ${JSON.stringify(body)}`);
+    return body;
   };
+  const get = async <T>({ kind, name, namespace = 'default' }: ObjectReference) =>
+    (await read(kind, namespace, name)) as T | undefined;
   return {
     kubeconfig,
     images: imageNames(registry),
@@ -80,6 +92,8 @@ function connect(kubeconfig: string, registry: string, layout: Layout | undefine
         deadlineMs: 300_000,
       }),
     get,
+    list: async <T>(kind: string, namespace: string) =>
+      ((await read(kind, namespace)) as { readonly items: readonly T[] } | undefined)?.items ?? [],
     apply: async (manifest, namespace = 'default') => {
       const text =
         typeof manifest === 'string'
@@ -103,7 +117,7 @@ function connect(kubeconfig: string, registry: string, layout: Layout | undefine
         },
       ];
     },
-    waitUntil: async (awaited, condition, deadlineMs = 60_000) =>
+    waitUntil: async (awaited, condition, deadlineMs = 120_000) =>
       waitUntil(awaited, condition, deadlineMs),
   };
 }

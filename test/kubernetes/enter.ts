@@ -54,8 +54,7 @@ function skip(missing: string): void {
 }
 
 async function runInBox(binaries: string): Promise<void> {
-  await ensureBinaries(binaries, report);
-  await compile();
+  await Promise.all([ensureBinaries(binaries, report), compile()]);
   await claimRun(report);
   const layout: Layout = {
     binaries,

@@ -42,7 +42,7 @@ describe('the images', () => {
       args: ['--data-dir=/data/etcd', '--listen-client-urls=http://0.0.0.0:2379'].concat(
         '--advertise-client-urls=http://127.0.0.1:2379',
       ),
-      readinessProbe: { httpGet: { path: '/readyz', port: 2379 }, periodSeconds: 1 },
+      readinessProbe: { httpGet: { path: '/health', port: 2379 }, periodSeconds: 1 },
       volumeMounts: [{ name: 'data', mountPath: '/data' }],
     });
     await kubernetes.waitUntil('etcd to be ready', async () => isReady(await pod('etcd')));

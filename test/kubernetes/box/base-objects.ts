@@ -1,3 +1,5 @@
+import { provisionerName } from './provisioner.ts';
+
 /** What the cluster holds from the start: a default storage class, and what its DNS may read. */
 export function baseObjects(): unknown {
   return {
@@ -11,7 +13,7 @@ export function baseObjects(): unknown {
           name: 'standard',
           annotations: { 'storageclass.kubernetes.io/is-default-class': 'true' },
         },
-        provisioner: 'tonearm.test/local',
+        provisioner: provisionerName,
         volumeBindingMode: 'WaitForFirstConsumer',
         reclaimPolicy: 'Delete',
         allowVolumeExpansion: true,

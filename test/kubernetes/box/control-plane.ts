@@ -1,9 +1,10 @@
 /**
  * Starts the control plane inside the outer network namespace: a bridge for the nodes, etcd, the API
- * server, controllers, scheduler, DNS and the provisioner of volumes, each a process of its own.
+ * server, controllers, scheduler and DNS, each in its own process, and the volume provisioner in this one.
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { connectAsAdmin } from './api.ts';
 import { baseObjects } from './base-objects.ts';
 import {
   binary,
@@ -27,6 +28,7 @@ import {
   startDaemon,
   waitUntil,
 } from './processes.ts';
+import { provisionVolumes } from './provisioner.ts';
 
 export async function startControlPlane(layout: Layout): Promise<void> {
   mkdirSync(path.join(layout.run, 'volumes'), { recursive: true });
@@ -41,8 +43,7 @@ export async function startControlPlane(layout: Layout): Promise<void> {
   const corefile = path.join(layout.run, 'Corefile');
   writeFileSync(corefile, coreDnsConfig(layout));
   start(layout, 'coredns', ['-conf', corefile]);
-  const volumes = path.join(layout.run, 'volumes');
-  start(layout, 'provisioner', ['--kubeconfig', kubeconfigOf(layout, 'admin'), '--root', volumes]);
+  void provisionVolumes(layout);
 }
 
 /** Kills the API server, which is what its clients must survive, and starts it again. */
@@ -78,7 +79,7 @@ export async function makeBridge(): Promise<void> {
 
 async function startApiServer(layout: Layout): Promise<void> {
   const server = start(layout, 'kube-apiserver', apiServerFlags(layout));
-  await waitUntil('the API server to be ready', () => isReady(layout, server), 60_000);
+  await waitUntil('the API server to be ready', () => isReady(layout, server), 120_000);
 }
 
 function start(layout: Layout, command: string, flags: readonly string[]): ProcessIdentity {
@@ -92,14 +93,13 @@ async function isReady(layout: Layout, server: ProcessIdentity): Promise<boolean
     const log = readFileSync(logOf(layout, 'kube-apiserver'), 'utf8');
     throw new Error(`the API server has ended: ${log.slice(-2000)}`);
   }
-  await kubectl(layout, ['get', '--raw', '/readyz', '--request-timeout=2s']);
-  return true;
+  return (await connectAsAdmin(layout).request('GET', '/readyz')).code === 200;
 }
 
 function etcdFlags(layout: Layout): readonly string[] {
   const peers = 'http://127.0.0.1:2380';
   return [
-    ...['--name=box', `--data-dir=${path.join(layout.run, 'etcd')}`, '--log-level=warn'],
+    ...['--name=box', `--data-dir=${path.join(layout.run, 'etcd')}`, '--logger=zap', '--log-level=warn'],
     ...[`--listen-client-urls=${etcdAddress}`, `--advertise-client-urls=${etcdAddress}`],
     ...[`--listen-peer-urls=${peers}`, `--initial-advertise-peer-urls=${peers}`],
     `--initial-cluster=box=${peers}`,
@@ -171,7 +171,7 @@ function coreDnsConfig(layout: Layout): string {
   bind ${hostAddress}
   errors
   kubernetes cluster.local in-addr.arpa ip6.arpa {
-    kubeconfig ${kubeconfigOf(layout, 'coredns')}
+    kubeconfig ${kubeconfigOf(layout, 'coredns')} box
     pods verified
     ttl 1
   }

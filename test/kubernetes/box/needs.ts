@@ -1,6 +1,7 @@
 /** What the machine must have before a cluster can be made here; Debian packages are installed when root. */
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
+import { hasBinaries } from './binaries.ts';
 import { run } from './processes.ts';
 
 interface Need {
@@ -22,7 +23,7 @@ const needs: readonly Need[] = [
 
 /**
  * Returns why no cluster can be made here, or undefined when one can, after installing what is missing.
- * `binaries` is the folder of the commands: where it is there already, nothing has to be built.
+ * `binaries` is the folder of the commands: where it is there already, micromamba is not needed.
  */
 export async function missingNeeds(
   binaries: string,
@@ -37,8 +38,8 @@ export async function missingNeeds(
     const failure = await install(missing);
     if (failure !== undefined) return failure;
   }
-  if (existsSync(binaries) || onPath('go')) return undefined;
-  return 'it needs Go (https://go.dev/dl), to build Kubernetes from its modules';
+  if (hasBinaries(binaries) || onPath('micromamba')) return undefined;
+  return 'it needs micromamba (https://mamba.readthedocs.io), to install Kubernetes from conda-forge';
 }
 
 async function install(packages: readonly string[]): Promise<string | undefined> {
@@ -46,7 +47,7 @@ async function install(packages: readonly string[]): Promise<string | undefined>
   try {
     await run('apt-get', ['update', '-qq'], options);
     // Recommended packages would bring services that start by themselves.
-    await run('apt-get', ['install', '-qq', '--no-install-recommends', ...packages], options);
+    await run('apt-get', ['install', '-qq', '-o', 'DPkg::Lock::Timeout=300', '--no-install-recommends', ...packages], options);
   } catch (error) {
     return `installing ${packages.join(', ')} failed: ${(error as Error).message}`;
   }

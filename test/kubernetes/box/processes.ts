@@ -122,7 +122,7 @@ export async function waitUntil(
       const reason = last instanceof Error ? last.message : String(last);
       throw new Error(`waited ${deadlineMs} ms for ${awaited}: ${reason}`, { cause: last });
     }
-    await delay(100);
+    await delay(200);
   }
 }
 

@@ -195,15 +195,17 @@ async function programLayer(name: string, binary: string): Promise<LayerSource> 
   };
 }
 
+/** `ETCD_BIN` may name a statically linked etcd of another version. */
 function etcdLayer(binaries: string): LayerSource {
-  const program = realpathSync(path.join(binaries, 'etcd'));
+  const etcd = realpathSync(process.env['ETCD_BIN'] ?? path.join(binaries, 'etcd'));
+  const etcdctl = realpathSync(path.join(binaries, 'etcdctl'));
   return {
-    key: `etcd ${identityOf(program)}`,
+    key: `etcd ${identityOf(etcd)} ${identityOf(etcdctl)}`,
     prepare: (scratch) => {
       const folder = path.join(scratch, 'root');
       mkdirSync(path.join(folder, 'bin'), { recursive: true });
-      copyFileSync(program, path.join(folder, 'bin', 'etcd'));
-      symlinkSync('etcd', path.join(folder, 'bin', 'etcdctl'));
+      copyFileSync(etcd, path.join(folder, 'bin', 'etcd'));
+      copyFileSync(etcdctl, path.join(folder, 'bin', 'etcdctl'));
       return allOf(folder);
     },
   };

@@ -1,0 +1,68 @@
+/**
+ * Provisions `local` volumes: one folder for each claim, tied to the node that the scheduler chose.
+ * Unlike Kubernetes' own host-path volumes, they honour `fsGroup`. Folders are removed with the cluster.
+ */
+import { chmodSync, mkdirSync } from 'node:fs';
+import path from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { connectAsAdmin } from './api.ts';
+import type { Layout } from './layout.ts';
+
+export const provisionerName = 'tonearm.test/local';
+
+interface Claim {
+  readonly metadata: {
+    readonly name: string;
+    readonly namespace: string;
+    readonly uid: string;
+    readonly annotations?: Readonly<Record<string, string>>;
+  };
+  readonly spec: {
+    readonly volumeName?: string;
+    readonly storageClassName?: string;
+    readonly accessModes: readonly string[];
+    readonly resources: { readonly requests: { readonly storage: string } };
+  };
+}
+
+/** Never returns. Every new watch starts with all existing claims, so a failure only delays a volume. */
+export async function provisionVolumes(layout: Layout): Promise<never> {
+  const api = connectAsAdmin(layout);
+  for (;;) {
+    try {
+      for await (const event of api.watch('/api/v1/persistentvolumeclaims?watch=true')) {
+        if (event['type'] !== 'ADDED' && event['type'] !== 'MODIFIED') continue;
+        const volume = makeVolume(layout, event['object'] as Claim);
+        if (volume === undefined) continue;
+        const { code } = await api.request('POST', '/api/v1/persistentvolumes', volume);
+        if (code !== 201 && code !== 409) break;
+      }
+    } catch {
+      // Tests restart the API server.
+    }
+    await delay(500);
+  }
+}
+
+function makeVolume(layout: Layout, { metadata, spec }: Claim): object | undefined {
+  const { name, namespace, uid, annotations = {} } = metadata;
+  const node = annotations['volume.kubernetes.io/selected-node'];
+  const isOurs = annotations['volume.kubernetes.io/storage-provisioner'] === provisionerName;
+  if (!isOurs || node === undefined || spec.volumeName !== undefined) return undefined;
+  const folder = path.join(layout.run, 'volumes', node, uid);
+  mkdirSync(folder, { recursive: true });
+  chmodSync(folder, 0o777);
+  const onNode = { key: 'kubernetes.io/hostname', operator: 'In', values: [node] };
+  return {
+    metadata: { name: `pvc-${uid}` },
+    spec: {
+      claimRef: { apiVersion: 'v1', kind: 'PersistentVolumeClaim', name, namespace, uid },
+      storageClassName: spec.storageClassName,
+      persistentVolumeReclaimPolicy: 'Retain',
+      accessModes: spec.accessModes,
+      capacity: { storage: spec.resources.requests.storage },
+      local: { path: folder },
+      nodeAffinity: { required: { nodeSelectorTerms: [{ matchExpressions: [onNode] }] } },
+    },
+  };
+}
