@@ -72,7 +72,7 @@ async function missingNeeds(): Promise<string | undefined> {
   const options = { env: { DEBIAN_FRONTEND: 'noninteractive' }, deadlineMs: 10 * 60_000 };
   try {
     await run('apt-get', ['update', '-qq'], options);
-    await run('apt-get', ['install', '-qq', '--no-install-recommends', ...packages], options);
+    await run('apt-get', ['install', '-qq', '-o', 'DPkg::Lock::Timeout=300', '--no-install-recommends', ...packages], options);
     return undefined;
   } catch (error) {
     return `installing ${[...packages].join(', ')} failed: ${(error as Error).message}`;
@@ -82,7 +82,6 @@ async function missingNeeds(): Promise<string | undefined> {
 async function enter(etcdBinary: string): Promise<void> {
   mkdirSync(cacheFolder, { recursive: true });
   await sweep();
-  await compile();
   const folder = path.join(cacheFolder, `run-${process.pid}`);
   mkdirSync(folder);
   const environment = {
@@ -103,10 +102,6 @@ async function enter(etcdBinary: string): Promise<void> {
     process.once(signal, () => void child.kill(hasEngine ? signal : 'SIGKILL'));
   process.exitCode = await exitOf(child);
   await remove(folder);
-}
-
-async function compile(): Promise<void> {
-  await run('tsc', ['-b', 'examples/employees'], { cwd: root, deadlineMs: 300_000 });
 }
 
 /** What runs have left that were ended before they could clean up. */

@@ -1,9 +1,9 @@
 /** What a test can do to the machines of the cluster, and to processes in pods, from below Kubernetes. */
 
-import { loadImages, prepareNode, waitUntilUsable } from './box/cluster-nodes.ts';
+import { waitUntilUsable } from './box/cluster-nodes.ts';
 import { kubectl, restartApiServer } from './box/control-plane.ts';
 import { type Layout, type NodeAddresses, nodeAddresses } from './box/layout.ts';
-import { ctr, cutPower, joinNode, killDaemons, runInNode, startDaemons } from './box/node.ts';
+import { ctr, cutPower, joinNode, killDaemons, runInNode, startDaemons, startNodeRuntime } from './box/node.ts';
 import type { ObjectReference, Pod, PodReference } from './objects.ts';
 
 export interface PodProcess {
@@ -23,8 +23,6 @@ export interface BoxNodes {
   restartDaemons(name: string): Promise<void>;
   /** Kills the API server and starts it again. */
   restartApiServer(): Promise<void>;
-  /** Loads images that were built again since the node got them. */
-  loadImages(name: string): Promise<void>;
   /** The processes of a container, the first being its process 1. */
   processes(pod: PodReference, container?: string): Promise<readonly PodProcess[]>;
   /** Signals processes of the container from outside, so that SIGKILL and SIGSTOP reach process 1 too. */
@@ -45,7 +43,7 @@ export function boxNodes(layout: Layout, get: Get): BoxNodes {
   return {
     start: async (name) => {
       const node = nodeOf(name);
-      await prepareNode(layout, node);
+      await startNodeRuntime(layout, node);
       await joinNode(layout, node);
       await waitUntilUsable(layout, node);
     },
@@ -59,7 +57,6 @@ export function boxNodes(layout: Layout, get: Get): BoxNodes {
       await startDaemons(layout, nodeOf(name));
     },
     restartApiServer: async () => restartApiServer(layout),
-    loadImages: async (name) => loadImages(layout, nodeOf(name)),
     processes,
     signal: async (pod, signal, which = (_, index) => index === 0) => {
       const { node, id } = await locate(get, pod);

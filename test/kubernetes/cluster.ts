@@ -1,5 +1,5 @@
 /**
- * The cluster as tests see it. It is there before the first test and serves all files of the tier, so every
+ * The cluster as tests see it. It is there before the first test and serves all files of a lane, so every
  * file works in namespaces of its own.
  *
  * `node` is what only a cluster made by the tier can do: its pods and services are routable from the tests,
@@ -40,6 +40,9 @@ export interface Kubernetes {
     deadlineMs?: number,
   ): Promise<void>;
 }
+
+/** Whether to run the repeated rounds and long waits that CI leaves to `npm run soak -- --kubernetes`. */
+export const isSoak = process.env['TONEARM_SOAK'] === 'true';
 
 /** Connects to the cluster that this process was started beside. */
 export function withKubernetes(): Kubernetes {

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
-import { withKubernetes } from './cluster.ts';
+import { isSoak, withKubernetes } from './cluster.ts';
 import { Writer } from './fixtures/employee-writer.ts';
 import { Employees } from './fixtures/employees.ts';
 import { operatorNamespace, operatorPod } from './fixtures/operator.ts';
@@ -54,6 +54,8 @@ describe('an operator killed in the middle', {
     ['its process is killed', killProcess],
     ['its pod is deleted', deletePod],
   ] as const;
+  /** CI kills the operator in one way for each scenario, a soak in both. */
+  const waysFor = (inCi: Kill) => ways.filter(([, kill]) => isSoak || kill === inCi);
 
   /** Begins the change, and kills the operator while some instances hold its lock and one cannot. */
   const killDuring = async (begin: () => Promise<void>, kill: Kill): Promise<void> => {
@@ -81,7 +83,7 @@ describe('an operator killed in the middle', {
     return pods.find((pod) => pod.startsWith(`${replicaSet}-`) && pod !== leader) ?? '';
   };
 
-  for (const [how, kill] of ways) {
+  for (const [how, kill] of waysFor(deletePod)) {
     it(`ends a change of the config when ${how}`, async () => {
       const [before] = await employees.configVersions();
       await killDuring(async () => employees.patch({ config: { during: { how } } }), kill);
@@ -114,7 +116,7 @@ describe('an operator killed in the middle', {
     assert.deepEqual(await writer.lost(kubernetes), []);
   });
 
-  for (const [how, kill] of ways) {
+  for (const [how, kill] of waysFor(killProcess)) {
     it(`bootstraps once when ${how} again and again`, async () => {
       const [namespace, remove] = await kubernetes.makeNamespace('killed');
       const fresh = new Employees(kubernetes, namespace);

@@ -1,23 +1,32 @@
 /**
- * `node scripts/run.mjs test/kubernetes/enter.ts [--nodes=N] [--only=TEXT] [-- COMMAND …]`
+ * `node scripts/run.mjs test/kubernetes/enter.ts [--only=TEXT,…] [--jobs=N] [--soak] [--nodes=N -- COMMAND …]`
  *
- * Runs the Kubernetes tier, or the command, beside a real cluster: one that `KUBECONFIG` and
- * `TONEARM_TEST_IMAGE_REGISTRY` name, or one made here, with everything of it and the tests too in one
- * outer network, mount and pid namespace. When this process ends, in whatever way, the cluster is removed.
+ * Runs the Kubernetes tier, or the command, on a real cluster: the one that `KUBECONFIG` and
+ * `TONEARM_TEST_IMAGE_REGISTRY` name, or one made here for each lane. Such a cluster and its tests live in their own
+ * network, mount and pid namespaces. When this process ends, in whatever way, the clusters are removed.
  */
 import { type ChildProcess, spawn } from 'node:child_process';
-import { mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, openSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
+import { createInterface } from 'node:readline';
 import { parseArgs } from 'node:util';
 import { binariesFolder, ensureBinaries } from './box/binaries.ts';
-import { cacheFolder, type Layout, record, recorded, runFolder } from './box/layout.ts';
+import { cacheFolder, type Layout, layoutOf, record, recorded } from './box/layout.ts';
 import { missingNeeds } from './box/needs.ts';
-import { endProcess, identify, type ProcessIdentity, run, waitUntil } from './box/processes.ts';
+import { endProcess, identify, type ProcessIdentity, waitUntil } from './box/processes.ts';
 import { claimRun } from './box/sweep-run.ts';
 import { buildImages } from './images/build-images.ts';
+import { unpackImages } from './box/node-disk.ts';
+import { planLanes } from './lanes.ts';
+
+interface Job {
+  readonly name: string;
+  readonly nodes: number;
+  readonly command: readonly string[];
+}
 
 const root = path.resolve(import.meta.dirname, '..', '..');
-const node = [process.execPath, '--conditions=source'];
+const node = [process.execPath, '--conditions=source', '--no-warnings=ExperimentalWarning'];
 const startedAt = Date.now();
 
 /** Ends with its only task, and not before: a signal to the whole group is for the task to obey. */
@@ -27,24 +36,59 @@ while kill -0 $! 2>/dev/null; do wait $!; code=$?; done
 exit $code`;
 
 const { values, positionals } = parseArgs({
-  options: { nodes: { type: 'string', default: '1' }, only: { type: 'string' } },
+  options: {
+    nodes: { type: 'string', default: '1' },
+    only: { type: 'string', default: '' },
+    jobs: { type: 'string', default: '3' },
+    soak: { type: 'boolean', default: false },
+  },
   allowPositionals: true,
 });
-const command = positionals.length > 0 ? positionals : tierCommand();
+if (values.soak) process.env['TONEARM_SOAK'] = 'true';
+const jobs = planJobs();
+const failed: string[] = [];
+const running = new Set<Layout>();
+let isInterrupted = false;
 
-if (process.env['KUBECONFIG'] !== undefined && process.env['TONEARM_TEST_IMAGE_REGISTRY']) {
-  process.exitCode = await exitOf(spawnInherited(command));
+if (jobs.length === 0) {
+  report(`no test file matches ${values.only}`);
+  process.exitCode = 1;
+} else if (!(Number(values.jobs) >= 1)) {
+  report(`--jobs must be a number from 1 on, not "${values.jobs}"`);
+  process.exitCode = 2;
+} else if (process.env['KUBECONFIG'] !== undefined && process.env['TONEARM_TEST_IMAGE_REGISTRY']) {
+  for (const { name, command } of jobs) {
+    const [program = '', ...args] = command;
+    const code = await exitOf(spawn(program, args, { cwd: root, stdio: 'inherit' }));
+    if (code !== 0) failed.push(name);
+  }
 } else {
   mkdirSync(cacheFolder, { recursive: true });
   const binaries = binariesFolder(cacheFolder);
   const missing = await missingNeeds(binaries, report);
-  if (missing === undefined) await runInBox(binaries);
+  if (missing === undefined) await runInBoxes(binaries);
   else skip(missing);
 }
+if (failed.length > 0) {
+  report(`failed: ${failed.join(', ')} (logs are in ${path.join(cacheFolder, 'logs')})`);
+  process.exitCode = 1;
+}
 
-function tierCommand(): readonly string[] {
-  const only = values.only === undefined ? [] : [`--only=${values.only}`];
-  return [...node, path.join(root, 'test', 'run.ts'), '--tier=kubernetes', ...only];
+function planJobs(): readonly Job[] {
+  if (positionals.length > 0)
+    return [{ name: 'shell', nodes: Number(values.nodes), command: positionals }];
+  const runner = [...node, '--test', '--test-isolation=none', '--test-reporter=spec'];
+  const limit = `--test-timeout=${(values.soak ? 40 : 15) * 60_000}`;
+  return planLanes(values.only.split(',').filter(Boolean), values.soak).map((lane) => ({
+    name: lane.name,
+    nodes: lane.nodes,
+    command: [
+      ...runner,
+      limit,
+      '--test-force-exit',
+      ...lane.files.map((file) => path.join(import.meta.dirname, file)),
+    ],
+  }));
 }
 
 /** Absence is a failure where absence would go unnoticed. */
@@ -53,54 +97,52 @@ function skip(missing: string): void {
   if (process.env['CI'] === 'true') process.exitCode = 1;
 }
 
-async function runInBox(binaries: string): Promise<void> {
-  await Promise.all([ensureBinaries(binaries, report), compile()]);
-  await claimRun(report);
-  const layout: Layout = {
-    binaries,
-    images: path.join(cacheFolder, 'images'),
-    run: runFolder,
-    logs: path.join(cacheFolder, 'logs'),
-  };
-  rmSync(layout.logs, { recursive: true, force: true });
-  mkdirSync(layout.logs);
-  const sweeper = startSweeper(layout);
+async function runInBoxes(binaries: string): Promise<void> {
+  await ensureBinaries(binaries, report);
+  await unpackImages(await buildImages(path.join(cacheFolder, 'images'), binaries, values.soak));
+  report('images ready');
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
     process.once(signal, () => {
-      report(`${signal}: removing the cluster …`);
-      void endOuter(layout);
+      report(`${signal}: removing the clusters …`);
+      isInterrupted = true;
+      for (const layout of running) void endOuter(layout);
     });
   }
-  try {
-    const { images, absent } = await buildImages(layout.images, binaries);
-    for (const reason of absent) report(`no image ${reason}`);
-    writeFileSync(path.join(layout.run, 'images.json'), JSON.stringify(images));
-    report('images ready');
-    process.exitCode = await exitOf(await spawnInNamespaces(layout));
-  } finally {
-    sweeper.stdin?.end();
-    const failed = (await exitOf(sweeper)) !== 0;
-    report(failed ? `cleaning up failed: ${layout.logs}/sweep.log` : 'everything removed');
-    if (failed) process.exitCode = 1;
-  }
+  const waiting = [...jobs];
+  const work = async (): Promise<void> => {
+    for (let job = waiting.shift(); job !== undefined; job = waiting.shift()) {
+      const hasPassed = !isInterrupted && (await runInBox(job, binaries));
+      if (!hasPassed) failed.push(job.name);
+    }
+  };
+  await Promise.all(Array.from({ length: Number(values.jobs) }, work));
 }
 
-/** Images hold compiled code. Type errors are for `npm run check` to judge: the compiler emits anyway. */
-async function compile(): Promise<void> {
+async function runInBox(job: Job, binaries: string): Promise<boolean> {
+  const layout = layoutOf(job.name, binaries);
+  await claimRun(layout, report);
+  rmSync(layout.logs, { recursive: true, force: true });
+  mkdirSync(layout.logs, { recursive: true });
+  const sweeper = startSweeper(layout);
+  running.add(layout);
+  let code: number;
   try {
-    await run('tsc', ['-b', 'operator', 'examples/employees'], { cwd: root, deadlineMs: 300_000 });
-    report('compiled');
-  } catch (error) {
-    const lines = (error as Error).message.split('\n').length;
-    report(`compiled with type errors (${lines} lines; \`npm run build\` shows them)`);
+    code = await exitOf(await spawnInNamespaces(layout, job));
+  } finally {
+    running.delete(layout);
+    sweeper.stdin?.end();
   }
+  const isSwept = (await exitOf(sweeper)) === 0;
+  report(`${job.name}: ${isSwept ? 'removed' : `cleaning up failed: ${layout.logs}/sweep.log`}`);
+  return code === 0 && isSwept;
 }
 
 /** Its standard input ends with this process, even when that is killed; then it removes the run. */
 function startSweeper(layout: Layout): ChildProcess {
   const log = openSync(path.join(layout.logs, 'sweep.log'), 'a');
   const script = path.join(import.meta.dirname, 'sweep.ts');
-  const sweeper = spawn('sh', ['-c', 'cat; exec "$@"', 'sh', ...node, script], {
+  const command = [...node, script, JSON.stringify(layout)];
+  const sweeper = spawn('sh', ['-c', 'cat; exec "$@"', 'sh', ...command], {
     cwd: '/',
     detached: true,
     stdio: ['pipe', log, log],
@@ -113,7 +155,7 @@ function startSweeper(layout: Layout): ChildProcess {
  * setpriv ties the namespaces to this process, unshare ties its first process to itself: neither survives
  * a SIGKILL of its parent. The first process is a shell, because that reaps orphans.
  */
-async function spawnInNamespaces(layout: Layout): Promise<ChildProcess> {
+async function spawnInNamespaces(layout: Layout, job: Job): Promise<ChildProcess> {
   const inside = path.join(import.meta.dirname, 'inside.ts');
   const child = spawn(
     'setpriv',
@@ -121,19 +163,25 @@ async function spawnInNamespaces(layout: Layout): Promise<ChildProcess> {
       ...['--pdeathsig', 'KILL', 'unshare', '--net', '--mount', '--pid', '--fork'],
       ...['--kill-child=SIGKILL', '--mount-proc', '--propagation', 'private'],
       ...['bash', '-c', firstProcess, 'bash'],
-      ...[...node, inside, values.nodes, String(startedAt), ...command],
+      ...[...node, inside, String(job.nodes), String(startedAt), ...job.command],
     ],
     {
       cwd: root,
-      stdio: 'inherit',
+      stdio: jobs.length === 1 ? 'inherit' : ['ignore', 'pipe', 'pipe'],
       env: { ...withoutProxies(), TONEARM_KUBERNETES_BOX: JSON.stringify(layout) },
     },
   );
+  for (const input of [child.stdout, child.stderr]) {
+    if (input === null) continue;
+    createInterface({ input }).on('line', (line) => {
+      process.stdout.write(`${job.name.padEnd(10)} | ${line}\n`);
+    });
+  }
   const { pid } = child;
   if (pid === undefined) throw new Error('setpriv could not be started');
   record(layout, 'outer', identify(pid));
   const children = (): string => readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim();
-  await waitUntil('the outer namespaces', () => children() !== '', 10_000);
+  await waitUntil('the outer namespaces', () => children() !== '', 30_000);
   record(layout, 'first', identify(Number(children())));
   return child;
 }
@@ -148,10 +196,6 @@ async function endOuter(layout: Layout): Promise<void> {
 function withoutProxies(): NodeJS.ProcessEnv {
   const proxy = /^(https?|no|all)_proxy$/i;
   return Object.fromEntries(Object.entries(process.env).filter(([name]) => !proxy.test(name)));
-}
-
-function spawnInherited([program = '', ...args]: readonly string[]): ChildProcess {
-  return spawn(program, args, { cwd: root, stdio: 'inherit' });
 }
 
 async function exitOf(child: ChildProcess): Promise<number> {

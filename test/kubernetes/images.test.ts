@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { withKubernetes } from './cluster.ts';
-import { uncompiledEntries } from './images/build-images.ts';
 import { isReady, type Pod } from './objects.ts';
 
 const kubernetes = withKubernetes();
@@ -70,9 +69,7 @@ describe('the images', () => {
     { role: 'employees', names: ['@tonearm/runtime', '@tonearm/runtime/role'] },
   ] as const;
   for (const { role, names } of packages) {
-    const missing = uncompiledEntries(role);
-    const skip = missing.length > 0 && `${missing.join(', ')} was not compiled`;
-    it(`hold every package that the ${role} imports, compiled`, { skip }, async () => {
+    it(`hold every package that the ${role} imports, compiled`, async () => {
       const imports = names.map((name) => `await import('${name}')`).join('; ');
       await startPod(role, {
         image: kubernetes.images[role],

@@ -5,10 +5,10 @@
 import { spawn } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { prepareNode, waitUntilUsable } from './box/cluster-nodes.ts';
+import { waitUntilUsable } from './box/cluster-nodes.ts';
 import { makeBridge, startControlPlane } from './box/control-plane.ts';
 import { hostAddress, kubeconfigOf, type Layout, nodeAddresses } from './box/layout.ts';
-import { joinNode } from './box/node.ts';
+import { joinNode, startNodeRuntime } from './box/node.ts';
 import { run } from './box/processes.ts';
 
 const [nodeCount = '1', startedAt = '', program = '', ...args] = process.argv.slice(2);
@@ -45,9 +45,7 @@ async function startCluster(count: number): Promise<void> {
   await makeBridge();
   await Promise.all([
     startControlPlane(layout).then(() => report('control plane ready')),
-    ...nodes.map((node) =>
-      prepareNode(layout, node).then(() => report(`${node.name}: images loaded`)),
-    ),
+    ...nodes.map((node) => startNodeRuntime(layout, node)),
   ]);
   await Promise.all(
     nodes.map(async (node) => {

@@ -57,7 +57,7 @@ export async function sweepCgroups(name: string): Promise<void> {
   const tops = [path.join(root, name), ...globSync(path.join(root, '*', name))].filter((top) =>
     existsSync(top),
   );
-  const patience = Date.now() + 10_000;
+  const patience = Date.now() + 60_000;
   for (const top of tops) {
     while (existsSync(top) && !removed(top)) {
       if (Date.now() > patience)

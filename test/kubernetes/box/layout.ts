@@ -11,12 +11,12 @@ import path from 'node:path';
 export interface Layout {
   /** The commands: kube-apiserver, kubectl, etcd, helm, … */
   readonly binaries: string;
-  /** OCI archives, and `archives.json` which names them. */
-  readonly images: string;
   /** Everything of the one running cluster. */
   readonly run: string;
   /** Logs of the last run: they outlive the cluster, so that a failure can be explained. */
   readonly logs: string;
+  /** The outermost cgroup of the pods; below it there is one for each node. */
+  readonly cgroup: string;
 }
 
 export const cacheFolder = path.join(
@@ -24,10 +24,15 @@ export const cacheFolder = path.join(
   'tonearm',
   'kubernetes',
 );
-export const runFolder = path.join(cacheFolder, 'run');
 
-/** The outermost cgroup of the pods; below it there is one for each node. */
-export const cgroupName = 'tonearm-kubernetes';
+export function layoutOf(lane: string, binaries: string): Layout {
+  return {
+    binaries,
+    run: path.join(cacheFolder, `run-${lane}`),
+    logs: path.join(cacheFolder, 'logs', lane),
+    cgroup: `tonearm-kubernetes-${lane}`,
+  };
+}
 
 export const bridge = 'box0';
 export const hostAddress = '172.30.0.1';

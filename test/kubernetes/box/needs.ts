@@ -18,7 +18,7 @@ const needs: readonly Need[] = [
   { package: 'busybox-static', isMet: () => isStaticBusybox() },
   { package: 'iproute2', isMet: () => onPath('ip') },
   { package: 'openssl', isMet: () => onPath('openssl') },
-  { package: 'util-linux', isMet: () => ['unshare', 'nsenter', 'setpriv'].every(onPath) },
+  { package: 'util-linux', isMet: () => ['unshare', 'nsenter', 'setpriv', 'flock'].every(onPath) },
 ];
 
 /**

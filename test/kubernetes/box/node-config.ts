@@ -1,6 +1,5 @@
 /** The configuration files of a node's daemons. Each setting that surprises says what goes wrong without. */
 import {
-  cgroupName,
   hostAddress,
   kubeconfigOf,
   type Layout,
@@ -69,7 +68,7 @@ export function kubeletConfig(
     containerRuntimeEndpoint: 'unix:///run/containerd/containerd.sock',
     cgroupDriver: 'cgroupfs',
     // Otherwise pods land in the machine's root, and two nodes collide.
-    cgroupRoot: `/${cgroupName}/${node.name}`,
+    cgroupRoot: `/${layout.cgroup}/${node.name}`,
     failCgroupV1: false,
     failSwapOn: false,
     oomScoreAdj: 0,
@@ -88,6 +87,9 @@ export function kubeletConfig(
     imageGCLowThresholdPercent: 99,
     syncFrequency: '10s',
     nodeStatusUpdateFrequency: '4s',
+    // A container that tests kill several times would otherwise wait for up to five minutes.
+    featureGates: { KubeletCrashLoopBackOffMax: true },
+    crashLoopBackOff: { maxContainerRestartPeriod: '5s' },
     maxPods: 60,
     logging: { verbosity: 2 },
   };

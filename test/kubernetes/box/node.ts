@@ -11,7 +11,6 @@ import { makeNodeCgroups, sweepCgroups } from './cgroups.ts';
 import {
   binary,
   bridge,
-  cgroupName,
   hostAddress,
   kubeconfigOf,
   type Layout,
@@ -23,6 +22,7 @@ import {
   serviceRange,
 } from './layout.ts';
 import { containerdConfig, kubeletConfig, networkConfig, proxyConfig } from './node-config.ts';
+import { copyUnpackedImages } from './node-disk.ts';
 import { makeNodeCertificate } from './pki.ts';
 import {
   endProcess,
@@ -49,15 +49,17 @@ const kernelSettings: Readonly<Record<string, string>> = {
   'kernel/keys/root_maxbytes': '25000000',
 };
 
-/** Makes the namespaces and starts containerd; images can be loaded from then on. */
+/** Makes the namespaces and starts containerd, which needs no control plane. */
 export async function startNodeRuntime(layout: Layout, node: NodeAddresses): Promise<void> {
   const folder = nodeFolder(layout, node);
-  for (const name of ['cni', 'containerd', 'kubelet', 'settings']) {
+  const disk = path.join(folder, 'containerd');
+  if (!existsSync(disk)) await copyUnpackedImages(disk);
+  for (const name of ['cni', 'kubelet', 'settings']) {
     mkdirSync(path.join(folder, name), { recursive: true });
   }
   mkdirSync(path.join(layout.logs, 'pods', node.name), { recursive: true });
-  await sweepCgroups(path.join(cgroupName, node.name));
-  makeNodeCgroups(path.join(cgroupName, node.name));
+  await sweepCgroups(path.join(layout.cgroup, node.name));
+  makeNodeCgroups(path.join(layout.cgroup, node.name));
   await startNamespaces(layout, node);
   await connect(layout, node);
   writeFileSync(path.join(folder, 'containerd.toml'), containerdConfig(folder));
@@ -98,7 +100,7 @@ export async function killDaemons(layout: Layout, node: NodeAddresses): Promise<
       `${daemon} of ${node.name} to be gone`,
       async () =>
         (await runInNode(layout, node, ['sh', '-c', `[ -d /proc/${pid} ] || echo gone`])) !== '',
-      10_000,
+      60_000,
     );
   }
 }
@@ -157,7 +159,7 @@ async function startNamespaces(layout: Layout, node: NodeAddresses): Promise<voi
     ],
     log,
   );
-  await waitUntil(`the namespaces of ${node.name}`, () => existsSync(ready), 10_000);
+  await waitUntil(`the namespaces of ${node.name}`, () => existsSync(ready), 60_000);
   const children = readFileSync(`/proc/${parent.pid}/task/${parent.pid}/children`, 'utf8');
   const init = identify(Number(children.trim().split(' ')[0]));
   if (init === undefined) {
@@ -185,7 +187,7 @@ async function startContainerd(layout: Layout, node: NodeAddresses): Promise<voi
       await ctr(layout, node, ['version']);
       return true;
     },
-    20_000,
+    60_000,
   );
 }
 

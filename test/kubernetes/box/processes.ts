@@ -35,7 +35,7 @@ export async function run(
         cwd: options.cwd,
         env: { ...process.env, ...options.env },
         maxBuffer: 64 * 1024 * 1024,
-        timeout: options.deadlineMs ?? 60_000,
+        timeout: options.deadlineMs ?? 180_000,
         killSignal: 'SIGKILL',
       },
       (error, stdout, stderr) => {

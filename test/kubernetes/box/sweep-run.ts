@@ -8,37 +8,35 @@
 import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { sweepCgroups } from './cgroups.ts';
-import { cgroupName, record, recorded, runFolder } from './layout.ts';
+import { type Layout, record, recorded } from './layout.ts';
 import { endProcess, identify, isAlive, type ProcessIdentity } from './processes.ts';
 
-const here = { run: runFolder };
-
-export async function sweep(): Promise<void> {
+export async function sweep(layout: Layout): Promise<void> {
   for (const name of ['outer', 'first']) {
-    const identity = recorded(here, name) as ProcessIdentity | undefined;
+    const identity = recorded(layout, name) as ProcessIdentity | undefined;
     if (identity !== undefined) await endProcess(identity, 'SIGKILL');
   }
-  await sweepCgroups(cgroupName);
-  rmSync(runFolder, { recursive: true, force: true, maxRetries: 10 });
+  await sweepCgroups(layout.cgroup);
+  rmSync(layout.run, { recursive: true, force: true, maxRetries: 10 });
 }
 
 /**
- * Makes the run folder, which is the lock of the tier: making a folder succeeds for one process only.
+ * Makes the run folder, which is the lock of its lane: making a folder succeeds for one process only.
  * Waits while another run uses it, and removes what a run left that ended without cleaning up.
  */
-export async function claimRun(report: (line: string) => void): Promise<void> {
+export async function claimRun(layout: Layout, report: (line: string) => void): Promise<void> {
   let waited = false;
   for (;;) {
-    if (tryMake()) {
-      record(here, 'owner', identify(process.pid));
+    if (tryMake(layout)) {
+      record(layout, 'owner', identify(process.pid));
       return;
     }
-    const owner = recorded(here, 'owner') as ProcessIdentity | undefined;
-    const sweeper = recorded(here, 'sweeper') as ProcessIdentity | undefined;
+    const owner = recorded(layout, 'owner') as ProcessIdentity | undefined;
+    const sweeper = recorded(layout, 'sweeper') as ProcessIdentity | undefined;
     const holder = [owner, sweeper].find((each) => each !== undefined && isAlive(each));
     if (holder === undefined) {
       report('removing what an earlier run has left …');
-      await sweep();
+      await sweep(layout);
     } else {
       if (!waited) report(`waiting for the run of process ${holder.pid} to end …`);
       waited = true;
@@ -47,10 +45,10 @@ export async function claimRun(report: (line: string) => void): Promise<void> {
   }
 }
 
-function tryMake(): boolean {
-  if (existsSync(runFolder)) return false;
+function tryMake(layout: Layout): boolean {
+  if (existsSync(layout.run)) return false;
   try {
-    mkdirSync(runFolder);
+    mkdirSync(layout.run);
     return true;
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === 'EEXIST') return false;

@@ -10,7 +10,6 @@ import {
   existsSync,
   globSync,
   mkdirSync,
-  readFileSync,
   realpathSync,
   statSync,
   symlinkSync,
@@ -26,11 +25,14 @@ import {
   ImageStore,
   type LayerSource,
   type PreparedLayer,
-  sha256,
 } from './image-store.ts';
-import { productionFiles } from './production-files.ts';
+import { type ProductionFiles, productionFiles } from './production-files.ts';
+import { extractRelease } from './release.ts';
+import { codeLayer } from './compile.ts';
+import { cacheFolder } from '../box/layout.ts';
 
 const repository = path.resolve(import.meta.dirname, '..', '..', '..');
+const filesOf = new Map<string, ProductionFiles>();
 const user = 65532;
 const busybox = '/bin/busybox';
 
@@ -47,54 +49,68 @@ export function imageNames(registry: string): Readonly<Record<ImageRole, string>
 
 export type ImageRole = 'operator' | 'employees' | 'etcd' | 'node' | 'busybox';
 
+/** Other versions to roll out. Only clusters made here have them, and the released ones only in a soak. */
+export const otherVersions = {
+  next: 'localhost/tonearm/employees:next',
+  broken: 'localhost/tonearm/employees:broken',
+  releasedEmployees: 'localhost/tonearm/employees:released',
+  releasedOperator: 'localhost/tonearm/operator:released',
+} as const;
+
 interface Application {
-  readonly role: 'operator' | 'employees';
   readonly workspace: string;
-  /** Both must be compiled, or the image is left out. */
   readonly entry: readonly string[];
 }
 
-const applications: readonly Application[] = [
-  { role: 'operator', workspace: 'operator', entry: ['operator/dist/main.js'] },
-  {
-    role: 'employees',
-    workspace: 'examples/employees',
-    entry: ['runtime/dist/launcher/main.js', 'examples/employees/dist/main.js'],
-  },
-];
+const operator: Application = { workspace: 'operator', entry: ['operator/dist/main.js'] };
+const employees: Application = {
+  workspace: 'examples/employees',
+  entry: ['runtime/dist/launcher/main.js', 'examples/employees/dist/main.js'],
+};
 
 export interface BuiltImages {
   readonly store: ImageStore;
   readonly images: readonly Image[];
-  /** Images that could not be built, and why. */
-  readonly absent: readonly string[];
 }
 
 /** `binaries` is the folder with etcd; `folder` is where the images are kept. */
-export async function buildImages(folder: string, binaries: string): Promise<BuiltImages> {
+export async function buildImages(
+  folder: string,
+  binaries: string,
+  withReleased: boolean,
+): Promise<BuiltImages> {
   const store = new ImageStore(folder);
   const names = imageNames('localhost');
   const base = await store.layer(baseLayer());
   const node = await store.layer(await nodeLayer());
   const etcd = await store.layer(etcdLayer(binaries));
+  const build = async (
+    name: string,
+    application: Application,
+    { tree = repository, changes = {} }: { tree?: string; changes?: ImageConfig } = {},
+  ): Promise<Image> => {
+    const layers = [base, node, ...(await applicationLayers(store, application, tree))];
+    return store.image(name, layers, { ...applicationConfig(application), ...changes });
+  };
   const images = [
     store.image(pauseImage, [base], config({ Entrypoint: ['/bin/busybox', 'sh', '-c', pause] })),
     store.image(names.busybox, [base], config({ Cmd: ['/bin/sh'] })),
     store.image(names.node, [base, node], config({ Cmd: ['/bin/node'] })),
     store.image(names.etcd, [base, etcd], config({ Entrypoint: ['/bin/etcd'] })),
+    await build(names.operator, operator),
+    await build(names.employees, employees),
+    await build(otherVersions.next, employees, { changes: { Labels: { version: 'next' } } }),
+    await build(otherVersions.broken, { ...employees, entry: [employees.entry[0]!, 'missing.js'] }),
   ];
-  const absent: string[] = [];
-  for (const application of applications) {
-    const missing = uncompiledEntries(application.role);
-    if (missing.length > 0) {
-      absent.push(`${names[application.role]}: ${missing.join(' and ')} was not compiled`);
-      continue;
-    }
-    const layers = [base, node, ...(await applicationLayers(store, application))];
-    images.push(store.image(names[application.role], layers, applicationConfig(application)));
+  if (withReleased) {
+    const tree = await extractRelease();
+    images.push(
+      await build(otherVersions.releasedOperator, operator, { tree }),
+      await build(otherVersions.releasedEmployees, employees, { tree }),
+    );
   }
   store.prune(images);
-  return { store, images, absent };
+  return { store, images };
 }
 
 /** What the containers of Docker need: the employees, Node alone, and an etcd that this machine has installed. */
@@ -104,24 +120,14 @@ export async function buildContainerImages(folder: string, etcd: string): Promis
   const base = await store.layer(baseLayer());
   const node = await store.layer(await nodeLayer());
   const program = await store.layer(await programLayer('etcd', realpathSync(etcd)));
+  const layers = [base, node, ...(await applicationLayers(store, employees, repository))];
   const images = [
     store.image(names.node, [base, node], config({ Cmd: ['/bin/node'] })),
     store.image(names.etcd, [base, program], config({ Entrypoint: ['/bin/etcd'] })),
+    store.image(names.employees, layers, applicationConfig(employees)),
   ];
-  const [employees] = applications.filter(({ role }) => role === 'employees');
-  const missing = uncompiledEntries('employees');
-  if (employees === undefined || missing.length > 0)
-    throw new Error(`${missing.join(' and ')} was not compiled`);
-  const layers = [base, node, ...(await applicationLayers(store, employees))];
-  images.push(store.image(names.employees, layers, applicationConfig(employees)));
   store.prune(images);
-  return { store, images, absent: [] };
-}
-
-/** The entry files of an application's image which the compiler has not made. */
-export function uncompiledEntries(role: Application['role']): readonly string[] {
-  const entry = applications.find((application) => application.role === role)?.entry ?? [];
-  return entry.filter((file) => !existsSync(path.join(repository, file)));
+  return { store, images };
 }
 
 /** Waits for the end of its pod, and reaps what other containers of the pod leave behind. */
@@ -211,30 +217,20 @@ function etcdLayer(binaries: string): LayerSource {
   };
 }
 
-/** Two layers: the registry packages, which seldom change, and the compiled code. */
+/** Two layers: the registry packages that are installed here, and the compiled code of `tree`. */
 async function applicationLayers(
   store: ImageStore,
   application: Application,
+  tree: string,
 ): Promise<readonly Blob[]> {
-  const files = productionFiles(repository, application.workspace);
-  const contents = files.own.map((file) => {
-    const place = path.join(repository, file);
-    return `${file} ${statSync(place).isFile() ? sha256(readFileSync(place, 'latin1')) : 'link'}`;
-  });
-  const inApp = (list: readonly string[]): PreparedLayer => ({
-    folder: repository,
-    files: list,
-    prefix: 'app',
-  });
+  const files = filesOf.get(application.workspace) ?? productionFiles(repository, application.workspace);
+  filesOf.set(application.workspace, files);
   return [
     await store.layer({
       key: `packages ${files.versions.join(' ')}`,
-      prepare: () => inApp(files.dependencies),
+      prepare: () => ({ folder: repository, files: files.dependencies, prefix: 'app' }),
     }),
-    await store.layer({
-      key: `code ${contents.join(' ')}`,
-      prepare: () => inApp(files.own),
-    }),
+    await store.layer(codeLayer(tree, files.workspaces, path.join(cacheFolder, 'compiled'))),
   ];
 }
 

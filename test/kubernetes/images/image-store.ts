@@ -8,7 +8,7 @@ import {
   existsSync,
   mkdirSync,
   mkdtempSync,
-  readdirSync,
+  globSync,
   readFileSync,
   renameSync,
   rmSync,
@@ -44,6 +44,7 @@ export interface ImageConfig {
   readonly Env?: readonly string[];
   readonly User?: string;
   readonly WorkingDir?: string;
+  readonly Labels?: Readonly<Record<string, string>>;
 }
 
 export interface Image {
@@ -53,6 +54,7 @@ export interface Image {
   readonly blobs: readonly Blob[];
 }
 
+const KEEP_UNUSED_MS = 6 * 3_600_000;
 const mediaType = 'application/vnd.oci.image';
 
 export class ImageStore {
@@ -145,23 +147,14 @@ export class ImageStore {
     return ['tar', '-cf', '-', '-C', scratch, 'manifest.json', '-C', this.#folder, ...files];
   }
 
-  /** Removes what none of the images uses. */
+  /** Removes what none of the images uses, unless it is so recent that another run may be using it. */
   prune(images: readonly Image[]): void {
-    const used = new Set(images.flatMap((image) => image.blobs.map((blob) => blob.digest)));
-    const blobs = path.join(this.#folder, 'blobs', 'sha256');
-    for (const hash of readdirSync(blobs)) {
-      if (!used.has(`sha256:${hash}`)) rmSync(path.join(blobs, hash));
-    }
-    const notes = path.join(this.#folder, 'layers');
-    for (const name of readdirSync(notes)) {
-      const note = path.join(notes, name);
-      const blob = JSON.parse(readFileSync(note, 'utf8')) as Blob;
-      if (!used.has(blob.digest)) rmSync(note);
-    }
-    for (const entry of readdirSync(this.#folder)) {
-      if (entry.startsWith('packing-')) {
-        rmSync(path.join(this.#folder, entry), { recursive: true });
-      }
+    const used = new Set(images.flatMap((image) => image.blobs.map((blob) => this.#fileOf(blob))));
+    const entries = globSync(['blobs/sha256/*', 'packing-*'], { cwd: this.#folder });
+    for (const file of entries.map((entry) => path.join(this.#folder, entry))) {
+      const writtenAt = statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0;
+      if (!used.has(file) && Date.now() - writtenAt > KEEP_UNUSED_MS)
+        rmSync(file, { recursive: true, force: true });
     }
   }
 

@@ -1,13 +1,13 @@
 /**
- * Which files of the repository a package needs to run: its compiled code, that of the workspaces it
+ * Which files of the repository a package needs to run: the workspaces it
  * depends on, and the packages of its production dependencies, found the way Node finds them.
  */
-import { existsSync, globSync, lstatSync, readFileSync, realpathSync } from 'node:fs';
+import { existsSync, globSync, readFileSync, realpathSync } from 'node:fs';
 import path from 'node:path';
 
 export interface ProductionFiles {
-  /** Of the package and of workspaces: change often. Relative to the repository. */
-  readonly own: readonly string[];
+  /** The folders of the package and of the workspaces it depends on, relative to the repository. */
+  readonly workspaces: readonly string[];
   /** Of registry packages: change with the lock file. */
   readonly dependencies: readonly string[];
   /** One `folder@version` for each registry package. */
@@ -26,7 +26,7 @@ interface PackageJson {
 const notRun = /\.(map|d\.[cm]?ts|tsbuildinfo)$|\.test\.js$/;
 
 export function productionFiles(repository: string, workspace: string): ProductionFiles {
-  const own = new Set<string>();
+  const workspaces = new Set<string>();
   const dependencies = new Set<string>();
   const versions = new Set<string>();
   const seen = new Set<string>();
@@ -40,14 +40,13 @@ export function productionFiles(repository: string, workspace: string): Producti
       for (const file of packageFiles(folder)) dependencies.add(path.join(relative, file));
       versions.add(`${relative}@${manifest.version ?? '?'}`);
     } else {
-      for (const file of workspaceFiles(folder)) own.add(path.join(relative, file));
+      workspaces.add(relative);
     }
     for (const place of installedPackages(repository, folder, manifest)) {
-      if (lstatSync(place).isSymbolicLink()) own.add(path.relative(repository, place));
       waiting.push(realpathSync(place));
     }
   }
-  return { own: sorted(own), dependencies: sorted(dependencies), versions: sorted(versions) };
+  return { workspaces: sorted(workspaces), dependencies: sorted(dependencies), versions: sorted(versions) };
 }
 
 /** Where the packages are that a package needs; fails when one is not installed that it cannot do without. */
@@ -87,16 +86,8 @@ function resolvePackage(repository: string, from: string, name: string): string 
   }
 }
 
-function workspaceFiles(folder: string): readonly string[] {
-  return ['package.json', ...filesBelow(folder, 'dist')];
-}
-
 function packageFiles(folder: string): readonly string[] {
-  return filesBelow(folder, '.');
-}
-
-function filesBelow(folder: string, below: string): readonly string[] {
-  return globSync(`${below}/**/*`, {
+  return globSync('**/*', {
     cwd: folder,
     withFileTypes: true,
     // Packages nested below this one count only when something needs them.

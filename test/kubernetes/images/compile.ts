@@ -1,0 +1,93 @@
+/**
+ * Compiles workspaces for an image, file by file and without checking types: that takes seconds where `tsc -b` takes
+ * a minute, and `isolatedModules` guarantees the same code. The container tier builds the Dockerfiles, which run `tsc`.
+ */
+import {
+  copyFileSync,
+  existsSync,
+  globSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import path from 'node:path';
+import ts from 'typescript';
+import { type LayerSource, sha256 } from './image-store.ts';
+
+const compilerOptions: ts.CompilerOptions = {
+  target: ts.ScriptTarget.ES2023,
+  module: ts.ModuleKind.ESNext,
+  verbatimModuleSyntax: true,
+  rewriteRelativeImportExtensions: true,
+};
+
+interface Source {
+  readonly file: string;
+  /** Relative to the repository. */
+  readonly output: string;
+  readonly hash: string;
+}
+
+/** The compiled workspaces of the repository at `tree`, below `/app`. `cache` keeps compiled files by content. */
+export function codeLayer(tree: string, workspaces: readonly string[], cache: string): LayerSource {
+  const sources = workspaces.flatMap((workspace) => sourcesOf(tree, workspace));
+  const manifestOf = (workspace: string): string => path.join(tree, workspace, 'package.json');
+  const contents = [
+    ...workspaces.map((workspace) => readFileSync(manifestOf(workspace), 'utf8')),
+    ...sources.map(({ output, hash }) => `${output} ${hash}`),
+  ];
+  return {
+    key: `code ${contents.join(' ')}`,
+    prepare: (scratch) => {
+      const folder = path.join(scratch, 'root');
+      const files: string[] = [];
+      const place = (file: string): string => {
+        files.push(file);
+        mkdirSync(path.dirname(path.join(folder, file)), { recursive: true });
+        return path.join(folder, file);
+      };
+      for (const source of sources) copyFileSync(compile(source, cache), place(source.output));
+      for (const workspace of workspaces) {
+        copyFileSync(manifestOf(workspace), place(path.join(workspace, 'package.json')));
+        const { name } = readJson(manifestOf(workspace)) as { readonly name: string };
+        const link = path.join('node_modules', name);
+        symlinkSync(path.relative(path.dirname(link), workspace), place(link));
+      }
+      return { folder, files, prefix: 'app' };
+    },
+  };
+}
+
+function sourcesOf(tree: string, workspace: string): readonly Source[] {
+  const { rootDir, outDir } = (
+    readJson(path.join(tree, workspace, 'tsconfig.json')) as {
+      readonly compilerOptions: { readonly rootDir: string; readonly outDir: string };
+    }
+  ).compilerOptions;
+  const cwd = path.join(tree, workspace, rootDir);
+  return globSync('**/*.ts', { cwd, exclude: ['**/node_modules', outDir] })
+    .filter((file) => !/\.(test|d)\.ts$/.test(file))
+    .sort()
+    .map((file) => ({
+      file: path.join(cwd, file),
+      output: path.join(workspace, outDir, file.replace(/\.ts$/, '.js')),
+      hash: sha256(`${ts.version} ${readFileSync(path.join(cwd, file), 'utf8')}`),
+    }));
+}
+
+function compile({ file, hash }: Source, cache: string): string {
+  const compiled = path.join(cache, `${hash}.js`);
+  if (existsSync(compiled)) return compiled;
+  mkdirSync(cache, { recursive: true });
+  const text = readFileSync(file, 'utf8');
+  const { outputText } = ts.transpileModule(text, { compilerOptions, fileName: file });
+  writeFileSync(`${compiled}.${process.pid}`, outputText);
+  renameSync(`${compiled}.${process.pid}`, compiled);
+  return compiled;
+}
+
+function readJson(file: string): unknown {
+  return JSON.parse(readFileSync(file, 'utf8'));
+}

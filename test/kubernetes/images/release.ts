@@ -1,0 +1,21 @@
+/** The source of the last release, from the repository's history: upgrade tests start from its images and chart. */
+import { existsSync, mkdirSync, renameSync, rmSync } from 'node:fs';
+import path from 'node:path';
+import { cacheFolder } from '../box/layout.ts';
+import { run } from '../box/processes.ts';
+
+const releasedCommit = '0c29d7a';
+
+export const releasedTree = path.join(cacheFolder, `release-${releasedCommit}`);
+
+export async function extractRelease(): Promise<string> {
+  if (existsSync(releasedTree)) return releasedTree;
+  const partial = `${releasedTree}.partial`;
+  rmSync(partial, { recursive: true, force: true });
+  mkdirSync(partial, { recursive: true });
+  const script = 'set -o pipefail; git archive "$0" runtime operator examples charts | tar -x -C "$1"';
+  const cwd = path.resolve(import.meta.dirname, '..', '..', '..');
+  await run('bash', ['-c', script, releasedCommit, partial], { cwd });
+  renameSync(partial, releasedTree);
+  return releasedTree;
+}

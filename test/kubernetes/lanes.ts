@@ -1,0 +1,37 @@
+/**
+ * How the test files are divided among Kubernetes clusters. A lane is one cluster and the files that run on it, in order.
+ * Lanes run side by side, because their tests mostly wait, and one lane's faults cannot reach another's cluster.
+ */
+import { globSync } from 'node:fs';
+
+export interface Lane {
+  readonly name: string;
+  readonly nodes: number;
+  /** Relative to this folder. */
+  readonly files: readonly string[];
+}
+
+/** Longest first. A file belongs to the first lane that matches it. */
+const lanes = [
+  { name: 'production', nodes: 3, pattern: /^production/ },
+  { name: 'operator', nodes: 1, pattern: /^employees-(operator-killed|idle)/ },
+  { name: 'employees', nodes: 1, pattern: /^employees-(?!charts|manifests)/ },
+  { name: 'scenarios', nodes: 3, pattern: /^soak\// },
+  { name: 'platform', nodes: 1, pattern: /./ },
+] as const;
+
+/** The lanes that have a file whose path contains one of the texts. The files in `soak/` run only in a soak. */
+export function planLanes(only: readonly string[], isSoak: boolean): readonly Lane[] {
+  const files = globSync('**/*.test.ts', { cwd: import.meta.dirname })
+    .filter((file) => isSoak || !file.startsWith('soak/'))
+    .filter((file) => only.length === 0 || only.some((text) => file.includes(text)))
+    .sort();
+  const laneOf = (file: string) => lanes.find(({ pattern }) => pattern.test(file));
+  return lanes
+    .map((lane) => ({
+      name: lane.name,
+      nodes: lane.nodes,
+      files: files.filter((file) => laneOf(file) === lane),
+    }))
+    .filter((lane) => lane.files.length > 0);
+}
