@@ -3,9 +3,10 @@
 FROM node:24-slim AS build
 WORKDIR /app
 COPY . .
-RUN npm install --no-save && npx tsc -b examples/employees
+# No install script is needed: one would only download a second Node. Types are checked by `npm run check`.
+RUN npm install --no-save --no-audit --ignore-scripts && npx tsc -b examples/employees --noCheck
 # What runs is installed anew, without the tools: npm prune keeps the other workspaces' packages.
-RUN rm -rf node_modules && npm install --no-save --omit=dev --workspace=@tonearm/example-employees
+RUN rm -rf node_modules && npm install --no-save --no-audit --omit=dev --workspace=@tonearm/example-employees
 
 FROM node:24-slim
 WORKDIR /app

@@ -72,7 +72,11 @@ async function missingNeeds(): Promise<string | undefined> {
   const options = { env: { DEBIAN_FRONTEND: 'noninteractive' }, deadlineMs: 10 * 60_000 };
   try {
     await run('apt-get', ['update', '-qq'], options);
-    await run('apt-get', ['install', '-qq', '-o', 'DPkg::Lock::Timeout=300', '--no-install-recommends', ...packages], options);
+    await run(
+      'apt-get',
+      ['install', '-qq', '-o', 'DPkg::Lock::Timeout=300', '--no-install-recommends', ...packages],
+      options,
+    );
     return undefined;
   } catch (error) {
     return `installing ${[...packages].join(', ')} failed: ${(error as Error).message}`;

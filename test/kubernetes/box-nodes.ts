@@ -3,7 +3,16 @@
 import { waitUntilUsable } from './box/cluster-nodes.ts';
 import { kubectl, restartApiServer } from './box/control-plane.ts';
 import { type Layout, type NodeAddresses, nodeAddresses } from './box/layout.ts';
-import { ctr, cutPower, joinNode, killDaemons, runInNode, startDaemons, startNodeRuntime } from './box/node.ts';
+import {
+  ctr,
+  cutPower,
+  joinNode,
+  killDaemons,
+  reachServicesThrough,
+  runInNode,
+  startDaemons,
+  startNodeRuntime,
+} from './box/node.ts';
 import type { ObjectReference, Pod, PodReference } from './objects.ts';
 
 export interface PodProcess {
@@ -21,6 +30,10 @@ export interface BoxNodes {
   remove(name: string): Promise<void>;
   /** Kills and restarts kubelet, kube-proxy and containerd; pods go on running. */
   restartDaemons(name: string): Promise<void>;
+  /** Tests reach Services through one node's kube-proxy, at first that of n1. Open connections break. */
+  reachServicesThrough(name: string): Promise<void>;
+  /** Runs a command of this machine in the network namespace of a pod. */
+  runInPodNetwork(pod: PodReference, command: readonly string[]): Promise<void>;
   /** Kills the API server and starts it again. */
   restartApiServer(): Promise<void>;
   /** The processes of a container, the first being its process 1. */
@@ -57,6 +70,12 @@ export function boxNodes(layout: Layout, get: Get): BoxNodes {
       await startDaemons(layout, nodeOf(name));
     },
     restartApiServer: async () => restartApiServer(layout),
+    reachServicesThrough: async (name) => reachServicesThrough(nodeOf(name)),
+    runInPodNetwork: async (pod, command) => {
+      const { node, id } = await locate(get, pod);
+      const [first] = await processesOf(layout, node, id);
+      await runInNode(layout, node, ['nsenter', '--net', `--target=${first?.pid}`, ...command]);
+    },
     processes,
     signal: async (pod, signal, which = (_, index) => index === 0) => {
       const { node, id } = await locate(get, pod);
@@ -85,7 +104,7 @@ async function locate(
   const statuses = found.status.containerStatuses ?? [];
   const status = container === undefined ? statuses[0] : statuses.find((s) => s.name === container);
   const id = status?.containerID?.replace('containerd://', '');
-  const node = found.spec?.['nodeName'];
+  const node = found.spec?.nodeName;
   if (id === undefined || typeof node !== 'string') {
     throw new Error(`${namespace}/${pod} has no running container ${container ?? ''}`);
   }

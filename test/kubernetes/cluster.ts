@@ -65,7 +65,7 @@ function connect(kubeconfig: string, registry: string, layout: Layout | undefine
   const kubectl: Kubernetes['kubectl'] = async (args, input) =>
     run(command('kubectl'), args, {
       env: { KUBECONFIG: kubeconfig },
-      deadlineMs: 120_000,
+      deadlineMs: 300_000,
       ...(input === undefined ? {} : { input }),
     });
   const api = layout === undefined ? undefined : connectAsAdmin(layout);

@@ -54,9 +54,9 @@ describe('the leader of a replica set on Kubernetes', () => {
       await writer.stop();
     }
     assert.deepEqual(await writer.lost(kubernetes), []);
-    const { acknowledged, longestGapMs } = writer;
+    const { acknowledged, longestWaitMs } = writer;
     process.stdout.write(
-      `  ${how}: ${acknowledged.length} writes, longest pause ${longestGapMs} ms\n`,
+      `  ${how}: ${acknowledged.length} writes, longest pause ${longestWaitMs} ms\n`,
     );
     return writer;
   };

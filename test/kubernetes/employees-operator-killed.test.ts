@@ -59,7 +59,7 @@ describe('an operator killed in the middle', {
 
   /** Begins the change, and kills the operator while some instances hold its lock and one cannot. */
   const killDuring = async (begin: () => Promise<void>, kill: Kill): Promise<void> => {
-    const follower = await followerOf('employees-storage-2');
+    const follower = await employees.followerOf('employees-storage-2');
     const reference = { namespace: employees.namespace, pod: follower };
     await nodes!.signal(reference, 'STOP', () => true);
     try {
@@ -76,11 +76,6 @@ describe('an operator killed in the middle', {
       await nodes!.signal(reference, 'CONT', () => true);
     }
     await employees.settled();
-  };
-  const followerOf = async (replicaSet: string): Promise<string> => {
-    const leader = await employees.leaderOf(replicaSet);
-    const pods = await employees.pods();
-    return pods.find((pod) => pod.startsWith(`${replicaSet}-`) && pod !== leader) ?? '';
   };
 
   for (const [how, kill] of waysFor(deletePod)) {

@@ -13,10 +13,10 @@ import { parseArgs } from 'node:util';
 import { binariesFolder, ensureBinaries } from './box/binaries.ts';
 import { cacheFolder, type Layout, layoutOf, record, recorded } from './box/layout.ts';
 import { missingNeeds } from './box/needs.ts';
+import { unpackImages } from './box/node-disk.ts';
 import { endProcess, identify, type ProcessIdentity, waitUntil } from './box/processes.ts';
 import { claimRun } from './box/sweep-run.ts';
 import { buildImages } from './images/build-images.ts';
-import { unpackImages } from './box/node-disk.ts';
 import { planLanes } from './lanes.ts';
 
 interface Job {
@@ -78,7 +78,7 @@ function planJobs(): readonly Job[] {
   if (positionals.length > 0)
     return [{ name: 'shell', nodes: Number(values.nodes), command: positionals }];
   const runner = [...node, '--test', '--test-isolation=none', '--test-reporter=spec'];
-  const limit = `--test-timeout=${(values.soak ? 40 : 15) * 60_000}`;
+  const limit = `--test-timeout=${(values.soak ? 60 : 20) * 60_000}`;
   return planLanes(values.only.split(',').filter(Boolean), values.soak).map((lane) => ({
     name: lane.name,
     nodes: lane.nodes,

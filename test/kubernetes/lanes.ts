@@ -16,6 +16,7 @@ const lanes = [
   { name: 'production', nodes: 3, pattern: /^production/ },
   { name: 'operator', nodes: 1, pattern: /^employees-(operator-killed|idle)/ },
   { name: 'employees', nodes: 1, pattern: /^employees-(?!charts|manifests)/ },
+  { name: 'upgrade', nodes: 1, pattern: /^soak\/upgrade/ },
   { name: 'scenarios', nodes: 3, pattern: /^soak\// },
   { name: 'platform', nodes: 1, pattern: /./ },
 ] as const;

@@ -25,7 +25,7 @@ describe('a second node', { skip: nodes === undefined && 'needs our own node' },
 
   const pod = async (name: string): Promise<Pod | undefined> =>
     kubernetes.get<Pod>({ kind: 'pod', name, namespace });
-  const nodeOf = async (name: string): Promise<unknown> => (await pod(name))?.spec?.['nodeName'];
+  const nodeOf = async (name: string): Promise<unknown> => (await pod(name))?.spec?.nodeName;
   const ask = async (from: string, to: string): Promise<string> => {
     const program = `fetch('http://${to}.counter:${counterPort}').then((r) => r.json()).then((answer) => console.log(answer.host))`;
     const command = ['exec', '-n', namespace, from, '--', 'node', '-e', program];

@@ -24,6 +24,10 @@ export interface KubernetesObject {
 }
 
 export interface Pod extends KubernetesObject {
+  readonly spec?: KubernetesObject['spec'] & {
+    readonly nodeName?: string;
+    readonly containers?: readonly { readonly name: string; readonly image: string }[];
+  };
   readonly status: {
     readonly podIP?: string;
     readonly hostIP?: string;
@@ -38,6 +42,10 @@ export interface ContainerStatus {
   readonly ready: boolean;
   readonly restartCount: number;
   readonly containerID?: string;
+}
+
+export function nodeOf(pod: Pod): string {
+  return pod.spec?.nodeName ?? '';
 }
 
 /** Whether all containers of the pod are ready. */

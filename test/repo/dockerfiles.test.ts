@@ -1,5 +1,5 @@
 /**
- * What the Dockerfiles name is in the repository. Images are built elsewhere, from a context that nobody looks at; here
+ * What the Dockerfiles name is in the repository. The container tier builds them; here
  * a folder that was renamed, or a workspace that was added, is noticed at once.
  */
 import assert from 'node:assert/strict';
@@ -83,7 +83,7 @@ for (const file of ['operator/Dockerfile', 'examples/employees/Dockerfile']) {
     });
 
     it('compiles the workspace that it installs', () => {
-      assert.deepEqual(all(text, /npx tsc -b (\S+)$/gm), [workspaces.get(name)]);
+      assert.deepEqual(all(text, /npx tsc -b (\S+)/g), [workspaces.get(name)]);
       assert.ok(existsSync(path.join(root, workspaces.get(name) ?? '', 'tsconfig.json')));
     });
 

@@ -99,7 +99,12 @@ async function isReady(layout: Layout, server: ProcessIdentity): Promise<boolean
 function etcdFlags(layout: Layout): readonly string[] {
   const peers = 'http://127.0.0.1:2380';
   return [
-    ...['--name=box', `--data-dir=${path.join(layout.run, 'etcd')}`, '--logger=zap', '--log-level=warn'],
+    ...[
+      '--name=box',
+      `--data-dir=${path.join(layout.run, 'etcd')}`,
+      '--logger=zap',
+      '--log-level=warn',
+    ],
     ...[`--listen-client-urls=${etcdAddress}`, `--advertise-client-urls=${etcdAddress}`],
     ...[`--listen-peer-urls=${peers}`, `--initial-advertise-peer-urls=${peers}`],
     `--initial-cluster=box=${peers}`,

@@ -47,7 +47,11 @@ async function install(packages: readonly string[]): Promise<string | undefined>
   try {
     await run('apt-get', ['update', '-qq'], options);
     // Recommended packages would bring services that start by themselves.
-    await run('apt-get', ['install', '-qq', '-o', 'DPkg::Lock::Timeout=300', '--no-install-recommends', ...packages], options);
+    await run(
+      'apt-get',
+      ['install', '-qq', '-o', 'DPkg::Lock::Timeout=300', '--no-install-recommends', ...packages],
+      options,
+    );
   } catch (error) {
     return `installing ${packages.join(', ')} failed: ${(error as Error).message}`;
   }

@@ -88,7 +88,13 @@ export async function startDaemons(layout: Layout, node: NodeAddresses): Promise
 
 /** A crash of the machine: all its processes at once, without a word. */
 export async function cutPower(layout: Layout, node: NodeAddresses): Promise<void> {
+  // First the cable: the kernel would tell the peers of killed processes that their connections are closed.
+  await run('sh', ['-c', `ip link set ${bridge}-${node.name} down || true`]);
   await endProcess(initOf(layout, node), 'SIGKILL');
+}
+
+export async function reachServicesThrough(node: NodeAddresses): Promise<void> {
+  await run('ip', ['route', 'replace', serviceRange, 'via', node.address]);
 }
 
 /** A crash of the node's daemons; the pods go on running. */
@@ -235,7 +241,7 @@ async function connect(layout: Layout, node: NodeAddresses): Promise<void> {
     `ip link add ${cable} type veth peer name eth0 address ${node.mac} netns ${init}`,
     `ip link set ${cable} master ${bridge} up`,
     `ip route replace ${node.podRange} via ${node.address}`,
-    node.index === 1 ? `ip route replace ${serviceRange} via ${node.address}` : '',
+    node.index === 1 ? `ip route add ${serviceRange} via ${node.address} || true` : '',
   ];
   const inside = [
     `hostname ${node.name}`,

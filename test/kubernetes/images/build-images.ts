@@ -16,8 +16,10 @@ import {
   writeFileSync,
 } from 'node:fs';
 import path from 'node:path';
+import { cacheFolder } from '../box/layout.ts';
 import { pauseImage } from '../box/node-config.ts';
 import { run } from '../box/processes.ts';
+import { codeLayer } from './compile.ts';
 import {
   type Blob,
   type Image,
@@ -28,8 +30,6 @@ import {
 } from './image-store.ts';
 import { type ProductionFiles, productionFiles } from './production-files.ts';
 import { extractRelease } from './release.ts';
-import { codeLayer } from './compile.ts';
-import { cacheFolder } from '../box/layout.ts';
 
 const repository = path.resolve(import.meta.dirname, '..', '..', '..');
 const filesOf = new Map<string, ProductionFiles>();
@@ -130,6 +130,45 @@ export async function buildContainerImages(folder: string, etcd: string): Promis
   return { store, images };
 }
 
+/** Stands in for the official Node image in a build: a shell, Node and npm, run as root. */
+export async function buildNodeBaseImage(folder: string, name: string): Promise<BuiltImages> {
+  const store = new ImageStore(folder);
+  const layers = [baseLayer(), await nodeLayer(), await npmLayer()];
+  const blobs = await Promise.all(layers.map((layer) => store.layer(layer)));
+  const Env = [
+    'PATH=/bin',
+    // A build mounts these.
+    'NODE_EXTRA_CA_CERTS=/npm/ca.pem',
+    'npm_config_cache=/npm/cache',
+    'npm_config_userconfig=/npm/npmrc',
+    'npm_config_prefer_offline=true',
+  ];
+  return { store, images: [store.image(name, blobs, { Env })] };
+}
+
+async function npmLayer(): Promise<LayerSource> {
+  const command = realpathSync((await run('sh', ['-c', 'command -v npm'])).trim());
+  return {
+    key: `npm ${identityOf(command)}`,
+    prepare: (scratch) => {
+      const folder = path.join(scratch, 'root');
+      cpSync(path.dirname(path.dirname(command)), path.join(folder, 'opt', 'npm'), {
+        recursive: true,
+      });
+      const links = {
+        'bin/npm': '/opt/npm/bin/npm-cli.js',
+        'bin/npx': '/opt/npm/bin/npx-cli.js',
+        'usr/bin/env': '/bin/busybox',
+      };
+      for (const [link, target] of Object.entries(links)) {
+        mkdirSync(path.dirname(path.join(folder, link)), { recursive: true });
+        symlinkSync(target, path.join(folder, link));
+      }
+      return allOf(folder);
+    },
+  };
+}
+
 /** Waits for the end of its pod, and reaps what other containers of the pod leave behind. */
 const pause = 'trap "exit 0" TERM INT; while :; do sleep 3600 & wait $!; done';
 
@@ -223,7 +262,8 @@ async function applicationLayers(
   application: Application,
   tree: string,
 ): Promise<readonly Blob[]> {
-  const files = filesOf.get(application.workspace) ?? productionFiles(repository, application.workspace);
+  const files =
+    filesOf.get(application.workspace) ?? productionFiles(repository, application.workspace);
   filesOf.set(application.workspace, files);
   return [
     await store.layer({

@@ -6,9 +6,9 @@ import { createHash } from 'node:crypto';
 import {
   createReadStream,
   existsSync,
+  globSync,
   mkdirSync,
   mkdtempSync,
-  globSync,
   readFileSync,
   renameSync,
   rmSync,

@@ -46,7 +46,11 @@ export function productionFiles(repository: string, workspace: string): Producti
       waiting.push(realpathSync(place));
     }
   }
-  return { workspaces: sorted(workspaces), dependencies: sorted(dependencies), versions: sorted(versions) };
+  return {
+    workspaces: sorted(workspaces),
+    dependencies: sorted(dependencies),
+    versions: sorted(versions),
+  };
 }
 
 /** Where the packages are that a package needs; fails when one is not installed that it cannot do without. */

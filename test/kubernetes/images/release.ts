@@ -13,7 +13,8 @@ export async function extractRelease(): Promise<string> {
   const partial = `${releasedTree}.partial`;
   rmSync(partial, { recursive: true, force: true });
   mkdirSync(partial, { recursive: true });
-  const script = 'set -o pipefail; git archive "$0" runtime operator examples charts | tar -x -C "$1"';
+  const script =
+    'set -o pipefail; git archive "$0" runtime operator examples charts | tar -x -C "$1"';
   const cwd = path.resolve(import.meta.dirname, '..', '..', '..');
   await run('bash', ['-c', script, releasedCommit, partial], { cwd });
   renameSync(partial, releasedTree);

@@ -1,0 +1,125 @@
+# Publishes the images, charts and npm packages of a tag such as v0.2.0. See "Releasing" in CONTRIBUTING.md.
+name: Release
+
+on:
+  push:
+    tags: ['v[0-9]+.[0-9]+.[0-9]+*']
+
+permissions:
+  contents: read
+
+concurrency: release
+
+jobs:
+  verify:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    outputs:
+      version: ${{ steps.names.outputs.version }}
+      registry: ${{ steps.names.outputs.registry }}
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      - id: names
+        name: Derive the version and the registry path
+        run: |
+          echo "version=${GITHUB_REF_NAME#v}" >>"$GITHUB_OUTPUT"
+          echo "registry=ghcr.io/${GITHUB_REPOSITORY,,}" >>"$GITHUB_OUTPUT"
+      - name: Compare the tag with the versions in the repository
+        run: |
+          version="${GITHUB_REF_NAME#v}"
+          for file in {runtime,operator,cli}/package.json charts/*/Chart.yaml; do
+            found="$(yq --output-format=yaml --unwrapScalar .version "$file")"
+            if [ "$found" != "$version" ]; then
+              echo "::error file=$file::The version is $found, but the tag says $version."
+              exit 1
+            fi
+          done
+      - run: npm run check
+      - run: npm test
+
+  images:
+    needs: verify
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    permissions:
+      contents: read
+      packages: write
+    strategy:
+      matrix:
+        include:
+          - name: operator
+            file: operator/Dockerfile
+          - name: employees
+            file: examples/employees/Dockerfile
+    steps:
+      - uses: actions/checkout@v5
+      - uses: docker/setup-qemu-action@v3
+      - uses: docker/setup-buildx-action@v3
+      - uses: docker/login-action@v3
+        with:
+          registry: ghcr.io
+          username: ${{ github.actor }}
+          password: ${{ github.token }}
+      - uses: docker/build-push-action@v6
+        with:
+          context: .
+          file: ${{ matrix.file }}
+          platforms: linux/amd64,linux/arm64
+          push: true
+          sbom: true
+          tags: ${{ needs.verify.outputs.registry }}/${{ matrix.name }}:${{ needs.verify.outputs.version }}
+          labels: |
+            org.opencontainers.image.source=${{ github.server_url }}/${{ github.repository }}
+            org.opencontainers.image.revision=${{ github.sha }}
+            org.opencontainers.image.version=${{ needs.verify.outputs.version }}
+
+  charts:
+    needs: [verify, images]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    permissions:
+      contents: read
+      packages: write
+    env:
+      VERSION: ${{ needs.verify.outputs.version }}
+      REGISTRY: ${{ needs.verify.outputs.registry }}
+    steps:
+      - uses: actions/checkout@v5
+      - uses: azure/setup-helm@v4
+      - name: Point the operator's chart at the published image
+        run: >-
+          yq --inplace '.image.repository = strenv(REGISTRY) + "/operator" | .image.tag = strenv(VERSION)'
+          charts/tonearm-operator/values.yaml
+      - name: Package and push
+        env:
+          TOKEN: ${{ github.token }}
+        run: |
+          helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
+          for chart in tonearm-operator tonearm-cluster; do
+            helm package "charts/$chart" --app-version "$VERSION"
+            helm push "$chart-$VERSION.tgz" "oci://$REGISTRY/charts"
+          done
+
+  # Last, because a version on npm can never be published again.
+  packages:
+    needs: [verify, charts]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 24
+      - run: npm install --no-save
+      - run: npx tsc -b cli
+      - name: Publish
+        env:
+          NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}
+          DIST_TAG: ${{ contains(needs.verify.outputs.version, '-') && 'next' || 'latest' }}
+        run: |
+          registry="$(npm config get registry)"
+          npm config set "${registry#https:}:_authToken" "$NODE_AUTH_TOKEN"
+          npm publish --access public --tag "$DIST_TAG" --workspace runtime --workspace operator --workspace cli

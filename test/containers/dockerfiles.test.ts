@@ -1,0 +1,116 @@
+/**
+ * Builds both Dockerfiles with buildah and starts what they made. No image is pulled: the base image is assembled from
+ * this machine's Node and npm. Packages come from the npm registry, or from npm's cache.
+ */
+import assert from 'node:assert/strict';
+import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import os from 'node:os';
+import path from 'node:path';
+import { after, before, describe, it } from 'node:test';
+import { run } from '../kubernetes/box/processes.ts';
+import { buildNodeBaseImage } from '../kubernetes/images/build-images.ts';
+
+const repository = path.resolve(import.meta.dirname, '..', '..');
+const NAMESPACES = ['--mount', '--pid', '--fork', '--kill-child', '--mount-proc'];
+const OFFLINE = ['--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh'];
+const BASE = 'docker.io/library/node:24-slim';
+
+describe('the Dockerfiles', () => {
+  const folder = mkdtempSync(path.join(os.tmpdir(), 'tonearm-buildah-'));
+  const storage = ['--root', path.join(folder, 'root'), '--runroot', path.join(folder, 'run')];
+  /** Only a build may reach the network. Mounts and processes end with the command. */
+  const buildah = async (...args: readonly string[]): Promise<string> =>
+    run(
+      'unshare',
+      [...NAMESPACES, ...(args[0] === 'build' ? [] : OFFLINE), 'buildah', ...storage, ...args],
+      {
+        cwd: repository,
+        env: { BUILDAH_ISOLATION: 'chroot' },
+        deadlineMs: 15 * 60_000,
+      },
+    );
+
+  before(async () => {
+    const { store, images } = await buildNodeBaseImage(path.join(folder, 'images'), BASE);
+    const [, ...args] = store.dockerArchiveCommand(images, path.join(folder, 'index'));
+    const archive = path.join(folder, 'base.tar');
+    await run('tar', args.with(args.indexOf('-'), archive));
+    await buildah('pull', '--quiet', `docker-archive:${archive}`);
+  });
+  after(() => rmSync(folder, { recursive: true, force: true }));
+
+  const build = async (file: string): Promise<Built> => {
+    const tag = `localhost/${path.dirname(file)}`;
+    await buildah(
+      'build',
+      '--pull-never',
+      '--network=host',
+      ...(await npmSettings()),
+      '-f',
+      file,
+      '-t',
+      tag,
+      '.',
+    );
+    const { OCIv1 } = JSON.parse(await buildah('inspect', '--type=image', tag)) as Inspected;
+    const container = (await buildah('from', '--pull-never', tag)).trim();
+    return {
+      entrypoint: OCIv1.config.Entrypoint,
+      run: (...command) => buildah('run', container, '--', ...command),
+    };
+  };
+
+  it('build an operator that starts, without root and without build tools', async () => {
+    const image = await build('operator/Dockerfile');
+    // It loads all of its code before it reads its settings.
+    await assert.rejects(image.run(...image.entrypoint, '--workers=none'), /--workers \(TONEARM_/);
+    await assertLean(image);
+  });
+
+  it('build an application whose instance serves HTTP, without root and without build tools', async () => {
+    const image = await build('examples/employees/Dockerfile');
+    const script = `
+      TONEARM_INSTANCE_NAME=one TONEARM_WORKDIR=/dev/shm/instance TONEARM_CLUSTER_COOKIE=test-cookie "$@" >&2 &
+      until wget -q -O /dev/null http://127.0.0.1:8081/health/live; do kill -0 $! || exit 1; sleep 0.5; done
+      kill $!; wait $!; echo "served, exit $?"`;
+    assert.equal(
+      await image.run('sh', '-c', script, 'sh', ...image.entrypoint),
+      'served, exit 0\n',
+    );
+    await assertLean(image);
+  });
+});
+
+interface Inspected {
+  readonly OCIv1: { readonly config: { readonly Entrypoint: readonly string[] } };
+}
+
+interface Built {
+  readonly entrypoint: readonly string[];
+  readonly run: (...command: readonly string[]) => Promise<string>;
+}
+
+async function assertLean(image: Built): Promise<void> {
+  assert.equal(await image.run('id', '-u'), '65532\n');
+  const packages = (await image.run('ls', '/app/node_modules')).split('\n');
+  assert.deepEqual(
+    packages.filter((name) => ['typescript', 'eslint', 'node', 'testcontainers'].includes(name)),
+    [],
+  );
+}
+
+/** Lends the build this machine's npm cache, registry and extra certificates, none of which end up in the image. */
+async function npmSettings(): Promise<readonly string[]> {
+  const setting = async (name: string): Promise<string> =>
+    (await run('npm', ['config', 'get', name])).trim();
+  const cache = await setting('cache');
+  mkdirSync(cache, { recursive: true });
+  const lent = {
+    '/npm/cache': cache,
+    '/npm/npmrc': await setting('userconfig'),
+    '/npm/ca.pem': process.env['NODE_EXTRA_CA_CERTS'] ?? '',
+  };
+  return Object.entries(lent)
+    .filter(([, source]) => existsSync(source))
+    .map(([target, source]) => `--volume=${source}:${target}`);
+}

@@ -1,0 +1,163 @@
+/**
+ * The production example on three nodes, with writes flowing through its Service: rolling updates and node loss.
+ * Pauses are printed and not asserted, because they depend on the machine.
+ */
+import assert from 'node:assert/strict';
+import { after, before, describe, it } from 'node:test';
+import { isSoak, withKubernetes } from './cluster.ts';
+import { Employees, productionManifest, replicaSetOf } from './fixtures/employees.ts';
+import { operatorNode } from './fixtures/operator.ts';
+import { watchPods } from './fixtures/pod-watch.ts';
+import { withTraffic } from './fixtures/traffic.ts';
+import { otherVersions } from './images/build-images.ts';
+import { isReady, nodeOf } from './objects.ts';
+
+const kubernetes = withKubernetes();
+const { nodes } = kubernetes;
+const nodeNames = ['n1', 'n2', 'n3'];
+const storages = ['employees-storage-1', 'employees-storage-2'];
+const onlyInSoak = { skip: !isSoak && 'runs in a soak' };
+
+describe('the production example', { skip: nodes === undefined && 'needs our own nodes' }, () => {
+  let employees: Employees;
+  before(async () => {
+    employees = await Employees.open(kubernetes, productionManifest);
+  });
+  after(async () => employees.close());
+
+  const images = async (): Promise<readonly (string | undefined)[]> =>
+    (await employees.instancePods()).map((pod) => pod.spec?.containers?.[0]?.image);
+  const drain = async (node: string): Promise<void> => {
+    await kubernetes.kubectl(['drain', node, '--delete-emptydir-data', '--timeout=280s']);
+  };
+
+  it('keeps the members of each replica set, and of etcd, on different nodes', async () => {
+    const places = (await employees.allPods()).map(
+      (pod) => `${replicaSetOf(pod) ?? 'etcd'} on ${nodeOf(pod)}`,
+    );
+    assert.equal(places.length, 9);
+    assert.deepEqual(places, [...new Set(places)]);
+  });
+
+  it('rolls a new image out: storages before routers, leaders last, no failed write', async () => {
+    const order: string[] = [];
+    for (const set of storages)
+      order.push(await employees.followerOf(set), await employees.leaderOf(set));
+    await withTraffic({ kubernetes, employees }, 'rolling update', async () => {
+      const { replaced, downTogether } = await watchPods(employees, async () => {
+        await employees.patch({ image: otherVersions.next });
+        await employees.settled();
+      });
+      assert.deepEqual(replaced.slice(0, 4), order);
+      assert.deepEqual(downTogether, []);
+    });
+    assert.deepEqual(await images(), Array(6).fill(otherVersions.next));
+  });
+
+  it('stops a broken image at one pod, and heals when the spec is reverted', async () => {
+    const image = (await employees.cluster())?.spec.image;
+    await withTraffic({ kubernetes, employees }, 'broken image', async (traffic) => {
+      let message = '';
+      const { replaced } = await watchPods(employees, async () => {
+        await employees.patch({ image: otherVersions.broken });
+        ({ message } = await employees.condition('Degraded', 'True', 'RolloutFailed'));
+        await traffic.goesOn();
+        await employees.patch({ image });
+        await employees.settled();
+      });
+      assert.equal(replaced.length, 1, replaced.join());
+      assert.ok(message.includes(replaced[0]!), message);
+    });
+    assert.deepEqual(await images(), Array(6).fill(image));
+  });
+
+  it('fails no request when a router pod is deleted', onlyInSoak, async () => {
+    const routers = (await employees.pods()).filter((pod) => pod.includes('-router-'));
+    await withTraffic({ kubernetes, employees }, 'routers deleted', async () => {
+      for (const router of routers) await employees.replacePod(router);
+    });
+  });
+
+  it(
+    'never loses two members of a replica set to a drain during a rollout',
+    onlyInSoak,
+    async () => {
+      const leader = await employees.leaderOf(storages[0]!);
+      const node = nodeOf(await employees.pod(leader));
+      await withTraffic({ kubernetes, employees }, 'drain during a rollout', async (traffic) => {
+        const { downTogether } = await watchPods(employees, async () => {
+          await employees.patch({ image: kubernetes.images.employees });
+          await employees.condition('UpToDate', 'False');
+          try {
+            await drain(node);
+            await traffic.goesOn();
+          } finally {
+            // Volumes are tied to their node, so its pods wait for this.
+            await kubernetes.kubectl(['uncordon', node]);
+          }
+          await employees.settled();
+        });
+        assert.deepEqual(downTogether, []);
+      });
+      assert.deepEqual(await images(), Array(6).fill(kubernetes.images.employees));
+    },
+  );
+
+  it(
+    'replaces an etcd member that lost its volume, and is Degraded until then',
+    onlyInSoak,
+    async () => {
+      const member = 'employees-etcd-1';
+      const idOf = async (): Promise<string | undefined> =>
+        (await employees.healthyEtcdMembers()).get(member);
+      const before = await idOf();
+      await withTraffic({ kubernetes, employees }, 'etcd volume lost', async () => {
+        await employees.kubectl('delete', `pvc/data-${member}`, `pod/${member}`, '--wait=false');
+        assert.match((await employees.condition('Degraded', 'True')).message, new RegExp(member));
+        await kubernetes.waitUntil(
+          'another member of that name',
+          async () => ![before, undefined].includes(await idOf()),
+          300_000,
+        );
+        await employees.settled();
+      });
+      assert.equal((await employees.healthyEtcdMembers()).size, 3);
+    },
+  );
+
+  /** Every storage replica set that has a member on the node is led from there when it fails. */
+  const loseNode = async (node: string): Promise<void> => {
+    for (const pod of await employees.instancePods()) {
+      if (nodeOf(pod) === node && storages.includes(replicaSetOf(pod) ?? ''))
+        await employees.makeLeader(pod.metadata.name);
+    }
+    await nodes!.reachServicesThrough(nodeNames.find((name) => name !== node)!);
+    await withTraffic(
+      { kubernetes, employees },
+      `node ${node} lost`,
+      async (traffic) => {
+        await nodes!.cutPower(node);
+        try {
+          await traffic.goesOn();
+          await employees.condition('Degraded', 'True');
+          await traffic.goesOn();
+        } finally {
+          await nodes!.start(node);
+        }
+        await kubernetes.waitUntil(
+          'all pods to be back',
+          async () => (await employees.allPods()).filter(isReady).length === 9,
+          300_000,
+        );
+        await employees.settled();
+      },
+      { mayFail: true, timeoutMs: 1000 },
+    );
+  };
+
+  it("resumes writes by itself when the operator's node is lost; in a soak, any node", async () => {
+    const first = await operatorNode(kubernetes);
+    await loseNode(first);
+    for (const node of nodeNames) if (isSoak && node !== first) await loseNode(node);
+  });
+});

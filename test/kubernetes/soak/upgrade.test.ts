@@ -1,0 +1,93 @@
+/** Upgrades the operator and then the runtime from the last release, with writes flowing through the Service. */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import path from 'node:path';
+import { after, before, describe, it } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Cluster } from '@tonearm/operator/api';
+import { parse } from 'yaml';
+import { withKubernetes } from '../cluster.ts';
+import { Writer } from '../fixtures/employee-writer.ts';
+import { Employees } from '../fixtures/employees.ts';
+import { installOperator, operatorNamespace, operatorSettings } from '../fixtures/operator.ts';
+import { watchPods } from '../fixtures/pod-watch.ts';
+import { withTraffic } from '../fixtures/traffic.ts';
+import { otherVersions } from '../images/build-images.ts';
+import { releasedTree } from '../images/release.ts';
+
+const kubernetes = withKubernetes();
+/** Long enough for a new operator to take over the Lease, and to restart a pod if it were going to. */
+const TAKEOVER_MS = 40_000;
+
+describe('a cluster of the last release', {
+  skip: kubernetes.nodes === undefined && 'needs our own nodes',
+}, () => {
+  const employees = new Employees(kubernetes, 'default');
+  let early: Writer;
+  before(async () => {
+    const images = { ...kubernetes.images, operator: otherVersions.releasedOperator };
+    await kubernetes.helm([
+      ...['install', 'tonearm', path.join(releasedTree, 'charts', 'tonearm-operator')],
+      ...['-n', operatorNamespace, '--create-namespace', '--wait'],
+      ...operatorSettings({ ...kubernetes, images }),
+    ]);
+    const manifest = path.join(releasedTree, 'examples', 'employees', 'cluster.yaml');
+    const cluster = parse(readFileSync(manifest, 'utf8')) as Cluster;
+    const replicaSets = cluster.spec.replicaSets.map((each) => ({ ...each, initialReplicas: 2 }));
+    const spec = { ...cluster.spec, image: otherVersions.releasedEmployees, replicaSets };
+    await kubernetes.apply([{ ...cluster, spec }]);
+    await employees.settled();
+    early = new Writer(employees, 'released');
+    await early.goesOn(kubernetes, 100);
+    await early.stop();
+  });
+  after(async () => employees.close());
+
+  it('gets a new operator, which restarts no pod and fails no write', async () => {
+    const containers = async (): Promise<readonly unknown[]> =>
+      (await employees.allPods()).map(({ metadata, status }) => [
+        metadata.name,
+        metadata.deletionTimestamp,
+        status.containerStatuses?.[0]?.containerID,
+      ]);
+    const before = await containers();
+    await withTraffic({ kubernetes, employees }, 'operator upgrade', async () => {
+      await installOperator(kubernetes);
+      await sleep(TAKEOVER_MS);
+      await employees.patch({ config: { upgraded: { operator: true } } });
+      await employees.settled();
+    });
+    assert.deepEqual(await containers(), before);
+  });
+
+  it('gets the new runtime; only a router of the release may drop connections', async () => {
+    let routersFrom = '';
+    const failed = await withTraffic(
+      { kubernetes, employees },
+      'runtime upgrade',
+      async () => {
+        const { replaced, downTogether } = await watchPods(employees, async () => {
+          await employees.patch({ image: kubernetes.images.employees });
+          const isRoutersTurn = async (): Promise<boolean> =>
+            (await employees.instancePods()).some(
+              ({ metadata }) =>
+                metadata.name.includes('-router-') && metadata.deletionTimestamp !== undefined,
+            );
+          await kubernetes.waitUntil('the turn of the routers', isRoutersTurn, 480_000);
+          routersFrom = new Date().toISOString();
+          await employees.settled();
+        });
+        assert.equal(replaced.length, 6);
+        assert.deepEqual(downTogether, []);
+      },
+      { mayFail: true },
+    );
+    const isDropped = (line: string): boolean =>
+      line > routersFrom && /^\S+ 0 .*(ECONNRESET|socket hang up|EPIPE)/.test(line);
+    assert.deepEqual(
+      failed.filter((line) => !isDropped(line)),
+      [],
+    );
+    assert.deepEqual(await early.lost(kubernetes), []);
+  });
+});
