@@ -8,7 +8,7 @@ import { RESOURCES } from '../api/resources.ts';
 import { type ClusterPlan, planCluster } from '../core/plan-cluster.ts';
 import { isHeld, planRelease } from '../core/plan-release.ts';
 import type { ClusterSnapshot } from '../core/snapshot.ts';
-import { planDrainEvents, planEvents } from '../core/status/plan-events.ts';
+import { planDrainEvents, planEvents, planRolloutEvents } from '../core/status/plan-events.ts';
 import { reportMissingCluster } from '../core/status/report-missing-cluster.ts';
 import type { EventRecorder } from '../ports/events.ts';
 import type { Kube } from '../ports/kube.ts';
@@ -120,7 +120,10 @@ export class ClusterController {
     { cluster, replicaSets }: ClusterSnapshot,
     { status, replicaSetStatuses }: ClusterPlan,
   ): void {
-    const events = planEvents(cluster.status?.conditions, status?.conditions ?? []);
+    const events = [
+      ...planEvents(cluster.status?.conditions, status?.conditions ?? []),
+      ...planRolloutEvents(cluster.status?.rollout, (status ?? cluster.status)?.rollout),
+    ];
     for (const event of events) this.#report(cluster, event);
     for (const replicaSet of replicaSets) {
       const told = replicaSetStatuses.get(replicaSet.metadata.name)?.conditions;

@@ -104,7 +104,10 @@ function explainRefusal(
   if (error instanceof EtcdError) {
     return { by: 'instance', message: `etcd has not accepted it yet: ${error.message}.` };
   }
-  if (!(error instanceof KubeError) || !isRefusal(error)) return undefined;
+  if (!(error instanceof KubeError)) return undefined;
+  // The Eviction API rejects a pod that two budgets select with status 500.
+  const isOverlap = action.kind === 'evict-pod' && error.message.includes('more than one Pod');
+  if (!isRefusal(error) && !isOverlap) return undefined;
   const object = nameObject(action);
   if (object === undefined) return undefined;
   return { by: 'kubernetes', message: `Kubernetes refused ${object}: ${error.message}` };

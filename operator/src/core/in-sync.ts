@@ -22,7 +22,12 @@ export function isInSync(seat: Seat, leader: Seat): boolean {
     return false;
   }
   const progress = view.followers.find((follower) => follower.uuid === uuid);
-  return progress === undefined || (progress.isInSync && progress.idleMs < IDLE_MS_MAX);
+  return progress?.isInSync !== false && !hasStoppedPolling(seat, leader);
+}
+
+export function hasStoppedPolling({ server }: Seat, leader: Seat): boolean {
+  const followers = leader.status?.replicaSet?.followers ?? [];
+  return followers.some(({ uuid, idleMs }) => uuid === server?.uuid && idleMs >= IDLE_MS_MAX);
 }
 
 /** The members that the leader could not fail over to. Empty without a leader, because nobody can tell. */

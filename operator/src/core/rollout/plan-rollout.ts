@@ -9,6 +9,7 @@
  */
 import { ANNOTATIONS } from '../../api/names.ts';
 import type { RolloutStatus } from '../../api/v1alpha1/rollout.ts';
+import { hasStoppedPolling } from '../in-sync.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { timeOf } from '../status/conditions.ts';
 import { successorsOf, switchOver } from '../switchover.ts';
@@ -211,7 +212,8 @@ function approval(cluster: string, annotation: string, revision: string): string
 
 /**
  * An outdated pod that serves nobody may need the update to recover, so it does not wait for the others. All of them
- * return to stable settings at once. Untested settings go to one at a time, and only while every updated pod runs.
+ * return to stable settings at once. Untested settings go to one at a time, while every updated pod is healthy; or, for
+ * a pod that has failed, while they at least run, because they may need it to elect a leader.
  */
 function replaceDownPods(open: readonly Target[], touched: readonly Target[]): Step | undefined {
   const down = open.flatMap((set) =>
@@ -222,10 +224,16 @@ function replaceDownPods(open: readonly Target[], touched: readonly Target[]): S
       .map((member) => ({ set, member })),
   );
   const safe = down.filter(({ set }) => !isUntested(set));
-  const areUpdatedRunning = touched
+  const updated = touched
     .filter(isUntested)
-    .every((set) => set.members.every((member) => isRunningOrOutdated(set, member)));
-  const chosen = safe.length > 0 || !areUpdatedRunning ? safe : down.slice(0, 1);
+    .flatMap(({ members, outdated }) =>
+      members.filter((member) => !outdated.includes(member) || member.seat.instance?.terminating),
+    );
+  const areHealthy = updated.every(({ problem }) => problem === undefined);
+  const untested = down.filter(
+    ({ member }) => areHealthy || (member.hasFailed && updated.every(isRunning)),
+  );
+  const chosen = safe.length > 0 ? safe : untested.slice(0, 1);
   if (chosen.length === 0) return undefined;
   const sets = [...new Set(chosen.map(({ set }) => set))];
   const pending = sets.find((set) => !hasTemplate(set));
@@ -246,15 +254,11 @@ function isDown({ leader }: Target, { seat, pod }: Member): boolean {
   if (pod?.metadata.deletionTimestamp !== undefined || seat === leader) return false;
   if (seat.instance?.ready !== true) return true;
   // A follower of an older runtime is Ready even when it does not replicate.
-  return leader?.status?.replicaSet?.inSync.includes(seat.server?.uuid ?? '') === false;
+  return leader !== undefined && hasStoppedPolling(seat, leader);
 }
 
-function isRunningOrOutdated(
-  { target }: Target,
-  { seat, pod, revision, hasFailed }: Member,
-): boolean {
-  if (pod === undefined || pod.metadata.deletionTimestamp !== undefined) return false;
-  return revision !== target.id || (seat.status !== undefined && !hasFailed);
+function isRunning({ seat, hasFailed }: Member): boolean {
+  return seat.status !== undefined && seat.instance?.terminating === false && !hasFailed;
 }
 
 /** Without a volume, the rows go with the pod. */
@@ -363,7 +367,11 @@ function awaitSupervisor(
 /** By eviction, so that the PodDisruptionBudget keeps a node drain and the rollout from taking one member each. */
 function restart({ seat, pod }: Member): Verdict {
   const action = { kind: 'evict-pod', name: seat.name, uid: pod?.metadata.uid ?? '' } as const;
-  return act([action], 'RestartingPod', `Pod ${seat.name} is evicted to be updated.`);
+  return act(
+    [action],
+    'RestartingPod',
+    `Pod ${seat.name} is evicted to be updated, as soon as its PodDisruptionBudget allows.`,
+  );
 }
 
 function keepOnlyCopy(set: Target, pod: string): Step {

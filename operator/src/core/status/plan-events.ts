@@ -1,5 +1,6 @@
 /** Which changes of conditions users are told of as events: those that they would otherwise have to look for. */
 import type { Condition } from '../../api/v1alpha1/conditions.ts';
+import type { RolloutStatus } from '../../api/v1alpha1/rollout.ts';
 import { STARTING } from './replica-set-facts.ts';
 
 export interface ConditionEvent {
@@ -64,4 +65,17 @@ export function planDrainEvents(
         },
       ]
     : [{ type: 'Normal', reason: 'DrainCalledOff', note: 'It stays, and gets its weight back.' }];
+}
+
+/** A rollout that fails or is rolled back is reported through `Degraded`. */
+export function planRolloutEvents(
+  before: RolloutStatus | undefined,
+  after: RolloutStatus | undefined,
+): readonly ConditionEvent[] {
+  if (before?.revision === after?.revision) return [];
+  if (after === undefined) {
+    return [{ type: 'Normal', reason: 'RolloutComplete', note: 'Every pod is up to date.' }];
+  }
+  const note = `Revision ${after.revision} is being rolled out; outdated pods: ${after.outdatedInstances}.`;
+  return [{ type: 'Normal', reason: 'RolloutStarted', note }];
 }

@@ -1,0 +1,117 @@
+/** The model world with pods that take time to start, images that never do, and nodes. It throws when a restart does harm. */
+import assert from 'node:assert/strict';
+import type { Pod } from '../api/kube-object.ts';
+import type { ClusterSpec } from '../api/v1alpha1/cluster.ts';
+import type { Condition } from '../api/v1alpha1/conditions.ts';
+import type { ClusterPlan } from '../core/plan-cluster.ts';
+import type { ClusterSnapshot } from '../core/snapshot.ts';
+import { statusOf } from '../core/snapshot.ts';
+import type { Action } from '../core/verdict.ts';
+import { ModelWorld } from './model-world.ts';
+
+export const BROKEN_IMAGE = 'employees:broken';
+/** It starts, and never responds. */
+export const HANGING_IMAGE = 'employees:hanging';
+
+const START_TICKS = 2;
+const QUIET_ROUNDS = 5;
+const ROUNDS_MAX = 300;
+
+export class RolloutWorld extends ModelWorld {
+  /** Each pod runs on a node of its own name. */
+  readonly cordoned = new Set<string>();
+  /** What the operator did to pods and leaders, in order, without the name of the cluster. */
+  readonly steps: string[] = [];
+  /** Images that crash from now on, although they ran before. */
+  readonly crashing = new Set([BROKEN_IMAGE]);
+  readonly #startsIn = new Map<string, number>();
+
+  override reconcile(steps = Number.POSITIVE_INFINITY): ClusterPlan {
+    const before = this.snapshot();
+    const done = this.plan().actions.slice(0, Math.max(0, steps - 1));
+    for (const action of done) this.#watch(action, before);
+    return super.reconcile(steps);
+  }
+
+  override tick(): void {
+    const known = new Set(this.pods);
+    super.tick();
+    for (const pod of this.pods) {
+      const left = known.has(pod) ? (this.#startsIn.get(pod) ?? 0) - 1 : START_TICKS;
+      this.#startsIn.set(pod, left);
+      const image = this.imageOf(pod);
+      if (left > 0 || image === HANGING_IMAGE || this.crashing.has(image)) this.silent.add(pod);
+      else this.silent.delete(pod);
+    }
+  }
+
+  override snapshot(): ClusterSnapshot {
+    const snapshot = super.snapshot();
+    return {
+      ...snapshot,
+      pods: snapshot.pods.map((pod) => this.#withContainer(pod)),
+      instances: snapshot.instances.map((instance) => ({ ...instance, node: instance.podName })),
+      cordonedNodes: this.cordoned,
+    };
+  }
+
+  /** Reconciles until the operator has had nothing to do or report for a while. */
+  run(): this {
+    for (let round = 0, quiet = 0; quiet < QUIET_ROUNDS; round++) {
+      assert.ok(round < ROUNDS_MAX, `never at rest: ${JSON.stringify(this.plan().trace)}`);
+      const { actions, status } = this.reconcile();
+      quiet = actions.length === 0 && status === undefined ? quiet + 1 : 0;
+    }
+    return this;
+  }
+
+  declare(fields: Partial<ClusterSpec>): this {
+    this.editSpec((spec) => ({ ...spec, ...fields }));
+    return this;
+  }
+
+  annotateCluster(annotations: Readonly<Record<string, string>>): this {
+    this.cluster = { ...this.cluster, metadata: { ...this.cluster.metadata, annotations } };
+    return this;
+  }
+
+  imageOf(pod: string): string {
+    return this.templates.get(pod)?.spec.containers[0]?.image ?? '';
+  }
+
+  podsWith(image: string): readonly string[] {
+    return [...this.pods].filter((pod) => this.imageOf(pod) === image).toSorted();
+  }
+
+  condition(type: string): Condition | undefined {
+    return this.cluster.status?.conditions?.find((condition) => condition.type === type);
+  }
+
+  #withContainer(pod: Pod): Pod {
+    if (!this.crashing.has(this.imageOf(pod.metadata.name))) return pod;
+    const state = { waiting: { reason: 'CrashLoopBackOff' } };
+    const containerStatuses = [{ name: 'instance', ready: false, restartCount: 1, state }];
+    return { ...pod, status: { ...pod.status, containerStatuses } };
+  }
+
+  #watch(action: Action, { instances }: ClusterSnapshot): void {
+    const short = (pod = ''): string => pod.replace(`${this.cluster.metadata.name}-`, '');
+    if (action.kind === 'promote') {
+      const to = instances.find((instance) => statusOf(instance)?.uuid === action.to);
+      this.steps.push(`promote ${short(to?.podName)}`);
+    }
+    if (action.kind !== 'evict-pod' && action.kind !== 'delete-pod') return;
+    this.steps.push(`${action.kind === 'evict-pod' ? 'evict' : 'delete'} ${short(action.name)}`);
+    const taken = instances.find(({ podName }) => podName === action.name);
+    assert.ok(taken !== undefined);
+    if (action.kind === 'delete-pod') {
+      assert.equal(taken.ready, false, `${action.name} is deleted while it serves`);
+      return;
+    }
+    const peers = instances.filter((one) => one !== taken && one.replicaSet === taken.replicaSet);
+    const arePeersUp = peers.every(({ ready }) => ready);
+    assert.ok(arePeersUp, `${action.name} is evicted while another member is down`);
+    const isLeader = statusOf(taken)?.replicaSet?.writable === true;
+    assert.ok(!isLeader || peers.length === 0, `${action.name} is evicted while it leads`);
+  }
+}
