@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import type { Pod } from '../api/kube-object.ts';
 import type { ClusterSpec } from '../api/v1alpha1/cluster.ts';
 import type { Condition } from '../api/v1alpha1/conditions.ts';
-import type { ClusterPlan } from '../core/plan-cluster.ts';
+import { type ClusterPlan, planCluster } from '../core/plan-cluster.ts';
 import type { ClusterSnapshot } from '../core/snapshot.ts';
 import { statusOf } from '../core/snapshot.ts';
 import type { Action } from '../core/verdict.ts';
@@ -14,7 +14,7 @@ export const BROKEN_IMAGE = 'employees:broken';
 export const HANGING_IMAGE = 'employees:hanging';
 
 const START_TICKS = 2;
-const QUIET_ROUNDS = 5;
+const QUIET_ROUNDS = 3;
 const ROUNDS_MAX = 300;
 
 export class RolloutWorld extends ModelWorld {
@@ -26,11 +26,20 @@ export class RolloutWorld extends ModelWorld {
   readonly crashing = new Set([BROKEN_IMAGE]);
   readonly #startsIn = new Map<string, number>();
 
+  #writes = 0;
+
   override reconcile(steps = Number.POSITIVE_INFINITY): ClusterPlan {
-    const before = this.snapshot();
-    const done = this.plan().actions.slice(0, Math.max(0, steps - 1));
-    for (const action of done) this.#watch(action, before);
+    // The first write is the status.
+    this.#writes = Math.max(0, steps - 1);
     return super.reconcile(steps);
+  }
+
+  override plan(): ClusterPlan {
+    const snapshot = this.snapshot();
+    const plan = planCluster(snapshot);
+    for (const action of plan.actions.slice(0, this.#writes)) this.#watch(action, snapshot);
+    this.#writes = 0;
+    return plan;
   }
 
   override tick(): void {

@@ -74,6 +74,10 @@ const extendedSchema = z.object({ extended: z.literal(true) });
 
 /** Requests, tasks and clients get this long each when the instance stops. */
 const GRACE_MS = 2000;
+/** HTTP clients get this long to finish and disconnect before the roles stop. */
+const DRAIN_MS = 5000;
+/** An expelled router ends before its pod is deleted, so no preStop hook gives its Service the time to drop it. */
+const LINGER_MS = 5000;
 
 export class Instance {
   readonly #options: InstanceStartOptions;
@@ -165,7 +169,7 @@ export class Instance {
     this.#config = this.#buildConfig();
   }
 
-  /** Hands leadership over, stops roles, closes the disk. */
+  /** Drains clients, hands leadership over, stops roles, closes the disk. */
   stop(): Promise<void> {
     this.#ending ??= this.#close();
     return this.#ending;
@@ -173,8 +177,11 @@ export class Instance {
 
   /** @param last what is done with the data directory when nothing else writes there any more */
   async #close(last?: () => Promise<void>): Promise<void> {
-    await this.#lifecycle.stop();
+    await this.#listener.drain(DRAIN_MS);
     const clientsGone = this.#binaryPort?.closeClients(GRACE_MS);
+    // The calls of a router's clients need its roles. A storage must not keep its replica set waiting.
+    if (!this.#isStorage) await clientsGone;
+    await this.#lifecycle.stop();
     await this.#replicaSet?.release();
     await this.#membership.leave();
     await this.#roles.stopAll();
@@ -368,7 +375,7 @@ export class Instance {
         isAuthorized: (header) => this.#credentials.accepts(header),
         guarded,
         open: [
-          healthRoutes(() => this.#health()),
+          healthRoutes(() => this.#readiness()),
           metricsRoutes({
             status: () => this.#status(),
             storage: () => this.#replicaSet?.storage.figures(),
@@ -388,6 +395,17 @@ export class Instance {
     return describeHealth(state, { serves, isEnding: this.#ending !== undefined });
   }
 
+  /** A storage also needs a current copy. A router serves without one, even while its replica set has no leader. */
+  #readiness(): Health {
+    const health = this.#health();
+    const reason = health.isReady && this.#isStorage ? this.#replicaSet?.whyNotInSync() : undefined;
+    return reason === undefined ? health : { ...health, isReady: false, reason };
+  }
+
+  get #isStorage(): boolean {
+    return this.#roles.isRunning(VSHARD_STORAGE);
+  }
+
   /** Its data moves aside, nothing is deleted; the next start is that of a new, empty instance. */
   #expelled(config: ClusterConfig): void {
     if (this.#ending !== undefined) return;
@@ -395,7 +413,11 @@ export class Instance {
       { version: config.meta.version },
       'this instance was expelled; its data is kept in expelled/',
     );
-    this.#ending = this.#close(() => archiveData(this.#disk, this.#identity.uuid));
+    const isBehindService = this.#settings.operatorKeysFile !== '';
+    const lingers = isBehindService && !this.#isStorage && this.#health().isReady;
+    const close = (): Promise<void> =>
+      this.#close(() => archiveData(this.#disk, this.#identity.uuid));
+    this.#ending = lingers ? systemClock.sleep(LINGER_MS).then(close) : close();
     this.#ending.then(
       () => this.#options.onEnd(0),
       (error: unknown) => this.#fatal(error),

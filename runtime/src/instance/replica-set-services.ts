@@ -41,6 +41,7 @@ import { RebalancerService } from '../sharding/rebalancer/rebalancer-service.ts'
 import type { StateProvider } from '../state-provider/state-provider.ts';
 import type { Disk } from '../storage/disk.ts';
 import type { RowDatabase } from '../storage/row-database.ts';
+import { whyNotInSync } from './core/readiness.ts';
 import type { JoinedReplicaSet } from './instance-lifecycle.ts';
 import type { InstanceOptions } from './options/core/instance-options.ts';
 
@@ -117,6 +118,9 @@ export class ReplicaSetServices implements JoinedReplicaSet {
   readonly #absence: PeerAbsence;
   readonly #writable: WritableSince;
   readonly #options: ReplicaSetServicesOptions;
+  #wasWritable = false;
+  /** When this instance last stopped accepting writes. */
+  #ledMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: ReplicaSetServicesOptions) {
     this.#options = options;
@@ -187,6 +191,17 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     this.rebalancer = this.#buildRebalancer();
   }
 
+  /** Undefined while this instance holds a current copy of its replica set's data. */
+  whyNotInSync(): string | undefined {
+    const ledAgoMs = this.#options.clock.monotonicMs() - this.#ledMs;
+    return whyNotInSync({
+      isLeader: this.failover.current().kind === 'leader',
+      confirmedAgoMs: Math.min(ledAgoMs, this.#replication.inSyncAgoMs),
+      isListed: this.storage.figures().isInSync,
+      hasLiveLeader: this.#isLed(this.replicaSetUuid),
+    });
+  }
+
   issues(): readonly Issue[] {
     return [
       ...this.failover.issues(),
@@ -223,6 +238,8 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     const changed = (isWritable: boolean): void => {
       this.buckets.leadershipChanged();
       this.#writable.changed();
+      if (this.#wasWritable) this.#ledMs = this.#options.clock.monotonicMs();
+      this.#wasWritable = isWritable;
       this.#absence.leads(isWritable);
       this.rebalancer.leadersChanged();
       this.#options.onWritableChange();
@@ -294,7 +311,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
   }
 
   #buildRebalancer(): RebalancerService {
-    const { replicaSetUuid, clock, logger, membership, config } = this.#options;
+    const { replicaSetUuid, clock, logger, config } = this.#options;
     return new RebalancerService({
       replicaSetUuid,
       clock,
@@ -305,13 +322,17 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       configVersion: () => config()?.meta.version ?? 0,
       usedBytes: () => this.storage.figures().memoryUsedBytes,
       isLeader: () => this.isWritable,
-      isLed: (uuid) => {
-        if (uuid === replicaSetUuid && this.isWritable) return true;
-        const leader = this.failover.leaderOf(uuid)?.uuid;
-        const heard = membership.entries().find(({ payload }) => payload['uuid'] === leader);
-        return leader !== undefined && heard?.status !== 'dead' && heard?.status !== 'left';
-      },
+      isLed: (uuid) => this.#isLed(uuid),
     });
+  }
+
+  #isLed(uuid: string): boolean {
+    if (uuid === this.replicaSetUuid && this.isWritable) return true;
+    const leader = this.failover.leaderOf(uuid)?.uuid;
+    const heard = this.#options.membership
+      .entries()
+      .find(({ payload }) => payload['uuid'] === leader);
+    return leader !== undefined && heard?.status !== 'dead' && heard?.status !== 'left';
   }
 
   #buildAbsence(): PeerAbsence {

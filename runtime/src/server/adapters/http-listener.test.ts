@@ -43,6 +43,33 @@ describe('the HTTP listener', () => {
     assert.match(await text(connect(port, HOST).end(post('a'))), /<a>$/);
   });
 
+  it('drains a connection in use by announcing its end, and closes an idle one', async (test) => {
+    const [listener, port] = await serve(test, await echoApp());
+    const [busy, idle, peer] = [connect(port, HOST), connect(port, HOST), connect(port, HOST)];
+    test.after(() => peer.destroy());
+    const ask = async (socket: typeof busy, request: string): Promise<string> => {
+      socket.write(request);
+      return String((await once(socket, 'data'))[0]);
+    };
+    const probe = 'GET /health/live HTTP/1.1\r\nhost: x\r\n\r\n';
+    await Promise.all([ask(busy, post('a')), ask(idle, post('a')), ask(peer, probe)]);
+    const closed = Promise.all([once(busy, 'close'), once(idle, 'close')]);
+    const drained = listener.drain(60_000);
+    assert.match(await ask(busy, post('b')), /^HTTP\/1.1 200.*connection: close.*<b>$/is);
+    await Promise.all([drained, closed]);
+    assert.match(await ask(peer, probe), /connection: keep-alive/i);
+  });
+
+  it('stops draining at its limit when a request never ends', async (test) => {
+    const [listener, port] = await serve(test, await echoApp());
+    const socket = connect(port, HOST);
+    socket.write(post('a') + post('never').slice(0, -1));
+    await once(socket, 'data');
+    await listener.drain(50);
+    assert.equal(socket.destroyed, false);
+    socket.destroy();
+  });
+
   it('closes an application that was replaced, though a client left without its answer', async (test) => {
     const closed = new AbortController();
     const isClosed = once(closed.signal, 'abort');

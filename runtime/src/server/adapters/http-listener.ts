@@ -6,6 +6,7 @@ import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { FastifyInstance } from 'fastify';
 import type { Logger } from '../../foundation/logger.ts';
 import { nodeHttp } from '../../foundation/node-http.ts';
+import { ClientConnections } from './client-connections.ts';
 
 interface Served {
   readonly app: FastifyInstance;
@@ -22,6 +23,7 @@ interface Arrived {
 export class HttpListener {
   readonly #logger: Logger;
   readonly #server: Server;
+  readonly #clients = new ClientConnections();
   #served: Served | undefined;
   #arrived: Arrived[] = [];
 
@@ -29,6 +31,7 @@ export class HttpListener {
     this.#logger = logger;
     this.#server = nodeHttp.createServer((request, response) => this.#dispatch(request, response));
     this.#server.keepAliveTimeout = 65_000;
+    this.#server.on('connection', (socket) => this.#clients.accepted(socket));
   }
 
   /** Resolves with the port; 0 asks for any. Rejects when the port is taken. */
@@ -52,6 +55,11 @@ export class HttpListener {
     this.#closeWhenIdle(old);
   }
 
+  /** Lets the clients of the application finish and disconnect, for `limitMs` at most. Everything is still served. */
+  drain(limitMs: number): Promise<void> {
+    return this.#clients.drain(limitMs);
+  }
+
   /**
    * Stops accepting, waits up to `graceMs` for requests under way, then cuts the connections. Hooks of roles get as
    * long to close what they have opened.
@@ -73,7 +81,10 @@ export class HttpListener {
       return;
     }
     served.requestCount++;
+    const { socket } = request;
+    this.#clients.began(request, response);
     response.on('close', () => {
+      this.#clients.ended(socket);
       served.requestCount--;
       this.#closeWhenIdle(served);
     });

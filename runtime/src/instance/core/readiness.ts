@@ -1,0 +1,26 @@
+/** Whether a storage's copy of the data is current enough for Kubernetes to count it as available. */
+
+export interface CopyFacts {
+  readonly isLeader: boolean;
+  /** Since it last led, or a leader last listed it as in sync; Infinity if neither has happened in this process. */
+  readonly confirmedAgoMs: number;
+  /** Whether the last in-sync set that it was sent includes it. */
+  readonly isListed: boolean;
+  /** Whether it knows of a leader that membership does not report as dead. */
+  readonly hasLiveLeader: boolean;
+}
+
+/** An in-sync follower is confirmed every second. */
+const CONFIRMED_MS_MAX = 5000;
+
+/**
+ * Returns why the copy does not count, or undefined if it does. A follower that was in sync when its leader was lost
+ * still counts: it is the one to take over. After a restart the set on its disk may be stale, and proves nothing.
+ */
+export function whyNotInSync(facts: CopyFacts): string | undefined {
+  const { isLeader, confirmedAgoMs, isListed, hasLiveLeader } = facts;
+  if (isLeader || confirmedAgoMs < CONFIRMED_MS_MAX) return undefined;
+  if (hasLiveLeader) return 'the instance is not in sync with its leader';
+  const wasInSync = isListed && Number.isFinite(confirmedAgoMs);
+  return wasInSync ? undefined : 'the instance has no leader to confirm that it is in sync';
+}

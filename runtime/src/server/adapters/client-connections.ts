@@ -1,0 +1,63 @@
+/**
+ * The HTTP connections of an application's clients, so that they can be drained before its roles stop.
+ *
+ * Closing a keep-alive connection races with the client's next request, unless a response has announced it. So a
+ * connection in use ends after a response with `Connection: close`, and only one that stays idle is closed unasked.
+ */
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
+
+interface Connection {
+  /** Peers, probes and the operator need theirs until the instance has stopped. */
+  isSystem: boolean;
+  running: number;
+  /** How many checks in a row have found it without a request. */
+  idleChecks: number;
+}
+
+const SYSTEM_PATH = /^\/(admin\/|internal\/|health\/|metrics$)/;
+const CHECK_MS = 20;
+const IDLE_CHECKS = 25;
+
+export class ClientConnections {
+  readonly #connections = new Map<Socket, Connection>();
+  #isDraining = false;
+
+  accepted(socket: Socket): void {
+    this.#connections.set(socket, { isSystem: false, running: 0, idleChecks: 0 });
+    socket.once('close', () => this.#connections.delete(socket));
+  }
+
+  began({ socket, url = '' }: IncomingMessage, response: ServerResponse): void {
+    const connection = this.#connections.get(socket);
+    if (connection === undefined) return;
+    connection.isSystem = SYSTEM_PATH.test(url);
+    connection.running++;
+    connection.idleChecks = 0;
+    if (this.#isDraining && !connection.isSystem) response.setHeader('connection', 'close');
+  }
+
+  ended(socket: Socket): void {
+    const connection = this.#connections.get(socket);
+    if (connection !== undefined) connection.running--;
+  }
+
+  /** Resolves when no client is connected, or after about `limitMs`. New connections are still served. */
+  async drain(limitMs: number): Promise<void> {
+    this.#isDraining = true;
+    const deadline = AbortSignal.timeout(limitMs);
+    while (this.#closeIdle() > 0 && !deadline.aborted) await sleep(CHECK_MS);
+  }
+
+  /** Returns the number of clients that are left. */
+  #closeIdle(): number {
+    let left = 0;
+    for (const [socket, connection] of this.#connections) {
+      if (connection.isSystem) continue;
+      if (connection.running === 0 && ++connection.idleChecks > IDLE_CHECKS) socket.destroySoon();
+      else left++;
+    }
+    return left;
+  }
+}
