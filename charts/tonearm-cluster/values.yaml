@@ -6,6 +6,13 @@ annotations: {}
 # default of the operator.
 spec:
   image: localhost/tonearm/employees:dev
+  # How a change to the image or other pod settings is rolled out.
+  # rollout:
+  #   paused: false
+  #   mode: Unsupervised # Supervised waits before each storage leader
+  #   canary: employees-storage-1 # updated first; the others wait for an approval
+  #   autoRollback: false
+  #   progressDeadlineSeconds: 600
   # Choose one place to scale. `initialReplicas` counts only when a replica set is made; then `kubectl scale` or an
   # autoscaler decides. With `replicas` this chart decides, and every other scale is set back.
   replicaSets:
