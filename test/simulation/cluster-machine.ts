@@ -1,6 +1,6 @@
 /**
  * One machine with one instance: its disk survives its processes, each of which is the real services of a replica set
- * on simulated ports, wired as `replica-set-services.ts` does it.
+ * on simulated ports, wired by production's `Replica`.
  */
 import { isDeepStrictEqual } from 'node:util';
 import type { Topology } from '../../runtime/src/contract/cluster-config.ts';

@@ -1,18 +1,17 @@
 /** One process of a simulated machine: the real services of an instance, behind a gate that pauses or ends it. */
 
-import { addressOf } from '../../runtime/src/config/core/topology/leader-order.ts';
+import type { Position } from '../../runtime/src/contract/instance-status.ts';
 import { AutomaticChanges } from '../../runtime/src/failover/automatic-changes.ts';
-import { CoordinatorService } from '../../runtime/src/failover/coordinator/coordinator-service.ts';
-import { PAUSE_METHOD, pauseHandler } from '../../runtime/src/failover/failover-pause.ts';
-import { FailoverService } from '../../runtime/src/failover/failover-service.ts';
+import type { CoordinatorService } from '../../runtime/src/failover/coordinator/coordinator-service.ts';
+import type { FailoverService } from '../../runtime/src/failover/failover-service.ts';
 import type { LeaseRenewals } from '../../runtime/src/failover/lease/lease-renewals.ts';
 import type { ReplicaSetStorage } from '../../runtime/src/failover/replica-set-storage.ts';
 import type { Clock } from '../../runtime/src/foundation/clock.ts';
 import { silentLogger } from '../../runtime/src/foundation/logger.ts';
-import type { InternalHandler, InternalHandlers } from '../../runtime/src/net/peers.ts';
+import { Replica } from '../../runtime/src/instance/replica.ts';
+import { type InternalHandlers, mergeHandlers } from '../../runtime/src/net/peers.ts';
 import type { Leadership } from '../../runtime/src/replication/leadership.ts';
-import { ReplicationService } from '../../runtime/src/replication/replication-service.ts';
-import { StorageService } from '../../runtime/src/replication/storage-service.ts';
+import type { StorageService } from '../../runtime/src/replication/storage-service.ts';
 import type { StateProvider } from '../../runtime/src/state-provider/state-provider.ts';
 import {
   type ClusterBug,
@@ -39,7 +38,7 @@ export class ClusterProcess {
   readonly #machine: Machine;
   readonly #clock: Clock;
   readonly #planting: Planting;
-  readonly #replication: ReplicationService;
+  readonly #replica: Replica;
   readonly #more: MoreServices | undefined;
   readonly #ending = new AbortController();
   #pausedAtMs: number | undefined;
@@ -67,79 +66,72 @@ export class ClusterProcess {
       if (!this.gate.isDead) world.onFatal(machine, error);
     };
     const peers = change.peers(gatedPeers(world.network.peersFor(uuid), this.gate));
-    const shared = { identity, clock, random: machine.random, logger: silentLogger, peers, disk };
-    this.changes = new AutomaticChanges(shared);
-    this.changes.onChange(() => {
-      this.#pausedAtMs = this.changes.isPaused ? world.clock.monotonicMs() : undefined;
-    });
-    const storageOf = (): StorageService => this.storage;
-    const plain = (storage: ReplicaSetStorage): ReplicaSetStorage => storage;
-    this.failover = new FailoverService({
-      ...shared,
-      identity: change.identity(identity),
+    const logger = silentLogger;
+    this.#replica = new Replica({
+      replicaSetUuid,
+      identity,
+      clock,
+      random: machine.random,
+      logger,
+      disk,
+      peers,
+      pullPeers: peers,
       membership: world.membershipFor?.(machine, this.gate),
+      topology: () => world.topology,
       isConfigOld: (applied) => applied !== world.topology,
       configVersion: () => (world.configOf?.(machine) === undefined ? 1 : 0),
-      storage: (world.storageFor ?? plain)({
-        report: () => ({
-          position: storageOf().position,
-          promisedTerm: storageOf().promisedTerm,
-          logIncarnation: identity.logIncarnation,
-          followed: storageOf().followed,
-        }),
-        progress: () => ({
-          acknowledged: storageOf().acknowledged,
-          isComplete: storageOf().copies.isComplete,
-        }),
-        seenTerm: () => storageOf().seenTerm,
-        promise: (term) => storageOf().promise(term),
-        freeze: async () => {
-          await this.#more?.drain();
-          return planting.neverFreezes === true ? storageOf().position : storageOf().freeze();
-        },
-        thaw: () => {
-          storageOf().thaw();
-          this.#more?.letIn();
-        },
-      }),
-      openProvider: () => this.#openProvider('failover'),
+      openProvider: (_config, user) => this.#openProvider(user),
       openRenewals: world.hasThreads === true ? () => this.#renewals() : undefined,
-      onHeld: (leases) => {
-        this.held = { ...this.held, leases: leases.map((lease) => lease.replicaSetUuid) };
+      reporter: {
+        leases: (leases) => {
+          this.held = { ...this.held, leases: leases.map((lease) => lease.replicaSetUuid) };
+        },
+        lock: (lock) => {
+          this.held = { ...this.held, lock };
+        },
       },
-      onFatal: (_name, error) => fatal(error),
-    });
-    const leadership = change.leadership(this.failover);
-    this.storage = new StorageService({
-      ...shared,
-      replicaSetUuid,
-      leadership,
+      writers: () => this.#more,
       fatal,
       logMode: world.logMode,
       defer: (flush) => void clock.sleep(0).then(flush),
       // Small, so that a run crosses many segments and answers from files as well as from memory.
       limits: { segmentBytes: 2000, recentBytes: 1000, pullBytes: 500 },
-      instances: () => world.seatsOf(replicaSetUuid).map((seat) => seat.uuid),
-      ...(planting.required === undefined ? {} : { required: planting.required }),
-    });
-    this.served = change.served(this.storage);
-    this.#replication = new ReplicationService({
-      ...shared,
-      storage: this.storage,
-      leadership,
-      addressOf: (other) => addressOf(world.topology, other),
-    });
-    const { storage, failover } = this;
-    this.#more = world.moreFor?.(machine, { clock, peers, storage, failover });
-    this.coordinator = new CoordinatorService({
-      ...shared,
-      changes: planting.hearsOfNoPause === true ? new AutomaticChanges(shared) : this.changes,
-      openProvider: () => this.#openProvider('coordinator'),
-      onLockHeld: (lock) => {
-        this.held = { ...this.held, lock };
+      intercept: {
+        failover: (options) => ({
+          ...options,
+          identity: change.identity(identity),
+          storage: this.#plantedStorage(options.storage),
+        }),
+        storage: (options) => ({
+          ...options,
+          leadership: change.leadership(options.leadership),
+          ...(planting.required && { required: planting.required }),
+        }),
+        coordinator: (options) =>
+          planting.hearsOfNoPause === true
+            ? { ...options, changes: new AutomaticChanges({ clock, logger }) }
+            : options,
       },
-      onFatal: (_name, error) => fatal(error),
     });
+    const { storage, failover, coordinator, changes } = this.#replica;
+    this.storage = storage;
+    this.failover = failover;
+    this.coordinator = coordinator;
+    this.changes = changes;
+    changes.onChange(() => {
+      this.#pausedAtMs = changes.isPaused ? world.clock.monotonicMs() : undefined;
+    });
+    this.served = change.served(storage);
+    this.#more = world.moreFor?.(machine, { clock, peers, storage, failover });
+  }
+
+  #plantedStorage(storage: ReplicaSetStorage): ReplicaSetStorage {
+    const freeze = async (): Promise<Position> => {
+      await this.#more?.drain();
+      return this.storage.position;
+    };
+    const planted = this.#planting.neverFreezes === true ? { ...storage, freeze } : storage;
+    return this.#machine.world.storageFor?.(planted) ?? planted;
   }
 
   get pausedMs(): number {
@@ -149,8 +141,7 @@ export class ClusterProcess {
 
   async start(): Promise<void> {
     const { world, uuid } = this.#machine;
-    await this.failover.open();
-    await this.storage.open();
+    await this.#replica.open();
     const { handlers, topology } = { ...NOTHING_PLANTED, ...this.#planting };
     world.network.listen(uuid, gatedHandlers(handlers(this.#handlers()), this.gate));
     await this.failover.configure(world.configOf?.(this.#machine) ?? world.topology);
@@ -161,7 +152,7 @@ export class ClusterProcess {
     });
     this.failover.onLeadersChange(() => this.#more?.leadershipChanged());
     this.#more?.run().catch((error: unknown) => world.onFatal(this.#machine, error));
-    this.#replication
+    this.#replica.replication
       .run(this.#ending.signal)
       .catch((error: unknown) => world.onFatal(this.#machine, error));
     if (this.storage.isWritable) world.onWritable(this.#machine, true);
@@ -184,9 +175,7 @@ export class ClusterProcess {
   }
 
   async close(): Promise<void> {
-    await this.coordinator.close();
-    await this.#replication.stops();
-    await this.failover.close();
+    await this.#replica.release();
     this.#ending.abort();
     await this.storage.close();
   }
@@ -210,12 +199,7 @@ export class ClusterProcess {
   }
 
   #handlers(): InternalHandlers {
-    return new Map<string, InternalHandler>([
-      ...this.storage.handlers(),
-      ...this.failover.handlers(),
-      ...this.coordinator.handlers(),
-      ...(this.#more?.handlers() ?? []),
-      [PAUSE_METHOD, pauseHandler(this.changes)],
+    return mergeHandlers(this.#replica.handlers(), this.#more?.handlers() ?? [], [
       ['status', async () => this.#status()],
     ]);
   }

@@ -2,7 +2,7 @@
 import type { Seat } from '../../runtime/src/contract/provider-records.ts';
 import type { Clock } from '../../runtime/src/foundation/clock.ts';
 import { type Logger, silentLogger } from '../../runtime/src/foundation/logger.ts';
-import type { Peers } from '../../runtime/src/net/peers.ts';
+import { mergeHandlers, type Peers } from '../../runtime/src/net/peers.ts';
 import type { RequiredSeats } from '../../runtime/src/replication/core/leader-progress.ts';
 import { ReplicationService } from '../../runtime/src/replication/replication-service.ts';
 import type { StorageLimits } from '../../runtime/src/replication/storage-limits.ts';
@@ -110,7 +110,11 @@ export class SimulatedInstance {
     this.storage = storage;
     storage.onWritableChange((isWritable) => this.#world.onWritable(this, isWritable));
     this.#world.stream.follow(this.uuid, storage, clock);
-    network.listen(this.uuid, gatedHandlers(storage.handlers(), gate));
+    // In production, failover serves this method. Here it is replaced by a model.
+    const promise = async (body: unknown) =>
+      storage.promise((body as { readonly term: number }).term);
+    const handlers = mergeHandlers(storage.handlers(), [['leadership.promise', promise]]);
+    network.listen(this.uuid, gatedHandlers(handlers, gate));
     const replication = new ReplicationService({
       storage,
       leadership,

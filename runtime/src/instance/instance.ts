@@ -28,7 +28,7 @@ import { TcpDialer } from '../net/adapters/tcp-dialer.ts';
 import { BinaryPeers } from '../net/connections/binary-peers.ts';
 import { InstanceLinks } from '../net/connections/instance-links.ts';
 import { InternalCalls } from '../net/internal-calls.ts';
-import type { InternalHandlers } from '../net/peers.ts';
+import { type InternalHandlers, mergeHandlers } from '../net/peers.ts';
 import type { Migration } from '../roles/api/define-migration.ts';
 import type { AnyRole } from '../roles/api/define-role.ts';
 import type { RoleHost } from '../roles/role-host.ts';
@@ -322,14 +322,12 @@ export class Instance {
 
   #handlers(): InternalHandlers {
     // Asked for with every call; they change when the instance joins.
-    this.#methods ??= new Map([
+    this.#methods ??= mergeHandlers(this.#config.handlers(), this.#replicaSet?.handlers() ?? [], [
       [
         'status',
         async (body) => statusFor(await this.#status(), extendedSchema.safeParse(body).success),
       ],
       ['rpc.call', this.#services.rpc.handle],
-      ...this.#config.handlers(),
-      ...(this.#replicaSet?.handlers() ?? []),
     ]);
     return this.#methods;
   }

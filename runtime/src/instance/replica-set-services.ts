@@ -3,7 +3,6 @@ import { z } from 'zod';
 import { VSHARD_STORAGE } from '../built-in-roles/built-in-roles.ts';
 import type { ConfigService } from '../config/config-service.ts';
 import { topologyOf, vshardGroupsOf } from '../config/core/read-sections.ts';
-import { addressOf, leaderOrder } from '../config/core/topology/leader-order.ts';
 import type {
   ClusterConfig,
   ReplicaSetConfig,
@@ -12,13 +11,11 @@ import type {
 import type { InstanceIdentity } from '../contract/identity.ts';
 import type { Issue, Position } from '../contract/instance-status.ts';
 import { answerLaneSpace, LANE_SPACE_METHOD } from '../crud/fast-path/lane-space-answer.ts';
-import { AutomaticChanges } from '../failover/automatic-changes.ts';
-import { CoordinatorService } from '../failover/coordinator/coordinator-service.ts';
-import { PAUSE_METHOD, pauseHandler } from '../failover/failover-pause.ts';
-import { FailoverService } from '../failover/failover-service.ts';
+import type { AutomaticChanges } from '../failover/automatic-changes.ts';
+import type { CoordinatorService } from '../failover/coordinator/coordinator-service.ts';
+import type { FailoverService } from '../failover/failover-service.ts';
 import type { HeldLease } from '../failover/lease/held-report.ts';
 import type { LeaseRenewals } from '../failover/lease/lease-renewals.ts';
-import type { ReplicaSetStorage } from '../failover/replica-set-storage.ts';
 import { WritableSince } from '../failover/writable-since.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
@@ -26,10 +23,10 @@ import type { Logger } from '../foundation/logger.ts';
 import type { Random } from '../foundation/random.ts';
 import type { TaskRegistry } from '../foundation/task-registry.ts';
 import type { Membership } from '../membership/membership.ts';
-import type { InternalHandlers, Peers } from '../net/peers.ts';
+import { type InternalHandlers, mergeHandlers, type Peers } from '../net/peers.ts';
 import { PeerAbsence } from '../replication/peer-absence.ts';
-import { ReplicationService } from '../replication/replication-service.ts';
-import { StorageService } from '../replication/storage-service.ts';
+import type { ReplicationService } from '../replication/replication-service.ts';
+import type { StorageService } from '../replication/storage-service.ts';
 import type { Migration } from '../roles/api/define-migration.ts';
 import type { RoleHost } from '../roles/role-host.ts';
 import { SchemaService } from '../schema/ddl/schema-service.ts';
@@ -44,6 +41,7 @@ import type { RowDatabase } from '../storage/row-database.ts';
 import { whyNotInSync } from './core/readiness.ts';
 import type { JoinedReplicaSet } from './instance-lifecycle.ts';
 import type { InstanceOptions } from './options/core/instance-options.ts';
+import { Replica } from './replica.ts';
 
 export interface ReplicaSetServicesOptions {
   readonly replicaSetUuid: string;
@@ -112,6 +110,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
   readonly coordinator: CoordinatorService;
   readonly changes: AutomaticChanges;
   readonly rebalancer: RebalancerService;
+  readonly #replica: Replica;
   readonly #survey: BucketSurvey;
   readonly #replication: ReplicationService;
   readonly #replicaReads: ReplicaReads;
@@ -125,53 +124,27 @@ export class ReplicaSetServices implements JoinedReplicaSet {
   constructor(options: ReplicaSetServicesOptions) {
     this.#options = options;
     this.replicaSetUuid = options.replicaSetUuid;
-    const { identity, clock, random, logger, disk, peers, openProvider, fatal } = options;
+    const { clock, config, snapshots } = options;
     this.#absence = this.#buildAbsence();
     const writable = () => ({ writable: this.isWritable, term: this.storage.promisedTerm });
     this.#writable = new WritableSince(clock, writable);
-    this.changes = new AutomaticChanges({ clock, logger });
-    const { changes } = this;
-    const common = { identity, clock, random, logger, disk, peers, openProvider, changes };
-    this.failover = new FailoverService({
-      ...common,
-      membership: options.membership,
-      isConfigOld: (applied) =>
-        options.configAge.mayBeOld || applied !== topologyOf(options.config()),
-      configVersion: () => options.config()?.meta.version ?? 0,
-      openRenewals: options.openRenewals,
-      storage: leadershipStorage(() => this),
-      isReady: options.isReady,
-      onHeld: (held) => options.reporter.leases(held),
-      onFatal: (_name, error) => fatal(error),
-    });
-    this.storage = new StorageService({
-      disk,
-      clock,
-      logger,
-      identity,
-      replicaSetUuid: options.replicaSetUuid,
-      leadership: this.failover,
-      logMode: options.logMode,
-      memoryBytes: options.memoryBytes,
-      rowDatabase: options.rowDatabase,
+    this.#replica = new Replica({
+      ...options,
+      topology: () => topologyOf(config()),
+      isConfigOld: (applied) => options.configAge.mayBeOld || applied !== topologyOf(config()),
+      configVersion: () => config()?.meta.version ?? 0,
       limits: {
-        snapshotIntervalMs: options.snapshots.intervalMs,
-        snapshotCount: options.snapshots.count,
-        snapshotLogBytes: options.snapshots.logBytes,
+        snapshotIntervalMs: snapshots.intervalMs,
+        snapshotCount: snapshots.count,
+        snapshotLogBytes: snapshots.logBytes,
       },
-      fatal,
-      isMember: (uuid) => this.#isMember(uuid),
-      instances: () => this.#instances(),
+      writers: () => this.buckets,
     });
-    this.#replication = new ReplicationService({
-      storage: this.storage,
-      leadership: this.failover,
-      peers: options.pullPeers,
-      http: options.httpPeers,
-      clock,
-      logger,
-      addressOf: (uuid) => addressOf(topologyOf(options.config()), uuid),
-    });
+    this.changes = this.#replica.changes;
+    this.failover = this.#replica.failover;
+    this.storage = this.#replica.storage;
+    this.coordinator = this.#replica.coordinator;
+    this.#replication = this.#replica.replication;
     this.#survey = this.#buildSurvey();
     this.buckets = this.#buildBuckets();
     this.#replicaReads = new ReplicaReads({
@@ -182,12 +155,6 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     });
     this.schema = new SchemaService({ storage: this.storage, name: options.name });
     this.migrations = this.#buildMigrations();
-    this.coordinator = new CoordinatorService({
-      ...common,
-      cookieHash: options.cookieHash,
-      onLockHeld: (isHeld) => options.reporter.lock(isHeld),
-      onFatal: (_name, error) => fatal(error),
-    });
     this.rebalancer = this.#buildRebalancer();
   }
 
@@ -226,8 +193,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
   }
 
   async open(): Promise<void> {
-    await this.failover.open();
-    await this.storage.open();
+    await this.#replica.open();
     const config = this.#options.config();
     if (config !== undefined) await this.configure(config);
     this.#options.reporter.report();
@@ -351,39 +317,25 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     });
   }
 
-  #instances(): readonly string[] {
-    return leaderOrder(topologyOf(this.#options.config()), this.replicaSetUuid)
-      .filter(({ disabled }) => !disabled)
-      .map(({ uuid }) => uuid);
-  }
-
-  #isMember(uuid: string): boolean {
-    const server = topologyOf(this.#options.config()).servers[uuid];
-    return (
-      server !== undefined &&
-      server !== 'expelled' &&
-      server.replicaset_uuid === this.replicaSetUuid
-    );
-  }
-
   handlers(): InternalHandlers {
-    return new Map([
-      ...this.storage.handlers({ onPull: ({ seat }) => this.#absence.heard(seat.uuid) }),
-      ...this.#absence.handlers(),
-      // Leadership answers `leadership.promise` itself, with the storage's help: it has to void its lease first.
-      ...this.failover.handlers(),
-      ...this.buckets.handlers(),
-      ['bucket.read', this.#replicaReads.read],
-      [LANE_SPACE_METHOD, answerLaneSpace(this.storage, () => this.storage.requests.schemaVersion)],
-      ...this.schema.handlers(),
-      ...this.migrations.handlers(),
-      ...this.coordinator.handlers(),
-      ...this.rebalancer.handlers(),
-      ['leadership.writable', this.#writable.handle],
-      [PAUSE_METHOD, pauseHandler(this.changes)],
-      ['storage.snapshot', () => this.#snapshot()],
-      ['storage.reseed', (body) => this.#reseed(body)],
-    ]);
+    return mergeHandlers(
+      this.#replica.handlers({ onPull: ({ seat }) => this.#absence.heard(seat.uuid) }),
+      this.#absence.handlers(),
+      this.buckets.handlers(),
+      this.schema.handlers(),
+      this.migrations.handlers(),
+      this.rebalancer.handlers(),
+      [
+        ['bucket.read', this.#replicaReads.read],
+        [
+          LANE_SPACE_METHOD,
+          answerLaneSpace(this.storage, () => this.storage.requests.schemaVersion),
+        ],
+        ['leadership.writable', this.#writable.handle],
+        ['storage.snapshot', () => this.#snapshot()],
+        ['storage.reseed', (body) => this.#reseed(body)],
+      ],
+    );
   }
 
   async #snapshot(): Promise<SnapshotAnswer> {
@@ -399,44 +351,11 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     return {};
   }
 
-  /** Hands leadership over, or gives it back: while this instance still answers, so that a successor can catch up. */
-  async release(): Promise<void> {
-    await this.coordinator.close();
-    await this.#replication.stops();
-    await this.failover.close();
+  release(): Promise<void> {
+    return this.#replica.release();
   }
 
   async close(): Promise<void> {
     await this.storage.close();
   }
-}
-
-/** Storage obeys leadership, and leadership asks the storage: one of them has to be reached later. */
-function leadershipStorage(
-  services: () => Pick<ReplicaSetServices, 'storage' | 'buckets'>,
-): ReplicaSetStorage {
-  const storage = (): StorageService => services().storage;
-  return {
-    // Not the whole report: whether it is writable depends on leadership itself.
-    report: () => ({
-      position: storage().position,
-      promisedTerm: storage().promisedTerm,
-      logIncarnation: storage().seat.incarnation,
-      followed: storage().followed,
-    }),
-    progress: () => ({
-      acknowledged: storage().acknowledged,
-      isComplete: storage().copies.isComplete,
-    }),
-    seenTerm: () => storage().seenTerm,
-    promise: (term) => storage().promise(term),
-    freeze: async () => {
-      await services().buckets.drain();
-      return storage().freeze();
-    },
-    thaw: () => {
-      storage().thaw();
-      services().buckets.letIn();
-    },
-  };
 }

@@ -7,36 +7,95 @@
  * - Whatever touches the log goes through one queue; a failure there stops the instance, because nobody knows then
  *   what is on the disk.
  */
+
 import type { Issue, Position } from '../contract/instance-status.ts';
 import type { Seat } from '../contract/provider-records.ts';
 import { afterTick } from '../foundation/after-tick.ts';
+import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
+import type { Logger } from '../foundation/logger.ts';
 import { refuseThenable } from '../foundation/refuse-thenable.ts';
 import { TaskRegistry } from '../foundation/task-registry.ts';
 import { type AwaitedRow, awaited } from '../net/core/iproto/awaited-row.ts';
-import type { InternalHandlers } from '../net/peers.ts';
+import { type InternalHandlers, mergeHandlers } from '../net/peers.ts';
 import type { BucketTable } from '../storage/core/memory/bucket-table.ts';
 import { MemoryEngine } from '../storage/core/memory/memory-engine.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
+import type { Disk } from '../storage/disk.ts';
 import { makeReady, type SpacePlan } from '../storage/index-builds.ts';
+import type { RowDatabase } from '../storage/row-database.ts';
+import type { LogMode } from '../storage/wal/replica-log.ts';
 import { RequestStorage } from './access/request-storage.ts';
 import { StorageRowAccess } from './access/row-access.ts';
 import { LeaderTerm } from './acknowledgement/leader-term.ts';
 import { areLocal, refuseSynchronous, SynchronousSpaces } from './acknowledgement/local-spaces.ts';
-import { requireUnion, sameSeat } from './core/leader-progress.ts';
-import type { PromiseAnswer, PullAnswer, PullRequest } from './core/messages.ts';
-import { buildNextRequest, buildPullRequest } from './pull-request.ts';
-import { StorageCopies } from './storage-copies.ts';
+import { type RequiredSeats, requireUnion, sameSeat } from './core/leader-progress.ts';
+import {
+  type PromiseAnswer,
+  type PullAnswer,
+  type PullRequest,
+  pullRequestSchema,
+} from './core/messages.ts';
+import type { LeadershipPort } from './leadership.ts';
+import { requireReplicaSet, StorageCopies } from './storage-copies.ts';
 import { type StorageFigures, storageFigures } from './storage-figures.ts';
-import { storageHandlers } from './storage-handlers.ts';
 import { defaultStorageLimits, type StorageLimits } from './storage-limits.ts';
-import type {
-  ReadOptions,
-  StorageReport,
-  StorageServiceOptions,
-  WriteOptions,
-} from './storage-service-options.ts';
 import { ReplicaStore } from './store/replica-store.ts';
+
+export interface StorageServiceOptions {
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly identity: {
+    readonly uuid: string;
+    readonly logIncarnation: number;
+    /** How often it was started. */
+    readonly incarnation?: number;
+    readonly bootId?: string;
+  };
+  readonly replicaSetUuid: string;
+  readonly leadership: LeadershipPort;
+  readonly logMode: LogMode;
+  readonly limits?: Partial<StorageLimits>;
+  /** The disk failed or a bug was met: the process must end, what was under way is unknown. */
+  readonly fatal: (error: unknown) => void;
+  /** How much rows and indexes may take. Left out: no limit. */
+  readonly memoryBytes?: number | undefined;
+  /** For spaces of engine `disk`. Left out: there are none. */
+  readonly rowDatabase?: RowDatabase | undefined;
+  /** Calls it once what is under way in this tick has ended. Left out: as soon as that is so. */
+  readonly defer?: (flush: () => void) => void;
+  /** Which seats must have a row before it is acknowledged; only tests give another rule. */
+  readonly required?: RequiredSeats;
+  /** Does this instance still belong to the replica set? Left out: nobody ever leaves. */
+  readonly isMember?: (uuid: string) => boolean;
+  /** The enabled instances of the replica set, of which a majority is one. Left out: this one. */
+  readonly instances?: () => readonly string[];
+}
+
+interface CallOptions {
+  readonly timeoutMs?: number;
+}
+
+export interface WriteOptions extends CallOptions {
+  /** The write is acknowledged as soon as the own log has it, whatever its spaces say. */
+  readonly ack?: 'local' | undefined;
+}
+
+export interface ReadOptions extends CallOptions {
+  /**
+   * `acknowledged`: only on a writable leader, and answered when all that was read is acknowledged.
+   * `local`: what is here now. Left out: `acknowledged` on a leader, `local` elsewhere.
+   */
+  readonly consistency?: 'acknowledged' | 'local';
+}
+
+export interface StorageReport extends PromiseAnswer {
+  readonly acknowledged: Position;
+  readonly inSync: { readonly term: number; readonly seats: readonly Seat[] };
+  readonly isWritable: boolean;
+  readonly seenTerm: number;
+}
 
 export class StorageService {
   readonly copies: StorageCopies;
@@ -187,16 +246,14 @@ export class StorageService {
   }
 
   handlers(watch: { onPull?: (request: PullRequest) => void } = {}): InternalHandlers {
-    const own = storageHandlers({
-      replicaSetUuid: this.replicaSetUuid,
-      promise: (term) => this.promise(term),
-      answerPull: (request) => {
-        watch.onPull?.(request);
-        this.#seeTerm(request.term);
-        return this.copies.answerPull(request);
-      },
-    });
-    return new Map([...own, ...this.copies.handlers()]);
+    const pull = async (body: unknown): Promise<PullAnswer> => {
+      const request = pullRequestSchema.parse(body);
+      requireReplicaSet(this.replicaSetUuid, request);
+      watch.onPull?.(request);
+      this.#seeTerm(request.term);
+      return this.copies.answerPull(request);
+    };
+    return mergeHandlers([['replication.pull', pull]], this.copies.handlers());
   }
 
   /** Runs `work` as one transaction: all of it happens, or nothing if it throws. It must not wait for anything. */
@@ -404,4 +461,34 @@ export class StorageService {
     this.#wasWritable = isWritable;
     for (const listener of this.#listeners) listener(isWritable);
   }
+}
+
+interface Follower {
+  readonly replicaSetUuid: string;
+  readonly seat: Seat;
+}
+
+/** In the term that it has promised; undefined when it may not follow in that, or leads itself. */
+function buildPullRequest(
+  store: ReplicaStore,
+  follower: Follower,
+  waitMs: number,
+): PullRequest | undefined {
+  const { promisedTerm: term } = store.promise;
+  const position = store.probe(term);
+  if (position === undefined) return undefined;
+  const { replicaSetUuid, seat } = follower;
+  const request = { replicaSetUuid, seat, term, session: store.session, position, waitMs };
+  return store.isComplete ? request : { ...request, isIncomplete: true };
+}
+
+/** The one after `request`, whose rows are in the log by now and may not be in the engine yet. */
+function buildNextRequest(
+  store: ReplicaStore,
+  follower: Follower,
+  { term, waitMs }: PullRequest,
+): PullRequest | undefined {
+  const next = buildPullRequest(store, follower, waitMs);
+  // The end of a join makes rows count, and it comes only after they are in the engine.
+  return next?.term === term && next.isIncomplete !== true ? next : undefined;
 }

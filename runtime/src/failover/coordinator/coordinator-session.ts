@@ -37,7 +37,6 @@ import {
 } from '../core/lease/lease-observer.ts';
 import type { KnownLeader } from '../leadership-engine.ts';
 import type { CoordinatorLockKeeper } from './coordinator-lock.ts';
-import { type Outcome, outcomeOf } from './coordinator-outcome.ts';
 import { CoordinatorPromises, callTimeoutMs } from './coordinator-promises.ts';
 import { readView, type View } from './coordinator-view.ts';
 import { InstanceProbes } from './instance-probes.ts';
@@ -46,7 +45,7 @@ import { ManualPromotions, type PromotionRequest } from './manual-promotions.ts'
 import { ProviderOwner } from './provider-owner.ts';
 import { tellAppointment } from './tell-appointment.ts';
 import { Vacancies } from './vacancies.ts';
-import { VoluntaryHandovers } from './voluntary-handovers.ts';
+import { type Led, VoluntaryHandovers } from './voluntary-handovers.ts';
 
 export interface CoordinatorSessionOptions {
   readonly provider: StateProvider;
@@ -397,4 +396,22 @@ export class CoordinatorSession {
     this.#reasons.set(replicaSetUuid, reason);
     this.#options.logger.info({ replicaSetUuid, reason }, 'a decision about a leader');
   }
+}
+
+export interface Outcome {
+  /** There is nothing to do for this replica set until its lease expires. */
+  readonly isQuiet: boolean;
+  /** The set, if its leader holds its lease. */
+  readonly led?: Led;
+}
+
+function outcomeOf(set: ReplicaSetSnapshot, decision: Decision, isAskedFor: boolean): Outcome {
+  const { kind, reason } = decision;
+  const isLed = kind === 'keep' && reason === 'current-leader-healthy';
+  const isWaiting = kind === 'keep' && reason === 'lease-not-expired';
+  const { uuid, appointment, members } = set;
+  return {
+    isQuiet: (isLed || isWaiting) && !isAskedFor,
+    ...(isLed && appointment !== undefined ? { led: { uuid, members, appointment } } : {}),
+  };
 }

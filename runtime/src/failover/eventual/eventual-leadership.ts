@@ -28,6 +28,8 @@ import {
   chooseHeir,
   chooseSuccessor,
   type EventualLeader,
+  type EventualMember,
+  FENCED_FROM,
   isFollowed,
   type LeadershipPayload,
   type LeaderView,
@@ -39,7 +41,6 @@ import type { KnownLeader, LeadershipEngine, TakeRequest } from '../leadership-e
 import { LocalTerm } from '../local-term.ts';
 import type { ReplicaSetStorage } from '../replica-set-storage.ts';
 import { EventualHandover } from './eventual-handover.ts';
-import { eventualIssues } from './eventual-issues.ts';
 import { EventualView } from './eventual-view.ts';
 
 export interface EventualLeadershipOptions {
@@ -386,4 +387,30 @@ export class EventualLeadership implements LeadershipEngine {
     this.#told = now;
     this.#options.onChange();
   }
+}
+
+export interface EventualLeaderState {
+  readonly isFenced: boolean;
+  readonly fences: boolean;
+  readonly members: readonly EventualMember[];
+}
+
+const LOCAL =
+  'With failover mode eventual a write is acknowledged by the leader alone, and two instances may lead for a while: rows can be lost. Use mode stateful or raft where that matters.';
+const FENCED =
+  'This leader sees no majority of its replica set and accepts no writes until it does (fencing).';
+
+function eventualIssues(state: EventualLeaderState): readonly Issue[] {
+  const issues = [issue('warning', LOCAL)];
+  if (state.isFenced) issues.push(issue('critical', FENCED));
+  const enabled = state.members.filter(({ disabled }) => !disabled).length;
+  if (state.fences && enabled < FENCED_FROM) {
+    const message = `Fencing is enabled, but has no effect in this replica set: it has ${enabled} enabled instances, and needs ${FENCED_FROM}.`;
+    issues.push(issue('warning', message));
+  }
+  return issues;
+}
+
+function issue(level: Issue['level'], message: string): Issue {
+  return { level, topic: 'failover', message };
 }

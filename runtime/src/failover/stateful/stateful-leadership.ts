@@ -10,8 +10,11 @@ import { leaderOrder } from '../../config/core/topology/leader-order.ts';
 import type { Topology } from '../../contract/cluster-config.ts';
 import type { InstanceIdentity } from '../../contract/identity.ts';
 import type { Issue } from '../../contract/instance-status.ts';
-import type { StoredAppointment } from '../../contract/provider-records.ts';
-import { providerKeys, type Seat } from '../../contract/provider-records.ts';
+import {
+  providerKeys,
+  type Seat,
+  type StoredAppointment,
+} from '../../contract/provider-records.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Logger } from '../../foundation/logger.ts';

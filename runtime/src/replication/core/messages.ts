@@ -87,11 +87,6 @@ export type LeaveRequest = z.infer<typeof leaveRequestSchema>;
 export const leaveAnswerSchema = z.object({ hasLeft: z.boolean() });
 export type LeaveAnswer = z.infer<typeof leaveAnswerSchema>;
 
-export const promiseRequestSchema = z.object({
-  replicaSetUuid: uuidSchema,
-  term: z.int().min(1),
-});
-
 export const promiseAnswerSchema = z.object({
   position: positionSchema,
   promisedTerm: z.int().min(0),

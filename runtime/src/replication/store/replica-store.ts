@@ -5,8 +5,10 @@
  * promise, a cut or a new term never overtakes a row. Only rows of transactions that find the queue empty and the log
  * at hand do not go through it: they are appended at once, at the end of their tick.
  */
+
 import type { Position } from '../../contract/instance-status.ts';
 import type { Seat } from '../../contract/provider-records.ts';
+import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { Exclusive } from '../../foundation/exclusive.ts';
 import type { OpenTransaction } from '../../storage/core/engine.ts';
@@ -32,9 +34,31 @@ import type { JoinedSnapshot } from '../snapshot-join.ts';
 import { type PromiseRecord, TermPromise } from '../term-promise.ts';
 import type { ReplicaStoreOptions } from './replica-store-options.ts';
 import { recoverStore, reloadEngine } from './replica-store-recovery.ts';
-import { RowSignal } from './replica-store-signal.ts';
 
 const SESSIONS_PER_START = 1000;
+
+/** Tells whoever waits that own rows were appended. */
+class RowSignal {
+  readonly #listeners = new Set<() => void>();
+
+  notify(): void {
+    for (const listener of this.#listeners) listener();
+  }
+
+  /** Until own rows are appended, but not for longer than `waitMs`. */
+  async wait(clock: Clock, waitMs: number): Promise<void> {
+    const ended = new AbortController();
+    const listener = (): void => ended.abort('rows were appended');
+    this.#listeners.add(listener);
+    try {
+      await clock.sleep(waitMs, ended.signal);
+    } catch {
+      // The wait ended early because there are rows: that is what it is for.
+    } finally {
+      this.#listeners.delete(listener);
+    }
+  }
+}
 
 export class ReplicaStore {
   readonly snapshots: SnapshotFiles;

@@ -2,6 +2,7 @@
  * Buckets that come, go, and are tidied up after: wires those who do it, and answers what others ask the leader of a
  * replica set about its buckets.
  */
+
 import { z } from 'zod';
 import { uuidSchema } from '../../contract/cluster-config.ts';
 import type { Issue } from '../../contract/instance-status.ts';
@@ -11,7 +12,7 @@ import { ClusterError } from '../../foundation/errors.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import type { Random } from '../../foundation/random.ts';
 import { WakeUp } from '../../foundation/wake-up.ts';
-import type { InternalHandlers } from '../../net/peers.ts';
+import { type InternalHandlers, mergeHandlers } from '../../net/peers.ts';
 import type { recoverBucket } from '../core/recover-bucket.ts';
 import { Pace } from '../rebalancer/pace.ts';
 import { BucketCollector } from './bucket-collector.ts';
@@ -114,8 +115,7 @@ export class BucketMoves {
   }
 
   handlers(): InternalHandlers {
-    return new Map([
-      ...this.#receiver.handlers(),
+    return mergeHandlers(this.#receiver.handlers(), [
       ['bucket.stat', async () => this.#stat()],
       ['bucket.send', async (body) => this.#send(sendSchema.parse(body))],
       ['bucket.pin', async (body) => this.#pin(pinSchema.parse(body))],

@@ -6,6 +6,7 @@
  * bucket that is not here is refused before the role's function is entered, and the answer proves it, so the router
  * may send it elsewhere.
  */
+
 import { z } from 'zod';
 import type { BucketRange, RemadeRange } from '../../contract/cluster-config.ts';
 import type { Issue } from '../../contract/instance-status.ts';
@@ -18,7 +19,7 @@ import type { Logger } from '../../foundation/logger.ts';
 import type { Random } from '../../foundation/random.ts';
 import { within } from '../../foundation/within.ts';
 import { thrownBefore } from '../../net/core/execution-proof.ts';
-import type { InternalHandler, InternalHandlers } from '../../net/peers.ts';
+import { type InternalHandler, type InternalHandlers, mergeHandlers } from '../../net/peers.ts';
 import type { RoleHost } from '../../roles/role-host.ts';
 import { bucketRefusal } from '../../storage/core/buckets/bucket-refusal.ts';
 import {
@@ -134,11 +135,9 @@ export class BucketService {
   }
 
   handlers(): InternalHandlers {
-    return new Map([
+    return mergeHandlers(this.#moves.handlers(), this.#holds.handlers(), [
       ['bucket.call', this.call],
       ['bucket.leader', this.#news.handle],
-      ...this.#moves.handlers(),
-      ...this.#holds.handlers(),
     ]);
   }
 
