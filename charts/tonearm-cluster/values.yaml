@@ -2,6 +2,11 @@
 name: ""
 annotations: {}
 
+# HorizontalPodAutoscalers for routers, by template name; one is created for each ReplicaSet of the template. Each
+# takes minReplicas (default 2), maxReplicas, metrics (default 80% of the CPU request) and behavior. For example:
+#   router: { maxReplicas: 6 }
+horizontalPodAutoscalers: {}
+
 # Everything below is the spec of the Cluster, field by field (kubectl explain tcl.spec). What is left out gets the
 # default of the operator.
 spec:
@@ -13,6 +18,15 @@ spec:
   #   canary: employees-storage-1 # updated first; the others wait for an approval
   #   autoRollback: false
   #   progressDeadlineSeconds: 600
+  # Node selectors, tolerations, sidecars and other pod settings. A template and managed etcd take one too.
+  # podTemplate:
+  #   spec:
+  #     nodeSelector: { pool: database }
+  # For production:
+  # failover:
+  #   stateProvider:
+  #     etcd:
+  #       managed: { replicas: 3, volume: { storageClassName: fast } }
   # Choose one place to scale. `initialReplicas` counts only when a replica set is made; then `kubectl scale` or an
   # autoscaler decides. With `replicas` this chart decides, and every other scale is set back.
   replicaSets:
@@ -20,8 +34,11 @@ spec:
       count: 1
       initialReplicas: 2
       roles: [failover-coordinator, app.roles.api]
+      # service: { type: LoadBalancer }
+      # resources: { requests: { cpu: 500m, memory: 512Mi }, limits: { memory: 512Mi } }
     - name: storage
       count: 2
       initialReplicas: 2
       roles: [app.roles.storage]
       volume: { size: 1Gi }
+      # autoscaling: { maxCount: 8, memoryThresholdPercent: 70 }

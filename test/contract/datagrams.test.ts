@@ -55,6 +55,24 @@ describe('UdpDatagrams', () => {
     assert.deepEqual(await got, [[7], `[::1]:${a.port}`]);
     await Promise.all([a.close(), b.close()]);
   });
+
+  for (const [host, name] of [
+    ['127.0.0.1', '127.0.0.1'],
+    ['127.0.0.1', 'localhost'],
+    ['::1', '[::1]'],
+  ] as const) {
+    it(`exchanges datagrams with ${name} when it listens on all addresses`, { skip }, async () => {
+      const [both, one] = await Promise.all([
+        UdpDatagrams.bind({ host: '::', port: 0 }),
+        UdpDatagrams.bind({ host, port: 0 }),
+      ]);
+      one.onDatagram((bytes, from) => void one.send(from, bytes));
+      const echoed = new Promise((resolve) => both.onDatagram((_, from) => resolve(from)));
+      await both.send(`${name}:${one.port}`, Uint8Array.of(7));
+      assert.equal(await echoed, `${host === '::1' ? name : host}:${one.port}`);
+      await Promise.all([both.close(), one.close()]);
+    });
+  }
 });
 
 describe('SimulatedDatagramNetwork', () => {

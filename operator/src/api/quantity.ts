@@ -22,3 +22,19 @@ export function parseBytes(quantity: string): number {
   const unit = UNITS[quantity.slice(number.length)] ?? Number.NaN;
   return Number(number) * unit;
 }
+
+const OTHER_UNITS: Readonly<Record<string, number>> = {
+  n: 1e-9,
+  u: 1e-6,
+  m: 1e-3,
+  E: 1e18,
+  Ei: 2 ** 60,
+};
+
+/** Any quantity of a resource, including `500m` and `1e9`. NaN for what is none. */
+export function parseQuantity(quantity: string | number): number {
+  const text = String(quantity);
+  const number = text.replace(/[A-Za-z]+$/, '');
+  const unit = text.slice(number.length);
+  return Number(number) * (UNITS[unit] ?? OTHER_UNITS[unit] ?? Number.NaN);
+}

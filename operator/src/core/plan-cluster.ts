@@ -11,6 +11,7 @@
 import type { ClusterStatus } from '../api/v1alpha1/cluster.ts';
 import type { ReplicaSetStatus } from '../api/v1alpha1/replica-set.ts';
 import { gatherChange } from './gather-change.ts';
+import { addReplicaSets } from './rules/add-replica-sets.ts';
 import { assignBuckets } from './rules/assign-buckets.ts';
 import { awaitBalance } from './rules/await-balance.ts';
 import { awaitFirstInstances } from './rules/await-first-instances.ts';
@@ -88,6 +89,7 @@ const rules: readonly Rule[] = [
   assignBuckets,
   keepSections,
   awaitBalance,
+  addReplicaSets,
 ];
 
 export interface TraceEntry {

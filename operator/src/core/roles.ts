@@ -4,12 +4,18 @@ import type { KnownRole } from './snapshot.ts';
 /** The role with which a replica set owns buckets. */
 const STORAGE_ROLE = 'vshard-storage';
 
+const ROUTER_ROLE = 'vshard-router';
+
 /** The role of instances that appoint leaders. */
 const COORDINATOR_ROLE = 'failover-coordinator';
 
 /** Does any of the roles, or what it depends on, own buckets? */
 export function storesBuckets(roles: readonly string[], known: readonly KnownRole[]): boolean {
   return withDependencies(roles, known).has(STORAGE_ROLE);
+}
+
+export function routesRequests(roles: readonly string[], known: readonly KnownRole[]): boolean {
+  return withDependencies(roles, known).has(ROUTER_ROLE);
 }
 
 export function appointsLeaders(roles: readonly string[], known: readonly KnownRole[]): boolean {

@@ -3,7 +3,7 @@ import type { KubeObject, OwnerReference, StatefulSet } from '../api/kube-object
 import { LABELS } from '../api/names.ts';
 import type { Cluster, ReplicaSetTemplate } from '../api/v1alpha1/cluster.ts';
 import type { ReplicaSet } from '../api/v1alpha1/replica-set.ts';
-import { templatedReplicaSetName } from './resources/names.ts';
+import { ordinalOf, templatedReplicaSetName } from './resources/names.ts';
 import { isOurs } from './resources/owner.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
 import { readTopology } from './topology.ts';
@@ -13,12 +13,30 @@ export interface WantedTemplated {
   readonly template: ReplicaSetTemplate;
 }
 
-export function wantedTemplated(
-  snapshot: Pick<ClusterSnapshot, 'cluster'>,
-): readonly WantedTemplated[] {
+/** Without the objects and the config, the replica sets that autoscaling added are not known. */
+type CountFacts = Pick<ClusterSnapshot, 'cluster'> &
+  Partial<Pick<ClusterSnapshot, 'replicaSets' | 'config'>>;
+
+/**
+ * How many replica sets a template should have. What autoscaling added is not recorded anywhere: it is read from the
+ * objects and the config, so it also survives a Cluster that is deleted and applied again over its volumes.
+ */
+export function countOf(facts: CountFacts, template: ReplicaSetTemplate): number {
+  const { cluster, replicaSets = [], config } = facts;
+  if (template.autoscaling === undefined) return template.count;
+  const numbers = [
+    ...replicaSets.filter((one) => isTemplated(facts, one)).map(({ metadata }) => metadata.name),
+    ...Object.values(readTopology(config).replicasets).map(({ alias }) => alias),
+  ]
+    .filter((name) => isNamedBy(cluster, template.name, name))
+    .map((name) => ordinalOf(name) ?? 0);
+  return Math.min(Math.max(template.count, ...numbers), template.autoscaling.maxCount);
+}
+
+export function wantedTemplated(snapshot: CountFacts): readonly WantedTemplated[] {
   const { metadata, spec } = snapshot.cluster;
   return spec.replicaSets.flatMap((template) =>
-    Array.from({ length: template.count }, (_, index) => ({
+    Array.from({ length: countOf(snapshot, template) }, (_, index) => ({
       name: templatedReplicaSetName(metadata.name, template.name, index + 1),
       template,
     })),

@@ -5,6 +5,7 @@ export * from './failover-overview.ts';
 export * from './identity.ts';
 export * from './instance-status.ts';
 export * from './json.ts';
+export * from './memory-limit.ts';
 export * from './migrations.ts';
 export * from './provider-records.ts';
 export * from './rebalancer-overview.ts';

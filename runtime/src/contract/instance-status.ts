@@ -118,6 +118,8 @@ const baseStatusSchema = z.object({
 
 /** Returned only to readers that ask for the extended status. New fields go here, and are optional. */
 const extendedFields = {
+  /** What the present rows and their indexes need, and `memtx_memory`. Absent before the instance has joined. */
+  memory: z.object({ liveBytes: z.number().min(0), limitBytes: z.number().positive() }).optional(),
   /** What this instance's runtime can do. */
   capabilities: z.array(z.string()).optional(),
   /** The capabilities that every instance of the cluster has, as far as this one knows. */

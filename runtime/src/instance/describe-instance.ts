@@ -68,11 +68,20 @@ export async function describeInstance(instance: DescribedInstance): Promise<Ins
     ...describeFailover(replicaSet),
     roles: [...roles.runningRoles],
     issues: issuesOf(instance, membership),
+    ...describeMemory(replicaSet),
     rebalancers: replicaSet?.rebalancer.views() ?? [],
     membership,
     capabilities: [...capabilities],
     clusterCapabilities: [...instance.membership.capabilities.shared],
   };
+}
+
+function describeMemory(
+  replicaSet: DescribedReplicaSet | undefined,
+): Pick<InstanceStatus, 'memory'> {
+  const figures = replicaSet?.storage.figures();
+  if (figures === undefined || !Number.isFinite(figures.memoryLimitBytes)) return {};
+  return { memory: { liveBytes: figures.memoryLiveBytes, limitBytes: figures.memoryLimitBytes } };
 }
 
 function issuesOf(

@@ -1,6 +1,7 @@
 /** The entry point of an application: `await runCluster({ roles })` in its `main.ts`. */
 
 import { flushCompileCache } from 'node:module';
+import { networkInterfaces } from 'node:os';
 import { systemClock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { createLogger, type Logger } from '../foundation/logger.ts';
@@ -71,11 +72,25 @@ export async function runCluster(options: ClusterOptions): Promise<void> {
   flushCompileCache();
 }
 
+/** Loopback and link-local addresses do not count: nearly every machine has those, and no peer uses them. */
+function hasIpv6(): boolean {
+  try {
+    return Object.values(networkInterfaces()).some(
+      (all) =>
+        all?.some((one) => one.family === 'IPv6' && !one.internal && one.scopeid === 0) === true,
+    );
+  } catch {
+    // Some sandboxes do not list their interfaces.
+    return false;
+  }
+}
+
 function readOrExit(options: ClusterOptions): Settings {
   try {
     return readSettings({
       argv: process.argv.slice(2),
       environment: process.env,
+      machine: { cgroupMemoryBytes: process.constrainedMemory(), hasIpv6: hasIpv6() },
       code: {
         ...(options.appName === undefined ? {} : { app_name: options.appName }),
         ...options.options,

@@ -15,6 +15,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { constants } from 'node:os';
 import type { StateProviderConfig } from '../contract/cluster-config.ts';
+import { effectiveMemoryLimit, TIGHT_LIMIT_BYTES } from '../contract/memory-limit.ts';
 import { providerKeys } from '../contract/provider-keys.ts';
 import { systemClock } from '../foundation/clock.ts';
 import { type Held, readHeld } from './held.ts';
@@ -35,15 +36,30 @@ const REHEARSAL_PAUSE_MS = 500;
 const REHEARSAL_LIMIT_MS = 5000;
 /** Names that a name server does not answer occupy some of them for seconds: syncs of the log need others. */
 const THREADS = '16';
+/** By default glibc keeps freed buffers, in an arena for each thread. */
+const FRUGAL_MALLOC = { MALLOC_ARENA_MAX: '2', MALLOC_MMAP_THRESHOLD_: '131072' };
 const FORWARDED = ['SIGTERM', 'SIGINT', 'SIGHUP'] as const;
 
 /** Runs the application's entry file with its arguments. Resolves to the exit code that this process should have. */
 export async function launch(command: readonly string[]): Promise<number> {
   const { execArgv, execPath, env } = process;
-  const nodeArguments = [...execArgv, ...v8Arguments(execArgv, env['NODE_OPTIONS'])];
+  const limit = effectiveMemoryLimit(
+    Number(env['TONEARM_MEMORY_LIMIT']),
+    process.constrainedMemory(),
+  );
+  const isTight = limit < TIGHT_LIMIT_BYTES;
+  const nodeArguments = [
+    ...execArgv,
+    ...v8Arguments(execArgv, env['NODE_OPTIONS'], undefined, isTight),
+  ];
   const child = spawn(execPath, [...nodeArguments, ...command], {
     stdio: ['inherit', 'inherit', 'inherit', 'ipc'],
-    env: { UV_THREADPOOL_SIZE: THREADS, ...env, TONEARM_LAUNCHER: '1' },
+    env: {
+      UV_THREADPOOL_SIZE: THREADS,
+      ...(isTight ? FRUGAL_MALLOC : {}),
+      ...env,
+      TONEARM_LAUNCHER: '1',
+    },
   });
   const died = new AbortController();
   const lastReport = reportsOf(child, (provider) => void rehearse(provider, died.signal));

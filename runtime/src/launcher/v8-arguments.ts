@@ -9,16 +9,18 @@ export function v8Arguments(
   own: readonly string[],
   nodeOptions: string | undefined,
   cores = availableParallelism(),
+  isMemoryTight = false,
 ): readonly string[] {
   const given = [...own, nodeOptions].join(' ').replaceAll('_', '-');
   return [
     // Batches of the log are memory that V8 counts as its own, beside a small heap. From its defaults it would look
     // through all of the heap twice a second under load, and every request would wait for that.
-    '--initial-old-space-size=64',
-    '--heap-growing-percent=100',
+    // Under a low memory limit that is the smaller evil.
+    `--initial-old-space-size=${isMemoryTight ? 32 : 64}`,
+    `--heap-growing-percent=${isMemoryTight ? 30 : 100}`,
     // What a request makes is garbage at once. V8 would let it fill up to 128 MB, and keep them: the kernel has to take
     // all memory of a killed leader apart before its launcher hears of the death.
-    '--max-semi-space-size=8',
+    `--max-semi-space-size=${isMemoryTight ? 2 : 8}`,
     // Rows are outside of the heap. What V8 would take for long-lived are requests that wait for an answer.
     '--no-allocation-site-pretenuring',
     // What a change of leader needs runs seldom, and would be compiled again while all writes wait.

@@ -31,6 +31,7 @@ describe('the metrics of an instance', () => {
       replicaSet: led,
       storage: {
         memoryUsedBytes: 5,
+        memoryLiveBytes: 4,
         memoryLimitBytes: 1000,
         isWritable: true,
         isInSync: true,

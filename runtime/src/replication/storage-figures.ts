@@ -1,11 +1,14 @@
 /** The storage of an instance in numbers, for people and for monitoring. */
 import type { Position } from '../contract/instance-status.ts';
+import { liveMemoryBytes } from '../storage/core/memory/live-memory.ts';
 import type { LeaderTerm } from './acknowledgement/leader-term.ts';
 import type { FollowerProgress } from './core/leader-progress.ts';
 import type { ReplicaStore } from './store/replica-store.ts';
 
 export interface StorageFigures {
   readonly memoryUsedBytes: number;
+  /** Without what deleted rows left free for new ones. */
+  readonly memoryLiveBytes: number;
   /** Infinity where there is no limit. */
   readonly memoryLimitBytes: number;
   readonly isWritable: boolean;
@@ -30,6 +33,7 @@ export function storageFigures(
   return {
     ...rest,
     memoryUsedBytes: usedBytes,
+    memoryLiveBytes: liveMemoryBytes(store.engine.memory),
     memoryLimitBytes: limitBytes,
     position: store.end,
     syncedSequence: store.log.syncedSequence,

@@ -30,6 +30,26 @@ const NAMES_LENGTH_MAX = 47;
 /** `<cluster>-<name>` are Services, StatefulSets and Secrets of the cluster itself. */
 const RESERVED_TEMPLATE_NAMES = ['admin', 'etcd', 'stateboard', 'cookie'];
 
+const autoscalingSchema = z
+  .object({
+    maxCount: z
+      .int()
+      .min(1)
+      .max(500)
+      .describe('The most ReplicaSets to have. Lowering it drains and removes those above it.'),
+    memoryThresholdPercent: z
+      .int()
+      .min(1)
+      .max(95)
+      .default(70)
+      .describe(
+        'A ReplicaSet is added when the rows of one take more than this share of memtx_memory.',
+      ),
+  })
+  .describe(
+    'For storages: adds ReplicaSets beyond count as memory fills, and rebalances. None is removed automatically.',
+  );
+
 const templateSchema = withRules(
   z.object({
     name: withRules(
@@ -56,12 +76,20 @@ const templateSchema = withRules(
       .describe('Instances of each ReplicaSet, enforced: a different scale is set back.'),
     ...instancesShape,
     service: serviceSchema.optional(),
+    autoscaling: autoscalingSchema.optional(),
   }),
   [
     {
       rule: '!(has(self.replicas) && has(self.initialReplicas))',
       message: 'give replicas (enforced) or initialReplicas (only at creation), not both',
       holds: (self) => self.replicas === undefined || self.initialReplicas === undefined,
+    },
+    {
+      rule: '!has(self.autoscaling) || (self.count >= 1 && self.count <= self.autoscaling.maxCount)',
+      message: 'with autoscaling, count must be from 1 to autoscaling.maxCount',
+      fieldPath: '.count',
+      holds: ({ count, autoscaling }) =>
+        autoscaling === undefined || (count >= 1 && count <= autoscaling.maxCount),
     },
     ...INSTANCES_RULES,
   ],

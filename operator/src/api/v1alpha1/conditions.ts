@@ -13,6 +13,7 @@ export const CONDITION_TYPES = [
   'LeaderElected',
   'Draining',
   'Paused',
+  'SinglePointOfFailure',
 ] as const;
 
 export const conditionSchema = z

@@ -17,6 +17,7 @@ import type { Intent, Reason } from '../verdict.ts';
 import { checkPodTemplate } from './check-pod-template.ts';
 import { keptClaimTemplates } from './claim-templates.ts';
 import { clusterLabels, ownerlessLabels, replicaSetSelector } from './labels.ts';
+import { checkMemoryLimit, withMemoryLimit } from './memory-limit.ts';
 import { CLAIM_LABELS, cookieSecretName, DATA_VOLUME, namespaceOf, PORTS } from './names.ts';
 import { ownerReference } from './owner.ts';
 import { podSecurityContext, selectPeers, spreadAffinity } from './pod-defaults.ts';
@@ -75,11 +76,15 @@ export function buildStatefulSet(wish: StatefulSetWish): Intent {
 /** Why the StatefulSet must not be built from this spec, if there is a reason. */
 export function checkInstancePods(wish: StatefulSetWish): Reason | undefined {
   const message = checkPodTemplate(basePodTemplate(wish), overlaysOf(wish));
-  return message === undefined ? undefined : { reason: 'PodTemplateInvalid', message };
+  if (message !== undefined) return { reason: 'PodTemplateInvalid', message };
+  const tooSmall = checkMemoryLimit(buildPodTemplate(wish), wish.found?.spec.template);
+  if (tooSmall === undefined) return undefined;
+  return { reason: 'MemoryLimitTooSmall', message: `${specFieldOf(wish)}.${tooSmall}` };
 }
 
 function buildPodTemplate(wish: StatefulSetWish): PodTemplate {
-  return selectPeers(customizePodTemplate(basePodTemplate(wish), overlaysOf(wish)), peersOf(wish));
+  const merged = customizePodTemplate(basePodTemplate(wish), overlaysOf(wish));
+  return withMemoryLimit(selectPeers(merged, peersOf(wish)));
 }
 
 function basePodTemplate(wish: StatefulSetWish): PodTemplate {

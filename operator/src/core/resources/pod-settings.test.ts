@@ -207,6 +207,45 @@ describe('pod defaults', () => {
   });
 });
 
+describe('the memory limit', () => {
+  const limited = (memory: string | number): Fields =>
+    specWith({ resources: { limits: { memory } } });
+
+  it('is passed to the runtime in bytes', () => {
+    const told = (spec: Fields): unknown =>
+      podOf(worldOf(spec), STORAGE).spec.containers[0]?.env?.find(
+        ({ name }) => name === 'TONEARM_MEMORY_LIMIT',
+      )?.value;
+    const podTemplate = main({ resources: { limits: { memory: '1e9' } } });
+    assert.deepEqual(
+      [told(limited('256Mi')), told({ podTemplate }), told({})],
+      ['268435456', '1000000000', undefined],
+    );
+  });
+
+  for (const memory of ['128Mi', '512m', 512]) {
+    it(`is rejected when it is ${memory}`, () => {
+      const world = worldOf(limited(memory));
+      assert.equal(
+        specValid(world),
+        `MemoryLimitTooSmall spec.replicaSets[1].resources.limits.memory: ${memory} is too small to run an instance; set at least 192Mi.`,
+      );
+      assert.equal(world.statefulSets.has(STORAGE), false);
+    });
+  }
+
+  it('stays accepted on a StatefulSet that already has it', () => {
+    const world = settledWorld(buildCluster(limited('256Mi')));
+    for (const [name, set] of world.statefulSets) {
+      world.statefulSets.set(
+        name,
+        JSON.parse(JSON.stringify(set).replaceAll('256Mi', '160Mi')) as StatefulSet,
+      );
+    }
+    assert.match(specValid(run(world, limited('160Mi'))), /^Accepted/);
+  });
+});
+
 describe('service', () => {
   it('sets the type and metadata of the Service of a template, but not the labels of the operator', () => {
     const labels = { team: 'hr', 'tonearm.dev/cluster': 'other' };

@@ -5,9 +5,9 @@
  * A volume cannot shrink; but a size that was never reached can be taken back.
  */
 import type { PersistentVolumeClaim } from '../../api/kube-object.ts';
+import { LABELS } from '../../api/names.ts';
 import { parseBytes } from '../../api/quantity.ts';
-import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
-import { claimName } from '../resources/names.ts';
+import { claimName, etcdName } from '../resources/names.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import type { Action, Verdict } from '../verdict.ts';
 import { act, wait } from '../verdict.ts';
@@ -17,27 +17,43 @@ import { memberSets } from '../wanted-sets.ts';
 const RESIZE_POLL_MS = 10_000;
 
 export function resizeVolumes(snapshot: ClusterSnapshot): readonly Verdict[] {
-  return memberSets(snapshot).flatMap((replicaSet) => resizeOf(snapshot, replicaSet));
+  const { metadata, spec } = snapshot.cluster;
+  const ofSets = memberSets(snapshot).flatMap(({ metadata: { name }, spec: { volume } }) => {
+    const pods = snapshot.instances
+      .filter(({ replicaSet }) => replicaSet === name)
+      .map(({ podName }) => podName);
+    return resizeOf(snapshot, { owner: `ReplicaSet ${name}`, size: volume?.size, pods });
+  });
+  const ofEtcd = resizeOf(snapshot, {
+    owner: `StatefulSet ${etcdName(metadata.name)}`,
+    size: spec.failover.stateProvider?.etcd?.managed?.volume?.size,
+    pods: snapshot.pods
+      .filter((pod) => pod.metadata.labels?.[LABELS.component] === 'etcd')
+      .map((pod) => pod.metadata.name),
+  });
+  return [...ofSets, ...ofEtcd];
 }
 
-function resizeOf(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly Verdict[] {
-  const { name } = replicaSet.metadata;
-  const size = replicaSet.spec.volume?.size;
+interface Volumes {
+  readonly owner: string;
+  readonly size: string | undefined;
+  readonly pods: readonly string[];
+}
+
+function resizeOf(snapshot: ClusterSnapshot, { owner, size, pods }: Volumes): readonly Verdict[] {
   if (size === undefined) return [];
-  const claims = snapshot.instances
-    .filter((instance) => instance.replicaSet === name)
-    .flatMap(({ podName }) => findClaim(snapshot, podName));
+  const claims = pods.flatMap((pod) => findClaim(snapshot, pod));
   const larger = claims.find((claim) => judgeSize(claim, size) === 'larger');
   if (larger !== undefined) {
     const present = larger.status?.capacity?.['storage'] ?? '';
-    const message = `ReplicaSet ${name} asks for volumes of ${size}, and claim ${larger.metadata.name} has ${present}, which cannot shrink: set volume.size to that.`;
+    const message = `${owner} asks for volumes of ${size}, and claim ${larger.metadata.name} has ${present}, which cannot shrink: set volume.size to that.`;
     return [{ kind: 'refuse', reason: 'VolumeShrinkUnsupported', message }];
   }
   const actions = claims
     .filter((claim) => judgeSize(claim, size) === 'other')
     .map((claim): Action => ({ kind: 'resize-claim', name: claim.metadata.name, size }));
   if (actions.length > 0) {
-    return [act(actions, 'ResizingVolumes', `The volumes of ReplicaSet ${name} get ${size}.`)];
+    return [act(actions, 'ResizingVolumes', `The volumes of ${owner} get ${size}.`)];
   }
   const growing = claims.find((claim) => judgeSize(claim, size) === 'growing');
   if (growing === undefined) return [];

@@ -17,6 +17,7 @@ import { managedSections } from '../wanted-sections.ts';
 import { isLeaving, lostSets, memberSets, tellLostSet } from '../wanted-sets.ts';
 import { buildConditions, type Fact } from './conditions.ts';
 import { explainReplicaSets, summarize } from './replica-set-facts.ts';
+import { singlePointOfFailure } from './single-points-of-failure.ts';
 
 export function buildClusterStatus(
   snapshot: ClusterSnapshot,
@@ -93,6 +94,7 @@ function factsOf(snapshot: ClusterSnapshot, verdicts: readonly Verdict[]): reado
     degraded(verdicts),
     specValid(verdicts),
     bootstrapped(snapshot),
+    singlePointOfFailure(snapshot),
   ];
 }
 

@@ -55,6 +55,44 @@ describe('readSettings', () => {
   const cfg = (name: string): string => `--cfg=${path.join(folder, name)}`;
   const ofA = ['--app-name=app', '--instance-name=a'];
 
+  const MIB = 2 ** 20;
+  const machine = (limitMib: number, hasIpv6 = false): Pick<SettingsSources, 'machine'> => ({
+    machine: { cgroupMemoryBytes: limitMib * MIB, hasIpv6 },
+  });
+
+  it('sizes memtx_memory by the lower of the declared limit and that of the cgroup', () => {
+    const rowsMib = (declaredMib: number, cgroupMib: number): number =>
+      read({ code: { memory_limit: declaredMib * MIB }, ...machine(cgroupMib) }).options
+        .memoryBytes / MIB;
+    assert.deepEqual(
+      [
+        rowsMib(0, 0),
+        rowsMib(0, 2 ** 44),
+        rowsMib(0, 100),
+        rowsMib(0, 256),
+        rowsMib(512, 0),
+        rowsMib(4096, 1024),
+      ],
+      [256, 256, 32, 57, 262, 672],
+    );
+  });
+
+  it('keeps an explicit memtx_memory, and warns when it does not fit the limit', () => {
+    const code = { memtx_memory: 300 * MIB };
+    const { options, warnings } = read({ code, ...machine(256) });
+    assert.equal(options.memoryBytes, 300 * MIB);
+    assert.match(warnings.join(), /"memtx_memory" is 314572800, but only 59768832 fit/);
+    assert.deepEqual(read({ code, ...machine(1024) }).warnings, []);
+    assert.deepEqual(read({ code, ...machine(0) }).warnings, []);
+  });
+
+  it('listens on IPv6 too where the host has it, unless http_host is given', () => {
+    assert.equal(read(machine(0, true)).options.httpHost, '::');
+    assert.equal(read(machine(0, false)).options.httpHost, '0.0.0.0');
+    const code = { http_host: '0.0.0.0' };
+    assert.equal(read({ code, ...machine(0, true) }).options.httpHost, '0.0.0.0');
+  });
+
   it('prefers the command line to the environment, that to the file, and that to the code', () => {
     const code = { alias: 'of the code' };
     const environment = { TONEARM_ALIAS: 'of the environment' };

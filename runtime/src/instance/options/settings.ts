@@ -3,11 +3,13 @@ import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { parse } from 'yaml';
+import { MEMORY_LIMIT_MIN_BYTES, rowMemoryFor } from '../../contract/memory-limit.ts';
 import { OptionError } from './core/cast-option.ts';
 import {
   buildInstanceOptions,
   type InstanceOptions,
   isInstanceOption,
+  type Machine,
   refusesEmpty,
   validateCookie,
 } from './core/instance-options.ts';
@@ -31,6 +33,7 @@ export interface SettingsSources {
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** Lowest in rank: what the application's code gives. */
   readonly code: Readonly<Record<string, OptionValue>>;
+  readonly machine?: Machine;
 }
 
 /** The launcher tells its process of itself by this name. */
@@ -54,14 +57,28 @@ export function readSettings(sources: SettingsSources): Settings {
     ...file.options,
     ...direct,
   ]);
-  const options = buildInstanceOptions(all);
+  const options = buildInstanceOptions(all, sources.machine);
   const clusterCookie = readCookie(options);
   const clusterUuid = options.clusterUuid || uuidOfCookie(clusterCookie);
   return {
     options: { ...options, workdir: path.resolve(options.workdir), clusterCookie, clusterUuid },
     application: new Map([...all].filter(([name]) => !isInstanceOption(name) && name !== LAUNCHER)),
-    warnings: file.warnings,
+    warnings: [...file.warnings, ...warnOfMemory(options)],
   };
+}
+
+/** Not errors: an instance that ran with these values before must still start. */
+function warnOfMemory({ memoryLimitBytes, memoryBytes }: InstanceOptions): readonly string[] {
+  if (memoryLimitBytes < MEMORY_LIMIT_MIN_BYTES) {
+    return [
+      `the memory limit of ${memoryLimitBytes} bytes is below the minimum of ${MEMORY_LIMIT_MIN_BYTES}: the instance may be killed under load`,
+    ];
+  }
+  const fitting = rowMemoryFor(memoryLimitBytes);
+  if (memoryBytes <= fitting) return [];
+  return [
+    `option "memtx_memory" is ${memoryBytes}, but only ${fitting} fit the memory limit of ${memoryLimitBytes} bytes: the instance may be killed before it reports MEMORY_FULL`,
+  ];
 }
 
 /** An empty value counts as set, but where only a number or a word can stand: compose files leave those empty. */

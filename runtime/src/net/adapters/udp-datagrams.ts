@@ -2,7 +2,7 @@
 import { createSocket, type Socket } from 'node:dgram';
 import { ADDRCONFIG, V4MAPPED } from 'node:dns';
 import { lookup } from 'node:dns/promises';
-import { isIP, isIPv6 } from 'node:net';
+import { isIP, isIPv4, isIPv6 } from 'node:net';
 import type { Datagrams } from '../datagrams.ts';
 
 export interface UdpDatagramsOptions {
@@ -24,6 +24,8 @@ export class UdpDatagrams implements Datagrams {
   readonly port: number;
   readonly #socket: Socket;
   readonly #family: 4 | 6;
+  /** Bound to `::`, so it also serves IPv4, under mapped addresses. */
+  readonly #isDualStack: boolean;
   readonly #addresses = new Map<string, string>();
   /** Names that are looked up, or wait for it. */
   readonly #unresolved = new Set<string>();
@@ -54,6 +56,7 @@ export class UdpDatagrams implements Datagrams {
   private constructor(socket: Socket, family: 4 | 6) {
     this.#socket = socket;
     this.#family = family;
+    this.#isDualStack = socket.address().address === '::';
     this.port = socket.address().port;
     // What could not be sent is lost, as it may be anywhere on its way.
     socket.on('error', () => undefined);
@@ -62,8 +65,9 @@ export class UdpDatagrams implements Datagrams {
   async send(to: string, bytes: Uint8Array): Promise<void> {
     const { host, port } = splitPlace(to);
     const address = this.#addresses.get(host) ?? (await this.#resolve(host));
+    const target = this.#isDualStack && isIPv4(address) ? `::ffff:${address}` : address;
     await new Promise<void>((resolve, reject) => {
-      this.#socket.send(bytes, port, address, (error) => {
+      this.#socket.send(bytes, port, target, (error) => {
         if (error === null) resolve();
         else reject(error);
       });
@@ -72,8 +76,9 @@ export class UdpDatagrams implements Datagrams {
 
   onDatagram(listener: (bytes: Uint8Array, from: string) => void): void {
     this.#socket.removeAllListeners('message');
-    this.#socket.on('message', (message, { address, port, family }) => {
-      listener(Uint8Array.from(message), `${family === 'IPv6' ? `[${address}]` : address}:${port}`);
+    this.#socket.on('message', (message, { address, port }) => {
+      const host = address.replace(/^::ffff:(?=[\d.]+$)/, '');
+      listener(Uint8Array.from(message), `${isIPv6(host) ? `[${host}]` : host}:${port}`);
     });
   }
 
@@ -95,7 +100,11 @@ export class UdpDatagrams implements Datagrams {
     this.#lookups += 1;
     try {
       const hints = this.#family === 6 ? ADDRCONFIG | V4MAPPED : ADDRCONFIG;
-      const { address } = await lookup(host, { family: this.#family, hints });
+      // IPv4 first: a peer with both kinds of address may be listening on that one only.
+      const { address } = await lookup(
+        host,
+        this.#isDualStack ? { order: 'ipv4first' } : { family: this.#family, hints },
+      );
       this.#addresses.set(host, address);
       return address;
     } finally {

@@ -591,6 +591,9 @@ spec:
                     x-kubernetes-validations:
                       - rule: "!(has(self.replicas) && has(self.initialReplicas))"
                         message: give replicas (enforced) or initialReplicas (only at creation), not both
+                      - rule: "!has(self.autoscaling) || (self.count >= 1 && self.count <= self.autoscaling.maxCount)"
+                        message: with autoscaling, count must be from 1 to autoscaling.maxCount
+                        fieldPath: .count
                       - rule: has(self.volume) == has(oldSelf.volume)
                         message: a volume cannot be added to or taken from instances that exist
                         fieldPath: .volume
@@ -824,6 +827,25 @@ spec:
                               type: string
                               minLength: 1
                               maxLength: 64
+                      autoscaling:
+                        type: object
+                        required:
+                          - maxCount
+                        description: "For storages: adds ReplicaSets beyond count as memory fills, and rebalances. None is removed automatically."
+                        properties:
+                          maxCount:
+                            type: integer
+                            format: int32
+                            minimum: 1
+                            maximum: 500
+                            description: The most ReplicaSets to have. Lowering it drains and removes those above it.
+                          memoryThresholdPercent:
+                            type: integer
+                            format: int32
+                            minimum: 1
+                            maximum: 95
+                            default: 70
+                            description: A ReplicaSet is added when the rows of one take more than this share of memtx_memory.
             status:
               type: object
               description: What is.

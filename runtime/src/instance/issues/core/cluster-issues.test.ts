@@ -78,8 +78,8 @@ describe('clusterIssues', () => {
   });
 
   it('says that memory is nearly full', () => {
-    const full = (memoryUsedBytes: number, memoryLimitBytes: number): ClusterView['storage'] => ({
-      memoryUsedBytes,
+    const full = (memoryLiveBytes: number, memoryLimitBytes: number): ClusterView['storage'] => ({
+      memoryLiveBytes,
       memoryLimitBytes,
     });
     assert.deepEqual(topics({ storage: full(85, 100) }), []);

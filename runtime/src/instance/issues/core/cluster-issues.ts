@@ -11,7 +11,7 @@ export interface ClusterView {
   readonly membership: readonly GossipView[];
   /** Of this instance; undefined before it has joined. */
   readonly storage:
-    | { readonly memoryUsedBytes: number; readonly memoryLimitBytes: number }
+    | { readonly memoryLiveBytes: number; readonly memoryLimitBytes: number }
     | undefined;
 }
 
@@ -61,7 +61,7 @@ function noCoordinator({ topology }: ClusterView): readonly Issue[] {
 
 function fullMemory({ storage }: ClusterView): readonly Issue[] {
   if (storage === undefined) return [];
-  const part = storage.memoryUsedBytes / storage.memoryLimitBytes;
+  const part = storage.memoryLiveBytes / storage.memoryLimitBytes;
   if (part <= MEMORY_PART_MAX) return [];
   const percent = Math.floor(part * 100);
   const message =

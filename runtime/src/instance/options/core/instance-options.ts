@@ -6,6 +6,11 @@
 
 import { hostPortSchema, uuidSchema } from '../../../contract/cluster-config.ts';
 import type { GuestAccess } from '../../../contract/identity.ts';
+import {
+  effectiveMemoryLimit,
+  ROW_MEMORY_MIN_BYTES,
+  rowMemoryFor,
+} from '../../../contract/memory-limit.ts';
 import { castOption, OptionError, type OptionType } from './cast-option.ts';
 import { normalizeOptionName, type OptionValue } from './parse-options.ts';
 
@@ -46,7 +51,8 @@ export const optionDefinitions = {
   http_host: {
     type: 'string',
     default: '0.0.0.0',
-    description: 'Address that the HTTP server binds to.',
+    description:
+      'Address that all ports bind to. On a host with a routable IPv6 address the default is `::`, which accepts IPv4 too.',
   },
   http_port: {
     type: 'number',
@@ -113,10 +119,17 @@ export const optionDefinitions = {
     default: 'write',
     description: 'WAL durability: `write` survives a process crash, `fsync` a machine crash.',
   },
+  memory_limit: {
+    type: 'number',
+    default: 0,
+    description:
+      "Memory limit of the whole instance, in bytes. The cgroup's limit applies if it is lower, or if this is 0. The operator sets it from `resources.limits.memory`.",
+  },
   memtx_memory: {
     type: 'number',
     default: 268_435_456,
-    description: 'Memory limit for rows and indexes, in bytes. At least 32 MiB.',
+    description:
+      'Memory limit for rows and indexes, in bytes. At least 32 MiB. Under a `memory_limit`, the default follows that limit.',
   },
   guest_access: {
     type: 'string',
@@ -167,6 +180,8 @@ export interface InstanceOptions {
   readonly replicaSetUuid: string;
   readonly replicaSetName: string;
   readonly logMode: 'write' | 'fsync';
+  /** Of the whole instance; Infinity without a limit. */
+  readonly memoryLimitBytes: number;
   readonly memoryBytes: number;
   readonly guestAccess: GuestAccess;
   readonly connectionsLimit: number;
@@ -189,8 +204,24 @@ export function validateCookie(cookie: string): string | undefined {
     : 'may only have letters, digits and the signs _ . ~ -';
 }
 
-export function buildInstanceOptions(given: ReadonlyMap<string, OptionValue>): InstanceOptions {
+/** What the defaults of some options depend on. */
+export interface Machine {
+  /** 0 without a limit. */
+  readonly cgroupMemoryBytes: number;
+  readonly hasIpv6: boolean;
+}
+
+const PLAIN_MACHINE: Machine = { cgroupMemoryBytes: 0, hasIpv6: false };
+
+export function buildInstanceOptions(
+  given: ReadonlyMap<string, OptionValue>,
+  machine = PLAIN_MACHINE,
+): InstanceOptions {
   const read = reader(given);
+  const memoryLimitBytes = effectiveMemoryLimit(
+    readAtLeast(read, 'memory_limit', 0),
+    machine.cgroupMemoryBytes,
+  );
   const instanceName = read.text('instance_name');
   const number = /_(\d{1,4})$/.exec(instanceName)?.[1];
   const httpPort = readPort(
@@ -217,7 +248,7 @@ export function buildInstanceOptions(given: ReadonlyMap<string, OptionValue>): I
     appName: read.text('app_name'),
     alias: read.text('alias') || instanceName || 'instance',
     uri,
-    httpHost: read.text('http_host'),
+    httpHost: machine.hasIpv6 && !given.has('http_host') ? '::' : read.text('http_host'),
     httpPort,
     httpUri: `${uri.slice(0, uri.lastIndexOf(':'))}:${httpPort}`,
     clusterCookie: cookie,
@@ -228,7 +259,11 @@ export function buildInstanceOptions(given: ReadonlyMap<string, OptionValue>): I
     replicaSetUuid: readUuid('replica_set_uuid', read.text('replica_set_uuid')),
     replicaSetName: read.text('replica_set_name'),
     logMode: readOneOf('wal_mode', read.text('wal_mode'), ['write', 'fsync']),
-    memoryBytes: readAtLeast(read, 'memtx_memory', 32 * 1024 * 1024),
+    memoryLimitBytes,
+    memoryBytes:
+      given.has('memtx_memory') || memoryLimitBytes === Infinity
+        ? readAtLeast(read, 'memtx_memory', ROW_MEMORY_MIN_BYTES)
+        : rowMemoryFor(memoryLimitBytes),
     guestAccess: readOneOf('guest_access', read.text('guest_access'), ['none', 'read', 'write']),
     connectionsLimit: readAtLeast(read, 'connections_limit', 1),
     snapshots: {

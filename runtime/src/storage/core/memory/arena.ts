@@ -55,6 +55,10 @@ export class Arena {
   #pagePrevious = new Int32Array(0);
   #tupleBytes = 0;
   #usedPages = 0;
+  /** Of the blocks in use that share pages. */
+  #blockUnits = 0;
+  #blockUnitsPeak = 0;
+  #largePages = 0;
 
   constructor(budget: MemoryBudget) {
     this.#budget = budget;
@@ -75,6 +79,20 @@ export class Arena {
 
   get usedBytes(): number {
     return this.#usedPages * PAGE_BYTES;
+  }
+
+  /** What a fresh copy of the tuples would take: `usedBytes` without the blocks that deleted ones left free. */
+  get liveBytes(): number {
+    return this.#blockUnits * 2 ** UNIT_BITS + this.#largePages * PAGE_BYTES;
+  }
+
+  /** Which part of the most that it has held, since `resetPeak`, it holds now. */
+  get shareOfPeak(): number {
+    return this.#blockUnitsPeak > this.#blockUnits ? this.#blockUnits / this.#blockUnitsPeak : 1;
+  }
+
+  resetPeak(): void {
+    this.#blockUnitsPeak = 0;
   }
 
   chunkOf(handle: number): Uint8Array {
@@ -118,6 +136,8 @@ export class Arena {
       return;
     }
     assert(sizeClass !== FREE_PAGE, 'a block is freed once');
+    if (this.#blockUnits > this.#blockUnitsPeak) this.#blockUnitsPeak = this.#blockUnits;
+    this.#blockUnits -= this.#classUnits[sizeClass] as number;
     const chunk = this.chunks[handle >>> CHUNK_UNIT_BITS] as Uint8Array;
     const at = (handle & CHUNK_UNIT_MASK) << UNIT_BITS;
     const first = this.#pageFree[page] as number;
@@ -147,6 +167,7 @@ export class Arena {
     const units = (size + 15) >>> UNIT_BITS;
     if (units > LARGEST_CLASS_UNITS) return this.#allocateLarge(units);
     const sizeClass = this.#classOf[units] as number;
+    this.#blockUnits += this.#classUnits[sizeClass] as number;
     let page = this.#partial[sizeClass] as number;
     if (page === NONE) page = this.#takePage(sizeClass);
     this.#pageUsed[page] = (this.#pageUsed[page] as number) + 1;
@@ -277,6 +298,7 @@ export class Arena {
     for (const page of taken) this.#pageClass[page] = LARGE_PAGE;
     this.#pageUsed[first] = count;
     this.#usedPages += count;
+    this.#largePages += count;
     this.#budget.add(count * PAGE_BYTES);
     // Handle 0 is none: the first page of all is never the first of a large block.
     return (first << PAGE_UNIT_BITS) >>> 0;
@@ -295,6 +317,7 @@ export class Arena {
 
   #freeLarge(first: number): void {
     const count = this.#pageUsed[first] as number;
+    this.#largePages -= count;
     for (let page = first + count - 1; page >= first; page--) this.#giveBack(page);
   }
 }

@@ -26,6 +26,7 @@ export class DiscardedTuples {
       // While all is loaded nobody else waits.
       for (const handle of primary.handles()) this.#arena.free(handle);
       primary.dispose();
+      this.#arena.resetPeak();
       return;
     }
     const place = { leaf: 0, slot: 0 };
@@ -43,6 +44,8 @@ export class DiscardedTuples {
       if (handle === 0) {
         primary.dispose();
         this.#all.shift();
+        // Its indexes are gone with it, so the peak says nothing about the remaining ones.
+        this.#arena.resetPeak();
         break;
       }
       primary.tree.forward(place);

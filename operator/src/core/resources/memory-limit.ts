@@ -1,0 +1,34 @@
+/** The memory limit of the instance container, after all overlays. The runtime sizes `memtx_memory` by it. */
+import { MEMORY_LIMIT_MIN_BYTES } from '@tonearm/runtime/contract';
+import { parseQuantity } from '../../api/quantity.ts';
+import type { PodTemplate } from './pod-overlay.ts';
+
+/** Also for nodes where the runtime cannot read its cgroup, such as sandboxes and `tonearm up`. */
+const VARIABLE = 'TONEARM_MEMORY_LIMIT';
+
+export function withMemoryLimit(template: PodTemplate): PodTemplate {
+  const [main, ...sidecars] = template.spec.containers;
+  const bytes = limitOf(template);
+  const { env = [] } = main ?? {};
+  if (main === undefined || bytes === 0 || env.some(({ name }) => name === VARIABLE))
+    return template;
+  const told = { ...main, env: [...env, { name: VARIABLE, value: String(bytes) }] };
+  return { ...template, spec: { ...template.spec, containers: [told, ...sidecars] } };
+}
+
+/** A limit that the StatefulSet already has is accepted: earlier releases allowed any. */
+export function checkMemoryLimit(
+  wanted: PodTemplate,
+  present: PodTemplate | undefined,
+): string | undefined {
+  const bytes = limitOf(wanted);
+  if (bytes === 0 || bytes >= MEMORY_LIMIT_MIN_BYTES) return undefined;
+  if (present !== undefined && limitOf(present) === bytes) return undefined;
+  const given = wanted.spec.containers[0]?.resources?.limits?.['memory'] ?? '';
+  return `resources.limits.memory: ${given} is too small to run an instance; set at least ${MEMORY_LIMIT_MIN_BYTES / 2 ** 20}Mi.`;
+}
+
+/** 0 for no limit, as in Kubernetes. */
+function limitOf({ spec }: PodTemplate): number {
+  return Math.ceil(parseQuantity(spec.containers[0]?.resources?.limits?.['memory'] ?? 0)) || 0;
+}

@@ -1,0 +1,92 @@
+/**
+ * Autoscaling of storages: a template with `autoscaling` gets one more replica set when one of its sets is too full.
+ *
+ * Creating the ReplicaSet is the whole decision: from then on it counts as wanted (`wanted-sets.ts`), joins like any
+ * other, and the rebalancer fills it. Memory is judged only while the cluster is at rest, so each new replica set has
+ * had its effect before the next is considered. Nothing is ever removed automatically.
+ */
+import type { ReplicaSetTemplate } from '../../api/v1alpha1/cluster.ts';
+import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
+import { applyNeeded } from '../apply-needed.ts';
+import { countBuckets, rebalancerOf } from '../buckets.ts';
+import { replicaSetUuidOf } from '../identity.ts';
+import { buildReplicaSet } from '../resources/build-replica-set.ts';
+import { templatedReplicaSetName } from '../resources/names.ts';
+import { storesBuckets } from '../roles.ts';
+import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
+import { isSettled, readTopology, writableLeader } from '../topology.ts';
+import type { Action, Verdict } from '../verdict.ts';
+import { act } from '../verdict.ts';
+import { countOf, isLeaving, memberSets, wantedTemplated } from '../wanted-sets.ts';
+
+export function addReplicaSets(snapshot: ClusterSnapshot): readonly Verdict[] {
+  return snapshot.cluster.spec.replicaSets.flatMap((template) => autoscale(snapshot, template));
+}
+
+function autoscale(snapshot: ClusterSnapshot, template: ReplicaSetTemplate): readonly Verdict[] {
+  const { autoscaling } = template;
+  const { cluster, roles } = snapshot;
+  if (autoscaling === undefined || roles === undefined) return [];
+  if (!storesBuckets(template.roles, roles)) {
+    const message = `Template ${template.name} stores no buckets, so autoscaling does not apply to it: scale routers with a HorizontalPodAutoscaler.`;
+    return [{ kind: 'refuse', reason: 'AutoscalingUnsupported', message }];
+  }
+  const threshold = autoscaling.memoryThresholdPercent;
+  const full = setsAtRest(snapshot, template).find(
+    (replicaSet) => !replicaSet.spec.locked && memoryPercent(snapshot, replicaSet) > threshold,
+  );
+  if (full === undefined) return [];
+  const cause = `ReplicaSet ${full.metadata.name} uses more than ${threshold}% of its memory for rows`;
+  const count = countOf(snapshot, template);
+  if (count >= autoscaling.maxCount) {
+    const message = `${cause}, and template ${template.name} has reached autoscaling.maxCount: raise that or the memory limit.`;
+    return [{ kind: 'complain', reason: 'AutoscalingLimitReached', message }];
+  }
+  const name = templatedReplicaSetName(cluster.metadata.name, template.name, count + 1);
+  if (snapshot.replicaSets.some(({ metadata }) => metadata.name === name)) return [];
+  const guarded = snapshot.operator.guardsReplicaSets;
+  const intent = buildReplicaSet({ cluster, template, name, found: undefined, guarded });
+  const note = `${cause}: adding ReplicaSet ${name}.`;
+  const event: Action = {
+    kind: 'event',
+    regarding: { kind: 'Cluster', name: cluster.metadata.name },
+    type: 'Normal',
+    reason: 'AddingReplicaSet',
+    action: 'Scale',
+    note,
+  };
+  return [act([...applyNeeded(snapshot, 'replicaSets', intent), event], 'AddingReplicaSet', note)];
+}
+
+/** The replica sets of the template, or none while their memory may still change because buckets move. */
+function setsAtRest(
+  snapshot: ClusterSnapshot,
+  template: ReplicaSetTemplate,
+): readonly ReplicaSet[] {
+  const rebalancer = rebalancerOf(snapshot, template.vshardGroup);
+  const isBalanced =
+    rebalancer?.state === 'balanced' && rebalancer.configVersion === snapshot.config?.meta.version;
+  if (!isBalanced || !isSettled(snapshot)) return [];
+  const names = wantedTemplated(snapshot)
+    .filter((wanted) => wanted.template === template)
+    .map(({ name }) => name);
+  const sets = memberSets(snapshot).filter(({ metadata }) => names.includes(metadata.name));
+  const isAtRest = sets.length === names.length && sets.every((set) => hasItsShare(snapshot, set));
+  return isAtRest ? sets : [];
+}
+
+/** It has joined with its weight, and no rows of moved buckets are left to be collected. */
+function hasItsShare(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): boolean {
+  const uuid = replicaSetUuidOf(snapshot, replicaSet);
+  const weight = readTopology(snapshot.config).replicasets[uuid]?.weight ?? 0;
+  const buckets = countBuckets(snapshot, uuid);
+  if (weight === 0 || buckets === undefined || isLeaving(snapshot, replicaSet)) return false;
+  return buckets.present === buckets.owned;
+}
+
+/** By its leader, which is the one that rejects writes. 0 for a runtime that does not report its memory. */
+function memoryPercent(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): number {
+  const leader = writableLeader(snapshot, replicaSetUuidOf(snapshot, replicaSet));
+  const memory = leader === undefined ? undefined : statusOf(leader)?.memory;
+  return memory === undefined ? 0 : (100 * memory.liveBytes) / memory.limitBytes;
+}

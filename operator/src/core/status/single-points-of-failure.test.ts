@@ -1,0 +1,59 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { LABELS } from '../../api/names.ts';
+import { buildCluster } from '../../testing/cluster-objects.ts';
+import { editSetSpec, settledWorld } from '../../testing/snapshots.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
+import { singlePointOfFailure } from './single-points-of-failure.ts';
+
+const world = settledWorld();
+world.scale('employees-router-1', 2);
+for (let round = 0; round < 5; round++) world.reconcile();
+
+/** Two routers, 2 × 2 storages and three etcd members; a pod runs on the node of its ordinal unless it is moved. */
+function layout(
+  moved: Readonly<Record<string, string>> = {},
+  failover: object = {},
+): ClusterSnapshot {
+  const snapshot = world.snapshot();
+  const etcd = snapshot.pods.slice(0, 3).map((pod, ordinal) => ({
+    ...pod,
+    metadata: { name: `employees-etcd-${ordinal}`, labels: { [LABELS.component]: 'etcd' } },
+  }));
+  const pods = [...snapshot.pods, ...etcd].map((pod) => {
+    const { name } = pod.metadata;
+    return { ...pod, spec: { ...pod.spec, nodeName: moved[name] ?? `n${name.slice(-1)}` } };
+  });
+  const stateProvider = { etcd: { managed: { replicas: 3 } } };
+  return { ...snapshot, pods, cluster: buildCluster({ failover: { stateProvider, ...failover } }) };
+}
+
+describe('singlePointOfFailure', () => {
+  const cases: readonly (readonly [ClusterSnapshot, RegExp])[] = [
+    [layout(), /^False Redundant/],
+    [{ ...layout(), roles: undefined }, /^Unknown RolesUnknown/],
+    [layout({}, { stateProvider: { etcd: { managed: {} } } }), /^True SingleEtcdMember/],
+    [layout({ 'employees-etcd-2': 'n0' }), /^True SingleNode Node n0 runs so many etcd members/],
+    [layout({ 'employees-router-1-1': 'n0' }), /^True SingleNode Node n0 runs every router/],
+    [
+      layout({ 'employees-storage-2-0': 'n1' }),
+      /^True SingleNode Node n1 runs every member of employees-storage-2\.$/,
+    ],
+    [
+      editSetSpec(layout(), 'employees-router-1', { replicas: 1 }),
+      /^True SingleRouter .* one failover coordinator/,
+    ],
+    [
+      editSetSpec(layout(), 'employees-storage-1', { replicas: 1 }),
+      /^True SingleStorageMember .*trs\/employees-storage-1/,
+    ],
+    [layout({}, { mode: 'Disabled' }), /^True FailoverDisabled/],
+    [layout({}, { mode: 'Raft' }), /^True NoSpareVoter/],
+  ];
+  for (const [snapshot, expected] of cases) {
+    it(`reports ${expected.source}`, () => {
+      const { status, reason, message } = singlePointOfFailure(snapshot);
+      assert.match(`${status} ${reason} ${message}`, expected);
+    });
+  }
+});

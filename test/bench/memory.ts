@@ -1,0 +1,101 @@
+/**
+ * Whether an instance stays within its memory limit: `node scripts/run.mjs test/bench/memory.ts LIMIT_MIB`.
+ *
+ * Fills a replica set of two through a router until `MEMORY_FULL`, and prints the peak of anonymous and shared resident
+ * memory (launcher and data process together) in each phase. That is what a container's limit cannot reclaim.
+ */
+import { readFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { connect } from '@tonearm/runtime/client';
+import { employees } from '../../examples/employees/roles/employee-space.ts';
+import { LocalCluster } from '../support/local-cluster.ts';
+import { COOKIE, type LocalInstance } from '../support/local-instance.ts';
+import { startStateboard } from '../support/stateboard.ts';
+
+const MIB = 2 ** 20;
+const WRITERS = 8;
+const BATCH_ROWS = 100;
+
+function residentMib(instance: LocalInstance): number {
+  try {
+    const status = [instance.pid, instance.dataPid].map((pid) =>
+      readFileSync(`/proc/${pid}/status`, 'utf8'),
+    );
+    const sizes = [...status.join('').matchAll(/^Rss(?:Anon|Shmem):\s+(\d+)/gm)];
+    return sizes.reduce((sum, [, kib]) => sum + Number(kib), 0) / 1024;
+  } catch {
+    // It is being restarted.
+    return 0;
+  }
+}
+
+await using running = new AsyncDisposableStack();
+const stateboard = running.adopt(await startStateboard(), (started) => started.stop());
+const cluster = running.adopt(
+  await LocalCluster.start({
+    provider: stateboard.provider('/bench'),
+    storages: [2],
+    fencingTtlSeconds: 10,
+    patienceMs: 180_000,
+    environment: {
+      TONEARM_MEMORY_LIMIT: String(Number(process.argv[2] ?? 256) * MIB),
+      TONEARM_LOG_LEVEL: 'info',
+    },
+  }),
+  (started) => started.stop(),
+);
+const client = running.use(
+  await connect({ addresses: `127.0.0.1:${cluster.router.port}`, password: COOKIE }),
+);
+const leader = await cluster.settled(0);
+const follower = cluster.storages.flat().find((one) => one !== leader) ?? leader;
+
+async function phase(name: string, work: () => Promise<unknown>): Promise<void> {
+  const peaks = [cluster.router, leader, follower].map((instance) => ({ instance, mib: 0 }));
+  const timer = setInterval(() => {
+    for (const peak of peaks) peak.mib = Math.max(peak.mib, residentMib(peak.instance));
+  }, 20);
+  await work().finally(() => clearInterval(timer));
+  process.stdout.write(`| ${name} | ${peaks.map(({ mib }) => mib.toFixed(0)).join(' | ')} |\n`);
+}
+
+let written = 0;
+async function fill(): Promise<void> {
+  for (;;) {
+    const rows = Array.from({ length: BATCH_ROWS }, () => ({
+      employee_id: `e${written++}`,
+      name: 'n'.repeat(900),
+      department: 'Delivery',
+      position: 'Developer',
+      salary: written % 100_000,
+    }));
+    const { errors } = await client.space(employees).replaceMany(rows);
+    if (
+      JSON.stringify(errors).includes('memtx_memory') ||
+      errors.some(({ code }) => code === 'MEMORY_FULL')
+    )
+      return;
+  }
+}
+
+async function scan(): Promise<void> {
+  let left = 50_000;
+  for await (const _ of client.space(employees).pairs([])) if (--left === 0) return;
+}
+
+process.stdout.write('| peak MiB | router | leader | follower |\n|---|---|---|---|\n');
+await phase('idle', () => sleep(1000));
+await phase('fill', () => Promise.all(Array.from({ length: WRITERS }, fill)));
+await phase('scan', scan);
+await phase('snapshot', () => leader.request('POST', '/admin/snapshot', {}, 120_000));
+await phase('reseed the follower', async () => {
+  await follower.request('POST', '/admin/reseed', { force: true }, 120_000);
+  await follower.ended();
+  follower.start();
+  await cluster.settled(0);
+});
+await phase('restart the follower', async () => {
+  await follower.stop();
+  follower.start();
+  await cluster.settled(0);
+});
