@@ -32,12 +32,14 @@ import type { Disk } from '../storage/disk.ts';
 import { ConfigStore } from './config-store.ts';
 import { versionOf } from './core/apply-patch.ts';
 import { type PlannedChange, planChange } from './core/plan-change.ts';
+import { changesProvider } from './core/provider-change.ts';
 import { enabledParticipants, stateProviderOf, topologyOf } from './core/read-sections.ts';
 import { refusalOfIssues, validateConfig } from './core/topology/validate-config.ts';
 import type { KnownDecision } from './core/two-phase/decisions.ts';
 import type { Lock, ParticipantOutcome } from './core/two-phase/participant-state.ts';
 import { type ParticipantRules, SAFE_RULES } from './core/two-phase/participant-state.ts';
 import { baseOf } from './core/two-phase/plan-prepare.ts';
+import { checkNewProvider, PROVIDER_FIELD } from './two-phase/check-new-provider.ts';
 import { ConfigCatchUp } from './two-phase/config-catch-up.ts';
 import { findSilent, runTwoPhase, tellLeftOut } from './two-phase/config-coordinator.ts';
 import { ConfigDecisions } from './two-phase/config-decisions.ts';
@@ -52,6 +54,8 @@ export interface ConfigHooks {
   /** Applies a config that is active already. Called in order, also while the one before is being applied; not part of the commit's answer. */
   onCommitted(next: ClusterConfig, previous: ClusterConfig | undefined): Promise<void>;
   openProvider(config: StateProviderConfig): StateProvider;
+  /** Can every instance of the cluster change its state provider? Left out: yes. */
+  canChangeProvider?(): boolean;
   /** Roles of the application, for the rule that refuses unknown ones. */
   knownRoles?(): readonly string[];
   storesBuckets?(roles: readonly string[]): boolean;
@@ -298,9 +302,10 @@ export class ConfigService {
   }
 
   async #onFinish(kind: 'commit' | 'abort', body: unknown): Promise<unknown> {
-    const { changeId, reason } = parseBody(finishRequestSchema, body);
+    const request = parseBody(finishRequestSchema, body);
+    const { changeId } = request;
     this.#resolver.heard(changeId);
-    const outcome = await this.#participant.request({ kind, changeId, reason });
+    const outcome = await this.#participant.request({ kind, ...request });
     if (outcome.kind !== 'state') {
       this.#catchUp.lookSoon();
       throw this.#undecided(outcome);
@@ -343,7 +348,43 @@ export class ConfigService {
       self: previous === undefined ? uuid : undefined,
       judge: uuid,
     });
-    return hooks.mayPrepare() ?? refusalOfIssues(issues) ?? (await hooks.validate(next, previous));
+    return (
+      hooks.mayPrepare() ??
+      refusalOfIssues(issues) ??
+      (changesProvider(baseOf(previous, next), next)
+        ? await this.#checkProvider(next)
+        : undefined) ??
+      (await hooks.validate(next, previous))
+    );
+  }
+
+  async #checkProvider(next: ClusterConfig): Promise<Refusal | undefined> {
+    const { hooks, clusterUuid } = this.#options;
+    if (hooks.canChangeProvider?.() === false) {
+      const message =
+        'The state provider can be changed only when every instance runs a version that supports it. Upgrade the others first.';
+      return { code: 'NOT_SUPPORTED', message, field: PROVIDER_FIELD };
+    }
+    const wanted = stateProviderOf(next);
+    if (wanted === undefined) return undefined;
+    const provider = hooks.openProvider(wanted);
+    try {
+      const timeoutMs = this.#timings.providerTimeoutMs;
+      return await checkNewProvider(provider, { clusterUuid, timeoutMs });
+    } finally {
+      await provider.close();
+    }
+  }
+
+  async #leaveProvider(previous: ClusterConfig, next: ClusterConfig): Promise<void> {
+    if (baseOf(previous, next) !== undefined)
+      await this.#catchUp.recordProviderChange(previous, next);
+    const inUse = JSON.stringify(stateProviderOf(this.active));
+    for (const [key, provider] of [...this.#providers]) {
+      if (key === inUse) continue;
+      this.#providers.delete(key);
+      await provider.close();
+    }
   }
 
   #decisionsOf(config: ClusterConfig): ConfigDecisions | undefined {
@@ -357,6 +398,11 @@ export class ConfigService {
   }
 
   #apply(next: ClusterConfig, previous: ClusterConfig | undefined): void {
+    if (previous !== undefined && changesProvider(previous, next)) {
+      this.#options.tasks.run('change the state provider', () =>
+        this.#leaveProvider(previous, next),
+      );
+    }
     const one = Promise.resolve().then(() => this.#options.hooks.onCommitted(next, previous));
     const all = Promise.all([this.#applied, one]).then(() => undefined);
     this.#applied = all;

@@ -8,6 +8,8 @@
 export const capabilities = [
   /** Ignores unknown fields in peer messages, status and state provider records. */
   'tolerant-readers',
+  /** Accepts a config that adds, changes or removes the state provider. */
+  'provider-change',
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

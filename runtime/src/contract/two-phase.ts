@@ -68,6 +68,8 @@ export type PrepareAnswer = z.infer<typeof prepareAnswerSchema>;
 export const finishRequestSchema = z.object({
   changeId: z.string(),
   reason: z.string().max(1000).default(''),
+  /** On the abort of a change of the state provider: no provider keeps its decision. */
+  withoutProvider: z.boolean().optional(),
 });
 export type FinishRequest = z.infer<typeof finishRequestSchema>;
 

@@ -5,13 +5,20 @@
  * replica set change, or when a set becomes too small for mode `raft`. Without one, before the first config, nobody leads.
  */
 import { z } from 'zod';
+import { isSameStore } from '../config/core/provider-change.ts';
+import { stateProviderOf } from '../config/core/read-sections.ts';
 import type { PromiseReport } from '../config/core/topology/candidate.ts';
 import {
   effectiveMode,
   engineKey,
   type FailoverMode,
 } from '../config/core/topology/effective-mode.ts';
-import { type StateProviderConfig, type Topology, uuidSchema } from '../contract/cluster-config.ts';
+import {
+  type ClusterConfig,
+  type StateProviderConfig,
+  type Topology,
+  uuidSchema,
+} from '../contract/cluster-config.ts';
 import type { InstanceIdentity } from '../contract/identity.ts';
 import { type Issue, positionSchema } from '../contract/instance-status.ts';
 import type { Seat } from '../contract/provider-records.ts';
@@ -71,6 +78,8 @@ export interface FailoverServiceOptions {
   readonly isConfigOld?: ((applied: Topology) => boolean) | undefined;
   /** Of the config that is active; left out: 0. */
   readonly configVersion?: (() => number) | undefined;
+  /** The configs that are active or prepared, which may be ahead of the one applied here. */
+  readonly comingConfigs?: (() => readonly (ClusterConfig | undefined)[]) | undefined;
   /** A client of its own, with the cluster's prefix; this service closes it. */
   readonly openProvider: (config: StateProviderConfig) => StateProvider;
   /** What renews leases beside the main loop; left out: the main loop does it. */
@@ -86,6 +95,8 @@ interface Running {
   readonly engine: LeadershipEngine;
   readonly tasks: TaskRegistry;
   readonly provider: StateProvider | undefined;
+  /** How `provider` and the renewals reach the store now. */
+  readonly access: { config: StateProviderConfig | undefined; renewals: LeaseRenewals | undefined };
   readonly ttlMs: number;
 }
 
@@ -153,7 +164,9 @@ export class FailoverService implements LeadershipPort {
       const own = server === undefined || server === 'expelled' ? undefined : server;
       const mode = effectiveMode(topology, own?.replicaset_uuid);
       const key = engineKey(topology, mode, own?.replicaset_uuid);
-      if (key !== this.#running?.key) {
+      const { state_provider: provider } = topology.failover;
+      if (key === this.#running?.key && !this.#isOtherStore(provider)) this.#changeAccess(provider);
+      else {
         await this.#stop();
         this.#replicaSetUuid = own?.replicaset_uuid;
         // What is acknowledged in another mode need not be on a majority: all must vote when this one comes again.
@@ -232,7 +245,11 @@ export class FailoverService implements LeadershipPort {
     const { state_provider: config, fencing_ttl: ttl } = topology.failover;
     const mode = effectiveMode(topology, replicaSetUuid);
     const provider = mode === 'stateful' && config !== undefined ? openProvider(config) : undefined;
-    const renewals = config && openRenewals?.(config);
+    const access = { config, renewals: config && openRenewals?.(config) };
+    const first = access.renewals;
+    const renewals: LeaseRenewals | undefined = first && {
+      start: (target) => (access.renewals ?? first).start(target),
+    };
     const tasks = new TaskRegistry(logger, onFatal);
     const ttlMs = ttl * 1000;
     const shared = {
@@ -249,9 +266,35 @@ export class FailoverService implements LeadershipPort {
       provider === undefined
         ? this.#withoutProvider(mode, { ...shared, raft })
         : new StatefulLeadership({ ...shared, provider, renewals, ttlMs });
-    this.#running = { key, engine, tasks, provider, ttlMs };
+    this.#running = { key, engine, tasks, provider, access, ttlMs };
     tasks.run('leadership', (signal) => engine.run(signal));
     tasks.run('granted peer leases', (signal) => this.#grants.run(signal));
+  }
+
+  #isOtherStore(config: StateProviderConfig | undefined): boolean {
+    const running = this.#running;
+    return running?.provider !== undefined && !isSameStore(running.access.config, config);
+  }
+
+  /** Other endpoints or credentials of the same store: the lease is kept. */
+  #changeAccess(config: StateProviderConfig | undefined): void {
+    const running = this.#running;
+    if (running?.provider === undefined || config === undefined) return;
+    if (JSON.stringify(config) === JSON.stringify(running.access.config)) return;
+    running.provider.reconfigure?.(config);
+    running.access.config = config;
+    running.access.renewals = this.#options.openRenewals?.(config);
+  }
+
+  /**
+   * Coordinators on two stores could appoint two leaders for one term. Every instance prepares a move before any
+   * commits it, and the first appointment in a store takes the promises of all members. So if no member promises
+   * between its prepare and its switch, none uses the old store any more when the new one names a leader.
+   */
+  #refuseWhileMoving(): void {
+    const coming = this.#options.comingConfigs?.() ?? [];
+    if (!coming.some((config) => config && this.#isOtherStore(stateProviderOf(config)))) return;
+    throw new ClusterError('STATE_FORBIDS', { message: 'The state provider is being changed.' });
   }
 
   #withoutProvider(
@@ -288,9 +331,11 @@ export class FailoverService implements LeadershipPort {
     this.#assertOwn(replicaSetUuid);
     const engine = this.#running?.engine;
     if (engine === undefined) throw new ClusterError('STATE_FORBIDS');
+    this.#refuseWhileMoving();
     const { position, promisedTerm, logIncarnation } = await this.#grants.promise(
       async (grant) => (await engine.isGrantOver?.(grant)) ?? false,
       async () => {
+        this.#refuseWhileMoving();
         engine.promising(term);
         return this.#options.storage.promise(term);
       },

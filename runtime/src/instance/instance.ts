@@ -250,9 +250,11 @@ export class Instance {
         validate: (next, previous) => this.#validate(next, previous),
         onCommitted: (next) => {
           this.#membership.configure(next);
+          this.#held.report();
           return this.#lifecycle.committed(next);
         },
         openProvider: createStateProvider,
+        canChangeProvider: () => this.#membership.capabilities.has('provider-change'),
         knownRoles: () => this.#roles.knownRoles,
         storesBuckets: (roles) => this.#roles.enabled(roles).includes(VSHARD_STORAGE),
       },

@@ -69,7 +69,7 @@ export interface ReplicaSetServicesOptions {
   readonly rowDatabase: RowDatabase;
   readonly snapshots: InstanceOptions['snapshots'];
   readonly config: () => ClusterConfig | undefined;
-  readonly configAge: Pick<ConfigService, 'mayBeOld' | 'isNewest'>;
+  readonly configAge: Pick<ConfigService, 'mayBeOld' | 'isNewest' | 'lock'>;
   readonly openProvider: (config: StateProviderConfig) => StateProvider;
   readonly openRenewals: (config: StateProviderConfig) => LeaseRenewals;
   readonly reporter: LeadershipReporter;
@@ -133,6 +133,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       topology: () => topologyOf(config()),
       isConfigOld: (applied) => options.configAge.mayBeOld || applied !== topologyOf(config()),
       configVersion: () => config()?.meta.version ?? 0,
+      comingConfigs: () => [config(), options.configAge.lock?.next],
       limits: {
         snapshotIntervalMs: snapshots.intervalMs,
         snapshotCount: snapshots.count,
@@ -272,6 +273,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       logger,
       storage: this.storage,
       configVersion: () => config()?.meta.version ?? 0,
+      comingConfigs: () => [config(), options.configAge.lock?.next],
       instance: { uuid: identity.uuid, name, replicaSetUuid },
     });
   }
@@ -286,6 +288,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       topology: () => topologyOf(config()),
       groups: () => vshardGroupsOf(config()),
       configVersion: () => config()?.meta.version ?? 0,
+      comingConfigs: () => [config(), options.configAge.lock?.next],
       usedBytes: () => this.storage.figures().memoryUsedBytes,
       isLeader: () => this.isWritable,
       isLed: (uuid) => this.#isLed(uuid),

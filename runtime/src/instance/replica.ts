@@ -27,7 +27,7 @@ import type { Disk } from '../storage/disk.ts';
 export interface ReplicaOptions
   extends Pick<
       FailoverServiceOptions,
-      'membership' | 'isReady' | 'isConfigOld' | 'configVersion' | 'openRenewals'
+      'membership' | 'isReady' | 'isConfigOld' | 'configVersion' | 'comingConfigs' | 'openRenewals'
     >,
     Pick<StorageServiceOptions, 'logMode' | 'memoryBytes' | 'rowDatabase' | 'limits' | 'defer'>,
     Pick<CoordinatorServiceOptions, 'cookieHash'> {
@@ -86,6 +86,7 @@ export class Replica {
         isConfigOld,
         ...(isReady && { isReady }),
         configVersion: options.configVersion,
+        ...(options.comingConfigs && { comingConfigs: options.comingConfigs }),
         openRenewals: options.openRenewals,
         storage: this.#storageForFailover(),
         openProvider: (config) => options.openProvider(config, 'failover'),

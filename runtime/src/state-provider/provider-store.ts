@@ -2,6 +2,7 @@
  * The server behind a state provider, as it is: its revisions begin anew when it is set up anew. Only `EpochGuard`
  * uses it; everybody else sees a `StateProvider`, whose revisions never come twice.
  */
+import type { StateProviderConfig } from '../contract/cluster-config.ts';
 import type {
   ProviderCallOptions,
   ProviderChange,
@@ -50,5 +51,7 @@ export interface ProviderStore {
   ): Promise<void>;
   /** What is wrong with the server, in sentences for people. Absent where there is nothing to look at. */
   check?(options: ProviderCallOptions): Promise<readonly string[]>;
+  /** Uses other endpoints or credentials for the same store from now on. Revisions keep their meaning. */
+  reconfigure?(config: StateProviderConfig): void;
   close(): Promise<void>;
 }

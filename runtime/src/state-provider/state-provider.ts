@@ -7,6 +7,8 @@
  * Everything safe is built from `transact`: compare revisions, then write all or nothing.
  * A call rejects with `ProviderError`; after `kind: 'unknown'` the outcome of a transaction is not known.
  */
+import type { StateProviderConfig } from '../contract/cluster-config.ts';
+
 export interface ProviderEntry {
   readonly key: string;
   readonly value: string;
@@ -84,6 +86,8 @@ export interface StateProvider {
   revisionAt(place: ProviderPlace): Promise<number>;
   /** What is wrong with the server itself, in sentences for people; never rejects. Asked now and then, by one instance. */
   check?(options: ProviderCallOptions): Promise<readonly string[]>;
+  /** Uses other endpoints or credentials for the same store from now on. Revisions keep their meaning. */
+  reconfigure?(config: StateProviderConfig): void;
   close(): Promise<void>;
 }
 

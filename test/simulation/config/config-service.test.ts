@@ -353,16 +353,73 @@ describe('ConfigService and its state provider', () => {
     assert.equal(lost.service.active?.meta.version, 2);
   });
 
-  it('refuses another provider', async () => {
-    const story = await Story.bootstrapped();
+  function withProvider(story: Story, prefix: string | undefined): ConfigPatch {
     const topology = topologyOf(story.at(0).service?.active);
-    const provider = { ...story.world.providerConfig, prefix: '/elsewhere' };
+    const provider = prefix === undefined ? undefined : { ...story.world.providerConfig, prefix };
     const failover = { ...topology.failover, state_provider: provider };
-    const error = await story.refusal(0, { topology: toSection({ ...topology, failover }) });
-    assert.deepEqual(
-      [error.code, error.field],
-      ['NOT_SUPPORTED', 'sections.topology.failover.state_provider'],
-    );
+    return { topology: toSection({ ...topology, failover }) };
+  }
+
+  it('adds, moves and removes the provider, and takes changes after each', async () => {
+    const story = await Story.bootstrapped(false);
+    for (const [round, prefix] of ['/a/', '/b/', '/a/', undefined].entries()) {
+      await story.patch(0, withProvider(story, prefix));
+      await story.world.clock.advance(500);
+      await story.patch(1, { notes: round });
+    }
+    assert.deepEqual(story.versions(), [9, 9, 9, 9, 0]);
+  });
+
+  it('keeps the provider when the new one cannot be reached, and leaves no lock', async () => {
+    const story = await Story.bootstrapped();
+    story.world.providerFaults = { ...story.world.providerFaults, reach: 'refused' };
+    story.at(1).applyProviderFaults(story.world.providerFaults);
+    const error = await story.refusal(0, withProvider(story, '/elsewhere/'));
+    assert.match(error.message, /new state provider cannot be used/);
+    assert.deepEqual(story.versions(), [1, 1, 1, 1, 0]);
+    assert.ok(story.instances.every(({ service }) => service?.lock === undefined));
+  });
+
+  it('releases the locks of a provider change that one instance rejected while no provider responds to it', async () => {
+    const story = await Story.bootstrapped();
+    const open = story.world.providerFaults;
+    const away = { ...open, reach: 'refused' } as const;
+    // Only the last to open its client of the new provider finds it unreachable.
+    let opened = 0;
+    Object.defineProperty(story.world, 'providerFaults', {
+      get: () => (++opened === 4 ? away : open),
+    });
+    await story.world.clock.advance(2000);
+    opened = 0;
+    for (const instance of story.instances) instance.applyProviderFaults(away);
+    await story.refusal(0, withProvider(story, '/elsewhere/'));
+    await story.world.clock.advance(30_000);
+    assert.deepEqual(story.versions(), [1, 1, 1, 1, 0]);
+    assert.ok(story.instances.every(({ service }) => service?.lock === undefined));
+  });
+
+  it('brings a disabled instance over to the new provider', async () => {
+    const story = await Story.bootstrapped();
+    await story.patch(0, { topology: story.disabled(3) });
+    await story.world.clock.advance(5000);
+    await story.patch(0, withProvider(story, '/elsewhere/'));
+    await story.world.clock.advance(500);
+    await story.patch(0, { notes: 1 });
+    await story.world.clock.advance(40_000);
+    assert.deepEqual(story.versions(), [4, 4, 4, 4, 0]);
+  });
+
+  it('deletes old decisions, and an instance that was away still catches up', async () => {
+    const story = await Story.bootstrapped();
+    story.at(3).kill();
+    const missing = [story.at(3).uuid];
+    for (let notes = 0; notes < 40; notes++) await story.patch(0, { notes }, { missing });
+    await story.world.clock.advance(40_000);
+    const prefix = `${story.world.providerConfig.prefix}config/decision/`;
+    assert.equal(story.world.store.list(prefix).entries.length, 32);
+    await story.start(story.at(3));
+    await story.world.clock.advance(5000);
+    assert.deepEqual(story.versions(), [41, 41, 41, 41, 0]);
   });
 
   it('keeps the lock while the provider is away, and settles it afterwards', async () => {

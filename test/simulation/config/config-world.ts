@@ -107,7 +107,7 @@ export class SimulatedInstance {
         mayPrepare: () => undefined,
         validate: async () => undefined,
         onCommitted: async () => undefined,
-        openProvider: () => process.provider(this.#openProvider()),
+        openProvider: ({ prefix }) => process.provider(this.#openProvider(prefix)),
       },
       timings: {
         ...CONFIG_TIMINGS,
@@ -131,11 +131,11 @@ export class SimulatedInstance {
     for (const provider of this.#providers) Object.assign(provider.faults, faults);
   }
 
-  #openProvider(): SimulatedStateProvider {
-    const { store, clock, random, providerFaults, providerConfig } = this.#world;
+  #openProvider(prefix: string): SimulatedStateProvider {
+    const { store, clock, random, providerFaults } = this.#world;
     const provider = new SimulatedStateProvider({
       store,
-      prefix: providerConfig.prefix,
+      prefix,
       clock,
       random,
     });

@@ -13,6 +13,7 @@ export {
 } from './apply-patch.ts';
 export { canonicalJson, hashJson, sameJson } from './canonical-json.ts';
 export { type PlannedChange, planChange } from './plan-change.ts';
+export { isSameStore } from './provider-change.ts';
 export { stateProviderOf, topologyOf, toSection, vshardGroupsOf } from './read-sections.ts';
 export {
   assignBuckets,

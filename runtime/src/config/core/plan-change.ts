@@ -3,7 +3,7 @@
  * and the name of the change.
  */
 import type { ClusterConfig, ConfigVersion } from '../../contract/cluster-config.ts';
-import type { Change, ConfigPatch, PrepareRequest, Refusal } from '../../contract/two-phase.ts';
+import type { ConfigPatch, PrepareRequest, Refusal } from '../../contract/two-phase.ts';
 import {
   buildConfig,
   checksumSections,
@@ -12,7 +12,8 @@ import {
   staleBase,
   versionOf,
 } from './apply-patch.ts';
-import { stateProviderOf, topologyOf } from './read-sections.ts';
+import { authorityOf, changesProvider } from './provider-change.ts';
+import { topologyOf } from './read-sections.ts';
 import { refusalOfIssues, validateConfig } from './topology/validate-config.ts';
 import { computeChangeId } from './two-phase/change-id.ts';
 import { decideParticipants } from './two-phase/decide-participants.ts';
@@ -63,8 +64,7 @@ export function planChange(wish: Wish): PlannedChange {
   );
   if (refusal !== undefined) return { kind: 'refused', refusal };
 
-  const authority: Change['authority'] =
-    stateProviderOf({ sections }) === undefined ? 'participants' : 'provider';
+  const authority = authorityOf(wish.active, { sections });
   const decided = decideParticipants({
     previous: topologyOf(wish.active),
     next: topologyOf({ sections }),
@@ -72,7 +72,10 @@ export function planChange(wish: Wish): PlannedChange {
     missing: wish.missing,
   });
   if (decided.kind === 'refused') {
-    const message = `The change cannot begin: ${decided.reason}.`;
+    const why = changesProvider(wish.active, { sections })
+      ? ' A change of the state provider is decided without one.'
+      : '';
+    const message = `The change cannot begin: ${decided.reason}.${why}`;
     return { kind: 'refused', refusal: { code: 'CONFIG_ABORTED', message } };
   }
   const { participants } = decided;

@@ -14,8 +14,9 @@ import { ClusterError } from '../../foundation/errors.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import { isProviderTrouble } from '../../state-provider/stored-records.ts';
 import { checksumSections, sameVersion, versionOf } from '../core/apply-patch.ts';
+import { changesProvider } from '../core/provider-change.ts';
 import { enabledParticipants, topologyOf } from '../core/read-sections.ts';
-import type { ConfigDecisions, StoredHead } from './config-decisions.ts';
+import { type ConfigDecisions, DECISIONS_KEPT, type StoredHead } from './config-decisions.ts';
 import type { ConfigParticipant } from './config-participant.ts';
 import type { CallPeer } from './config-resolver.ts';
 
@@ -39,6 +40,9 @@ export class ConfigCatchUp {
   #behind: string | undefined;
   #hasLooked = false;
   #isOld = false;
+  /** The version that changed the provider, until its head is stored: no provider has seen that commit. */
+  #unrecorded: number | undefined;
+  #prunedAt = DECISIONS_KEPT;
 
   constructor(options: ConfigCatchUpOptions) {
     this.#options = options;
@@ -75,6 +79,28 @@ export class ConfigCatchUp {
     return false;
   }
 
+  /**
+   * After a commit that changed the provider, stores the head in the new one, where the next change builds on it,
+   * and in the old one, where instances that took no part look for it.
+   */
+  async recordProviderChange(previous: ClusterConfig, next: ClusterConfig): Promise<void> {
+    this.#unrecorded = next.meta.version;
+    this.lookSoon();
+    const record = async (config: ClusterConfig): Promise<void> => {
+      try {
+        const decisions = this.#options.decisionsOf(config);
+        const found = await decisions?.readHead();
+        if (found === undefined || (found.head?.config.version ?? 0) >= next.meta.version) return;
+        await decisions?.restoreHead(next, found);
+      } catch (error) {
+        // The old provider may be gone, and the next look tries the new one again.
+        if (!isProviderTrouble(error)) throw error;
+      }
+    };
+    await record(next);
+    if (this.#isFirst(next)) await record(previous);
+  }
+
   issues(): readonly Issue[] {
     if (this.#behind === undefined) return [];
     return [{ level: 'warning', topic: 'config_behind', message: this.#behind }];
@@ -107,6 +133,10 @@ export class ConfigCatchUp {
     try {
       await this.#compare(active, decisions, signal);
       this.#isSettled = this.#behind === undefined;
+      if (this.#isSettled && active.meta.version > this.#prunedAt && this.#isFirst(active)) {
+        await decisions.prune();
+        this.#prunedAt = active.meta.version;
+      }
     } catch (error) {
       // A provider that does not answer says nothing; the next look may.
       if (!isProviderTrouble(error)) throw error;
@@ -114,7 +144,8 @@ export class ConfigCatchUp {
       // One that holds what cannot be read needs somebody's hand, and until then the config stays what it is.
       if (error instanceof ClusterError) this.#behind = error.message;
       // What is active on a peer is committed. Not each time: all would ask all while the provider is away.
-      if (isTold) await this.#askAll(active, signal);
+      // A disabled instance is left out of a change of the provider, so it asks each time.
+      if (isTold || this.#isDisabled(active)) await this.#askAll(active, signal);
     }
   }
 
@@ -154,6 +185,7 @@ export class ConfigCatchUp {
     } else if (head.config.version > own.version) {
       await this.#fetch(active, head, signal);
     } else {
+      this.#unrecorded = undefined;
       this.#behind = undefined;
     }
   }
@@ -166,7 +198,9 @@ export class ConfigCatchUp {
       const isHead =
         sameVersion(versionOf(config), head.config) &&
         checksumSections(config.sections) === head.config.checksum;
-      if (!isHead) continue;
+      // The head of a provider that the cluster has left moves no further.
+      const hasMoved = config.meta.version > head.config.version && changesProvider(active, config);
+      if (!isHead && !hasMoved) continue;
       await this.#options.participant.request({ kind: 'catch-up', config });
       this.#isOld = false;
       this.#behind = undefined;
@@ -185,7 +219,8 @@ export class ConfigCatchUp {
     signal: AbortSignal,
   ): Promise<void> {
     let newest = active;
-    for (const peer of this.#peers(active)) {
+    const isKnownNewest = this.#unrecorded === active.meta.version;
+    for (const peer of isKnownNewest ? [] : this.#peers(active)) {
       const answer = await this.#ask(peer, signal);
       if (answer.kind === 'silent') {
         this.#behind =
@@ -215,6 +250,16 @@ export class ConfigCatchUp {
       const isEmpty = error instanceof ClusterError && error.code === 'CONFIG_MISSING';
       return { kind: isEmpty ? 'none' : 'silent' };
     }
+  }
+
+  /** One instance does the housekeeping for all. */
+  #isFirst(config: ClusterConfig): boolean {
+    return enabledParticipants(topologyOf(config))[0]?.uuid === this.#options.uuid;
+  }
+
+  #isDisabled(config: ClusterConfig): boolean {
+    const server = topologyOf(config).servers[this.#options.uuid];
+    return typeof server === 'object' && server.disabled;
   }
 
   #peers(active: ClusterConfig): readonly Participant[] {

@@ -47,6 +47,9 @@ export interface StoredHead {
 }
 
 const ATTEMPTS = 5;
+export const DECISIONS_KEPT = 32;
+/** etcd accepts 128 operations in a transaction. */
+const DELETIONS_MAX = 100;
 
 export class ConfigDecisions {
   readonly #provider: StateProvider;
@@ -105,6 +108,25 @@ export class ConfigDecisions {
       this.#options(),
     );
     return outcome.kind === 'applied';
+  }
+
+  /**
+   * Deletes all but the newest decisions. One that is older than the head belongs to a change whose base has a
+   * successor, so that change can never be committed again. An instance that still holds its lock gives it up and
+   * fetches the newest config.
+   */
+  async prune(): Promise<void> {
+    const { revision: headRevision } = await this.readHead();
+    const { entries } = await this.#provider.list(providerKeys.decision(''), this.#options());
+    const old = entries
+      .toSorted((a, b) => b.revision - a.revision)
+      .slice(DECISIONS_KEPT)
+      .filter(({ revision }) => revision < headRevision);
+    for (let at = 0; at < old.length; at += DELETIONS_MAX) {
+      const batch = old.slice(at, at + DELETIONS_MAX);
+      const writes = batch.map(({ key }) => ({ kind: 'delete', key }) as const);
+      await this.#provider.transact({ compare: [], writes }, this.#options());
+    }
   }
 
   /** Undefined: somebody else wrote meanwhile, or the answer was lost; look again. */

@@ -111,7 +111,7 @@ export class ConfigParticipant {
       case 'validate':
         return { kind: 'validated', refusal: await this.#validate(effect.next, effect.previous) };
       case 'read-decision':
-        return this.#decisions().read(effect.changeId);
+        return this.#decisions(effect.changeId).read(effect.changeId);
       case 'decide':
         return this.#decide(effect);
       case 'store-lock':
@@ -127,7 +127,7 @@ export class ConfigParticipant {
   async #decide(effect: Extract<ParticipantEffect, { kind: 'decide' }>): Promise<Outcome> {
     const { lock, active } = this.state;
     const isLocked = lock?.change.changeId === effect.changeId;
-    return this.#decisions().decide({
+    return this.#decisions(effect.changeId).decide({
       ...effect,
       base: isLocked ? lock.change.base : versionOf(active),
       next: isLocked ? lock.next : undefined,
@@ -179,9 +179,10 @@ export class ConfigParticipant {
     }
   }
 
-  #decisions(): ConfigDecisions {
+  /** An instance that has missed a change of the provider finds the present one in the config that it has locked. */
+  #decisions(changeId: string): ConfigDecisions {
     const { lock, active } = this.state;
-    const config = active ?? lock?.next;
+    const config = lock?.change.changeId === changeId ? lock.next : (active ?? lock?.next);
     const decisions = config === undefined ? undefined : this.#options.decisionsOf(config);
     assert(decisions !== undefined, 'a change of this authority names its provider');
     return decisions;

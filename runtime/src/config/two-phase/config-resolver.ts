@@ -9,6 +9,7 @@ import { changeStateSchema, type Participant } from '../../contract/two-phase.ts
 import type { Clock } from '../../foundation/clock.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import type { Random } from '../../foundation/random.ts';
+import { stateProviderOf } from '../core/read-sections.ts';
 import type { ParticipantView } from '../core/two-phase/decisions.ts';
 import type { Lock } from '../core/two-phase/participant-state.ts';
 import type { ConfigParticipant } from './config-participant.ts';
@@ -113,13 +114,16 @@ export class ConfigResolver {
     const { uuid } = participant;
     if (uuid === this.#options.uuid) return { uuid, state: 'prepared' };
     const body = { changeId: lock.change.changeId, reason: 'the others look for its outcome' };
+    const { active } = this.#options.participant.state;
+    const hasProvider = (stateProviderOf(active) ?? stateProviderOf(lock.next)) !== undefined;
+    const abort = hasProvider ? { ...body, withoutProvider: true } : body;
     try {
       const first = changeStateSchema.parse(
         await this.#options.call(participant, 'twophase.state', body, signal),
       );
       if (first.state !== 'unknown') return { uuid, state: first.state };
       const second = changeStateSchema.parse(
-        await this.#options.call(participant, 'twophase.abort', body, signal),
+        await this.#options.call(participant, 'twophase.abort', abort, signal),
       );
       return { uuid, state: second.state };
     } catch (error) {

@@ -153,7 +153,12 @@ export class StatefulLeadership implements LeadershipEngine {
   }
 
   async configure(topology: Topology): Promise<void> {
+    const before = this.#topology?.failover.state_provider;
     this.#topology = topology;
+    // The thread that renews the lease has a client of its own, and starts again with the new settings.
+    if (before && JSON.stringify(before) !== JSON.stringify(topology.failover.state_provider)) {
+      await this.#lease.recall();
+    }
     this.#wakeUp.wake();
   }
 

@@ -94,6 +94,11 @@ class LoadingStateProvider implements StateProvider {
     return (await client?.check?.(options)) ?? [];
   }
 
+  reconfigure(config: StateProviderConfig): void {
+    // Each call reports a client that could not be loaded.
+    this.#client.then((client) => client.reconfigure?.(config)).catch(() => undefined);
+  }
+
   async close(): Promise<void> {
     const client = await this.#client.catch(() => undefined);
     await client?.close();

@@ -8,6 +8,7 @@
  * Callers see one revision that only grows: each epoch adds to the revisions of the store what the ones before it had
  * reached. So a compared revision also tells which epoch it was read under.
  */
+import type { StateProviderConfig } from '../../contract/cluster-config.ts';
 import type { ProviderStore, StoreRange, StoreReading } from '../provider-store.ts';
 import {
   type ProviderCallOptions,
@@ -165,6 +166,10 @@ export class EpochGuard implements StateProvider {
 
   async check(options: ProviderCallOptions): Promise<readonly string[]> {
     return (await this.#store.check?.(options)) ?? [];
+  }
+
+  reconfigure(config: StateProviderConfig): void {
+    this.#store.reconfigure?.(config);
   }
 
   close(): Promise<void> {

@@ -58,6 +58,12 @@ describe('judgeEtcdMembers', () => {
       ],
       [/a is full \(alarm NOSPACE\)/, /b has data that differs/],
     ],
+    ['a member that shows its status only to root', [{ kind: 'restricted', endpoint: 'a' }], []],
+    [
+      'a database near a small quota',
+      [{ kind: 'restricted', endpoint: 'a', usage: { sizeBytes: 450e6, quotaBytes: 2 ** 29 } }],
+      [/a has 450 MB, near its quota of 537 MB/],
+    ],
     ['a large database', [member('a', { dbSizeBytes: 1_900_000_000 })], [/a has 1900 MB/]],
     [
       'a member that is silent',

@@ -16,14 +16,29 @@ export interface EtcdMemberStatus {
   readonly errors: readonly string[];
 }
 
+export interface EtcdUsage {
+  readonly sizeBytes: number;
+  readonly quotaBytes: number;
+}
+
 export type EtcdAnswer =
-  | { readonly kind: 'status'; readonly status: EtcdMemberStatus }
+  | {
+      readonly kind: 'status';
+      readonly status: EtcdMemberStatus;
+      readonly usage?: EtcdUsage | undefined;
+    }
+  /** It responds, but shows its status only to root, as etcd 3.6 does. */
+  | {
+      readonly kind: 'restricted';
+      readonly endpoint: string;
+      readonly usage?: EtcdUsage | undefined;
+    }
   | { readonly kind: 'silent'; readonly endpoint: string; readonly reason: string };
 
 /** Of requests; a member that lags by more cannot take over what it does not have. */
 const LARGEST_LAG = 5000;
-/** Of etcd's own default quota, 2 GB. */
-const LARGE_DB_BYTES = 1_600_000_000;
+const DEFAULT_QUOTA_BYTES = 2 * 1024 ** 3;
+const QUOTA_WARNING_SHARE = 0.75;
 
 /** The cluster that most endpoints belong to; the first of them where two have as many. */
 export function prevailingCluster(statuses: readonly EtcdMemberStatus[]): string | undefined {
@@ -49,6 +64,7 @@ export function judgeEtcdMembers(answers: readonly EtcdAnswer[]): readonly strin
     ),
     ...disagreements(members),
     ...members.flatMap(alarms),
+    ...answers.flatMap(nearQuota),
   ];
 }
 
@@ -78,8 +94,8 @@ function disagreements(members: readonly EtcdMemberStatus[]): readonly string[] 
   });
 }
 
-function alarms({ endpoint, errors, dbSizeBytes }: EtcdMemberStatus): readonly string[] {
-  const found = errors.map((error) => {
+function alarms({ endpoint, errors }: EtcdMemberStatus): readonly string[] {
+  return errors.map((error) => {
     if (error.includes('NOSPACE')) {
       return `etcd member ${endpoint} is full (alarm NOSPACE), and etcd takes no writes: compact and defragment it, then "etcdctl alarm disarm".`;
     }
@@ -88,13 +104,19 @@ function alarms({ endpoint, errors, dbSizeBytes }: EtcdMemberStatus): readonly s
     }
     return `etcd member ${endpoint} reports: ${error}`;
   });
-  const isLarge = dbSizeBytes > LARGE_DB_BYTES && found.length === 0;
-  const megabytes = Math.round(dbSizeBytes / 1_000_000);
-  return isLarge
-    ? [
-        `The database of etcd member ${endpoint} has ${megabytes} MB, near the default quota of 2 GB: compact and defragment it.`,
-      ]
-    : found;
+}
+
+function nearQuota(answer: EtcdAnswer): readonly string[] {
+  if (answer.kind === 'silent') return [];
+  const status = answer.kind === 'status' ? answer.status : undefined;
+  const { endpoint } = answer.kind === 'status' ? answer.status : answer;
+  const sizeBytes = status?.dbSizeBytes ?? answer.usage?.sizeBytes ?? 0;
+  const quotaBytes = answer.usage?.quotaBytes ?? DEFAULT_QUOTA_BYTES;
+  if (sizeBytes <= QUOTA_WARNING_SHARE * quotaBytes || (status?.errors.length ?? 0) > 0) return [];
+  const megabytes = (bytes: number): number => Math.round(bytes / 1_000_000);
+  return [
+    `The database of etcd member ${endpoint} has ${megabytes(sizeBytes)} MB, near its quota of ${megabytes(quotaBytes)} MB: compact and defragment it.`,
+  ];
 }
 
 function silent({

@@ -17,13 +17,12 @@ export function effectiveMode(
   return enabled.length < LEAST_RAFT_INSTANCES ? 'disabled' : mode;
 }
 
-/** Everything in it is what an engine is made of: another value takes another engine. */
+/** Everything in it is what an engine is made of: another value takes another engine, and so does another store. */
 export function engineKey(
   { failover }: Topology,
   mode: FailoverMode,
   replicaSetUuid: string | undefined,
 ): string {
-  const { state_provider: provider, fencing_ttl: ttl } = failover;
-  const made = mode === 'stateful' ? [provider, ttl] : [];
+  const made = mode === 'stateful' ? [failover.fencing_ttl] : [];
   return JSON.stringify([replicaSetUuid ?? null, mode, ...made]);
 }

@@ -47,7 +47,12 @@ export const SAFE_RULES: ParticipantRules = {
 export type ParticipantRequest =
   | { readonly kind: 'prepare'; readonly request: PrepareRequest }
   | { readonly kind: 'commit'; readonly changeId: string; readonly reason: string }
-  | { readonly kind: 'abort'; readonly changeId: string; readonly reason: string }
+  | {
+      readonly kind: 'abort';
+      readonly changeId: string;
+      readonly reason: string;
+      readonly withoutProvider?: boolean | undefined;
+    }
   /** Nobody has asked about the held lock for a while. `views` is what all participants say, without a provider. */
   | {
       readonly kind: 'resolve';

@@ -3,7 +3,6 @@
  * itself and compares, so that every instance that prepares holds the same one.
  */
 import type { ClusterConfig } from '../../../contract/cluster-config.ts';
-import type { Json } from '../../../contract/json.ts';
 import type {
   Change,
   PrepareAnswer,
@@ -18,8 +17,9 @@ import {
   staleBase,
   versionOf,
 } from '../apply-patch.ts';
-import { canonicalJson, sameJson } from '../canonical-json.ts';
-import { stateProviderOf, topologyOf } from '../read-sections.ts';
+import { canonicalJson } from '../canonical-json.ts';
+import { authorityOf } from '../provider-change.ts';
+import { topologyOf } from '../read-sections.ts';
 import { findNeeded } from './decide-participants.ts';
 
 interface PreparedChange {
@@ -122,17 +122,13 @@ export function refuseAuthority(
   active: ClusterConfig | undefined,
   { change, next }: PreparedChange,
 ): Refusal | undefined {
-  const before = stateProviderOf(active);
-  const after = stateProviderOf(next);
-  if (active !== undefined && !sameJson(before as Json | undefined, after as Json | undefined)) {
-    return refusal(
-      'NOT_SUPPORTED',
-      'The state provider of a cluster cannot be changed: decisions and leadership are kept there. ' +
-        'Leave it as it is.',
-      'sections.topology.failover.state_provider',
-    );
-  }
-  const authority = after === undefined ? 'participants' : 'provider';
+  const base = baseOf(active, next);
+  // An instance that lacks the base cannot see whether the provider changes, and takes the coordinator's word.
+  const mayChangeProvider = base === undefined && change.base.version > 0;
+  const authority =
+    mayChangeProvider && change.authority === 'participants'
+      ? change.authority
+      : authorityOf(base, next);
   if (change.authority !== authority) {
     return refusal(
       'CONFIG_INVALID',
@@ -142,7 +138,7 @@ export function refuseAuthority(
   }
   if (authority === 'provider') return undefined;
   // One that was disabled meanwhile has an older config, which does not say who is enabled now.
-  const previous = topologyOf(baseOf(active, next));
+  const previous = topologyOf(base);
   const [left] = findNeeded(previous, topologyOf(next), change.participants);
   if (left === undefined) return undefined;
   return refusal(

@@ -89,7 +89,7 @@ function onRequest(state: ParticipantState, event: ParticipantRequest): Particip
     case 'commit':
       return onCommit(state, event.changeId, event.reason);
     case 'abort':
-      return onAbort(state, event.changeId, event.reason);
+      return onAbort(state, event);
     case 'resolve':
       return onResolve(state, event);
     case 'catch-up':
@@ -171,12 +171,15 @@ function onCommit(state: ParticipantState, changeId: string, reason: string): Pa
   return ask(state, { kind: 'decide', changeId, wish: 'commit', reason });
 }
 
-function onAbort(state: ParticipantState, changeId: string, reason: string): ParticipantStep {
+function onAbort(
+  state: ParticipantState,
+  { changeId, reason, withoutProvider }: Extract<ParticipantRequest, { kind: 'abort' }>,
+): ParticipantStep {
   if (knownDecision(state, changeId) !== undefined) return stateAnswer(state, changeId);
   const lock = lockOf(state, changeId);
   // Having prepared it may not refuse any more: the others must be asked.
   if (lock?.change.authority === 'participants') return stateAnswer(state, changeId, true);
-  if (providerIsKnown(state))
+  if (lock !== undefined || (providerIsKnown(state) && withoutProvider !== true))
     return ask(state, { kind: 'decide', changeId, wish: 'abort', reason });
   return remember(state, { changeId, decision: 'abort', reason }, false);
 }
@@ -355,5 +358,5 @@ function knownDecision(state: ParticipantState, changeId: string): KnownDecision
 
 /** An instance without a config, or without a provider in it, has nobody to ask. */
 function providerIsKnown(state: ParticipantState): boolean {
-  return stateProviderOf(state.lock?.next ?? state.active) !== undefined;
+  return stateProviderOf(state.active ?? state.lock?.next) !== undefined;
 }

@@ -11,12 +11,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3, type IOptions } from 'etcd3';
 import { endingWith } from '../../../foundation/ending-with.ts';
 import type { EtcdAnswer } from '../../core/etcd-members.ts';
-import { explainEtcdError, isSilence } from './etcd-errors.ts';
+import { bypassProxy } from './bypass-proxy.ts';
+import { explainEtcdError, isPermissionDenied, isSilence } from './etcd-errors.ts';
 
 export interface EtcdEndpoints {
   readonly endpoints: readonly string[];
-  readonly username?: string;
-  readonly password?: string;
+  readonly username?: string | undefined;
+  readonly password?: string | undefined;
 }
 
 /** With one endpoint a single failure may be the network's; with several, the next one is tried at once. */
@@ -51,7 +52,7 @@ interface Opened extends Connection {
 }
 
 export class EtcdConnection {
-  readonly #options: EtcdEndpoints;
+  #options: EtcdEndpoints;
   readonly #closing = new AbortController();
   #next = 0;
   #failures = 0;
@@ -102,12 +103,23 @@ export class EtcdConnection {
           const status = await statusOf(client, timeoutMs, this.closed);
           return { kind: 'status', status: memberStatus(endpoint, status) };
         } catch (error) {
+          if (isPermissionDenied(error)) return { kind: 'restricted', endpoint };
           return { kind: 'silent', endpoint, reason: explainEtcdError(error).message };
         } finally {
           client.close();
         }
       }),
     );
+  }
+
+  /** Calls under way end on the connection that they began on. */
+  reconfigure(options: EtcdEndpoints): void {
+    const { username, password } = this.#options;
+    const at = options.endpoints.indexOf(this.#current?.endpoint ?? '');
+    const isKept = at >= 0 && username === options.username && password === options.password;
+    this.#options = options;
+    if (!isKept) this.#retire();
+    this.#next = isKept ? at + 1 : Math.max(at, 0);
   }
 
   close(): void {
@@ -178,6 +190,7 @@ export class EtcdConnection {
   #client(endpoint: string): Etcd3 {
     const { username, password = '' } = this.#options;
     const callOptions = () => ({ deadline: new Date(Date.now() + TOKEN_MS) });
+    bypassProxy(endpoint);
     return new Etcd3({
       hosts: [endpoint],
       ...(username === undefined ? {} : { auth: { username, password, callOptions } }),

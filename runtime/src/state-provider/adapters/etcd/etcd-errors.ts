@@ -63,6 +63,10 @@ export function isSilence(error: unknown): boolean {
   return error instanceof Error && SILENCE.test(error.message);
 }
 
+export function isPermissionDenied(error: unknown): boolean {
+  return error instanceof Error && error.message.includes('permission denied');
+}
+
 export function explainEtcdError(error: unknown): EtcdReason {
   const text = error instanceof Error ? error.message : String(error);
   const known = reasons.find(([pattern]) => pattern.test(text));

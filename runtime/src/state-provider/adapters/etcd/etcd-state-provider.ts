@@ -8,6 +8,7 @@
 import { randomUUID } from 'node:crypto';
 import type { Etcd3 } from 'etcd3';
 import type { ICompare, IKeyValue, IResponseHeader } from 'etcd3/lib/rpc.js';
+import type { StateProviderConfig } from '../../../contract/cluster-config.ts';
 import { endingWith } from '../../../foundation/ending-with.ts';
 import { judgeEtcdMembers, prevailingCluster } from '../../core/etcd-members.ts';
 import type {
@@ -26,6 +27,7 @@ import {
 import { EpochGuard } from '../epoch-guard.ts';
 import { EtcdConnection, type EtcdEndpoints } from './etcd-connection.ts';
 import { explainEtcdError, isSilence } from './etcd-errors.ts';
+import { readUsage } from './etcd-usage.ts';
 import { watchEtcd } from './etcd-watch.ts';
 
 export interface EtcdStateProviderOptions extends EtcdEndpoints {
@@ -48,7 +50,7 @@ class EtcdStore implements ProviderStore {
   readonly #connection: EtcdConnection;
   readonly #prefix: string;
   readonly #watchIdleMs: number;
-  readonly #endpoints: number;
+  #endpoints: number;
   #seenRevision = 0;
   #cluster: string | undefined;
   #surveyed: Promise<void> | undefined;
@@ -135,7 +137,19 @@ class EtcdStore implements ProviderStore {
   }
 
   async check({ timeoutMs }: ProviderCallOptions): Promise<readonly string[]> {
-    return judgeEtcdMembers(await this.#connection.survey(timeoutMs));
+    const answers = await this.#connection.survey(timeoutMs);
+    const withUsage = answers.map(async (answer) => {
+      if (answer.kind === 'silent') return answer;
+      const { endpoint } = answer.kind === 'status' ? answer.status : answer;
+      return { ...answer, usage: await readUsage(endpoint, timeoutMs) };
+    });
+    return judgeEtcdMembers(await Promise.all(withUsage));
+  }
+
+  reconfigure(config: StateProviderConfig): void {
+    if (config.kind !== 'etcd') return;
+    this.#endpoints = config.endpoints.length;
+    this.#connection.reconfigure(config);
   }
 
   async close(): Promise<void> {

@@ -1,0 +1,41 @@
+/**
+ * Changing the state provider of a running cluster.
+ *
+ * Neither provider decides such a change, because the old one may be gone or may reject the old password. The
+ * instances decide it as they do without a provider: it is committed when every enabled one has prepared it.
+ */
+import type { Sections, StateProviderConfig } from '../../contract/cluster-config.ts';
+import type { Json } from '../../contract/json.ts';
+import type { Change } from '../../contract/two-phase.ts';
+import { sameJson } from './canonical-json.ts';
+import { stateProviderOf } from './read-sections.ts';
+
+interface Config {
+  readonly sections: Sections;
+}
+
+/** The first config changes nothing. */
+export function changesProvider(previous: Config | undefined, next: Config): boolean {
+  if (previous === undefined) return false;
+  const [before, after] = [stateProviderOf(previous), stateProviderOf(next)];
+  return !sameJson(before as Json | undefined, after as Json | undefined);
+}
+
+export function authorityOf(previous: Config | undefined, next: Config): Change['authority'] {
+  const hasNoProvider = stateProviderOf(next) === undefined;
+  return hasNoProvider || changesProvider(previous, next) ? 'participants' : 'provider';
+}
+
+/**
+ * Do both name the same records, at most through other endpoints or credentials? Then leaders keep their leases.
+ * Two lists without a common endpoint count as different stores, which is safe even if they are not.
+ */
+export function isSameStore(
+  a: StateProviderConfig | undefined,
+  b: StateProviderConfig | undefined,
+): boolean {
+  if (a?.kind !== 'etcd' || b?.kind !== 'etcd') {
+    return sameJson(a as Json | undefined, b as Json | undefined);
+  }
+  return a.prefix === b.prefix && a.endpoints.some((endpoint) => b.endpoints.includes(endpoint));
+}

@@ -1,0 +1,32 @@
+/** Every instance tries a new state provider before it agrees to it: a mistyped endpoint would stop all writes. */
+import { identitySchema, providerKeys } from '../../contract/provider-records.ts';
+import type { Refusal } from '../../contract/two-phase.ts';
+import type { StateProvider } from '../../state-provider/state-provider.ts';
+import { isProviderTrouble, parseRecord } from '../../state-provider/stored-records.ts';
+
+export const PROVIDER_FIELD = 'sections.topology.failover.state_provider';
+
+/** Never written. Deleting it shows that this user may write. */
+const PROBE_KEY = 'probe';
+
+export async function checkNewProvider(
+  provider: StateProvider,
+  { clusterUuid, timeoutMs }: { readonly clusterUuid: string; readonly timeoutMs: number },
+): Promise<Refusal | undefined> {
+  try {
+    const entry = await provider.get(providerKeys.identity, { timeoutMs });
+    const owner = entry && parseRecord(entry, identitySchema).clusterUuid;
+    if (owner !== undefined && owner !== clusterUuid) {
+      const message = `The new state provider holds the records of cluster ${owner} under this prefix. Use another prefix.`;
+      return { code: 'CONFIG_INVALID', message, field: PROVIDER_FIELD };
+    }
+    const writes = [{ kind: 'delete', key: PROBE_KEY }] as const;
+    await provider.transact({ compare: [], writes }, { timeoutMs });
+    return undefined;
+  } catch (error) {
+    if (!isProviderTrouble(error)) throw error;
+    const cause = error instanceof Error ? error.message : String(error);
+    const message = `The new state provider cannot be used, so the old settings stay: ${cause}`;
+    return { code: 'PROVIDER_UNAVAILABLE', message, field: PROVIDER_FIELD };
+  }
+}

@@ -1,0 +1,28 @@
+/** Size and quota of an etcd member from its metrics, which every version serves to every user. */
+import { Agent, request } from '../../../foundation/http-client.ts';
+import type { EtcdUsage } from '../../core/etcd-members.ts';
+
+/** Nothing when the member does not serve metrics on its client port. */
+export async function readUsage(
+  endpoint: string,
+  timeoutMs: number,
+): Promise<EtcdUsage | undefined> {
+  const dispatcher = new Agent();
+  try {
+    const signal = AbortSignal.timeout(Math.ceil(timeoutMs));
+    const url = new URL('/metrics', endpoint).href;
+    const text = await (await request(url, { dispatcher, method: 'GET', signal })).body.text();
+    const sizeBytes = gauge(text, 'etcd_mvcc_db_total_size_in_bytes');
+    const quotaBytes = gauge(text, 'etcd_server_quota_backend_bytes');
+    return sizeBytes >= 0 && quotaBytes > 0 ? { sizeBytes, quotaBytes } : undefined;
+  } catch {
+    // The member's status reports whether it is reachable.
+    return undefined;
+  } finally {
+    await dispatcher.destroy();
+  }
+}
+
+function gauge(text: string, name: string): number {
+  return Number(new RegExp(`^${name} (\\S+)$`, 'm').exec(text)?.[1]);
+}

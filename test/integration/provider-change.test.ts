@@ -1,0 +1,126 @@
+/** Failover mode, state provider and credentials change under writes, and no acknowledged write is lost. */
+import assert from 'node:assert/strict';
+import { after, before, describe, it } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Etcd3 } from 'etcd3';
+import { EtcdStateProvider } from '../../runtime/src/state-provider/adapters/etcd/etcd-state-provider.ts';
+import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
+import { ROWS } from '../soak/crash-rounds.ts';
+import { type Loads, RowWriters } from '../soak/row-writers.ts';
+import { type EtcdCluster, findEtcd, startEtcdCluster } from '../support/etcd.ts';
+import { ReplicaSet } from '../support/replica-set.ts';
+import { startStateboard } from '../support/stateboard.ts';
+import { waitUntil } from '../support/wait-until.ts';
+
+const binary = findEtcd();
+const skip = binary === undefined && 'etcd is not installed';
+const PREFIX = '/live/';
+/** Nothing listens on this port. */
+const NOWHERE = 'http://127.0.0.1:1';
+
+describe('a running cluster', { skip }, () => {
+  const running = new AsyncDisposableStack();
+  let etcd: EtcdCluster;
+  let set: ReplicaSet;
+  let writers: RowWriters;
+
+  const etcdAt = (endpoints: readonly string[], more: object = {}) => ({
+    kind: 'etcd' as const,
+    endpoints: [...endpoints],
+    prefix: PREFIX,
+    ...more,
+  });
+  const patch = (failover: object) =>
+    set.instances[0]!.request('PATCH', '/admin/failover', failover);
+
+  before(async () => {
+    etcd = running.adopt(await startEtcdCluster(binary!, 1), (cluster) => cluster.stop());
+    const provider = etcdAt(etcd.endpoints);
+    // No instance would reach etcd through this proxy.
+    const environment = { https_proxy: NOWHERE, no_proxy: '' };
+    const options = { instances: 3, application: ROWS, role: 'soak.rows', provider, environment };
+    set = running.adopt(await ReplicaSet.start(options), (started) => started.stop());
+    writers = new RowWriters(set, new SeededRandom(1));
+    await waitUntil('all know that all can change the provider', async () => {
+      const replies = await Promise.all(
+        set.instances.map((instance) => instance.request('GET', '/admin/status?extended=true')),
+      );
+      return replies.every(({ body }) =>
+        (body as { clusterCapabilities: string[] }).clusterCapabilities.includes('provider-change'),
+      );
+    });
+  });
+  after(() => running.disposeAsync());
+
+  async function change(failover: object): Promise<void> {
+    const { status, body } = await patch(failover);
+    assert.equal(status, 200, JSON.stringify(body));
+    // An empty change returns when the instance has applied all before it.
+    for (const instance of set.instances) {
+      await instance.request('PATCH', '/admin/config', { sections: {} });
+    }
+  }
+
+  async function underWrites(work: () => Promise<void>): Promise<Loads> {
+    const load = await writers.load(await set.settled());
+    await waitUntil('it writes', () => load.acknowledgements > 20);
+    await work();
+    await load.finish();
+    assert.deepEqual((await writers.check()).violations, []);
+    return load;
+  }
+
+  async function assertUndisturbed(work: () => Promise<void>): Promise<void> {
+    const leader = await set.settled();
+    const term = (await leader.status()).replicaSet?.term;
+    const load = await underWrites(work);
+    assert.deepEqual([load.refusals, load.surprises], [[], []]);
+    const view = (await leader.status()).replicaSet;
+    assert.deepEqual([view?.term, view?.writable, view?.peerLeases], [term, true, false]);
+  }
+
+  it('rejects a provider that cannot be reached', async () => {
+    await assertUndisturbed(async () => {
+      const { body } = await patch({ state_provider: etcdAt([NOWHERE]) });
+      assert.match(JSON.stringify(body), /new state provider cannot be used/);
+    });
+  });
+
+  it('keeps its leader when endpoints and credentials change, also after the old ones were revoked', async () => {
+    const admin = new Etcd3({ hosts: [...etcd.endpoints] });
+    const role = await admin.role('shop').create();
+    await role.grant({ permission: 'Readwrite', range: admin.range({ prefix: PREFIX }) });
+    await (await admin.user('shop').create('secret')).addRole(role);
+    admin.close();
+    const user = { username: 'shop', password: 'secret' };
+    await assertUndisturbed(async () => {
+      await change({ state_provider: etcdAt([...etcd.endpoints, NOWHERE]) });
+      await etcd.enableAuthentication('root-secret');
+      await change({ state_provider: etcdAt(etcd.endpoints, user) });
+      // Longer than a lease, which must be renewed with the new credentials.
+      await sleep(3000);
+      await change({ immunity_timeout: 14 });
+    });
+    const client = new EtcdStateProvider(etcdAt(etcd.endpoints, user));
+    assert.deepEqual(await client.check({ timeoutMs: 10_000 }), []);
+    await client.close();
+  });
+
+  it('moves to another provider, and away from one that is gone', async () => {
+    const board = await startStateboard();
+    await underWrites(() => change({ state_provider: board.provider('/moved/') })).finally(() =>
+      board.stop('SIGKILL'),
+    );
+    etcd = running.adopt(await startEtcdCluster(binary!, 1), (cluster) => cluster.stop());
+    await underWrites(() => change({ state_provider: etcdAt(etcd.endpoints) }));
+  });
+
+  it('goes from every failover mode to every other', async () => {
+    const [s, r, e, d] = ['stateful', 'raft', 'eventual', 'disabled'];
+    for (const mode of [r, e, d, s, e, r, d, e, s, d, r, s]) {
+      await underWrites(() => change({ mode })).catch((cause: unknown) => {
+        throw new Error(`on the change to ${mode}`, { cause });
+      });
+    }
+  });
+});
