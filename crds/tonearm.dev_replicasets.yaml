@@ -155,6 +155,44 @@ spec:
                   description: The zone of the instances, where the node tells none.
                   minLength: 1
                   maxLength: 63
+                failoverPriority:
+                  type: array
+                  description: Pod ordinals, the preferred leader first. Instances that are not listed follow.
+                  maxItems: 31
+                  items:
+                    type: integer
+                    format: int32
+                    minimum: 0
+                    maximum: 30
+                instances:
+                  type: array
+                  description: Settings of single instances. They change without a restart.
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys:
+                    - ordinal
+                  maxItems: 31
+                  items:
+                    type: object
+                    required:
+                      - ordinal
+                    properties:
+                      ordinal:
+                        type: integer
+                        format: int32
+                        minimum: 0
+                        maximum: 30
+                        description: The number at the end of the name of the pod.
+                      electable:
+                        type: boolean
+                        description: Whether the instance may become leader.
+                      disabled:
+                        type: boolean
+                        description: A disabled instance keeps running, but does not lead or take part in config changes.
+                      zone:
+                        type: string
+                        description: Overrides the zone of the node and of the replica set.
+                        minLength: 1
+                        maxLength: 63
                 resources:
                   type: object
                   description: CPU and memory of each instance.

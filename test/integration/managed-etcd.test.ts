@@ -58,4 +58,10 @@ describe('managed etcd', { skip }, () => {
     await write();
     await assertAllRowsOn(0);
   });
+
+  it('shrinks to 1 member without a failed write', async () => {
+    world.setManaged({ replicas: 1 });
+    await world.runUntilHealthy(1, write);
+    await assertAllRowsOn(0);
+  });
 });

@@ -18,6 +18,8 @@ const PREFIX = '/live/';
 /** Nothing listens on this port. */
 const NOWHERE = 'http://127.0.0.1:1';
 
+const userOf = (username: string): object => ({ username, password: 'secret' });
+
 describe('a running cluster', { skip }, () => {
   const running = new AsyncDisposableStack();
   let etcd: EtcdCluster;
@@ -86,22 +88,36 @@ describe('a running cluster', { skip }, () => {
     });
   });
 
-  it('keeps its leader when endpoints and credentials change, also after the old ones were revoked', async () => {
+  it('keeps its leader when the endpoints change', async () => {
+    await assertUndisturbed(() => change({ state_provider: etcdAt([...etcd.endpoints, NOWHERE]) }));
+  });
+
+  it('takes new credentials after the old ones were revoked', async () => {
     const admin = new Etcd3({ hosts: [...etcd.endpoints] });
     const role = await admin.role('shop').create();
     await role.grant({ permission: 'Readwrite', range: admin.range({ prefix: PREFIX }) });
-    await (await admin.user('shop').create('secret')).addRole(role);
+    for (const name of ['one', 'two'])
+      await (await admin.user(name).create('secret')).addRole(role);
     admin.close();
-    const user = { username: 'shop', password: 'secret' };
-    await assertUndisturbed(async () => {
-      await change({ state_provider: etcdAt([...etcd.endpoints, NOWHERE]) });
+    await underWrites(async () => {
       await etcd.enableAuthentication('root-secret');
-      await change({ state_provider: etcdAt(etcd.endpoints, user) });
+      await change({ state_provider: etcdAt(etcd.endpoints, userOf('one')) });
+    });
+  });
+
+  it('keeps its leader when the credentials are rotated', async () => {
+    await assertUndisturbed(async () => {
+      await change({ state_provider: etcdAt(etcd.endpoints, userOf('two')) });
+      const auth = { username: 'root', password: 'root-secret' };
+      const root = new Etcd3({ hosts: [...etcd.endpoints], auth });
+      await root.user('one').delete();
+      root.close();
       // Longer than a lease, which must be renewed with the new credentials.
       await sleep(3000);
       await change({ immunity_timeout: 14 });
     });
-    const client = new EtcdStateProvider(etcdAt(etcd.endpoints, user));
+    // etcd 3.6 shows its status only to root, which is no outage.
+    const client = new EtcdStateProvider(etcdAt(etcd.endpoints, userOf('two')));
     assert.deepEqual(await client.check({ timeoutMs: 10_000 }), []);
     await client.close();
   });

@@ -3,6 +3,7 @@
  * the opposite one. What must survive is in the state directory.
  */
 import { writeFileSync } from 'node:fs';
+import { maintainEtcd } from '@tonearm/operator';
 import { crds, validateCluster, validateReplicaSet } from '@tonearm/operator/api';
 import { type Clock, type Logger, systemClock } from '@tonearm/runtime/foundation';
 import type { CustomValidation } from './api/custom-resources.ts';
@@ -87,6 +88,12 @@ export class LocalKubernetes {
       SupervisedProcess.start({ ...planned, host, clock: systemClock, onNotice }),
       (started) => started.stop(PROVIDER_GRACE_MS),
     );
+    for (const endpoint of planned.provider.kind === 'Etcd' ? planned.provider.endpoints : []) {
+      const { signal } = running.adopt(new AbortController(), (stop) => stop.abort());
+      maintainEtcd({ endpoint, clock: systemClock, logger }, signal).catch((error: unknown) =>
+        options.onFailure('etcd maintenance', error),
+      );
+    }
     const port = await ports.claim('kubernetes-api');
     const api = running.adopt(await startApi(options, port, logger), (open) => open.close());
     ensureNamespace(api.store, namespace);

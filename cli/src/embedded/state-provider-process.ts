@@ -6,7 +6,7 @@
 import { randomBytes } from 'node:crypto';
 import { accessSync, constants, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import type { DefaultStateProvider } from '@tonearm/operator';
+import { type DefaultStateProvider, ETCD_STORAGE_FLAGS } from '@tonearm/operator';
 import { conditions, runtimeFile } from './node/pods/images.ts';
 import { type LocalPorts, PortInUseError } from './node/processes/local-ports.ts';
 import type { ProcessSpec } from './node/processes/process-host.ts';
@@ -64,7 +64,7 @@ export async function planEtcd(state: StateDirectory, ports: LocalPorts): Promis
     provider: { kind: 'Etcd', endpoints: [client] },
     spec: {
       command,
-      args: ['--name', 'local', ...args],
+      args: ['--name', 'local', ...args, ...ETCD_STORAGE_FLAGS],
       environment: {},
       directory,
       logFile: path.join(state.logs, 'etcd.log'),

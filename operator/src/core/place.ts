@@ -1,7 +1,7 @@
 /**
  * Where an instance runs: what failover needs for a preferred zone, and to keep leaders apart (`docs/guides/failover.md`).
  *
- * The node knows best: a pod may come back on another one. Where it tells no zone, that of the ReplicaSet holds.
+ * Unless the instance has a zone of its own in the spec, the node knows best: a pod may come back on another one. Where it tells no zone, that of the ReplicaSet holds.
  */
 import type { ReplicaSet } from '../api/v1alpha1/replica-set.ts';
 import type { Seat } from './seats.ts';
@@ -20,8 +20,9 @@ export function placeOf(
   { server, instance }: Pick<Seat, 'server' | 'instance'>,
 ): Place {
   const { node = '' } = instance ?? {};
+  const declared = spec.instances?.find(({ ordinal }) => ordinal === instance?.ordinal);
   return {
-    zone: nodeZones.get(node) ?? spec.zone ?? '',
+    zone: declared?.zone ?? nodeZones.get(node) ?? spec.zone ?? '',
     labels: { ...server?.labels, ...(node === '' ? {} : { node }) },
   };
 }

@@ -23,6 +23,7 @@ import { joinInstances } from './rules/join-instances.ts';
 import { keepCookie } from './rules/keep-cookie.ts';
 import { keepDisruptionBudgets } from './rules/keep-disruption-budgets.ts';
 import { keepFailover } from './rules/keep-failover.ts';
+import { keepLeaderSettings } from './rules/keep-leader-settings.ts';
 import { keepReplicaSets } from './rules/keep-replica-sets.ts';
 import { keepSections } from './rules/keep-sections.ts';
 import { keepServices } from './rules/keep-services.ts';
@@ -33,6 +34,7 @@ import { leaveCordonedNodes } from './rules/leave-cordoned-nodes.ts';
 import { refuseTakenNames } from './rules/refuse-taken-names.ts';
 import { refuseUnsupported } from './rules/refuse-unsupported.ts';
 import { removeReplicaSets } from './rules/remove-replica-sets.ts';
+import { removeUnusedEtcd } from './rules/remove-unused-etcd.ts';
 import { reportHealth } from './rules/report-health.ts';
 import { reportNoCoordinator } from './rules/report-no-coordinator.ts';
 import { reportStateProvider } from './rules/report-state-provider.ts';
@@ -85,7 +87,9 @@ const rules: readonly Rule[] = [
   expelLastInstances,
   joinInstances,
   keepSetConfig,
+  keepLeaderSettings,
   keepFailover,
+  removeUnusedEtcd,
   assignBuckets,
   keepSections,
   awaitBalance,

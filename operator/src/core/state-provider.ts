@@ -4,8 +4,8 @@
  * The kind is recorded in the status when the cluster is first seen: an operator whose default changes later must not
  * take the memory of leadership away from a cluster that runs.
  */
-import type { StateProviderConfig } from '@tonearm/runtime/contract';
-import type { ClusterStatus } from '../api/v1alpha1/cluster.ts';
+import type { FailoverConfig, StateProviderConfig } from '@tonearm/runtime/contract';
+import type { Cluster, ClusterStatus } from '../api/v1alpha1/cluster.ts';
 import { clusterUuidOf } from './identity.ts';
 import { oldPods } from './old-pods.ts';
 import { etcdEndpoints } from './resources/build-etcd.ts';
@@ -27,9 +27,14 @@ export type WantedProvider =
     }
   | ({ readonly kind: 'unusable' } & Reason);
 
+/** The spec accepts `Raft` and `raft`; the cluster config has the second spelling. */
+export function modeOf({ mode }: Cluster['spec']['failover']): FailoverConfig['mode'] {
+  return mode.toLowerCase() as Lowercase<typeof mode>;
+}
+
 export function wantedProvider(snapshot: ClusterSnapshot): WantedProvider {
   const { failover } = snapshot.cluster.spec;
-  if (failover.mode !== 'Stateful') return { kind: 'none' };
+  if (modeOf(failover) !== 'stateful') return { kind: 'none' };
   const named = failover.stateProvider;
   if (named?.stateboard !== undefined) return stateboard(snapshot);
   const etcd = named?.etcd;

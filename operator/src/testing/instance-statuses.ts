@@ -56,6 +56,8 @@ export function describeStatus(facts: StatusFacts): InstanceStatus {
           },
     roles: [],
     issues: [],
+    capabilities: ['tolerant-readers', 'provider-change'],
+    clusterCapabilities: ['tolerant-readers', 'provider-change'],
     rebalancers: [...(facts.rebalancers ?? [])],
     membership: [],
   };

@@ -59,11 +59,11 @@ export const MALFORMED: readonly ManifestCase[] = [
   },
   {
     title: 'a failover mode that does not exist',
-    object: clusterManifest({ failover: { mode: 'stateful' } }),
+    object: clusterManifest({ failover: { mode: 'Manual' } }),
     problem: {
       field: 'spec.failover.mode',
       message:
-        'Unsupported value: "stateful": supported values: "Disabled", "Eventual", "Stateful", "Raft"',
+        'Unsupported value: "Manual": supported values: "Disabled", "Eventual", "Stateful", "Raft", "disabled", "eventual", "stateful", "raft"',
     },
   },
   {

@@ -113,6 +113,28 @@ export const volumeSchema = z
   })
   .describe('A volume for the data of each instance. It is kept when the instance is removed.');
 
+const ordinalSchema = z
+  .int()
+  .min(0)
+  .max(REPLICAS_MAX - 1);
+
+const instanceSettingsSchema = z.object({
+  ordinal: ordinalSchema.describe('The number at the end of the name of the pod.'),
+  electable: z.boolean().optional().describe('Whether the instance may become leader.'),
+  disabled: z
+    .boolean()
+    .optional()
+    .describe(
+      'A disabled instance keeps running, but does not lead or take part in config changes.',
+    ),
+  zone: z
+    .string()
+    .min(1)
+    .max(63)
+    .optional()
+    .describe('Overrides the zone of the node and of the replica set.'),
+});
+
 export const instancesShape = {
   roles: z
     .array(
@@ -148,6 +170,20 @@ export const instancesShape = {
     .max(63)
     .optional()
     .describe('The zone of the instances, where the node tells none.'),
+  failoverPriority: z
+    .array(ordinalSchema)
+    .max(REPLICAS_MAX)
+    .optional()
+    .describe('Pod ordinals, the preferred leader first. Instances that are not listed follow.'),
+  instances: z
+    .array(instanceSettingsSchema)
+    .max(REPLICAS_MAX)
+    .optional()
+    .meta({
+      description: 'Settings of single instances. They change without a restart.',
+      'x-kubernetes-list-type': 'map',
+      'x-kubernetes-list-map-keys': ['ordinal'],
+    }),
   resources: resourcesSchema.optional(),
   env: environmentSchema.optional(),
   podTemplate: podTemplateSchema(

@@ -158,7 +158,16 @@ const suppressingSchema = z
 export const failoverSchema = withRules(
   z.object({
     mode: z
-      .enum(['Disabled', 'Eventual', 'Stateful', 'Raft'])
+      .enum([
+        'Disabled',
+        'Eventual',
+        'Stateful',
+        'Raft',
+        'disabled',
+        'eventual',
+        'stateful',
+        'raft',
+      ])
       .default('Stateful')
       .describe('Who chooses leaders: nobody, membership, the state provider, or votes.'),
     failoverTimeoutSeconds: z

@@ -61,6 +61,7 @@ interface Scenario {
 const scenarios: readonly Scenario[] = [
   { name: 'grows from 1 to 3', from: 1, to: 3 },
   { name: 'grows from 3 to 5', from: 3, to: 5 },
+  { name: 'shrinks from 3 to 1', from: 3, to: 1 },
   { name: 'replaces a member that lost its PVC', from: 3, to: 3, disturb: (w) => w.loseVolume(0) },
   { name: 'replaces a wiped member', from: 3, to: 3, disturb: (w) => w.wipe(`${ETCD}-1`) },
   {

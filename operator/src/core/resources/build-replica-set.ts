@@ -57,7 +57,15 @@ export function buildReplicaSet(wish: ReplicaSetWish): Intent {
 
 /** Absent, not undefined: an applier that sends a field owns it. */
 function optionalFields(template: ReplicaSetTemplate): Record<string, unknown> {
-  const { zone, resources, env, podTemplate, volume } = template;
-  const given = Object.entries({ zone, resources, env, podTemplate, volume });
+  const { zone, failoverPriority, instances, resources, env, podTemplate, volume } = template;
+  const given = Object.entries({
+    zone,
+    failoverPriority,
+    instances,
+    resources,
+    env,
+    podTemplate,
+    volume,
+  });
   return Object.fromEntries(given.filter(([, value]) => value !== undefined));
 }

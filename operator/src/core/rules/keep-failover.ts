@@ -1,28 +1,34 @@
 import { sameJson } from '@tonearm/runtime/config';
 import type { FailoverConfig } from '@tonearm/runtime/contract';
 import { toJson } from '../config-draft.ts';
+import { blockFailoverChange, hasOldInstances } from '../failover-change.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
-import { wantedProvider } from '../state-provider.ts';
+import { modeOf, wantedProvider } from '../state-provider.ts';
 import { readTopology } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
 import { refuseFailover } from './refuse-unsupported.ts';
 
-const MODES = {
-  Disabled: 'disabled',
-  Eventual: 'eventual',
-  Stateful: 'stateful',
-  Raft: 'raft',
-} as const;
-
 const SPREADS = { None: 'none', Zone: 'zone', Node: 'node' } as const;
 
-/** How leaders are chosen, from `spec.failover` to the config. Changes of mode and provider are refused. */
+/** How leaders are chosen, from `spec.failover` to the config. */
 export function keepFailover(snapshot: ClusterSnapshot): readonly Verdict[] {
   if (refuseFailover(snapshot) !== undefined) return [];
+  const declared = wantedFailover(snapshot);
+  if (snapshot.config === undefined) return change(declared);
   const present = readTopology(snapshot.config).failover;
   const kept = present.state_provider && { state_provider: present.state_provider };
-  const failover = { ...wantedFailover(snapshot), ...kept };
-  if (snapshot.config !== undefined && sameJson(toJson(present), toJson(failover))) return [];
+  // Instances that cannot drop their provider keep it for the decisions of config changes.
+  const isKept = declared.state_provider === undefined && hasOldInstances(snapshot);
+  const wanted = isKept ? { ...declared, ...kept } : declared;
+  const blocked = blockFailoverChange(snapshot, present, wanted);
+  // The parameters of another mode wait for it.
+  if (blocked !== undefined && present.mode !== wanted.mode) return [blocked];
+  const next = blocked === undefined ? wanted : { ...wanted, ...kept };
+  const edits = sameJson(toJson(present), toJson(next)) ? [] : change(next);
+  return blocked === undefined ? edits : [...edits, blocked];
+}
+
+function change(failover: FailoverConfig): readonly Verdict[] {
   return [
     {
       kind: 'edit',
@@ -40,7 +46,7 @@ function wantedFailover(snapshot: ClusterSnapshot): FailoverConfig {
   const { failover } = snapshot.cluster.spec;
   const provider = wantedProvider(snapshot);
   return {
-    mode: MODES[failover.mode],
+    mode: modeOf(failover),
     ...(provider.kind === 'usable' ? { state_provider: provider.config } : {}),
     failover_timeout: failover.failoverTimeoutSeconds,
     fencing_enabled: failover.fencing.mode === 'Connectivity',

@@ -137,22 +137,6 @@ describe('planCluster, refusing', () => {
     readonly edited: (spec: Cluster['spec']) => Cluster['spec'];
   })[] = [
     {
-      name: 'another failover mode',
-      edited: (spec) => ({ ...spec, failover: { ...spec.failover, mode: 'Disabled' } }),
-      want: 'FailoverModeChangeUnsupported',
-    },
-    {
-      name: 'another state provider',
-      edited: (spec) => ({
-        ...spec,
-        failover: {
-          ...spec.failover,
-          stateProvider: { etcd: { endpoints: ['http://other:2379'] } },
-        },
-      }),
-      want: 'ProviderChangeUnsupported',
-    },
-    {
       name: 'a section of the system under its file name',
       edited: (spec) => ({ ...spec, config: { 'topology.yml': {} } }),
       want: 'SectionReserved',

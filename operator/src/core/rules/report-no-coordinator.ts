@@ -1,12 +1,13 @@
 /** Without an instance that appoints leaders nobody ever leads, or follows a leader that is lost. */
 import { appointsLeaders } from '../roles.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { modeOf } from '../state-provider.ts';
 import type { Verdict } from '../verdict.ts';
 import { isLeaving, memberSets } from '../wanted-sets.ts';
 
 export function reportNoCoordinator(snapshot: ClusterSnapshot): readonly Verdict[] {
   const { cluster, roles } = snapshot;
-  if (cluster.spec.failover.mode !== 'Stateful' || roles === undefined) return [];
+  if (modeOf(cluster.spec.failover) !== 'stateful' || roles === undefined) return [];
   const hasCoordinator = memberSets(snapshot).some(
     (replicaSet) =>
       !isLeaving(snapshot, replicaSet) &&

@@ -1,5 +1,5 @@
 /** The status of a Cluster, from what the rules said; nothing when it says so already. */
-import { sameJson } from '@tonearm/runtime/config';
+import { isSameStore, sameJson } from '@tonearm/runtime/config';
 import type { ClusterStatus } from '../../api/v1alpha1/cluster.ts';
 import { mayHaveBuckets } from '../buckets.ts';
 import { toJson } from '../config-draft.ts';
@@ -11,7 +11,7 @@ import { planRollout } from '../rollout/plan-rollout.ts';
 import { balanceProgress } from '../rules/await-balance.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { wantedProvider } from '../state-provider.ts';
-import { isSettled } from '../topology.ts';
+import { isSettled, readTopology } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
 import { managedSections } from '../wanted-sections.ts';
 import { isLeaving, lostSets, memberSets, tellLostSet } from '../wanted-sets.ts';
@@ -57,10 +57,13 @@ function memory(snapshot: ClusterSnapshot): Memory {
   const before = snapshot.cluster.status;
   const provider = wantedProvider(snapshot);
   const offered = provider.kind === 'usable' ? provider.provider : undefined;
+  const configured = readTopology(snapshot.config).failover.state_provider;
+  const wanted = provider.kind === 'usable' ? provider.config : undefined;
+  const isInUse = snapshot.config !== undefined && isSameStore(configured, wanted);
   const settled = isSettled(snapshot) ? snapshot.config?.meta.version : undefined;
   return present({
     uuid: clusterUuidOf(snapshot),
-    stateProvider: before?.stateProvider ?? offered,
+    stateProvider: isInUse ? offered : (before?.stateProvider ?? offered),
     etcdMembers: recordMembers(snapshot),
     configVersion: settled ?? before?.configVersion,
     managedSections: [...managedSections(snapshot)],

@@ -1,0 +1,158 @@
+/**
+ * Failover priority, `electable` and `disabled`, as far as the ReplicaSets declare them. What they do not declare is
+ * left to the admin API.
+ */
+import { editInstance, editReplicaSet, effectiveMode } from '@tonearm/runtime/config';
+import type { Server } from '@tonearm/runtime/contract';
+import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
+import { editTopology } from '../config-draft.ts';
+import { replicaSetUuidOf } from '../identity.ts';
+import { isInSync, leaderAmong } from '../in-sync.ts';
+import { planRollout } from '../rollout/plan-rollout.ts';
+import { isPresent, type Seat, seatsOf } from '../seats.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
+import { isCordoned, successorsOf, switchOver } from '../switchover.ts';
+import { type KnownServer, readTopology } from '../topology.ts';
+import { type Verdict, wait } from '../verdict.ts';
+import { isLeaving, memberSets } from '../wanted-sets.ts';
+
+/** An instance label that lists the declared flags, so that a flag removed from the spec returns to its default. */
+const DECLARED = 'tonearm.dev/declared';
+const FLAGS = ['disabled', 'electable'] as const;
+
+interface Member extends Pick<Server, 'disabled' | 'electable'> {
+  readonly seat: Seat;
+  readonly server: KnownServer;
+  readonly declared: string;
+}
+
+export function keepLeaderSettings(snapshot: ClusterSnapshot): readonly Verdict[] {
+  if (snapshot.config === undefined) return [];
+  return memberSets(snapshot)
+    .filter((replicaSet) => !isLeaving(snapshot, replicaSet))
+    .flatMap((replicaSet) => {
+      const members = seatsOf(snapshot, replicaSet).flatMap((seat) => wantedOf(replicaSet, seat));
+      return [
+        ...keepFlags(snapshot, replicaSet, members),
+        ...keepPriority(snapshot, replicaSet, members),
+      ];
+    });
+}
+
+function wantedOf({ spec }: ReplicaSet, seat: Seat): readonly Member[] {
+  const { server } = seat;
+  if (server === undefined || !seat.wanted) return [];
+  const settings = spec.instances?.find(({ ordinal }) => ordinal === seat.ordinal);
+  const before = server.labels[DECLARED]?.split(',') ?? [];
+  return [
+    {
+      seat,
+      server,
+      disabled: settings?.disabled ?? (server.disabled && !before.includes('disabled')),
+      electable: settings?.electable ?? (server.electable || before.includes('electable')),
+      declared: FLAGS.filter((flag) => settings?.[flag] !== undefined).join(','),
+    },
+  ];
+}
+
+function mayLead({ electable, disabled }: Pick<Server, 'disabled' | 'electable'>): boolean {
+  return electable && !disabled;
+}
+
+function keepFlags(
+  snapshot: ClusterSnapshot,
+  replicaSet: ReplicaSet,
+  members: readonly Member[],
+): readonly Verdict[] {
+  const changed = members.filter(
+    (member) =>
+      FLAGS.some((flag) => member[flag] !== member.server[flag]) ||
+      member.declared !== (member.server.labels[DECLARED] ?? ''),
+  );
+  if (changed.length > 0 && !members.some(mayLead)) {
+    const message = `spec.instances of ReplicaSet ${replicaSet.metadata.name} leaves no instance that may lead: keep one electable and enabled.`;
+    return [{ kind: 'refuse', reason: 'NoElectableInstance', message }];
+  }
+  return changed.map(
+    (member) => relieve(snapshot, replicaSet, members, member) ?? setFlags(member),
+  );
+}
+
+/** A running leader loses the right to lead only when a member that has its writes can take over. */
+function relieve(
+  snapshot: ClusterSnapshot,
+  replicaSet: ReplicaSet,
+  members: readonly Member[],
+  member: Member,
+): Verdict | undefined {
+  const seats = members.map(({ seat }) => seat);
+  const leader = member.seat;
+  if (mayLead(member) || leaderAmong(seats) !== leader) return undefined;
+  const successor = successorsOf(snapshot, seats, leader).find((seat) =>
+    members.some((other) => other.seat === seat && mayLead(other)),
+  );
+  if (successor === undefined) {
+    const message = `Instance ${leader.name} leads until another member is in sync and may take over.`;
+    return wait('WaitingForSuccessor', message);
+  }
+  if (configNamesLeader(snapshot, replicaSet)) return undefined;
+  const message = `Leadership moves from ${leader.name} to ${successor.name}.`;
+  return switchOver(snapshot, { leader, successor }, { reason: 'HandingOver', message });
+}
+
+function setFlags({ server: { uuid, alias }, disabled, electable, declared }: Member): Verdict {
+  return {
+    kind: 'edit',
+    edit: editTopology((topology) => {
+      const server = topology.servers[uuid];
+      // Another rule may expel it in the same change.
+      if (typeof server !== 'object') return { kind: 'edited', topology };
+      const { [DECLARED]: _, ...others } = server.labels;
+      const labels = declared === '' ? others : { ...others, [DECLARED]: declared };
+      return editInstance(topology, uuid, { disabled, electable, labels });
+    }),
+    reason: 'ChangingInstance',
+    message: `Instance ${alias} becomes ${disabled ? 'disabled' : 'enabled'} and ${electable ? '' : 'not '}electable.`,
+  };
+}
+
+function keepPriority(
+  snapshot: ClusterSnapshot,
+  replicaSet: ReplicaSet,
+  members: readonly Member[],
+): readonly Verdict[] {
+  const { name } = replicaSet.metadata;
+  const uuid = replicaSetUuidOf(snapshot, replicaSet);
+  const present = readTopology(snapshot.config).replicasets[uuid]?.failover_priority ?? [];
+  const ordered = [...new Set(replicaSet.spec.failoverPriority)].flatMap((ordinal) =>
+    members.filter(({ seat }) => seat.ordinal === ordinal),
+  );
+  if (ordered.every(({ server }, at) => present[at] === server.uuid)) return [];
+  const first = ordered.find(mayLead)?.seat;
+  if (first !== undefined && configNamesLeader(snapshot, replicaSet)) {
+    // Rollouts and cordons move the leader by reordering the priority, which is restored afterwards.
+    if (planRollout(snapshot).status?.replicaSet === name || isCordoned(snapshot, first)) return [];
+    const leader = leaderAmong(seatsOf(snapshot, replicaSet));
+    if (!isPresent(first) || (leader !== undefined && !isInSync(first, leader))) {
+      const message = `Instance ${first.name} comes first in the failover priority once it is in sync.`;
+      return [wait('WaitingForSuccessor', message)];
+    }
+  }
+  return [
+    {
+      kind: 'edit',
+      edit: editTopology((topology) => {
+        const uuids = ordered.map(({ server }) => server.uuid);
+        const failover_priority = uuids.filter((one) => topology.servers[one] !== 'expelled');
+        return editReplicaSet(topology, uuid, { failover_priority });
+      }),
+      reason: 'ChangingReplicaSet',
+      message: `ReplicaSet ${name} gets the failover priority ${ordered.map(({ seat }) => seat.name).join(', ')}.`,
+    },
+  ];
+}
+
+function configNamesLeader(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): boolean {
+  const mode = effectiveMode(readTopology(snapshot.config), replicaSetUuidOf(snapshot, replicaSet));
+  return mode === 'disabled' || mode === 'eventual';
+}

@@ -1,0 +1,36 @@
+/** A managed etcd that the cluster has moved away from is deleted. Its PVCs stay. */
+import type { KubeObject } from '../../api/kube-object.ts';
+import { etcdName } from '../resources/names.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
+import { wantedProvider } from '../state-provider.ts';
+import { isSettled, readTopology } from '../topology.ts';
+import { type Action, act, type Verdict } from '../verdict.ts';
+import { claimOf } from '../wanted-sets.ts';
+
+/** The Service goes last, because the NetworkPolicy is read only while it exists. */
+const OTHERS = ['disruptionBudgets', 'networkPolicies', 'services'] as const;
+
+export function removeUnusedEtcd(snapshot: ClusterSnapshot): readonly Verdict[] {
+  const { metadata } = snapshot.cluster;
+  const name = etcdName(metadata.name);
+  const remove = (resource: 'statefulSets' | (typeof OTHERS)[number]): readonly Action[] => {
+    const objects: readonly KubeObject[] = snapshot[resource];
+    const found = objects.find((object) => object.metadata.name === name);
+    if (claimOf(found, metadata.name, metadata.uid) !== 'ours') return [];
+    return [{ kind: 'delete', resource, name, uid: found?.metadata.uid ?? '' }];
+  };
+  const statefulSet = remove('statefulSets');
+  const actions = statefulSet.length > 0 ? statefulSet : OTHERS.flatMap(remove);
+  if (actions.length === 0 || isNeeded(snapshot, name) || !isSettled(snapshot)) return [];
+  return [act(actions, 'RemovingEtcd', `etcd ${name} is no longer used and is deleted.`)];
+}
+
+/** Also by a spec that reaches the managed etcd through `endpoints`. */
+function isNeeded(snapshot: ClusterSnapshot, name: string): boolean {
+  const wanted = wantedProvider(snapshot);
+  if (wanted.kind === 'unusable') return true;
+  const present = readTopology(snapshot.config).failover.state_provider;
+  return [present, wanted.kind === 'usable' ? wanted.config : undefined].some(
+    (provider) => provider?.kind === 'etcd' && provider.endpoints.some((url) => url.includes(name)),
+  );
+}
