@@ -273,7 +273,6 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       logger,
       storage: this.storage,
       configVersion: () => config()?.meta.version ?? 0,
-      comingConfigs: () => [config(), options.configAge.lock?.next],
       instance: { uuid: identity.uuid, name, replicaSetUuid },
     });
   }
@@ -288,7 +287,6 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       topology: () => topologyOf(config()),
       groups: () => vshardGroupsOf(config()),
       configVersion: () => config()?.meta.version ?? 0,
-      comingConfigs: () => [config(), options.configAge.lock?.next],
       usedBytes: () => this.storage.figures().memoryUsedBytes,
       isLeader: () => this.isWritable,
       isLed: (uuid) => this.#isLed(uuid),
