@@ -45,9 +45,12 @@ function inParallel(files: readonly string[]): readonly Job[] {
     [...left].filter((file) => pattern.test(file) && left.delete(file));
   const simulations = take(SIMULATION).map((file) => ({ files: [file], isBackground: true }));
   const units = take(UNIT);
-  const batches = Array.from({ length: Math.ceil(units.length / FILES_IN_A_BATCH) }, (_, index) => ({
-    files: units.slice(index * FILES_IN_A_BATCH, (index + 1) * FILES_IN_A_BATCH),
-  }));
+  const batches = Array.from(
+    { length: Math.ceil(units.length / FILES_IN_A_BATCH) },
+    (_, index) => ({
+      files: units.slice(index * FILES_IN_A_BATCH, (index + 1) * FILES_IN_A_BATCH),
+    }),
+  );
   return [
     ...simulations,
     ...batches,

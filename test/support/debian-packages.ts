@@ -8,7 +8,8 @@ export function installWithApt(...packages: readonly string[]): void {
   if (process.getuid?.() !== 0 || !existsSync(APT)) return;
   const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' };
   const apt = (...args: readonly string[]): boolean =>
-    spawnSync(APT, ['-o', 'DPkg::Lock::Timeout=300', ...args], { stdio: 'ignore', env }).status === 0;
+    spawnSync(APT, ['-o', 'DPkg::Lock::Timeout=300', ...args], { stdio: 'ignore', env }).status ===
+    0;
   if (apt('install', '-y', ...packages)) return;
   // The package lists of a new machine may be missing or out of date.
   apt('update');
