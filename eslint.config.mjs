@@ -72,7 +72,8 @@ export default tseslint.config(
         'error',
         { ignoreRestSiblings: true, argsIgnorePattern: '^_' },
       ],
-      complexity: ['error', 12],
+      // A switch over the kinds of a union counts once, however many kinds there are.
+      complexity: ['error', { max: 12, variant: 'modified' }],
       'max-depth': ['error', 3],
       'max-params': ['error', 4],
       'no-console': 'error',

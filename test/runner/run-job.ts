@@ -1,5 +1,5 @@
 /** Runs one job in a worker process. A worker that crashes or hangs becomes a failed result. */
-import { fork } from 'node:child_process';
+import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { constants, setPriority } from 'node:os';
 import path from 'node:path';
@@ -31,8 +31,8 @@ export async function runJob(job: Job, { root, limitMs, isLive }: JobOptions): P
     setPriority(child.pid, constants.priority.PRIORITY_LOW);
 
   const chunks: Buffer[] = [];
-  const streams = [child.stdout, child.stderr];
-  for (const stream of streams) stream?.on('data', (chunk: Buffer) => chunks.push(chunk));
+  const streams = [child.stdout, child.stderr].filter((stream) => stream !== null);
+  for (const stream of streams) stream.on('data', (chunk: Buffer) => chunks.push(chunk));
   const reports: FileResult[][] = [];
   child.on('message', (message) => reports.push(message as FileResult[]));
 
@@ -45,16 +45,13 @@ export async function runJob(job: Job, { root, limitMs, isLive }: JobOptions): P
   for (const timer of timers) clearTimeout(timer);
   // A process that a test left behind can hold the pipes open.
   await Promise.race([closed, sleep(GRACE_MS, undefined, { ref: false })]);
-  for (const stream of streams) stream?.destroy();
+  for (const stream of streams) stream.destroy();
 
   const output = Buffer.concat(chunks).toString();
   const [results] = reports;
-  const isExplained = results?.some(({ failures }) => failures.length > 0) === true;
-  if (results !== undefined && !child.killed && (child.exitCode === 0 || isExplained))
-    return { results, output };
-  const ending = child.killed
-    ? `did not end within ${limitMs / 1000} s`
-    : `ended unexpectedly (${child.signalCode ?? `exit code ${child.exitCode ?? '?'}`})`;
+  const ending = abnormalEnding(child, results, limitMs);
+  const reported = results ?? [];
+  if (ending === undefined) return { results: reported, output };
   const others = files.length > 1 ? ` of this file and ${files.length - 1} more` : '';
   const broken: FileResult = {
     file: files[0] ?? root,
@@ -63,5 +60,16 @@ export async function runJob(job: Job, { root, limitMs, isLive }: JobOptions): P
     failures: [`the worker process${others} ${ending}`],
     durationMs: performance.now() - startedMs,
   };
-  return { results: [...(results ?? []), broken], output };
+  return { results: [...reported, broken], output };
+}
+
+function abnormalEnding(
+  child: ChildProcess,
+  results: readonly FileResult[] | undefined,
+  limitMs: number,
+): string | undefined {
+  if (child.killed) return `did not end within ${limitMs / 1000} s`;
+  const isExplained = results?.some(({ failures }) => failures.length > 0) === true;
+  if (results !== undefined && (child.exitCode === 0 || isExplained)) return undefined;
+  return `ended unexpectedly (${child.signalCode ?? `exit code ${child.exitCode ?? '?'}`})`;
 }

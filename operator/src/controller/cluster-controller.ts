@@ -120,9 +120,10 @@ export class ClusterController {
     { cluster, replicaSets }: ClusterSnapshot,
     { status, replicaSetStatuses }: ClusterPlan,
   ): void {
+    const { conditions, rollout } = cluster.status ?? {};
     const events = [
-      ...planEvents(cluster.status?.conditions, status?.conditions ?? []),
-      ...planRolloutEvents(cluster.status?.rollout, (status ?? cluster.status)?.rollout),
+      ...planEvents(conditions, status?.conditions ?? []),
+      ...planRolloutEvents(rollout, status === undefined ? rollout : status.rollout),
     ];
     for (const event of events) this.#report(cluster, event);
     for (const replicaSet of replicaSets) {

@@ -18,9 +18,7 @@ export function isInSync(seat: Seat, leader: Seat): boolean {
   const uuid = seat.server?.uuid ?? '';
   const view = leader.status?.replicaSet;
   if (view?.inSync.includes(uuid) !== true) return false;
-  if (seat.status !== undefined && seat.status.replicaSet?.leader !== leader.server?.uuid) {
-    return false;
-  }
+  if (followsAnother(seat, leader)) return false;
   const progress = view.followers.find((follower) => follower.uuid === uuid);
   return progress?.isInSync !== false && !hasStoppedPolling(seat, leader);
 }
@@ -35,4 +33,8 @@ export function outOfSync(seats: readonly Seat[]): readonly Seat[] {
   const leader = leaderAmong(seats);
   if (leader === undefined) return [];
   return seats.filter((seat) => seat.server !== undefined && !isInSync(seat, leader));
+}
+
+function followsAnother({ status }: Seat, leader: Seat): boolean {
+  return status !== undefined && status.replicaSet?.leader !== leader.server?.uuid;
 }

@@ -85,8 +85,8 @@ export class ModelEtcdWorld extends EtcdWorld {
       this.members.every(({ peerUrl }) => urls.includes(peerUrl));
     assert.ok(isListed || !isNew || urls.length > 1, `${name} founds a second cluster`);
     const member = this.members.find(({ peerUrl }) => peerUrl.includes(`//${name}.`));
-    if (!isListed || member === undefined || (!isNew && !this.#hasData())) return undefined;
-    if (isNew && member.name !== '') return undefined;
+    if (!isListed || member === undefined) return undefined;
+    if (isNew ? member.name !== '' : !this.#hasData()) return undefined;
     return { memberId: member.id, hasAmnesia: member.name !== '' };
   }
 

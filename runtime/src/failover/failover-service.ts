@@ -162,13 +162,14 @@ export class FailoverService implements LeadershipPort {
     return this.#configuring.run(async () => {
       const server = topology.servers[this.#options.identity.uuid];
       const own = server === undefined || server === 'expelled' ? undefined : server;
-      const mode = effectiveMode(topology, own?.replicaset_uuid);
-      const key = engineKey(topology, mode, own?.replicaset_uuid);
+      const replicaSetUuid = own?.replicaset_uuid;
+      const mode = effectiveMode(topology, replicaSetUuid);
+      const key = engineKey(topology, mode, replicaSetUuid);
       const { state_provider: provider } = topology.failover;
       if (key === this.#running?.key && !this.#isOtherStore(provider)) this.#changeAccess(provider);
       else {
         await this.#stop();
-        this.#replicaSetUuid = own?.replicaset_uuid;
+        this.#replicaSetUuid = replicaSetUuid;
         // What is acknowledged in another mode need not be on a majority: all must vote when this one comes again.
         if (mode !== 'raft') await this.#raft?.save({ soundIncarnation: 0 });
         if (own !== undefined) this.#start(topology, own.replicaset_uuid, key);

@@ -28,18 +28,18 @@ interface Claim {
 /** Never returns. Every new watch starts with all existing claims, so a failure only delays a volume. */
 export async function provisionVolumes(layout: Layout): Promise<never> {
   const api = connectAsAdmin(layout);
-  for (;;) {
-    try {
-      for await (const event of api.watch('/api/v1/persistentvolumeclaims?watch=true')) {
-        if (event['type'] !== 'ADDED' && event['type'] !== 'MODIFIED') continue;
-        const volume = makeVolume(layout, event['object'] as Claim);
-        if (volume === undefined) continue;
-        const { code } = await api.request('POST', '/api/v1/persistentvolumes', volume);
-        if (code !== 201 && code !== 409) break;
-      }
-    } catch {
-      // Tests restart the API server.
+  const provision = async (): Promise<void> => {
+    for await (const event of api.watch('/api/v1/persistentvolumeclaims?watch=true')) {
+      if (event['type'] !== 'ADDED' && event['type'] !== 'MODIFIED') continue;
+      const volume = makeVolume(layout, event['object'] as Claim);
+      if (volume === undefined) continue;
+      const { code } = await api.request('POST', '/api/v1/persistentvolumes', volume);
+      if (code !== 201 && code !== 409) return;
     }
+  };
+  for (;;) {
+    // Tests restart the API server.
+    await provision().catch(() => undefined);
     await delay(500);
   }
 }

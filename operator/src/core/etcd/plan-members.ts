@@ -143,9 +143,12 @@ function isCrashing({ pod, status }: EtcdSlot): boolean {
   const container = pod?.status?.containerStatuses?.find(({ name }) => name === 'etcd');
   if (status !== undefined || container === undefined) return false;
   // One that runs may be replaying its WAL after crashes of long ago.
-  if (container.state?.['running'] !== undefined) return false;
-  const ended = container.state?.['terminated'] ?? container.lastState?.['terminated'];
-  return container.restartCount >= CRASHES_MIN && OWN_EXIT_CODES.includes(ended?.exitCode ?? -1);
+  const state = container.state ?? {};
+  if (state['running'] !== undefined) return false;
+  const ended = state['terminated'] ?? container.lastState?.['terminated'];
+  return (
+    container.restartCount >= CRASHES_MIN && OWN_EXIT_CODES.some((code) => code === ended?.exitCode)
+  );
 }
 
 function promoteLearner({ slots }: EtcdView, endpoint: string): Verdict | undefined {

@@ -176,6 +176,10 @@ function* checkOwnEntries(own: Container, merged: Container): Generator<Problem>
     const port = merged.ports?.find((one) => one.containerPort === containerPort);
     if (port?.name !== name || port.protocol !== 'TCP') yield [`.ports[${containerPort}]`, MANAGED];
   }
+  yield* checkOwnMounts(own, merged);
+}
+
+function* checkOwnMounts(own: Container, merged: Container): Generator<Problem> {
   for (const mount of own.volumeMounts ?? []) {
     if (merged.volumeMounts?.some((other) => isSame(mount, other)) !== true) {
       yield [`.volumeMounts[${mount.mountPath}]`, MANAGED];

@@ -80,8 +80,12 @@ function readSet(
   return { name, replicaSet, statefulSet, revisions, isStorage, members, leader };
 }
 
-function failureOf({ metadata, status: pod }: Pod, { status }: Seat): string | undefined {
-  if (metadata.deletionTimestamp !== undefined) return undefined;
+function failureOf(pod: Pod, seat: Seat): string | undefined {
+  if (pod.metadata.deletionTimestamp !== undefined) return undefined;
+  return containerFailure(pod) ?? instanceFailure(seat);
+}
+
+function containerFailure({ status: pod }: Pod): string | undefined {
   for (const { name, state } of [
     ...(pod?.initContainerStatuses ?? []),
     ...(pod?.containerStatuses ?? []),
@@ -89,6 +93,10 @@ function failureOf({ metadata, status: pod }: Pod, { status }: Seat): string | u
     const reason = state?.['waiting']?.reason ?? '';
     if (FAILED_CONTAINER.includes(reason)) return `cannot start container ${name} (${reason})`;
   }
+  return undefined;
+}
+
+function instanceFailure({ status }: Seat): string | undefined {
   if (status === undefined || !BROKEN_STATES.includes(status.state)) return undefined;
   return `is in ${status.state} (${status.error?.slice(0, 400) ?? 'no reason given'})`;
 }

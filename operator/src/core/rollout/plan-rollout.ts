@@ -66,12 +66,10 @@ function computePlan(snapshot: ClusterSnapshot): RolloutPlan {
   const outdated = new Set(sets.flatMap((set) => set.outdated.map(({ seat }) => seat.name)));
   const isAutomatic = snapshot.cluster.spec.rollout?.autoRollback === true;
   const failure = rolledBack ?? (isAutomatic ? step.failure : undefined);
-  const current = step.sets?.[0]?.name;
   const status: RolloutStatus = {
     revision,
     outdatedInstances: outdated.size,
-    ...(current === undefined ? {} : { replicaSet: current }),
-    ...(step.waitingFor === undefined ? {} : { waitingFor: step.waitingFor }),
+    ...progressOf(step),
     ...(failure === undefined ? {} : { rolledBack: failure }),
   };
   const isIdle = open.length === 0 && rolledBack === undefined;
@@ -151,7 +149,7 @@ function recordOf(set: Target, step: Step, isIdle: boolean): RevisionRecord {
   const { stable, adopted } = set.revisions;
   const isHeld = !isIdle && isUntouched(set) && step.sets?.includes(set) !== true;
   const hasRun = set.members.length > 0 || stable !== undefined;
-  const isProven = isIdle && hasRun && isHealthy(set) && set.outdated.length === 0;
+  const isProven = isIdle && hasRun && isSettled(set);
   return {
     template: isHeld && stable !== undefined ? stable : set.target,
     stable: isProven && stable?.id !== set.target.id ? set.target : stable,
@@ -287,11 +285,7 @@ function awaitUpdatedPods(snapshot: ClusterSnapshot, sets: readonly Target[]): S
   const { set, member } = first;
   const pod = member.seat.name;
   if (set.outdated.includes(member) && holdsOnlyCopy(set, member)) return keepOnlyCopy(set, pod);
-  const { cluster, nowMs } = snapshot;
-  const before = cluster.status?.rollout?.waitingFor;
-  const waitingFor = before?.pod === pod ? before : { pod, since: timeOf(nowMs) };
-  const deadline = cluster.spec.rollout?.progressDeadlineSeconds ?? PROGRESS_DEADLINE_SECONDS;
-  const isLate = nowMs - Date.parse(waitingFor.since) > deadline * 1000;
+  const { waitingFor, deadline, isLate } = waitOn(snapshot, pod);
   if (!member.hasFailed && !isLate) {
     const message = `The rolling update waits for pod ${pod}, which ${member.problem}.`;
     return { sets: [set], waitingFor, verdicts: [wait('RollingUpdate', message)] };
@@ -386,4 +380,30 @@ function reportRollback(failure: NonNullable<RolloutStatus['rolledBack']>): read
 
 function hold(reason: string, message: string): Verdict {
   return { kind: 'hold', reason, message };
+}
+
+function progressOf({ sets, waitingFor }: Step): Pick<RolloutStatus, 'replicaSet' | 'waitingFor'> {
+  const current = sets?.[0]?.name;
+  return {
+    ...(current === undefined ? {} : { replicaSet: current }),
+    ...(waitingFor === undefined ? {} : { waitingFor }),
+  };
+}
+
+function isSettled(set: Target): boolean {
+  return isHealthy(set) && set.outdated.length === 0;
+}
+
+interface PodWait {
+  readonly waitingFor: NonNullable<RolloutStatus['waitingFor']>;
+  /** In seconds. */
+  readonly deadline: number;
+  readonly isLate: boolean;
+}
+
+function waitOn({ cluster, nowMs }: ClusterSnapshot, pod: string): PodWait {
+  const before = cluster.status?.rollout?.waitingFor;
+  const waitingFor = before?.pod === pod ? before : { pod, since: timeOf(nowMs) };
+  const deadline = cluster.spec.rollout?.progressDeadlineSeconds ?? PROGRESS_DEADLINE_SECONDS;
+  return { waitingFor, deadline, isLate: nowMs - Date.parse(waitingFor.since) > deadline * 1000 };
 }

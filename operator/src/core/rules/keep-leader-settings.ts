@@ -132,8 +132,7 @@ function keepPriority(
   if (first !== undefined && configNamesLeader(snapshot, replicaSet)) {
     // Rollouts and cordons move the leader by reordering the priority, which is restored afterwards.
     if (planRollout(snapshot).status?.replicaSet === name || isCordoned(snapshot, first)) return [];
-    const leader = leaderAmong(seatsOf(snapshot, replicaSet));
-    if (!isPresent(first) || (leader !== undefined && !isInSync(first, leader))) {
+    if (!canTakeOver(first, leaderAmong(seatsOf(snapshot, replicaSet)))) {
       const message = `Instance ${first.name} comes first in the failover priority once it is in sync.`;
       return [wait('WaitingForSuccessor', message)];
     }
@@ -155,4 +154,8 @@ function keepPriority(
 function configNamesLeader(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): boolean {
   const mode = effectiveMode(readTopology(snapshot.config), replicaSetUuidOf(snapshot, replicaSet));
   return mode === 'disabled' || mode === 'eventual';
+}
+
+function canTakeOver(seat: Seat, leader: Seat | undefined): boolean {
+  return isPresent(seat) && (leader === undefined || isInSync(seat, leader));
 }

@@ -32,9 +32,7 @@ function keepSet(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly Ve
   const { roles, weight, locked } = replicaSet.spec;
   const known = snapshot.roles;
   if (present === undefined || known === undefined) return [];
-  // Its weight is taken away where it is removed.
-  if (isLeaving(snapshot, replicaSet) || replicaSet.spec.replicas === 0) return [];
-  if (awaitImageForRoles(snapshot, replicaSet) !== undefined) return [];
+  if (isLeftAlone(snapshot, replicaSet)) return [];
   // Refused where instances join; a role that is enabled already may be gone from this build of the application.
   if (unknownRoles(roles, known).some((role) => !present.roles.includes(role))) return [];
   if (present.vshard_group !== replicaSet.spec.vshardGroup)
@@ -104,4 +102,10 @@ function keepInstance(
       message: `Instance ${name} is found at ${status.httpUri}${where}.`,
     },
   ];
+}
+
+function isLeftAlone(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): boolean {
+  // Its weight is taken away where it is removed.
+  if (isLeaving(snapshot, replicaSet) || replicaSet.spec.replicas === 0) return true;
+  return awaitImageForRoles(snapshot, replicaSet) !== undefined;
 }

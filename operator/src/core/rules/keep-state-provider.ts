@@ -127,11 +127,15 @@ function keepNetworkPolicy(snapshot: ClusterSnapshot): readonly Action[] {
 }
 
 /** Once in use an image stays, so that an operator with a newer default does not upgrade a running etcd. */
-function chooseImage(snapshot: ClusterSnapshot, { statefulSet }: EtcdView): string {
+function chooseImage(snapshot: ClusterSnapshot, view: EtcdView): string {
   const named = snapshot.cluster.spec.failover.stateProvider?.etcd?.managed?.image;
+  return named ?? imageInUse(snapshot, view) ?? snapshot.operator.etcdImage;
+}
+
+function imageInUse(snapshot: ClusterSnapshot, { statefulSet }: EtcdView): string | undefined {
   const isUsed = isBootstrapped(snapshot) || (statefulSet?.status?.readyReplicas ?? 0) > 0;
   const container = statefulSet?.spec.template.spec.containers.find(({ name }) => name === 'etcd');
-  return named ?? (isUsed ? container?.image : undefined) ?? snapshot.operator.etcdImage;
+  return isUsed ? container?.image : undefined;
 }
 
 function ordinalsBelow(count: number): readonly number[] {

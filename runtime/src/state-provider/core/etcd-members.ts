@@ -109,10 +109,12 @@ function alarms({ endpoint, errors }: EtcdMemberStatus): readonly string[] {
 function nearQuota(answer: EtcdAnswer): readonly string[] {
   if (answer.kind === 'silent') return [];
   const status = answer.kind === 'status' ? answer.status : undefined;
+  if (status !== undefined && status.errors.length > 0) return [];
   const { endpoint } = answer.kind === 'status' ? answer.status : answer;
-  const sizeBytes = status?.dbSizeBytes ?? answer.usage?.sizeBytes ?? 0;
-  const quotaBytes = answer.usage?.quotaBytes ?? DEFAULT_QUOTA_BYTES;
-  if (sizeBytes <= QUOTA_WARNING_SHARE * quotaBytes || (status?.errors.length ?? 0) > 0) return [];
+  const usage = answer.usage ?? { sizeBytes: 0, quotaBytes: DEFAULT_QUOTA_BYTES };
+  const sizeBytes = status?.dbSizeBytes ?? usage.sizeBytes;
+  const { quotaBytes } = usage;
+  if (sizeBytes <= QUOTA_WARNING_SHARE * quotaBytes) return [];
   const megabytes = (bytes: number): number => Math.round(bytes / 1_000_000);
   return [
     `The database of etcd member ${endpoint} has ${megabytes(sizeBytes)} MB, near its quota of ${megabytes(quotaBytes)} MB: compact and defragment it.`,

@@ -33,7 +33,7 @@ describe('the leader of another replica set', () => {
     ['is told with a term', [says(A, A, 'soon')], undefined],
   ];
   for (const [what, entries, want] of cases) {
-    it(`${what}`, () => {
+    it(what, () => {
       const known = gossipedLeader(entries, topology, SET);
       assert.deepEqual(known && [known.uuid, known.term], want);
     });

@@ -238,10 +238,7 @@ export function buildInstanceOptions(
     );
   }
   const uri = buildAdvertiseUri(read, number);
-  const cookie = read.text('cluster_cookie');
-  const cookieFault = read.text('cluster_cookie_file') === '' ? validateCookie(cookie) : undefined;
-  if (cookieFault !== undefined)
-    throw new OptionError('cluster_cookie', `option "cluster_cookie" ${cookieFault}`);
+  const cookie = readCookie(read);
   return {
     workdir: read.text('workdir'),
     instanceName: instanceName === '' ? 'instance' : instanceName,
@@ -260,10 +257,7 @@ export function buildInstanceOptions(
     replicaSetName: read.text('replica_set_name'),
     logMode: readOneOf('wal_mode', read.text('wal_mode'), ['write', 'fsync']),
     memoryLimitBytes,
-    memoryBytes:
-      given.has('memtx_memory') || memoryLimitBytes === Infinity
-        ? readAtLeast(read, 'memtx_memory', ROW_MEMORY_MIN_BYTES)
-        : rowMemoryFor(memoryLimitBytes),
+    memoryBytes: readRowMemory(given, memoryLimitBytes),
     guestAccess: readOneOf('guest_access', read.text('guest_access'), ['none', 'read', 'write']),
     connectionsLimit: readAtLeast(read, 'connections_limit', 1),
     snapshots: {
@@ -363,4 +357,18 @@ function readOneOf<T extends string>(name: OptionName, text: string, words: read
     );
   }
   return word;
+}
+
+function readRowMemory(given: ReadonlyMap<string, OptionValue>, limitBytes: number): number {
+  return given.has('memtx_memory') || limitBytes === Infinity
+    ? readAtLeast(reader(given), 'memtx_memory', ROW_MEMORY_MIN_BYTES)
+    : rowMemoryFor(limitBytes);
+}
+
+function readCookie(read: ReturnType<typeof reader>): string {
+  const cookie = read.text('cluster_cookie');
+  const fault = read.text('cluster_cookie_file') === '' ? validateCookie(cookie) : undefined;
+  if (fault !== undefined)
+    throw new OptionError('cluster_cookie', `option "cluster_cookie" ${fault}`);
+  return cookie;
 }
