@@ -26,7 +26,7 @@ describe('a change of the config under kill -9', { skip: absent }, () => {
   });
   after(() => running.disposeAsync());
 
-  it('ends in one config on all instances, with no lock [2PC-01]', async (test) => {
+  it('ends in one config on all instances, with no lock', async (test) => {
     const { violations, counts } = await runConfigKills(cluster, {
       random: new SeededRandom(SEED),
       goesOn: (rounds) => rounds < ROUNDS,

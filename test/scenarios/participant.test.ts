@@ -366,7 +366,7 @@ async function rerun(text: string): Promise<string> {
 
 describe('two-phase participant', () => {
   for (const file of readdirSync(folder).filter((name) => /^participant.*\.txt$/.test(name))) {
-    it(`goes through ${file} [2PC-03]`, async () => {
+    it(`goes through ${file}`, async () => {
       const text = readFileSync(path.join(folder, file), 'utf8');
       const now = await rerun(text);
       if (process.env['UPDATE_SCENARIOS'] === '1') writeFileSync(path.join(folder, file), now);

@@ -114,7 +114,7 @@ function rerun(story: string): string {
 
 describe('two-phase coordinator', () => {
   for (const file of readdirSync(folder).filter((name) => /^two-phase.*\.txt$/.test(name))) {
-    it(`goes through ${file} [2PC-03]`, () => {
+    it(`goes through ${file}`, () => {
       const story = readFileSync(path.join(folder, file), 'utf8');
       const now = rerun(story);
       if (process.env['UPDATE_SCENARIOS'] === '1') writeFileSync(path.join(folder, file), now);

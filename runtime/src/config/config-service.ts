@@ -47,7 +47,7 @@ import { ConfigParticipant } from './two-phase/config-participant.ts';
 import { ConfigResolver } from './two-phase/config-resolver.ts';
 
 export interface ConfigHooks {
-  /** Is the instance in a state that may take part in a change (2PC-06)? */
+  /** Is the instance in a state that may take part in a change? */
   mayPrepare(): Refusal | undefined;
   /** The roles' verdict; a throw refuses as well. */
   validate(next: ClusterConfig, previous: ClusterConfig | undefined): Promise<Refusal | undefined>;
@@ -211,7 +211,7 @@ export class ConfigService {
     return [...this.#resolver.issues(), ...this.#catchUp.issues()];
   }
 
-  /** Changes the config of all instances, or of none (2PC-01). Throws a `ClusterError` that says why not. */
+  /** Changes the config of all instances, or of none. Throws a `ClusterError` that says why not. */
   async patch(patch: ConfigPatch, options: PatchOptions): Promise<PatchResult> {
     if (this.#isPatching) {
       throw new ClusterError('CONFIG_LOCKED', {

@@ -131,7 +131,7 @@ function join(topology: Topology, instance: SimulatedInstance): Topology {
 
 for (const hasProvider of [true, false]) {
   describe(`ConfigService ${hasProvider ? 'with' : 'without'} a state provider`, () => {
-    it('changes all instances, and says who, when and why [2PC-01]', async () => {
+    it('changes all instances, and says who, when and why', async () => {
       const story = await Story.bootstrapped(hasProvider);
       const result = await story.patch(1, { metrics: { on: true } });
       assert.deepEqual(result.lagging, []);
@@ -160,7 +160,7 @@ for (const hasProvider of [true, false]) {
       assert.deepEqual(story.last.service?.active, story.at(0).service?.active);
     });
 
-    it('aborts when an instance does not answer, and leaves nothing [2PC-04]', async () => {
+    it('aborts when an instance does not answer, and leaves nothing', async () => {
       const story = await Story.bootstrapped(hasProvider);
       const before = story.at(0).service?.active;
       story.at(2).kill();
@@ -183,7 +183,7 @@ for (const hasProvider of [true, false]) {
       assert.deepEqual([error.code, error.field], ['CONFIG_STALE_BASE', 'base']);
     });
 
-    it('refuses a second change while one runs [2PC-02]', async () => {
+    it('refuses a second change while one runs', async () => {
       const story = await Story.bootstrapped(hasProvider);
       const { service } = story.at(0);
       const options = { author: 'test', message: '' };

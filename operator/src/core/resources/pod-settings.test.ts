@@ -236,12 +236,10 @@ describe('the memory limit', () => {
 
   it('stays accepted on a StatefulSet that already has it', () => {
     const world = settledWorld(buildCluster(limited('256Mi')));
-    for (const [name, set] of world.statefulSets) {
-      world.statefulSets.set(
-        name,
-        JSON.parse(JSON.stringify(set).replaceAll('256Mi', '160Mi')) as StatefulSet,
-      );
-    }
+    const lowered = <T>(object: T): T =>
+      JSON.parse(JSON.stringify(object).replaceAll('256Mi', '160Mi')) as T;
+    for (const [name, set] of world.statefulSets) world.statefulSets.set(name, lowered(set));
+    for (const [name, set] of world.replicaSets) world.replicaSets.set(name, lowered(set));
     assert.match(specValid(run(world, limited('160Mi'))), /^Accepted/);
   });
 });

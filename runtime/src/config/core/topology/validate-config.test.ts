@@ -508,7 +508,7 @@ describe('validateConfig', () => {
     assert.deepEqual(issues({ topology: eventual }), []);
   });
 
-  it('refuses a config without a topology [2PC-03]', () => {
+  it('refuses a config without a topology', () => {
     assert.deepEqual(issues({}), [`2PC-03 ${T}`]);
   });
 

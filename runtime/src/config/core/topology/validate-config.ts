@@ -2,7 +2,7 @@
  * Is a wanted config one that a cluster can have? (TVAL, VVAL; each rule has a negative test.)
  *
  * Returns every issue with the path of the field and the rule that it breaks, and never throws: the wanted config
- * comes from outside. Without a topology there is nothing to run (2PC-03).
+ * comes from outside. Without a topology there is nothing to run.
  */
 import type { z } from 'zod';
 import {
