@@ -264,14 +264,16 @@ export class MsgpackWriter {
     else if (value instanceof DateTime)
       this.#extension(extensionType.dateTime, dateTimeBytes(value));
     else if (value instanceof Extension) this.#extension(value.type, value.bytes);
-    else if (value instanceof MapEntries) this.#entries(value as MapEntries<Value>);
-    else {
-      const entries = Object.entries(value as { readonly [key: string]: Value });
-      this.mapHeader(entries.length);
-      for (const [key, item] of entries) {
-        this.text(key);
-        this.value(item);
-      }
+    else if (value instanceof MapEntries) this.#entries(value);
+    else this.#properties(value as { readonly [key: string]: Value });
+  }
+
+  #properties(map: { readonly [key: string]: Value }): void {
+    const entries = Object.entries(map);
+    this.mapHeader(entries.length);
+    for (const [key, item] of entries) {
+      this.text(key);
+      this.value(item);
     }
   }
 

@@ -6,6 +6,7 @@ import { invalidSchema } from '../../../storage/core/spaces/schema-place.ts';
 import type { SpaceDescription } from './schema-description.ts';
 
 type Field = SpaceDescription['format'][number];
+type Part = SpaceDescription['indexes'][number]['parts'][number];
 
 /**
  * Indexed fields beyond the format are named `field_<number>`; gaps before them accept anything. An indexed field of
@@ -15,7 +16,8 @@ export function completeFormat(place: string, space: SpaceDescription): readonly
   const format = [...space.format];
   const undescribed = new Set<number>();
   for (const [indexAt, { parts }] of space.indexes.entries()) {
-    for (const [partAt, { path, type, is_nullable: isNullable = false }] of parts.entries()) {
+    for (const [partAt, part] of parts.entries()) {
+      const { path } = part;
       const at =
         typeof path === 'number' ? path - 1 : format.findIndex(({ name }) => name === path);
       while (format.length <= at) {
@@ -24,16 +26,21 @@ export function completeFormat(place: string, space: SpaceDescription): readonly
       }
       const field = format[at];
       if (field === undefined) continue;
-      if (undescribed.delete(at)) {
-        if (type === undefined) {
-          const partPlace = `${place}.indexes[${indexAt}].parts[${partAt}].type`;
-          throw invalidSchema(partPlace, `is required, because field ${path} is not in the format`);
-        }
-        format[at] = { name: field.name, type, ...(isNullable ? { is_nullable: true } : {}) };
-      } else if (type !== undefined && (field.type === 'any' || field.type === 'scalar')) {
-        format[at] = { ...field, type };
-      }
+      format[at] = undescribed.delete(at)
+        ? describedBy(part, field.name, `${place}.indexes[${indexAt}].parts[${partAt}]`)
+        : narrowedBy(part, field);
     }
   }
   return format;
+}
+
+function describedBy({ path, type, is_nullable }: Part, name: string, place: string): Field {
+  if (type === undefined)
+    throw invalidSchema(`${place}.type`, `is required, because field ${path} is not in the format`);
+  return { name, type, ...(is_nullable === true ? { is_nullable } : {}) };
+}
+
+function narrowedBy({ type }: Part, field: Field): Field {
+  const isWide = field.type === 'any' || field.type === 'scalar';
+  return type !== undefined && isWide ? { ...field, type } : field;
 }
