@@ -61,7 +61,7 @@ describe('a storage template with autoscaling', needsKubectl, () => {
       manifest,
       text.replace(/count: 2\s+initialReplicas: 2/, storage).replace('3000', '100'),
     );
-    up.start('-f', manifest, path.join(example, 'main.ts'));
+    up.start('-f', manifest, '--app', example);
     router = await up.address('employees-router');
     while (written < 1800) {
       for (const { status, text: body } of await Promise.all(insertSome()))
