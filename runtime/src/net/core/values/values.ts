@@ -160,6 +160,10 @@ function storableObject(value: object, field: string, depth: number): Value {
       ),
     );
   }
+  return storableMap(value, field, depth);
+}
+
+function storableMap(value: object, field: string, depth: number): Value {
   if (value instanceof MapEntries) return value as MapEntries<Value>;
   const prototype: unknown = Object.getPrototypeOf(value);
   if (prototype !== Object.prototype && prototype !== null) throw notStorable(value, field);
