@@ -79,8 +79,9 @@ async function fill(): Promise<void> {
 }
 
 async function scan(): Promise<void> {
-  let left = 50_000;
-  for await (const _ of client.space(employees).pairs([])) if (--left === 0) return;
+  const rows = client.space(employees).pairs([])[Symbol.asyncIterator]();
+  for (let left = 50_000; left > 0; left--) if ((await rows.next()).done === true) return;
+  await rows.return?.(undefined);
 }
 
 process.stdout.write('| peak MiB | router | leader | follower |\n|---|---|---|---|\n');
