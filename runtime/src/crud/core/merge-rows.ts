@@ -8,7 +8,7 @@ import { decode } from '../../net/core/msgpack/decode.ts';
 import { encodeWith } from '../../net/core/msgpack/encode.ts';
 import { skip } from '../../net/core/msgpack/skip.ts';
 import type { Collation } from '../../net/core/values/collations.ts';
-import { compareValues, type Value } from '../../net/core/values/values.ts';
+import { compareTwins, compareValues, type Value } from '../../net/core/values/values.ts';
 import { locateField, MISSING } from '../../storage/core/memory/raw-values.ts';
 
 export interface SortColumn {
@@ -131,6 +131,10 @@ export function compareKeys(
 ): number {
   for (let at = 0; at < columns.length; at++) {
     const side = compareValues(a[at] ?? null, b[at] ?? null, columns[at]?.collation);
+    if (side !== 0) return isDownward ? -side : side;
+  }
+  for (let at = 0; at < columns.length; at++) {
+    const side = compareTwins(a[at] ?? null, b[at] ?? null);
     if (side !== 0) return isDownward ? -side : side;
   }
   return 0;

@@ -2,7 +2,7 @@
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Collation } from '../../net/core/values/collations.ts';
 import { DateTime } from '../../net/core/values/datetime.ts';
-import type { Decimal } from '../../net/core/values/decimal.ts';
+import { Decimal } from '../../net/core/values/decimal.ts';
 import {
   compareNumbers,
   isNumeric,
@@ -170,12 +170,16 @@ function comparedPart(
   }
 }
 
-/** Any number can be compared with an integer, though only integers are stored there. */
+/** Any number can be compared with a field that only holds integers, or only decimals. */
 function typed(
   type: FieldType,
   value: unknown,
   bounds: Operator,
 ): { readonly type: FieldType; readonly value: unknown } {
+  if (type === 'decimal' && (typeof value === 'number' || typeof value === 'bigint')) {
+    const decimal = typeof value === 'number' ? Decimal.fromNumber(value) : Decimal.of(value);
+    return decimal === undefined ? { type: 'number', value } : { type, value: decimal };
+  }
   const isInteger = type === 'unsigned' || type === 'integer';
   if (!isInteger || !isNumeric(value as Value)) return { type, value };
   const whole = wholeBound(value as Numeric, bounds);

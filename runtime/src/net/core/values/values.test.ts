@@ -173,8 +173,8 @@ describe('the order of all values', () => {
       -(2n ** 63n),
       -1.5,
       0,
-      decimal('0.1'),
-      0.1,
+      decimal('0.3'),
+      0.1 + 0.2,
       decimal('1.50'),
       2 ** 53,
       2n ** 53n + 1n,
@@ -193,6 +193,7 @@ describe('the order of all values', () => {
       sorted,
     );
     assert.equal(compareValues(decimal('1.50'), 1.5), 0);
+    assert.equal(compareValues(decimal('0.1'), 0.1), 0);
   });
 });
 

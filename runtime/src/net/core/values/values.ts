@@ -58,10 +58,30 @@ function compareOthers(a: Value, b: Value): number {
 export function compareNumbers(a: Numeric, b: Numeric): number {
   // NaN is all that is not equal to itself.
   if (Number.isNaN(a) || Number.isNaN(b)) return Number(Number.isNaN(b)) - Number(Number.isNaN(a));
-  if (a instanceof Decimal) return a.compare(b);
-  if (b instanceof Decimal) return -b.compare(a);
+  if (a instanceof Decimal) return a.compare(asWritten(b));
+  if (b instanceof Decimal) return -b.compare(asWritten(a));
   // JavaScript compares bigints with numbers by what they are worth.
   return a < b ? -1 : Number(a > b);
+}
+
+/**
+ * Tarantool compares a decimal with the first 15 digits of a double, so that the double 0.1 equals the decimal 0.1.
+ * Here that holds for each fraction that 15 digits name. Rounding the other doubles too would make two different ones
+ * equal to one decimal, and an index needs a transitive order.
+ */
+function asWritten(value: Numeric): Numeric {
+  if (typeof value !== 'number' || Number.isInteger(value)) return value;
+  const written = Decimal.fromNumber(value);
+  return written?.toNumber() === value ? written : value;
+}
+
+/**
+ * Orders two values that `compareValues` finds equal: not zero only for twins, a decimal and a double such as 0.1 whose
+ * binary value differs from it. Version 0.1.0 has stored twins as different keys, so each still names its own row.
+ */
+export function compareTwins(a: Value, b: Value): number {
+  if (a instanceof Decimal && typeof b === 'number') return a.compare(b);
+  return b instanceof Decimal && typeof a === 'number' ? -b.compare(a) : 0;
 }
 
 function orderClass(value: Value): number {

@@ -14,6 +14,7 @@ import { kindOf } from './kind-of.ts';
 import { hashOfRun, hashRaw, mixed } from './raw-hash.ts';
 import {
   compareRaw,
+  compareRawTwins,
   doubleAt,
   firstField,
   integerAt,
@@ -30,7 +31,11 @@ import {
 const LEADING_SPAN = 2 ** 53;
 const INTEGER_SPAN = 2 ** 32;
 
+const MIXED_NUMBERS: readonly string[] = ['number', 'double', 'scalar'];
+
 export class KeyOrder {
+  /** May keys hold both decimals and doubles? See `compareTwins`. */
+  readonly mayHaveTwins: boolean;
   /** Parts of the index itself, before those of the primary key. */
   readonly ownParts: number;
   /** Prefixes of what is looked for are from here … */
@@ -47,11 +52,14 @@ export class KeyOrder {
   #probe: Uint8Array = new Uint8Array(0);
   readonly #probeAt: Int32Array;
   #probeParts = 0;
+  /** A tuple has one place among its twins; a key matches all of them. */
+  #tellsTwins = false;
 
   constructor(arena: Arena, index: IndexDefinition, primary: IndexDefinition) {
     this.#arena = arena;
     this.#parts = orderParts(index, primary);
     this.ownParts = index.parts.length;
+    this.mayHaveTwins = this.#parts.some(({ type }) => MIXED_NUMBERS.includes(type));
     this.#fields = Int32Array.from(this.#parts, (part) => part.field);
     this.#kinds = Uint8Array.from(this.#parts, kindOf);
     const first = this.#kinds[0];
@@ -64,6 +72,7 @@ export class KeyOrder {
   probeTuple(bytes: Uint8Array, positions: Int32Array): void {
     this.#probe = bytes;
     this.#probeParts = this.#fields.length;
+    this.#tellsTwins = this.mayHaveTwins;
     for (let i = 0; i < this.#probeParts; i++) {
       this.#probeAt[i] = positions[this.#fields[i] as number] as number;
     }
@@ -77,6 +86,7 @@ export class KeyOrder {
     const at = this.#arena.startOf(handle);
     this.#probe = bytes;
     this.#probeParts = this.#fields.length;
+    this.#tellsTwins = this.mayHaveTwins;
     for (let i = 0; i < this.#probeParts; i++) {
       this.#probeAt[i] = locateField(bytes, at, this.#fields[i] as number);
     }
@@ -94,6 +104,7 @@ export class KeyOrder {
   probeEqual(bytes: Uint8Array, keyAt: number, count: number): void {
     this.#probe = bytes;
     this.#probeParts = count;
+    this.#tellsTwins = false;
     let position = count === 0 ? 0 : firstField(bytes, keyAt);
     for (let i = 0; i < count; i++) {
       this.#probeAt[i] = position;
@@ -104,7 +115,13 @@ export class KeyOrder {
   /** The same tuple as probed last, by the parts of the index alone: for finding duplicates. */
   narrowToOwnParts(): void {
     this.#probeParts = this.ownParts;
+    this.#tellsTwins = false;
     this.#setRange();
+  }
+
+  /** The full primary key that was probed last stands for its own tuple, not for that of a twin. */
+  tellTwins(): void {
+    this.#tellsTwins = this.mayHaveTwins;
   }
 
   /** Is any part of the index nil in what is looked for? */
@@ -131,6 +148,18 @@ export class KeyOrder {
     for (let i = 0; i < this.#probeParts; i++) {
       const position = locateField(bytes, at, this.#fields[i] as number);
       const side = this.#comparePart(i, bytes, position);
+      if (side !== 0) return side;
+    }
+    return this.#tellsTwins ? this.compareTwins(handle) : 0;
+  }
+
+  /** Of a stored tuple that equals what is looked for: zero unless it is a twin of that. */
+  compareTwins(handle: number): number {
+    const bytes = this.#arena.chunkOf(handle);
+    const at = this.#arena.startOf(handle);
+    for (let i = 0; i < this.#probeParts; i++) {
+      const position = locateField(bytes, at, this.#fields[i] as number);
+      const side = compareRawTwins(bytes, position, this.#probe, this.#probeAt[i] as number);
       if (side !== 0) return side;
     }
     return 0;

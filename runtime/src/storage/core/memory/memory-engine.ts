@@ -39,6 +39,8 @@ type SchemaRow = Extract<
 >;
 
 const BEFORE_ALL: Position = { term: 0, sequence: 0 };
+/** A delete in the log names the key as it was stored. */
+const NO_TWIN = { orTwin: false };
 const applied = { isInsert: false, isNew: false, isMoving: false } as const;
 
 export class MemoryEngine extends MemoryRows implements Engine {
@@ -191,8 +193,8 @@ export class MemoryEngine extends MemoryRows implements Engine {
     const keyAt = skip(payload, spaceAt);
     space.overlay?.changeKey(payload, keyAt, fieldCount(payload, keyAt));
     const handle = isEarlierKey(space, payload, keyAt)
-      ? space.primary().findKey(keyOfPresentFormat(space, payload, keyAt), 0)
-      : space.primary().findKey(payload, keyAt);
+      ? space.primary().findKey(keyOfPresentFormat(space, payload, keyAt), 0, NO_TWIN)
+      : space.primary().findKey(payload, keyAt, NO_TWIN);
     if (handle === 0) return;
     space.remove(handle);
     this.memory.arena.free(handle);

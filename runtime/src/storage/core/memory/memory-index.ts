@@ -14,6 +14,8 @@ export interface IndexMemory {
   readonly budget: MemoryBudget;
 }
 
+const OR_TWIN = { orTwin: true };
+
 export class MemoryIndex {
   readonly definition: IndexDefinition;
   readonly order: KeyOrder;
@@ -27,6 +29,8 @@ export class MemoryIndex {
   readonly #mayExclude: boolean;
   /** While much is loaded only the hash knows the tuples: the tree is built at the end. */
   #isTreeDue = false;
+  /** What the last `#seek` has passed. */
+  #twin = 0;
 
   constructor(memory: IndexMemory, space: SpaceDefinition, definition: IndexDefinition) {
     const { arena, budget } = memory;
@@ -72,6 +76,7 @@ export class MemoryIndex {
     const { order, tree } = this;
     if (key === undefined) return tree.toStart(place);
     order.probeKey(key, 0, order.ownParts);
+    order.tellTwins();
     tree.seek(true, place);
   }
 
@@ -96,12 +101,12 @@ export class MemoryIndex {
     this.#hash?.dispose();
   }
 
-  /** The tuple with a full key; 0 when there is none. Only of a unique index. */
-  findKey(bytes: Uint8Array, keyAt: number): number {
+  /** The tuple with a full key, or else with a twin of it; 0 when there is none. Only of a unique index. */
+  findKey(bytes: Uint8Array, keyAt: number, { orTwin } = OR_TWIN): number {
     const { order } = this;
     if (this.#hash === undefined) {
       order.probeKey(bytes, keyAt, order.ownParts);
-      return this.#seek();
+      return this.#seek() || (orTwin ? this.#twin : 0);
     }
     order.probeEqual(bytes, keyAt, order.ownParts);
     return this.#hash.find(order.hashOfProbe(), this);
@@ -114,6 +119,16 @@ export class MemoryIndex {
     if (this.#mayHaveNil && order.hasNil()) return 0;
     if (this.definition.id !== 0) order.narrowToOwnParts();
     return this.#find();
+  }
+
+  /** Where no tuple has the very key of another one: the tuple with a twin of that key, or 0. */
+  findTwin(bytes: Uint8Array, positions: Int32Array): number {
+    const { order } = this;
+    if (!order.mayHaveTwins) return 0;
+    order.probeTuple(bytes, positions);
+    if (this.#mayHaveNil && order.hasNil()) return 0;
+    order.narrowToOwnParts();
+    return this.#seek() === 0 ? this.#twin : 0;
   }
 
   /** Does a stored tuple equal what is looked for? */
@@ -189,10 +204,13 @@ export class MemoryIndex {
   *#duplicate(sorted: Uint32Array): Generator<void, number> {
     for (let i = 1; i < sorted.length; i++) {
       if (i % STEP_ENTRIES === 0) yield;
-      this.order.probeHandle(sorted[i - 1] as number);
+      this.order.probeHandle(sorted[i] as number);
       if (this.#mayHaveNil && this.order.hasNil()) continue;
       this.order.narrowToOwnParts();
-      if (this.order.compare(sorted[i] as number) === 0) return sorted[i] as number;
+      // Twins that are there already stay.
+      for (let j = i - 1; j >= 0 && this.order.compare(sorted[j] as number) === 0; j--) {
+        if (this.order.compareTwins(sorted[j] as number) === 0) return sorted[i] as number;
+      }
     }
     return 0;
   }
@@ -203,9 +221,16 @@ export class MemoryIndex {
   }
 
   #seek(): number {
-    this.tree.seek(false, place);
-    const handle = this.tree.handleAt(place);
-    return handle !== 0 && this.order.compare(handle) === 0 ? handle : 0;
+    const { tree, order } = this;
+    this.#twin = 0;
+    tree.seek(false, place);
+    for (;;) {
+      const handle = tree.handleAt(place);
+      if (handle === 0 || order.compare(handle) !== 0) return 0;
+      if (!order.mayHaveTwins || order.compareTwins(handle) === 0) return handle;
+      this.#twin = handle;
+      tree.forward(place);
+    }
   }
 }
 

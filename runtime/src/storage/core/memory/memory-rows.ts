@@ -10,7 +10,7 @@ import { ClusterError } from '../../../foundation/errors.ts';
 import { decode } from '../../../net/core/msgpack/decode.ts';
 import { MsgpackWriter } from '../../../net/core/msgpack/encode.ts';
 import { skip } from '../../../net/core/msgpack/skip.ts';
-import { compareValues, type Value } from '../../../net/core/values/values.ts';
+import { compareTwins, compareValues, type Value } from '../../../net/core/values/values.ts';
 import { DiskRows, type DiskRowsLimits } from '../disk/disk-rows.ts';
 import type { OrderedStore } from '../disk/ordered-store.ts';
 import type { SpaceOverlay } from '../disk/space-overlay.ts';
@@ -142,6 +142,8 @@ export class MemoryRows {
   /** The same, in the place of the one with its primary key. */
   replace(space: MemorySpace, bytes: Uint8Array, at: number, end: number): number {
     if (space.overlay !== undefined) this.#warm(space.overlay, bytes, at);
+    const twin = space.primary().findTwin(bytes, space.check.positions);
+    if (twin !== 0) return this.#replaceTwin(space, twin, { bytes, start: at, end });
     const handle = space.put(bytes, at, end, replaceNew);
     this.rows.replace(space.id, bytes, at, end);
     this.#changed(space, space.previous, handle);
@@ -171,7 +173,9 @@ export class MemoryRows {
   ): void {
     const { bytes, start, end } = tuple;
     if (space.overlay !== undefined) this.#warm(space.overlay, bytes, start);
-    const handle = space.primary().findSame(bytes, space.check.positions);
+    const primary = space.primary();
+    const { positions } = space.check;
+    const handle = primary.findSame(bytes, positions) || primary.findTwin(bytes, positions);
     if (handle === 0) {
       checkOperations(operations, fields);
       this.insert(space, bytes, start, end);
@@ -263,6 +267,25 @@ export class MemoryRows {
     return space;
   }
 
+  /** The log tells twins apart, so it gets a delete and a replace: both, or neither. */
+  #replaceTwin(space: MemorySpace, twin: number, { bytes, start, end }: EncodedTuple): number {
+    const outer = this.#open;
+    const own: OpenChanges = { mark: this.rows.mark(), done: [] };
+    this.#open = own;
+    try {
+      this.remove(space, twin);
+      const handle = this.replace(space, bytes, start, end);
+      if (outer === undefined) this.commitChanges();
+      else outer.done.push(...own.done);
+      return handle;
+    } catch (error) {
+      this.rollbackChanges();
+      throw error;
+    } finally {
+      this.#open = outer;
+    }
+  }
+
   /** Before a tuple is put: what the disk has under its keys. */
   #warm(overlay: SpaceOverlay, bytes: Uint8Array, at: number): void {
     if (this.#open === undefined) this.disk?.relieve();
@@ -280,7 +303,7 @@ export class MemoryRows {
     for (const field of kept) {
       const before = valueAt(bytes, locateField(bytes, start, field));
       const after = valueAt(next, space.check.positions[field] ?? MISSING);
-      if (compareValues(before, after) === 0) continue;
+      if (compareValues(before, after) === 0 && compareTwins(before, after) === 0) continue;
       const name = space.definition.format[field]?.name ?? `[${field}]`;
       throw new ClusterError('TUPLE_INVALID', {
         field: name,

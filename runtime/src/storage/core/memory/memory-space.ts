@@ -235,13 +235,14 @@ export class MemorySpace {
     const { positions } = this.#check;
     const indexes = this.#indexes;
     const primary = this.primary();
+    const isTwin = this.#insertsTwin(bytes, options);
     const previous = primary.findSame(bytes, positions);
     if (options.isNew) {
       this.requireWritable();
       this.#requireBucket(bytes, previous, options.isMoving);
     }
-    if (previous !== 0 && options.isInsert) this.#refuseDuplicate(primary);
-    if (options.isNew) this.#refuseBefore(bytes, end - at, previous);
+    if (isTwin || (previous !== 0 && options.isInsert)) this.#refuseDuplicate(primary);
+    if (options.isNew) this.#refuseBefore(bytes, end - at, previous, options);
     const handle = this.#memory.arena.store(bytes, at, end);
     this.previous = previous;
     const count = this.#isLoading ? 1 : indexes.length;
@@ -329,12 +330,18 @@ export class MemorySpace {
     else sharding.requireWritable(bytes, positions, previous);
   }
 
-  #refuseBefore(bytes: Uint8Array, size: number, previous: number): void {
+  /** A bucket that moves here keeps the twins it has. */
+  #insertsTwin(bytes: Uint8Array, { isInsert, isMoving }: PutOptions): boolean {
+    return isInsert && !isMoving && this.primary().findTwin(bytes, this.#check.positions) !== 0;
+  }
+
+  #refuseBefore(bytes: Uint8Array, size: number, previous: number, { isMoving }: PutOptions): void {
     const { positions } = this.#check;
     for (let i = 1; i < this.#indexes.length; i++) {
       const index = this.#indexes[i] as MemoryIndex;
       if (!index.definition.unique) continue;
-      const found = index.findSame(bytes, positions);
+      const found =
+        index.findSame(bytes, positions) || (isMoving ? 0 : index.findTwin(bytes, positions));
       if (found === 0 || found === previous) continue;
       this.sharding?.requireFree(found);
       this.#refuseDuplicate(index);

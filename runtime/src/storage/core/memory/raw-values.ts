@@ -6,7 +6,7 @@
  */
 import { decode } from '../../../net/core/msgpack/decode.ts';
 import { skip } from '../../../net/core/msgpack/skip.ts';
-import { compareValues } from '../../../net/core/values/values.ts';
+import { compareTwins, compareValues } from '../../../net/core/values/values.ts';
 
 export const kinds = {
   integer: 0,
@@ -86,6 +86,18 @@ function compareOthers(
     if (areExact && Math.abs(left) <= Number.MAX_SAFE_INTEGER) return 0;
   }
   return compareValues(decode(bytesA, a), decode(bytesB, b));
+}
+
+/** `compareTwins` of two values that are equal. */
+export function compareRawTwins(
+  bytesA: Uint8Array,
+  a: number,
+  bytesB: Uint8Array,
+  b: number,
+): number {
+  if (isNil(bytesA, a) || isExtension(bytesA[a] as number) === isExtension(bytesB[b] as number))
+    return 0;
+  return compareTwins(decode(bytesA, a), decode(bytesB, b));
 }
 
 /** Texts or binaries of the same class. */
