@@ -1,13 +1,30 @@
 /** Arguments of calls that came as JSON, with values as the fields of the space have them. */
+import { plainValue } from '../../net/core/msgpack/decode-exact.ts';
 import type {
   IndexDefinition,
   SpaceDefinition,
 } from '../../storage/core/spaces/space-definition.ts';
 import { type NamedType, valueFromJson } from './crud-json-values.ts';
+import { plainNumbers } from './json-numbers.ts';
 
 type Arguments = Readonly<Record<string, unknown>>;
 type Types = readonly (NamedType | undefined)[];
 type Read = (given: unknown) => unknown;
+
+/** Only rows, keys and operands need their numbers as they were written; options are checked as plain numbers. */
+export function withPlainOptions(body: unknown): unknown {
+  if (!isObject(body)) return body;
+  const options: Read = (given) =>
+    isObject(given) ? mapEntries(given, (name) => (name === 'after' ? same : plainNumbers)) : given;
+  return mapEntries(body, (name) => {
+    if (name === 'opts') return options;
+    return name === 'index' ? plainNumbers : same;
+  });
+}
+
+function isObject(json: unknown): json is Arguments {
+  return typeof json === 'object' && json !== null && !Array.isArray(json);
+}
 
 /** `given` has the shape that the call's schema asks for. */
 export function argumentsFromJson(space: SpaceDefinition, given: Arguments): Arguments {
@@ -16,9 +33,10 @@ export function argumentsFromJson(space: SpaceDefinition, given: Arguments): Arg
   const object: Read = (fields) => mapEntries(fields as Arguments, (name) => ofField(space, name));
   const operations: Read = (list) => (list as readonly (readonly unknown[])[]).map(operation);
   const operation = (given: readonly unknown[]): readonly unknown[] => {
-    const [operator, field, ...values] = given;
-    // Its value is how many fields are taken out.
-    if (operator === '#') return given;
+    const [operator, field] = plainNumbers(given.slice(0, 2)) as readonly unknown[];
+    const values = given.slice(2);
+    // Their numbers are places and lengths.
+    if (operator === '#' || operator === ':') return plainNumbers(given) as readonly unknown[];
     const type = typeOf(space, fromOne(format.length, field));
     return [operator, field, ...values.map((value) => valueFromJson(type, value))];
   };
@@ -73,7 +91,9 @@ function fromOne(count: number, field: unknown): unknown {
 }
 
 function keyOf(parts: Types, key: unknown): unknown {
-  return Array.isArray(key) ? typed(parts, key) : valueFromJson(parts[0], key);
+  return Array.isArray(key)
+    ? typed(parts, key).map(plainValue)
+    : plainValue(valueFromJson(parts[0], key));
 }
 
 function typed(types: Types, values: readonly unknown[]): readonly unknown[] {

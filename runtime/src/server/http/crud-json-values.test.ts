@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { decimal } from '../../net/core/values/decimal.ts';
 import { valueFromJson, valueToJson } from './crud-json-values.ts';
+import { mayHaveInexactNumbers, parseKeepingNumbers } from './json-numbers.ts';
 
 describe('values in JSON', () => {
   for (const type of ['number', 'double'] as const) {
@@ -13,12 +14,37 @@ describe('values in JSON', () => {
     });
   }
 
-  it('are no decimals as numbers that may have lost digits', () => {
+  it('are decimals with all the digits that were written, or are rejected', () => {
     const price = { name: 'price', type: 'decimal' } as const;
-    assert.deepEqual(valueFromJson(price, 19.99), decimal('19.99'));
-    assert.deepEqual(valueFromJson(price, 2 ** 53 - 1), decimal('9007199254740991'));
-    for (const text of ['12345678901234567891', '0.1234567890123456', '1e999']) {
-      assert.throws(() => valueFromJson(price, JSON.parse(text)), { field: 'price' });
+    for (const text of ['19.99', '1.50', '12345678901234567891', '0.12345678901234567891']) {
+      assert.deepEqual(valueFromJson(price, parseKeepingNumbers(text)), decimal(text));
     }
+    for (const text of ['1e999', `0.${'1'.repeat(39)}`]) {
+      assert.throws(() => valueFromJson(price, parseKeepingNumbers(text)), { field: 'price' });
+    }
+  });
+
+  it('are integers of 64 bits without rounding, and are rejected beyond', () => {
+    const id = { name: 'id', type: 'scalar' } as const;
+    const read = (text: string): unknown => valueFromJson(id, parseKeepingNumbers(text));
+    assert.equal(read('9007199254740993'), 2n ** 53n + 1n);
+    assert.deepEqual(read('{"a":[-9223372036854775808]}'), { a: [-(2n ** 63n)] });
+    assert.equal(read('100000000000000000000'), 1e20);
+    assert.throws(() => read('18446744073709551617'), { field: 'id' });
+  });
+
+  it('are parsed the slow way whenever the fast way would change a number', () => {
+    const changed = [
+      '9007199254740993',
+      '-0',
+      '-0.0',
+      '2.0',
+      '0.10',
+      '1e3',
+      '1.5E2',
+      '12345678.123456789',
+    ];
+    for (const text of changed) assert.ok(mayHaveInexactNumbers(`{"a": [1,\n ${text}]}`), text);
+    assert.ok(!mayHaveInexactNumbers('{"a":[10,-0.5,19.99,"1e3"]}'));
   });
 });

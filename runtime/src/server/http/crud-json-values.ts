@@ -1,17 +1,24 @@
 /**
- * Values of rows in JSON, which has no sign for many of them: those are texts there, as the type of a field tells.
+ * Converts field values to and from JSON. Types that JSON lacks are strings, read according to the field's type.
  *
- * Whole numbers beyond 2^53 are texts of digits, binaries are base64. What is not well written stays a text: the storage
- * refuses it, and names the field.
+ * Integers beyond 2^53 may be numbers or strings of digits, and binaries are base64. A malformed string is passed on
+ * unchanged, so that the storage rejects it and names the field.
  */
+
 import type { Json } from '../../contract/json.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { base64, fromBase64 } from '../../net/core/iproto/greeting.ts';
+import { decode, MsgpackReader } from '../../net/core/msgpack/decode.ts';
+import { decodeAs, exactField, exactTuple } from '../../net/core/msgpack/decode-exact.ts';
+import { encodeWith } from '../../net/core/msgpack/encode.ts';
 import { Extension } from '../../net/core/msgpack/extension.ts';
+import { isArrayAt, isMapAt } from '../../net/core/msgpack/skip.ts';
 import { DateTime } from '../../net/core/values/datetime.ts';
 import { Decimal } from '../../net/core/values/decimal.ts';
+import { EncodedValue } from '../../net/core/values/encoded-value.ts';
 import type { Value } from '../../net/core/values/values.ts';
 import type { FieldFormat, FieldType } from '../../storage/core/spaces/field-types.ts';
+import { type JsonNumber, mapNumbers, rawNumber } from './json-numbers.ts';
 
 export type NamedType = Pick<FieldFormat, 'name' | 'type'>;
 
@@ -29,44 +36,106 @@ const readers: Partial<Record<FieldType, (text: string) => Value | undefined>> =
 };
 
 export function valueFromJson(field: NamedType | undefined, json: unknown): unknown {
-  if (field?.type === 'decimal' && typeof json === 'number') return decimalOf(json, field.name);
-  return (field && typeof json === 'string' ? readers[field.type]?.(json) : undefined) ?? json;
+  if (typeof json === 'string') return (field && readers[field.type]?.(json)) ?? json;
+  if (field?.type === 'decimal' && typeof json === 'number') return decimalOf(String(json), field);
+  return mapNumbers(json, (number) => exactNumber(field, number));
 }
 
-/** A number with more digits than JSON's are sure to keep may have been another one when it was sent. */
-function decimalOf(number: number, field: string): Decimal {
-  const decimal = Decimal.fromNumber(number);
-  if (decimal !== undefined && Number(decimal.toString()) === number) return decimal;
-  throw new ClusterError('REQUEST_INVALID', {
-    field,
-    message: `"${field}" is a decimal, and the number ${number} may have lost digits in JSON: give one with more than 15 as a text.`,
+/** Without a point or an exponent it is an integer; with one, a double. */
+function exactNumber(field: NamedType | undefined, { text, nearest }: JsonNumber): Value {
+  if (field?.type === 'decimal') return decimalOf(text, field);
+  if (/^-?[1-9]\d*$/.test(text)) return wholeNumber(field, { text, nearest });
+  const isInteger = field?.type === 'unsigned' || field?.type === 'integer';
+  return isInteger ? nearest : new EncodedValue(encodeWith((writer) => writer.double(nearest)));
+}
+
+function wholeNumber(field: NamedType | undefined, { text, nearest }: JsonNumber): Value {
+  const whole = integerOf(text);
+  const isInteger = whole !== undefined && has64Bits(whole);
+  // JavaScript prints large doubles without a point.
+  const isDouble =
+    Number.isFinite(nearest) && [String(nearest), BigInt(nearest).toString()].includes(text);
+  if (isDouble && (!isInteger || field?.type === 'double')) return nearest;
+  if (isInteger) return whole;
+  throw wouldRound(field, text, 'an integer is from -2^63 to 2^64-1');
+}
+
+function decimalOf(text: string, field: NamedType): Decimal {
+  const decimal = Decimal.parse(text);
+  if (decimal !== undefined) return decimal;
+  throw wouldRound(field, text, 'a decimal has at most 38 digits');
+}
+
+function wouldRound(field: NamedType | undefined, text: string, rule: string): ClusterError {
+  const where = field === undefined ? '' : ` in "${field.name}"`;
+  return new ClusterError('REQUEST_INVALID', {
+    ...(field === undefined ? {} : { field: field.name }),
+    message: `The number ${text.slice(0, 60)}${where} cannot be stored exactly: ${rule}.`,
   });
+}
+
+function has64Bits(whole: bigint): boolean {
+  return whole >= -(2n ** 63n) && whole < 2n ** 64n;
 }
 
 /** Fields of these types hold decimals too, and answers have them as texts: as `after` they come back. */
 function numberOf(text: string): bigint | Decimal | undefined {
   const whole = integerOf(text);
-  const fits = whole !== undefined && whole >= -(2n ** 63n) && whole < 2n ** 64n;
-  return fits ? whole : Decimal.parse(text);
+  return whole !== undefined && has64Bits(whole) ? whole : Decimal.parse(text);
 }
 
 function integerOf(text: string): bigint | undefined {
   return INTEGER.test(text) ? BigInt(text) : undefined;
 }
 
-export function valueToJson(value: Value): Json {
-  if (typeof value === 'bigint') return value.toString();
-  // JSON has no other numbers.
-  if (typeof value === 'number') return Number.isFinite(value) ? value : null;
+/** How integers beyond 2^53 are printed. */
+export const integerStyles = ['string', 'number'] as const;
+export type IntegerStyle = (typeof integerStyles)[number];
+
+export function valueToJson(value: Value, integers: IntegerStyle = 'string'): Json {
+  if (typeof value === 'bigint')
+    return integers === 'string' ? value.toString() : (rawNumber(value.toString()) as Json);
+  if (typeof value === 'number') return Number.isSafeInteger(value) ? value : doubleToJson(value);
   if (typeof value !== 'object' || value === null) return value;
+  return objectToJson(value, integers);
+}
+
+function objectToJson(value: object & Value, integers: IntegerStyle): Json {
+  if (value instanceof EncodedValue) return encodedToJson(value.bytes, integers);
   if (value instanceof Uint8Array) return base64(value);
   if (value instanceof Decimal || value instanceof DateTime) return value.toString();
   if (value instanceof Extension) return { extension: value.type, bytes: base64(value.bytes) };
-  if (Array.isArray(value)) return (value as readonly Value[]).map(valueToJson);
+  if (Array.isArray(value))
+    return (value as readonly Value[]).map((item) => valueToJson(item, integers));
   return Object.fromEntries(
     Object.entries(value as { readonly [key: string]: Value }).map(([key, item]) => [
       key,
-      valueToJson(item),
+      valueToJson(item, integers),
     ]),
   );
+}
+
+/** A whole one keeps its point, so that it is read as a double again. JSON has no infinity and no NaN. */
+function doubleToJson(value: number): Json {
+  if (!Number.isFinite(value)) return null;
+  const text = Object.is(value, -0) ? '-0' : String(value);
+  return /[.e]/.test(text) ? value : (rawNumber(`${text}.0`) as Json);
+}
+
+function encodedToJson(bytes: Uint8Array, integers: IntegerStyle): Json {
+  if (isArrayAt(bytes, 0)) return valueToJson(decodeAs(exactTuple, bytes), integers);
+  if (isMapAt(bytes, 0)) return mapToJson(new MsgpackReader(bytes), integers);
+  const value = decode(bytes);
+  const isDouble = bytes[0] === 0xca || bytes[0] === 0xcb;
+  return isDouble ? doubleToJson(value as number) : valueToJson(value, integers);
+}
+
+/** Keys become strings. Where two would become the same one, it is a list of its entries, so that none is lost. */
+function mapToJson(reader: MsgpackReader, integers: IntegerStyle): Json {
+  const next = (): Json => valueToJson(exactField(reader), integers);
+  const entries = Array.from({ length: reader.mapHeader() }, () => [next(), next()] as const);
+  const named = new Map(
+    entries.map(([key, item]) => [typeof key === 'string' ? key : JSON.stringify(key), item]),
+  );
+  return named.size === entries.length ? Object.fromEntries(named) : { entries };
 }

@@ -1,7 +1,9 @@
 /** The description of `/crud/…` in OpenAPI 3.1, made from the schemas that check the requests. */
+
 import { z } from 'zod';
 import type { Json } from '../../contract/json.ts';
 import type { CrudFunction } from '../../crud/functions/crud-function.ts';
+import { integerStyles } from './crud-json-values.ts';
 
 const row = z.record(z.string(), z.unknown()).describe('Fields by their names.');
 const rows = z.strictObject({
@@ -30,6 +32,13 @@ const error = z.looseObject({
   field: z.string().optional(),
 });
 
+const integers = {
+  name: 'integers',
+  in: 'query',
+  description: 'How integers beyond 2^53 are printed in the response.',
+  schema: { type: 'string', enum: [...integerStyles], default: 'string' },
+};
+
 export function crudOpenApi(functions: Readonly<Record<string, CrudFunction>>): Json {
   const paths = Object.entries(functions).map(([name, definition]) => [
     `/crud/${name}`,
@@ -53,6 +62,7 @@ export function crudOpenApi(functions: Readonly<Record<string, CrudFunction>>): 
 function operationOf({ summary, args, gives }: CrudFunction): { readonly [key: string]: Json } {
   return {
     summary,
+    parameters: [integers],
     requestBody: { required: true, content: jsonOf(jsonSchemaOf(args)) },
     responses: {
       ...resultsOf(gives),

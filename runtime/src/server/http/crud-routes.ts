@@ -5,29 +5,43 @@
  */
 
 import type { FastifyPluginAsync } from 'fastify';
+import { z } from 'zod';
 import type { Json } from '../../contract/json.ts';
 import { toOptions } from '../../crud/core/call-options.ts';
 import type { NotNullFields } from '../../crud/core/fields.ts';
+import { unflatten } from '../../crud/core/flatten.ts';
 import type { CrudFunction } from '../../crud/functions/crud-function.ts';
 import { type CrudAnswer, formatMap } from '../../crud/router/crud-answers.ts';
 import { clusterFunctions, parseArguments } from '../../crud/router/crud-calls.ts';
 import type { CrudRouter } from '../../crud/router/crud-router.ts';
-import { type CrudRows, objectsOf } from '../../crud/router/crud-rows.ts';
+import type { CrudRows } from '../../crud/router/crud-rows.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import { MsgpackReader } from '../../net/core/msgpack/decode.ts';
+import { exactTuple } from '../../net/core/msgpack/decode-exact.ts';
 import { DEEPEST } from '../../net/core/msgpack/skip.ts';
-import type { Value } from '../../net/core/values/values.ts';
-import { argumentsFromJson } from './crud-json-arguments.ts';
-import { valueToJson } from './crud-json-values.ts';
+import type { Tuple, Value } from '../../net/core/values/values.ts';
+import { argumentsFromJson, withPlainOptions } from './crud-json-arguments.ts';
+import { type IntegerStyle, integerStyles, valueToJson } from './crud-json-values.ts';
 import { crudOpenApi } from './crud-openapi.ts';
 import { ADMIN_BODY_BYTES_MAX } from './http-app.ts';
+import { EXACT_NUMBERS } from './json-bodies.ts';
+import { JsonNumber } from './json-numbers.ts';
+import { parseBody } from './parse-body.ts';
 
 export interface CrudRoutesOptions {
   readonly crud: () => CrudRouter;
   readonly isAuthorized: (header: string | undefined) => boolean;
 }
 
+interface JsonStyle {
+  readonly integers: IntegerStyle;
+  readonly notNull: NotNullFields;
+}
+
 /** Some rows were written, others were not: the body tells of each. */
 const MULTI_STATUS = 207;
+
+const querySchema = z.object({ integers: z.enum(integerStyles).default('string') });
 
 export function crudRoutes({ crud, isAuthorized }: CrudRoutesOptions): FastifyPluginAsync {
   return async (app) => {
@@ -35,13 +49,15 @@ export function crudRoutes({ crud, isAuthorized }: CrudRoutesOptions): FastifyPl
       if (!isAuthorized(request.headers.authorization)) throw new ClusterError('UNAUTHORIZED');
     });
     app.get('/crud/openapi.json', async () => crudOpenApi(clusterFunctions));
+    const options = { bodyLimit: ADMIN_BODY_BYTES_MAX, config: EXACT_NUMBERS };
     for (const [name, definition] of Object.entries(clusterFunctions)) {
-      app.post(`/crud/${name}`, { bodyLimit: ADMIN_BODY_BYTES_MAX }, async (request, reply) => {
+      app.post(`/crud/${name}`, options, async (request, reply) => {
+        const { integers } = parseBody(querySchema, request.query);
         const answer = await callWithJson(crud(), definition, request.body ?? {});
         const isPartial = answer.kind === 'many' && answer.outcome.errors.length > 0;
         return reply
           .code(isPartial ? MULTI_STATUS : 200)
-          .send(answerToJson(answer, definition, crud().notNullFields()));
+          .send(answerToJson(answer, definition, { integers, notNull: crud().notNullFields() }));
       });
     }
   };
@@ -52,11 +68,11 @@ async function callWithJson(
   definition: CrudFunction,
   body: unknown,
 ): Promise<CrudAnswer> {
-  const given = parseArguments(definition, body) as {
+  if (typeof body === 'object' && body !== null) refuseNesting(body);
+  const given = parseArguments(definition, withPlainOptions(body)) as {
     readonly space?: string;
     readonly opts?: Parameters<typeof toOptions>[0];
   };
-  refuseNesting(given);
   if (given.space === undefined) return definition.run(crud, given);
   const { definition: space } = await crud.info.space(given.space, toOptions(given.opts ?? {}));
   return definition.run(crud, argumentsFromJson(space, given));
@@ -72,36 +88,44 @@ function refuseNesting(given: object): void {
 }
 
 function isDeeper(value: unknown, levels: number): boolean {
-  if (typeof value !== 'object' || value === null) return false;
+  if (typeof value !== 'object' || value === null || value instanceof JsonNumber) return false;
   return levels === 0 || Object.values(value).some((item) => isDeeper(item, levels - 1));
 }
 
-function answerToJson(answer: CrudAnswer, { gives }: CrudFunction, notNull: NotNullFields): Json {
+function answerToJson(answer: CrudAnswer, { gives }: CrudFunction, style: JsonStyle): Json {
+  const { integers } = style;
   switch (answer.kind) {
     case 'rows':
-      return rowsToJson(answer.rows, notNull);
+      return rowsToJson(answer.rows, style);
     case 'many': {
       const { written, errors } = answer.outcome;
       const told = errors.map(({ row, kind, code, message, field = null }) => ({
-        row: valueToJson(row as Value),
+        row: valueToJson(row as Value, integers),
         kind,
         code,
         message,
         field,
       }));
-      return { ...rowsToJson(written, notNull), errors: told };
+      return { ...rowsToJson(written, style), errors: told };
     }
     default:
       // With `noreturn`: the answer keeps the form that OpenAPI tells.
       if (gives === 'rows') return { rows: [], metadata: [] };
-      return { value: valueToJson(answer.value) };
+      return { value: valueToJson(answer.value, integers) };
   }
 }
 
-function rowsToJson(found: CrudRows, notNull: NotNullFields): { readonly [key: string]: Json } {
+function rowsToJson(
+  found: CrudRows,
+  { integers, notNull }: JsonStyle,
+): { readonly [key: string]: Json } {
+  const rows: Json[] = [];
+  for (const reader = new MsgpackReader(found.rows); reader.position < found.rows.length; ) {
+    rows.push(valueToJson(unflatten(found.format, exactTuple(reader) as Tuple), integers));
+  }
   return {
     ...(found.index === undefined ? {} : { index: found.index }),
-    rows: objectsOf(found).map(valueToJson),
+    rows,
     metadata: valueToJson(formatMap(found, notNull).metadata),
   };
 }

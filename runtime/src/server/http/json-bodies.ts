@@ -2,9 +2,11 @@
  * Reads JSON bodies, those that may be harmful or broken with Fastify's own parser, and says why one is refused that has a
  * key which could change a prototype: Fastify calls that "not valid JSON". Only a body that was refused is looked at again.
  */
+
 import { isUtf8 } from 'node:buffer';
-import type { FastifyInstance } from 'fastify';
+import type { FastifyInstance, FastifyRequest } from 'fastify';
 import { ClusterError } from '../../foundation/errors.ts';
+import { mayHaveInexactNumbers, parseKeepingNumbers } from './json-numbers.ts';
 
 /** A pattern: Fastify would let no role add a parser of its own for a type that has one by name. */
 const JSON_TYPE = /^application\/json(?:;|$)/;
@@ -13,6 +15,9 @@ const MAY_NAME_PROTOTYPE = /proto|\\u/;
 /** Of the path in an answer, whose end is kept: a body may be nested without bounds. */
 const PATH_LENGTH_MAX = 200;
 
+/** The `config` of a route whose body may have a `JsonNumber` in the place of a number. */
+export const EXACT_NUMBERS = { exactNumbers: true } as const;
+
 export function readJsonBodies(app: FastifyInstance): void {
   const parse = app.getDefaultJsonParser('error', 'error');
   app.removeContentTypeParser('application/json');
@@ -20,11 +25,22 @@ export function readJsonBodies(app: FastifyInstance): void {
     if (!isUtf8(bytes)) return done(refusalOfBytes());
     const text = bytes.toString();
     const harmless = parseHarmless(text);
-    if (harmless !== undefined) return done(null, harmless);
+    if (harmless !== undefined) return done(null, withExactNumbers(request, text, harmless));
     void parse(request, text, (error: Error | null, body?: unknown) => {
-      done(error === null ? null : (refusalOfKey(text) ?? error), body);
+      if (error === null) done(null, withExactNumbers(request, text, body));
+      else done(refusalOfKey(text) ?? error);
     });
   });
+}
+
+function withExactNumbers(request: FastifyRequest, text: string, body: unknown): unknown {
+  if (!mayHaveInexactNumbers(text) || !('exactNumbers' in request.routeOptions.config)) return body;
+  try {
+    return parseKeepingNumbers(text.replace(/^\ufeff/, ''));
+  } catch {
+    // Too deep for the stack: the route rejects it, and names the argument.
+    return body;
+  }
 }
 
 /** Undefined where Fastify's parser has to judge it. */

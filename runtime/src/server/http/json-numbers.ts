@@ -1,0 +1,49 @@
+/** Numbers in JSON as they were written: `JSON.parse` rounds 9007199254740993, and makes `2.0` the integer 2. */
+
+/** A number whose text says more than the nearest double does. */
+export class JsonNumber {
+  readonly text: string;
+  readonly nearest: number;
+
+  constructor(text: string) {
+    this.text = text;
+    this.nearest = Number(text);
+  }
+}
+
+/** Minus zero, 16 digits, a trailing zero in the fraction, or an exponent. It may also match within a string. */
+const MAY_BE_INEXACT = /[:,[]\s*(?:-0(?!\.)|-?(?:[\d.]{16}|\d+\.\d*0(?!\d)|[\d.]+[eE]))/;
+
+/** Most bodies have no such number, and need not be parsed the slow way. */
+export function mayHaveInexactNumbers(json: string): boolean {
+  return MAY_BE_INEXACT.test(json);
+}
+
+/** Throws `RangeError` where the nesting is too deep for the stack. */
+export function parseKeepingNumbers(json: string): unknown {
+  return JSON.parse(json, (_key, value: unknown, context?: { readonly source?: string }) => {
+    if (typeof value !== 'number' || context?.source === undefined) return value;
+    const isExact = Math.abs(value) <= Number.MAX_SAFE_INTEGER && String(value) === context.source;
+    return isExact ? value : new JsonNumber(context.source);
+  });
+}
+
+/** A copy with each `JsonNumber` replaced, however deep. */
+export function mapNumbers(json: unknown, read: (number: JsonNumber) => unknown): unknown {
+  if (typeof json !== 'object' || json === null) return json;
+  if (json instanceof JsonNumber) return read(json);
+  if (Array.isArray(json)) return json.map((item) => mapNumbers(item, read));
+  return Object.fromEntries(
+    Object.entries(json).map(([key, item]) => [key, mapNumbers(item, read)]),
+  );
+}
+
+/** As `JSON.parse` would have given it. */
+export function plainNumbers(json: unknown): unknown {
+  return mapNumbers(json, ({ nearest }) => nearest);
+}
+
+/** What `JSON.stringify` prints as exactly this text. */
+export function rawNumber(text: string): unknown {
+  return (JSON as unknown as { rawJSON(text: string): unknown }).rawJSON(text);
+}
