@@ -10,6 +10,8 @@ export const capabilities = [
   'tolerant-readers',
   /** Accepts a config that adds, changes or removes the state provider. */
   'provider-change',
+  /** Reads the extension by which calls between roles keep the encoding of values. */
+  'exact-values',
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

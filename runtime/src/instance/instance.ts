@@ -137,7 +137,9 @@ export class Instance {
       cookie: this.#settings.clusterCookie,
       topology: () => topologyOf(this.#config.active),
     });
+    const keepsEncodings = (): boolean => this.#membership.capabilities.has('exact-values');
     this.#internalCalls = new InternalCalls({
+      keepsEncodings,
       handlers: () => this.#handlers(),
       logger: this.#logger,
     });
@@ -154,7 +156,7 @@ export class Instance {
       options: options.application ?? new Map(),
       roles: options.roles,
       logger: this.#logger,
-      peers: new BinaryPeers(this.#links.calls),
+      peers: new BinaryPeers(this.#links.calls, keepsEncodings),
       links: this.#links.calls,
       config: () => this.#config,
       refuseHarm: (patch) => {

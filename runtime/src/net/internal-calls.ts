@@ -1,14 +1,18 @@
 /** Answers the calls of peers, however they have come: the outcome is always an answer, never a failure of the wire. */
+
 import { ZodError } from 'zod';
 import { brokenRule } from '../contract/broken-rule.ts';
 import { ClusterError, renderError } from '../foundation/errors.ts';
 import type { Logger } from '../foundation/logger.ts';
 import { decodeLent, encodeInternal, type InternalAnswer } from './core/internal-codec.ts';
+import { keepEncodings } from './core/keep-encodings.ts';
 import { type InternalHandlers, PeerError } from './peers.ts';
 
 export interface InternalCallsOptions {
   readonly handlers: () => InternalHandlers;
   readonly logger: Logger;
+  /** Have all instances the capability `exact-values`? Left out: no. */
+  readonly keepsEncodings?: () => boolean;
 }
 
 export class InternalCalls {
@@ -27,7 +31,9 @@ export class InternalCalls {
     const answer = await this.#execute(method, body);
     let why: string;
     try {
-      const encoded = encodeInternal(answer);
+      const encoded = encodeInternal(
+        this.#options.keepsEncodings?.() === true ? keepEncodings(answer) : answer,
+      );
       if (encoded.length <= mostBytes) return encoded;
       why = `it has ${encoded.length} bytes, and at most ${mostBytes} are sent`;
     } catch (error) {

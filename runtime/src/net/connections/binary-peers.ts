@@ -1,4 +1,5 @@
 /** Calls to other instances over links: for those that have joined, whose binary port is open. */
+
 import { ClusterError } from '../../foundation/errors.ts';
 import {
   decodeLent,
@@ -9,6 +10,7 @@ import {
 } from '../core/internal-codec.ts';
 import type { LinkReply } from '../core/iproto/link-frames.ts';
 import { INTERNAL_FUNCTION, key, requestType } from '../core/iproto/protocol.ts';
+import { keepEncodings } from '../core/keep-encodings.ts';
 import type { MsgpackWriter } from '../core/msgpack/encode.ts';
 import { type PeerCallOptions, PeerError, type Peers } from '../peers.ts';
 import type { LinkRequest, Loss } from './link-request.ts';
@@ -21,8 +23,11 @@ const ANSWER_AT = 7;
 
 export class BinaryPeers implements Peers {
   readonly #links: Links;
+  readonly #keepsEncodings: () => boolean;
 
-  constructor(links: Links) {
+  /** `keepsEncodings`: have all instances the capability `exact-values`? */
+  constructor(links: Links, keepsEncodings: () => boolean = () => false) {
+    this.#keepsEncodings = keepsEncodings;
     this.#links = links;
   }
 
@@ -34,7 +39,8 @@ export class BinaryPeers implements Peers {
     { timeoutMs, signal }: PeerCallOptions,
   ): Promise<unknown> {
     return new Promise((resolve, reject) => {
-      const call = new Call(`${method} at ${address}`, { method, body }, { resolve, reject });
+      const sent = this.#keepsEncodings() ? keepEncodings(body) : body;
+      const call = new Call(`${method} at ${address}`, { method, body: sent }, { resolve, reject });
       const link = this.#links.to(address);
       if (signal?.aborted === true) call.lost('not-sent', 'it was given up');
       else if (link.isFull) call.lost('not-sent', 'the peer does not read what it is sent');

@@ -1,9 +1,12 @@
 /** Bodies of calls among instances, as MessagePack: the same bytes over HTTP and over links. */
+
 import { addExtension, Packr } from 'msgpackr';
 import { ClusterError, isErrorCode } from '../../foundation/errors.ts';
+import { decodeRemembering } from './msgpack/decode-remembering.ts';
 import { extensionType } from './msgpack/extension.ts';
 import { DateTime, dateTimeBytes, dateTimeFromBytes } from './values/datetime.ts';
 import { Decimal, decimalBytes, decimalFromBytes } from './values/decimal.ts';
+import { EncodedValue } from './values/encoded-value.ts';
 
 export const INTERNAL_CONTENT_TYPE = 'application/msgpack';
 
@@ -18,6 +21,14 @@ addExtension({
   type: extensionType.dateTime,
   pack: dateTimeBytes,
   unpack: (bytes) => dateTimeFromBytes(bytes, 0, bytes.length),
+});
+
+// Not one of Tarantool's types: see `keepEncodings`.
+addExtension({
+  Class: EncodedValue,
+  type: 0x20,
+  pack: ({ bytes }: EncodedValue) => bytes,
+  unpack: (bytes) => decodeRemembering(bytes),
 });
 
 /** Maps, arrays and the extensions of rows, of any size: none of one library may become the wire format. */

@@ -34,6 +34,10 @@ export function rememberKeys(map: object, original: readonly RememberedKey[]): v
   keys.set(map, original);
 }
 
+export function isRemembered(container: object): boolean {
+  return items.has(container) || keys.has(container);
+}
+
 /** Undefined for a map whose keys were all strings. */
 export function rememberedKeys(map: object): readonly RememberedKey[] | undefined {
   return keys.get(map);
