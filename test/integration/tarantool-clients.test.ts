@@ -133,6 +133,13 @@ describe('clients of Tarantool', () => {
     ]);
   });
 
+  it('get the errors of storages before those of rows that were not sent', async () => {
+    const row = { id: 77, label: 'a' };
+    const objects = [{ id: 78, unknown: 1 }, row, row];
+    const [, errors] = await call(router, 'crud.insert_object_many', 'things', objects);
+    assert.partialDeepStrictEqual(errors, [{ at: 2, code: 'DUPLICATE_KEY' }, { at: 0 }]);
+  });
+
   it('call the system views as a guest, and no other space', async () => {
     const guest = await connect(cluster.router.port, 'guest', '');
     const [spaces] = await call(guest, 'box.space._vspace:select');
@@ -151,5 +158,8 @@ describe('clients of Tarantool', () => {
     const [, errors] = await call(router, 'crud.replace_many', 'things', [[1, 7, 'a']]);
     assert.partialDeepStrictEqual(errors, [{ field: 'bucket_id' }]);
     await crud('replace', [1, 7, 'a'], { bucket_id: 7 });
+    const change = [['=', 'bucket_id', 8]];
+    const [, unmoved] = await call(router, 'crud.update', 'things', 1, change, { bucket_id: 7 });
+    assert.partialDeepStrictEqual(unmoved, { code: 'TUPLE_INVALID', field: 'bucket_id' });
   });
 });

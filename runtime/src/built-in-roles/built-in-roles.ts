@@ -17,6 +17,8 @@ export interface BuiltInRolesOptions {
   /** Of the replica set that the instance has joined. */
   readonly storage: () => SpaceStorage;
   readonly clock: Clock;
+  /** `crud.check_bucket_id` of the cluster config. Default false. */
+  readonly checksBucket?: () => boolean;
 }
 
 export const VSHARD_STORAGE = 'vshard-storage';

@@ -87,12 +87,13 @@ export class RoleServices {
       gateOf: (of) => this.router.gateOf(of),
     });
     this.#laneTargets = targets;
+    const checksBucket = (): boolean => checksBucketId(config()?.sections[CRUD_SECTION]);
     this.crud = new CrudRouter({
       ...common,
       clock: systemClock,
       router: this.router,
       targets,
-      checksBucket: () => checksBucketId(config()?.sections[CRUD_SECTION]),
+      checksBucket,
       notNullFields: () => this.schema.notNullFields,
     });
     this.lane = new FastLane({
@@ -130,7 +131,7 @@ export class RoleServices {
           shardedSpaces: (group, cached) => this.#remoteSpaces(group, cached),
           config,
         }),
-        ...builtInRoles({ groups, buckets, storage, clock: systemClock }),
+        ...builtInRoles({ groups, buckets, storage, checksBucket, clock: systemClock }),
         crudRouter({ crud, routes: crudRoutes({ crud, isAuthorized: options.isAuthorized }) }),
         ...roles,
       ],

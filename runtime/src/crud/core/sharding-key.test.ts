@@ -73,7 +73,19 @@ describe('placeTuple', () => {
     assert.equal(placeTuple(space(['bucket_id', 'id']), [5, 9], { bucketCount }).bucketId, 9);
   });
 
-  it('refuses nil where the bucket is decided, though a sequence would give a value', () => {
+  it('hashes nil for a key that a sequence will fill, unless buckets are checked', () => {
+    const indexes = plain.definition.indexes.map((index, at) =>
+      at === 0 ? { ...index, sequence: 'ids' } : index,
+    );
+    const counted = { ...plain, definition: { ...plain.definition, indexes } };
+    assert.equal(placeTuple(counted, [null, null, 'x'], { bucketCount }).bucketId, 1697);
+    assert.equal(placeTuple(counted, [1, null, 'x'], { bucketCount }).bucketId, 477);
+    assert.throws(() => placeTuple(counted, [null], { bucketCount, checksBucket: true }), {
+      field: 'id',
+    });
+  });
+
+  it('refuses any other nil where the bucket is decided', () => {
     const refused = { code: 'TUPLE_INVALID', field: 'id' };
     assert.throws(() => placeTuple(plain, [null, null, 'x'], { bucketCount }), refused);
     assert.throws(

@@ -41,7 +41,7 @@ export function placeTuple(
   const bucketId =
     isFree && named !== undefined
       ? named
-      : bucketOfKey(space, shardingKeyOf(space, tuple), options.bucketCount);
+      : bucketOfKey(space, shardingKeyOf(space, tuple, options), options.bucketCount);
   if (named === undefined || named === bucketId)
     return { tuple: withField(tuple, field, bucketId), bucketId };
   throw bucketRefusal(
@@ -50,12 +50,20 @@ export function placeTuple(
   );
 }
 
-function shardingKeyOf(space: CrudSpace, tuple: readonly Value[]): readonly Value[] {
+/** As in Tarantool's crud, a field that a sequence will fill is hashed as nil, unless buckets are checked. */
+function shardingKeyOf(
+  space: CrudSpace,
+  tuple: readonly Value[],
+  { checksBucket }: BucketOptions,
+): readonly Value[] {
   const { name: spaceName, format } = space.definition;
   const bucketField = bucketFieldOf(space);
+  const { sequence, parts } = primaryOf(space);
+  const generated = sequence === undefined || checksBucket === true ? undefined : parts[0]?.field;
   return shardingFieldsOf(space).map((number) => {
     if (number === bucketField) return null;
     const value = tuple[number] ?? null;
+    if (number === generated) return value;
     const { name, type, isNullable } = format[number] ?? {};
     if (value !== null || isNullable === true || type === 'any') return value;
     throw new ClusterError('TUPLE_INVALID', {
@@ -117,9 +125,10 @@ export function shardingFieldsOf({ definition, sharding }: CrudSpace): readonly 
   });
 }
 
-/** Fields that no update may change, or the row would not be found: its bucket, and what decides it. */
-export function fixedFieldsOf(space: CrudSpace): readonly number[] {
-  return [bucketFieldOf(space), ...shardingFieldsOf(space)];
+/** Fields that no update may change: the sharding key, and with `crud.check_bucket_id` also the bucket. */
+export function fixedFieldsOf(space: CrudSpace, checksBucket: boolean): readonly number[] {
+  const key = shardingFieldsOf(space);
+  return checksBucket ? [bucketFieldOf(space), ...key] : key;
 }
 
 /** Does the primary key have all that decides the bucket? */

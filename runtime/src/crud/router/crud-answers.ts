@@ -40,7 +40,10 @@ export function returnedBy(
       const isEmpty = answer.gives === 'nothing' || count === 0;
       const result =
         answer.gives === 'format' ? formatMap(written, notNull) : encodedRows(written, notNull);
-      const told = errors.map((error) => manyErrorMap(errorClass, error));
+      // As in Tarantool's crud, rows that never reached a storage come last.
+      const told = errors
+        .toSorted((a, b) => Number(a.tuple === undefined) - Number(b.tuple === undefined))
+        .map((error) => manyErrorMap(errorClass, error));
       return [isEmpty ? null : result, told.length === 0 ? null : told];
     }
     default:

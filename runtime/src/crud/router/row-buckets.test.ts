@@ -1,4 +1,4 @@
-/** The bucket of a row is where its key has it looked for: what would part the two is refused. */
+/** An update may not change the sharding key, nor move a row to a bucket that its replica set does not own. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { SpaceDefinition } from '../../roles/api/role-context.ts';
@@ -34,7 +34,7 @@ async function start(): Promise<CrudRouter> {
 }
 
 describe('the bucket of a row', () => {
-  for (const bucket of [NEAR, FAR]) {
+  for (const bucket of [FAR, 0, 3001]) {
     const change = [
       ['+', 'age', 1],
       ['=', 'bucket_id', bucket],
@@ -62,6 +62,15 @@ describe('the bucket of a row', () => {
       assert.equal(tuplesOf(await rows.get('people', 2, {})).length, 1);
     });
   }
+
+  it('may be changed within the replica set', async () => {
+    const { rows } = await start();
+    const moved = await rows.update('people', 1, [['=', 'bucket_id', NEAR]], {});
+    assert.deepEqual(tuplesOf(moved), [[1, NEAR, 'Ulm', 5]]);
+    await rows.upsert('people', [1, NEAR, 'Ulm'], [['+', 'bucket_id', 1]], {});
+    const found = await rows.get('people', 1, { bucketId: NEAR + 1 });
+    assert.deepEqual(tuplesOf(found), [[1, NEAR + 1, 'Ulm', 5]]);
+  });
 
   it('may be written as it is', async () => {
     const { rows } = await start();

@@ -23,14 +23,17 @@ import { StorageWrites } from './storage-writes.ts';
 export interface CrudStorageOptions {
   readonly storage: () => SpaceStorage;
   readonly clock: Clock;
+  /** `crud.check_bucket_id` of the cluster config. Default false. */
+  readonly checksBucket?: () => boolean;
 }
 
 export function crudStorageFunctions({
   storage,
   clock,
+  checksBucket = () => false,
 }: CrudStorageOptions): Readonly<Record<string, RoleFunction>> {
   const reads = new StorageReads({ storage, clock });
-  const writes = new StorageWrites({ storage });
+  const writes = new StorageWrites({ storage, checksBucket });
   return {
     get: answering((request) => reads.get(getRequestSchema.parse(request))),
     border: answering((request) => reads.border(borderRequestSchema.parse(request))),

@@ -38,6 +38,7 @@ type Operations = readonly UpdateOperation[];
 
 export interface StorageWritesOptions {
   readonly storage: () => SpaceStorage;
+  readonly checksBucket: () => boolean;
 }
 
 export class StorageWrites {
@@ -56,7 +57,13 @@ export class StorageWrites {
     return storage().write((transaction) => {
       const space = openCrudSpace(transaction, request);
       if ('kind' in space) return space;
-      const tuple = change(transaction, space, { change: request.change, values, operations });
+      const kept = fixedFieldsOf(space, this.#options.checksBucket());
+      const tuple = change(transaction, space, {
+        change: request.change,
+        values,
+        operations,
+        kept,
+      });
       const rows = new MsgpackWriter();
       if (tuple !== undefined) addRow(rows, space, tuple, request.fields);
       return { rows: rows.take() };
@@ -101,12 +108,13 @@ export class StorageWrites {
     const rows = new MsgpackWriter();
     const errors: RowError[] = [];
     const moved: Moved[] = [];
+    const kept = fixedFieldsOf(space, this.#options.checksBucket());
     for (const [at, values] of tuples.entries()) {
       if (errors.length > 0 && request.stopOnError) {
         errors.push(leftOut(at));
         continue;
       }
-      const one = { change: request.change, values, operations: operations[at] ?? [] };
+      const one = { change: request.change, values, operations: operations[at] ?? [], kept };
       try {
         const tuple = change(transaction, space, one);
         if (tuple !== undefined) addRow(rows, space, tuple, request.fields);
@@ -126,13 +134,15 @@ interface OneChange {
   /** A tuple, or a key. */
   readonly values: Tuple;
   readonly operations: Operations;
+  /** Fields that the operations must not change. */
+  readonly kept: readonly number[];
 }
 
 /** The row as it is then; as it was, where it is deleted. */
 function change(
   transaction: Transaction,
   space: CrudSpace,
-  { change: kind, values, operations }: OneChange,
+  { change: kind, values, operations, kept }: OneChange,
 ): Tuple | undefined {
   const { name } = space.definition;
   switch (kind) {
@@ -141,11 +151,11 @@ function change(
     case 'replace':
       return transaction.replace(name, values);
     case 'update':
-      return transaction.update(name, values, operations, fixedFieldsOf(space), copyTuple);
+      return transaction.update(name, values, operations, kept, copyTuple);
     case 'delete':
       return transaction.delete(name, values, copyTuple);
     default:
-      transaction.upsert(name, values, operations, fixedFieldsOf(space));
+      transaction.upsert(name, values, operations, kept);
       return undefined;
   }
 }

@@ -312,6 +312,7 @@ export class MemoryRows {
           'delete the row, and insert it anew.',
       });
     }
+    if (kept.length > 0) space.sharding?.requireStaysHere(handle, next, space.check.positions);
   }
 
   #encoded(handle: number): EncodedTuple {

@@ -64,7 +64,19 @@ export class ShardedRows {
     if (previous !== 0) this.requireFree(previous);
   }
 
-  /** The same for a row that is to be taken out. */
+  /** An update cannot carry a row to another replica set, and a retry would not help. */
+  requireStaysHere(handle: number, next: Uint8Array, positions: Int32Array): void {
+    const id = bucketIn(next, positions[this.#field] as number);
+    if (id === this.bucketAt(handle) || this.buckets.isWritable(id)) return;
+    throw new ClusterError('TUPLE_INVALID', {
+      field: BUCKET_INDEX,
+      message:
+        `An update can only change "${BUCKET_INDEX}" to an active bucket of the same replica set: ` +
+        'delete the row and insert it again.',
+    });
+  }
+
+  /** Refuses to delete a row whose bucket cannot be written here. */
   requireWritableRow(handle: number): void {
     if (!this.buckets.isThere) return;
     const id = this.bucketAt(handle);
