@@ -128,4 +128,9 @@ describe('.dockerignore', () => {
     const foreign = ['node_modules/a', 'runtime/node_modules/a', 'runtime/dist/a.js', '.git/HEAD'];
     assert.deepEqual(foreign.filter(isIgnored), foreign);
   });
+
+  it('keeps out the state of local clusters, which holds their cookies', () => {
+    const state = ['.tonearm/objects.json', 'examples/employees/.tonearm/objects.json'];
+    assert.deepEqual(state.filter(isIgnored), state);
+  });
 });
