@@ -66,7 +66,7 @@ Options configure one process and are read at startup. From highest to lowest pr
 
 1. the command line: \`--http-port 8082\`;
 2. the environment: \`TONEARM_HTTP_PORT\`, then \`TARANTOOL_HTTP_PORT\`;
-3. \`instances.yml\`;
+3. [\`instances.yml\`](yaml.md);
 4. the \`options\` argument of \`runCluster\`.
 
 Names are case-insensitive, and \`-\` equals \`_\`. On Kubernetes, [set them with \`env\`](../guides/deploying-on-kubernetes.md#set-instance-options).

@@ -14,7 +14,6 @@ import { LeaderElector } from './adapters/leader-elector.ts';
 import { ed25519KeyGenerator, OperatorTokens } from './adapters/operator-tokens.ts';
 import { RequestLimiter } from './adapters/request-limiter.ts';
 import { UndiciKubeTransport } from './adapters/undici-kube-transport.ts';
-import { yamlSectionParser } from './adapters/yaml-section-parser.ts';
 import { ClusterWatches } from './cluster-watches.ts';
 import { PlanApplier } from './controller/apply-plan.ts';
 import { ChangeDriver } from './controller/change-driver.ts';
@@ -177,7 +176,6 @@ class Operator {
       platformAssignsUser: settings.openshift,
       guardsReplicaSets: settings.watchNamespaces.length === 0,
     };
-    const parser = yamlSectionParser;
     // Two random UUIDs: 244 bits.
     const makeCookie = (): string =>
       `${this.#random.uuid()}${this.#random.uuid()}`.replaceAll('-', '');
@@ -189,7 +187,6 @@ class Operator {
         caches,
         admin,
         etcd,
-        parser,
         clock,
         operator,
         nodeCordons: new NodeCordons({ kube, clock, logger }),

@@ -1,5 +1,6 @@
 /** `tonearm schema`: the spaces of a cluster, as one text of YAML, through any of its instances. */
 import { readFileSync } from 'node:fs';
+import { decodeText, YamlError } from '@tonearm/runtime/contract';
 import { z } from 'zod';
 import { CommandError } from '../command-error.ts';
 import type { Console } from '../console.ts';
@@ -50,9 +51,10 @@ function previewOf(target: AdminTarget, text: string): Promise<Preview> {
 /** `-` is what comes by a pipe. */
 function readSchema(file: string): string {
   try {
-    return readFileSync(file === '-' ? STANDARD_INPUT : file, 'utf8');
+    return decodeText(readFileSync(file === '-' ? STANDARD_INPUT : file));
   } catch (error) {
-    throw new CommandError(`the schema cannot be read: ${(error as Error).message}`, 2);
+    const reason = error instanceof YamlError ? '' : 'cannot be read: ';
+    throw new CommandError(`the schema ${reason}${(error as Error).message}`, 2);
   }
 }
 

@@ -1,7 +1,7 @@
 /** Reads the manifests that `tonearm up` applies, and finds the application behind their images. */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
-import { parseAllDocuments } from 'yaml';
+import { loadYamlDocuments, YamlError } from '@tonearm/runtime/contract';
 import { isObject, type JsonObject, textAt } from './api/json.ts';
 import { ENTRY_FILES, entryFileOf } from './node/pods/images.ts';
 
@@ -19,15 +19,19 @@ export function readManifests(file: string): Manifest[] {
   if (!existsSync(file)) throw new Error(`${file} does not exist: -f names a file of manifests`);
   if (statSync(file).isDirectory())
     throw new Error(`${file} is a folder: -f names a file of manifests, or several`);
-  const documents = parseAllDocuments(readFileSync(file, 'utf8'));
-  const manifests = documents.flatMap((document, index) => {
-    const [error] = document.errors;
-    if (error !== undefined) throw new Error(`${file} is not valid YAML: ${error.message}`);
-    const object: unknown = document.toJS();
-    return object === null ? [] : [parseManifest(object, `${file}, document ${index + 1}`, file)];
-  });
+  const manifests = readDocuments(file).flatMap((object, index) =>
+    object === null ? [] : [parseManifest(object, `${file}, document ${index + 1}`, file)],
+  );
   if (manifests.length === 0) throw new Error(`${file} has no manifest`);
   return manifests;
+}
+
+function readDocuments(file: string): unknown[] {
+  try {
+    return loadYamlDocuments(readFileSync(file), 'manifest');
+  } catch (error) {
+    throw error instanceof YamlError ? new Error(`${file} ${error.message}`) : error;
+  }
 }
 
 /** The folder of each image of a Cluster: the one that was named, else that of the manifest, if it has an application. */

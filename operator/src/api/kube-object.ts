@@ -221,6 +221,7 @@ export interface Secret extends KubeObject {
 }
 
 export interface ConfigMap extends KubeObject {
+  readonly binaryData?: Readonly<Record<string, string>>;
   readonly data?: Readonly<Record<string, string>> | undefined;
 }
 

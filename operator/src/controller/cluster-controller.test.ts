@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { silentLogger } from '@tonearm/runtime/foundation';
 import { SimulatedClock } from '@tonearm/runtime/testing';
-import { yamlSectionParser } from '../adapters/yaml-section-parser.ts';
 import type { KubeObject } from '../api/kube-object.ts';
 import { type ClusterSnapshot, statusOf } from '../core/snapshot.ts';
 import { AdminApiError } from '../ports/admin-api.ts';
@@ -78,13 +77,12 @@ function open(
   const clock = new SimulatedClock();
   const driver = new ChangeDriver({ ...common, clock });
   const refused = new RefusedActions(clock, silentLogger);
-  const parser = yamlSectionParser;
   const controller = new ClusterController({
     ...common,
     clock,
     driver,
     refused,
-    observer: new ClusterObserver({ ...common, clock, parser, operator: OPERATOR_FACTS }),
+    observer: new ClusterObserver({ ...common, clock, operator: OPERATOR_FACTS }),
     applier: new PlanApplier({ ...common, driver, refused, makeCookie: () => 'new' }),
   });
   return { controller, kube, events };

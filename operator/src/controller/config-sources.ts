@@ -1,22 +1,20 @@
 /** Secrets and ConfigMaps that a Cluster names. They are read by name each time: the operator may not list Secrets. */
+import { parseYamlSection } from '@tonearm/runtime/config';
 import type { Json } from '@tonearm/runtime/contract';
 import { RESOURCES } from '../api/resources.ts';
 import type { Cluster } from '../api/v1alpha1/cluster.ts';
 import { cookieSecretName } from '../core/resources/names.ts';
 import type { ConfigSource, CookieSecret, ProviderCredentials } from '../core/snapshot.ts';
 import type { Kube } from '../ports/kube.ts';
-import type { SectionParser } from '../ports/section-parser.ts';
-import { decodeBase64 } from './secret-data.ts';
+import { bytesOfBase64, decodeBase64 } from './secret-data.ts';
 
 type NamedSource = NonNullable<Cluster['spec']['configFrom']>[number];
 
 export class ConfigSourceReader {
   readonly #kube: Kube;
-  readonly #parser: SectionParser;
 
-  constructor(kube: Kube, parser: SectionParser) {
+  constructor(kube: Kube) {
     this.#kube = kube;
-    this.#parser = parser;
   }
 
   async readCookie(cluster: Cluster, namespace: string): Promise<CookieSecret | undefined> {
@@ -60,9 +58,13 @@ export class ConfigSourceReader {
       return { kind: 'unusable', name, reason: 'does not exist: create it.' };
     const sections = new Map<string, Json>();
     for (const [key, text] of Object.entries(texts)) {
-      const parsed = this.#parser.parse(text);
+      const parsed = parseYamlSection(text);
       if (parsed.kind === 'invalid') {
         return { kind: 'unusable', name, reason: `has the key ${key}, which ${parsed.reason}.` };
+      }
+      if (parsed.value === null && isCommentLine(text)) {
+        const reason = `has the key ${key}, which starts with "#" and is a YAML comment; put the value in quotes.`;
+        return { kind: 'unusable', name, reason };
       }
       sections.set(key.replace(/\.ya?ml$/, ''), parsed.value);
     }
@@ -72,16 +74,24 @@ export class ConfigSourceReader {
   async #readTexts(
     { configMapName, secretName }: NamedSource,
     namespace: string,
-  ): Promise<Readonly<Record<string, string>> | undefined> {
+  ): Promise<Readonly<Record<string, string | Uint8Array>> | undefined> {
     if (configMapName !== undefined) {
       const found = await this.#kube.get(RESOURCES.configMaps, { name: configMapName, namespace });
-      return found === undefined ? undefined : (found.data ?? {});
+      // kubectl puts a file that is not UTF-8 into `binaryData`.
+      return found && { ...found.data, ...decodeValues(found.binaryData) };
     }
     const found = await this.#kube.get(RESOURCES.secrets, { name: secretName ?? '', namespace });
-    if (found === undefined) return undefined;
-    const texts = Object.entries(found.data ?? {}).map(
-      ([key, value]) => [key, decodeBase64(value) ?? ''] as const,
-    );
-    return Object.fromEntries(texts);
+    return found && decodeValues(found.data);
   }
+}
+
+function decodeValues(data: Readonly<Record<string, string>> = {}): Record<string, Uint8Array> {
+  return Object.fromEntries(
+    Object.entries(data).map(([key, value]) => [key, bytesOfBase64(value)]),
+  );
+}
+
+/** A Secret's value such as `#secret`, which is more likely a password than a comment. */
+function isCommentLine(value: string | Uint8Array): boolean {
+  return typeof value !== 'string' && /^#.*\s*$/.test(new TextDecoder().decode(value));
 }

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { SimulatedClock } from '@tonearm/runtime/testing';
-import { yamlSectionParser } from '../adapters/yaml-section-parser.ts';
 import type { KubeObject } from '../api/kube-object.ts';
 import type { Cluster } from '../api/v1alpha1/cluster.ts';
 import { buildCluster, NOTHING_REMEMBERED, OPERATOR_FACTS } from '../testing/cluster-objects.ts';
@@ -39,7 +38,6 @@ async function observe({
       claims: new GivenCache(settled.claims),
     },
     admin: new GivenAdminApi(),
-    parser: yamlSectionParser,
     clock: new SimulatedClock(),
     operator: OPERATOR_FACTS,
   });
@@ -170,4 +168,18 @@ describe('ClusterObserver', () => {
       /^has the key bad, which is not valid YAML: /,
     );
   });
+
+  for (const value of ['!Hunter2', '*Hunter2', '&Hunter2', '#Hunter2', 'a: |Hunter2', 'Hunter2ö']) {
+    it(`neither changes nor prints the Secret value ${value}`, async () => {
+      const { observed } = await observe({
+        cached: withSpec({ configFrom: [{ secretName: 'secret' }] }),
+        stored: [object('Secret', 'secret', { password: btoa(value) })],
+      });
+      assert.ok(observed.kind === 'snapshot');
+      const [source] = observed.snapshot.configSources;
+      assert.ok(source?.kind === 'unusable');
+      assert.match(source.reason, /^has the key password, .*(in quotes|as UTF-8)\.$/);
+      assert.doesNotMatch(source.reason, /Hunter2/);
+    });
+  }
 });

@@ -20,7 +20,6 @@ import type { AdminApi } from '../ports/admin-api.ts';
 import type { EtcdAdmin } from '../ports/etcd-admin.ts';
 import type { Kube } from '../ports/kube.ts';
 import type { ObjectCache } from '../ports/object-cache.ts';
-import type { SectionParser } from '../ports/section-parser.ts';
 import { BY_CLUSTER, type ClusterCaches, keyOfCluster, parseKey } from './cluster-caches.ts';
 import { ConfigSourceReader } from './config-sources.ts';
 import type { NodeCordons } from './node-cordons.ts';
@@ -33,7 +32,6 @@ export interface ClusterObserverOptions {
   readonly caches: ClusterCaches;
   readonly admin: AdminApi;
   readonly etcd: EtcdAdmin;
-  readonly parser: SectionParser;
   readonly clock: Clock;
   readonly operator: OperatorFacts;
   /** Left out: nodes are not asked. */
@@ -56,7 +54,7 @@ export class ClusterObserver {
   constructor(options: ClusterObserverOptions) {
     this.#options = options;
     this.#instances = new InstanceObserver(options.admin);
-    this.#sources = new ConfigSourceReader(options.kube, options.parser);
+    this.#sources = new ConfigSourceReader(options.kube);
   }
 
   async observe(key: string, remembered: Remembered): Promise<Observed> {

@@ -1,8 +1,11 @@
 /** Values of Secrets: base64 of UTF-8 text. */
 export function decodeBase64(value: string | undefined): string | undefined {
   if (value === undefined) return undefined;
-  const bytes = Uint8Array.from(atob(value), (char) => char.charCodeAt(0));
-  return new TextDecoder().decode(bytes);
+  return new TextDecoder().decode(bytesOfBase64(value));
+}
+
+export function bytesOfBase64(value: string): Uint8Array {
+  return Uint8Array.from(atob(value), (char) => char.charCodeAt(0));
 }
 
 export function encodeBase64(text: string): string {

@@ -1,9 +1,9 @@
 /** User sections of the cluster config as one YAML map, as the ancestor's `/admin/config` gives and takes it. Pure. */
-import { parse } from 'yaml';
 import { type Sections, SYSTEM_SECTIONS } from '../contract/cluster-config.ts';
 import { jsonSchema } from '../contract/json.ts';
 import { hasMoreLevels, SECTION_LEVELS_MAX, tooManyLevels } from '../contract/section-levels.ts';
 import type { ConfigPatch } from '../contract/two-phase.ts';
+import { loadYaml, YamlError } from '../contract/yaml.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { renderYaml } from './core/config-files.ts';
 
@@ -35,12 +35,10 @@ function parseSections(yaml: string): ConfigPatch {
   if (yaml.trim() === '') throw invalid('body', 'the body is empty; send one YAML map of sections');
   let content: unknown;
   try {
-    content = parse(yaml, { schema: 'core' });
+    content = loadYaml(yaml);
   } catch (error) {
-    throw invalid(
-      'body',
-      `the body is not valid YAML: ${error instanceof Error ? error.message : String(error)}`,
-    );
+    if (!(error instanceof YamlError)) throw error;
+    throw invalid('body', `the body ${error.message}`);
   }
   if (typeof content !== 'object' || content === null || Array.isArray(content)) {
     throw invalid('body', 'the body must be one YAML map of sections');

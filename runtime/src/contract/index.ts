@@ -11,3 +11,4 @@ export * from './provider-records.ts';
 export * from './rebalancer-overview.ts';
 export * from './sharding.ts';
 export * from './two-phase.ts';
+export { decodeText, loadYaml, loadYamlDocuments, YamlError } from './yaml.ts';

@@ -1,8 +1,9 @@
 /** How a stateboard is told what to do: arguments, else environment variables, else a file. */
 import { readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { parse } from 'yaml';
 import { z } from 'zod';
+import { decodeText, loadYaml, YamlError } from '../contract/yaml.ts';
+import { expandHome } from '../foundation/expand-home.ts';
 
 export interface StateboardOptions {
   readonly host: string;
@@ -70,23 +71,35 @@ export function readStateboardOptions(
     ...readAddress(
       values.listen ?? env['TONEARM_STATEBOARD_LISTEN'] ?? file.listen ?? 'localhost:4401',
     ),
-    workdir,
+    workdir: expandHome(workdir),
     password: readPassword(values['password-file'], env, file),
-    pidFile: values['pid-file'] ?? env['TONEARM_STATEBOARD_PID_FILE'] ?? file.pidFile,
+    pidFile: expandGiven(values['pid-file'] ?? env['TONEARM_STATEBOARD_PID_FILE'] ?? file.pidFile),
   };
 }
 
 function readFile(name: string | undefined): FileOptions {
   if (name === undefined) return {};
-  const parsed = fileSchema.safeParse(parse(readFileSync(name, 'utf8')) ?? {});
+  const parsed = fileSchema.safeParse(readWith(loadYaml, name) ?? {});
   if (parsed.success) return parsed.data;
   const [issue] = parsed.error.issues;
   const field = issue?.path.join('.') ?? '';
   throw new Error(`${name}: ${field === '' ? '' : `"${field}": `}${issue?.message ?? ''}`);
 }
 
+function expandGiven(name: string | undefined): string | undefined {
+  return name && expandHome(name);
+}
+
+function readWith<T>(read: (bytes: Uint8Array) => T, name: string): T {
+  try {
+    return read(readFileSync(expandHome(name)));
+  } catch (error) {
+    throw error instanceof YamlError ? new Error(`${name} ${error.message}`) : error;
+  }
+}
+
 function readPassword(argument: string | undefined, env: Environment, file: FileOptions): string {
-  const fromFile = (name: string): string => readFileSync(name, 'utf8').trim();
+  const fromFile = (name: string): string => readWith(decodeText, name).trim();
   if (argument !== undefined) return fromFile(argument);
   const variable = env['TONEARM_STATEBOARD_PASSWORD_FILE'];
   if (variable !== undefined) return fromFile(variable);

@@ -1,6 +1,6 @@
 /** A request as the handlers see it: the parsed address, and the body read on demand. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { parse as parseYaml } from 'yaml';
+import { loadYaml } from '@tonearm/runtime/contract';
 import { ApiError, badRequest } from './api-error.ts';
 import { isObject, type JsonObject } from './json.ts';
 import { readProtobuf } from './protobuf.ts';
@@ -65,7 +65,7 @@ export async function readBody(request: ApiRequest): Promise<unknown> {
   if (text.trim() === '') return undefined;
   try {
     return type.includes('yaml') && !text.trimStart().startsWith('{')
-      ? parseYaml(text)
+      ? loadYaml(bytes, 'manifest')
       : JSON.parse(text);
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);

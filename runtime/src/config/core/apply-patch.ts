@@ -5,12 +5,12 @@
  * `<name>`: a text there is YAML and is parsed. A text never silently takes the place of a value: the patch must remove
  * `<name>.yml` itself. A patch names the config that it was made from, so that no update is lost.
  */
-import { parse as parseYaml } from 'yaml';
 import type { ClusterConfig, ConfigVersion, Sections } from '../../contract/cluster-config.ts';
 import { NO_CONFIG, SYSTEM_SECTIONS, sectionNameSchema } from '../../contract/cluster-config.ts';
 import type { Json } from '../../contract/json.ts';
 import { hasMoreLevels, SECTION_LEVELS_MAX, tooManyLevels } from '../../contract/section-levels.ts';
 import type { Change, ConfigPatch, Refusal } from '../../contract/two-phase.ts';
+import { loadYaml, YamlError } from '../../contract/yaml.ts';
 import { hashJson } from './canonical-json.ts';
 
 export type PatchedSections =
@@ -113,10 +113,8 @@ function readSection(
 }
 
 function readYamlSection(name: string, text: string): ReturnType<typeof readSection> {
-  const parsed = parseYamlValue(text, SECTION_LEVELS_MAX);
-  if (parsed.kind === 'invalid') {
-    return { kind: 'refused', refusal: invalid(name, `is not valid YAML: ${parsed.reason}`) };
-  }
+  const parsed = parseYamlSection(text);
+  if (parsed.kind === 'invalid') return { kind: 'refused', refusal: invalid(name, parsed.reason) };
   // A scalar that is a text would become a text section, which belongs under the plain name.
   if (parsed.value === null || typeof parsed.value === 'string') {
     return {
@@ -127,20 +125,20 @@ function readYamlSection(name: string, text: string): ReturnType<typeof readSect
   return { kind: 'read', value: parsed.value };
 }
 
-/** YAML of the core schema that JSON can carry. */
-export function parseYamlValue(
-  text: string,
-  levelsMax = Number.POSITIVE_INFINITY,
-): { kind: 'value'; value: Json } | { kind: 'invalid'; reason: string } {
+/** A section as a user wrote it. The reason continues a sentence about the section, and never quotes it. */
+export function parseYamlSection(
+  input: string | Uint8Array,
+): { kind: 'parsed'; value: Json } | { kind: 'invalid'; reason: string } {
   try {
-    const value: unknown = parseYaml(text, { schema: 'core', prettyErrors: true });
-    if (hasMoreLevels(value, levelsMax)) return { kind: 'invalid', reason: tooManyLevels('it') };
-    if (isJson(value)) return { kind: 'value', value };
-    return { kind: 'invalid', reason: 'it holds something that JSON cannot carry' };
+    const value = loadYaml(input) ?? null;
+    if (hasMoreLevels(value, SECTION_LEVELS_MAX)) {
+      return { kind: 'invalid', reason: `is not valid YAML: ${tooManyLevels('it')}` };
+    }
+    if (isJson(value)) return { kind: 'parsed', value };
+    return { kind: 'invalid', reason: 'holds something that JSON cannot carry' };
   } catch (error) {
-    // The library throws for texts of users: its message names line and column.
-    const message = error instanceof Error ? error.message : String(error);
-    return { kind: 'invalid', reason: message.split('\n')[0] ?? message };
+    if (!(error instanceof YamlError)) throw error;
+    return { kind: 'invalid', reason: error.message };
   }
 }
 
@@ -190,7 +188,7 @@ function shortChecksum(version: ConfigVersion): string {
 }
 
 /** What YAML of the core schema yields is JSON, but for infinities and NaN. */
-function isJson(value: unknown): value is Json {
+export function isJson(value: unknown): value is Json {
   if (typeof value === 'number') return Number.isFinite(value);
   if (value === null || typeof value !== 'object') return value !== undefined;
   return Object.values(value).every(isJson);

@@ -5,7 +5,7 @@
  * copied is found out and named instead of being served. What the files would not give back is refused before it is
  * stored: it would keep every instance from starting again.
  */
-import { stringify } from 'yaml';
+import { parse, stringify } from 'yaml';
 import {
   type ClusterConfig,
   type ConfigMeta,
@@ -13,7 +13,7 @@ import {
   sectionNameSchema,
 } from '../../contract/cluster-config.ts';
 import type { Json } from '../../contract/json.ts';
-import { checksumSections, parseYamlValue } from './apply-patch.ts';
+import { checksumSections, isJson } from './apply-patch.ts';
 import { sameJson } from './canonical-json.ts';
 import { isPlainValue } from './plain-value.ts';
 
@@ -93,6 +93,21 @@ function renderAnew(value: Json): string {
   if (parsed.kind === 'value' && sameJson(parsed.value, value)) return yaml;
   // Texts are best read as blocks of lines, but a block does not give blank lines back as they were.
   return stringify(value, { ...options, blockQuote: false });
+}
+
+/** Reads what `renderYaml` wrote. Unlike in users' YAML, `<<` is an ordinary key here. */
+export function parseYamlValue(
+  text: string,
+): { kind: 'value'; value: Json } | { kind: 'invalid'; reason: string } {
+  try {
+    const value: unknown = parse(text, { schema: 'core', logLevel: 'error' });
+    if (isJson(value)) return { kind: 'value', value };
+    return { kind: 'invalid', reason: 'it holds something that JSON cannot carry' };
+  } catch (error) {
+    // The first line names the position; the others quote the file.
+    const message = error instanceof Error ? error.message : String(error);
+    return { kind: 'invalid', reason: message.split('\n')[0] ?? message };
+  }
 }
 
 export function parseConfigFiles(files: ConfigFiles): ParsedConfigFiles {

@@ -7,6 +7,7 @@ export {
   checksumSections,
   type PatchedSections,
   type PatchMeta,
+  parseYamlSection,
   patchSections,
   sameVersion,
   versionOf,

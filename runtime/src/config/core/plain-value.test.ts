@@ -2,9 +2,8 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import type { Json } from '../../contract/json.ts';
-import { parseYamlValue } from './apply-patch.ts';
 import { canonicalJson } from './canonical-json.ts';
-import { renderYaml } from './config-files.ts';
+import { parseYamlValue, renderYaml } from './config-files.ts';
 import { isPlainValue } from './plain-value.ts';
 
 /** What YAML would take for something else than a text, and what objects have by themselves. */

@@ -1,25 +1,28 @@
 /** The only reader of the command line, the environment and `instances.yml` of an instance. */
-import { createHash } from 'node:crypto';
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
-import { parse } from 'yaml';
 import { MEMORY_LIMIT_MIN_BYTES, rowMemoryFor } from '../../contract/memory-limit.ts';
+import { decodeText, loadYaml, YamlError } from '../../contract/yaml.ts';
+import { expandHome } from '../../foundation/expand-home.ts';
 import { OptionError } from './core/cast-option.ts';
 import {
   buildInstanceOptions,
   type InstanceOptions,
   isInstanceOption,
   type Machine,
+  optionDefinitions,
   refusesEmpty,
   validateCookie,
 } from './core/instance-options.ts';
 import {
   chooseSections,
+  type FileOptions,
   type OptionValue,
   optionOfVariable,
   parseArguments,
   parseEnvironment,
 } from './core/parse-options.ts';
+import { clusterUuidIn, readSectionsAsBefore, uuidOfCookie } from './existing-data.ts';
 
 export interface Settings {
   readonly options: InstanceOptions;
@@ -44,27 +47,87 @@ export function readSettings(sources: SettingsSources): Settings {
   const { options: fromArguments } = parseArguments(sources.argv);
   const fromEnvironment = parseEnvironment(givenVariables(sources.environment));
   const direct = new Map<string, OptionValue>([...fromEnvironment, ...fromArguments]);
-  const cfg = String(direct.get('cfg') ?? '');
-  const file =
-    cfg === ''
-      ? { options: new Map<string, OptionValue>(), warnings: [] }
-      : chooseSections(readSections(cfg), {
-          appName: String(direct.get('app_name') ?? sources.code['app_name'] ?? ''),
-          instanceName: String(direct.get('instance_name') ?? ''),
-        });
-  const all = new Map<string, OptionValue>([
-    ...Object.entries(sources.code),
-    ...file.options,
-    ...direct,
-  ]);
-  const options = buildInstanceOptions(all, sources.machine);
-  const clusterCookie = readCookie(options);
-  const clusterUuid = options.clusterUuid || uuidOfCookie(clusterCookie);
-  return {
-    options: { ...options, workdir: path.resolve(options.workdir), clusterCookie, clusterUuid },
-    application: new Map([...all].filter(([name]) => !isInstanceOption(name) && name !== LAUNCHER)),
-    warnings: [...file.warnings, ...warnOfMemory(options)],
+  const cfg = expandHome(String(direct.get('cfg') ?? ''));
+  const files = cfg === '' ? [] : listFiles(cfg);
+  const identity = {
+    appName: String(direct.get('app_name') ?? sources.code['app_name'] ?? ''),
+    instanceName: String(direct.get('instance_name') ?? ''),
   };
+  const combine = ({ options, written }: FileOptions): ReadonlyMap<string, OptionValue> =>
+    new Map<string, OptionValue>([
+      ...Object.entries(sources.code),
+      ...options,
+      ...[...written].filter(([name]) => isInstanceOption(name) && !refusesEmpty(name)),
+      ...direct,
+    ]);
+  const file = chooseSections(readSections(files), identity);
+  const all = combine(file);
+  const before = combine(chooseSections(readSectionsAsBefore(files), identity));
+  const options = buildInstanceOptions(all, sources.machine);
+  const warnings = [...file.warnings, ...warnOfMemory(options)];
+  const workdir = chooseWorkdir(options.workdir, before, warnings);
+  const isUnquoted = file.written.has('cluster_cookie') && !direct.has('cluster_cookie');
+  const clusterCookie = chooseCookie({ ...options, workdir }, { before, isUnquoted }, warnings);
+  const clusterUuid = options.clusterUuid || uuidOfCookie(clusterCookie);
+  const operatorKeysFile = expandHome(options.operatorKeysFile);
+  return {
+    options: { ...options, workdir, operatorKeysFile, clusterCookie, clusterUuid },
+    application: new Map([...all].filter(([name]) => !isInstanceOption(name) && name !== LAUNCHER)),
+    warnings,
+  };
+}
+
+/** The directory that the options name, unless the data is where version 0.1.0 put it. */
+function chooseWorkdir(
+  given: string,
+  before: ReadonlyMap<string, OptionValue>,
+  warnings: string[],
+): string {
+  const expanded = expandHome(given);
+  const wanted = path.resolve(expanded);
+  if (/^~($|\/)/.test(expanded)) {
+    warnings.push(
+      `option "workdir": the existing folder ${wanted} is used; move it to the home directory to use that instead`,
+    );
+  }
+  const earlier = path.resolve(String(before.get('workdir') ?? optionDefinitions.workdir.default));
+  if (earlier === wanted || clusterUuidIn(earlier) === undefined) return wanted;
+  if (clusterUuidIn(wanted) !== undefined) return wanted;
+  warnings.push(
+    `option "workdir" names ${wanted}, but the existing data in ${earlier} is used; move it there`,
+  );
+  return earlier;
+}
+
+/** The cookie that the options name, unless the data was created with the one that version 0.1.0 read from them. */
+function chooseCookie(
+  options: InstanceOptions,
+  file: { readonly before: ReadonlyMap<string, OptionValue>; readonly isUnquoted: boolean },
+  warnings: string[],
+): string {
+  const cookie = readCookie(options);
+  const isUnquoted = file.isUnquoted && options.clusterCookieFile === '';
+  const earlier = String(
+    file.before.get('cluster_cookie') ?? optionDefinitions.cluster_cookie.default,
+  );
+  const found = clusterUuidIn(options.workdir);
+  // An explicit UUID says nothing about the cookie, but an unquoted one can only have been read the old way.
+  const usesEarlier =
+    options.clusterUuid === ''
+      ? found === uuidOfCookie(earlier)
+      : isUnquoted && found === options.clusterUuid;
+  if (usesEarlier && earlier !== cookie && !file.before.has('cluster_cookie_file')) {
+    warnings.push(
+      `the data was created with the cookie that version 0.1.0 read from "cfg" (no merge keys, numbers normalised), so that cookie stays in use; ` +
+        `to change it, put the new one in quotes and set "cluster_uuid" to ${found} on every instance`,
+    );
+    return earlier;
+  }
+  if (!isUnquoted) return cookie;
+  throw new OptionError(
+    'cluster_cookie',
+    'option "cluster_cookie" is read by YAML as a number or boolean, which changes it: put the value in quotes',
+  );
 }
 
 /** Not errors: an instance that ran with these values before must still start. */
@@ -90,17 +153,11 @@ function givenVariables(
   return Object.fromEntries(Object.entries(environment).filter(isGiven));
 }
 
-/** Without an operator that names the cluster, the cookie tells clusters apart. */
-function uuidOfCookie(cookie: string): string {
-  const hex = createHash('sha256').update(`tonearm cluster ${cookie}`).digest('hex');
-  return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-5${hex.slice(13, 16)}-8${hex.slice(17, 20)}-${hex.slice(20, 32)}`;
-}
-
 function readCookie(options: InstanceOptions): string {
   if (options.clusterCookieFile === '') return options.clusterCookie;
   let cookie: string;
   try {
-    cookie = readFileSync(options.clusterCookieFile, 'utf8').trim();
+    cookie = decodeText(readFileSync(expandHome(options.clusterCookieFile))).trim();
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
     throw new OptionError(
@@ -119,10 +176,10 @@ function readCookie(options: InstanceOptions): string {
 }
 
 /** One file, or every `.yml` and `.yaml` of a folder; a section that stands in two files is refused. */
-function readSections(cfg: string): Record<string, unknown> {
+function readSections(files: readonly string[]): Record<string, unknown> {
   const sections: Record<string, unknown> = {};
   const origin = new Map<string, string>();
-  for (const file of listFiles(cfg)) {
+  for (const file of files) {
     for (const [name, value] of Object.entries(readYaml(file))) {
       const other = origin.get(name);
       if (other !== undefined) {
@@ -153,10 +210,10 @@ function listFiles(cfg: string): readonly string[] {
 function readYaml(file: string): Record<string, unknown> {
   let content: unknown;
   try {
-    content = parse(readFileSync(file, 'utf8'));
+    content = loadYaml(readFileSync(file), 'options');
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
-    throw new OptionError('cfg', `${file} is not valid YAML: ${reason}`);
+    if (error instanceof YamlError) throw new OptionError('cfg', `${file} ${error.message}`);
+    throw new OptionError('cfg', `${file} cannot be read: ${(error as Error).message}`);
   }
   if (content === null || content === undefined) return {};
   if (typeof content !== 'object' || Array.isArray(content)) {

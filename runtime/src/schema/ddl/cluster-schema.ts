@@ -1,10 +1,11 @@
 /** The schema of the cluster: a section of its config, which every leader must be able to apply before it is changed. */
-import { parse, stringify } from 'yaml';
+import { stringify } from 'yaml';
 import { z } from 'zod';
 import { renderYaml } from '../../config/core/config-files.ts';
 import type { Sections } from '../../contract/cluster-config.ts';
 import type { Json } from '../../contract/json.ts';
 import type { ConfigPatch } from '../../contract/two-phase.ts';
+import { loadYaml } from '../../contract/yaml.ts';
 import { type NotNullFields, noNotNullFields } from '../../crud/core/fields.ts';
 import { askLeader, type Leaders } from '../../failover/ask-leader.ts';
 import { ClusterError } from '../../foundation/errors.ts';
@@ -39,7 +40,7 @@ export class ClusterSchema {
 
   /** What the text says. */
   get content(): unknown {
-    const content: unknown = parse(this.text, { schema: 'core' });
+    const content = loadYaml(this.text, 'schema');
     return content ?? { spaces: {} };
   }
 

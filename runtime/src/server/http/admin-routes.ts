@@ -20,6 +20,7 @@ import type { ForceWish } from '../../failover/core/forced-appointment.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { ADMIN_BODY_BYTES_MAX } from './http-app.ts';
 import { parseBody } from './parse-body.ts';
+import { acceptTextBodies } from './text-bodies.ts';
 
 const wantedLeaderSchema = z.strictObject({
   replicaSetUuid: uuidSchema,
@@ -129,12 +130,7 @@ function forceOf(
 /** `GET` and `PUT /admin/config`: all user sections as one YAML map; JSON is YAML as well. */
 function yamlConfigRoutes(api: () => AdminApi): FastifyPluginAsync {
   return async (app) => {
-    app.removeAllContentTypeParsers();
-    app.addContentTypeParser(
-      '*',
-      { parseAs: 'string' },
-      async (_request: unknown, text: unknown) => text,
-    );
+    acceptTextBodies(app);
     app.get('/admin/config', async (_request, reply) => {
       requireConfig(api().clusterConfig());
       return reply

@@ -3,6 +3,7 @@ import type { FastifyPluginAsync } from 'fastify';
 import type { MigrationsOverview } from '../../contract/migrations.ts';
 import type { ClusterSchema } from '../../schema/ddl/cluster-schema.ts';
 import { ADMIN_BODY_BYTES_MAX } from './http-app.ts';
+import { acceptTextBodies } from './text-bodies.ts';
 
 export interface SchemaApi {
   readonly schema: ClusterSchema;
@@ -13,12 +14,7 @@ export function schemaRoutes(api: SchemaApi): FastifyPluginAsync {
   const { schema } = api;
   return async (app) => {
     app.get('/admin/migrations', async () => api.migrations());
-    app.removeAllContentTypeParsers();
-    app.addContentTypeParser(
-      '*',
-      { parseAs: 'string' },
-      async (_request: unknown, text: unknown) => text,
-    );
+    acceptTextBodies(app);
     const body = { bodyLimit: ADMIN_BODY_BYTES_MAX };
     app.get('/admin/schema', async (_request, reply) =>
       reply.type('application/yaml').send(schema.text),

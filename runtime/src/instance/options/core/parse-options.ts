@@ -5,6 +5,8 @@
  * several sources the order is: command line, `TONEARM_*`, `TARANTOOL_*`, file, code. Pure.
  */
 
+import { WrittenScalar } from '../../../contract/yaml.ts';
+
 export interface ParsedArguments {
   readonly options: ReadonlyMap<string, string>;
   /** Arguments that belong to no option, in their order. */
@@ -69,6 +71,8 @@ export type OptionValue = string | number | boolean;
 
 export interface FileOptions {
   readonly options: ReadonlyMap<string, OptionValue>;
+  /** The original text of each option that YAML reads as another, such as `007` or `1.10`. */
+  readonly written: ReadonlyMap<string, string>;
   /** What was passed over, for the log. */
   readonly warnings: readonly string[];
 }
@@ -83,7 +87,7 @@ export function chooseSections(
   for (let count = 1; count <= parts.length; count++) {
     wanted.push(`${identity.appName}.${parts.slice(0, count).join('.')}`);
   }
-  const options = new Map<string, OptionValue>();
+  const options = new Map<string, OptionValue | WrittenScalar>();
   const warnings: string[] = [];
   for (const name of wanted) {
     const section = sections[name];
@@ -93,7 +97,8 @@ export function chooseSections(
       continue;
     }
     for (const [key, value] of Object.entries(section)) {
-      if (isOptionValue(value)) options.set(normalizeOptionName(key), value);
+      if (isOptionValue(value) || value instanceof WrittenScalar)
+        options.set(normalizeOptionName(key), value);
       else
         warnings.push(
           `option "${key}" in section "${name}" is ignored: it is neither text, number nor boolean`,
@@ -104,7 +109,19 @@ export function chooseSections(
     .filter((name) => !wanted.includes(name))
     .sort();
   if (unused.length > 0) warnings.push(`sections not used by this instance: ${unused.join(', ')}`);
-  return { options, warnings };
+  return { ...splitWritten(options), warnings };
+}
+
+function splitWritten(
+  given: ReadonlyMap<string, OptionValue | WrittenScalar>,
+): Omit<FileOptions, 'warnings'> {
+  const options = new Map<string, OptionValue>();
+  const written = new Map<string, string>();
+  for (const [name, value] of given) {
+    options.set(name, value instanceof WrittenScalar ? value.value : value);
+    if (value instanceof WrittenScalar) written.set(name, value.text);
+  }
+  return { options, written };
 }
 
 function isRecord(value: unknown): value is Record<string, unknown> {

@@ -4,8 +4,9 @@
  * Everything that can be known without looking at data is checked here, so that an instance without any refuses a wrong
  * schema as well.
  */
-import { parse } from 'yaml';
+
 import { brokenRule } from '../../../contract/broken-rule.ts';
+import { loadYaml, YamlError } from '../../../contract/yaml.ts';
 import type { Collation } from '../../../net/core/values/collations.ts';
 import { type Sharding, shardingOf } from '../../../sharding/core/space-sharding.ts';
 import { requireKeptOrder } from '../../../storage/core/disk/index-keys.ts';
@@ -55,11 +56,10 @@ const NOTHING: WantedSchema = { sequences: [], spaces: [] };
 export function parseSchema(text: string): WantedSchema {
   let content: unknown;
   try {
-    content = parse(text, { schema: 'core', intAsBigInt: true });
+    content = loadYaml(text, 'schema');
   } catch (error) {
-    // The library throws for texts of users: the first line of its message names line and column.
-    const reason = error instanceof Error ? error.message : String(error);
-    throw invalidSchema('schema', `is not valid YAML: ${reason.split('\n')[0] ?? reason}`);
+    if (!(error instanceof YamlError)) throw error;
+    throw invalidSchema('schema', error.message);
   }
   return readSchema(content);
 }

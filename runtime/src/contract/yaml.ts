@@ -1,0 +1,249 @@
+/**
+ * The loader for all YAML that people write: files, uploads, ConfigMaps and Secrets.
+ *
+ * It reads the YAML 1.2 core schema plus merge keys, and rejects what the parser would otherwise change silently.
+ * Any input may hold a password, so an error gives a position and a cause but never quotes the input.
+ */
+import {
+  type Document,
+  type ErrorCode,
+  isCollection,
+  isPair,
+  isScalar,
+  LineCounter,
+  type Node,
+  parseAllDocuments,
+  type Scalar,
+  visit,
+} from 'yaml';
+
+/** The message continues a sentence whose subject is the input: `instances.yml ${error.message}`. */
+export class YamlError extends Error {
+  override readonly name = 'YamlError';
+}
+
+/** A number or boolean that would not print as it was written, such as `007`, `1.10` or `True`. */
+export class WrittenScalar {
+  readonly text: string;
+  /** The text itself if a number would lose digits. */
+  readonly value: string | number | boolean;
+
+  constructor(text: string, value: string | number | boolean) {
+    this.text = text;
+    this.value = value;
+  }
+}
+
+/**
+ * - `json`: numbers with leading zeros, and integers that a double would round, are rejected.
+ * - `manifest`: the same, but file modes such as `0644` are octal, as in Kubernetes.
+ * - `options`: such numbers are returned as `WrittenScalar`, for a caller that knows the wanted type.
+ * - `schema`: integers beyond 2^53 are bigints. Only syntax errors are rejected, because a stored schema must stay readable.
+ */
+export type YamlKind = 'json' | 'manifest' | 'options' | 'schema';
+
+const QUOTE = 'put the value in quotes';
+const NOT_UTF8 = 'the encoding is not UTF-8 (Windows-1252, perhaps)';
+/** Enough for one anchor shared by every instance of a cluster, and too few for an exponential expansion. */
+const ALIASES_MAX = 1000;
+const FILE_MODE_KEYS: readonly unknown[] = ['defaultMode', 'mode'];
+
+/** The parser's own messages quote the input. */
+const CAUSES: Partial<Record<ErrorCode, string>> = {
+  BAD_DQ_ESCAPE: 'a backslash in double quotes starts an escape; use single quotes',
+  BAD_INDENT: 'the indentation is wrong, or a bracket is not closed',
+  BAD_SCALAR_START: `a value starts with a reserved character; ${QUOTE}`,
+  BLOCK_AS_IMPLICIT_KEY: 'the indentation is wrong, or a value that contains ": " needs quotes',
+  DUPLICATE_KEY: 'a key appears twice',
+  MISSING_CHAR: 'a quote, bracket, comma, colon or space is missing',
+  MULTILINE_IMPLICIT_KEY: 'a key must be followed by a colon and a space',
+  RESOURCE_EXHAUSTION: 'it is nested too deeply',
+  TAB_AS_INDENT: 'a tab is used for indentation; use spaces',
+  TAG_RESOLVE_FAILED: `a value that starts with "!" is a tag; ${QUOTE}`,
+};
+
+const ODD_SPACE = 'a non-breaking or invisible space is used; use plain spaces';
+
+/** Left by copying from a web page. If a text that fails has one, it is the likely cause. */
+const PASTE_MISTAKES = [
+  [/^```/m, 'a Markdown code fence is left; remove it'],
+  [/^ *(?:- )?(?:[\w.<-]+:|-)?\u00A0/m, ODD_SPACE],
+] as const;
+
+/** Reads one document; undefined if there is none. Throws `YamlError`. */
+export function loadYaml(input: string | Uint8Array, kind: YamlKind = 'json'): unknown {
+  const documents = loadYamlDocuments(input, kind);
+  const filled = documents.filter((document) => document !== null);
+  if (filled.length > 1) {
+    throw new YamlError(`has ${filled.length} YAML documents: remove the "---" between them`);
+  }
+  return filled[0] ?? documents[0];
+}
+
+/** Reads every document; an empty one is null. Throws `YamlError`. */
+export function loadYamlDocuments(input: string | Uint8Array, kind: YamlKind): unknown[] {
+  const { text, isDamaged } =
+    typeof input === 'string' ? { text: input, isDamaged: false } : decode(input);
+  const source = text.replaceAll(/\r\n?/g, '\n');
+  const lineCounter = new LineCounter();
+  const fail = (offset: number, cause: string): never => {
+    const { line, col } = lineCounter.linePos(offset);
+    const [what, ...advice] = cause.split('; ');
+    const parts = [`${what} at line ${line}, column ${col}`, ...advice];
+    throw new YamlError(`is not valid YAML: ${parts.join('; ')}`);
+  };
+  try {
+    const documents = parseAllDocuments(source, {
+      schema: 'core',
+      merge: true,
+      intAsBigInt: true,
+      resolveKnownTags: false,
+      prettyErrors: false,
+      logLevel: 'silent',
+      lineCounter,
+      uniqueKeys: isSameKey,
+    });
+    return documents.map((document) => toValue(document, { kind, isDamaged, fail }));
+  } catch (error) {
+    for (const [pattern, cause] of PASTE_MISTAKES) {
+      const offset = source.search(pattern);
+      if (offset >= 0) fail(offset, cause);
+    }
+    if (error instanceof YamlError) throw error;
+    // Deliberately without `cause`: the parser's error may quote the input.
+    throw new YamlError(`is not valid YAML: ${causeOfThrown(error)}`);
+  }
+}
+
+/** Decodes UTF-8 or UTF-16, with or without a byte order mark. Throws `YamlError` for any other encoding. */
+export function decodeText(bytes: Uint8Array): string {
+  const { text, isDamaged } = decode(bytes);
+  if (!isDamaged) return text;
+  const line = text.slice(0, text.indexOf('\uFFFD')).split('\n').length;
+  throw new YamlError(`cannot be read: ${NOT_UTF8} at line ${line}; save it as UTF-8`);
+}
+
+function decode(bytes: Uint8Array): { readonly text: string; readonly isDamaged: boolean } {
+  const encoding = encodingOf(bytes);
+  try {
+    return { text: new TextDecoder(encoding, { fatal: true }).decode(bytes), isDamaged: false };
+  } catch {
+    return { text: new TextDecoder(encoding).decode(bytes), isDamaged: true };
+  }
+}
+
+/** YAML 1.2, section 5.2: a byte order mark, or else the zero byte of an ASCII character. */
+function encodingOf([first, second, third, fourth]: Uint8Array): string {
+  if (third === 0 && fourth === 0) throw new YamlError('is UTF-32 or binary: save it as UTF-8');
+  if (first === 0 || (first === 0xfe && second === 0xff)) return 'utf-16be';
+  return second === 0 || (first === 0xff && second === 0xfe) ? 'utf-16le' : 'utf-8';
+}
+
+function isSameKey(a: Node, b: Node): boolean {
+  return isScalar(a) && isScalar(b) && typeof a.value !== 'symbol' && a.source === b.source;
+}
+
+function causeOfThrown(error: unknown): string {
+  if (error instanceof RangeError) return 'it is nested too deeply';
+  if (error instanceof ReferenceError) return `aliases expand more than ${ALIASES_MAX} times`;
+  return 'a merge key ("<<") must refer to a map or a list of maps';
+}
+
+interface Reading {
+  readonly kind: YamlKind;
+  /** Some bytes could not be decoded. That is harmless in a comment. */
+  readonly isDamaged: boolean;
+  /** Advice follows the cause after a semicolon. */
+  fail(offset: number, cause: string): never;
+}
+
+function toValue(document: Document.Parsed, reading: Reading): unknown {
+  const isStrict = reading.kind !== 'schema';
+  const tags = document.warnings.filter(({ code }) => isStrict && code === 'TAG_RESOLVE_FAILED');
+  const [error] = [...document.errors, ...tags];
+  if (error !== undefined) {
+    reading.fail(
+      error.pos[0],
+      CAUSES[error.code] ?? `unexpected character; if it is text, ${QUOTE}`,
+    );
+  }
+  const anchors = new Set<string | undefined>();
+  visit(document, {
+    Alias(_key, alias) {
+      if (anchors.has(alias.source)) return;
+      reading.fail(
+        offsetOf(alias),
+        `a value that starts with "*" refers to no anchor; if it is text, ${QUOTE}`,
+      );
+    },
+    Value(key, node, path) {
+      anchors.add(node.anchor);
+      if (isStrict && key === 'key') readKey(node, reading);
+      else if (isStrict && isScalar(node)) readValue(node, path.at(-1), reading);
+      else if (isScalar(node) && isSafeBigint(node.value)) node.value = Number(node.value);
+    },
+  });
+  return document.toJS({ maxAliasCount: ALIASES_MAX });
+}
+
+function isSafeBigint(value: unknown): boolean {
+  return typeof value === 'bigint' && Number.isSafeInteger(Number(value));
+}
+
+function readKey(node: Node, reading: Reading): void {
+  if (isCollection(node)) {
+    reading.fail(offsetOf(node), `a key is a map or a list; if "{{" is text, ${QUOTE}`);
+  }
+  if (!isScalar(node) || typeof node.value === 'symbol') return;
+  checkEncoding(node, reading);
+  if (node.type === 'PLAIN' && /^[\s\u200B]|:\u00A0/.test(node.source ?? '')) {
+    reading.fail(offsetOf(node), ODD_SPACE);
+  }
+  node.value = node.source;
+}
+
+function readValue(node: Scalar, parent: unknown, reading: Reading): void {
+  checkEncoding(node, reading);
+  const { value, source = '' } = node;
+  if (node.tag === '!') reading.fail(offsetOf(node), CAUSES.TAG_RESOLVE_FAILED ?? '');
+  if (node.anchor !== undefined && value === null && source === '') {
+    reading.fail(offsetOf(node), `a value that starts with "&" is an empty anchor; ${QUOTE}`);
+  }
+  if (typeof value !== 'bigint' && typeof value !== 'number' && typeof value !== 'boolean') return;
+  node.value = isFileMode(source, parent, reading)
+    ? Number.parseInt(source, 8)
+    : readNonText(node, value, reading);
+}
+
+function isFileMode(source: string, parent: unknown, { kind }: Reading): boolean {
+  if (kind !== 'manifest' || !/^0[0-7]+$/.test(source)) return false;
+  return isPair(parent) && isScalar(parent.key) && FILE_MODE_KEYS.includes(parent.key.value);
+}
+
+function readNonText(node: Scalar, parsed: bigint | number | boolean, reading: Reading): unknown {
+  const { source = '' } = node;
+  const value = typeof parsed === 'bigint' ? Number(parsed) : parsed;
+  const loss = lossOf(source, parsed);
+  if (reading.kind === 'options') {
+    if (loss !== undefined) return new WrittenScalar(source, source);
+    return String(value) === source ? value : new WrittenScalar(source, value);
+  }
+  return loss === undefined ? value : reading.fail(offsetOf(node), `${loss}; ${QUOTE}`);
+}
+
+function lossOf(source: string, parsed: bigint | number | boolean): string | undefined {
+  if (/^[-+]?0\d/.test(source)) return 'a number would lose its leading zeros';
+  // What a double prints is accepted, so a downloaded config can be uploaded again.
+  const isRounded = typeof parsed === 'bigint' && String(Number(parsed)) !== String(parsed);
+  return isRounded ? 'an integer beyond 2^53 would be rounded' : undefined;
+}
+
+function checkEncoding(node: Scalar, reading: Reading): void {
+  if (reading.isDamaged && node.source?.includes('\uFFFD') === true) {
+    reading.fail(offsetOf(node), `${NOT_UTF8}; save it as UTF-8`);
+  }
+}
+
+function offsetOf(node: Node): number {
+  return node.range?.[0] ?? 0;
+}

@@ -1,0 +1,39 @@
+/**
+ * Keeps an instance with the data that version 0.1.0 created from the same `instances.yml`.
+ *
+ * That version ignored merge keys and read `00123` as `123`, so it may have used another directory or cookie.
+ */
+import { createHash } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import path from 'node:path';
+import { parse } from 'yaml';
+import { instanceIdentitySchema } from '../../contract/identity.ts';
+
+/** Without an operator that names the cluster, the cookie tells clusters apart. */
+export function uuidOfCookie(cookie: string): string {
+  const hex = createHash('sha256').update(`tonearm cluster ${cookie}`).digest('hex');
+  return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-5${hex.slice(13, 16)}-8${hex.slice(17, 20)}-${hex.slice(20, 32)}`;
+}
+
+/** The cluster whose data is in `workdir`; undefined if there is none. */
+export function clusterUuidIn(workdir: string): string | undefined {
+  try {
+    const text = readFileSync(path.join(workdir, 'instance.json'), 'utf8');
+    return instanceIdentitySchema.parse(JSON.parse(text)).clusterUuid;
+  } catch {
+    // A damaged file is reported when the instance opens the directory.
+    return undefined;
+  }
+}
+
+/** The sections as version 0.1.0 read them; none from a file that it could not read. */
+export function readSectionsAsBefore(files: readonly string[]): Record<string, unknown> {
+  const entries = files.flatMap((file) => {
+    try {
+      return Object.entries(parse(readFileSync(file, 'utf8'), { logLevel: 'error' }) as object);
+    } catch {
+      return [];
+    }
+  });
+  return Object.fromEntries(entries);
+}
