@@ -56,8 +56,8 @@ export interface AdminApi {
   failoverStatus(): Promise<FailoverOverview>;
   /** User sections as one YAML map. */
   renderUserSections(): string;
-  /** Replaces all user sections. */
-  replaceUserSections(yaml: string): Promise<void>;
+  /** Replaces all user sections, and returns the names of those that no longer exist. */
+  replaceUserSections(yaml: string): Promise<{ readonly removed: readonly string[] }>;
   /** Refused when `base` is given and is not the present config. */
   patch(sections: ConfigPatch, message: string, base?: ConfigVersion): Promise<ConfigVersion>;
   promote(request: PromoteRequest): Promise<readonly Promotion[]>;
@@ -131,12 +131,18 @@ export function buildAdminApi(options: AdminServiceOptions): AdminApi {
     },
     renderUserSections: () => renderUserSections(config.active?.sections ?? {}),
     replaceUserSections: async (yaml) => {
-      const patch = planReplacement(config.active?.sections ?? {}, yaml);
+      const before = config.active?.sections ?? {};
+      const patch = planReplacement(before, yaml);
       await config.patch(patch, {
         author: 'admin',
         message: `sections replaced through ${options.name}`,
       });
+      const after = config.active?.sections ?? {};
+      const removed = Object.keys(before).filter(
+        (name) => patch[name] === null && !Object.hasOwn(after, name),
+      );
       await appliedHere(options);
+      return { removed: removed.toSorted() };
     },
     patch: change,
     promote: async (request) => {

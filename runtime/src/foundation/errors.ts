@@ -111,9 +111,9 @@ const catalog = {
     hint: 'Nothing was applied. Routers retry automatically.',
   },
   SCHEMA_MISSING: {
-    status: 503,
+    status: 404,
     message: 'The space or index does not exist.',
-    hint: 'Check the name, or wait until the leader has applied its roles. Routers do not retry.',
+    hint: 'Nothing was applied. Check the name, and that the schema or a role creates the space. Routers do not retry.',
   },
   SCHEMA_STALE: {
     status: 503,
@@ -245,6 +245,11 @@ export class ClusterError extends Error {
   get status(): number {
     return catalog[this.code].status;
   }
+}
+
+/** Nothing was applied, and another instance or a later attempt may succeed: a lagging instance can lack a new space. */
+export function mayPassOnRetry(error: unknown): error is ClusterError {
+  return error instanceof ClusterError && (error.status === 503 || error.code === 'SCHEMA_MISSING');
 }
 
 /** As it is sent: to clients over HTTP, and to peers. */

@@ -7,7 +7,7 @@
 import type { Issue } from '../../contract/instance-status.ts';
 import type { MigrationView } from '../../contract/migrations.ts';
 import type { Clock } from '../../foundation/clock.ts';
-import { ClusterError } from '../../foundation/errors.ts';
+import { ClusterError, mayPassOnRetry } from '../../foundation/errors.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import { within } from '../../foundation/within.ts';
 import type { InternalHandlers } from '../../net/peers.ts';
@@ -232,7 +232,7 @@ async function failureOf(work: () => Promise<void>): Promise<Error | undefined> 
 
 /** Nothing is wrong with the migration: somebody did not answer, or this instance does not lead now. */
 function isPassing(error: unknown): boolean {
-  return error instanceof ClusterError && (error.status === 503 || error.status === 504);
+  return (error instanceof ClusterError && error.status === 504) || mayPassOnRetry(error);
 }
 
 function issueOf(view: MigrationView): Omit<Issue, 'topic'> | undefined {

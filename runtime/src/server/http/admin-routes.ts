@@ -138,10 +138,9 @@ function yamlConfigRoutes(api: () => AdminApi): FastifyPluginAsync {
         .header('content-disposition', 'attachment; filename="config.yml"')
         .send(api().renderUserSections());
     });
-    app.put('/admin/config', { bodyLimit: ADMIN_BODY_BYTES_MAX }, async (request, reply) => {
+    app.put('/admin/config', { bodyLimit: ADMIN_BODY_BYTES_MAX }, async (request) => {
       requireConfig(api().clusterConfig());
-      await api().replaceUserSections(typeof request.body === 'string' ? request.body : '');
-      return reply.code(200).send();
+      return api().replaceUserSections(typeof request.body === 'string' ? request.body : '');
     });
   };
 }

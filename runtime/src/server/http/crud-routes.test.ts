@@ -185,7 +185,7 @@ const steps: readonly Step[] = [
     name: 'knows no other space',
     call: 'len',
     body: { space: 'nothings' },
-    status: 503,
+    status: 404,
     answer: { code: 'SCHEMA_MISSING' },
   },
 ];

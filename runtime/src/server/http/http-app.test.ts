@@ -132,7 +132,10 @@ describe('buildHttpApp', () => {
     const bodies: string[] = [];
     const app = await appWith({
       clusterConfig: () => CONFIG,
-      replaceUserSections: async (yaml) => void bodies.push(yaml),
+      replaceUserSections: async (yaml) => {
+        bodies.push(yaml);
+        return { removed: [] };
+      },
     });
     await app.inject({ method: 'PUT', url: '/admin/config', headers, payload: 'x: 1' });
     await app.inject({ method: 'PUT', url: '/admin/config', headers, payload: { x: 1 } });

@@ -9,7 +9,7 @@ import { enabledServers } from '../../config/core/read-sections.ts';
 import type { Topology } from '../../contract/cluster-config.ts';
 import type { KnownLeader } from '../../failover/leadership-engine.ts';
 import type { Clock } from '../../foundation/clock.ts';
-import { ClusterError, type ErrorCode } from '../../foundation/errors.ts';
+import { ClusterError, type ErrorCode, mayPassOnRetry } from '../../foundation/errors.ts';
 import { destinationInRefusal, isNotExecuted } from '../../net/core/execution-proof.ts';
 import { PeerError, type Peers } from '../../net/peers.ts';
 import { type BucketCall, DEFAULT_GROUP } from '../buckets/bucket-call.ts';
@@ -111,7 +111,6 @@ export class RouterReplicas {
       return;
     }
     // What the function did not find here, such as a new space, the leader has.
-    const isBehind = error instanceof ClusterError && error.status === 503;
-    if (!isBehind) throw error;
+    if (!mayPassOnRetry(error)) throw error;
   }
 }

@@ -4,7 +4,7 @@
  */
 import { z } from 'zod';
 import type { Clock } from '../../foundation/clock.ts';
-import { ClusterError } from '../../foundation/errors.ts';
+import { ClusterError, mayPassOnRetry } from '../../foundation/errors.ts';
 import { within } from '../../foundation/within.ts';
 import { isNotExecuted, outcomeUnknown } from '../../net/core/execution-proof.ts';
 import { PeerError } from '../../net/peers.ts';
@@ -172,7 +172,7 @@ function reasonOf(failure: unknown): ClusterError {
       message: 'Some buckets were on their way to other replica sets.',
     });
   }
-  if (failure instanceof ClusterError && failure.status === 503) return failure;
+  if (mayPassOnRetry(failure)) return failure;
   const message = failure instanceof Error ? failure.message : 'a replica set did not answer';
   return new ClusterError('NO_LEADER', { message: `${message}.` });
 }
