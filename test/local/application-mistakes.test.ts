@@ -1,7 +1,10 @@
 /** Common mistakes in an application are reported, or work as they do in Cartridge. */
 import assert from 'node:assert/strict';
+import path from 'node:path';
 import { describe, it } from 'node:test';
 import { startInstance } from '@tonearm/runtime/testing';
+import { ReplicaSet } from '../support/replica-set.ts';
+import { waitUntil } from '../support/wait-until.ts';
 
 describe('PUT /admin/config', () => {
   it('lists the sections that it removed', async () => {
@@ -11,5 +14,21 @@ describe('PUT /admin/config', () => {
     const put = () => instance.request('PUT', '/admin/config', body);
     assert.deepEqual(await put(), { status: 200, body: { removed: ['dropped', 'schema'] } });
     assert.deepEqual(await put(), { status: 200, body: { removed: [] } });
+  });
+});
+
+describe('a role that creates its space in init', () => {
+  it('sees isLeader on the first leader, and the space reaches every instance', async (test) => {
+    const application = path.join(import.meta.dirname, 'fixtures/init-application.ts');
+    const set = await ReplicaSet.start({ instances: 2, application, role: 'notes' });
+    test.after(() => set.stop());
+    const leader = await set.settled();
+    for (const instance of set.instances) {
+      const body = await waitUntil('the space exists', async () => {
+        const answer = await instance.request('GET', '/notes');
+        return answer.status === 200 && answer.body;
+      });
+      assert.deepEqual(body, { isLeader: instance === leader, count: 0 });
+    }
   });
 });

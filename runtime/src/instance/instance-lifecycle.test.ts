@@ -5,7 +5,7 @@ import type { ClusterConfig } from '../contract/cluster-config.ts';
 import type { Json } from '../contract/json.ts';
 import { silentLogger } from '../foundation/logger.ts';
 import { TaskRegistry } from '../foundation/task-registry.ts';
-import { defineRole } from '../roles/api/define-role.ts';
+import { defineRole, type RoleDefinition } from '../roles/api/define-role.ts';
 import type { RoleContext } from '../roles/api/role-context.ts';
 import { RoleHost } from '../roles/role-host.ts';
 import { SimulatedClock } from '../testing/simulated-clock.ts';
@@ -47,6 +47,8 @@ class Fixture {
   readonly tasks = new TaskRegistry(silentLogger, (name, error) => this.failed.push(name, error));
   active: ClusterConfig | undefined;
   isWritable = false;
+  hasFollowed = false;
+  readonly #init: Pick<RoleDefinition, 'init'>;
   /** Errors of the role and of the storage, while they are set. */
   roleFault: string | undefined;
   openFault: string | undefined;
@@ -55,7 +57,8 @@ class Fixture {
   leaderMs = 0;
   readonly lifecycle: InstanceLifecycle;
 
-  constructor(active?: ClusterConfig) {
+  constructor(active?: ClusterConfig, init: Pick<RoleDefinition, 'init'> = {}) {
+    this.#init = init;
     this.active = active;
     const replicaSet = {
       open: async () => {
@@ -76,8 +79,12 @@ class Fixture {
       join: (uuid) => {
         this.happened.push(uuid === SET ? 'join' : `join ${uuid}`);
         const isWritable = (): boolean => this.isWritable;
+        const hasFollowed = (): boolean => this.hasFollowed;
         return {
           ...replicaSet,
+          get hasFollowed() {
+            return hasFollowed();
+          },
           get isWritable() {
             return isWritable();
           },
@@ -94,6 +101,7 @@ class Fixture {
   #roles(): RoleHost {
     const app = defineRole({
       name: 'app',
+      ...this.#init,
       validateConfig: () => {
         if (this.roleFault === 'validate') throw new Error('not like this');
       },
@@ -358,5 +366,45 @@ describe('InstanceLifecycle, taking part in changes', () => {
       undefined,
       `Instance a is in state InitError: instance.json is damaged. ${when}`,
     ]);
+  });
+});
+
+describe('InstanceLifecycle, with an init that takes isLeader', () => {
+  async function start(): Promise<{ fixture: Fixture; seen: boolean[] }> {
+    const seen: boolean[] = [];
+    const fixture = new Fixture(configAt(1, 'joined'), {
+      init: (_context, { isLeader }) => void seen.push(isLeader),
+    });
+    void fixture.lifecycle.start();
+    await fixture.clock.advance(5000);
+    assert.deepEqual([fixture.lifecycle.state.name, seen], ['ConfiguringRoles', []]);
+    return { fixture, seen };
+  }
+
+  for (const [outcome, isLeader] of [
+    ['isWritable', true],
+    ['hasFollowed', false],
+  ] as const) {
+    it(`calls it once, with ${isLeader}, after the election`, async () => {
+      const { fixture, seen } = await start();
+      fixture[outcome] = true;
+      fixture.lifecycle.leadershipChanged();
+      await fixture.clock.advance(100);
+      assert.deepEqual([fixture.lifecycle.state.name, seen], ['RolesConfigured', [isLeader]]);
+    });
+  }
+
+  it('starts the role as a follower when no leader is elected', async () => {
+    const { fixture, seen } = await start();
+    await fixture.clock.advance(16_000);
+    assert.deepEqual([fixture.lifecycle.state.name, seen], ['RolesConfigured', [false]]);
+  });
+
+  it('stops without starting the role', async () => {
+    const { fixture, seen } = await start();
+    const stopping = fixture.lifecycle.stop();
+    await fixture.clock.advance(100);
+    await stopping;
+    assert.deepEqual([seen, fixture.failed], [[], []]);
   });
 });

@@ -29,6 +29,8 @@ import {
 /** What a replica set's services are to the lifecycle. */
 export interface JoinedReplicaSet {
   readonly isWritable: boolean;
+  /** A leader has confirmed this instance as an in-sync follower since it started. */
+  readonly hasFollowed: boolean;
   open(): Promise<void>;
   /** Leadership, replication and calls begin. */
   run(): void;
@@ -55,6 +57,10 @@ const APPLY_RETRY_MS = 500;
 const APPLY_RETRY_MS_MAX = 2000;
 /** So long a new leader may take no calls before another one is tried. */
 const NEW_LEADER_LIMIT_MS = 60_000;
+
+/** How long the first `init` waits for a leader. Shorter than the wait of whoever committed the config. */
+const ELECTION_LIMIT_MS = 20_000;
+const ELECTION_POLL_MS = 20;
 
 /** What roles get to end what they are doing when the instance stops. */
 const APPLY_LIMIT_MS = 3000;
@@ -228,21 +234,40 @@ export class InstanceLifecycle {
   }
 
   async #applyRoles(isRetry = false): Promise<void> {
-    const { uuid, activeConfig } = this.#options;
+    const { uuid, activeConfig, roles } = this.#options;
     const config = activeConfig();
     const own = topologyOf(config).servers[uuid];
     if (!this.#canApply || config === undefined || own === undefined || own === 'expelled') return;
+    const asked = rolesAskedOf(topologyOf(config), uuid);
+    const awaitsElection = this.#state.name === 'BoxConfigured' && roles.initTakesOptions(asked);
     this.#transit('ConfiguringRoles');
+    if (awaitsElection) await this.#awaitElection();
+    await this.#applyAsked({ sections: config.sections, asked }, isRetry);
+  }
+
+  /** `init` runs once, and every instance starts as a follower: without this wait, none would see `isLeader`. */
+  async #awaitElection(): Promise<void> {
+    const { clock, logger } = this.#options;
+    const deadlineMs = clock.monotonicMs() + ELECTION_LIMIT_MS;
+    const isDecided = (): boolean =>
+      this.#replicaSet?.isWritable === true || this.#replicaSet?.hasFollowed === true;
+    while (!isDecided() && !this.#isStopping) {
+      if (clock.monotonicMs() >= deadlineMs) {
+        logger.warn(
+          {},
+          'this instance is neither leader nor in sync yet; roles start with isLeader false',
+        );
+        return;
+      }
+      await clock.sleep(ELECTION_POLL_MS);
+    }
+  }
+
+  async #applyAsked(goal: Pick<RoleGoal, 'sections' | 'asked'>, isRetry: boolean): Promise<void> {
     const isLeader = this.#replicaSet?.isWritable ?? false;
     const isSame = isRetry && isLeader === this.#appliedAsLeader;
     this.#appliedAsLeader = isLeader;
-    const asked = rolesAskedOf(topologyOf(config), uuid);
-    const applying = await this.#applyGoal({
-      sections: config.sections,
-      asked,
-      isLeader,
-      isRetry: isSame,
-    });
+    const applying = await this.#applyGoal({ ...goal, isLeader, isRetry: isSame });
     if (this.#isStopping) return;
     const routing = await this.#changeRoutes();
     const error = applying ?? routing;

@@ -188,6 +188,10 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     return this.storage.isWritable;
   }
 
+  get hasFollowed(): boolean {
+    return Number.isFinite(this.#replication.inSyncAgoMs);
+  }
+
   /** Tells the peers why this instance ends; it does not take long, whether they hear it or not. */
   lastWord(error: unknown): Promise<void> {
     return this.#absence.stopped(error);

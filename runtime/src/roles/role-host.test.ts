@@ -10,11 +10,15 @@ import { APPLIED_LIMIT_MS, appliedHere } from './applied-here.ts';
 import { LATE_MS, STOP_LIMIT_MS } from './role-callbacks.ts';
 import { RoleHost } from './role-host.ts';
 
-function hostOf(roles: readonly AnyRole[], clock = new SimulatedClock()): RoleHost {
+function hostOf(
+  roles: readonly AnyRole[],
+  clock = new SimulatedClock(),
+  logger = silentLogger,
+): RoleHost {
   return new RoleHost({
     roles,
     clock,
-    logger: silentLogger,
+    logger,
     // Roles of these tests use nothing of their context but its signal.
     makeContext: (scope) => ({ signal: scope.signal }) as RoleContext,
   });
@@ -50,6 +54,16 @@ describe('RoleHost', () => {
       'apply b undefined true',
       'apply a 2 true',
     ]);
+  });
+
+  it('warns once when it leads with a role whose init saw a follower', async () => {
+    const warned: unknown[] = [];
+    const logger = { ...silentLogger, warn: (fields: unknown) => void warned.push(fields) };
+    const roles = [recorder('reads', []), recorder('ignores', [], { init: () => undefined })];
+    const host = hostOf(roles, new SimulatedClock(), logger);
+    for (const isLeader of [false, true, true])
+      await host.apply({ sections: {}, asked: ['reads', 'ignores'], isLeader });
+    assert.deepEqual(warned, [{ role: 'reads' }]);
   });
 
   it('stops what is no longer asked for, last first, and aborts its signal', async () => {

@@ -13,7 +13,7 @@ import { ClusterError } from '../foundation/errors.ts';
 import type { Logger } from '../foundation/logger.ts';
 import { within } from '../foundation/within.ts';
 import { PeerError } from '../net/peers.ts';
-import type { AnyRole, RoleDefinition, RoleFunction } from './api/define-role.ts';
+import type { AnyRole, RoleDefinition, RoleFunction, RoleOptions } from './api/define-role.ts';
 import type { RoleContext } from './api/role-context.ts';
 import {
   enabledRoles,
@@ -57,6 +57,9 @@ const VALIDATE_FIRST_MS = 30_000;
 
 const REGISTERS_LATE = 'HTTP routes are registered in init: what comes later would not be served.';
 
+const INIT_MISSED_LEADERSHIP =
+  'init ran while this instance was a follower and does not run again; move work that every new leader needs to applyConfig';
+
 interface RunningRole {
   readonly context: RoleContext;
   readonly abort: AbortController;
@@ -76,6 +79,8 @@ export class RoleHost {
   #wanted: readonly string[] = [];
   /** At the last `apply`. */
   readonly #failed = new Set<string>();
+  /** Roles whose `init` read `isLeader` and found it false. */
+  readonly #startedAsFollower = new Set<string>();
   #isLeader = false;
   #appliedAsLeader = false;
   #isStopping = false;
@@ -130,6 +135,11 @@ export class RoleHost {
 
   enabled(asked: readonly string[]): readonly string[] {
     return enabledRoles(this.#declarations, this.#order, asked);
+  }
+
+  /** Whether the `init` of an enabled role declares the parameter that has `isLeader`. */
+  initTakesOptions(asked: readonly string[]): boolean {
+    return this.enabled(asked).some((name) => (this.#roles.get(name)?.init?.length ?? 0) > 1);
   }
 
   /** Routes of the running roles, in their order. */
@@ -249,6 +259,8 @@ export class RoleHost {
       const running = this.#running.get(name) ?? (await this.#start(role, goal.isLeader));
       const { signal } = running.abort;
       if (signal.aborted) return undefined;
+      if (goal.isLeader && this.#startedAsFollower.delete(name))
+        this.#options.logger.warn({ role: name }, INIT_MISSED_LEADERSHIP);
       await this.#callbacks.run({ role: name, callback: 'applyConfig', signal }, () =>
         role.applyConfig?.(running.context, parseSection(role, goal.sections), {
           isLeader: goal.isLeader,
@@ -280,7 +292,7 @@ export class RoleHost {
     this.#aborts.set(role.name, abort);
     try {
       await this.#callbacks.run({ role: role.name, callback: 'init', signal }, () =>
-        role.init?.(context, { isLeader }),
+        role.init?.(context, this.#initOptions(role.name, isLeader)),
       );
     } catch (error) {
       this.#aborts.delete(role.name);
@@ -292,6 +304,17 @@ export class RoleHost {
     const running = { context, abort, plugins };
     this.#running.set(role.name, running);
     return running;
+  }
+
+  #initOptions(name: string, isLeader: boolean): RoleOptions {
+    const followers = this.#startedAsFollower;
+    followers.delete(name);
+    return {
+      get isLeader() {
+        if (!isLeader) followers.add(name);
+        return isLeader;
+      },
+    };
   }
 
   /** An error of `stop` is logged and keeps nothing from going on, nor does one that never ends. */

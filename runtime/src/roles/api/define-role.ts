@@ -36,6 +36,9 @@ export interface RoleDefinition<Config = unknown> {
   /**
    * Once, when the role starts on this instance. A rejection leaves the role out and the instance in `OperationError`, until
    * another try succeeds. `stop` is not called then: the signal of the context, which aborts, ends what was begun.
+   *
+   * If it declares `options`, a starting instance first waits up to 20 seconds to become leader or follower. It is not
+   * called again when a follower is promoted: `applyConfig` is.
    */
   init?(context: RoleContext, options: RoleOptions): Promise<void> | void;
   /**
