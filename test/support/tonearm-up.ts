@@ -44,6 +44,10 @@ export class TonearmUp {
     return this.wait(`the address of ${service}`, () => line.exec(this.#output)?.[1]);
   }
 
+  get output(): string {
+    return this.#output;
+  }
+
   async said(words: RegExp): Promise<void> {
     await this.wait(`the words ${String(words)}`, () => words.test(this.#output));
   }

@@ -11,11 +11,12 @@ import {
   allRunSince,
   type ClusterStage,
   isBootstrapped,
+  isBroken,
   obstacleOf,
   refusalOf,
   stageOf,
 } from './cluster-stage.ts';
-import { failureIn } from './last-words.ts';
+import { PodNotices } from './pod-notices.ts';
 
 export interface ProgressParts {
   readonly kubernetes: LocalKubernetes;
@@ -46,6 +47,7 @@ interface Told {
 
 export class ClusterProgress {
   readonly #parts: ProgressParts;
+  readonly #notices: PodNotices;
   readonly #told = new Map<string, Told>();
   /** Clusters of an earlier run, until all their instances have run in this one. */
   readonly #stale = new Set<string>();
@@ -56,6 +58,7 @@ export class ClusterProgress {
 
   constructor(parts: ProgressParts) {
     this.#parts = parts;
+    this.#notices = new PodNotices(parts.state.logs, BEGAN);
   }
 
   begin(): void {
@@ -107,7 +110,9 @@ export class ClusterProgress {
     const stage = stageOf({ cluster, hasPods: pods.length > 0, isStale });
     const told = this.#told.get(keyOf(cluster));
     const nowMs = performance.now();
+    for (const crash of this.#notices.crashes(pods, nowMs)) this.#say(`${name}: ${crash}`);
     if (told === undefined || isNews(stage, told.stage)) {
+      if (stage.kind === 'ready') this.#sayWarnings(name, pods);
       this.#told.set(keyOf(cluster), { stage, sinceMs: nowMs, obstacle: '' });
       this.#say(`${name}: ${stage.text}`);
       return;
@@ -123,7 +128,7 @@ export class ClusterProgress {
   ): void {
     const { name } = cluster.metadata;
     const isReady = stage.kind === 'ready';
-    const { obstacle, isCertain } = this.#findObstacle(cluster, pods, isReady);
+    const { obstacle, isCertain } = findObstacle(cluster, isReady);
     const nowMs = performance.now();
     if (isReady && obstacle === '') {
       if (told.obstacle !== '') this.#say(`${name}: all is well again`);
@@ -133,21 +138,12 @@ export class ClusterProgress {
     if (stage.kind === 'refused' || obstacle === '' || obstacle === told.obstacle) return;
     if (!isCertain && nowMs - told.sinceMs < PATIENCE_MS) return;
     this.#told.set(keyOf(cluster), { stage: told.stage, sinceMs: nowMs, obstacle });
+    this.#sayWarnings(name, pods);
     this.#say(`${name}${isReady ? '' : ' is not ready'}: ${obstacle} See "tonearm status".`);
   }
 
-  /** `isCertain`: it does not pass by itself. */
-  #findObstacle(
-    cluster: KubernetesObject,
-    pods: readonly KubernetesObject[],
-    isReady: boolean,
-  ): { readonly obstacle: string; readonly isCertain: boolean } {
-    // An edit that is refused leaves a cluster in the stage that it has.
-    const refusal = isReady ? refusalOf(cluster) : '';
-    if (refusal !== '') return { obstacle: refusal, isCertain: true };
-    const failure = failureIn(pods, this.#parts.state.logs);
-    if (failure === undefined) return { obstacle: obstacleOf(cluster), isCertain: false };
-    return { obstacle: failure.text, isCertain: failure.isRepeated };
+  #sayWarnings(name: string, pods: readonly KubernetesObject[]): void {
+    for (const warning of this.#notices.warnings(pods)) this.#say(`${name}: warning: ${warning}`);
   }
 
   /** With the seconds since the command was typed. */
@@ -195,6 +191,17 @@ export class ClusterProgress {
     const resource = store.registry.find(address);
     return resource === undefined ? [] : store.list(resource).items;
   }
+}
+
+/** `isCertain`: worth a line at once. */
+function findObstacle(
+  cluster: KubernetesObject,
+  isReady: boolean,
+): { readonly obstacle: string; readonly isCertain: boolean } {
+  // An edit that is refused leaves a cluster in the stage that it has.
+  const refusal = isReady ? refusalOf(cluster) : '';
+  if (refusal !== '') return { obstacle: refusal, isCertain: true };
+  return { obstacle: obstacleOf(cluster), isCertain: isBroken(cluster) };
 }
 
 interface Address {

@@ -48,6 +48,16 @@ describe('stageOf', () => {
     assert.equal(stageOf({ cluster: serving, hasPods: true, isStale: false }).kind, 'ready');
   });
 
+  it('is not ready while a role has failed on an instance', () => {
+    const conditions = [
+      { type: 'Ready', status: 'True' },
+      { type: 'Bootstrapped', status: 'True' },
+      { type: 'Degraded', status: 'True', reason: 'InstanceBroken' },
+    ];
+    const stage = stageOf({ cluster: { status: { conditions } }, hasPods: true, isStale: false });
+    assert.equal(stage.kind, 'joined');
+  });
+
   it('does not believe what an earlier run has left', () => {
     const ready = cluster({ Ready: ['True'], Bootstrapped: ['True'] });
     assert.equal(stageOf({ cluster: ready, hasPods: true, isStale: true }).kind, 'starting');

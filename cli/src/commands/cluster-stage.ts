@@ -21,7 +21,8 @@ export interface StageFacts {
 
 export function stageOf({ cluster, hasPods, isStale }: StageFacts): ClusterStage {
   if (isStale) return { kind: 'starting', text: 'the instances start again with their data' };
-  if (isTrue(cluster, 'Ready')) return { kind: 'ready', text: 'ready: it serves reads and writes' };
+  if (isTrue(cluster, 'Ready') && !isBroken(cluster))
+    return { kind: 'ready', text: 'ready: it serves reads and writes' };
   const refusal = refusalOf(cluster);
   if (refusal !== '') return { kind: 'refused', text: refusal };
   if (isTrue(cluster, 'Bootstrapped')) {
@@ -67,6 +68,11 @@ export function allRunSince(pods: readonly unknown[], began: string): boolean {
   );
 }
 
+/** An instance is in an error state, usually because a role has failed. */
+export function isBroken(cluster: unknown): boolean {
+  return conditionText(cluster, 'Degraded', 'reason') === 'InstanceBroken';
+}
+
 export function isBootstrapped(cluster: unknown): boolean {
   return isTrue(cluster, 'Bootstrapped');
 }
@@ -75,7 +81,11 @@ function isTrue(cluster: unknown, type: string): boolean {
   return conditionText(cluster, type, 'status') === 'True';
 }
 
-function conditionText(cluster: unknown, type: string, field: 'status' | 'message'): string {
+function conditionText(
+  cluster: unknown,
+  type: string,
+  field: 'status' | 'reason' | 'message',
+): string {
   const conditions = listAt(cluster, 'status', 'conditions');
   return textAt(
     conditions.find((condition) => textAt(condition, 'type') === type),

@@ -30,6 +30,11 @@ describe('lastWords', () => {
       "Error [ERR_MODULE_NOT_FOUND]: Cannot find package 'a'",
     ],
     ['{"level":"info","msg":"Error: no"}\n', undefined],
+    [
+      '{"error":{"type":"Error","message":"no"},"msg":"unhandled rejection"}\nfile:///a.ts:3\nError: no\n',
+      '/a.ts:3: Error: no (unhandled rejection)',
+    ],
+    ['{"error":"text","msg":"uncaught exception"}\ntext\n', '"text" (uncaught exception)'],
     ['', undefined],
   ];
   for (const [log, wanted] of logs)

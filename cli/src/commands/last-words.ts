@@ -1,8 +1,7 @@
 /** Why the process of a pod has ended: at first that is mostly an error in the application. */
-import { existsSync, readFileSync } from 'node:fs';
-import path from 'node:path';
 import { relative } from '../console.ts';
 import { listAt, numberAt, textAt, valueAt } from '../embedded/api/json.ts';
+import { entriesIn, logFileOf, readLog } from './pod-logs.ts';
 
 /** A process that has just begun after an error may end as the one before. */
 const TRIAL_MS = 10_000;
@@ -19,41 +18,61 @@ export function failureOf(pod: unknown, nowMs: number): 'ended' | 'tried-again' 
   return undefined;
 }
 
-/** The error with which Node ended, and the line of code where it can tell one; undefined where the log has none. */
+/** What the runtime logs just before its process ends. */
+const FATAL_MESSAGES = [
+  'unhandled rejection',
+  'uncaught exception',
+  'the instance cannot start',
+  'the instance cannot go on',
+];
+
+/** The error with which the process ended, and the line of code if Node printed one; undefined where the log has none. */
 export function lastWords(log: string): string | undefined {
-  const error = log.match(/^\w*Error(?: \[\w+\])?: .*$/gm)?.at(-1);
+  const error = fatalEntry(log) ?? log.match(/^\w*Error(?: \[\w+\])?: .*$/gm)?.at(-1);
   const [, place] = [...log.matchAll(/^file:\/\/(.+:\d+)$/gm)].at(-1) ?? [];
   return place === undefined || error === undefined ? error : `${place}: ${error}`;
 }
 
-export interface Failure {
+function fatalEntry(log: string): string | undefined {
+  const entry = entriesIn(log, FATAL_MESSAGES).at(-1);
+  if (entry === undefined) return undefined;
+  const [type, message] = [textAt(entry, 'error', 'type'), textAt(entry, 'error', 'message')];
+  const error =
+    type === '' ? JSON.stringify(valueAt(entry, 'error') ?? null) : `${type}: ${message}`;
+  return `${error} (${textAt(entry, 'msg')})`;
+}
+
+export interface Crash {
+  /** The same for pods that end with the same error. */
+  readonly cause: string;
   readonly text: string;
-  /** The first end may have been bad luck. */
-  readonly isRepeated: boolean;
 }
 
-/** Of the first pod whose process has ended with an error that its log tells. */
-export function failureIn(pods: readonly unknown[], logs: string): Failure | undefined {
+/** Identifies the pod's last crash; undefined if it has had none since `began` (ISO 8601). */
+export function crashIdOf(pod: unknown, began: string): string | undefined {
+  const [status] = listAt(pod, 'status', 'containerStatuses');
+  const ended = valueAt(status, 'lastState', 'terminated');
+  const finishedAt = textAt(ended, 'finishedAt');
+  if ((numberAt(ended, 'exitCode') ?? 0) === 0 || finishedAt < began) return undefined;
+  return `${textAt(pod, 'metadata', 'uid')} ${finishedAt}`;
+}
+
+/** Describes the last crash of a pod that has had one. */
+export function describeCrash(pod: unknown, logs: string): Crash {
+  const [status] = listAt(pod, 'status', 'containerStatuses');
+  const isRestarted = valueAt(status, 'state', 'waiting') === undefined;
+  const file = logFileOf(pod, logs, isRestarted ? '.previous.log' : '.log');
+  const exitCode = numberAt(status, 'lastState', 'terminated', 'exitCode') ?? 0;
+  const cause = (lastWords(readLog(file)) ?? `exit code ${exitCode}`).replace(/\.$/, '');
+  return {
+    cause,
+    text: `${textAt(pod, 'metadata', 'name')} has ended: ${cause}. Its log: ${relative(file)}.`,
+  };
+}
+
+/** Of the first pod that has crashed and not recovered. */
+export function failureIn(pods: readonly unknown[], logs: string): Crash | undefined {
   const nowMs = Date.now();
-  for (const pod of pods) {
-    const failure = failureOf(pod, nowMs);
-    if (failure === undefined) continue;
-    const name = textAt(pod, 'metadata', 'name');
-    const log = path.join(logs, textAt(pod, 'metadata', 'namespace'), name);
-    const last = failure === 'ended' ? `${log}.log` : `${log}.previous.log`;
-    const said = existsSync(last) ? lastWords(readFileSync(last, 'utf8')) : undefined;
-    if (said === undefined) continue;
-    const text = `${name} has ended: ${said.replace(/\.$/, '')}. Its log: ${relative(`${log}.log`)}.`;
-    return { text, isRepeated: countEnds(pod) > 1 };
-  }
-  return undefined;
-}
-
-function countEnds(pod: unknown): number {
-  const counts = listAt(pod, 'status', 'containerStatuses').map(
-    (status) =>
-      (numberAt(status, 'restartCount') ?? 0) +
-      (valueAt(status, 'state', 'waiting') === undefined ? 0 : 1),
-  );
-  return Math.max(0, ...counts);
+  const failed = pods.find((pod) => failureOf(pod, nowMs) !== undefined);
+  return failed === undefined ? undefined : describeCrash(failed, logs);
 }

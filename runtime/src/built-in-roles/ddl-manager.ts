@@ -13,6 +13,7 @@ import type { CrudSpace } from '../crud/core/crud-space.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { ReturnedValues } from '../net/core/iproto/call-result.ts';
 import { type AnyRole, defineRole } from '../roles/api/define-role.ts';
+import { keyWarner } from '../roles/unknown-keys.ts';
 import { type ClusterSchema, SCHEMA_SECTION } from '../schema/ddl/cluster-schema.ts';
 import {
   bucketOfGivenKey,
@@ -39,6 +40,7 @@ interface RemoteSpace extends CrudSpace {
 
 export function ddlManager(options: DdlManagerOptions): AnyRole {
   const { schema, migrations, clusterSchema, config } = options;
+  let warn: ReturnType<typeof keyWarner> | undefined;
   return defineRole<Json | undefined>({
     name: DDL_MANAGER,
     section: SCHEMA_SECTION,
@@ -48,13 +50,16 @@ export function ddlManager(options: DdlManagerOptions): AnyRole {
       if (service === undefined) readSchemaSection(next);
       else await service.validate(next, previous);
     },
-    async applyConfig({ signal }, section, { isLeader }) {
+    async applyConfig({ signal, logger }, section, { isLeader }) {
       if (!isLeader) {
         migrations()?.stop();
         return;
       }
       await migrations()?.prepare();
-      await schema()?.apply(readSchemaSection(section));
+      const wanted = readSchemaSection(section);
+      warn ??= keyWarner(logger);
+      warn(wanted.spaces.flatMap(({ warnings }) => warnings));
+      await schema()?.apply(wanted);
       await migrations()?.apply(signal);
     },
     rpc: {

@@ -7,6 +7,7 @@ import { ClusterError } from '../foundation/errors.ts';
 import type { RoleContext, RpcCallOptions } from '../roles/api/role-context.ts';
 import { withSpaces } from '../roles/api/typed-space.ts';
 import type { RoleScope } from '../roles/role-host.ts';
+import { keyWarner, unknownSpaceKeys } from '../roles/unknown-keys.ts';
 import { frozenSection } from '../roles/validate-role.ts';
 import type { ClusterSchema } from '../schema/ddl/cluster-schema.ts';
 import type { RouterService } from '../sharding/router/router-service.ts';
@@ -39,6 +40,7 @@ const ONCE_SPACE = '_once';
 
 export function makeRoleContext(options: RoleContextOptions, scope: RoleScope): RoleContext {
   const { storage } = options;
+  const warn = keyWarner(scope.logger);
   /** By key: who asks meanwhile gets the same answer. */
   const underWay = new Map<string, Promise<void>>();
   const once = (key: string, fn: () => Promise<void>): Promise<void> => {
@@ -56,6 +58,7 @@ export function makeRoleContext(options: RoleContextOptions, scope: RoleScope): 
     space: (name) => openSpace(storage, name),
     atomic: (work, options) => atomic(storage, work, options),
     createSpace: async (definition) => {
+      warn(unknownSpaceKeys(definition));
       requireLeader('createSpace', options);
       await createSpace(storage, definition);
     },

@@ -7,6 +7,7 @@ import { ClusterError } from '../foundation/errors.ts';
 import { createLogger, type Logger } from '../foundation/logger.ts';
 import type { Migration } from '../roles/api/define-migration.ts';
 import type { AnyRole } from '../roles/api/define-role.ts';
+import { keysOf, keyWarner, unknownKeys, unknownMigrationKeys } from '../roles/unknown-keys.ts';
 import { Instance } from './instance.ts';
 import { OptionError } from './options/core/cast-option.ts';
 import type { OptionValue } from './options/core/parse-options.ts';
@@ -25,6 +26,8 @@ export interface ClusterOptions {
    */
   readonly options?: Readonly<Record<string, OptionValue>>;
 }
+
+const CLUSTER_KEYS = keysOf<ClusterOptions>({ roles: 0, migrations: 0, appName: 0, options: 0 });
 
 /** systemd and a terminal signal the launcher as well, which passes it on: that is one signal, a moment apart. */
 const SAME_SIGNAL_MS = 2000;
@@ -47,7 +50,12 @@ export async function runCluster(options: ClusterOptions): Promise<void> {
     level: settings.options.logLevel,
     fields: { instance: settings.options.instanceName },
   });
+  logCrashes(logger);
   for (const warning of settings.warnings) logger.warn({ warning }, 'a setting was passed over');
+  keyWarner(logger)([
+    ...unknownKeys('runCluster', options, CLUSTER_KEYS),
+    ...(options.migrations ?? []).flatMap(unknownMigrationKeys),
+  ]);
   const { application } = settings;
   if (application.size > 0) {
     // One that is misspelt stands here too.
@@ -101,6 +109,15 @@ function readOrExit(options: ClusterOptions): Settings {
     process.stderr.write(`${error.message}\n`);
     process.exit(2);
   }
+}
+
+/** Only observes: Node still ends the process, unless the application has a handler of its own. */
+function logCrashes(logger: Logger): void {
+  process.on('uncaughtExceptionMonitor', (error, origin) => {
+    // `tonearm up` finds these lines by their message.
+    const isRejection = origin === 'unhandledRejection';
+    logger.error({ error }, isRejection ? 'unhandled rejection' : 'uncaught exception');
+  });
 }
 
 function stopOnSignals(instance: Instance, logger: Logger): void {

@@ -23,6 +23,7 @@ import {
   type RoleDeclaration,
 } from './core/order-roles.ts';
 import { RoleCallbacks, STOP_LIMIT_MS } from './role-callbacks.ts';
+import { keyWarner, unknownRoleKeys } from './unknown-keys.ts';
 import { parseSection, validateRole } from './validate-role.ts';
 
 export interface RoleScope {
@@ -89,6 +90,7 @@ export class RoleHost {
     this.#options = options;
     this.#callbacks = new RoleCallbacks(options.clock, options.logger);
     const roles = options.roles as readonly RoleDefinition[];
+    keyWarner(options.logger)(roles.flatMap(unknownRoleKeys));
     this.#declarations = roles.map((role) => ({
       name: role.name,
       dependencies: role.dependencies ?? [],

@@ -5,6 +5,7 @@ import { LABELS } from '../../api/names.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { mayHaveBuckets } from '../buckets.ts';
 import { replicaSetUuidOf } from '../identity.ts';
+import { BROKEN_STATES } from '../seats.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { statusOf } from '../snapshot.ts';
 import { writableLeader } from '../topology.ts';
@@ -89,7 +90,28 @@ function findProblem(
       message: `ReplicaSet ${name} has no leader that accepts writes: kubectl describe ${teller} tells why.`,
     };
   }
-  return undefined;
+  return findLeaderProblem(snapshot, replicaSet, teller);
+}
+
+/** A role that fails only on the leader leaves the followers ready. */
+function findLeaderProblem(
+  snapshot: ClusterSnapshot,
+  replicaSet: ReplicaSet,
+  teller: string,
+): Reason | undefined {
+  const leader = writableLeader(snapshot, replicaSetUuidOf(snapshot, replicaSet));
+  if (leader === undefined) return undefined;
+  const state = statusOf(leader)?.state ?? '';
+  // A serving leader applies its roles at every config change; a failed one does so at every retry.
+  const wasReady = replicaSet.status?.conditions?.some(
+    ({ type, status }) => type === 'Ready' && status === 'True',
+  );
+  const isPending = state === 'ConfiguringRoles' && wasReady !== true;
+  if (!isPending && !BROKEN_STATES.includes(state)) return undefined;
+  return {
+    reason: 'ReplicaSetNotReady',
+    message: `The leader of ReplicaSet ${replicaSet.metadata.name} has not applied its roles: kubectl describe ${teller} tells why.`,
+  };
 }
 
 /** An instance stays in these until something happens to it; all others it leaves by itself. */

@@ -35,6 +35,16 @@ describe('the schema on the leader of a replica set', () => {
     assert.deepEqual(Object.keys(spaces), ['customer']);
   });
 
+  it('warns about a misspelt field key, but not about a custom attribute', async () => {
+    const { service } = await applied(
+      CUSTOMER.replace('type: string', 'type: string, nullable: true, comment: x'),
+    );
+    assert.deepEqual(
+      service.issues().map(({ message }) => message),
+      ['spaces.customer.format[1]: unknown key "nullable" is ignored; did you mean "is_nullable"?'],
+    );
+  });
+
   const risks = {
     'a sequence': ['unsigned', 'sequence: ids', /indexes\[0\]\.sequence: each replica set/],
     'a collation': ['string, collation: unicode_ci', '', /indexes\[0\]: "id" decides the bucket/],

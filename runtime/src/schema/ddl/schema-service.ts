@@ -104,7 +104,7 @@ export class SchemaService {
       };
     });
     this.#differences = found.differences.map(tellDifference);
-    this.#risks = shardingRisks(schema);
+    this.#risks = [...shardingRisks(schema), ...schema.spaces.flatMap(({ warnings }) => warnings)];
     if (!isSomething(found.missing)) return;
     await this.#storage.write((transaction) => {
       createMissing(transaction, missingParts(schema, readExisting(transaction)));

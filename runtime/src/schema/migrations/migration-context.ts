@@ -5,6 +5,12 @@ import { ClusterError } from '../../foundation/errors.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import type { MigrationContext } from '../../roles/api/define-migration.ts';
 import type { SpaceDefinition } from '../../roles/api/role-context.ts';
+import {
+  keyWarner,
+  unknownFieldKeys,
+  unknownIndexKeys,
+  unknownSpaceKeys,
+} from '../../roles/unknown-keys.ts';
 import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
 import type { StepRecord } from '../../sharding/core/migration-record.ts';
 import { createSpaceIn, openSpace } from '../../sharding/spaces/space-access.ts';
@@ -32,6 +38,7 @@ interface SpaceStep {
   readonly name: string;
   readonly what: string;
   readonly details?: readonly unknown[];
+  readonly warnings?: readonly string[];
   /** What of it takes time, for the step of this key; resolves with what is to be done in the end, whatever comes. */
   readonly prepare?: (space: StoredSpace, key: string) => Promise<() => Promise<void> | void>;
   readonly work: (transaction: MemoryTransaction, space: StoredSpace) => void;
@@ -42,7 +49,11 @@ interface SpaceStep {
 export function makeMigrationContext(options: MigrationContextOptions): MigrationContext {
   const { instance, logger, storage, signal, clock } = options;
   const steps = new MigrationSteps(options);
-  const change = (step: SpaceStep): Promise<void> => changeSpace(steps, step);
+  const warn = keyWarner(logger);
+  const change = (step: SpaceStep): Promise<void> => {
+    warn(step.warnings ?? []);
+    return changeSpace(steps, step);
+  };
   return {
     instance,
     logger,
@@ -52,6 +63,7 @@ export function makeMigrationContext(options: MigrationContextOptions): Migratio
       change({
         name: definition.name,
         what: 'create-space',
+        warnings: unknownSpaceKeys(definition),
         prepare: () => storage.makeReady(definition.name, { indexes: definition.indexes }),
         work: (transaction) => createSpaceIn(transaction, definition),
         create: (transaction) => createMissing(transaction, definition),
@@ -60,6 +72,7 @@ export function makeMigrationContext(options: MigrationContextOptions): Migratio
       change({
         name,
         what: 'alter-space',
+        warnings: unknownFieldKeys(name, fields),
         details: [fields],
         prepare: ({ format }) => storage.makeReady(name, { format: withFields(format, fields) }),
         work: (transaction, { format }) => transaction.alterSpace(name, withFields(format, fields)),
@@ -68,6 +81,7 @@ export function makeMigrationContext(options: MigrationContextOptions): Migratio
       change({
         name,
         what: 'create-index',
+        warnings: unknownIndexKeys(name, index),
         details: [index],
         prepare: () => storage.makeReady(name, { indexes: [index] }),
         work: (transaction) => transaction.createIndex(name, { ...index, ifNotExists: true }),
@@ -95,6 +109,7 @@ export function makeMigrationContext(options: MigrationContextOptions): Migratio
       change({
         name: definition.name,
         what: 'remake-space',
+        warnings: unknownSpaceKeys(definition),
         prepare: (_space, key) =>
           copySpace(steps, { key, storage, clock, signal, definition, remake, batchSize }),
         work: (transaction) => takeCopy(transaction, definition.name),

@@ -97,6 +97,7 @@ describe('a schema', () => {
 
   const refusals: readonly (readonly [string, unknown, string])[] = [
     ['no map', [], 'schema: Invalid input: expected object, received array'],
+    ['a misspelt key', { space: {} }, 'schema: Unrecognized key: "space"; did you mean "spaces"?'],
     ['another key', { spaces: {}, tables: {} }, 'schema: Unrecognized key: "tables"'],
     [
       'functions',

@@ -7,6 +7,7 @@
 
 import { brokenRule } from '../../../contract/broken-rule.ts';
 import { loadYaml, YamlError } from '../../../contract/yaml.ts';
+import { didYouMean } from '../../../foundation/suggest.ts';
 import type { Collation } from '../../../net/core/values/collations.ts';
 import { type Sharding, shardingOf } from '../../../sharding/core/space-sharding.ts';
 import { requireKeptOrder } from '../../../storage/core/disk/index-keys.ts';
@@ -28,6 +29,7 @@ import {
 } from '../../../storage/core/spaces/space-definition.ts';
 import { completeFormat } from './complete-format.ts';
 import {
+  FIELD_KEYS,
   type IndexDescription,
   type SequenceDescription,
   type SpaceDescription,
@@ -43,6 +45,8 @@ export interface WantedSpace {
   readonly sharding: Sharding | undefined;
   /** Names of the fields that spell out `is_nullable: false`. */
   readonly notNull: readonly string[];
+  /** About custom field attributes that look like misspelt keys. */
+  readonly warnings: readonly string[];
 }
 
 export interface WantedSchema {
@@ -68,7 +72,9 @@ export function readSchema(content: unknown): WantedSchema {
   if (content === null || content === undefined) return NOTHING;
   const parsed = schemaDescriptionSchema.safeParse(content);
   if (!parsed.success) {
-    const [issue] = parsed.error.issues;
+    // A misspelt key explains the missing one.
+    const { issues } = parsed.error;
+    const issue = issues.find(({ message }) => message.includes('; did you mean ')) ?? issues[0];
     throw invalidSchema(wherePath(issue?.path ?? []), brokenRule(issue));
   }
   const { spaces, sequences } = parsed.data;
@@ -107,7 +113,24 @@ function readSpace(name: string, description: SpaceDescription): WantedSpace {
   }
   const sharding = shardingOf(place, definition, description);
   const notNull = format.filter((field) => field.is_nullable === false).map((field) => field.name);
-  return { name, options, indexes, definition, sharding, notNull };
+  return {
+    name,
+    options,
+    indexes,
+    definition,
+    sharding,
+    notNull,
+    warnings: misspeltAttributes(place, description),
+  };
+}
+
+function misspeltAttributes(place: string, { format }: SpaceDescription): readonly string[] {
+  return format.flatMap((field, at) =>
+    Object.keys(field).flatMap((key) => {
+      const hint = FIELD_KEYS.includes(key) ? '' : didYouMean(key, FIELD_KEYS);
+      return hint === '' ? [] : `${place}.format[${at}]: unknown key "${key}" is ignored${hint}`;
+    }),
+  );
 }
 
 function spaceOptions(description: SpaceDescription): SpaceOptions {

@@ -6,9 +6,24 @@
  */
 
 import { z } from 'zod';
+import { didYouMean } from '../../../foundation/suggest.ts';
 import { collations } from '../../../net/core/values/collations.ts';
 import { fieldTypes } from '../../../storage/core/spaces/field-types.ts';
 import { showValue } from '../../../storage/core/spaces/show-value.ts';
+
+/** Rejects an unknown key, and suggests the known key that it resembles. */
+function strictObject<Shape extends z.ZodRawShape>(
+  shape: Shape,
+): z.ZodObject<Shape, z.core.$strict> {
+  return z.strictObject(shape, {
+    error: (issue) => {
+      if (issue.code !== 'unrecognized_keys') return undefined;
+      const [key = ''] = issue.keys;
+      const hint = didYouMean(key, Object.keys(shape));
+      return hint === '' ? undefined : `Unrecognized key: "${key}"${hint}`;
+    },
+  });
+}
 
 /** A key of the original that cannot be kept: it is refused with the reason, whatever its value. */
 function refused(reason: string): z.ZodOptional<z.ZodNever> {
@@ -58,9 +73,11 @@ const fieldSchema = z.looseObject({
   compression: refused('compression is not supported: leave it out'),
 });
 
+export const FIELD_KEYS: readonly string[] = Object.keys(fieldSchema.shape);
+
 const FIELD_NUMBER_MAX = 1000;
 
-const partSchema = z.strictObject({
+const partSchema = strictObject({
   /** A field's name, or its number counted from 1. */
   path: z.preprocess(
     (path) => (typeof path === 'bigint' ? Number(path) : path),
@@ -74,7 +91,7 @@ const partSchema = z.strictObject({
   exclude_null: z.boolean().default(false),
 });
 
-const indexSchema = z.strictObject({
+const indexSchema = strictObject({
   name: z.string().min(1),
   type: z.preprocess(
     (type) => (typeof type === 'string' ? type.toUpperCase() : type),
@@ -104,7 +121,7 @@ function emptyAsList(given: unknown): unknown {
   return isEmptyTable(given) ? [] : given;
 }
 
-const spaceSchema = z.strictObject({
+const spaceSchema = strictObject({
   engine: oneOf('engines', ['memtx', 'vinyl', 'memory', 'disk']).default('memtx'),
   is_local: never(
     'spaces that stay on one instance are not supported: leave it out, or see "ack: local"',
@@ -130,7 +147,7 @@ const integerSchema = z
     return value === -(2 ** 63) ? BigInt(value) : value;
   });
 
-const sequenceSchema = z.strictObject({
+const sequenceSchema = strictObject({
   start: integerSchema.exactOptional(),
   min: integerSchema.exactOptional(),
   max: integerSchema.exactOptional(),
@@ -155,7 +172,7 @@ function asRecord(given: unknown, context: z.RefinementCtx): unknown {
   return given;
 }
 
-export const schemaDescriptionSchema = z.strictObject({
+export const schemaDescriptionSchema = strictObject({
   spaces: z.preprocess(asRecord, z.record(nameSchema, spaceSchema)),
   sequences: z.preprocess(asRecord, z.record(nameSchema, sequenceSchema)).default({}),
   functions: refused(NO_FUNCTIONS),

@@ -1,0 +1,42 @@
+/** What `tonearm up` prints from the logs of its pods: crashes, and warnings about the application's definitions. */
+import { crashIdOf, describeCrash } from './last-words.ts';
+import { definitionWarnings, logFileOf, readLog } from './pod-logs.ts';
+
+/** Pods that run the same code crash alike, again and again: one line covers them for this long. */
+const SAME_CRASH_MS = 60_000;
+
+export class PodNotices {
+  readonly #logs: string;
+  readonly #began: string;
+  readonly #crashes = new Set<string>();
+  readonly #printedMs = new Map<string, number>();
+  readonly #warnings = new Set<string>();
+
+  /** `began`: ISO 8601; earlier crashes belong to an earlier run. */
+  constructor(logs: string, began: string) {
+    this.#logs = logs;
+    this.#began = began;
+  }
+
+  /** Those not reported yet, even if the pod has recovered since. */
+  crashes(pods: readonly unknown[], nowMs: number): readonly string[] {
+    return pods.flatMap((pod) => {
+      const id = crashIdOf(pod, this.#began);
+      if (id === undefined || this.#crashes.has(id)) return [];
+      this.#crashes.add(id);
+      const { cause, text } = describeCrash(pod, this.#logs);
+      const printedMs = this.#printedMs.get(cause);
+      if (printedMs !== undefined && nowMs - printedMs < SAME_CRASH_MS) return [];
+      this.#printedMs.set(cause, nowMs);
+      return [text];
+    });
+  }
+
+  /** Those not reported yet. Reads every log in full. */
+  warnings(pods: readonly unknown[]): readonly string[] {
+    const found = pods.flatMap((pod) => definitionWarnings(readLog(logFileOf(pod, this.#logs))));
+    const fresh = [...new Set(found)].filter((warning) => !this.#warnings.has(warning));
+    for (const warning of fresh) this.#warnings.add(warning);
+    return fresh;
+  }
+}

@@ -1,0 +1,103 @@
+/** Finds keys in an application's definitions that the runtime ignores. Node runs TypeScript without checking types. */
+import type { Logger } from '../foundation/logger.ts';
+import { didYouMean } from '../foundation/suggest.ts';
+import type { PartOptions } from '../storage/core/spaces/space-definition.ts';
+import type { Migration } from './api/define-migration.ts';
+import type { RoleDefinition } from './api/define-role.ts';
+import type { FieldDeclaration, IndexDeclaration } from './api/define-space.ts';
+import type { SpaceDefinition } from './api/space-definition.ts';
+
+/** The keys of `T` as a list; the compiler rejects a missing or an extra one. */
+export function keysOf<T>(keys: Record<keyof T, 0>): readonly string[] {
+  return Object.keys(keys);
+}
+
+const ROLE_KEYS = keysOf<RoleDefinition>({
+  name: 0,
+  section: 0,
+  dependencies: 0,
+  permanent: 0,
+  hidden: 0,
+  config: 0,
+  init: 0,
+  validateConfig: 0,
+  applyConfig: 0,
+  stop: 0,
+  rpc: 0,
+});
+const MIGRATION_KEYS = keysOf<Migration>({ name: 0, up: 0 });
+const SPACE_KEYS = keysOf<SpaceDefinition>({
+  name: 0,
+  format: 0,
+  indexes: 0,
+  engine: 0,
+  ack: 0,
+  isSync: 0,
+  shardingKey: 0,
+});
+const FIELD_KEYS = keysOf<FieldDeclaration>({
+  name: 0,
+  type: 0,
+  isNullable: 0,
+  collation: 0,
+  isBigint: 0,
+});
+const INDEX_KEYS = keysOf<IndexDeclaration>({ name: 0, unique: 0, parts: 0, type: 0, sequence: 0 });
+const PART_KEYS = keysOf<PartOptions>({ field: 0, collation: 0, isNullable: 0, excludeNull: 0 });
+
+/** One warning per key of `given` that is not in `known`. */
+export function unknownKeys(place: string, given: unknown, known: readonly string[]): string[] {
+  if (typeof given !== 'object' || given === null) return [];
+  return Object.keys(given)
+    .filter((key) => !known.includes(key))
+    .map((key) => `${place}: unknown key "${key}" is ignored${didYouMean(key, known)}`);
+}
+
+export function unknownRoleKeys(role: Pick<RoleDefinition, 'name'>): string[] {
+  return unknownKeys(`role "${role.name}"`, role, ROLE_KEYS);
+}
+
+export function unknownMigrationKeys(migration: Migration): string[] {
+  return unknownKeys(`migration "${migration.name}"`, migration, MIGRATION_KEYS);
+}
+
+export function unknownSpaceKeys(space: SpaceDefinition): string[] {
+  return [
+    ...unknownKeys(`space "${space.name}"`, space, SPACE_KEYS),
+    ...unknownFieldKeys(space.name, space.format),
+    ...listOf(space.indexes).flatMap((index) => unknownIndexKeys(space.name, index)),
+  ];
+}
+
+export function unknownFieldKeys(space: string, fields: readonly FieldDeclaration[]): string[] {
+  return listOf(fields).flatMap((field) =>
+    unknownKeys(`space "${space}", field "${field.name}"`, field, FIELD_KEYS),
+  );
+}
+
+export function unknownIndexKeys(space: string, index: IndexDeclaration): string[] {
+  const place = `space "${space}", index "${index.name}"`;
+  return [
+    ...unknownKeys(place, index, INDEX_KEYS),
+    ...listOf(index.parts).flatMap((part, at) =>
+      unknownKeys(`${place}, parts[${at}]`, part, PART_KEYS),
+    ),
+  ];
+}
+
+/** A list is missing when its own key is the misspelt one. */
+function listOf<T>(list: readonly T[] | undefined): readonly T[] {
+  return list ?? [];
+}
+
+/** Logs each warning once: definitions are applied again at every config change. */
+export function keyWarner(logger: Logger): (warnings: readonly string[]) => void {
+  const logged = new Set<string>();
+  return (warnings) => {
+    for (const warning of warnings) {
+      // `tonearm up` finds these lines by their message.
+      if (!logged.has(warning)) logger.warn({ warning }, 'unknown key in a definition');
+      logged.add(warning);
+    }
+  };
+}
