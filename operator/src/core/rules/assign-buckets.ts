@@ -6,6 +6,7 @@ import { bootstrapGroup } from '@tonearm/runtime/config';
 import type { ConfigDraft, Edited } from '../config-draft.ts';
 import { storesBuckets } from '../roles.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { refuseStorageWithoutVolume } from '../storage-volumes.ts';
 import { readGroups } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
 import { type WantedGroup, wantedGroups } from '../wanted-groups.ts';
@@ -22,6 +23,7 @@ function assignGroup(snapshot: ClusterSnapshot, wanted: WantedGroup): readonly V
   const owners = memberSets(snapshot)
     .filter((replicaSet) => !isLeaving(snapshot, replicaSet))
     .filter(({ spec }) => spec.vshardGroup === name && spec.weight > 0 && spec.replicas > 0)
+    .filter((replicaSet) => refuseStorageWithoutVolume(snapshot, replicaSet) === undefined)
     .filter(({ spec }) => storesBuckets(spec.roles, snapshot.roles ?? []));
   if (owners.length === 0 && group !== undefined) return [];
   return [

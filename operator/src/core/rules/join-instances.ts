@@ -24,6 +24,7 @@ import { storesBuckets, unknownRoles } from '../roles.ts';
 import { awaitImageForRoles } from '../rollout/new-roles.ts';
 import { isBlank, isPresent, type Seat, seatsOf } from '../seats.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { refuseStorageWithoutVolume } from '../storage-volumes.ts';
 import { readTopology, writableLeader } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
 import { wait } from '../verdict.ts';
@@ -49,7 +50,7 @@ function joinTo(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly Ver
   const uuid = replicaSetUuidOf(snapshot, replicaSet);
   const joined = readTopology(snapshot.config).replicasets[uuid];
   const awaited = awaitImageForRoles(snapshot, replicaSet);
-  const refusals = awaited === undefined ? refuseUnknownRoles(snapshot, replicaSet) : [awaited];
+  const refusals = awaited === undefined ? refuseRoles(snapshot, replicaSet) : [awaited];
   // Another group than it has joined is refused as such.
   const hasItsGroup = joined === undefined || joined.vshard_group === replicaSet.spec.vshardGroup;
   if (!isGoing && hasItsGroup) refusals.push(...refuseUnknownGroup(snapshot, replicaSet));
@@ -78,6 +79,11 @@ function joinSeats(
       .filter((seat) => seat.status === undefined)
       .map(({ name }) => wait('WaitingForInstances', `Instance ${name} does not answer, to join.`)),
   ];
+}
+
+function refuseRoles(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Verdict[] {
+  const unsafe = refuseStorageWithoutVolume(snapshot, replicaSet);
+  return [...refuseUnknownRoles(snapshot, replicaSet), ...(unsafe === undefined ? [] : [unsafe])];
 }
 
 function refuseUnknownRoles(snapshot: ClusterSnapshot, { metadata, spec }: ReplicaSet): Verdict[] {

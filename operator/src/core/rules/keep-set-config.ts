@@ -10,6 +10,7 @@ import { storesBuckets, unknownRoles } from '../roles.ts';
 import { awaitImageForRoles } from '../rollout/new-roles.ts';
 import { isPresent, type Seat, seatsOf } from '../seats.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { refuseStorageWithoutVolume } from '../storage-volumes.ts';
 import { readTopology } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
 import { isLeaving, memberSets } from '../wanted-sets.ts';
@@ -105,6 +106,8 @@ function keepInstance(
 }
 
 function isLeftAlone(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): boolean {
+  // Reported where instances join.
+  if (refuseStorageWithoutVolume(snapshot, replicaSet) !== undefined) return true;
   // Its weight is taken away where it is removed.
   if (isLeaving(snapshot, replicaSet) || replicaSet.spec.replicas === 0) return true;
   return awaitImageForRoles(snapshot, replicaSet) !== undefined;

@@ -2,6 +2,7 @@
 import { outOfSync } from '../in-sync.ts';
 import { BROKEN_STATES, isPresent, type Seat, seatsOf } from '../seats.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { reportStorageWithoutVolume } from '../storage-volumes.ts';
 import type { Verdict } from '../verdict.ts';
 import { lostSets, memberSets, tellLostSet } from '../wanted-sets.ts';
 
@@ -18,6 +19,7 @@ export function reportHealth(snapshot: ClusterSnapshot): readonly Verdict[] {
       .map(({ name }) => complain('ReplicaSetMissing', tellLostSet(name))),
     ...seats.flatMap((seat) => [...reportSeat(seat, seats)]),
     ...sets.flatMap(outOfSync).flatMap((seat) => reportOutOfSync(snapshot, seat)),
+    ...memberSets(snapshot).flatMap((each) => reportStorageWithoutVolume(snapshot, each)),
   ];
 }
 
