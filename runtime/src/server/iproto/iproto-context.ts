@@ -40,35 +40,68 @@ export interface SessionLimits {
   readonly requestsInFlight: number;
   /** Written and not sent: over it, no more of its requests are read. */
   readonly outputBytes: number;
+  /** Of calls under way and requests that wait for one: over it, no more of its requests are read. */
+  readonly pendingBytes: number;
+  /** Requests already under way can add replies beyond `outputBytes`. Over this, the connection is closed. */
+  readonly unsentBytes: number;
+  readonly watchedKeys: number;
+  readonly transactionsPerConnection: number;
+  /** Statements and answers of all its open transactions. */
+  readonly transactionBytes: number;
 }
 
 export interface IprotoLimits extends SessionLimits {
   readonly connections: number;
   /** Of one reply. */
   readonly replyBytes: number;
-  readonly watchedKeys: number;
-  readonly transactionsPerConnection: number;
+  readonly watchKeyBytes: number;
   readonly statementsPerTransaction: number;
   /** Where BEGIN gives none. */
   readonly transactionTimeoutMs: number;
   /** Of the link that another instance has opened. */
   readonly link: SessionLimits;
+  /** Of a guest without access, which is every connection before it logs in, unless `guest_access` is set. */
+  readonly anonymous: SessionLimits;
 }
 
-export const defaultLimits: IprotoLimits = {
-  connections: 10_000,
-  requestBytes: 16 * 1024 * 1024,
-  replyBytes: 128 * 1024 * 1024,
+const KIB = 1024;
+const MIB = 1024 * KIB;
+
+const clientLimits: SessionLimits = {
+  requestBytes: 16 * MIB,
   requestsInFlight: 768,
-  outputBytes: 1024 * 1024,
+  outputBytes: MIB,
+  pendingBytes: 32 * MIB,
+  unsentBytes: 256 * MIB,
   watchedKeys: 1000,
   transactionsPerConnection: 100,
+  transactionBytes: 64 * MIB,
+};
+
+export const defaultLimits: IprotoLimits = {
+  ...clientLimits,
+  connections: 10_000,
+  replyBytes: 128 * MIB,
+  watchKeyBytes: KIB,
   statementsPerTransaction: 1000,
   transactionTimeoutMs: 60_000,
   link: {
-    requestBytes: 65 * 1024 * 1024,
+    ...clientLimits,
+    requestBytes: 65 * MIB,
     requestsInFlight: 65_536,
-    outputBytes: 16 * 1024 * 1024,
+    outputBytes: 16 * MIB,
+    // Closing a link would fail the requests of all who share it.
+    unsentBytes: Number.POSITIVE_INFINITY,
+  },
+  anonymous: {
+    requestBytes: 64 * KIB,
+    requestsInFlight: 16,
+    outputBytes: 64 * KIB,
+    pendingBytes: 64 * KIB,
+    unsentBytes: 16 * MIB,
+    watchedKeys: 32,
+    transactionsPerConnection: 4,
+    transactionBytes: 64 * KIB,
   },
 };
 

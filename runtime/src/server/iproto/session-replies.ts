@@ -1,19 +1,26 @@
 /** What the parts of a session ask of it. */
 
 import type { LaneCaller } from '../../crud/fast-path/call-lane.ts';
+import type { ClusterError } from '../../foundation/errors.ts';
 import type { ProtocolError } from '../../net/core/iproto/describe-error.ts';
 import type { ReplyHead } from '../../net/core/iproto/reply.ts';
 import type { Value } from '../../net/core/values/values.ts';
+import type { SessionLimits } from './iproto-context.ts';
 import type { Streams } from './streams.ts';
 
 export interface SessionReplies extends LaneCaller {
-  user: string;
+  readonly user: string;
   /** The client has said that it reads errors with their stack. */
   hasStack: boolean;
   /** Another instance has opened it. */
   isLink: boolean;
   readonly salt: Uint8Array;
   readonly streams: Streams;
+  logIn(user: string): void;
+  /** They depend on who is logged in. */
+  limits(): SessionLimits;
+  /** The error for exceeding one of them. */
+  overLimit(message: string): ClusterError;
   ok(head: ReplyHead): void;
   /** A reply, or with a type an event, whose body is a map. */
   body(

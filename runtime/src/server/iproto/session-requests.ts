@@ -44,11 +44,16 @@ const inStreams: ReadonlySet<number> = new Set([
   requestType.NOP,
 ]);
 
+/** The fast lane keeps arguments without counting them as pending, so it only gets small ones. */
+const LANE_BYTES_MAX = 64 * 1024;
+
 export class SessionRequests implements Watcher {
   readonly #context: IprotoContext;
   readonly #session: SessionReplies;
   readonly #reader = new MsgpackReader(new Uint8Array(1));
   readonly #watched = new Set<string>();
+  /** The size of the arguments of calls under way. */
+  callBytes = 0;
 
   constructor(context: IprotoContext, session: SessionReplies) {
     this.#context = context;
@@ -92,6 +97,7 @@ export class SessionRequests implements Watcher {
       request.streamId === 0 &&
       request.functionAt >= 0 &&
       request.tupleAt >= 0 &&
+      request.tupleEnd - request.tupleAt <= LANE_BYTES_MAX &&
       users.mayCall(this.#session.user) &&
       lane.take(request, this.#session)
     );
@@ -106,6 +112,7 @@ export class SessionRequests implements Watcher {
       type: requestType.CALL,
       name,
       args: given,
+      size: args.length,
       busy: undefined,
     });
   }
@@ -129,7 +136,7 @@ export class SessionRequests implements Watcher {
         protocolNumber: errorNumber.PASSWORD_MISMATCH,
       });
     }
-    this.#session.user = user;
+    this.#session.logIn(user);
     this.#session.ok(request);
   }
 
@@ -186,7 +193,16 @@ export class SessionRequests implements Watcher {
     const args = request.tupleAt < 0 ? [] : this.#arguments(request, name);
     const { syncHigh, syncLow, type } = request;
     const busy = stream === undefined ? undefined : this.#session.streams.occupy(stream);
-    void this.#run({ syncHigh, syncLow, type, name, args, busy });
+    const argumentBytes = request.tupleAt < 0 ? 0 : request.tupleEnd - request.tupleAt;
+    void this.#run({
+      syncHigh,
+      syncLow,
+      type,
+      name,
+      args,
+      size: name.length + argumentBytes,
+      busy,
+    });
   }
 
   #arguments(
@@ -231,6 +247,7 @@ export class SessionRequests implements Watcher {
   async #run(call: RunningCall): Promise<void> {
     const { user } = this.#session;
     this.#session.callBegan();
+    this.callBytes += call.size;
     let answer: () => void;
     try {
       const result = await this.#context.call(call.name, call.args, { user });
@@ -239,6 +256,7 @@ export class SessionRequests implements Watcher {
     } catch (error) {
       answer = () => this.#session.error(call, describeCallError(error));
     }
+    this.callBytes -= call.size;
     const { busy } = call;
     this.#session.callEnded(() => {
       answer();
@@ -270,7 +288,7 @@ export class SessionRequests implements Watcher {
   }
 
   #watch(request: IprotoRequest): void {
-    const { events, limits } = this.#context;
+    const { events } = this.#context;
     const { type } = request;
     if (
       type !== requestType.WATCH &&
@@ -291,13 +309,22 @@ export class SessionRequests implements Watcher {
       this.#watched.delete(name);
       return events.unwatch(name, this);
     }
-    if (!this.#watched.has(name) && this.#watched.size >= limits.watchedKeys) {
-      throw new ClusterError('REQUEST_INVALID', {
-        message: `A connection watches at most ${limits.watchedKeys} keys.`,
-      });
-    }
+    if (!this.#watched.has(name)) this.#requireWatchable(name);
     this.#watched.add(name);
     events.watch(name, this);
+  }
+
+  #requireWatchable(name: string): void {
+    const { watchKeyBytes } = this.#context.limits;
+    const size = new TextEncoder().encode(name).length;
+    if (size > watchKeyBytes) {
+      throw new ClusterError('REQUEST_INVALID', {
+        message: `A watched key has at most ${watchKeyBytes} bytes, not ${size}.`,
+      });
+    }
+    const { watchedKeys } = this.#session.limits();
+    if (this.#watched.size >= watchedKeys)
+      throw this.#session.overLimit(`A connection watches at most ${watchedKeys} keys.`);
   }
 
   #text(request: IprotoRequest, at: number): string {
@@ -314,6 +341,8 @@ interface RunningCall extends ReplyHead {
   readonly type: number;
   readonly name: string;
   readonly args: readonly Value[];
+  /** In bytes. */
+  readonly size: number;
   readonly busy: Stream | undefined;
 }
 

@@ -50,6 +50,7 @@ export class IprotoSession implements ByteSession, SessionHandle, SessionReplies
   readonly #rest = new FrameAssembler();
   #out = new MsgpackWriter(FIRST_OUTPUT);
   #calls = 0;
+  #isAnonymous: boolean;
   #isWorking = false;
   #isStalled = false;
   #isEnding = false;
@@ -61,7 +62,8 @@ export class IprotoSession implements ByteSession, SessionHandle, SessionReplies
     this.#connection = connection;
     this.salt = salt;
     this.#reply = new ReplyWriter(context.limits.replyBytes);
-    this.streams = new Streams(context);
+    this.#isAnonymous = !context.users.mayRead(this.user);
+    this.streams = new Streams(context, this);
     this.#requests = new SessionRequests(context, this);
   }
 
@@ -71,6 +73,23 @@ export class IprotoSession implements ByteSession, SessionHandle, SessionReplies
 
   get isShutdownWatched(): boolean {
     return this.#requests.isShutdownWatched;
+  }
+
+  logIn(user: string): void {
+    this.user = user;
+    this.#isAnonymous = !this.#context.users.mayRead(user);
+  }
+
+  /** All callers of another instance share one link. */
+  limits(): SessionLimits {
+    const { limits } = this.#context;
+    if (this.#isAnonymous) return limits.anonymous;
+    return this.isLink ? limits.link : limits;
+  }
+
+  overLimit(message: string): ClusterError {
+    const hint = this.#isAnonymous ? ' This limit applies until the connection logs in.' : '';
+    return new ClusterError('REQUEST_INVALID', { message: message + hint });
   }
 
   received(bytes: Uint8Array, start: number, end: number): void {
@@ -187,7 +206,7 @@ export class IprotoSession implements ByteSession, SessionHandle, SessionReplies
 
   callEnded(answer: () => void): void {
     this.#calls -= 1;
-    if (this.#isClosed) return;
+    if (!this.#takesReplies()) return;
     answer();
     this.#connection.wakeSoon();
   }
@@ -198,7 +217,7 @@ export class IprotoSession implements ByteSession, SessionHandle, SessionReplies
 
   callOver(): MsgpackWriter | undefined {
     this.#calls -= 1;
-    if (this.#isClosed) return undefined;
+    if (!this.#takesReplies()) return undefined;
     this.#connection.wakeSoon();
     return this.#out;
   }
@@ -212,6 +231,7 @@ export class IprotoSession implements ByteSession, SessionHandle, SessionReplies
   }
 
   executeLater(frame: Uint8Array): void {
+    if (!this.#takesReplies()) return;
     this.#context.enter();
     this.#execute(frame, 0, frame.length);
     this.#context.leave();
@@ -234,7 +254,7 @@ export class IprotoSession implements ByteSession, SessionHandle, SessionReplies
     while (!this.#isStalled && !this.#isEnding) {
       const length = frameLength(bytes, at, end);
       if (length === -1) break;
-      if (length < 0 || length > this.#limits().requestBytes) {
+      if (length < 0 || length > this.limits().requestBytes) {
         this.#refuseFrame(length);
         break;
       }
@@ -331,33 +351,46 @@ export class IprotoSession implements ByteSession, SessionHandle, SessionReplies
   }
 
   #refuseFrame(length: number): void {
-    const { requestBytes } = this.#limits();
+    const { requestBytes } = this.limits();
     const message =
       length < 0
         ? 'Invalid MsgPack - packet length'
-        : `A request has at most ${requestBytes} bytes, not ${length}.`;
+        : this.overLimit(`A request has at most ${requestBytes} bytes, not ${length}.`).message;
     const number = length < 0 ? errorNumber.INVALID_MSGPACK : errorNumber.PROTOCOL;
     this.error({ syncHigh: 0, syncLow: 0 }, { number, message, code: 'REQUEST_INVALID' });
     this.#context.logger.warn({ peer: this.#connection.peer, message }, 'a client was cut off');
     this.#isEnding = true;
   }
 
-  /** All callers of another instance share one link. Not a getter: V8 calls private ones by way of its runtime. */
-  #limits(): SessionLimits {
-    const { limits } = this.#context;
-    return this.isLink ? limits.link : limits;
+  /** Closes a connection that has too many unsent replies: an error would only wait behind them. */
+  #takesReplies(): boolean {
+    if (this.#isClosed) return false;
+    const { unsentBytes } = this.limits();
+    const unsent = this.#connection.unsentBytes + this.#out.length + this.#held.byteLength;
+    if (unsent <= unsentBytes) return true;
+    const message = `A connection has at most ${unsentBytes} bytes of unsent responses, not ${unsent}.`;
+    this.#context.logger.warn({ peer: this.#connection.peer, message }, 'a client was cut off');
+    this.#isClosed = true;
+    this.#connection.destroy();
+    return false;
+  }
+
+  #pendingBytes(): number {
+    return this.#requests.callBytes + this.streams.queuedBytes;
   }
 
   #mustStall(): boolean {
-    const { requestsInFlight, outputBytes } = this.#limits();
+    const { requestsInFlight, outputBytes, pendingBytes } = this.limits();
     if (this.requestsInFlight >= requestsInFlight) return true;
+    if (this.#pendingBytes() > pendingBytes) return true;
     if (this.#held.byteLength > outputBytes) return true;
     return this.#out.length === 0 && this.#connection.unsentBytes > outputBytes;
   }
 
   #mayGoOn(): boolean {
-    const { requestsInFlight, outputBytes } = this.#limits();
+    const { requestsInFlight, outputBytes, pendingBytes } = this.limits();
     return (
+      this.#pendingBytes() <= pendingBytes &&
       this.requestsInFlight < requestsInFlight &&
       this.#held.byteLength <= outputBytes &&
       this.#connection.unsentBytes <= outputBytes

@@ -48,7 +48,13 @@ class World {
 
   begin(): StreamTransaction {
     const { storage } = this;
-    return new StreamTransaction({ storage, data: this.#data, limits: defaultLimits, user: 'me' });
+    return new StreamTransaction({
+      storage,
+      data: this.#data,
+      limits: defaultLimits,
+      user: 'me',
+      requireRoom: () => undefined,
+    });
   }
 
   insert(tuple: Value, transaction?: StreamTransaction): unknown {

@@ -26,12 +26,15 @@ interface Statement {
 }
 
 const COUNT_SIZE = 4;
+const SCRATCH_BYTES_KEPT = 64 * 1024;
 
 export interface TransactionOptions {
   readonly storage: IprotoStorage;
   readonly data: DataRequests;
   readonly limits: IprotoLimits;
   readonly user: string;
+  /** Throws if the connection may not hold so many more bytes. */
+  readonly requireRoom: (bytes: number) => void;
 }
 
 /** Refusals that tell nothing of the rows: they are the answer, not a conflict. */
@@ -54,7 +57,7 @@ export class StreamTransaction {
   readonly #options: TransactionOptions;
   readonly #request = new IprotoRequest();
   readonly #reply: ReplyWriter;
-  readonly #scratch = new MsgpackWriter();
+  #scratch = new MsgpackWriter();
   readonly #spaces = new Set<number>();
   #statements: Statement[] = [];
   #byteLength = 0;
@@ -65,10 +68,16 @@ export class StreamTransaction {
     this.#reply = new ReplyWriter(options.limits.replyBytes);
   }
 
+  /** The size of its statements and their answers. */
+  get byteLength(): number {
+    return this.#byteLength;
+  }
+
   /** Ends it for good: only what ends the transaction is accepted after it. */
   abort(error: ClusterError): void {
     this.#failure ??= error;
     this.#statements = [];
+    this.#byteLength = 0;
   }
 
   /**
@@ -85,8 +94,9 @@ export class StreamTransaction {
       number = data.run(request, reply, user);
       reply.close();
     } finally {
-      this.#spaces.add(request.space);
       storage.rollback();
+      this.#noteSpace(request.space);
+      if (this.#scratch.bytes.length > SCRATCH_BYTES_KEPT) this.#scratch = new MsgpackWriter();
     }
     const answer = reply.data();
     const isWrite = request.type !== requestType.SELECT;
@@ -113,6 +123,12 @@ export class StreamTransaction {
   unacknowledged(): number {
     const { storage } = this.#options;
     return [...this.#spaces].map((space) => storage.unacknowledged(space)).reduce(later, 0);
+  }
+
+  /** Only spaces that exist: failed statements count against no limit, and can name any number. */
+  #noteSpace(id: number): void {
+    if (this.#spaces.has(id)) return;
+    if (this.#options.storage.spaces().some((space) => space.id === id)) this.#spaces.add(id);
   }
 
   #demandUsable(): void {
@@ -146,6 +162,7 @@ export class StreamTransaction {
         message: `Statements and answers of a transaction have at most ${requestBytes} bytes.`,
       });
     }
+    this.#options.requireRoom(byteLength - this.#byteLength);
     this.#statements.push(statement);
     this.#byteLength = byteLength;
   }

@@ -9,7 +9,7 @@ import { errorNumber } from '../../foundation/error-numbers.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { IprotoRequest } from '../../net/core/iproto/request.ts';
 import { MsgpackReader } from '../../net/core/msgpack/decode.ts';
-import type { IprotoContext } from './iproto-context.ts';
+import type { IprotoContext, SessionLimits } from './iproto-context.ts';
 import { StreamTransaction } from './stream-transaction.ts';
 
 export interface Stream {
@@ -23,14 +23,26 @@ export interface Stream {
   ended: AbortController | undefined;
 }
 
+interface Limited {
+  limits(): SessionLimits;
+  overLimit(message: string): ClusterError;
+}
+
 export class Streams {
   readonly #context: IprotoContext;
+  readonly #session: Limited;
   readonly #streams = new Map<number, Stream>();
   #openTransactions = 0;
   #queued = 0;
+  #queuedBytes = 0;
 
-  constructor(context: IprotoContext) {
+  constructor(context: IprotoContext, session: Limited) {
     this.#context = context;
+    this.#session = session;
+  }
+
+  get queuedBytes(): number {
+    return this.#queuedBytes;
   }
 
   /** Requests that wait for a CALL of their stream. */
@@ -56,6 +68,7 @@ export class Streams {
   enqueue(stream: Stream, frame: Uint8Array): void {
     stream.queue.push(frame);
     this.#queued += 1;
+    this.#queuedBytes += frame.length;
   }
 
   /** Executes what has waited, until another CALL makes the stream busy. */
@@ -65,6 +78,7 @@ export class Streams {
       const frame = stream.queue.shift();
       if (frame === undefined) break;
       this.#queued -= 1;
+      this.#queuedBytes -= frame.length;
       execute(frame);
     }
     this.#forgetIfIdle(stream);
@@ -79,14 +93,13 @@ export class Streams {
         protocolNumber: errorNumber.ACTIVE_TRANSACTION,
       });
     }
-    if (this.#openTransactions >= limits.transactionsPerConnection) {
-      throw new ClusterError('REQUEST_INVALID', {
-        message: `A connection has at most ${limits.transactionsPerConnection} open transactions.`,
-      });
-    }
+    const most = this.#session.limits().transactionsPerConnection;
+    if (this.#openTransactions >= most)
+      throw this.#session.overLimit(`A connection has at most ${most} open transactions.`);
     const stream = this.occupy(request.streamId);
     stream.isBusy = false;
-    const transaction = new StreamTransaction({ storage, data, limits, user });
+    const requireRoom = (bytes: number): void => this.#requireRoom(bytes);
+    const transaction = new StreamTransaction({ storage, data, limits, user, requireRoom });
     const ended = new AbortController();
     stream.transaction = transaction;
     stream.ended = ended;
@@ -118,6 +131,18 @@ export class Streams {
     }
     this.#streams.clear();
     this.#queued = 0;
+    this.#queuedBytes = 0;
+  }
+
+  /** Throws unless the open transactions together may hold so many more bytes. */
+  #requireRoom(bytes: number): void {
+    let total = bytes;
+    for (const { transaction } of this.#streams.values()) total += transaction?.byteLength ?? 0;
+    const { transactionBytes } = this.#session.limits();
+    if (total <= transactionBytes) return;
+    throw this.#session.overLimit(
+      `The open transactions of a connection hold at most ${transactionBytes} bytes of statements and answers.`,
+    );
   }
 
   #isBusy(stream: Stream): boolean {

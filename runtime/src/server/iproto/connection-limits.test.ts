@@ -1,0 +1,134 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { chapSha1 } from '../../net/core/iproto/greeting.ts';
+import { key, requestType } from '../../net/core/iproto/protocol.ts';
+import { type Fields, requestFrame } from '../../testing/iproto-frames.ts';
+import {
+  call,
+  inStream,
+  insert,
+  ping,
+  settled,
+  summary,
+  world,
+} from '../../testing/iproto-world.ts';
+import type { MemoryConnection } from '../../testing/memory-listener.ts';
+
+const logIn = requestFrame(requestType.AUTH, 1, [
+  [key.USER_NAME, 'admin'],
+  [key.TUPLE, ['chap-sha1', chapSha1('secret', new Uint8Array(32).fill(7))]],
+]);
+const watch = (name: string): Uint8Array =>
+  requestFrame(requestType.WATCH, 0, [[key.EVENT_KEY, name]]);
+const begin = (stream: number): Uint8Array =>
+  requestFrame(requestType.BEGIN, 1, [], inStream(stream));
+const callWith = (sync: number, text: string, more: Fields = []): Uint8Array =>
+  requestFrame(
+    requestType.CALL,
+    sync,
+    [
+      [key.FUNCTION_NAME, 'f'],
+      [key.TUPLE, [text]],
+    ],
+    more,
+  );
+
+function times(count: number, frame: (index: number) => Uint8Array): readonly Uint8Array[] {
+  return Array.from({ length: count }, (_, index) => frame(index + 1));
+}
+
+function errors(connection: MemoryConnection): readonly unknown[] {
+  return connection.take().flatMap(({ body }) => body[String(key.ERROR_24)] ?? []);
+}
+
+const UNTIL_LOGIN = 'This limit applies until the connection logs in.';
+
+describe('a connection that has not logged in', () => {
+  it('watches few keys', async () => {
+    const { connection } = await world({ guestMay: false });
+    connection.give(...times(33, (index) => watch(`key ${index}`)), watch('key 1'));
+    assert.deepEqual(errors(connection), [`A connection watches at most 32 keys. ${UNTIL_LOGIN}`]);
+    connection.give(logIn, ...times(1001, (index) => watch(`key ${index}`)));
+    assert.deepEqual(errors(connection), ['A connection watches at most 1000 keys.']);
+  });
+
+  it('opens few transactions', async () => {
+    const { connection } = await world({ guestMay: false });
+    connection.give(...times(5, begin));
+    assert.deepEqual(errors(connection), [
+      `A connection has at most 4 open transactions. ${UNTIL_LOGIN}`,
+    ]);
+  });
+
+  it('is closed at the header of a large request', async () => {
+    const { connection } = await world({ guestMay: false });
+    connection.give(Uint8Array.of(0xce, 0, 1, 0, 1));
+    assert.deepEqual(errors(connection), [
+      `A request has at most 65536 bytes, not 65537. ${UNTIL_LOGIN}`,
+    ]);
+    assert.equal(connection.isClosed, true);
+  });
+
+  it('may send a large request right behind its login, or with guest access', async () => {
+    const large = insert(2, [1, 'x'.repeat(70_000)]);
+    const { connection } = await world({ guestMay: false });
+    connection.give(logIn, large);
+    assert.deepEqual([errors(connection), connection.isClosed], [[], false]);
+    const { connection: guest } = await world();
+    guest.give(large);
+    assert.deepEqual([errors(guest), guest.isClosed], [[], false]);
+  });
+});
+
+describe('any connection', () => {
+  it('watches only short keys', async () => {
+    const { connection } = await world();
+    connection.give(watch('ä'.repeat(512)), watch('ä'.repeat(513)));
+    assert.deepEqual(errors(connection), ['A watched key has at most 1024 bytes, not 1026.']);
+  });
+
+  it('holds a limited size in all its transactions together', async () => {
+    const { connection } = await world({ limits: { transactionBytes: 1000 } });
+    const statement = (stream: number): Uint8Array =>
+      insert(1, [stream, 'x'.repeat(300)], inStream(stream));
+    connection.give(begin(1), begin(2), statement(1), statement(2));
+    assert.deepEqual(errors(connection), [
+      'The open transactions of a connection hold at most 1000 bytes of statements and answers.',
+    ]);
+    connection.give(requestFrame(requestType.COMMIT, 1, [], inStream(1)), statement(2));
+    assert.deepEqual(errors(connection), []);
+  });
+
+  for (const [what, more] of [
+    ['calls under way', []],
+    ['requests queued in a stream', inStream(1)],
+  ] as const) {
+    it(`is not read while its ${what} are too large`, async () => {
+      const { connection } = await world({ call: async () => 7, limits: { pendingBytes: 1000 } });
+      connection.give(...times(2, (sync) => callWith(sync, 'x'.repeat(600), more)), ping(3));
+      assert.deepEqual([connection.isPaused, connection.take()], [true, []]);
+      await settled();
+      connection.turn();
+      assert.deepEqual(summary(connection.take()), [
+        [1, [7]],
+        [2, [7]],
+        [3, 'ok'],
+      ]);
+      assert.equal(connection.isPaused, false);
+    });
+  }
+
+  it('is closed when results of its calls pile up unsent, and others go on', async () => {
+    const limits = { unsentBytes: 1000 };
+    const { connection, listener, server } = await world({
+      call: async () => 'x'.repeat(600),
+      limits,
+    });
+    connection.give(...times(3, (sync) => call(sync, 'f')));
+    await settled();
+    assert.deepEqual([connection.isClosed, server.connections], [true, 0]);
+    const other = listener.connect();
+    other.give(ping(1));
+    assert.deepEqual(summary(other.take()), [[1, 'ok']]);
+  });
+});
