@@ -13,7 +13,7 @@ export interface CrudFunction {
   readonly gives: 'rows' | 'many' | z.ZodType;
   /** Names and schemas of the arguments, in their order; the last is `opts`. */
   readonly args: z.ZodObject;
-  /** With arguments that fit. */
+  /** With arguments that fit. The rows of a `*_many` function may be a `Batch` instead of an array. */
   run(crud: CrudRouter, args: unknown): Promise<CrudAnswer>;
 }
 

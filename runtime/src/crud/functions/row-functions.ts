@@ -1,6 +1,7 @@
 /** Functions `crud.*` that read or write single rows, or many of them by their keys. */
 import { z } from 'zod';
 import { optionSchemas } from '../core/call-options.ts';
+import { Batch } from '../router/batch.ts';
 import type { CrudAnswer } from '../router/crud-answers.ts';
 import type { CrudRouter } from '../router/crud-router.ts';
 import type { ManyChange, ManyRow } from '../router/many-operations.ts';
@@ -43,12 +44,12 @@ export const rowFunctions: Readonly<Record<string, CrudFunction>> = {
     },
   }),
   upsert_many: crudFunction({
-    summary: 'Upsert tuples: those of a replica set in one transaction',
+    summary: 'Upsert tuples in a batch',
     errorClass: errorClasses.upsert.many,
     gives: 'many',
     args: { space, tuples_operation_data: z.array(z.tuple([tuple, operations])), opts: writeMany },
     run: (crud, args, options) => {
-      const rows = args.tuples_operation_data.map(([row, changes]) => ({
+      const rows = Batch.of(args.tuples_operation_data).map(([row, changes]) => ({
         row,
         operations: parseOperations(changes),
       }));
@@ -56,7 +57,7 @@ export const rowFunctions: Readonly<Record<string, CrudFunction>> = {
     },
   }),
   upsert_object_many: crudFunction({
-    summary: 'Upsert objects: those of a replica set in one transaction',
+    summary: 'Upsert objects in a batch',
     errorClass: errorClasses.upsert.many,
     gives: 'many',
     args: {
@@ -65,7 +66,7 @@ export const rowFunctions: Readonly<Record<string, CrudFunction>> = {
       opts: writeManyObjects,
     },
     run: (crud, args, options) => {
-      const rows = args.objects_operation_data.map(([row, changes]) => ({
+      const rows = Batch.of(args.objects_operation_data).map(([row, changes]) => ({
         row,
         operations: parseOperations(changes),
       }));
@@ -120,22 +121,22 @@ function putFunctions(change: 'insert' | 'replace'): Readonly<Record<string, Cru
         givingRows(crud.rows.put(change, args.space, args.object, options), options),
     }),
     [`${change}_many`]: crudFunction({
-      summary: `${verb} tuples: those of a replica set in one transaction`,
+      summary: `${verb} tuples in a batch`,
       errorClass: many,
       gives: 'many',
       args: { space, tuples: z.array(tuple), opts: writeMany },
       run: (crud, args, options) => {
-        const rows = args.tuples.map((row) => ({ row }));
+        const rows = Batch.of(args.tuples).map((row) => ({ row }));
         return manyWritten(crud, { change, name: args.space, rows }, options);
       },
     }),
     [`${change}_object_many`]: crudFunction({
-      summary: `${verb} objects: those of a replica set in one transaction`,
+      summary: `${verb} objects in a batch`,
       errorClass: many,
       gives: 'many',
       args: { space, objects: z.array(object), opts: writeManyObjects },
       run: (crud, args, options) => {
-        const rows = args.objects.map((row) => ({ row }));
+        const rows = Batch.of(args.objects).map((row) => ({ row }));
         return manyWritten(crud, { change, name: args.space, rows }, options);
       },
     }),
@@ -144,7 +145,7 @@ function putFunctions(change: 'insert' | 'replace'): Readonly<Record<string, Cru
 
 async function manyWritten(
   crud: CrudRouter,
-  given: { readonly change: ManyChange; readonly name: string; readonly rows: readonly ManyRow[] },
+  given: { readonly change: ManyChange; readonly name: string; readonly rows: Batch<ManyRow> },
   options: Parameters<CrudRouter['many']['write']>[3],
 ): Promise<CrudAnswer> {
   const { change, name, rows } = given;

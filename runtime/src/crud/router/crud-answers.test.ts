@@ -1,16 +1,19 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { systemClock } from '../../foundation/clock.ts';
+import { Turns } from '../../foundation/turns.ts';
 import { encode } from '../../net/core/msgpack/encode.ts';
 import { returnedBy } from './crud-answers.ts';
 
 describe('answers of crud', () => {
-  it('tell what was written beside a row that cannot be sent back', () => {
+  it('tell what was written beside a row that cannot be sent back', async () => {
     const row = [2, null, 2n ** 64n];
     const error = { at: 1, row, tuple: undefined, field: undefined, message: 'No.' };
     const written = { space: 'goods', format: [], rows: encode([1, 5]) };
     const errors = [{ ...error, kind: 'failed', code: 'TUPLE_INVALID' }] as const;
     const answer = { kind: 'many', outcome: { written, count: 1, errors }, gives: 'rows' } as const;
-    const [result, told] = returnedBy(answer, 'InsertManyError', new Map());
+    const router = { notNullFields: () => new Map(), turns: new Turns(systemClock) };
+    const [result, told] = await returnedBy(answer, 'InsertManyError', router);
     assert.notEqual(result, null);
     assert.partialDeepStrictEqual(told, [{ code: 'TUPLE_INVALID', at: 1, operation_data: null }]);
   });

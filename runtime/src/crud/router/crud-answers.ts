@@ -1,11 +1,13 @@
 /** What operations give, as clients of the ancestor know it: `{ rows, metadata }`, and errors as maps. */
 
 import { ClusterError } from '../../foundation/errors.ts';
+import type { Turns } from '../../foundation/turns.ts';
 import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import { skip } from '../../net/core/msgpack/skip.ts';
 import { EncodedValue } from '../../net/core/values/encoded-value.ts';
 import type { Value } from '../../net/core/values/values.ts';
 import { describeFormat, type NotNullFields } from '../core/fields.ts';
+import { Batch } from './batch.ts';
 import { type CrudRows, toValues } from './crud-rows.ts';
 import type { ManyError, ManyOutcome } from './many-operations.ts';
 import type { GivenRow } from './place-rows.ts';
@@ -27,11 +29,12 @@ export type CrudAnswer =
 export type ErrorMap = { readonly [key: string]: Value };
 
 /** The two values that a function returns over the binary protocol: a result, and an error. */
-export function returnedBy(
+export async function returnedBy(
   answer: CrudAnswer,
   errorClass: string,
-  notNull: NotNullFields,
-): readonly unknown[] {
+  router: { readonly notNullFields: () => NotNullFields; readonly turns: Turns },
+): Promise<readonly unknown[]> {
+  const notNull = router.notNullFields();
   switch (answer.kind) {
     case 'rows':
       return [encodedRows(answer.rows, notNull), null];
@@ -41,14 +44,30 @@ export function returnedBy(
       const result =
         answer.gives === 'format' ? formatMap(written, notNull) : encodedRows(written, notNull);
       // As in Tarantool's crud, rows that never reached a storage come last.
-      const told = errors
-        .toSorted((a, b) => Number(a.tuple === undefined) - Number(b.tuple === undefined))
-        .map((error) => manyErrorMap(errorClass, error));
-      return [isEmpty ? null : result, told.length === 0 ? null : told];
+      const sorted = errors.toSorted(
+        (a, b) => Number(a.tuple === undefined) - Number(b.tuple === undefined),
+      );
+      const told = errors.length === 0 ? null : await errorList(errorClass, sorted, router.turns);
+      return [isEmpty ? null : result, told];
     }
     default:
       return [answer.encoded ?? answer.value, null];
   }
+}
+
+/** A long list is encoded here, in slices, because the server would encode it without a pause. */
+async function errorList(
+  errorClass: string,
+  errors: readonly ManyError[],
+  turns: Turns,
+): Promise<readonly ErrorMap[] | EncodedValue> {
+  const toMap = (error: ManyError): ErrorMap => manyErrorMap(errorClass, error);
+  const batch = Batch.of(errors).map(toMap);
+  if (!batch.isSplit) return errors.map(toMap);
+  const writer = new MsgpackWriter();
+  writer.arrayHeader(errors.length);
+  for await (const maps of batch.inTurns(turns)) for (const map of maps) writer.value(map);
+  return new EncodedValue(writer.bytes.subarray(0, writer.length));
 }
 
 export function formatMap(
@@ -83,7 +102,7 @@ export function errorMap(errorClass: string, error: ClusterError): ErrorMap {
   return describe(typeof own === 'string' ? own : errorClass, { code, message, field });
 }
 
-export function manyErrorMap(errorClass: string, error: ManyError): ErrorMap {
+function manyErrorMap(errorClass: string, error: ManyError): ErrorMap {
   const { at, row, tuple = asValue(row), kind } = error;
   const name = kind === 'failed' ? errorClass : 'NotPerformedError';
   return { ...describe(name, error), at, kind, operation_data: tuple };

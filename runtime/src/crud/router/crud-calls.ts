@@ -9,6 +9,7 @@ import type { z } from 'zod';
 import { brokenRule } from '../../contract/broken-rule.ts';
 import { errorNumber } from '../../foundation/error-numbers.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import type { Turns } from '../../foundation/turns.ts';
 import { ReturnedValues } from '../../net/core/iproto/call-result.ts';
 import type { RoleFunction } from '../../roles/api/define-role.ts';
 import type { CrudFunction } from '../functions/crud-function.ts';
@@ -17,6 +18,7 @@ import { infoFunctions } from '../functions/info-functions.ts';
 import { rowFunctions } from '../functions/row-functions.ts';
 import { spaceFunctions } from '../functions/space-functions.ts';
 import { statsFunctions } from '../functions/stats-functions.ts';
+import { Batch } from './batch.ts';
 import { errorMap, returnedBy } from './crud-answers.ts';
 import type { CrudRouter } from './crud-router.ts';
 import { openArgument } from './encoded-arguments.ts';
@@ -46,11 +48,14 @@ async function callCrud(
   definition: CrudFunction,
   given: Readonly<Record<string, unknown>>,
 ): Promise<ReturnedValues> {
-  const args = parseArguments(definition, given);
+  const args =
+    definition.gives === 'many'
+      ? await parseBatchArguments(definition, given, crud.turns)
+      : parseArguments(definition, given);
   const { errorClass } = definition;
   try {
     const answer = await definition.run(crud, args);
-    return new ReturnedValues(...returnedBy(answer, errorClass, crud.notNullFields()));
+    return new ReturnedValues(...(await returnedBy(answer, errorClass, crud)));
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
     const told = errorMap(errorClass, error);
@@ -61,16 +66,49 @@ async function callCrud(
 export function parseArguments(definition: CrudFunction, given: unknown): unknown {
   const parsed = definition.args.safeParse(given);
   if (parsed.success) return parsed.data;
-  const issue = parsed.error.issues[0];
+  throw invalidArgument(parsed.error.issues[0]);
+}
+
+/** Checks every slice before any is written. The rows stay a `Batch`, unless they fit in one slice. */
+async function parseBatchArguments(
+  definition: CrudFunction,
+  given: Readonly<Record<string, unknown>>,
+  turns: Turns,
+): Promise<unknown> {
+  const [name = '', batch] =
+    Object.entries(given).find(([, value]) => value instanceof Batch) ?? [];
+  if (!(batch instanceof Batch)) return parseArguments(definition, given);
+  if (batch.count === 0) return parseArguments(definition, { ...given, [name]: [] });
+  let args: object = {};
+  let offset = 0;
+  for await (const rows of batch.inTurns(turns)) {
+    const parsed = definition.args.safeParse({ ...given, [name]: rows });
+    if (!parsed.success) throw invalidArgument(shifted(parsed.error.issues[0], name, offset));
+    args = parsed.data;
+    offset += rows.length;
+  }
+  return batch.isSplit ? { ...args, [name]: batch } : args;
+}
+
+type Issue = z.core.$ZodIssue | undefined;
+
+/** With the row's position in the batch instead of in its slice. */
+function shifted(issue: Issue, name: string, offset: number): Issue {
+  const [argument, at, ...rest] = issue?.path ?? [];
+  if (issue === undefined || argument !== name || typeof at !== 'number') return issue;
+  return { ...issue, path: [name, offset + at, ...rest] };
+}
+
+function invalidArgument(issue: Issue): ClusterError {
   const field = fieldOf(issue);
-  throw new ClusterError('REQUEST_INVALID', {
+  return new ClusterError('REQUEST_INVALID', {
     field,
     message: `${field}: ${brokenRule(issue)}`,
     protocolNumber: errorNumber.PROC_LUA,
   });
 }
 
-function fieldOf(issue: z.core.$ZodIssue | undefined): string {
+function fieldOf(issue: Issue): string {
   const unknown = issue?.code === 'unrecognized_keys' ? issue.keys.slice(0, 1) : [];
   return [...(issue?.path ?? []), ...unknown].join('.') || 'arguments';
 }

@@ -1,5 +1,6 @@
 /** All operations of crud, from any instance of the cluster. */
 import type { Clock } from '../../foundation/clock.ts';
+import { Turns } from '../../foundation/turns.ts';
 import type { RouterService } from '../../sharding/router/router-service.ts';
 import { type NotNullFields, noNotNullFields } from '../core/fields.ts';
 import type { LaneTargets } from '../fast-path/lane-targets.ts';
@@ -41,6 +42,8 @@ export class CrudRouter {
   readonly whole: ReturnType<typeof measuredWhole>;
   readonly info: InfoOperations;
   readonly stats: CrudStats;
+  /** The slices of all batches share it, so many batches delay other work no more than one. */
+  readonly turns: Turns;
   readonly notNullFields: () => NotNullFields;
 
   constructor(options: CrudRouterOptions) {
@@ -54,7 +57,8 @@ export class CrudRouter {
     this.stats = stats;
     const shortcut = targets && new RowShortcut({ router, targets, clock });
     this.rows = measuredRows(new RowOperations(requests, calls, shortcut), stats);
-    this.many = measuredMany(new ManyOperations(requests, calls), stats);
+    this.turns = new Turns(clock);
+    this.many = measuredMany(new ManyOperations(requests, calls, this.turns), stats);
     this.selects = measuredSelects(new SelectOperations({ requests, spaces, calls, stats }), stats);
     this.whole = measuredWhole(new SpaceOperations(requests, calls), stats);
     this.info = new InfoOperations(options, spaces, calls, this.notNullFields);

@@ -1,13 +1,16 @@
 /**
- * Writes of many rows: those of one replica set are one transaction, those of different ones know nothing of each other.
+ * Batch writes. A batch is written one slice after another, and a slice is one independent transaction per replica set.
+ * Routers and storages serve other requests and renew their leases between slices.
  *
  * What was not done, because a bucket was on its way or a leader gave way, is done again for those rows alone.
  */
 
 import { assert } from '../../foundation/assert.ts';
 import { ClusterError, type ErrorCode } from '../../foundation/errors.ts';
+import type { Turns } from '../../foundation/turns.ts';
 import { encode, MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import type { Tuple } from '../../net/core/values/values.ts';
+import { FAILED_ROWS_MAX, requireRollbackSize } from '../core/batch-limits.ts';
 import type { CrudOptions } from '../core/call-options.ts';
 import { widestOf } from '../core/common-space.ts';
 import { type CrudSpace, schemaHash } from '../core/crud-space.ts';
@@ -21,6 +24,7 @@ import type {
   WriteManyResult,
 } from '../core/storage-messages.ts';
 import type { Moved } from '../storage/storage-writes.ts';
+import { Batch } from './batch.ts';
 import { type CrudRows, returnedFields, rowsOf, toValues } from './crud-rows.ts';
 import { type GivenRow, type Operations, type Placed, placeGivenRow } from './place-rows.ts';
 import type { SendRequest, SpaceRequests } from './space-requests.ts';
@@ -65,6 +69,15 @@ interface Pending extends NumberedRow {
   readonly changes: Tuple;
 }
 
+/** Why a row is not sent. */
+type Reason = Pick<ManyError, 'kind' | 'code' | 'message'>;
+
+const leftOut: Reason = {
+  kind: 'left-out',
+  code: 'REQUEST_INVALID',
+  message: 'The row was not written, because another one of the request failed.',
+};
+
 /** In the place of a replica set: nobody is known to have the bucket. */
 const NOBODY = '';
 const noOwner: Refused = {
@@ -76,8 +89,10 @@ const noOwner: Refused = {
 export class ManyOperations {
   readonly #requests: SpaceRequests;
   readonly #calls: StorageCalls;
+  readonly #turns: Turns;
 
-  constructor(requests: SpaceRequests, calls: StorageCalls) {
+  constructor(requests: SpaceRequests, calls: StorageCalls, turns: Turns) {
+    this.#turns = turns;
     this.#requests = requests;
     this.#calls = calls;
   }
@@ -85,21 +100,38 @@ export class ManyOperations {
   async write(
     change: ManyChange,
     name: string,
-    rows: readonly ManyRow[],
+    rows: readonly ManyRow[] | Batch<ManyRow>,
     options: CrudOptions,
   ): Promise<ManyOutcome> {
-    if (rows.length === 0) {
+    let batch = Batch.of(rows);
+    if (batch.count === 0) {
       const message = 'At least one row is expected.';
       throw new ClusterError('REQUEST_INVALID', { field: 'tuples', message });
     }
-    const work = new ManyWork({ change, name, options, calls: this.#calls }, rows);
-    try {
-      await this.#requests.run(name, options, (space, isLast) => work.make(space, isLast));
-    } catch (error) {
-      if (!work.hasBegun || !(error instanceof ClusterError)) throw error;
-      work.giveUp(error);
+    if (options.rollbackOnError === true) {
+      requireRollbackSize(batch.count);
+      batch = await batch.joined(this.#turns);
     }
+    const call = { change, name, options, calls: this.#calls, requests: this.#requests };
+    const isRefused = batch.isSplit && !(await this.#check(call, batch));
+    const work = new ManyWork(call, isRefused);
+    for await (const slice of batch.inTurns(this.#turns)) await work.write(slice);
     return work.outcome();
+  }
+
+  /**
+   * Reads all slices before the first is written, so that a malformed row fails the call with nothing done.
+   * False if `stopOnError` is set and some row cannot be sent.
+   */
+  async #check(call: ManyWorkOptions, batch: Batch<ManyRow>): Promise<boolean> {
+    let isSendable = true;
+    for await (const slice of batch.inTurns(this.#turns)) {
+      if (!isSendable || call.options.stopOnError !== true) continue;
+      const trial = new ManyWork(call, true);
+      await trial.write(slice);
+      isSendable = trial.outcome().errors.every(({ kind }) => kind !== 'failed');
+    }
+    return isSendable;
   }
 }
 
@@ -108,6 +140,7 @@ interface ManyWorkOptions {
   readonly name: string;
   readonly options: CrudOptions;
   readonly calls: StorageCalls;
+  readonly requests: SpaceRequests;
 }
 
 /** One call: the rows that are left, and what has become of the others. */
@@ -115,22 +148,59 @@ class ManyWork {
   readonly #options: ManyWorkOptions;
   readonly #written = new MsgpackWriter();
   readonly #errors: ManyError[] = [];
-  readonly #count: number;
-  #left: readonly NumberedRow[];
+  readonly #sendsNothing: boolean;
+  /** Replica sets that get no further slices. */
+  readonly #closed = new Map<string, Reason>();
+  /** Those that join them when the current slice ends. */
+  readonly #closing = new Map<string, Reason>();
+  /** Replica sets that refused the latest attempt. */
+  readonly #refusing = new Set<string>();
+  /** Set when no further slice can be sent at all. */
+  #ended: Reason | undefined;
+  #count = 0;
+  /** Of the current slice. */
+  #left: readonly NumberedRow[] = [];
+  /** Undefined until the first slice is sent. */
   #space: CrudSpace | undefined;
 
-  constructor(options: ManyWorkOptions, rows: readonly ManyRow[]) {
+  constructor(options: ManyWorkOptions, sendsNothing: boolean) {
     this.#options = options;
-    this.#count = rows.length;
-    this.#left = rows.map((row, at) => ({ ...row, at }));
+    this.#sendsNothing = sendsNothing;
   }
 
-  /** Was anything asked of a storage? */
-  get hasBegun(): boolean {
-    return this.#space !== undefined;
+  /** Writes the next slice, which gets the whole timeout. */
+  async write(rows: readonly ManyRow[]): Promise<void> {
+    const { name, options, requests } = this.#options;
+    this.#requireFewErrors();
+    this.#left = rows.map((row, at) => ({ ...row, at: this.#count + at }));
+    this.#count += rows.length;
+    if (this.#ended !== undefined) {
+      this.#skip(this.#left, this.#ended);
+      return;
+    }
+    try {
+      await requests.run(name, options, (space, isLast) => this.#make(space, isLast));
+    } catch (error) {
+      if (this.#space === undefined || !(error instanceof ClusterError)) throw error;
+      this.#giveUp(error);
+    }
+    for (const [set, reason] of this.#closing) this.#closed.set(set, reason);
   }
 
-  make(space: CrudSpace, isLast: boolean): SendRequest<null> {
+  #requireFewErrors(): void {
+    const { length } = this.#errors;
+    if (length <= FAILED_ROWS_MAX) return;
+    const first = this.#errors.find(({ kind }) => kind === 'failed') ?? this.#errors[0];
+    throw new ClusterError('PARTLY_DONE', {
+      message: `The batch stopped at the limit of ${FAILED_ROWS_MAX} failed rows. Of its first ${this.#count} rows, ${this.#count - length} are known to be written; later rows were not sent. The first error: ${first?.message ?? ''}`,
+    });
+  }
+
+  #skip(rows: readonly NumberedRow[], reason: Reason): void {
+    for (const row of rows) this.#errors.push({ ...placeOf(row), ...reason, field: undefined });
+  }
+
+  #make(space: CrudSpace, isLast: boolean): SendRequest<null> {
     // Refused before anything is sent.
     returnedFields(space, this.#options.options);
     const pending = this.#place(space, isLast);
@@ -145,15 +215,19 @@ class ManyWork {
     // Rows that were written before may have more fields.
     this.#space = widestOf([space, this.#space ?? space]) ?? space;
     this.#left = [];
+    this.#refusing.clear();
     const answers = await Promise.all(
       [...this.#bySet(pending)].map(([set, rows]) => this.#send(space, { set, rows, timeoutMs })),
     );
     return answers.find((answer) => answer !== undefined) ?? { kind: 'done', result: null };
   }
 
-  giveUp(error: ClusterError): void {
+  /** Later slices would each wait for the same failure, so they skip the replica sets that caused it. */
+  #giveUp(error: ClusterError): void {
     for (const row of this.#left) this.#errors.push(errorOf(row, error));
-    this.#left = [];
+    if (this.#refusing.size === 0) this.#ended = afterFailure(error);
+    for (const set of this.#refusing) this.#closing.set(set, afterFailure(error));
+    this.#refusing.clear();
   }
 
   outcome(): ManyOutcome {
@@ -169,7 +243,6 @@ class ManyWork {
   #place(space: CrudSpace, isLast: boolean): readonly Pending[] {
     const { options, calls } = this.#options;
     const { group = DEFAULT_GROUP, skipsNullability } = options;
-    const { stopOnError, rollbackOnError = false } = options;
     const placing = {
       skipsNullability,
       bucketCount: calls.bucketCount(group),
@@ -185,10 +258,16 @@ class ManyWork {
         this.#errors.push(errorOf(one, error));
       }
     }
+    return this.#sendable(pending);
+  }
+
+  #sendable(pending: readonly Pending[]): readonly Pending[] {
+    const { stopOnError, rollbackOnError = false } = this.#options.options;
     const isWhole = pending.length === this.#left.length;
-    if (isWhole || !(stopOnError === true || rollbackOnError)) return pending;
-    const kind = rollbackOnError ? 'taken-back' : 'left-out';
-    this.#errors.push(...pending.map((row) => notSent(row, kind)));
+    const isStopped = !isWhole && (stopOnError === true || rollbackOnError);
+    if (!isStopped && !this.#sendsNothing) return pending;
+    if (!this.#sendsNothing) this.#ended = leftOut;
+    this.#skip(pending, rollbackOnError ? { ...leftOut, kind: 'taken-back' } : leftOut);
     return [];
   }
 
@@ -212,8 +291,13 @@ class ManyWork {
   ): Promise<Refused | Stale | undefined> {
     const { set, rows, timeoutMs } = to;
     const { options, calls } = this.#options;
+    const closed = this.#closed.get(set);
+    if (closed !== undefined) {
+      this.#skip(rows, closed);
+      return undefined;
+    }
     if (set === NOBODY) {
-      this.#left = [...this.#left, ...rows];
+      this.#keep(set, rows);
       const ids = rows.map(({ placed }) => placed.bucketId);
       return calls.lost(options.group ?? DEFAULT_GROUP, ids) ?? noOwner;
     }
@@ -222,16 +306,23 @@ class ManyWork {
     try {
       const { answer } = await calls.ofReplicaSet<WriteManyResult>(set, call);
       if (answer.kind === 'done') {
-        this.#take(rows, answer.result);
+        this.#take(set, rows, answer.result);
         return undefined;
       }
-      this.#left = [...this.#left, ...rows];
+      this.#keep(set, rows);
       return answer.kind === 'refused' ? this.#learn(rows, answer) : answer;
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
       for (const row of rows) this.#errors.push(errorOf(row, error));
+      this.#closing.set(set, afterFailure(error));
       return undefined;
     }
+  }
+
+  /** For the next attempt. */
+  #keep(set: string, rows: readonly Pending[]): void {
+    this.#left = [...this.#left, ...rows];
+    this.#refusing.add(set);
   }
 
   /** Gives why the rows have to be tried again. */
@@ -261,7 +352,9 @@ class ManyWork {
     };
   }
 
-  #take(rows: readonly Pending[], { rows: written, errors }: WriteManyResult): void {
+  #take(set: string, rows: readonly Pending[], { rows: written, errors }: WriteManyResult): void {
+    if (errors.length > 0 && this.#options.options.stopOnError === true)
+      this.#closing.set(set, leftOut);
     this.#written.raw(written, 0, written.length);
     for (const { at, kind, code, message, field } of errors) {
       const row = rows[at];
@@ -277,9 +370,13 @@ function placeOf(
   return { at: one.at, row: one.row, tuple: one.placed?.values };
 }
 
-function notSent(row: Pending, kind: 'left-out' | 'taken-back'): ManyError {
-  const message = 'The row was not written, because another one of the request failed.';
-  return { ...placeOf(row), kind, code: 'REQUEST_INVALID', message, field: undefined };
+function afterFailure({ code, message }: ClusterError): Reason {
+  return {
+    kind: 'left-out',
+    // The outcome of a row that was never sent is known.
+    code: code === 'OUTCOME_UNKNOWN' ? leftOut.code : code,
+    message: `The row was not sent, because an earlier slice of the batch failed: ${message}`,
+  };
 }
 
 function errorOf(row: NumberedRow, { code, message, field }: ClusterError): ManyError {

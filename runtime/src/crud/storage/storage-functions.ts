@@ -2,6 +2,7 @@
 
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError, type ErrorCode } from '../../foundation/errors.ts';
+import { Turns } from '../../foundation/turns.ts';
 import type { RoleFunction } from '../../roles/api/define-role.ts';
 import type { SpaceStorage } from '../../sharding/spaces/space-access.ts';
 import {
@@ -33,7 +34,7 @@ export function crudStorageFunctions({
   checksBucket = () => false,
 }: CrudStorageOptions): Readonly<Record<string, RoleFunction>> {
   const reads = new StorageReads({ storage, clock });
-  const writes = new StorageWrites({ storage, checksBucket });
+  const writes = new StorageWrites({ storage, checksBucket, turns: new Turns(clock) });
   return {
     get: answering((request) => reads.get(getRequestSchema.parse(request))),
     border: answering((request) => reads.border(borderRequestSchema.parse(request))),

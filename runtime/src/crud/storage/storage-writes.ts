@@ -6,6 +6,7 @@
  */
 
 import { ClusterError } from '../../foundation/errors.ts';
+import type { Turns } from '../../foundation/turns.ts';
 import {
   copyTuple,
   decodeAs,
@@ -20,6 +21,7 @@ import type { Transaction, UpdateOperation } from '../../storage/core/engine.ts'
 import { fieldCount } from '../../storage/core/memory/raw-values.ts';
 import { refuseOwnSpace } from '../../storage/core/spaces/own-spaces.ts';
 import { encodeTuple } from '../../storage/core/spaces/tuple-bytes.ts';
+import { SMALL_BATCH_ROWS } from '../core/batch-limits.ts';
 import type { CrudSpace } from '../core/crud-space.ts';
 import { copyFields } from '../core/scan-rows.ts';
 import { fixedFieldsOf } from '../core/sharding-key.ts';
@@ -39,6 +41,8 @@ type Operations = readonly UpdateOperation[];
 export interface StorageWritesOptions {
   readonly storage: () => SpaceStorage;
   readonly checksBucket: () => boolean;
+  /** Slices that arrive together are written one per turn of the event loop. */
+  readonly turns: Turns;
 }
 
 export class StorageWrites {
@@ -73,7 +77,8 @@ export class StorageWrites {
   /** All rows that can be written are, unless one that cannot stops the others or takes them back. */
   async writeMany(request: WriteManyRequest): Promise<WriteManyResult | Stale> {
     refuseOwnSpace(request.space);
-    const { storage } = this.#options;
+    const { storage, turns } = this.#options;
+    if (fieldCount(request.tuples, 0) > SMALL_BATCH_ROWS) await turns.next();
     try {
       return await storage().write((transaction) => {
         const written = this.#writeEach(transaction, request);
@@ -215,8 +220,9 @@ class TakenBack extends Error {
 function takeBack({ errors }: WriteManyResult, request: WriteManyRequest): WriteManyResult {
   const count = fieldCount(request.tuples, 0);
   const message = 'The row was taken back, because another one of the request failed.';
+  const failedAt = new Set(errors.map(({ at }) => at));
   const others = Array.from({ length: count }, (_, at) => at)
-    .filter((at) => errors.every((error) => error.at !== at))
+    .filter((at) => !failedAt.has(at))
     .map((at): RowError => ({ at, kind: 'taken-back', code: 'REQUEST_INVALID', message }));
   return { rows: new Uint8Array(), errors: [...errors, ...others] };
 }

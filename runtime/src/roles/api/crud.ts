@@ -130,7 +130,7 @@ export interface Crud {
     key: unknown,
     options?: CrudRowOptions,
   ): Promise<Row | undefined>;
-  /** Rows of one replica set are written in one transaction; those of others know nothing of it. */
+  /** Writes slices of 1,000 rows, each as one transaction per replica set. With `rollbackOnError` there is one slice. */
   insertMany<Row extends object = CrudRow>(
     space: string,
     rows: readonly Row[],

@@ -18,7 +18,25 @@ function run(work: typeof updateTuple, operations: Value): readonly Value[] {
   return decode(work({ bytes, start: 0, end: bytes.length }, given, fields)) as readonly Value[];
 }
 
+function nested(levels: number): Value {
+  return levels === 0 ? 1 : [nested(levels - 1)];
+}
+
 describe('updates of values within fields', () => {
+  it('nest a row up to 128 levels, counting the path to the value', () => {
+    for (const work of [updateTuple, upsertTuple]) {
+      for (const operator of ['=', '!']) {
+        assert.partialDeepStrictEqual(run(work, [[operator, 'm.a.c', nested(125)]])[1], {
+          a: { c: nested(125) },
+        });
+        assert.throws(() => run(work, [[operator, 'm.a.c', nested(126)]]), {
+          code: 'TUPLE_INVALID',
+          message: /limit of 128 levels/,
+        });
+      }
+    }
+  });
+
   const ofMaps: readonly (readonly [Value, Value])[] = [
     [['=', 'm.a.b', 9], { a: { b: 9 } }],
     [['=', 'm["a"].b', 9], { a: { b: 9 } }],
