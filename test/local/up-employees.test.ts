@@ -32,6 +32,11 @@ interface Conditioned {
   };
 }
 
+function instanceNameOf(pid: number): string {
+  const environment = isAlive(pid) ? readFileSync(`/proc/${pid}/environ`, 'utf8') : '';
+  return /TONEARM_INSTANCE_NAME=([^\0]*)/.exec(environment)?.[1] ?? '';
+}
+
 describe('employees on a laptop', needsKubectl, () => {
   const up = new TonearmUp();
   let router = '';
@@ -161,6 +166,36 @@ describe('employees on a laptop', needsKubectl, () => {
     await scaled(3);
     await scaled(2);
     assert.deepEqual(await find('jane'), JANE);
+  });
+
+  it('fails over after losing its only router and both storage leaders at once', async () => {
+    const leaders = (await statuses()).filter(({ replicaSet }) => replicaSet?.writable);
+    const names = leaders.map(({ name }) => name);
+    assert.equal(names.length, 3);
+    // Frozen with their launchers, as on a lost node: nothing releases a lease, and nothing restarts.
+    const pids = processesIn(up.folder).filter((pid) => names.includes(instanceNameOf(pid)));
+    assert.ok(pids.length >= 3, `${pids.length} processes`);
+    for (const pid of pids) process.kill(pid, 'SIGSTOP');
+    try {
+      await up.kubectl('delete', 'pod', 'employees-router-1-0', '--force', '--grace-period=0');
+      for (const id of ['a', 'b', 'c', 'd', 'e', 'f']) {
+        await up.wait(`employee ${id} is stored`, async () => {
+          const status = await post({ ...JANE, employee_id: id }).catch(() => 0);
+          return status === 201 || status === 409;
+        });
+      }
+      assert.deepEqual(await find('jane'), JANE);
+    } finally {
+      for (const pid of pids.filter(isAlive)) process.kill(pid, 'SIGCONT');
+    }
+    await up.wait('the old leaders follow, with the new config', async () => {
+      const all = await statuses().catch(() => []);
+      const old = all.filter(({ name }) => names.includes(name) && name.includes('storage'));
+      const follows = old.every(({ uuid, replicaSet }) => replicaSet?.leader !== uuid);
+      return (
+        old.length === 2 && follows && new Set(all.map((one) => one.config.version)).size === 1
+      );
+    });
   });
 
   it('keeps its rows when the cluster is deleted and applied again', async () => {

@@ -317,7 +317,8 @@ export class PlanApplier {
         await kube.evict({ namespace, name }, { preconditions: { uid } });
       } else {
         const preconditions = { uid, resourceVersion: action.resourceVersion };
-        await kube.delete(RESOURCES.pods, { namespace, name }, { preconditions });
+        const grace = action.isForced === true ? { gracePeriodSeconds: 0 } : {};
+        await kube.delete(RESOURCES.pods, { namespace, name }, { preconditions, ...grace });
       }
     } catch (error) {
       if (!(error instanceof KubeError) || !DECIDE_AGAIN.includes(error.status)) throw error;

@@ -33,6 +33,7 @@ import { keepStatefulSets } from './rules/keep-stateful-sets.ts';
 import { leaveCordonedNodes } from './rules/leave-cordoned-nodes.ts';
 import { refuseTakenNames } from './rules/refuse-taken-names.ts';
 import { refuseUnsupported } from './rules/refuse-unsupported.ts';
+import { releaseStrandedPods } from './rules/release-stranded-pods.ts';
 import { removeReplicaSets } from './rules/remove-replica-sets.ts';
 import { removeUnusedEtcd } from './rules/remove-unused-etcd.ts';
 import { reportHealth } from './rules/report-health.ts';
@@ -76,6 +77,7 @@ const rules: readonly Rule[] = [
   awaitLeavingPods,
 
   // Pods and leaders.
+  releaseStrandedPods,
   rollPods,
   leaveCordonedNodes,
 

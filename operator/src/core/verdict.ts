@@ -84,6 +84,8 @@ export type Action =
       readonly name: string;
       readonly uid: string;
       readonly resourceVersion: string | undefined;
+      /** Without waiting for its kubelet. */
+      readonly isForced?: boolean;
     }
   | { readonly kind: 'add-finalizer'; readonly name: string }
   | { readonly kind: 'drop-finalizer'; readonly name: string }

@@ -151,3 +151,33 @@ describe('decideParticipants', () => {
     });
   }
 });
+
+describe('a change with a provider that replaces instance a by f', () => {
+  const decide = (missing: string, { weight = 0, alias = 'a' } = {}): string => {
+    const next = topology('-abcdef');
+    const blank = next.servers[uuid('f')];
+    assert.ok(typeof blank === 'object');
+    const answer = decideParticipants({
+      previous: topology('abcde'),
+      next: topologySchema.parse({
+        servers: { ...next.servers, [uuid('f')]: { ...blank, alias } },
+        replicasets: { [R]: { alias: 'set', weight, failover_priority: [uuid('b')] } },
+      }),
+      authority: 'provider',
+      missing: missing.split('').map(uuid),
+    });
+    if (answer.kind === 'refused') return 'refused';
+    return answer.participants.map(({ httpUri }) => httpUri[0]).join('');
+  };
+
+  it('counts the replacement towards the majority', () => {
+    assert.equal(decide('abc'), 'def');
+    assert.equal(decide('abc', { alias: 'another' }), 'refused');
+  });
+
+  it('needs no majority while a storage keeps the config', () => {
+    assert.equal(decide('abcd', { weight: 1 }), 'ef');
+    assert.equal(decide('abcd'), 'refused');
+    assert.equal(decide('abcde', { weight: 1 }), 'refused');
+  });
+});

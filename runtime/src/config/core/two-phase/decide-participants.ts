@@ -4,6 +4,8 @@
  * With a state provider its record of the head allows one successor of each config, whoever prepares: then it is enough
  * that all enabled instances of the wanted config prepare, and some that are known to be down may be left out as long
  * as a majority of the old and of the new instances holds the config (they are the only ones who keep it).
+ * A change that only replaces instances which lost their data must not wait for that majority: the replacement may be
+ * the only failover coordinator. It needs a majority of the new instances, or one that stores buckets and so has a disk.
  * Without one, two changes exclude each other only because they share participants that prepare one at a time: all
  * enabled instances of the old and of the new config must prepare. One that is lost could never be expelled then; so a
  * change may leave out those that it expels, as long as a majority of the old instances prepares.
@@ -25,7 +27,6 @@ export type ParticipantsAnswer =
   | { readonly kind: 'refused'; readonly reason: string };
 
 export function decideParticipants(question: ParticipantsQuestion): ParticipantsAnswer {
-  const before = enabledParticipants(question.previous);
   const after = enabledParticipants(question.next);
   if (after.length === 0) return refused('the wanted config has no enabled instance');
   const isMissing = (participant: Participant): boolean =>
@@ -41,6 +42,13 @@ export function decideParticipants(question: ParticipantsQuestion): Participants
     );
   }
 
+  return decideWithProvider(question);
+}
+
+function decideWithProvider(question: ParticipantsQuestion): ParticipantsAnswer {
+  const before = enabledParticipants(question.previous);
+  const after = enabledParticipants(question.next);
+  const isMissing = ({ uuid }: Participant): boolean => question.missing.includes(uuid);
   const joining = after.filter((one) => !before.some((old) => old.uuid === one.uuid));
   const absent = joining.filter(isMissing);
   if (absent.length > 0) {
@@ -50,16 +58,35 @@ export function decideParticipants(question: ParticipantsQuestion): Participants
   }
   const alive = after.filter((participant) => !isMissing(participant));
   if (alive.length === after.length) return { kind: 'participants', participants: after };
-  if (alive.length * 2 <= after.length) {
+  const hasMajority = alive.length * 2 > after.length;
+  const kept = before.filter((old) => alive.some((one) => one.uuid === old.uuid));
+  const isKept = hasMajority ? kept.length > 0 : kept.some((one) => isStorage(question.next, one));
+  if (isKept && onlyReplaces(question)) return { kind: 'participants', participants: alive };
+  if (!hasMajority) {
     return refused(`only ${alive.length} of ${after.length} enabled instances are up: no majority`);
   }
-  const kept = before.filter((old) => alive.some((one) => one.uuid === old.uuid));
   if (kept.length * 2 <= before.length && before.length > 0) {
     return refused(
       `only ${kept.length} of ${before.length} instances of the present config are up: no majority`,
     );
   }
   return { kind: 'participants', participants: alive };
+}
+
+/** The same names in the same replica sets, some of them under a new UUID. */
+function onlyReplaces({ previous, next }: ParticipantsQuestion): boolean {
+  const namesIn = ({ servers }: Topology): string =>
+    Object.values(servers)
+      .flatMap((one) => (one === 'expelled' ? [] : [`${one.replicaset_uuid} ${one.alias}`]))
+      .toSorted()
+      .join('\n');
+  const hasNew = Object.keys(next.servers).some((uuid) => previous.servers[uuid] === undefined);
+  return hasNew && namesIn(previous) === namesIn(next);
+}
+
+function isStorage({ servers, replicasets }: Topology, { uuid }: Participant): boolean {
+  const server = servers[uuid];
+  return typeof server === 'object' && (replicasets[server.replicaset_uuid]?.weight ?? 0) > 0;
 }
 
 /** Who is left out and must not be, where no state provider keeps the decision. */

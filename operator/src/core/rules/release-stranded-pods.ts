@@ -1,0 +1,48 @@
+/**
+ * A StatefulSet does not replace a pod on a lost node, because no kubelet confirms that it has stopped. That protects
+ * volumes. A pod without data needs no such protection: its replacement is a new instance, and the old one is expelled.
+ * So once Kubernetes has decided to delete such a pod, the operator completes the deletion.
+ */
+import type { Pod } from '../../api/kube-object.ts';
+import { mayHaveBuckets } from '../buckets.ts';
+import { replicaSetUuidOf } from '../identity.ts';
+import { isDown, seatsOf } from '../seats.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
+import { act, type Verdict } from '../verdict.ts';
+import { memberSets } from '../wanted-sets.ts';
+
+export function releaseStrandedPods(snapshot: ClusterSnapshot): readonly Verdict[] {
+  if (snapshot.config === undefined) return [];
+  return memberSets(snapshot)
+    .filter(({ spec }) => spec.volume === undefined)
+    .filter((replicaSet) => !mayHaveBuckets(snapshot, replicaSetUuidOf(snapshot, replicaSet)))
+    .flatMap((replicaSet) => seatsOf(snapshot, replicaSet))
+    .filter((seat) => seat.wanted && isDown(seat))
+    .flatMap(({ name }) => snapshot.pods.filter(({ metadata }) => metadata.name === name))
+    .filter((pod) => isStranded(pod, snapshot.nowMs) && !mountsClaim(pod))
+    .map(({ metadata: { name, uid = '', resourceVersion }, spec }) =>
+      act(
+        [{ kind: 'delete-pod', name, uid, resourceVersion, isForced: true }],
+        'ReleasingStrandedPod',
+        `Pod ${name} has no data and node ${spec.nodeName ?? ''} does not confirm its deletion, so it is force-deleted and replaced.`,
+      ),
+    );
+}
+
+/** `deletionTimestamp` is the end of the grace period. A pod that is evicted from an unreachable node is not waited for. */
+function isStranded({ metadata, status }: Pod, nowMs: number): boolean {
+  // A finalizer keeps the pod whatever is done here.
+  if (metadata.deletionTimestamp === undefined || (metadata.finalizers ?? []).length > 0)
+    return false;
+  const isEvicted = (status?.conditions ?? []).some(
+    (one) =>
+      one.type === 'DisruptionTarget' &&
+      one.status === 'True' &&
+      one.reason === 'DeletionByTaintManager',
+  );
+  return isEvicted || Date.parse(metadata.deletionTimestamp) < nowMs;
+}
+
+function mountsClaim({ spec }: Pod): boolean {
+  return (spec.volumes ?? []).some((volume) => volume.persistentVolumeClaim !== undefined);
+}
