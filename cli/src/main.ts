@@ -14,6 +14,7 @@ import { openConsole } from './console.ts';
 import { warmUpInstances } from './embedded/warm-up.ts';
 import { addFailoverCommands } from './failover-commands.ts';
 import { addRebalanceCommands } from './rebalance-commands.ts';
+import { addRepairCommands } from './repair-commands.ts';
 import { addSchemaCommands } from './schema-commands.ts';
 
 // Each command brings its own imports: `tonearm kubeconfig` stands in prompts and scripts, and must be quick.
@@ -87,6 +88,7 @@ function buildProgram(): Command {
     });
   addFailoverCommands(program, console, stateOption);
   addRebalanceCommands(program, console, stateOption);
+  addRepairCommands(program, console, stateOption);
   addSchemaCommands(program, console, stateOption);
   addLogCommands(program);
   return program;

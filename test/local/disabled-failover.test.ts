@@ -7,6 +7,7 @@ import { setUuid } from '../support/first-config.ts';
 import type { LocalInstance } from '../support/local-instance.ts';
 import { ReplicaSet } from '../support/replica-set.ts';
 import { type Stateboard, startStateboard } from '../support/stateboard.ts';
+import { runTonearm } from '../support/tonearm-command.ts';
 import { waitUntil } from '../support/wait-until.ts';
 
 const application = path.join(import.meta.dirname, 'fixtures/rows-application.ts');
@@ -139,6 +140,34 @@ describe('a replica set with failover disabled', () => {
     await appliedByBoth();
     await led(second);
     await write(second);
+    await led(second);
+  });
+
+  it('replaces a dead leader by "tonearm repair" where there is no state provider', async () => {
+    await prefer(second, first);
+    const removed = await first.request('PATCH', '/admin/failover', { state_provider: null });
+    assert.equal(removed.status, 200, JSON.stringify(removed.body));
+    await appliedByBoth();
+    await led(second);
+    await write(second);
+    const running = await first.request('POST', '/admin/repair/disable', {
+      instances: [second.name],
+    });
+    assert.match(JSON.stringify(running.body), /is running, so nothing was changed/);
+
+    await second.crash();
+    const disable = ['repair', 'disable', second.name];
+    assert.equal((await runTonearm(first, disable)).exitCode, 2);
+    const repaired = await runTonearm(first, [...disable, '--yes', '--output', 'json']);
+    assert.equal(repaired.exitCode, 0, repaired.problems);
+    assert.partialDeepStrictEqual(JSON.parse(repaired.output), { instances: [second.name] });
+    assert.equal(await set.leader(), first);
+    await write(first);
+
+    second.start();
+    await led(first);
+    const enabled = await runTonearm(first, ['repair', 'enable', second.name]);
+    assert.equal(enabled.exitCode, 0, enabled.problems);
     await led(second);
   });
 });

@@ -1,11 +1,11 @@
 /** `tonearm failover`: who leads, and to move leadership by hand, through any instance of a cluster. */
-import { createInterface } from 'node:readline/promises';
 import { failoverOverviewSchema } from '@tonearm/runtime/contract';
 import { z } from 'zod';
 import { CommandError } from '../command-error.ts';
 import { type Console, renderTable } from '../console.ts';
 import { callAdmin } from './admin-client.ts';
 import { findTarget, type TargetOptions } from './admin-target.ts';
+import { confirm } from './confirm.ts';
 import { planPromotion } from './failover-promotion.ts';
 import { renderOverview } from './failover-table.ts';
 
@@ -113,13 +113,5 @@ async function confirmForce(stopped: readonly string[]): Promise<void> {
       ? []
       : [`If ${stopped.join(' or ')} still runs, there are two leaders.`]),
   ].join('\n');
-  if (!process.stdin.isTTY || !process.stderr.isTTY) {
-    throw new CommandError(`${warning}\nSay --yes if that is meant.`, 2);
-  }
-  const terminal = createInterface({ input: process.stdin, output: process.stderr });
-  const question = `${warning}\nType "force" to go on: `;
-  // Ctrl-D and Ctrl-C are no consent.
-  const answer = await terminal.question(question).catch(() => '');
-  terminal.close();
-  if (answer.trim() !== 'force') throw new CommandError('nothing was done');
+  await confirm(warning, 'force');
 }

@@ -13,6 +13,7 @@ import type {
 } from '../contract/cluster-config.ts';
 import type { FailoverOverview } from '../contract/failover-overview.ts';
 import type { InstanceStatus } from '../contract/instance-status.ts';
+import type { RepairedInstances } from '../contract/repair.ts';
 import type {
   ChangeState,
   ConfigPatch,
@@ -36,6 +37,7 @@ import { type RebalancerApi, rebalancerApi } from '../sharding/rebalancer/rebala
 import type { RebalancerService } from '../sharding/rebalancer/rebalancer-service.ts';
 import { type VshardGroupsApi, vshardGroupsApi } from '../sharding/vshard-groups.ts';
 import { refuseHarm } from './refuse-harm.ts';
+import { disableStopped, enableInstances } from './repair-instances.ts';
 
 export interface AdminApi {
   readonly vshardGroups: VshardGroupsApi;
@@ -64,6 +66,9 @@ export interface AdminApi {
   /** On every instance that can be reached. */
   pauseFailover(isPaused: boolean): Promise<PauseAnswer>;
   expelled(config: ClusterConfig): Promise<void>;
+  /** By name or UUID. Also settles a config lock that waits for them. */
+  disableStopped(instances: readonly string[]): Promise<RepairedInstances>;
+  enableInstances(instances: readonly string[]): Promise<RepairedInstances>;
   /** Takes a snapshot of the rows now. */
   snapshot(): Promise<unknown>;
   /** Lays the rows of this instance aside, so that it gets a copy from its leader. */
@@ -154,6 +159,8 @@ export function buildAdminApi(options: AdminServiceOptions): AdminApi {
       return pauseFailover(options.peers, topology(), isPaused);
     },
     expelled: async (wanted) => acceptExpulsion(options, wanted),
+    disableStopped: (instances) => disableStopped(options, instances),
+    enableInstances: (instances) => enableInstances(options, instances),
     snapshot: () => ofReplicaSet('storage.snapshot', {}),
     reseed: (request) => ofReplicaSet('storage.reseed', request),
   };

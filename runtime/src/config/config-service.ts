@@ -211,6 +211,11 @@ export class ConfigService {
     return [...this.#resolver.issues(), ...this.#catchUp.issues()];
   }
 
+  /** For a repair: ends the change that is locked here without waiting for the `stopped` instances. */
+  settleWithout(stopped: readonly string[]): Promise<'committed' | 'aborted' | null> {
+    return this.#resolver.settleWithout(stopped, this.#options.tasks.signal);
+  }
+
   /** Changes the config of all instances, or of none. Throws a `ClusterError` that says why not. */
   async patch(patch: ConfigPatch, options: PatchOptions): Promise<PatchResult> {
     if (this.#isPatching) {

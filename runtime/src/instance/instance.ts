@@ -38,6 +38,7 @@ import { HttpListener } from '../server/adapters/http-listener.ts';
 import { adminRoutes } from '../server/http/admin-routes.ts';
 import { buildHttpApp } from '../server/http/http-app.ts';
 import { internalRoutes } from '../server/http/internal-routes.ts';
+import { repairRoutes } from '../server/http/repair-routes.ts';
 import { type RoleRoutes, sameRoutes } from '../server/http/role-routes.ts';
 import { schemaRoutes } from '../server/http/schema-routes.ts';
 import { shardingRoutes } from '../server/http/sharding-routes.ts';
@@ -368,6 +369,7 @@ export class Instance {
     const guarded: FastifyPluginAsync[] = [
       adminRoutes(() => admin),
       shardingRoutes(admin),
+      repairRoutes(admin),
       internalRoutes(this.#internalCalls),
       schemaRoutes(this.#services),
     ];

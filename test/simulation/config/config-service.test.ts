@@ -1,6 +1,7 @@
 /** Single stories of the real `ConfigService`, in the simulated world without faults but those of the story. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { disableStopped, enableInstances } from '../../../runtime/src/admin/repair-instances.ts';
 import type { PatchOptions, PatchResult } from '../../../runtime/src/config/config-service.ts';
 import { topologyOf, toSection } from '../../../runtime/src/config/core/read-sections.ts';
 import {
@@ -566,5 +567,62 @@ describe('ConfigService without a state provider, when an instance is lost', () 
     const story = await Story.bootstrapped(false);
     for (const index of [1, 2]) story.at(index).kill();
     assert.equal((await story.refusal(0, expel(story))).code, 'CONFIG_ABORTED');
+  });
+});
+
+describe('a repair without a state provider', () => {
+  /** Through instance 0; time runs until it has an outcome. */
+  async function repair(
+    story: Story,
+    action: typeof disableStopped,
+    names: readonly string[],
+  ): ReturnType<typeof disableStopped> {
+    const { service, address } = story.at(0);
+    const options = {
+      config: service ?? assert.fail(),
+      peers: story.world.network.peersFor(address),
+    };
+    const settled = new AbortController();
+    const outcome = action(options, names).finally(() => settled.abort());
+    outcome.catch(() => undefined);
+    while (!settled.signal.aborted) await story.world.clock.next();
+    return outcome;
+  }
+
+  /** Instance 3 coordinates a change, and dies when all have prepared it. */
+  async function locked(): Promise<Story> {
+    const story = await Story.bootstrapped(false);
+    void story.at(3).service?.patch({ a: { x: 1 } }, { author: 'test', message: '' });
+    const areLocked = (): boolean =>
+      story.instances.slice(0, 3).every(({ service }) => service?.lock !== undefined);
+    while (!areLocked()) await story.world.clock.next();
+    story.at(3).kill();
+    await story.world.clock.advance(60_000);
+    assert.match(story.at(0).service?.issues()[0]?.message ?? '', /tonearm repair disable/);
+    return story;
+  }
+
+  it('commits the locked change, disables the lost instance, and takes it back later', async () => {
+    const story = await locked();
+    const { lockedChange } = await repair(story, disableStopped, ['i4']);
+    assert.equal(lockedChange, 'committed');
+    assert.deepEqual(story.at(1).service?.active?.sections['a'], { x: 1 });
+    assert.equal((await story.patch(2, { a: { x: 2 } })).config.version, 4);
+
+    await story.start(story.at(3));
+    await story.world.clock.advance(30_000);
+    await repair(story, enableInstances, ['i4']);
+    assert.deepEqual(story.versions(), [5, 5, 5, 5, 0]);
+    assert.deepEqual(story.at(3).service?.active, story.at(0).service?.active);
+  });
+
+  it('keeps the lock until every lost instance is named, and then needs no majority', async () => {
+    const story = await locked();
+    story.at(2).kill();
+    await assert.rejects(repair(story, disableStopped, ['i4']), { code: 'CONFIG_LOCKED' });
+    await assert.rejects(repair(story, disableStopped, ['i4', 'i9']), { code: 'NOT_FOUND' });
+    assert.deepEqual(story.versions(), [1, 1, 0, 0, 0]);
+    await repair(story, disableStopped, ['i3', 'i4']);
+    assert.deepEqual(story.versions(), [3, 3, 0, 0, 0]);
   });
 });

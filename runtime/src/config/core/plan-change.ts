@@ -70,6 +70,7 @@ export function planChange(wish: Wish): PlannedChange {
     next: topologyOf({ sections }),
     authority,
     missing: wish.missing,
+    author: wish.author,
   });
   if (decided.kind === 'refused') {
     const why = changesProvider(wish.active, { sections })

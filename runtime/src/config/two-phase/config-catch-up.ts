@@ -54,7 +54,7 @@ export class ConfigCatchUp {
 
   /**
    * A newer config is known of, or nobody has looked for one since the start. Never without a provider: there no
-   * instance is left out of a change that disables it.
+   * instance is left out of a change that disables it, unless a person has declared it stopped.
    */
   get mayBeOld(): boolean {
     const { active } = this.#options.participant.state;

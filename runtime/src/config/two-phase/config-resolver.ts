@@ -7,6 +7,7 @@
 import type { Issue } from '../../contract/instance-status.ts';
 import { changeStateSchema, type Participant } from '../../contract/two-phase.ts';
 import type { Clock } from '../../foundation/clock.ts';
+import { ClusterError } from '../../foundation/errors.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import type { Random } from '../../foundation/random.ts';
 import { stateProviderOf } from '../core/read-sections.ts';
@@ -34,6 +35,8 @@ export interface ConfigResolverOptions {
 const LOOK_EVERY_MS = 1000;
 /** After a look that settled nothing: whoever was missing may be away for a night. */
 const AGAIN_AFTER_MS = 5000;
+
+const REPAIR_HINT = ' Start that instance; if it is lost, run "tonearm repair disable" for it.';
 
 export class ConfigResolver {
   readonly #options: ConfigResolverOptions;
@@ -70,7 +73,7 @@ export class ConfigResolver {
     if (lock === undefined || this.#stuck === undefined) return [];
     const message =
       `Change ${lock.change.changeId.slice(0, 12)} of the cluster config by "${lock.change.author}" is prepared ` +
-      `here and cannot be settled: ${this.#stuck}.`;
+      `here and cannot be settled: ${this.#stuck}.${lock.change.authority === 'participants' ? REPAIR_HINT : ''}`;
     return [{ level: 'warning', topic: 'config_locked', message }];
   }
 
@@ -81,6 +84,42 @@ export class ConfigResolver {
       if (lock === undefined) this.#stuck = undefined;
       else if (this.#isDue(lock)) await this.#resolve(lock, signal);
     }
+  }
+
+  /**
+   * Settles the held lock now, although the `stopped` participants do not respond. They count as prepared: if all the
+   * others have prepared, a stopped one may have committed, so only a commit is sure not to contradict it.
+   * Null when no lock waits for participants.
+   */
+  async settleWithout(
+    stopped: readonly string[],
+    signal: AbortSignal,
+  ): Promise<'committed' | 'aborted' | null> {
+    const { participant, call, uuid, logger } = this.#options;
+    const { lock } = participant.state;
+    if (lock?.change.authority !== 'participants') return null;
+    const { changeId, participants } = lock.change;
+    const views = (await this.#askAll(lock, signal)).map(
+      (view): ParticipantView =>
+        view.state === 'unreachable' && stopped.includes(view.uuid)
+          ? { ...view, state: 'prepared' }
+          : view,
+    );
+    const outcome = await participant.request({ kind: 'resolve', changeId, views });
+    if (outcome.kind !== 'state') {
+      const why = outcome.kind === 'failed' ? outcome.reason : outcome.kind;
+      const message = `The config stays locked: ${why}. Start that instance, or name it too.`;
+      throw new ClusterError('CONFIG_LOCKED', { message });
+    }
+    const isCommitted = outcome.state.state === 'committed';
+    logger.warn({ changeId, stopped, isCommitted }, 'a config lock was settled by a repair');
+    const method = isCommitted ? 'twophase.commit' : 'twophase.abort';
+    const others = participants.filter((one) => one.uuid !== uuid && !stopped.includes(one.uuid));
+    // One that misses this learns the outcome from this instance by itself.
+    await Promise.allSettled(
+      others.map((one) => call(one, method, { changeId, reason: 'a repair' }, signal)),
+    );
+    return isCommitted ? 'committed' : 'aborted';
   }
 
   #isDue(lock: Lock): boolean {

@@ -142,5 +142,5 @@ export function whyNotLeading(
   const missing = step.kind === 'wait' ? step.missing : asked;
   if (missing.length === 0 || isPatient) return undefined;
   const names = missing.map(nameOf).join(', ');
-  return `This instance is to lead, but waits: ${names} may have rows that it lacks, and does not give them. Start what is missing; to do without its rows disable it in the config, which takes a state provider, or expel it if it is disabled already.`;
+  return `This instance is to lead, but waits: ${names} may have rows that it lacks, and does not give them. Start what is missing; to do without its rows run "tonearm repair disable" for it, or expel it if it is disabled already.`;
 }

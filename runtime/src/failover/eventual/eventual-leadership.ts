@@ -8,10 +8,10 @@
  */
 
 import { nextTermOf } from '../../config/core/topology/eventual-term.ts';
-import { addressOf } from '../../config/core/topology/leader-order.ts';
+import { addressOf, nameIn } from '../../config/core/topology/leader-order.ts';
 import type { Topology } from '../../contract/cluster-config.ts';
 import type { InstanceIdentity } from '../../contract/identity.ts';
-import type { Issue } from '../../contract/instance-status.ts';
+import type { Issue, Position } from '../../contract/instance-status.ts';
 import type { Seat } from '../../contract/provider-records.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
@@ -23,6 +23,7 @@ import type { Peers } from '../../net/peers.ts';
 import type { InSyncFile } from '../../replication/acknowledgement/in-sync-file.ts';
 import { comparePositions, sameSeat } from '../../replication/core/seats.ts';
 import type { InSyncOutcome, Leadership } from '../../replication/leadership.ts';
+import { BEFORE_ALL } from '../../storage/wal/core/term-history.ts';
 import type { AutomaticChanges } from '../automatic-changes.ts';
 import {
   chooseHeir,
@@ -42,6 +43,7 @@ import { LocalTerm } from '../local-term.ts';
 import type { ReplicaSetStorage } from '../replica-set-storage.ts';
 import { EventualHandover } from './eventual-handover.ts';
 import { EventualView } from './eventual-view.ts';
+import { FirstSync } from './first-sync.ts';
 
 export interface EventualLeadershipOptions {
   readonly membership: Membership;
@@ -65,6 +67,7 @@ export class EventualLeadership implements LeadershipEngine {
   readonly #own: LocalTerm;
   readonly #view: EventualView;
   readonly #handover: EventualHandover;
+  readonly #firstSync: FirstSync;
   readonly #work = new Exclusive();
   readonly #wakeUp: WakeUp;
   readonly #stopListening: () => void;
@@ -86,6 +89,7 @@ export class EventualLeadership implements LeadershipEngine {
     const { clock, membership } = options;
     this.#own = new LocalTerm({ ...options, onChange: () => this.#tell() });
     this.#handover = new EventualHandover(options);
+    this.#firstSync = new FirstSync(options, this.#own.ownSeat);
     this.#wakeUp = new WakeUp(clock);
     this.#view = new EventualView({ ...options, ownUuid: options.identity.uuid });
     this.#stopListening = membership.onChange(() => this.#evaluate());
@@ -153,12 +157,22 @@ export class EventualLeadership implements LeadershipEngine {
   }
 
   issues(): readonly Issue[] {
-    if (this.#own.led === undefined) return [];
+    if (this.#own.led === undefined) return this.#waitingIssues();
     return eventualIssues({
       isFenced: this.current().kind !== 'leader',
       fences: this.#topology?.failover.fencing_enabled === true,
       members: this.#view.members,
     });
+  }
+
+  /** Says nothing while a new replica set starts, in which nobody has a row. */
+  #waitingIssues(): readonly Issue[] {
+    const { awaited } = this.#view;
+    const hasRows = this.#options.storage.report().position.sequence > 0;
+    if (this.#topology === undefined || awaited.length === 0 || !hasRows) return [];
+    const names = awaited.map(({ uuid }) => uuid).map(nameIn(this.#topology));
+    const message = `This instance has only a partial copy of its replica set's rows, so it waits for ${names.join(', ')}. Start that instance. To give up the missing rows, run "tonearm repair disable" for it.`;
+    return [issue('critical', message)];
   }
 
   async run(signal: AbortSignal): Promise<void> {
@@ -190,7 +204,7 @@ export class EventualLeadership implements LeadershipEngine {
         ...this.#standing(),
         isBacked: this.#isBacked,
         isReady: this.#isReady,
-        position: this.#options.storage.report().position,
+        position: this.#position,
       });
       this.#look(topology);
       this.#decide();
@@ -210,7 +224,8 @@ export class EventualLeadership implements LeadershipEngine {
     const { led } = this.#own;
     this.#isBacked =
       led !== undefined && (this.#isBacked || isFollowed(this.#view.members, identity.uuid));
-    this.#view.choose((this.#topology?.failover.failover_timeout ?? 0) * 1000);
+    const patienceMs = (this.#topology?.failover.failover_timeout ?? 0) * 1000;
+    this.#view.choose(patienceMs, this.#firstSync.isPartialCopy);
     const { chosen } = this.#view;
     this.#note(chosen);
     if (led === undefined) {
@@ -237,7 +252,8 @@ export class EventualLeadership implements LeadershipEngine {
   }
 
   #takeOrFollow(): void {
-    const { chosen } = this.#view;
+    const { chosen, followed } = this.#view;
+    if (followed !== undefined && this.#isReady) this.#firstSync.note(followed.uuid);
     const isChosen = chosen?.uuid === this.#options.identity.uuid;
     if (isChosen && chosen.reason !== 'none-ready') {
       if (this.#mayMove) this.#take('the first that is healthy');
@@ -260,8 +276,17 @@ export class EventualLeadership implements LeadershipEngine {
     });
   }
 
+  /** In the middle of a snapshot join it has nothing that could lead. */
+  get #position(): Position {
+    return this.#isComplete ? this.#options.storage.report().position : BEFORE_ALL;
+  }
+
+  get #isComplete(): boolean {
+    return this.#options.storage.progress().isComplete;
+  }
+
   get #isReady(): boolean {
-    if (this.#isLeaving) return false;
+    if (this.#isLeaving || !this.#isComplete) return false;
     if (this.#own.led !== undefined) return true;
     const { followed, promisedTerm } = this.#options.storage.report();
     const term = this.#view.followed?.term ?? promisedTerm;
@@ -271,7 +296,7 @@ export class EventualLeadership implements LeadershipEngine {
   }
 
   #take(reason: string): void {
-    if (this.#isTaking || !this.#seesEnough()) return;
+    if (this.#isTaking || !this.#isComplete || !this.#seesEnough()) return;
     this.#isTaking = true;
     const isWanted = (): boolean => this.#view.chosen?.uuid === this.#options.identity.uuid;
     this.#lead(reason, { isBacked: this.#isBacked, isWanted })
@@ -361,11 +386,11 @@ export class EventualLeadership implements LeadershipEngine {
   }
 
   #publish(ready: 'yes' | 'no'): void {
-    const { membership, storage } = this.#options;
+    const { membership } = this.#options;
     const { leader, term } = this.#standing();
     const isLost = ready === 'no' && leader === '';
     const payload: LeadershipPayload = {
-      position: isLost ? renderPosition(storage.report().position) : '',
+      position: isLost ? renderPosition(this.#position) : '',
       ready,
       backed: this.#isBacked ? 'yes' : 'no',
       raft_term: `${term}`,

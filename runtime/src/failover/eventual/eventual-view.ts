@@ -7,6 +7,7 @@ import {
   chooseLongestLog,
   type EventualLeader,
   type EventualMember,
+  mayLead,
   readMembers,
 } from '../core/eventual/eventual-leader.ts';
 import type { KnownLeader } from '../leadership-engine.ts';
@@ -28,6 +29,7 @@ export class EventualView {
   #leaders: ReadonlyMap<string, KnownLeader> = new Map();
   #chosen: EventualLeader | undefined;
   #leaderlessSinceMs: number;
+  #isOverdue = false;
 
   constructor(options: EventualViewOptions) {
     this.#options = options;
@@ -42,6 +44,11 @@ export class EventualView {
   /** Of the own replica set, as this instance judges; itself too. */
   get chosen(): EventualLeader | undefined {
     return this.#chosen;
+  }
+
+  /** The candidates that are waited for, once the set has had no leader for longer than the failover timeout. */
+  get awaited(): readonly EventualMember[] {
+    return this.#isOverdue ? this.#members.filter((one) => mayLead(one) && !one.isHealthy) : [];
   }
 
   /** Whom this instance follows, and in which term. */
@@ -66,15 +73,18 @@ export class EventualView {
     this.#chosen = { uuid, term, reason: 'leads' };
   }
 
-  /** The rule of all, and for a set without any leader the longest log. */
-  choose(patienceMs: number): void {
+  /** The rule of all, and for a set without any leader the longest log. A partial copy waits for every candidate. */
+  choose(patienceMs: number, isPartialCopy: boolean): void {
     const nowMs = this.#options.clock.monotonicMs();
+    this.#isOverdue = false;
     this.#chosen = chooseEventualLeader(this.#members);
     if (this.#chosen?.reason !== 'none-ready') {
       this.#leaderlessSinceMs = nowMs;
       return;
     }
-    const longest = chooseLongestLog(this.#members, nowMs < this.#leaderlessSinceMs + patienceMs);
+    const isPatient = nowMs < this.#leaderlessSinceMs + patienceMs;
+    const longest = chooseLongestLog(this.#members, isPatient || isPartialCopy);
+    this.#isOverdue = !isPatient && longest === undefined;
     if (longest !== undefined) this.#chosen = { uuid: longest, term: 0, reason: 'longest-log' };
   }
 

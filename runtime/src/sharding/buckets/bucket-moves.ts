@@ -19,6 +19,7 @@ import { BucketCollector } from './bucket-collector.ts';
 import { BucketReceiver } from './bucket-receiver.ts';
 import { BucketRecovery } from './bucket-recovery.ts';
 import type { BucketReferences } from './bucket-references.ts';
+import { bucketRepairHandlers } from './bucket-repair.ts';
 import { BucketSender } from './bucket-sender.ts';
 import {
   type AwaitCopies,
@@ -115,7 +116,8 @@ export class BucketMoves {
   }
 
   handlers(): InternalHandlers {
-    return mergeHandlers(this.#receiver.handlers(), [
+    const repair = bucketRepairHandlers({ ...this.#options, onDropped: () => this.#wake() });
+    return mergeHandlers(this.#receiver.handlers(), repair, [
       ['bucket.stat', async () => this.#stat()],
       ['bucket.send', async (body) => this.#send(sendSchema.parse(body))],
       ['bucket.pin', async (body) => this.#pin(pinSchema.parse(body))],

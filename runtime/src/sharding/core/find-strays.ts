@@ -13,12 +13,7 @@ const NAMED_MAX = 10;
 export function findStrays(owned: readonly OwnedBuckets[], bucketCount: number): string {
   const lost: number[] = [];
   const doubled: string[] = [];
-  const owners = new Map<number, readonly string[]>();
-  for (const { name, ranges } of owned) {
-    for (const { first, last } of ranges) {
-      for (let id = first; id <= last; id++) owners.set(id, [...(owners.get(id) ?? []), name]);
-    }
-  }
+  const owners = ownersOf(owned);
   for (let id = 1; id <= bucketCount; id++) {
     const names = owners.get(id) ?? [];
     if (names.length === 0) lost.push(id);
@@ -28,8 +23,21 @@ export function findStrays(owned: readonly OwnedBuckets[], bucketCount: number):
     ...(lost.length === 0
       ? []
       : [`Nobody has ${listed(lost)}: "tonearm rebalance remake" makes them anew, empty.`]),
-    ...(doubled.length === 0 ? [] : [`More than one has ${listed(doubled)}.`]),
+    ...(doubled.length === 0
+      ? []
+      : [`More than one has ${listed(doubled)}: "tonearm repair buckets" keeps one copy.`]),
   ].join(' ');
+}
+
+/** The names of the replica sets that have each bucket. */
+export function ownersOf(owned: readonly OwnedBuckets[]): ReadonlyMap<number, readonly string[]> {
+  const owners = new Map<number, readonly string[]>();
+  for (const { name, ranges } of owned) {
+    for (const { first, last } of ranges) {
+      for (let id = first; id <= last; id++) owners.set(id, [...(owners.get(id) ?? []), name]);
+    }
+  }
+  return owners;
 }
 
 function listed(buckets: readonly (number | string)[]): string {

@@ -7,6 +7,11 @@ import type {
   RebalancePreview,
   RebalancerOverview,
 } from '../../contract/rebalancer-overview.ts';
+import type {
+  BucketCopyRequest,
+  DoubledBuckets,
+  DropBucketRequest,
+} from '../../contract/repair.ts';
 import { rebalancerViewSchema } from '../../contract/sharding.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { PeerError } from '../../net/peers.ts';
@@ -14,6 +19,7 @@ import type { BucketSurvey } from '../buckets/bucket-survey.ts';
 import { describeStorages } from '../core/describe-storages.ts';
 import { findGroup, type VshardGroupsApi } from '../vshard-groups.ts';
 import { previewRebalance } from './core/preview-rebalance.ts';
+import { type BucketCopy, dropCopy, exportCopy, listDoubled } from './doubled-buckets.ts';
 import { type PinRequest, pinBuckets } from './pin-buckets.ts';
 import { remakeLostBuckets } from './remake-buckets.ts';
 
@@ -26,6 +32,10 @@ export interface RebalancerApi {
   pin(isPinned: boolean, request: PinRequest): Promise<PinnedBuckets>;
   /** Has buckets made anew, empty, that no replica set has any more. */
   remake(group: string): Promise<RemadeBuckets>;
+  listDoubled(group: string): Promise<DoubledBuckets>;
+  exportCopy(request: BucketCopyRequest): Promise<BucketCopy>;
+  /** Only a copy that is unchanged since its export, and only while another replica set owns the bucket. */
+  dropCopy(request: DropBucketRequest): Promise<void>;
 }
 
 export interface RemadeBuckets {
@@ -62,7 +72,14 @@ export function rebalancerApi({ rebalancer, groups }: RebalancerApiOptions): Reb
     if (service === undefined) throw new ClusterError('CONFIG_MISSING');
     return service;
   };
+  const surveyOf = (group: string): GroupKeeper['survey'] => {
+    findGroup(groups.groups(), group);
+    return own().survey;
+  };
   return {
+    listDoubled: async (group) => listDoubled(surveyOf(group), group),
+    exportCopy: async (request) => exportCopy(surveyOf(request.group), request),
+    dropCopy: async (request) => dropCopy(surveyOf(request.group), request),
     overview: async () => ({
       groups: await Promise.all(
         Object.entries(groups.groups()).map(([name, group]) => describeGroup(own(), name, group)),

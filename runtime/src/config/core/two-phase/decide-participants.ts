@@ -8,11 +8,15 @@
  * the only failover coordinator. It needs a majority of the new instances, or one that stores buckets and so has a disk.
  * Without one, two changes exclude each other only because they share participants that prepare one at a time: all
  * enabled instances of the old and of the new config must prepare. One that is lost could never be expelled then; so a
- * change may leave out those that it expels, as long as a majority of the old instances prepares.
+ * change may leave out those that it expels, as long as a majority of the old instances prepares. A repair, in
+ * which a person declares instances stopped, may leave out those that it disables, and needs no majority.
  */
 import type { Topology } from '../../../contract/cluster-config.ts';
 import type { Change, Participant } from '../../../contract/two-phase.ts';
 import { enabledParticipants } from '../read-sections.ts';
+
+/** The author of the changes that `tonearm repair` makes. Participants recognise a repair by it. */
+export const REPAIR_AUTHOR = 'tonearm repair';
 
 export interface ParticipantsQuestion {
   readonly previous: Topology;
@@ -20,6 +24,7 @@ export interface ParticipantsQuestion {
   readonly authority: Change['authority'];
   /** UUIDs of instances known to be down, which may be left out. */
   readonly missing: readonly string[];
+  readonly author?: string;
 }
 
 export type ParticipantsAnswer =
@@ -34,11 +39,12 @@ export function decideParticipants(question: ParticipantsQuestion): Participants
 
   if (question.authority === 'participants') {
     const participants = allOf(question.previous, question.next).filter((one) => !isMissing(one));
-    const needed = findNeeded(question.previous, question.next, participants);
+    const needed = findNeeded(question.previous, question.next, participants, question.author);
     if (needed.length === 0) return { kind: 'participants', participants };
     return refused(
       `without a state provider every enabled instance must prepare, but ${names(needed)} does not answer. Bring it ` +
-        'back; if it is lost for good, expel it first, which takes more than half of the enabled instances',
+        'back; if it is lost for good, expel it first, which takes more than half of the enabled instances, or run ' +
+        '"tonearm repair disable" for it',
     );
   }
 
@@ -94,9 +100,11 @@ export function findNeeded(
   previous: Topology,
   next: Topology,
   participants: readonly Participant[],
+  author?: string,
 ): readonly Participant[] {
   const isLeftOut = ({ uuid }: Participant): boolean =>
     !participants.some((participant) => participant.uuid === uuid);
+  if (author === REPAIR_AUTHOR) return enabledParticipants(next).filter(isLeftOut);
   const before = enabledParticipants(previous);
   const hasMajority = before.filter(isLeftOut).length * 2 < before.length;
   return allOf(previous, next)

@@ -139,7 +139,7 @@ export function refuseAuthority(
   if (authority === 'provider') return undefined;
   // One that was disabled meanwhile has an older config, which does not say who is enabled now.
   const previous = topologyOf(base);
-  const [left] = findNeeded(previous, topologyOf(next), change.participants);
+  const [left] = findNeeded(previous, topologyOf(next), change.participants, change.author);
   if (left === undefined) return undefined;
   return refusal(
     'CONFIG_INVALID',

@@ -1,0 +1,14 @@
+import { createInterface } from 'node:readline/promises';
+import { CommandError } from '../command-error.ts';
+
+/** Asks on a terminal for `word`. A script has to pass `--yes` instead. */
+export async function confirm(warning: string, word: string): Promise<void> {
+  if (!process.stdin.isTTY || !process.stderr.isTTY) {
+    throw new CommandError(`${warning}\nSay --yes if that is meant.`, 2);
+  }
+  const terminal = createInterface({ input: process.stdin, output: process.stderr });
+  // Ctrl-D and Ctrl-C are no consent.
+  const answer = await terminal.question(`${warning}\nType "${word}" to go on: `).catch(() => '');
+  terminal.close();
+  if (answer.trim() !== word) throw new CommandError('nothing was done');
+}

@@ -1,0 +1,148 @@
+/** `tonearm repair`: through any running instance of a cluster. */
+import { mkdir, writeFile } from 'node:fs/promises';
+import path from 'node:path';
+import {
+  type BucketCopyRequest,
+  bucketVersionSchema,
+  doubledBucketsSchema,
+  repairedInstancesSchema,
+} from '@tonearm/runtime/contract';
+import { z } from 'zod';
+import { CommandError } from '../command-error.ts';
+import { type Console, renderTable } from '../console.ts';
+import { callAdmin } from './admin-client.ts';
+import { type AdminTarget, findTarget, type TargetOptions } from './admin-target.ts';
+import { confirm } from './confirm.ts';
+
+interface RepairOptions extends TargetOptions {
+  readonly output: 'table' | 'json';
+}
+
+export interface InstancesOptions extends RepairOptions {
+  readonly yes?: boolean;
+}
+
+export interface BucketsOptions extends RepairOptions {
+  readonly group: string;
+  readonly keep?: string;
+  readonly save?: string;
+}
+
+interface Dropped {
+  readonly bucketId: number;
+  readonly replicaSet: string;
+  readonly rowCount: number;
+  readonly file: string;
+}
+
+const exportedSchema = z.looseObject({ version: bucketVersionSchema });
+
+export async function disableInstances(
+  instances: readonly string[],
+  options: InstancesOptions,
+  console: Console,
+): Promise<void> {
+  const target = await findTarget(options, process.env);
+  const warning = [
+    `Make sure that ${instances.join(', ')} is stopped: a leader that is only unreachable keeps writing.`,
+    'Writes that no other instance has are missing afterwards. If it returns, it moves them to lost/.',
+  ].join('\n');
+  if (options.yes !== true) await confirm(warning, 'stopped');
+  const call = { method: 'POST', body: { instances }, answer: repairedInstancesSchema } as const;
+  const answer = await callAdmin(target, { ...call, path: '/admin/repair/disable' });
+  const { lockedChange } = answer;
+  const lines = [
+    ...(lockedChange === null ? [] : [`The locked config change was ${lockedChange}.`]),
+    `Disabled ${answer.instances.join(', ')}. Undo this with "tonearm repair enable".`,
+  ];
+  print(answer, lines, options, console);
+}
+
+export async function enableInstances(
+  instances: readonly string[],
+  options: InstancesOptions,
+  console: Console,
+): Promise<void> {
+  const answer = await callAdmin(await findTarget(options, process.env), {
+    method: 'POST',
+    path: '/admin/repair/enable',
+    body: { instances },
+    answer: repairedInstancesSchema,
+  });
+  print(answer, [`Enabled ${answer.instances.join(', ')}.`], options, console);
+}
+
+export async function repairBuckets(options: BucketsOptions, console: Console): Promise<void> {
+  const { group, keep, save } = options;
+  if ((keep === undefined) !== (save === undefined)) {
+    throw new CommandError('give --keep and --save together: dropped rows are always saved', 2);
+  }
+  const target = await findTarget(options, process.env);
+  const { doubled } = await callAdmin(target, {
+    method: 'GET',
+    path: `/admin/repair/buckets?group=${encodeURIComponent(group)}`,
+    answer: doubledBucketsSchema,
+  });
+  if (keep === undefined || save === undefined || doubled.length === 0) {
+    const rows = doubled.map((one) => [`${one.bucketId}`, one.replicaSets.join(', ')]);
+    const none = [`No bucket of ${group} has more than one owner.`];
+    const lines = rows.length === 0 ? none : renderTable([['BUCKET', 'REPLICA SETS'], ...rows]);
+    print({ group, doubled, dropped: [] }, lines, options, console);
+    return;
+  }
+  const copies = doubled
+    .filter(({ replicaSets }) => replicaSets.includes(keep))
+    .flatMap(({ bucketId, replicaSets }) =>
+      replicaSets
+        .filter((one) => one !== keep)
+        .map((one) => ({ group, bucketId, replicaSet: one })),
+    );
+  if (copies.length === 0) {
+    const owners = [...new Set(doubled.flatMap(({ replicaSets }) => replicaSets))].join(', ');
+    throw new CommandError(`--keep: "${keep}" owns no doubled bucket. Choose from ${owners}`, 2);
+  }
+  const dropped: Dropped[] = [];
+  for (const copy of copies) {
+    const one = await saveAndDrop(target, copy, { keep, save });
+    dropped.push(one);
+    const line = `Dropped bucket ${one.bucketId} from ${one.replicaSet}; its ${one.rowCount} rows are in ${one.file}`;
+    if (options.output === 'table') console.line(line);
+  }
+  const left = doubled.filter(({ replicaSets }) => !replicaSets.includes(keep));
+  const lines = left.length === 0 ? [] : [`${left.length} other buckets are still doubled.`];
+  print({ group, doubled: left, dropped }, lines, options, console);
+}
+
+async function saveAndDrop(
+  target: AdminTarget,
+  copy: BucketCopyRequest,
+  { keep, save }: { readonly keep: string; readonly save: string },
+): Promise<Dropped> {
+  const { group, bucketId, replicaSet } = copy;
+  const exported = await callAdmin(target, {
+    method: 'POST',
+    path: '/admin/repair/buckets/export',
+    body: copy,
+    answer: exportedSchema,
+  });
+  const { version } = exported;
+  // Other rows get another name, so that a later repair overwrites nothing.
+  const name = [group, bucketId, replicaSet, version.checksum].map(encodeURIComponent).join('-');
+  const file = path.join(save, `${name}.json`);
+  await mkdir(save, { recursive: true });
+  await writeFile(file, `${JSON.stringify(exported)}\n`, { flush: true, mode: 0o600 });
+  const body = { ...copy, keep, version };
+  const drop = { method: 'POST', path: '/admin/repair/buckets/drop', answer: z.unknown() } as const;
+  await callAdmin(target, { ...drop, body });
+  return { bucketId, replicaSet, rowCount: version.rowCount, file };
+}
+
+function print(
+  answer: unknown,
+  lines: readonly string[],
+  { output }: RepairOptions,
+  console: Console,
+): void {
+  if (output === 'json') console.line(JSON.stringify(answer, undefined, 2));
+  else for (const line of lines) console.line(line);
+}

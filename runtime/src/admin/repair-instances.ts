@@ -1,0 +1,102 @@
+/**
+ * Continues without instances that a person declares stopped. Without a state provider nothing else can: a silent
+ * instance may still be running, and may know how a config change ended.
+ */
+import type { ConfigService } from '../config/config-service.ts';
+import { topologyOf, toSection } from '../config/core/read-sections.ts';
+import { REPAIR_AUTHOR } from '../config/core/two-phase/decide-participants.ts';
+import type { ConfigVersion, Server, Topology } from '../contract/cluster-config.ts';
+import type { RepairedInstances } from '../contract/repair.ts';
+import { askStatus } from '../failover/failover-overview.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import type { Peers } from '../net/peers.ts';
+
+export interface RepairOptions {
+  readonly config: Pick<ConfigService, 'active' | 'lock' | 'patch' | 'settleWithout'>;
+  readonly peers: Peers;
+}
+
+type Named = Server & { readonly uuid: string };
+
+/** Settles the config lock that waits for these instances, if there is one, and disables them. */
+export async function disableStopped(
+  { config, peers }: RepairOptions,
+  names: readonly string[],
+): Promise<RepairedInstances> {
+  const stopped = findInstances(config, names);
+  await Promise.all(stopped.map((one) => requireSilent(peers, one)));
+  const lockedChange = await config.settleWithout(stopped.map(({ uuid }) => uuid));
+  try {
+    const version = await setDisabled(config, stopped, true);
+    return { instances: stopped.map(({ alias }) => alias), lockedChange, config: version };
+  } catch (error) {
+    if (lockedChange === null || !(error instanceof ClusterError)) throw error;
+    const message = `The locked config change was ${lockedChange}, but no instance was disabled: ${error.message}`;
+    throw new ClusterError('PARTLY_DONE', { message, cause: error });
+  }
+}
+
+export async function enableInstances(
+  { config }: RepairOptions,
+  names: readonly string[],
+): Promise<RepairedInstances> {
+  const found = findInstances(config, names);
+  const version = await setDisabled(config, found, false);
+  return { instances: found.map(({ alias }) => alias), lockedChange: null, config: version };
+}
+
+async function setDisabled(
+  config: RepairOptions['config'],
+  instances: readonly Named[],
+  disabled: boolean,
+): Promise<ConfigVersion> {
+  const topology = topologyOf(config.active);
+  const servers: Topology['servers'] = { ...topology.servers };
+  for (const { uuid } of instances) {
+    const server = servers[uuid];
+    // The change that was locked may have expelled it.
+    if (typeof server === 'object') servers[uuid] = { ...server, disabled };
+  }
+  const names = instances.map(({ alias }) => alias).join(', ');
+  const result = await config.patch(
+    { topology: toSection({ ...topology, servers }) },
+    {
+      author: REPAIR_AUTHOR,
+      message: `${disabled ? 'disabled' : 'enabled'} ${names}`.slice(0, 1000),
+      missing: disabled ? instances.map(({ uuid }) => uuid) : [],
+    },
+  );
+  return result.config;
+}
+
+async function requireSilent(peers: Peers, { uuid, alias, http_uri }: Named): Promise<void> {
+  if ((await askStatus(peers, http_uri))?.uuid !== uuid) return;
+  throw new ClusterError('STATE_FORBIDS', {
+    field: 'instances',
+    message: `Instance ${alias} is running, so nothing was changed. Stop it first, or disable it in the config.`,
+  });
+}
+
+/** An instance that the locked change adds counts too. */
+function findInstances(
+  { active, lock }: RepairOptions['config'],
+  names: readonly string[],
+): readonly Named[] {
+  if (active === undefined && lock === undefined) throw new ClusterError('CONFIG_MISSING');
+  const all = [active, lock?.next].flatMap((one) => Object.entries(topologyOf(one).servers));
+  const known = new Map(
+    all.flatMap(([uuid, server]) => (server === 'expelled' ? [] : [[uuid, { ...server, uuid }]])),
+  );
+  return [...new Set(names)].map((name) => {
+    const found = [...known.values()].filter(({ uuid, alias }) => uuid === name || alias === name);
+    const [only] = found;
+    if (only !== undefined && found.length === 1) return only;
+    const choices = (only === undefined ? [...known.values()] : found)
+      .map(({ uuid, alias }) => (only === undefined ? alias : uuid))
+      .join(', ');
+    throw new ClusterError(only === undefined ? 'NOT_FOUND' : 'REQUEST_INVALID', {
+      field: 'instances',
+      message: `"${name}" does not name one instance of this cluster. Choose from ${choices}.`,
+    });
+  });
+}

@@ -1,0 +1,49 @@
+/**
+ * Whether this instance has ever had all rows of a leader. Until then its WAL may be the beginning of a copy, however
+ * long it is. The first in-sync set that names it is kept in `in-sync.json`, so a restart does not forget it.
+ */
+import type { Seat } from '../../contract/provider-records.ts';
+import type { Logger } from '../../foundation/logger.ts';
+import type { InSyncFile } from '../../replication/acknowledgement/in-sync-file.ts';
+import { sameSeat } from '../../replication/core/seats.ts';
+import type { ReplicaSetStorage } from '../replica-set-storage.ts';
+
+interface FirstSyncOptions {
+  readonly storage: ReplicaSetStorage;
+  readonly file: InSyncFile;
+  readonly logger: Logger;
+}
+
+export class FirstSync {
+  readonly #options: FirstSyncOptions;
+  readonly #own: Seat;
+  #isNoted = false;
+
+  constructor(options: FirstSyncOptions, own: Seat) {
+    this.#options = options;
+    this.#own = own;
+  }
+
+  get isPartialCopy(): boolean {
+    const { storage, file } = this.#options;
+    if (!storage.progress().isComplete) return true;
+    if (this.#isNoted) return false;
+    const entry = file.last?.inSync.find(({ uuid }) => uuid === this.#own.uuid);
+    if (entry === undefined) return true;
+    // After a reseed or a reboot: it has begun to follow again, and has not caught up.
+    return !sameSeat(entry, this.#own) && storage.report().followed !== undefined;
+  }
+
+  /** Called while this instance is in the in-sync set of `leader`. */
+  note(leader: string): void {
+    const { storage, file, logger } = this.#options;
+    const { followed } = storage.report();
+    if (this.#isNoted || followed === undefined) return;
+    this.#isNoted = true;
+    if (file.last?.inSync.some((seat) => sameSeat(seat, this.#own)) === true) return;
+    const inSync = [...followed.seats];
+    file
+      .store({ v: 1, term: followed.term, leader, inSync, reason: 'caught up' })
+      .catch((error: unknown) => logger.warn({ error }, 'the in-sync set could not be stored'));
+  }
+}

@@ -1,0 +1,119 @@
+/**
+ * A leader's part in repairing a bucket that two replica sets own: it exports its copy, keeps it, or drops it.
+ *
+ * A copy is dropped only if it is still exactly what was exported. Keeping a copy raises its generation, which makes an
+ * earlier export of it outdated, so two repairs with opposite choices cannot drop both.
+ */
+import { z } from 'zod';
+import { uuidSchema } from '../../contract/cluster-config.ts';
+import { type BucketVersion, bucketVersionSchema } from '../../contract/repair.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import type { InternalHandler, InternalHandlers } from '../../net/peers.ts';
+import type { BucketRow } from '../../storage/core/buckets/bucket-row.ts';
+import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
+import type { RowsOfSpace } from '../../storage/core/memory/moving-rows.ts';
+import { crc32 } from '../../storage/wal/core/crc32.ts';
+import type { BucketReferences } from './bucket-references.ts';
+import { type AwaitCopies, applyChange, type BucketStorage } from './bucket-storage.ts';
+
+export interface BucketRepairOptions {
+  readonly storage: BucketStorage;
+  readonly references: BucketReferences;
+  readonly awaitCopies?: AwaitCopies;
+  readonly requireLeader: (replicaSetUuid: string) => void;
+  readonly onDropped: () => void;
+}
+
+/** Half of what a call between instances may carry. */
+const EXPORT_MIB_MAX = 32;
+
+const exportSchema = z.object({ replicaSetUuid: uuidSchema, id: z.int().min(1) });
+const keepSchema = exportSchema.extend({ above: z.int().min(1) });
+const dropSchema = exportSchema.extend({ keeper: uuidSchema, version: bucketVersionSchema });
+
+export function bucketRepairHandlers(options: BucketRepairOptions): InternalHandlers {
+  return new Map<string, InternalHandler>([
+    ['bucket.export', async (body) => exportCopy(options, exportSchema.parse(body))],
+    ['bucket.keep', async (body) => keepCopy(options, keepSchema.parse(body))],
+    ['bucket.drop', async (body) => dropCopy(options, dropSchema.parse(body))],
+  ]);
+}
+
+function exportCopy(
+  { storage, requireLeader }: BucketRepairOptions,
+  { replicaSetUuid, id }: z.infer<typeof exportSchema>,
+): Promise<unknown> {
+  requireLeader(replicaSetUuid);
+  return storage.read((reader) => readCopy(reader, ownedRow(storage, id)), {
+    consistency: 'local',
+  });
+}
+
+/** The generation ends above the dropped copy's, or the bucket could never move to that replica set again. */
+async function keepCopy(
+  { storage, requireLeader, awaitCopies }: BucketRepairOptions,
+  { replicaSetUuid, id, above }: z.infer<typeof keepSchema>,
+): Promise<unknown> {
+  requireLeader(replicaSetUuid);
+  await storage.write((transaction) => {
+    const row = ownedRow(storage, id);
+    const kept = { ...row, generation: Math.max(row.generation, above) + 1 };
+    const other = row.status === 'active' ? 'pinned' : 'active';
+    passThrough(storage, transaction, [{ ...kept, status: other }, kept]);
+  });
+  await awaitCopies?.();
+  return {};
+}
+
+async function dropCopy(
+  { storage, references, requireLeader, onDropped }: BucketRepairOptions,
+  { replicaSetUuid, id, keeper, version }: z.infer<typeof dropSchema>,
+): Promise<unknown> {
+  requireLeader(replicaSetUuid);
+  await storage.write((transaction) => {
+    const row = ownedRow(storage, id);
+    const now = readCopy(transaction, row).version;
+    const keys = ['generation', 'rowCount', 'checksum'] as const;
+    if (references.isWritten(id) || keys.some((key) => now[key] !== version[key])) {
+      throw forbidden(`Bucket ${id} has changed since it was saved. Stop writing to it and retry.`);
+    }
+    const path = (['active', 'sending', 'sent', 'garbage'] as const)
+      .filter((status) => status !== row.status)
+      .map((status) => ({ ...row, status, peer: keeper, transfer: null }));
+    passThrough(storage, transaction, path);
+  });
+  onDropped();
+  return {};
+}
+
+/** In one transaction, so that only the last state is ever seen. */
+function passThrough(
+  { buckets }: BucketStorage,
+  transaction: MemoryTransaction,
+  rows: readonly BucketRow[],
+): void {
+  for (const row of rows) applyChange(buckets, transaction, { ids: [row.id], change: () => row });
+}
+
+function ownedRow({ buckets }: BucketStorage, id: number): BucketRow {
+  const row = buckets.row(id);
+  if (row?.status === 'active' || row?.status === 'pinned') return row;
+  throw forbidden(`This replica set does not own bucket ${id}: it is ${row?.status ?? 'absent'}.`);
+}
+
+function readCopy(
+  { moving }: MemoryTransaction,
+  { id, generation }: BucketRow,
+): { readonly version: BucketVersion; readonly parts: readonly RowsOfSpace[] } {
+  const limits = { bytes: EXPORT_MIB_MAX * 2 ** 20, rows: Number.MAX_SAFE_INTEGER };
+  const { parts, rowCount, next } = moving.take([id], undefined, limits);
+  if (next !== undefined) {
+    throw forbidden(`Bucket ${id} has more than ${EXPORT_MIB_MAX} MiB of rows, too many to save.`);
+  }
+  const checksum = parts.reduce((sum, { rows }) => (sum + crc32(rows)) >>> 0, 0);
+  return { version: { generation, rowCount, checksum }, parts };
+}
+
+function forbidden(message: string): ClusterError {
+  return new ClusterError('STATE_FORBIDS', { message });
+}
