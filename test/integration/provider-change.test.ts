@@ -68,7 +68,9 @@ describe('a running cluster', { skip }, () => {
     await waitUntil('it writes', () => load.acknowledgements > 20);
     await work();
     await load.finish();
-    assert.deepEqual((await writers.check()).violations, []);
+    // A new mode may prefer another leader, and a leader rejects reads while it hands over.
+    const { violations } = await waitUntil('the rows can be read', () => writers.check());
+    assert.deepEqual(violations, []);
     return load;
   }
 
@@ -89,7 +91,7 @@ describe('a running cluster', { skip }, () => {
   });
 
   it('keeps its leader when the endpoints change', async () => {
-    await assertUndisturbed(() => change({ state_provider: etcdAt([...etcd.endpoints, NOWHERE]) }));
+    await assertUndisturbed(() => change({ state_provider: etcdAt([NOWHERE, ...etcd.endpoints]) }));
   });
 
   it('takes new credentials after the old ones were revoked', async () => {

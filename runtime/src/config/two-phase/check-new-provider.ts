@@ -9,9 +9,27 @@ export const PROVIDER_FIELD = 'sections.topology.failover.state_provider';
 /** Never written. Deleting it shows that this user may write. */
 const PROBE_KEY = 'probe';
 
+/** The first call also connects and logs in, and it may go to the one member that is down. */
+const ATTEMPTS = 3;
+
+interface Probe {
+  readonly clusterUuid: string;
+  readonly timeoutMs: number;
+}
+
 export async function checkNewProvider(
   provider: StateProvider,
-  { clusterUuid, timeoutMs }: { readonly clusterUuid: string; readonly timeoutMs: number },
+  probe: Probe,
+): Promise<Refusal | undefined> {
+  for (let attempt = 1; ; attempt++) {
+    const refusal = await probeOnce(provider, probe);
+    if (refusal?.code !== 'PROVIDER_UNAVAILABLE' || attempt === ATTEMPTS) return refusal;
+  }
+}
+
+async function probeOnce(
+  provider: StateProvider,
+  { clusterUuid, timeoutMs }: Probe,
 ): Promise<Refusal | undefined> {
   try {
     const entry = await provider.get(providerKeys.identity, { timeoutMs });
