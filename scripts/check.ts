@@ -1,51 +1,46 @@
 /** Everything that can be said of the repository without running it: `npm run check`. Stops at nothing, fails at the end. */
-import { spawnSync } from 'node:child_process';
+import { execFile } from 'node:child_process';
+import { availableParallelism } from 'node:os';
 import path from 'node:path';
 
-const root = path.resolve(import.meta.dirname, '..');
+type Step = readonly [name: string, command: string, ...args: string[]];
 
-const steps: readonly (readonly [name: string, command: string, ...args: string[]])[] = [
-  ['layout (biome)', 'biome', 'check', '.'],
+const root = path.resolve(import.meta.dirname, '..');
+const node = [process.execPath, '--conditions=source'] as const;
+const sources = ['runtime/src', 'operator/src', 'cli/src'];
+
+/** Longest first. They run side by side, so none may read what another writes. */
+const steps: Step[] = [
+  ['lint (eslint)', 'eslint', '.', '--max-warnings=0'],
   ['types (tsc)', 'tsc', '-b'],
   ['types of the tests (tsc)', 'tsc', '-p', 'test'],
   ['types of the scripts (tsc)', 'tsc', '-p', 'scripts'],
-  ['judgement (eslint)', 'eslint', '.', '--max-warnings=0'],
-  [
-    'arrows (dependency-cruiser)',
-    'depcruise',
-    '--config',
-    '.dependency-cruiser.cjs',
-    'runtime/src',
-    'operator/src',
-    'cli/src',
-  ],
+  ['imports (dependency-cruiser)', 'depcruise', '--config', '.dependency-cruiser.cjs', ...sources],
   ['dead code (knip)', 'knip'],
-  [
-    'generated files',
-    process.execPath,
-    '--conditions=source',
-    'operator/src/api/generate-crds.ts',
-    '--check',
-  ],
-  [
-    'generated reference pages',
-    process.execPath,
-    '--conditions=source',
-    'scripts/generate-reference.ts',
-    '--check',
-  ],
+  ['formatting (biome)', 'biome', 'check', '.'],
+  ['package exports', ...node, 'scripts/api-report.ts', '--check'],
+  ['generated CRDs', ...node, 'operator/src/api/generate-crds.ts', '--check'],
+  ['generated reference pages', ...node, 'scripts/generate-reference.ts', '--check'],
 ];
 
-let failed = 0;
-for (const [name, command, ...args] of steps) {
+function run([name, command, ...args]: Step): Promise<void> {
   const startedMs = performance.now();
-  const outcome = spawnSync(command, args, { cwd: root, encoding: 'utf8' });
-  const seconds = ((performance.now() - startedMs) / 1000).toFixed(1);
-  const isRight = outcome.status === 0;
-  process.stdout.write(`${isRight ? '✔' : '✖'} ${name} (${seconds} s)\n`);
-  if (!isRight) {
-    failed++;
-    process.stdout.write(`${outcome.stdout}${outcome.stderr}${outcome.error?.message ?? ''}\n`);
-  }
+  return new Promise((resolve) => {
+    execFile(command, args, { cwd: root, maxBuffer: 64 * 2 ** 20 }, (error, stdout) => {
+      const seconds = ((performance.now() - startedMs) / 1000).toFixed(1);
+      process.stdout.write(`${error === null ? '✔' : '✖'} ${name} (${seconds} s)\n`);
+      if (error !== null) {
+        process.exitCode = 1;
+        // The message includes the standard error.
+        process.stdout.write(`${stdout}${error.message}\n`);
+      }
+      resolve();
+    });
+  });
 }
-process.exitCode = failed === 0 ? 0 : 1;
+
+async function work(): Promise<void> {
+  for (let step = steps.shift(); step !== undefined; step = steps.shift()) await run(step);
+}
+
+await Promise.all(Array.from({ length: Math.min(2, availableParallelism()) }, work));
