@@ -8,6 +8,7 @@ import { type PlantedBug, plantedBugs, SEEDS_FOR_A_BUG } from './simulation/plan
 import { findBug } from './simulation/scenario.ts';
 import { scenarios } from './simulation/scenarios.ts';
 import { SeedPool } from './simulation/seed-pool.ts';
+import { sweepSampledSeeds } from './simulation/sweep.ts';
 import { type RealSuite, realSuites, runRealSuite } from './soak/real-rounds.ts';
 import { findEtcd } from './support/etcd.ts';
 
@@ -53,11 +54,12 @@ const pool = new SeedPool({ jobs: availableParallelism() });
 let seed = values.seed === undefined ? firstSeed : Number(values.seed);
 let passed = 0;
 let failed = 0;
-let running = new AsyncDisposableStack();
+const running = new Set<AsyncDisposableStack>();
 
 for (const signal of ['SIGINT', 'SIGTERM'] as const) {
   process.on(signal, () => {
-    void running.disposeAsync().finally(() => process.exit(1));
+    const stopped = [...running].map((processes) => processes.disposeAsync());
+    void Promise.allSettled(stopped).then(() => process.exit(1));
   });
 }
 
@@ -99,15 +101,17 @@ async function soakReal(suite: RealSuite, etcdBinary: string | undefined): Promi
   }
   const own = seed++;
   print(`${suite.name}: real processes, seed ${own}`);
+  const processes = new AsyncDisposableStack();
+  running.add(processes);
   const { violations, counts } = await runRealSuite(suite, {
     etcdBinary,
     seed: own,
     seconds: seconds.real,
     isSample: values.sample,
-    running,
-    tell: (line) => print(`  ${line}`),
+    running: processes,
+    tell: (line) => print(`  ${suite.name}: ${line}`),
   });
-  running = new AsyncDisposableStack();
+  running.delete(processes);
   passed += violations.length === 0 ? (counts['rounds'] ?? 0) : 0;
   failed += violations.length;
   print(`${suite.name}: ${JSON.stringify(counts)}, ${violations.length} failed`);
@@ -124,10 +128,20 @@ async function runAll(jobs: readonly (() => Promise<void>)[]): Promise<void> {
   await Promise.all(Array.from({ length: availableParallelism() }, worker));
 }
 
-/** A sample leaves out the simulation: `npm test` has played its own. */
-async function runCycle(suites: readonly RealSuite[]): Promise<void> {
-  if (!values.sample) await runSimulation();
-  await runReal(suites);
+/** Every kind of fault once. The simulation and the kills during a config change are in the other tiers. */
+async function runSample(): Promise<void> {
+  const etcdBinary = findEtcd();
+  const suites = realSuites.filter(
+    ({ name, finding }) => finding === undefined && name !== 'config-kills',
+  );
+  // The longest are listed last.
+  await runAll(suites.toReversed().map((suite) => () => soakReal(suite, etcdBinary)));
+}
+
+async function runSweep(): Promise<void> {
+  const problems = await sweepSampledSeeds(pool, availableParallelism(), print);
+  for (const problem of problems) print(`FAILED ${problem}`);
+  failed += problems.length;
 }
 
 async function runSimulation(): Promise<void> {
@@ -154,9 +168,16 @@ async function main(): Promise<void> {
     await runReal(realSuites.filter(({ name }) => name === values.real));
     return;
   }
+  if (values.sample) {
+    await runSample();
+    return;
+  }
   const untilMs = performance.now() + Number(values.minutes) * 60_000;
-  do await runCycle(realSuites);
-  while (!values.sample && performance.now() < untilMs);
+  await runSweep();
+  do {
+    await runSimulation();
+    await runReal(realSuites);
+  } while (performance.now() < untilMs);
 }
 
 await main();

@@ -8,8 +8,14 @@ import { LocalCluster } from '../support/local-cluster.ts';
 const binary = findEtcd();
 const absent =
   binary === undefined && 'no etcd: install etcd-server, or set ETCD_BIN to its binary';
-const ROUNDS = 20;
+/** `npm run soak` plays many more. */
+const ROUNDS = { least: 5, most: 30 };
 const SEED = 1;
+
+/** Kills that never meet a change would prove nothing. */
+function hasBothOutcomes(counts: Readonly<Record<string, number>> = {}): boolean {
+  return (counts['committed'] ?? 0) > 0 && (counts['cut'] ?? 0) > 0;
+}
 
 describe('a change of the config under kill -9', { skip: absent }, () => {
   const running = new AsyncDisposableStack();
@@ -29,12 +35,12 @@ describe('a change of the config under kill -9', { skip: absent }, () => {
   it('ends in one config on all instances, with no lock', async (test) => {
     const { violations, counts } = await runConfigKills(cluster, {
       random: new SeededRandom(SEED),
-      goesOn: (rounds) => rounds < ROUNDS,
+      goesOn: (rounds, seen) =>
+        rounds < ROUNDS.least || (rounds < ROUNDS.most && !hasBothOutcomes(seen)),
       tell: (line) => test.diagnostic(line),
     });
     assert.deepEqual(violations, []);
-    assert.equal(counts['rounds'], ROUNDS);
-    // Kills that never meet a change would prove nothing.
-    assert.ok((counts['committed'] ?? 0) > 0 && (counts['cut'] ?? 0) > 0, JSON.stringify(counts));
+    assert.ok((counts['rounds'] ?? 0) >= ROUNDS.least);
+    assert.ok(hasBothOutcomes(counts), JSON.stringify(counts));
   });
 });

@@ -1,4 +1,7 @@
-/** Which seeds `npm test` plays of each scenario, and what must have happened in them all together. */
+/**
+ * The fixed seeds of each scenario, and what must have happened in them all together. `npm run soak` plays them all;
+ * `npm test` plays the first few, and goes on until everything in `least` has happened once.
+ */
 
 export interface SampledSeeds {
   readonly scenario: string;
@@ -14,7 +17,7 @@ const RAFT =
   'sets that elect their leaders never have two, lose nothing acknowledged, and become whole again';
 const VOTES = { done: 250, leaderships: 40, votes: 90, histories: 80 };
 
-/** Of those of clusters, in every mode with linearizable writes, 300 have synchronous spaces: see the test. */
+/** Of those of clusters, in every mode with linearizable writes, 300 have synchronous spaces: see `sweep.ts`. */
 export const sampledSeeds: readonly SampledSeeds[] = [
   {
     scenario: 'cluster',

@@ -20,3 +20,9 @@ export const scenarios: readonly Scenario[] = [
   eventualScenario(undefined, 'disabled'),
   ...[...clusterFocuses, ...raftFocuses].map((focus) => clusterScenario({ focus })),
 ];
+
+export function scenarioNamed(wanted: string): Scenario {
+  const found = scenarios.find(({ name }) => name === wanted);
+  if (found === undefined) throw new Error(`There is no scenario "${wanted}".`);
+  return found;
+}

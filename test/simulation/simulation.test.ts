@@ -1,5 +1,6 @@
 /**
- * A sample of every scenario, seeds that once failed, and every planted bug; all of them at once in a few processes.
+ * The first seeds of every scenario, seeds that once failed, and a planted bug for each family of checkers.
+ * `sweep.ts` plays all sampled seeds and all planted bugs, in `npm run soak`.
  *
  * `npm run simulate -- --scenario=NAME --seed=N` plays a seed again; `--runs=N` looks for new ones.
  */
@@ -7,72 +8,59 @@ import assert from 'node:assert/strict';
 import { availableParallelism } from 'node:os';
 import { after, describe, it } from 'node:test';
 import { knownSeeds } from './known-seeds.ts';
-import { plantedBugs } from './planted-bugs.ts';
-import { type SampledSeeds, sampledSeeds } from './sampled-seeds.ts';
-import { explainFailures, findBug, runSeeds, type Scenario } from './scenario.ts';
-import { scenarios } from './scenarios.ts';
-import { SeedPool } from './seed-pool.ts';
+import { plantedBugs, SEEDS_FOR_A_BUG } from './planted-bugs.ts';
+import { sampledSeeds } from './sampled-seeds.ts';
+import { addCounts, findBug, howToReplay } from './scenario.ts';
+import { scenarioNamed, scenarios } from './scenarios.ts';
+import { type SeedOutcome, SeedPool } from './seed-pool.ts';
 
 const JOBS = Math.min(4, availableParallelism());
-/** Within so many, from its own first one on. Those are near seeds that find it, so that this takes no longer than it must. */
-const SEEDS_FOR_A_BUG = 60;
+/** Every scenario plays at least this share of its sampled seeds. */
+const SHARE = 0.08;
 
 describe('the simulation', { concurrency: 1000 }, () => {
   const pool = new SeedPool({ jobs: JOBS });
   after(() => pool.close());
 
-  const samples = new Map<string, ReturnType<typeof runSeeds>>();
-  const play = ({ scenario: name, seeds }: SampledSeeds): ReturnType<typeof runSeeds> => {
-    const played = samples.get(name) ?? runSeeds(pool.subject(name), 1, seeds, JOBS);
-    samples.set(name, played);
-    return played;
-  };
+  async function assertWell(name: string, seed: number): Promise<SeedOutcome> {
+    const outcome = await pool.play({ subject: name, seed });
+    const replay = howToReplay(scenarioNamed(name), seed);
+    assert.equal(outcome.violations.length, 0, `${outcome.violations[0] ?? ''}\n${replay}`);
+    assert.equal(outcome.counts['undecided histories'] ?? 0, 0, replay);
+    return outcome;
+  }
 
-  for (const sample of sampledSeeds) {
-    const { scenario: name, shows, least = {} } = sample;
-    it(`${name}: ${shows}`, async () => {
-      const { failed, counts } = await play(sample);
-      assert.equal(failed.length, 0, explainFailures(scenarioNamed(name), failed));
-      const rare = Object.entries(least).filter(([what, count]) => (counts[what] ?? 0) < count);
-      assert.deepEqual(rare, [], JSON.stringify(counts));
-      assert.equal(counts['undecided histories'] ?? 0, 0);
+  for (const { scenario: name, shows, seeds, least = {} } of sampledSeeds) {
+    it(`${name}: ${shows}; and a seed gives the same run in any process`, async () => {
+      const [first, again] = await Promise.all([assertWell(name, 1), assertWell(name, 1)]);
+      assert.deepEqual(first, again);
+      const counts = { ...first.counts };
+      const unseen = (): string[] => Object.keys(least).filter((what) => !counts[what]);
+      for (let seed = 2; seed <= seeds && (seed <= seeds * SHARE || unseen().length > 0); seed++)
+        addCounts(counts, (await assertWell(name, seed)).counts);
+      assert.deepEqual(unseen(), [], JSON.stringify(counts));
     });
   }
 
-  it('plays some of every scenario, and 300 whose synchronous spaces must be linearizable', async () => {
+  it('plays every scenario', () => {
     const names = sampledSeeds.map(({ scenario }) => scenario);
     assert.deepEqual(names.toSorted(), scenarios.map(({ name }) => name).toSorted());
-    const runs = (await Promise.all(sampledSeeds.map(play)))
-      .map(({ counts }) => counts['runs with synchronous spaces'] ?? 0)
-      .reduce((sum, count) => sum + count);
-    assert.ok(runs >= 300, `only ${runs}`);
   });
 
   for (const { scenario: name, seed, reason } of knownSeeds()) {
     it(`${name} is well with seed ${seed}: ${reason}`, async () => {
-      const { failed } = await runSeeds(pool.subject(name), seed, 1);
-      assert.equal(failed.length, 0, explainFailures(scenarioNamed(name), failed));
+      await assertWell(name, seed);
     });
   }
 
-  for (const { name, rule, from, finding } of plantedBugs) {
-    it(`finds out the planted bug "${name}"${rule === undefined ? '' : `: ${rule}`}`, async () => {
+  const familyOf = (name: string): string | undefined => name.split(':')[0];
+  const firstOfEachFamily = plantedBugs.filter(
+    (bug) => bug === plantedBugs.find(({ name }) => familyOf(name) === familyOf(bug.name)),
+  );
+  for (const { name, from, finding } of firstOfEachFamily) {
+    it(`finds the planted bug "${name}"`, async () => {
       const found = await findBug(pool.subject(name), finding, { from, most: SEEDS_FOR_A_BUG });
       assert.ok(found, `${SEEDS_FOR_A_BUG} seeds from ${from} on do not find it`);
     });
   }
-
-  for (const { name } of scenarios) {
-    it(`${name} runs the same from the same seed, in whatever process`, async () => {
-      const task = { subject: name, seed: 7 };
-      const [first, second] = await Promise.all([pool.play(task), pool.play(task)]);
-      assert.deepEqual(first, second);
-    });
-  }
 });
-
-function scenarioNamed(wanted: string): Scenario {
-  const found = scenarios.find(({ name }) => name === wanted);
-  assert.ok(found, `there is no scenario "${wanted}"`);
-  return found;
-}

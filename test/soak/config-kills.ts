@@ -33,7 +33,7 @@ export async function runConfigKills(
   const seen = new Checksums();
   const counts: Record<string, number> = {};
   const usualMs = await timeOfChange(cluster);
-  for (let round = 0; goesOn(round); round++) {
+  for (let round = 0; goesOn(round, counts); round++) {
     const violationsBefore = seen.violations.length;
     const victim = random.pick(cluster.instances);
     const coordinators = [random.pick(cluster.instances)];

@@ -4,8 +4,8 @@ import type { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 export interface RealRounds {
   /** Makes the same faults in the same order; what they meet is up to the machine. */
   readonly random: SeededRandom;
-  /** Is there to be another round? Asked before each, with the number of those that were. */
-  readonly goesOn: (rounds: number) => boolean;
+  /** Is there to be another round? Asked before each, with the number of those that were and what they counted. */
+  readonly goesOn: (rounds: number, counts?: Readonly<Record<string, number>>) => boolean;
   readonly tell: (line: string) => void;
 }
 

@@ -57,13 +57,13 @@ export const realSuites: readonly RealSuite[] = [
   ...(['write', 'fsync'] as const).map((mode) => ({
     name: `crash-${mode}`,
     needsEtcd: false,
-    rounds: { sample: 5, full: 110 },
+    rounds: { sample: 3, full: 110 },
     run: ({ running }: Place, rounds: RealRounds) => runCrashRounds({ mode, running }, rounds),
   })),
   {
     name: 'crash-disk',
     needsEtcd: false,
-    rounds: { sample: 5, full: 60 },
+    rounds: { sample: 3, full: 60 },
     run: ({ running }, rounds) =>
       runCrashRounds({ mode: 'write', running, engine: 'disk' }, rounds),
   },
@@ -127,7 +127,7 @@ export const realSuites: readonly RealSuite[] = [
   {
     name: 'chaos',
     needsEtcd: true,
-    seconds: { sample: 110, full: 900 },
+    seconds: { sample: 70, full: 900 },
     run: (place, rounds) =>
       runChaos({ ...place, etcdBinary: etcdOf(place), isSynchronous: true }, rounds),
   },
