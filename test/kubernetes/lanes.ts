@@ -14,9 +14,9 @@ export interface Lane {
 /** Longest first. A file belongs to the first lane that matches it. */
 const lanes = [
   { name: 'production', nodes: 3, pattern: /^production/ },
-  { name: 'operator', nodes: 1, pattern: /^employees-(operator-killed|idle)/ },
-  { name: 'employees', nodes: 1, pattern: /^employees-(?!charts|manifests)/ },
+  { name: 'employees', nodes: 1, pattern: /^employees-(bootstrap|failover|scale)/ },
   { name: 'upgrade', nodes: 1, pattern: /^soak\/upgrade/ },
+  { name: 'lifecycle', nodes: 1, pattern: /^soak\/(idle|recreated)/ },
   { name: 'scenarios', nodes: 3, pattern: /^soak\// },
   { name: 'platform', nodes: 1, pattern: /./ },
 ] as const;

@@ -1,9 +1,9 @@
 /** Proves that a Cluster that is deleted and applied again has the same rows, and is the same cluster. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
-import { withKubernetes } from './cluster.ts';
-import { Writer } from './fixtures/employee-writer.ts';
-import { Employees } from './fixtures/employees.ts';
+import { withKubernetes } from '../cluster.ts';
+import { Writer } from '../fixtures/employee-writer.ts';
+import { Employees } from '../fixtures/employees.ts';
 
 const kubernetes = withKubernetes();
 

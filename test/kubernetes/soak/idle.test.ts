@@ -5,9 +5,9 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { withKubernetes } from './cluster.ts';
-import { Employees } from './fixtures/employees.ts';
-import { operatorNamespace } from './fixtures/operator.ts';
+import { withKubernetes } from '../cluster.ts';
+import { Employees } from '../fixtures/employees.ts';
+import { operatorNamespace } from '../fixtures/operator.ts';
 
 const kubernetes = withKubernetes();
 const idleMs = 60_000;
