@@ -81,7 +81,9 @@ export function identify(pid: number): ProcessIdentity | undefined {
   // the file, the start time the twenty-second.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   const startTime = fields[19];
-  if (fields[0] === 'Z' || startTime === undefined) return undefined;
+  // The first thread is a zombie before the others have ended, and they keep the process's ports open.
+  const isGone = fields[0] === 'Z' && Number(fields[17]) <= 1;
+  if (isGone || startTime === undefined) return undefined;
   return { pid, startTime };
 }
 
