@@ -56,7 +56,10 @@ it('tonearm repair buckets saves the rows of a copy, and only then drops it', as
     const lines: string[] = [];
     const line = (text = ''): void => void lines.push(text);
     const options = { url, cookieFile, state: folder, group: 'default', output: 'table' } as const;
-    await repairBuckets({ ...options, ...more }, { line, problem: line, bold: String, dim: String });
+    await repairBuckets(
+      { ...options, ...more },
+      { line, problem: line, bold: String, dim: String },
+    );
     return lines.join('\n');
   };
 
