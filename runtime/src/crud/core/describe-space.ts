@@ -1,6 +1,6 @@
 /**
  * A space as clients of crud see it: they need not know of buckets, so the field of the bucket may be nil, and the index
- * over it is not shown.
+ * over it is not shown unless it is the primary one.
  */
 import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import type { Value } from '../../net/core/values/values.ts';
@@ -25,7 +25,7 @@ export function describeSpace(space: CrudSpace, notNull: NotNullFields): Describ
     ),
     indexes: Object.fromEntries(
       indexes
-        .filter(({ name }) => name !== BUCKET_ID)
+        .filter(({ id, name }) => id === 0 || name !== BUCKET_ID)
         .map((index) => [String(index.id), describeIndex(index)]),
     ),
   };

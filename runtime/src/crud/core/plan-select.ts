@@ -139,7 +139,7 @@ function chooseScan(
   }
   const order = orderParts(primary, primary);
   const byBucket = space.definition.indexes.find(({ name }) => name === BUCKET_ID);
-  if (bucket.bucketId !== undefined && byBucket !== undefined && byBucket.id !== 0) {
+  if (bucket.bucketId !== undefined && byBucket !== undefined) {
     // Rows of one bucket lie together there, in the order of the primary key.
     const reason = `no condition has an index: all rows of bucket ${bucket.bucketId} are looked at`;
     const key = [bucket.bucketId];

@@ -3,6 +3,7 @@
 import type { Tuple } from '../../net/core/values/values.ts';
 import {
   BUCKET_ID,
+  bucketFieldIn,
   isSharded,
   type MetadataSpace,
   shardingFunctionSpace,
@@ -115,11 +116,10 @@ export function requireBuckets(place: string, space: SpaceDefinition): void {
       `a sharded space needs a field "${BUCKET_ID}" of type unsigned`,
     );
   }
-  const index = space.indexes.find(({ name }) => name === BUCKET_ID);
-  if (isSharded(space) && index?.parts[0]?.field === field) return;
+  if (bucketFieldIn(space) === field) return;
   throw invalidSchema(
     `${place}.indexes`,
-    `a sharded space needs an index "${BUCKET_ID}" over the field "${BUCKET_ID}" alone, with "unique: false"`,
+    `a sharded space needs an index "${BUCKET_ID}" over the field "${BUCKET_ID}" alone, with "unique: false", or a primary TREE index of that name that starts with the field`,
   );
 }
 

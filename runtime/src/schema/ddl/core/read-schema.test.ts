@@ -243,7 +243,7 @@ describe('a schema', () => {
     [
       'a key without an index for buckets',
       { ...CUSTOMER, indexes: [PRIMARY] },
-      '.indexes: a sharded space needs an index "bucket_id" over the field "bucket_id" alone, with "unique: false"',
+      '.indexes: a sharded space needs an index "bucket_id" over the field "bucket_id" alone, with "unique: false", or a primary TREE index of that name that starts with the field',
     ],
     [
       'a key of a field that is not there',

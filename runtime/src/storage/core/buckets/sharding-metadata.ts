@@ -40,8 +40,21 @@ export function saysSharding(space: string): boolean {
 }
 
 /** Do its rows belong to buckets? Then it has an index that tells those of each. */
-export function isSharded({ indexes }: SpaceDefinition): boolean {
+export function isSharded(space: SpaceDefinition): boolean {
+  return bucketFieldIn(space) !== undefined;
+}
+
+/**
+ * The field that holds a row's bucket; undefined if the space is not sharded. The index `bucket_id` is either non-unique
+ * and on that field alone, or a primary tree that starts with it.
+ */
+export function bucketFieldIn({ format, indexes }: SpaceDefinition): number | undefined {
   const ofBuckets = indexes.find(({ name }) => name === BUCKET_ID);
-  const [part, ...others] = ofBuckets?.parts ?? [];
-  return ofBuckets?.unique === false && others.length === 0 && part?.type === 'unsigned';
+  const part = ofBuckets?.parts[0];
+  if (ofBuckets === undefined || part?.type !== 'unsigned') return undefined;
+  const fits =
+    ofBuckets === indexes[0]
+      ? ofBuckets.type !== 'hash' && format[part.field]?.name === BUCKET_ID
+      : !ofBuckets.unique && ofBuckets.parts.length === 1;
+  return fits ? part.field : undefined;
 }

@@ -8,7 +8,7 @@ import { assert } from '../../../foundation/assert.ts';
 import { errorNumber } from '../../../foundation/error-numbers.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import { BUCKET_SPACE } from '../buckets/bucket-row.ts';
-import { saysSharding } from '../buckets/sharding-metadata.ts';
+import { bucketFieldIn, saysSharding } from '../buckets/sharding-metadata.ts';
 import type { SpaceOverlay } from '../disk/space-overlay.ts';
 import type { FieldFormat } from '../spaces/field-types.ts';
 import {
@@ -22,7 +22,7 @@ import type { BucketTable } from './bucket-table.ts';
 import { FormatCheck } from './format-check.ts';
 import { IndexBuild } from './index-build.ts';
 import { type IndexMemory, MemoryIndex } from './memory-index.ts';
-import { bucketFieldOf, ShardedRows } from './sharded-rows.ts';
+import { ShardedRows } from './sharded-rows.ts';
 import { KeyCheck, TupleCheck } from './tuple-check.ts';
 
 export interface SpaceMemory extends IndexMemory {
@@ -368,7 +368,7 @@ export class MemorySpace {
   }
 
   #shardingOf(definition: SpaceDefinition): ShardedRows | undefined {
-    const field = bucketFieldOf(definition);
+    const field = bucketFieldIn(definition);
     const { arena, buckets } = this.#memory;
     if (field === undefined) return undefined;
     return new ShardedRows(arena, buckets, field, definition.format[field]?.isNullable === true);

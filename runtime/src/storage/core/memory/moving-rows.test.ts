@@ -19,7 +19,7 @@ class Instance {
   readonly engine = new MemoryEngine({ store: new SimulatedRowDatabase() });
   #sequence = 1;
 
-  constructor(kind: SpaceEngine) {
+  constructor(kind: SpaceEngine, isBucketPrimary = false) {
     this.write((tx) => {
       tx.createSpace(BUCKET_SPACE, { format: bucketFormat });
       for (const index of bucketIndexes) tx.createIndex(BUCKET_SPACE, index);
@@ -29,6 +29,10 @@ class Instance {
           (field) => ({ name: field, type: 'unsigned' }) as const,
         );
         tx.createSpace(name, { format: [...ids, text], engine: kind });
+        if (isBucketPrimary) {
+          tx.createIndex(name, { name: 'bucket_id', parts: ['bucket_id', 'id'] });
+          continue;
+        }
         tx.createIndex(name, { name: 'pk', parts: ['id'] });
         tx.createIndex(name, { name: 'bucket_id', parts: ['bucket_id'], unique: false });
       }
@@ -98,8 +102,9 @@ describe('rows on their way', () => {
   for (const kind of ['memory', 'disk'] as const) {
     it(`come as they were, whatever the size of a chunk, and leave nothing: engine ${kind}`, () => {
       fc.assert(
-        fc.property(rows, rows, limits, (first, second, limit) => {
-          const [source, destination] = [new Instance(kind), new Instance(kind)];
+        fc.property(rows, rows, limits, fc.boolean(), (first, second, limit, isBucketPrimary) => {
+          const source = new Instance(kind, isBucketPrimary);
+          const destination = new Instance(kind, isBucketPrimary);
           source.become('active');
           const given: readonly (readonly Row[])[] = [first, second];
           source.write((tx) => {

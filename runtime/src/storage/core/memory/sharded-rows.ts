@@ -1,25 +1,16 @@
 /**
- * The rows of a space that takes part in sharding: it has an index `bucket_id`, not unique, on one unsigned field.
+ * The rows of a space that takes part in sharding: it has an index `bucket_id` that starts with an unsigned field.
  *
  * A write is refused in the step in which it would be applied when its bucket, or that of the row whose place it would
  * take, cannot be written here. What moves buckets, or collects what is left of them, goes around that.
  */
 import { ClusterError } from '../../../foundation/errors.ts';
 import { bucketRefusal } from '../buckets/bucket-refusal.ts';
-import type { SpaceDefinition } from '../spaces/space-definition.ts';
 import type { Arena } from './arena.ts';
 import type { BucketTable } from './bucket-table.ts';
 import { integerAt, isNil, locateField, MISSING } from './raw-values.ts';
 
 export const BUCKET_INDEX = 'bucket_id';
-
-/** The field that names the bucket of a row; undefined where the space is not sharded. */
-export function bucketFieldOf({ indexes }: SpaceDefinition): number | undefined {
-  const index = indexes.find(({ name }) => name === BUCKET_INDEX);
-  const [part, ...others] = index?.parts ?? [];
-  const isSharded = index?.unique === false && part?.type === 'unsigned' && others.length === 0;
-  return isSharded ? part.field : undefined;
-}
 
 export class ShardedRows {
   readonly buckets: BucketTable;
