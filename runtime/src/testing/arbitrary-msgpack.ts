@@ -1,5 +1,7 @@
 /** Arbitrary MessagePack, built byte by byte without the runtime's encoder. */
 import fc from 'fast-check';
+import { MsgpackReader } from '../net/core/msgpack/decode.ts';
+import { skip } from '../net/core/msgpack/skip.ts';
 
 const hex = (text: string): Buffer => Buffer.from(text, 'hex');
 const join = (...parts: readonly (Uint8Array | number)[]): Buffer =>
@@ -98,3 +100,20 @@ function nested(scalar: fc.Arbitrary<Buffer>): fc.Arbitrary<Buffer> {
 export const shortestMsgpack = nested(shortest);
 
 export const anyMsgpack = nested(fc.oneof(shortest, shortest, unusual));
+
+/** As text, with the entries of maps sorted: JavaScript puts a key such as "1" first. */
+export function canonical(bytes: Uint8Array): string {
+  const reader = new MsgpackReader(bytes);
+  const next = (): string => {
+    const start = reader.position;
+    const kind = (bytes[start] ?? 0) & 0xf0;
+    if (kind === 0x90) return `[${Array.from({ length: reader.arrayHeader() }, next).join()}]`;
+    if (kind === 0x80)
+      return `{${Array.from({ length: reader.mapHeader() }, () => `${next()}:${next()}`)
+        .sort()
+        .join()}}`;
+    reader.position = skip(bytes, start);
+    return Buffer.from(bytes.subarray(start, reader.position)).toString('hex');
+  };
+  return next();
+}
