@@ -152,9 +152,8 @@ const catalog = {
   },
   PARTLY_DONE: {
     status: 504,
-    message:
-      'The operation succeeded on some instances; its outcome on the others is not confirmed.',
-    hint: 'Repeat the request once the named instances respond, or disable or expel them.',
+    message: 'A part of the operation succeeded; the rest was not done, or is not confirmed.',
+    hint: 'Fix the cause that the message names, then repeat the request; for a batch, only the rows that are missing. Disable or expel an instance that stays down.',
   },
   ROLE_UNKNOWN: {
     status: 404,

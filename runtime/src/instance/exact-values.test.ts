@@ -17,7 +17,7 @@ import type { Numeric, Value } from '../net/core/values/values.ts';
 import { defineRole } from '../roles/api/define-role.ts';
 import { defineSpace } from '../roles/api/define-space.ts';
 import type { RoleContext, SpaceRow } from '../roles/api/role-context.ts';
-import { anyMsgpack, shortestMsgpack } from '../testing/arbitrary-msgpack.ts';
+import { anyMsgpack, canonical, shortestMsgpack } from '../testing/arbitrary-msgpack.ts';
 import { type Fields, requestFrame } from '../testing/iproto-frames.ts';
 import { COOKIE, OneInstance } from '../testing/one-instance.ts';
 
@@ -273,6 +273,36 @@ describe('a value', () => {
   });
 });
 
+describe('a batch of several slices over HTTP', () => {
+  const COUNT = 2500;
+  const tuples = (last: string): string =>
+    `"tuples":[${Array.from({ length: COUNT - 1 }, (_, id) => `[${id},null,2.0]`).join()},${last}]`;
+
+  it('writes nothing if its last row is bad', async () => {
+    await crud('truncate');
+    for (const [last, error] of [
+      ['"no row"', /"field":"tuples\.2499"/],
+      [`[0,null,${'['.repeat(127)}${']'.repeat(127)}]`, /nested beyond 128 levels/],
+      ['[18446744073709551617,null,0]', /18446744073709551617/],
+    ] as const)
+      assert.match(await post('insert_many', tuples(last)), error);
+    assert.equal(decode(pick(await crud('len'), 0)), 0);
+  });
+
+  it('keeps its values, and returns every row and error', async () => {
+    await crud('truncate');
+    const text = await post('insert_many', tuples('[0,null,"again"]'));
+    const { rows, errors } = JSON.parse(text) as Record<string, readonly { code?: string }[]>;
+    assert.equal(rows?.length, COUNT - 1);
+    assert.deepEqual(
+      errors?.map(({ code }) => code),
+      ['DUPLICATE_KEY'],
+    );
+    assert.equal(text.match(/"value":2\.0/g)?.length, COUNT - 1);
+    assert.equal(await stored(COUNT - 2), 'cb4000000000000000');
+  });
+});
+
 describe('a number', () => {
   it('is not rounded in JSON, and overwrites no other row', async () => {
     await crud('replace', [2n ** 53n, null, 'keep']);
@@ -308,20 +338,3 @@ describe('a number', () => {
     assert.equal(decode(pick(await crud('insert', [0.1, null, 0]), 1, 'code')), 'DUPLICATE_KEY');
   });
 });
-
-/** With the entries of maps sorted: JavaScript puts a key such as "1" first. */
-function canonical(bytes: Uint8Array): string {
-  const reader = new MsgpackReader(bytes);
-  const next = (): string => {
-    const start = reader.position;
-    const kind = (bytes[start] ?? 0) & 0xf0;
-    if (kind === 0x90) return `[${Array.from({ length: reader.arrayHeader() }, next).join()}]`;
-    if (kind === 0x80)
-      return `{${Array.from({ length: reader.mapHeader() }, () => `${next()}:${next()}`)
-        .sort()
-        .join()}}`;
-    reader.position = skip(bytes, start);
-    return hexOf(bytes.subarray(start, reader.position));
-  };
-  return next();
-}

@@ -16,6 +16,7 @@ import {
   SLICE_ROWS,
 } from '../core/batch-limits.ts';
 import type { Batch } from './batch.ts';
+import type { ErrorMap } from './crud-answers.ts';
 import { crudRoleFunctions } from './crud-calls.ts';
 import { openArgument } from './encoded-arguments.ts';
 
@@ -94,6 +95,19 @@ describe('a batch of several slices', () => {
     assert.ok(((await stored())[1] ?? 0) < COUNT / 2, 'the batch has not ended');
     assert.deepEqual(await batch, { written: COUNT, errors: [] });
     assert.deepEqual(await stored(), [COUNT / 2 + 1, COUNT / 2]);
+  });
+
+  it('sends one slice per turn of the event loop at most', async () => {
+    const { call, storages } = await start();
+    let turn = 0;
+    const turnsWithRequests = new Set<number>();
+    storages.beforeCall = async () => {
+      turnsWithRequests.add(turn);
+    };
+    const batch = call('insert_many', rows(10 * SLICE_ROWS));
+    const nextTurn = (): Promise<unknown> => Promise.race([batch, systemClock.sleep(0)]);
+    while ((await nextTurn()) === undefined) turn += 1;
+    assert.equal(turnsWithRequests.size, 10);
   });
 
   it('is also cut by size', async () => {
@@ -197,6 +211,28 @@ describe('a batch of several slices', () => {
         message: /limit of 250000 failed rows.* 1 are known to be written.*Duplicate key/,
       },
     );
+  });
+});
+
+describe('a batch for a missing space', () => {
+  it('gives each object its own error, unless it stops at the first', async () => {
+    const { crud } = await ShardedStorages.start([]);
+    const functions = crudRoleFunctions(() => crud);
+    const rowsOfErrors = async (name: string, ...args: readonly Value[]): Promise<unknown> => {
+      const run = functions[name] as (...all: unknown[]) => Promise<ReturnedValues>;
+      const encoded = ['missing', ...args].map((value) => new EncodedValue(encode(value)));
+      const errors = (await run(undefined, ...encoded)).values[1] as readonly ErrorMap[];
+      assert.ok(errors.every(({ code }) => code === 'SCHEMA_MISSING'));
+      return errors.map((error) => plainValue(error['operation_data'] ?? null));
+    };
+    const objects = [{ id: 1 }, { id: 2 }];
+    const upserts = objects.map((object) => [object, []]);
+    assert.deepEqual(await rowsOfErrors('insert_object_many', objects), objects);
+    assert.deepEqual(await rowsOfErrors('upsert_object_many', upserts), objects);
+    assert.deepEqual(await rowsOfErrors('replace_object_many', objects, { stop_on_error: true }), [
+      { id: 1 },
+    ]);
+    assert.deepEqual(await rowsOfErrors('insert_many', [[1], [2]]), [null]);
   });
 });
 

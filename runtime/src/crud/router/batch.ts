@@ -2,41 +2,44 @@
 import type { Turns } from '../../foundation/turns.ts';
 import { SLICE_ROWS, SMALL_BATCH_ROWS } from '../core/batch-limits.ts';
 
-/** Produces the rows of one slice. It may be called more than once. */
-export type Slice<Row> = () => readonly Row[];
+/** Produces the slices, each only when it is asked for. It may be called more than once. */
+type Slices<Row> = () => IterableIterator<readonly Row[]>;
 
 export class Batch<Row> {
   readonly count: number;
-  readonly #slices: readonly Slice<Row>[];
+  /** May there be more than one slice? */
+  readonly isSplit: boolean;
+  readonly #slices: Slices<Row>;
 
-  constructor(count: number, slices: readonly Slice<Row>[]) {
+  constructor(count: number, isSplit: boolean, slices: Slices<Row>) {
     this.count = count;
+    this.isSplit = isSplit;
     this.#slices = slices;
   }
 
   static of<Row>(rows: readonly Row[] | Batch<Row>): Batch<Row> {
     if (rows instanceof Batch) return rows;
-    const length = Math.ceil(rows.length / SLICE_ROWS);
-    const slices = Array.from({ length }, (_, index) => {
-      return () => rows.slice(index * SLICE_ROWS, (index + 1) * SLICE_ROWS);
+    return new Batch(rows.length, rows.length > SLICE_ROWS, function* () {
+      for (let at = 0; at < rows.length; at += SLICE_ROWS) yield rows.slice(at, at + SLICE_ROWS);
     });
-    return new Batch(rows.length, slices);
-  }
-
-  get isSplit(): boolean {
-    return this.#slices.length > 1;
   }
 
   /** `change` runs whenever a slice is produced. */
   map<Changed>(change: (row: Row) => Changed): Batch<Changed> {
-    const slices = this.#slices.map((slice) => () => slice().map(change));
-    return new Batch(this.count, slices);
+    const slices = this.#slices;
+    return new Batch(this.count, this.isSplit, function* () {
+      for (const slice of slices()) yield slice.map(change);
+    });
   }
 
   async *inTurns(turns: Turns): AsyncGenerator<readonly Row[], void> {
-    for (const slice of this.#slices) {
+    const slices = this.#slices();
+    for (let left = this.count; left > 0; ) {
       if (this.isSplit || this.count > SMALL_BATCH_ROWS) await turns.next();
-      yield slice();
+      const slice = slices.next();
+      if (slice.done === true) return;
+      left -= slice.value.length;
+      yield slice.value;
     }
   }
 
@@ -45,6 +48,6 @@ export class Batch<Row> {
     if (!this.isSplit) return this;
     const rows: Row[] = [];
     for await (const slice of this.inTurns(turns)) rows.push(...slice);
-    return new Batch(this.count, [() => rows]);
+    return new Batch(this.count, false, () => [rows].values());
   }
 }

@@ -37,12 +37,14 @@ export async function returnedBy(
   const notNull = router.notNullFields();
   switch (answer.kind) {
     case 'rows':
-      return [encodedRows(answer.rows, notNull), null];
+      return [encodedRows(answer.rows, notNull, countRows(answer.rows)), null];
     case 'many': {
       const { written, count, errors } = answer.outcome;
       const isEmpty = answer.gives === 'nothing' || count === 0;
       const result =
-        answer.gives === 'format' ? formatMap(written, notNull) : encodedRows(written, notNull);
+        answer.gives === 'rows'
+          ? encodedRows(written, notNull, count)
+          : formatMap(written, notNull);
       // As in Tarantool's crud, rows that never reached a storage come last.
       const sorted = errors.toSorted(
         (a, b) => Number(a.tuple === undefined) - Number(b.tuple === undefined),
@@ -77,10 +79,14 @@ export function formatMap(
   return { metadata: describeFormat(format, notNull.get(space)) };
 }
 
-function encodedRows(found: CrudRows, notNull: NotNullFields): EncodedValue {
-  const { rows, index } = found;
+function countRows({ rows }: CrudRows): number {
   let count = 0;
   for (let at = 0; at < rows.length; at = skip(rows, at)) count++;
+  return count;
+}
+
+function encodedRows(found: CrudRows, notNull: NotNullFields, count: number): EncodedValue {
+  const { rows, index } = found;
   const writer = new MsgpackWriter(rows.length + 512);
   writer.mapHeader(index === undefined ? 2 : 3);
   if (index !== undefined) {
@@ -100,6 +106,17 @@ export function errorMap(errorClass: string, error: ClusterError): ErrorMap {
   const { code, message, field, details } = error;
   const own = details?.['class'];
   return describe(typeof own === 'string' ? own : errorClass, { code, message, field });
+}
+
+/** An error of a whole batch: once for each of `rows`, or just once if there are none. */
+export function batchErrorMaps(
+  errorClass: string,
+  error: ClusterError,
+  rows: readonly GivenRow[],
+): readonly ErrorMap[] {
+  const told = errorMap(errorClass, error);
+  if (rows.length === 0) return [told];
+  return rows.map((row, at) => ({ ...told, at, kind: 'failed', operation_data: asValue(row) }));
 }
 
 function manyErrorMap(errorClass: string, error: ManyError): ErrorMap {

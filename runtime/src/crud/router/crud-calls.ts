@@ -19,9 +19,10 @@ import { rowFunctions } from '../functions/row-functions.ts';
 import { spaceFunctions } from '../functions/space-functions.ts';
 import { statsFunctions } from '../functions/stats-functions.ts';
 import { Batch } from './batch.ts';
-import { errorMap, returnedBy } from './crud-answers.ts';
+import { batchErrorMaps, errorMap, returnedBy } from './crud-answers.ts';
 import type { CrudRouter } from './crud-router.ts';
 import { openArgument } from './encoded-arguments.ts';
+import type { GivenRow } from './place-rows.ts';
 
 /** Those that need the storages. */
 export const clusterFunctions: Readonly<Record<string, CrudFunction>> = {
@@ -58,9 +59,24 @@ async function callCrud(
     return new ReturnedValues(...(await returnedBy(answer, errorClass, crud)));
   } catch (error) {
     if (!(error instanceof ClusterError)) throw error;
-    const told = errorMap(errorClass, error);
-    return new ReturnedValues(null, errorClass.endsWith('ManyError') ? [told] : told);
+    if (definition.gives !== 'many') return new ReturnedValues(null, errorMap(errorClass, error));
+    const objects = error.code === 'SCHEMA_MISSING' ? objectsIn(args as BatchArguments) : [];
+    return new ReturnedValues(null, batchErrorMaps(errorClass, error, objects));
   }
+}
+
+interface BatchArguments {
+  readonly objects?: readonly GivenRow[] | Batch<unknown>;
+  readonly objects_operation_data?: readonly (readonly [GivenRow, unknown])[] | Batch<unknown>;
+  readonly opts?: { readonly stop_on_error?: boolean };
+}
+
+/** As in Tarantool's crud, each of these gets its own error if the space is missing. None for several slices. */
+function objectsIn(args: BatchArguments): readonly GivenRow[] {
+  const { objects = [], objects_operation_data: upserts = [], opts } = args;
+  if (objects instanceof Batch || upserts instanceof Batch) return [];
+  const all = [...objects, ...upserts.map(([object]) => object)];
+  return opts?.stop_on_error === true ? all.slice(0, 1) : all;
 }
 
 export function parseArguments(definition: CrudFunction, given: unknown): unknown {
@@ -70,7 +86,7 @@ export function parseArguments(definition: CrudFunction, given: unknown): unknow
 }
 
 /** Checks every slice before any is written. The rows stay a `Batch`, unless they fit in one slice. */
-async function parseBatchArguments(
+export async function parseBatchArguments(
   definition: CrudFunction,
   given: Readonly<Record<string, unknown>>,
   turns: Turns,

@@ -8,10 +8,10 @@ import {
   listOf,
   type Shape,
 } from '../../net/core/msgpack/decode-exact.ts';
-import { isArrayAt, skip } from '../../net/core/msgpack/skip.ts';
+import { isArrayAt } from '../../net/core/msgpack/skip.ts';
 import { EncodedValue } from '../../net/core/values/encoded-value.ts';
 import { SLICE_BYTES, SLICE_ROWS } from '../core/batch-limits.ts';
-import { Batch, type Slice } from './batch.ts';
+import { Batch } from './batch.ts';
 
 const shapes: ReadonlyMap<string, Shape> = new Map([
   ['tuple', exactTuple],
@@ -28,6 +28,10 @@ const batchShapes: ReadonlyMap<string, Shape> = new Map([
   ['objects_operation_data', upsert(exactObject)],
 ]);
 
+export function isBatchArgument(name: string): boolean {
+  return batchShapes.has(name);
+}
+
 export function openArgument(name: string, given: unknown): unknown {
   if (!(given instanceof EncodedValue)) return given;
   const rowShape = batchShapes.get(name);
@@ -37,23 +41,19 @@ export function openArgument(name: string, given: unknown): unknown {
 }
 
 function openBatch(shape: Shape, bytes: Uint8Array): Batch<unknown> {
-  const reader = new MsgpackReader(bytes);
-  const count = reader.arrayHeader();
-  const slices: Slice<unknown>[] = [];
-  for (let left = count; left > 0; ) {
-    const start = reader.position;
-    let length = 0;
-    while (length < Math.min(left, SLICE_ROWS) && reader.position - start < SLICE_BYTES) {
-      reader.position = skip(bytes, reader.position);
-      length += 1;
+  const count = new MsgpackReader(bytes).arrayHeader();
+  const isSplit = count > SLICE_ROWS || (count > 1 && bytes.length > SLICE_BYTES);
+  return new Batch(count, isSplit, function* () {
+    const reader = new MsgpackReader(bytes);
+    for (let left = reader.arrayHeader(); left > 0; ) {
+      const end = reader.position + SLICE_BYTES;
+      const rows: unknown[] = [];
+      while (rows.length < Math.min(left, SLICE_ROWS) && reader.position < end)
+        rows.push(shape(reader));
+      left -= rows.length;
+      yield rows;
     }
-    left -= length;
-    slices.push(() => {
-      const rows = new MsgpackReader(bytes, start);
-      return Array.from({ length }, () => shape(rows));
-    });
-  }
-  return new Batch(count, slices);
+  });
 }
 
 function upsert(row: Shape): Shape {

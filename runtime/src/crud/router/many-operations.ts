@@ -158,6 +158,7 @@ class ManyWork {
   /** Set when no further slice can be sent at all. */
   #ended: Reason | undefined;
   #count = 0;
+  #writtenCount = 0;
   /** Of the current slice. */
   #left: readonly NumberedRow[] = [];
   /** Undefined until the first slice is sent. */
@@ -236,7 +237,7 @@ class ManyWork {
     if (space === undefined) throw new ClusterError('SCHEMA_MISSING', { details: { space: name } });
     const fields = fieldNumbers(space.definition, options.fields);
     const written = rowsOf(space, this.#written.take(), fields);
-    return { written, count: this.#count - this.#errors.length, errors: this.#errors };
+    return { written, count: this.#writtenCount, errors: this.#errors };
   }
 
   /** Those that cannot be sent have failed already; if that concerns the others, none is. */
@@ -356,6 +357,7 @@ class ManyWork {
     if (errors.length > 0 && this.#options.options.stopOnError === true)
       this.#closing.set(set, leftOut);
     this.#written.raw(written, 0, written.length);
+    this.#writtenCount += rows.length - errors.length;
     for (const { at, kind, code, message, field } of errors) {
       const row = rows[at];
       assert(row !== undefined, 'errors are of rows that were sent');

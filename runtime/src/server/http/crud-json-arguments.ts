@@ -1,4 +1,5 @@
 /** Arguments of calls that came as JSON, with values as the fields of the space have them. */
+import { Batch } from '../../crud/router/batch.ts';
 import { plainValue } from '../../net/core/msgpack/decode-exact.ts';
 import type {
   IndexDefinition,
@@ -46,14 +47,16 @@ export function argumentsFromJson(space: SpaceDefinition, given: Arguments): Arg
     return [operator, operand, ...values.map((value) => keyOf(parts, value))];
   };
   const row: Read = (value) => (Array.isArray(value) ? tuple(value) : object(value));
-  const changes: Read = (list) =>
-    (list as readonly (readonly unknown[])[]).map(([value, of]) => [row(value), operations(of)]);
+  const changes = eachRow((pair) => {
+    const [value, of] = pair as readonly unknown[];
+    return [row(value), operations(of)];
+  });
   const readers: Readonly<Record<string, Read>> = {
     tuple,
     object,
     operations,
-    tuples: (rows) => (rows as readonly unknown[]).map(tuple),
-    objects: (rows) => (rows as readonly unknown[]).map(object),
+    tuples: eachRow(tuple),
+    objects: eachRow(object),
     tuples_operation_data: changes,
     objects_operation_data: changes,
     key: (key) => keyOf(typesOf(space, indexes[0]), key),
@@ -64,6 +67,12 @@ export function argumentsFromJson(space: SpaceDefinition, given: Arguments): Arg
 }
 
 const same: Read = (value) => value;
+
+/** A `Batch` reads each row only when its slice is due. */
+function eachRow(read: Read): Read {
+  return (rows) =>
+    rows instanceof Batch ? rows.map(read) : (rows as readonly unknown[]).map(read);
+}
 
 function mapEntries(given: Arguments, readerOf: (name: string) => Read): Arguments {
   return Object.fromEntries(

@@ -7,15 +7,24 @@
 import type { FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
 import type { Json } from '../../contract/json.ts';
+import { SLICE_ROWS } from '../../crud/core/batch-limits.ts';
 import { toOptions } from '../../crud/core/call-options.ts';
 import type { NotNullFields } from '../../crud/core/fields.ts';
 import { unflatten } from '../../crud/core/flatten.ts';
 import type { CrudFunction } from '../../crud/functions/crud-function.ts';
+import { Batch } from '../../crud/router/batch.ts';
 import { type CrudAnswer, formatMap } from '../../crud/router/crud-answers.ts';
-import { clusterFunctions, parseArguments } from '../../crud/router/crud-calls.ts';
+import {
+  clusterFunctions,
+  parseArguments,
+  parseBatchArguments,
+} from '../../crud/router/crud-calls.ts';
 import type { CrudRouter } from '../../crud/router/crud-router.ts';
 import type { CrudRows } from '../../crud/router/crud-rows.ts';
+import { isBatchArgument } from '../../crud/router/encoded-arguments.ts';
+import type { ManyOutcome } from '../../crud/router/many-operations.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import type { Turns } from '../../foundation/turns.ts';
 import { MsgpackReader } from '../../net/core/msgpack/decode.ts';
 import { exactTuple } from '../../net/core/msgpack/decode-exact.ts';
 import { DEEPEST } from '../../net/core/msgpack/skip.ts';
@@ -54,10 +63,13 @@ export function crudRoutes({ crud, isAuthorized }: CrudRoutesOptions): FastifyPl
       app.post(`/crud/${name}`, options, async (request, reply) => {
         const { integers } = parseBody(querySchema, request.query);
         const answer = await callWithJson(crud(), definition, request.body ?? {});
-        const isPartial = answer.kind === 'many' && answer.outcome.errors.length > 0;
+        const style = { integers, notNull: crud().notNullFields() };
+        if (answer.kind !== 'many') return reply.send(answerToJson(answer, definition, style));
+        const text = await outcomeToText(answer.outcome, style, crud().turns);
         return reply
-          .code(isPartial ? MULTI_STATUS : 200)
-          .send(answerToJson(answer, definition, { integers, notNull: crud().notNullFields() }));
+          .code(answer.outcome.errors.length > 0 ? MULTI_STATUS : 200)
+          .type('application/json; charset=utf-8')
+          .send(text);
       });
     }
   };
@@ -68,8 +80,7 @@ async function callWithJson(
   definition: CrudFunction,
   body: unknown,
 ): Promise<CrudAnswer> {
-  if (typeof body === 'object' && body !== null) refuseNesting(body);
-  const given = parseArguments(definition, withPlainOptions(body)) as {
+  const given = (await checkedArguments(crud, definition, body)) as {
     readonly space?: string;
     readonly opts?: Parameters<typeof toOptions>[0];
   };
@@ -78,13 +89,31 @@ async function callWithJson(
   return definition.run(crud, argumentsFromJson(space, given));
 }
 
-/** As the binary port does, so that nobody who recurses over values runs out of stack. */
-function refuseNesting(given: object): void {
-  for (const [field, value] of Object.entries(given)) {
-    if (!isDeeper(value, DEEPEST)) continue;
-    const message = `${field} has arrays and maps nested beyond ${DEEPEST} levels.`;
-    throw new ClusterError('REQUEST_INVALID', { field, message });
+/** The rows of a large batch are checked in slices, and stay a `Batch`. */
+async function checkedArguments(
+  { turns }: CrudRouter,
+  definition: CrudFunction,
+  body: unknown,
+): Promise<unknown> {
+  if (typeof body !== 'object' || body === null) return parseArguments(definition, body);
+  const batches: Record<string, Batch<unknown>> = {};
+  for (const [field, value] of Object.entries(body)) {
+    if (isBatchArgument(field) && Array.isArray(value) && value.length > SLICE_ROWS) {
+      const batch = Batch.of<unknown>(value);
+      for await (const slice of batch.inTurns(turns)) refuseNesting(field, slice);
+      batches[field] = batch;
+    } else refuseNesting(field, value);
   }
+  const given = withPlainOptions(body);
+  if (Object.keys(batches).length === 0) return parseArguments(definition, given);
+  return parseBatchArguments(definition, { ...(given as object), ...batches }, turns);
+}
+
+/** As the binary port does, so that nobody who recurses over values runs out of stack. */
+function refuseNesting(field: string, value: unknown): void {
+  if (!isDeeper(value, DEEPEST)) return;
+  const message = `${field} has arrays and maps nested beyond ${DEEPEST} levels.`;
+  throw new ClusterError('REQUEST_INVALID', { field, message });
 }
 
 function isDeeper(value: unknown, levels: number): boolean {
@@ -92,40 +121,59 @@ function isDeeper(value: unknown, levels: number): boolean {
   return levels === 0 || Object.values(value).some((item) => isDeeper(item, levels - 1));
 }
 
-function answerToJson(answer: CrudAnswer, { gives }: CrudFunction, style: JsonStyle): Json {
-  const { integers } = style;
-  switch (answer.kind) {
-    case 'rows':
-      return rowsToJson(answer.rows, style);
-    case 'many': {
-      const { written, errors } = answer.outcome;
-      const told = errors.map(({ row, kind, code, message, field = null }) => ({
-        row: valueToJson(row as Value, integers),
-        kind,
-        code,
-        message,
-        field,
-      }));
-      return { ...rowsToJson(written, style), errors: told };
-    }
-    default:
-      // With `noreturn`: the answer keeps the form that OpenAPI tells.
-      if (gives === 'rows') return { rows: [], metadata: [] };
-      return { value: valueToJson(answer.value, integers) };
-  }
+function answerToJson(
+  answer: Exclude<CrudAnswer, { readonly kind: 'many' }>,
+  { gives }: CrudFunction,
+  style: JsonStyle,
+): Json {
+  if (answer.kind === 'rows') return rowsToJson(answer.rows, style);
+  // With `noreturn`: the answer keeps the form that OpenAPI tells.
+  if (gives === 'rows') return { rows: [], metadata: [] };
+  return { value: valueToJson(answer.value, style.integers) };
 }
 
-function rowsToJson(
-  found: CrudRows,
+/** The response to a batch is printed in slices, so that other requests are served in between. */
+async function outcomeToText(
+  { written, errors }: ManyOutcome,
   { integers, notNull }: JsonStyle,
-): { readonly [key: string]: Json } {
-  const rows: Json[] = [];
-  for (const reader = new MsgpackReader(found.rows); reader.position < found.rows.length; ) {
-    rows.push(valueToJson(unflatten(found.format, exactTuple(reader) as Tuple), integers));
+  turns: Turns,
+): Promise<string> {
+  const rows = await listToText(rowsAsJson(written, integers), turns);
+  const told = await listToText(errorsAsJson(errors, integers), turns);
+  const metadata = JSON.stringify(valueToJson(formatMap(written, notNull).metadata));
+  return `{"rows":${rows},"metadata":${metadata},"errors":${told}}`;
+}
+
+async function listToText(items: Iterable<Json>, turns: Turns): Promise<string> {
+  const printed: string[] = [];
+  let slice: Json[] = [];
+  const print = (): number => printed.push(JSON.stringify(slice).slice(1, -1));
+  for (const item of items) {
+    if (slice.length === SLICE_ROWS) {
+      print();
+      slice = [];
+      await turns.next();
+    }
+    slice.push(item);
   }
+  print();
+  return `[${printed.join()}]`;
+}
+
+function* rowsAsJson({ rows, format }: CrudRows, integers: IntegerStyle): Generator<Json> {
+  for (const reader = new MsgpackReader(rows); reader.position < rows.length; )
+    yield valueToJson(unflatten(format, exactTuple(reader) as Tuple), integers);
+}
+
+function* errorsAsJson(errors: ManyOutcome['errors'], integers: IntegerStyle): Generator<Json> {
+  for (const { row, kind, code, message, field = null } of errors)
+    yield { row: valueToJson(row as Value, integers), kind, code, message, field };
+}
+
+function rowsToJson(found: CrudRows, { integers, notNull }: JsonStyle): Json {
   return {
     ...(found.index === undefined ? {} : { index: found.index }),
-    rows,
+    rows: [...rowsAsJson(found, integers)],
     metadata: valueToJson(formatMap(found, notNull).metadata),
   };
 }
