@@ -14,18 +14,22 @@ interface Connection {
   running: number;
   /** How many checks in a row have found it without a request. */
   idleChecks: number;
+  /** When its last response ended. */
+  usedMs: number;
 }
 
 const SYSTEM_PATH = /^\/(admin\/|internal\/|health\/|metrics$)/;
 const CHECK_MS = 20;
 const IDLE_CHECKS = 25;
+/** A client that sent a request this recently is likely to send another. */
+const IN_USE_MS = 3000;
 
 export class ClientConnections {
   readonly #connections = new Map<Socket, Connection>();
   #isDraining = false;
 
   accepted(socket: Socket): void {
-    this.#connections.set(socket, { isSystem: false, running: 0, idleChecks: 0 });
+    this.#connections.set(socket, { isSystem: false, running: 0, idleChecks: 0, usedMs: 0 });
     socket.once('close', () => this.#connections.delete(socket));
   }
 
@@ -40,7 +44,9 @@ export class ClientConnections {
 
   ended(socket: Socket): void {
     const connection = this.#connections.get(socket);
-    if (connection !== undefined) connection.running--;
+    if (connection === undefined) return;
+    connection.running--;
+    connection.usedMs = performance.now();
   }
 
   /** Resolves when no client is connected, or after about `limitMs`. New connections are still served. */
@@ -55,7 +61,8 @@ export class ClientConnections {
     let left = 0;
     for (const [socket, connection] of this.#connections) {
       if (connection.isSystem) continue;
-      if (connection.running === 0 && ++connection.idleChecks > IDLE_CHECKS) socket.destroySoon();
+      const isIdle = connection.running === 0 && ++connection.idleChecks > IDLE_CHECKS;
+      if (isIdle && performance.now() - connection.usedMs > IN_USE_MS) socket.destroySoon();
       else left++;
     }
     return left;

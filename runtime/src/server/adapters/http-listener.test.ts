@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { describe, it, type TestContext } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import fastify, { type FastifyInstance } from 'fastify';
 import { silentLogger } from '../../foundation/logger.ts';
 import { HttpListener } from './http-listener.ts';
@@ -55,6 +56,8 @@ describe('the HTTP listener', () => {
     await Promise.all([ask(busy, post('a')), ask(idle, post('a')), ask(peer, probe)]);
     const closed = Promise.all([once(busy, 'close'), once(idle, 'close')]);
     const drained = listener.drain(60_000);
+    // A client that sends one request a second is still using its connection.
+    await sleep(1000);
     assert.match(await ask(busy, post('b')), /^HTTP\/1.1 200.*connection: close.*<b>$/is);
     await Promise.all([drained, closed]);
     assert.match(await ask(peer, probe), /connection: keep-alive/i);
