@@ -202,6 +202,16 @@ const tested: readonly TestedCommand[] = [
     test: SIMULATE,
     words: ["'--scenario={config,raft-c}*', '--runs=1', '--jobs=2'"],
   },
+  ...['disable', 'enable'].map((verb) => ({
+    command: `tonearm repair ${verb} employees-storage-1-0`,
+    test: 'test/local/disabled-failover.test.ts',
+    words: [`['repair', '${verb}', second.name]`],
+  })),
+  {
+    command: 'tonearm repair buckets…',
+    test: 'test/local/repair-buckets.test.ts',
+    words: ['await repairBuckets(', 'keep:', 'save:'],
+  },
   {
     command: 'npm run simulate -- --hours=8 --jobs=2',
     test: SIMULATE,
