@@ -60,7 +60,7 @@ export const overLinks: PeersSetUp = {
       callInternally: calls(handlers).answer,
       users: {
         authenticate: (_user, salt, scramble) => provesPassword('same', salt, scramble),
-        mayRead: () => false,
+        mayRead: (user) => user === 'admin',
         mayWrite: () => false,
         mayCall: () => false,
       },
