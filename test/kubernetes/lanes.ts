@@ -14,7 +14,8 @@ export interface Lane {
 /** Longest first. A file belongs to the first lane that matches it. */
 const lanes = [
   { name: 'production', nodes: 3, pattern: /^production/ },
-  { name: 'employees', nodes: 1, pattern: /^employees-(bootstrap|failover|scale)/ },
+  { name: 'employees', nodes: 1, pattern: /^employees-(bootstrap|config|failover|scale)/ },
+  { name: 'operator', nodes: 1, pattern: /^employees-operator-killed/ },
   { name: 'upgrade', nodes: 1, pattern: /^soak\/upgrade/ },
   { name: 'lifecycle', nodes: 1, pattern: /^soak\/(idle|recreated)/ },
   { name: 'scenarios', nodes: 3, pattern: /^soak\// },
