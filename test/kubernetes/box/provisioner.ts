@@ -25,22 +25,20 @@ interface Claim {
   };
 }
 
-/** Never returns. Every new watch starts with all existing claims, so a failure only delays a volume. */
+/** Never returns. It polls, because a watch that was idle for a while has been seen to deliver nothing more. */
 export async function provisionVolumes(layout: Layout): Promise<never> {
   const api = connectAsAdmin(layout);
   const provision = async (): Promise<void> => {
-    for await (const event of api.watch('/api/v1/persistentvolumeclaims?watch=true')) {
-      if (event['type'] !== 'ADDED' && event['type'] !== 'MODIFIED') continue;
-      const volume = makeVolume(layout, event['object'] as Claim);
-      if (volume === undefined) continue;
-      const { code } = await api.request('POST', '/api/v1/persistentvolumes', volume);
-      if (code !== 201 && code !== 409) return;
+    const { body } = await api.request('GET', '/api/v1/persistentvolumeclaims');
+    for (const claim of body['items'] as readonly Claim[]) {
+      const volume = makeVolume(layout, claim);
+      if (volume !== undefined) await api.request('POST', '/api/v1/persistentvolumes', volume);
     }
   };
   for (;;) {
     // Tests restart the API server.
     await provision().catch(() => undefined);
-    await delay(500);
+    await delay(1000);
   }
 }
 
