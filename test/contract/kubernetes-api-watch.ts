@@ -130,7 +130,7 @@ export function describeWatch(api: ContractContext): void {
       assert.deepEqual(await take(path, 1), []);
     });
 
-    it('marks the end of the initial objects with a bookmark', async () => {
+    it('marks the end of the initial objects with a bookmark', async (test) => {
       const name = api.newName();
       await api.ok('POST', api.widgets(), widget(name));
       const path = watchPath(api.widgets(), {
@@ -140,6 +140,10 @@ export function describeWatch(api: ContractContext): void {
         fieldSelector: `metadata.name=${name}`,
       });
       const [object, bookmark] = await take(path, 2);
+      if (JSON.stringify(object ?? {}).includes('RequestWatchProgress is disabled')) {
+        test.skip('the etcd of this API server is older than 3.4.31, and cannot stream lists');
+        return;
+      }
       assert.deepEqual([object?.['type'], bookmark?.['type']], ['ADDED', 'BOOKMARK']);
       assert.deepEqual(at(bookmark, 'object', 'metadata', 'annotations'), {
         'k8s.io/initial-events-end': 'true',

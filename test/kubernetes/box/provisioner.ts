@@ -25,7 +25,7 @@ interface Claim {
   };
 }
 
-/** Never returns. It polls, because a watch that was idle for a while has been seen to deliver nothing more. */
+/** Never returns. It polls, because on etcd before 3.4.31 a watch from the most recent state may never start. */
 export async function provisionVolumes(layout: Layout): Promise<never> {
   const api = connectAsAdmin(layout);
   const provision = async (): Promise<void> => {
