@@ -29,6 +29,7 @@ const DEMANDING = new RegExp(
     'etcd-members',
     'handover-writes',
     'provider-away',
+    'provider-change',
     'raft',
   ].join('|')})\\.test\\.ts$`,
 );
