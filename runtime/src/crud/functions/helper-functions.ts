@@ -7,8 +7,13 @@ import { ClusterError } from '../../foundation/errors.ts';
 import { storable, type Tuple, type Value } from '../../net/core/values/values.ts';
 import { cutObjects, cutRows } from '../core/fields.ts';
 import { unflatten } from '../core/flatten.ts';
+import { Batch } from '../router/batch.ts';
 import { argument, type CrudFunction, crudFunction } from './crud-function.ts';
 
+const objects = z.preprocess(
+  (given): unknown => (given instanceof Batch ? given.toArray() : given),
+  z.array(argument.object),
+);
 const fields = z.array(z.string()).describe('Names of the fields that are kept.');
 const rows = z.array(z.array(z.unknown())).describe('Rows as select gives them.');
 const metadata = z.array(z.looseObject({ name: z.string() })).describe('As select gives them.');
@@ -30,7 +35,7 @@ export const helperFunctions: Readonly<Record<string, CrudFunction>> = {
     summary: 'The same for rows as objects',
     errorClass: 'FilterFieldsError',
     gives,
-    args: { objects: z.array(argument.object), fields },
+    args: { objects, fields },
     async run(_crud, args) {
       const given = storable(args.objects, 'objects') as Parameters<typeof cutObjects>[0];
       return { kind: 'value', value: cutObjects(given, args.fields) };

@@ -43,6 +43,11 @@ export class Batch<Row> {
     }
   }
 
+  /** All rows at once, for a function that does not work in slices. */
+  toArray(): readonly Row[] {
+    return [...this.#slices()].flatMap((slice) => slice);
+  }
+
   /** The same rows as a single slice. */
   async joined(turns: Turns): Promise<Batch<Row>> {
     if (!this.isSplit) return this;
