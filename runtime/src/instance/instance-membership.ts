@@ -47,6 +47,7 @@ export class InstanceMembership {
     });
     this.service.setPayload('uuid', identity.uuid);
     this.service.setPayload('alias', settings.instanceName);
+    this.service.setPayload('http', String(settings.httpPort));
     this.capabilities = new ClusterCapabilities(this.service);
   }
 

@@ -337,6 +337,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
           answerLaneSpace(this.storage, () => this.storage.requests.schemaVersion),
         ],
         ['leadership.writable', this.#writable.handle],
+        ['replication.restart', async () => this.#replication.restart()],
         ['storage.snapshot', () => this.#snapshot()],
         ['storage.reseed', (body) => this.#reseed(body)],
       ],

@@ -39,12 +39,16 @@ export type ProbeAnswer =
 /** A payload is part of every packet: a value that is longer is cut. */
 const VALUE_LENGTH_MAX = 128;
 
+const SENDERS_MAX = 1000;
+
 export class MembershipService implements Membership {
   readonly #options: MembershipServiceOptions;
   readonly #wakeUp: WakeUp;
   readonly #listeners = new Set<() => void>();
   readonly #probes = new Map<number, (uri: string) => void>();
   readonly #refused = new Map<string, number>();
+  /** By `uri`, oldest first. */
+  readonly #senders = new Map<string, { readonly entry: GossipEntry; readonly atMs: number }>();
   #state: GossipState;
   #entries: readonly GossipEntry[] | undefined;
 
@@ -72,6 +76,16 @@ export class MembershipService implements Membership {
   /** The same with what only this instance knows. */
   heard(): readonly Heard[] {
     return [...this.#state.heard.values()].toSorted((a, b) => (a.entry.uri < b.entry.uri ? -1 : 1));
+  }
+
+  /** Instances that sent a datagram lately, including those that the config does not name. */
+  senders(): readonly GossipEntry[] {
+    const { heard, times } = this.#state;
+    // A running instance pings every member that it knows once per round.
+    const sinceMs = this.#options.clock.monotonicMs() - 2 * (heard.size + 10) * times.periodMs;
+    return [...this.#senders.values()]
+      .filter(({ entry, atMs }) => atMs >= sinceMs && entry.status !== 'left')
+      .map(({ entry }) => entry);
   }
 
   /** How many datagrams were passed over, by reason. */
@@ -149,10 +163,18 @@ export class MembershipService implements Membership {
     const before = this.#state;
     this.#state = step.state;
     if (step.refusal !== undefined) this.#refuse(step.refusal);
+    if (step.sender !== undefined) this.#noteSender(step.sender);
     for (const { sequence, uri } of step.answered) this.#probes.get(sequence)?.(uri);
     if (input.kind !== 'tick' && nextTickMs(step.state) < plannedMs) this.#wakeUp.wake();
     if (step.isChanged) this.#changed(before);
     return step;
+  }
+
+  #noteSender(entry: GossipEntry): void {
+    this.#senders.delete(entry.uri);
+    this.#senders.set(entry.uri, { entry, atMs: this.#options.clock.monotonicMs() });
+    const [oldest] = this.#senders.keys();
+    if (oldest !== undefined && this.#senders.size > SENDERS_MAX) this.#senders.delete(oldest);
   }
 
   #changed(before: GossipState): void {

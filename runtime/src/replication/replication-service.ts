@@ -68,6 +68,7 @@ export class ReplicationService {
   readonly #options: ReplicationServiceOptions;
   readonly #limits: ReplicationLimits;
   #backoffMs: number;
+  #restart: (() => void) | undefined;
   #inSyncMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: ReplicationServiceOptions) {
@@ -87,6 +88,7 @@ export class ReplicationService {
     while (!signal.aborted) {
       const ended = new AbortController();
       const stop = (): void => ended.abort(new Error('leadership changed, or the loop ends'));
+      this.#restart = stop;
       const stopListening = leadership.onChange(stop);
       signal.addEventListener('abort', stop, { once: true });
       try {
@@ -96,6 +98,11 @@ export class ReplicationService {
         signal.removeEventListener('abort', stop);
       }
     }
+  }
+
+  /** Abandons the pending request and any backoff, and asks the leader again now. */
+  restart(): void {
+    this.#restart?.();
   }
 
   /** Lays all rows aside and ends the process, to get a copy from the leader after its next start. */

@@ -23,6 +23,7 @@ import {
   type RoleDeclaration,
 } from './core/order-roles.ts';
 import { RoleCallbacks, STOP_LIMIT_MS } from './role-callbacks.ts';
+import { roleIssues } from './role-issues.ts';
 import { keyWarner, unknownRoleKeys } from './unknown-keys.ts';
 import { parseSection, validateRole } from './validate-role.ts';
 
@@ -60,6 +61,11 @@ const REGISTERS_LATE = 'HTTP routes are registered in init: what comes later wou
 
 const INIT_MISSED_LEADERSHIP =
   'init ran while this instance was a follower and does not run again; move work that every new leader needs to applyConfig';
+
+export interface ActiveRole {
+  readonly role: RoleDefinition;
+  readonly context: RoleContext;
+}
 
 interface RunningRole {
   readonly context: RoleContext;
@@ -124,7 +130,16 @@ export class RoleHost {
   }
 
   issues(): readonly Issue[] {
-    return this.#callbacks.issues();
+    const own = this.activeRoles.flatMap(({ role, context }) => roleIssues(role, context));
+    return [...this.#callbacks.issues(), ...own];
+  }
+
+  /** The running roles with their contexts, in order. */
+  get activeRoles(): readonly ActiveRole[] {
+    return this.#order.flatMap((name) => {
+      const [role, running] = [this.#roles.get(name), this.#running.get(name)];
+      return role && running ? [{ role, context: running.context }] : [];
+    });
   }
 
   get runningRoles(): readonly string[] {

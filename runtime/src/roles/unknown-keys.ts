@@ -24,6 +24,8 @@ const ROLE_KEYS = keysOf<RoleDefinition>({
   applyConfig: 0,
   stop: 0,
   rpc: 0,
+  getIssues: 0,
+  graphql: 0,
 });
 const MIGRATION_KEYS = keysOf<Migration>({ name: 0, up: 0 });
 const SPACE_KEYS = keysOf<SpaceDefinition>({

@@ -62,6 +62,7 @@ export class GossipWork {
   syncDueMs: number;
   readonly datagrams: GossipDatagram[] = [];
   readonly answered: Answered[] = [];
+  sender: GossipEntry | undefined;
   isChanged = false;
 
   constructor(before: GossipState, moment: Moment) {

@@ -49,6 +49,8 @@ export interface GossipStep {
   readonly isChanged: boolean;
   /** Who has answered. */
   readonly answered: readonly Answered[];
+  /** Who sent the datagram, whether or not the config names it. */
+  readonly sender: GossipEntry | undefined;
   /** Why the datagram was passed over. */
   readonly refusal: string | undefined;
 }
@@ -59,8 +61,8 @@ const GREETED = 8;
 export function stepGossip(state: GossipState, input: GossipInput, moment: Moment): GossipStep {
   const work = new GossipWork(state, moment);
   const refusal = apply(work, input);
-  const { datagrams, isChanged, answered } = work;
-  return { state: work.state, datagrams, isChanged, answered, refusal };
+  const { datagrams, isChanged, answered, sender } = work;
+  return { state: work.state, datagrams, isChanged, answered, sender, refusal };
 }
 
 function apply(work: GossipWork, input: GossipInput): string | undefined {

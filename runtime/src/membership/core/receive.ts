@@ -15,6 +15,7 @@ export function receive(work: GossipWork, bytes: Uint8Array, from: string): stri
   const { packet } = decoded;
   if (packet.cluster !== work.before.cluster) return 'it is of another cluster';
   if (packet.from.uri === work.before.self) return 'it is of this instance itself';
+  work.sender = packet.from;
   const isForSelf = packet.to === undefined || packet.to.uri === work.before.self;
   if (!isForSelf) return passOn(work, packet);
   const better = packet.kind === 'sync' ? betterKnown(work, packet) : [];

@@ -7,6 +7,15 @@
  */
 import type { z } from 'zod';
 import type { RoleContext } from './role-context.ts';
+import type { RoleGraphql } from './role-graphql.ts';
+
+export interface RoleIssue {
+  readonly message: string;
+  /** Default `warning`. */
+  readonly level?: 'warning' | 'critical';
+  /** Default: the role's name. */
+  readonly topic?: string;
+}
 
 export interface RoleOptions {
   /** True only on the instance that leads its replica set and accepts writes now. */
@@ -58,6 +67,9 @@ export interface RoleDefinition<Config = unknown> {
   stop?(context: RoleContext, options: RoleOptions): Promise<void> | void;
   /** Functions that other instances call by `rpc.call` or, with a bucket, by `vshard.callrw` and `callro`. */
   readonly rpc?: Readonly<Record<string, RoleFunction>>;
+  /** Problems to list among the instance's issues. Called for every status request, so it must be quick. */
+  getIssues?(context: RoleContext): readonly RoleIssue[];
+  readonly graphql?: RoleGraphql;
 }
 
 /** A role of any config type, as `runCluster` takes it: the type of its config is its own affair. */

@@ -21,6 +21,7 @@ export {
   defineRole,
   type RoleDefinition,
   type RoleFunction,
+  type RoleIssue,
   type RoleOptions,
 } from './define-role.ts';
 export {
@@ -40,6 +41,7 @@ export type {
   SpaceRow,
   WriteRowOptions,
 } from './role-context.ts';
+export type { GraphqlField, GraphqlResolver, RoleGraphql } from './role-graphql.ts';
 export type { ConditionOf, KeyOf, NewRowOf, OperationOf, RowOf } from './row-types.ts';
 export type { TypedSpace } from './typed-space.ts';
 export type {

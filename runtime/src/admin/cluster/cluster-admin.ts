@@ -1,0 +1,290 @@
+/** Admin operations on the topology: inspect, probe, join, edit, expel. */
+import { versionOf } from '../../config/core/apply-patch.ts';
+import { topologyOf, toSection, vshardGroupsOf } from '../../config/core/read-sections.ts';
+import type {
+  ClusterConfig,
+  ConfigVersion,
+  StateProviderConfig,
+  Topology,
+} from '../../contract/cluster-config.ts';
+import { providerKeys } from '../../contract/provider-records.ts';
+import type { ConfigPatch } from '../../contract/two-phase.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import type { Random } from '../../foundation/random.ts';
+import { within } from '../../foundation/within.ts';
+import type { StateProvider } from '../../state-provider/state-provider.ts';
+import { type ClusterView, ownedBuckets } from './core/cluster-view.ts';
+import { operatorOwned, rejectOwnedTopology, withOperatorLabels } from './core/operator-owned.ts';
+import {
+  formerStorages,
+  type Join,
+  type Layout,
+  planTopology,
+  type ReplicaSetEdit,
+  type RoleFacts,
+  type ServerEdit,
+  withDefaultGroup,
+} from './core/plan-topology.ts';
+import { askReport, SURVEY_TIMEOUT_MS, type SurveyOptions, surveyCluster } from './survey-cluster.ts';
+
+export interface ClusterAdminOptions extends SurveyOptions {
+  readonly config: { readonly active: ClusterConfig | undefined };
+  readonly roles: RoleFacts;
+  readonly random: Random;
+  /** An operator runs this cluster. */
+  readonly isManaged: boolean;
+  readonly openProvider: (config: StateProviderConfig) => StateProvider;
+}
+
+/** Commits a config change in the name of the caller. */
+export type Commit = (patch: ConfigPatch, message: string, base: ConfigVersion) => Promise<unknown>;
+
+export interface JoinRequest extends Pick<Join, 'uri' | 'zone' | 'labels' | 'electable'> {
+  /** Must be the UUID that the instance has. */
+  readonly uuid?: string;
+}
+
+export interface ReplicaSetRequest extends Omit<ReplicaSetEdit, 'uuid' | 'joins'> {
+  /** Generated for a new replica set. */
+  readonly uuid?: string;
+  readonly joins?: readonly JoinRequest[];
+}
+
+export interface TopologyRequest {
+  readonly servers?: readonly ServerEdit[];
+  readonly replicaSets?: readonly ReplicaSetRequest[];
+}
+
+/** UUIDs of what a request named or created. */
+export interface Touched {
+  readonly servers: readonly string[];
+  readonly replicaSets: readonly string[];
+}
+
+export interface FoundInstance extends Pick<Join, 'uuid' | 'alias' | 'uri' | 'httpUri'> {
+  readonly state: string;
+}
+
+const PROBE_ATTEMPTS = 4;
+const JOIN_WAIT_MS = 30_000;
+const JOIN_POLL_MS = 100;
+const RESTART_TIMEOUT_MS = 3000;
+
+export class ClusterAdmin {
+  readonly #options: ClusterAdminOptions;
+
+  constructor(options: ClusterAdminOptions) {
+    this.#options = options;
+  }
+
+  get isManaged(): boolean {
+    return this.#options.isManaged;
+  }
+
+  get roles(): RoleFacts {
+    return this.#options.roles;
+  }
+
+  /** Before the first change, this has the group that the change will create. */
+  get layout(): Layout {
+    const { active } = this.#options.config;
+    return { topology: topologyOf(active), groups: withDefaultGroup(vshardGroupsOf(active)) };
+  }
+
+  report(): ReturnType<SurveyOptions['report']> {
+    return this.#options.report();
+  }
+
+  survey(): Promise<ClusterView> {
+    return surveyCluster(this.#options, this.layout.topology);
+  }
+
+  /** Finds the instance whose binary port is `uri`. It is listed among the servers from then on. */
+  async probe(uri: string): Promise<FoundInstance> {
+    const found = await this.#find(uri);
+    if (found !== undefined) return found;
+    throw new ClusterError('PEER_UNREACHABLE', {
+      field: 'uri',
+      message: `Probe "${uri}" failed: no response. Give the instance's advertise_uri as host:port, and check that it runs with this cluster's cookie and that UDP reaches it.`,
+    });
+  }
+
+  /** One config change. Resolves when the instances that joined have started their roles, or after 30 s. */
+  async editTopology(request: TopologyRequest, commit: Commit): Promise<Touched> {
+    const { config, roles, isManaged } = this.#options;
+    const base = versionOf(config.active);
+    const present = this.layout;
+    this.#checkRequest(request);
+    const servers = await Promise.all((request.servers ?? []).map((one) => this.#serverEdit(one)));
+    const replicaSets = await Promise.all(
+      (request.replicaSets ?? []).map((one) => this.#replicaSetEdit(one)),
+    );
+    const wanted = planTopology(present, { servers, replicaSets }, roles);
+    if (isManaged) rejectOwnedTopology(present.topology, wanted.topology);
+    await this.#requireDrained(present, wanted.topology);
+    const joins = replicaSets.flatMap((one) => one.joins);
+    const patch = { topology: toSection(wanted.topology), vshard_groups: toSection(wanted.groups) };
+    await commit(patch, 'the topology was edited', base);
+    await Promise.all(joins.map((join) => this.#awaitStart(join)));
+    return {
+      servers: [...servers, ...joins].map(({ uuid }) => uuid),
+      replicaSets: replicaSets.map(({ uuid }) => uuid),
+    };
+  }
+
+  /** Creates the group if it is new. Validation rejects another count once it is bootstrapped. */
+  async setBucketCount(name: string, count: number, commit: Commit): Promise<void> {
+    const { active } = this.#options.config;
+    if (active === undefined) throw new ClusterError('CONFIG_MISSING');
+    const groups = vshardGroupsOf(active);
+    if (groups[name]?.bucket_count === count) return;
+    if (this.isManaged)
+      throw operatorOwned(name === 'default' ? 'spec.bucketCount' : 'spec.vshardGroups');
+    const group = { bootstrapped: false, assignment: [], ...groups[name], bucket_count: count };
+    const patch = { vshard_groups: toSection({ ...groups, [name]: group }) };
+    await commit(patch, `group ${name} has ${count} buckets`, versionOf(active));
+  }
+
+  async restartReplication(uuids: readonly string[]): Promise<void> {
+    const { servers } = this.layout.topology;
+    const addresses = uuids.map((uuid) => {
+      const server = servers[uuid];
+      if (typeof server === 'object') return server.http_uri;
+      const message = `Instance ${uuid} is not in the cluster.`;
+      throw new ClusterError('NOT_FOUND', { field: 'uuids', message });
+    });
+    const options = { timeoutMs: RESTART_TIMEOUT_MS };
+    await Promise.all(
+      addresses.map((to) => this.#options.peers.call(to, 'replication.restart', {}, options)),
+    );
+  }
+
+  /** Whether each endpoint of the state provider serves a read. */
+  providerStatus(): Promise<readonly { readonly uri: string; readonly status: boolean }[]> {
+    const provider = this.layout.topology.failover.state_provider;
+    if (provider === undefined) return Promise.resolve([]);
+    const endpoints: readonly (readonly [string, StateProviderConfig])[] =
+      provider.kind === 'etcd'
+        ? provider.endpoints.map((uri) => [uri, { ...provider, endpoints: [uri] }])
+        : [[provider.uri, provider]];
+    return Promise.all(
+      endpoints.map(async ([uri, one]) => ({ uri, status: await this.#isServing(one) })),
+    );
+  }
+
+  async #isServing(config: StateProviderConfig): Promise<boolean> {
+    const provider = this.#options.openProvider(config);
+    const read = provider.get(providerKeys.identity, { timeoutMs: SURVEY_TIMEOUT_MS });
+    try {
+      return await within(this.#options.clock, SURVEY_TIMEOUT_MS, read);
+    } catch {
+      return false;
+    } finally {
+      void provider.close().catch(() => undefined);
+    }
+  }
+
+  #checkRequest({ replicaSets = [] }: TopologyRequest): void {
+    const { config, membership, isManaged } = this.#options;
+    const joined = replicaSets.find(({ joins = [] }) => joins.length > 0);
+    if (isManaged && joined !== undefined) {
+      const alias = this.layout.topology.replicasets[joined.uuid ?? '']?.alias;
+      throw operatorOwned(alias === undefined ? 'spec.replicaSets' : 'spec.replicas', alias);
+    }
+    if (config.active !== undefined) return;
+    // Otherwise this instance would found a second cluster.
+    const member = membership.senders().find(({ payload }) => payload['state'] === 'RolesConfigured');
+    if (member === undefined) return;
+    throw new ClusterError('STATE_FORBIDS', {
+      message: `This instance has not joined the cluster yet. Send the request to one that has, such as the one at ${member.uri}.`,
+    });
+  }
+
+  async #serverEdit(edit: ServerEdit): Promise<ServerEdit> {
+    const server = this.layout.topology.servers[edit.uuid];
+    if (typeof server !== 'object') return edit;
+    const { uri = server.uri, labels } = edit;
+    if (this.isManaged)
+      return labels ? { ...edit, labels: withOperatorLabels(server.labels, labels) } : edit;
+    if (uri === server.uri) return edit;
+    const found = await this.#find(uri);
+    if (found !== undefined) requireUuid(found, edit.uuid);
+    // An instance that is not there yet is expected to keep its HTTP port.
+    const port = server.http_uri.slice(server.http_uri.lastIndexOf(':') + 1);
+    return { ...edit, http_uri: found?.httpUri ?? withPort(uri, port) };
+  }
+
+  async #replicaSetEdit({ uuid, joins = [], ...rest }: ReplicaSetRequest): Promise<ReplicaSetEdit> {
+    const found = joins.map(async (join): Promise<Join> => {
+      const { state, ...instance } = await this.probe(join.uri);
+      if (join.uuid !== undefined) requireUuid(instance, join.uuid);
+      if (state === 'Unconfigured' && !Object.hasOwn(this.layout.topology.servers, instance.uuid))
+        return { ...join, ...instance };
+      const message = `The instance at ${join.uri} cannot join: it has joined already, or failed to start (state ${state}).`;
+      throw new ClusterError('STATE_FORBIDS', { field: 'uri', message });
+    });
+    return { ...rest, uuid: uuid ?? this.#options.random.uuid(), joins: await Promise.all(found) };
+  }
+
+  async #find(uri: string): Promise<FoundInstance | undefined> {
+    const { membership, report } = this.#options;
+    const { status: own } = await report();
+    if (uri === own.uri)
+      return { uuid: own.uuid, alias: own.name, uri, httpUri: own.httpUri, state: own.state };
+    for (let attempt = 0; attempt < PROBE_ATTEMPTS; attempt++) {
+      const answer = await membership.probe(uri);
+      if (answer.kind === 'failed') continue;
+      const { payload = {} } = membership.senders().find((one) => one.uri === answer.uri) ?? {};
+      const { uuid, alias = '', state = '', http } = payload;
+      if (uuid === undefined || http === undefined) {
+        const message = `The instance at ${uri} runs version 0.1.0, which does not announce its HTTP port. Upgrade it.`;
+        throw new ClusterError('NOT_SUPPORTED', { field: 'uri', message });
+      }
+      return { uuid, alias, state, uri: answer.uri, httpUri: withPort(answer.uri, http) };
+    }
+    return undefined;
+  }
+
+  /** A storage may go once its leader counts no buckets, or the other storages hold them all. */
+  async #requireDrained(present: Layout, wanted: Topology): Promise<void> {
+    const leaving = formerStorages(present.topology, wanted, this.roles);
+    if (leaving.length === 0) return;
+    const sets = [...(await this.survey()).replicaSets.values()];
+    for (const { config, leader } of sets.filter(({ uuid }) => leaving.includes(uuid))) {
+      const group = present.groups[config.vshard_group];
+      const elsewhere = sets
+        .filter((set) => set.config.vshard_group === config.vshard_group)
+        .filter((set) => !leaving.includes(set.uuid))
+        .reduce((sum, set) => sum + (ownedBuckets(set) ?? 0), 0);
+      if (group?.bootstrapped !== true) continue;
+      const here = leader?.report?.status.replicaSet?.bucketCount;
+      if (here === undefined ? elsewhere >= group.bucket_count : here === 0) continue;
+      throw new ClusterError('STATE_FORBIDS', {
+        message: `Replica set ${config.alias} may still hold buckets. Set its weight to 0 and wait until it has none.`,
+      });
+    }
+  }
+
+  /** An instance rejects config changes while it boots, so the caller's next one would fail. */
+  async #awaitStart({ httpUri }: Join): Promise<void> {
+    const { clock } = this.#options;
+    const endMs = clock.monotonicMs() + JOIN_WAIT_MS;
+    while (clock.monotonicMs() < endMs) {
+      const { status } = (await askReport(this.#options, httpUri)) ?? {};
+      if (status?.state === 'RolesConfigured' || typeof status?.error === 'string') return;
+      await clock.sleep(JOIN_POLL_MS);
+    }
+  }
+}
+
+function withPort(uri: string, port: string): string {
+  return `${uri.slice(0, uri.lastIndexOf(':'))}:${port}`;
+}
+
+function requireUuid(found: Pick<FoundInstance, 'uuid' | 'uri'>, uuid: string): void {
+  if (found.uuid === uuid) return;
+  throw new ClusterError('REQUEST_INVALID', {
+    field: 'uuid',
+    message: `The instance at ${found.uri} has UUID ${found.uuid}, not ${uuid}. An instance picks its UUID when it first starts, so a join needs none.`,
+  });
+}

@@ -1,0 +1,31 @@
+/** What an instance tells the peer that answers an admin query. */
+import { z } from 'zod';
+import { instanceStatusSchema } from '../../../contract/instance-status.ts';
+
+export const REPORT_METHOD = 'admin.report';
+
+const detailsSchema = z.object({
+  appName: z.string(),
+  pid: z.int(),
+  uptimeSeconds: z.number(),
+  nodeVersion: z.string(),
+  workdir: z.string(),
+  httpHost: z.string(),
+  httpPort: z.int(),
+  walMode: z.string(),
+  memtxMemory: z.number(),
+  /** Allocated for rows and indexes, including what deleted rows left free. */
+  allocatedBytes: z.number(),
+  /** By vshard group: how many buckets the router expects on each replica set. */
+  routes: z.array(
+    z.object({ group: z.string(), unknown: z.int(), owners: z.record(z.string(), z.int()) }),
+  ),
+});
+export type InstanceDetails = z.infer<typeof detailsSchema>;
+
+export const instanceReportSchema = z.object({
+  status: instanceStatusSchema,
+  /** Absent from an instance of version 0.1.0. */
+  details: detailsSchema.optional(),
+});
+export type InstanceReport = z.infer<typeof instanceReportSchema>;

@@ -1,0 +1,114 @@
+/** The issues of the whole cluster: those that instances report, and those that show only in comparison. */
+import type { VshardGroups } from '../../../contract/cluster-config.ts';
+import type { Issue } from '../../../contract/instance-status.ts';
+import type { ClusterView, ServerView } from './cluster-view.ts';
+import { movedInstances, outdatedInstances } from './suggest-repairs.ts';
+
+export interface ClusterIssue extends Issue {
+  readonly instanceUuid?: string;
+  readonly replicaSetUuid?: string | undefined;
+}
+
+export interface Sharding {
+  readonly groups: VshardGroups;
+  readonly storesBuckets: (roles: readonly string[]) => boolean;
+}
+
+/** Cartridge's names for the topics of `GET /admin/status`. */
+const TOPICS = new Map([
+  ['peer-stopped', 'replication'],
+  ['peer-silent', 'replication'],
+  ['peer-not-in-sync', 'replication'],
+  ['join-failed', 'replication'],
+  ['config_behind', 'config_mismatch'],
+  ['roles', 'state_stuck'],
+  ['state-provider', 'failover'],
+  ['buckets', 'vshard'],
+  ['snapshot-failed', 'disk_failure'],
+]);
+/** Every instance reports these about the whole cluster. */
+const CLUSTER_TOPICS: readonly string[] = ['unhealthy_replicasets', 'clock'];
+const LAG_MS_MAX = 10_000;
+
+/** Critical issues come first. */
+export function listIssues(view: ClusterView, sharding: Sharding): readonly ClusterIssue[] {
+  const enabled = view.servers.filter(({ config }) => config?.disabled === false);
+  return [
+    ...view.own.status.issues.filter(({ topic }) => CLUSTER_TOPICS.includes(topic)),
+    ...reported(enabled),
+    ...enabled.flatMap(unhealthy),
+    ...enabled.flatMap((server) => lagging(view, server)),
+    ...outdatedInstances(view).map((server) =>
+      about(server, 'config_mismatch', 'has a different config from the rest of the cluster.'),
+    ),
+    ...movedInstances(view).map(({ server, uri }) =>
+      about(server, 'configuration', `advertises ${uri}, but the config has ${server.uri}.`),
+    ),
+    ...aliens(view),
+    ...withoutBuckets(view, sharding),
+  ].toSorted((a, b) => Number(b.level === 'critical') - Number(a.level === 'critical'));
+}
+
+function placeOf(server: ServerView): Pick<ClusterIssue, 'instanceUuid' | 'replicaSetUuid'> {
+  return { instanceUuid: server.uuid, replicaSetUuid: server.config?.replicaset_uuid };
+}
+
+function about(server: ServerView, topic: string, what: string): ClusterIssue {
+  return { level: 'warning', topic, message: `${server.alias} ${what}`, ...placeOf(server) };
+}
+
+/** A failover or replication problem that several instances see is listed once. */
+function reported(servers: readonly ServerView[]): readonly ClusterIssue[] {
+  const found = new Map<string, ClusterIssue>();
+  for (const server of servers) {
+    for (const issue of server.report?.status.issues ?? []) {
+      if (CLUSTER_TOPICS.includes(issue.topic)) continue;
+      const topic = TOPICS.get(issue.topic) ?? issue.topic;
+      const isShared = topic === 'failover' || issue.topic.startsWith('peer-');
+      const key = `${isShared ? '' : server.uuid} ${topic} ${issue.message}`;
+      if (!found.has(key)) found.set(key, { ...issue, topic, ...placeOf(server) });
+    }
+  }
+  return [...found.values()];
+}
+
+function unhealthy(server: ServerView): readonly ClusterIssue[] {
+  if (server.status === 'healthy' || server.status === 'warning') return [];
+  return [about(server, 'instance', `is not healthy. ${server.message}`)];
+}
+
+function lagging(view: ClusterView, leader: ServerView): readonly ClusterIssue[] {
+  return (leader.report?.status.replicaSet?.followers ?? []).flatMap(({ uuid, lagMs }) => {
+    const follower = view.byUuid.get(uuid);
+    if (follower?.report === undefined || follower.config?.disabled || lagMs <= LAG_MS_MAX)
+      return [];
+    const what = `is ${Math.round(lagMs / 1000)} s behind its leader ${leader.alias}.`;
+    return [about(follower, 'replication', what)];
+  });
+}
+
+function aliens({ topology, senders, byUuid }: ClusterView): readonly ClusterIssue[] {
+  if (byUuid.size === 0) return [];
+  return senders.flatMap(({ uri, payload: { uuid = '', state } }) => {
+    if (state !== 'RolesConfigured' || byUuid.has(uuid)) return [];
+    const isExpelled = topology.servers[uuid] === 'expelled';
+    const message = isExpelled
+      ? `The instance at ${uri} was expelled but is still running. Stop it.`
+      : `The instance at ${uri} (${uuid}) has this cluster's cookie and another cluster's config. Give each cluster its own cookie.`;
+    return [{ level: 'warning', topic: isExpelled ? 'expelled' : 'aliens', message }];
+  });
+}
+
+function withoutBuckets({ topology }: ClusterView, sharding: Sharding): readonly ClusterIssue[] {
+  const storages = Object.values(topology.replicasets).filter(({ roles }) =>
+    sharding.storesBuckets(roles),
+  );
+  return Object.entries(sharding.groups)
+    .filter(([, { bootstrapped }]) => !bootstrapped)
+    .filter(([name]) => storages.some(({ vshard_group: group }) => group === name))
+    .map(([name]) => ({
+      level: 'warning',
+      topic: 'vshard',
+      message: `Group "${name}" has storages but no buckets. Bootstrap vshard.`,
+    }));
+}

@@ -1,0 +1,89 @@
+/** Repairs to offer for the cluster as it is now. */
+import { sameVersion } from '../../../config/core/apply-patch.ts';
+import type { ClusterView, ServerView } from './cluster-view.ts';
+
+export interface MovedInstance {
+  readonly server: ServerView;
+  readonly uri: string;
+}
+
+export interface ForceApply {
+  readonly uuid: string;
+  readonly isMismatched: boolean;
+  readonly isLocked: boolean;
+  readonly hasFailed: boolean;
+}
+
+export interface Suggestions {
+  readonly refineUri: readonly MovedInstance[];
+  readonly forceApply: readonly ForceApply[];
+  readonly disable: readonly ServerView[];
+  readonly restartReplication: readonly ServerView[];
+}
+
+/** A follower asks its leader every second, and gives a request up after three. */
+const IDLE_MS_MAX = 5000;
+
+export function suggestRepairs(view: ClusterView): Suggestions {
+  const refineUri = movedInstances(view);
+  return {
+    refineUri,
+    forceApply: forceApply(view),
+    disable: silentInstances(view, refineUri),
+    restartReplication: stalledFollowers(view),
+  };
+}
+
+function enabled({ servers }: ClusterView): readonly ServerView[] {
+  return servers.filter(({ config }) => config?.disabled === false);
+}
+
+/** Instances that run at another address than the config has. */
+export function movedInstances(view: ClusterView): readonly MovedInstance[] {
+  // The last sender of a UUID is the most recent.
+  const heard = new Map(view.senders.map(({ uri, payload }) => [payload['uuid'], uri]));
+  return [...view.byUuid.values()].flatMap((server) => {
+    const uri = server.report?.status.uri ?? heard.get(server.uuid);
+    return uri === undefined || uri === server.uri ? [] : [{ server, uri }];
+  });
+}
+
+/** Instances whose config is not the newest. One that has prepared a change is about to commit or abort it. */
+export function outdatedInstances(view: ClusterView): readonly ServerView[] {
+  const settled = enabled(view).filter(({ report }) => report?.status.preparedChangeId === null);
+  const newest = settled
+    .flatMap(({ report }) => report?.status.config ?? [])
+    .reduce((a, b) => (b.version > a.version ? b : a), view.own.status.config);
+  return settled.filter(({ report }) => report && !sameVersion(report.status.config, newest));
+}
+
+function forceApply(view: ClusterView): readonly ForceApply[] {
+  const outdated = outdatedInstances(view);
+  return enabled(view)
+    .map((server) => ({
+      uuid: server.uuid,
+      isMismatched: outdated.includes(server),
+      isLocked: (server.report?.status.issues ?? []).some(({ topic }) => topic === 'config_locked'),
+      hasFailed: server.report?.status.state === 'OperationError',
+    }))
+    .filter(({ isMismatched, isLocked, hasFailed }) => isMismatched || isLocked || hasFailed);
+}
+
+/** Without a state provider every enabled instance takes part in a change, so a dead one can only be expelled. */
+function silentInstances(
+  view: ClusterView,
+  moved: readonly MovedInstance[],
+): readonly ServerView[] {
+  if (view.topology.failover.state_provider === undefined) return [];
+  return enabled(view)
+    .filter(({ report }) => ['InitError', 'BootError', undefined].includes(report?.status.state))
+    .filter((one) => !moved.some(({ server }) => server === one));
+}
+
+function stalledFollowers(view: ClusterView): readonly ServerView[] {
+  return [...view.replicaSets.values()]
+    .flatMap(({ leader }) => leader?.report?.status.replicaSet?.followers ?? [])
+    .filter(({ idleMs }) => idleMs > IDLE_MS_MAX)
+    .flatMap(({ uuid }) => view.byUuid.get(uuid) ?? [])
+    .filter(({ status, config }) => status === 'healthy' && config?.disabled === false);
+}

@@ -1,0 +1,58 @@
+/** Asks all instances for their reports at once. */
+import type { Topology } from '../../contract/cluster-config.ts';
+import type { Clock } from '../../foundation/clock.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import type { MembershipService } from '../../membership/membership-service.ts';
+import { PeerError, type Peers } from '../../net/peers.ts';
+import { type ClusterView, viewCluster } from './core/cluster-view.ts';
+import {
+  type InstanceReport,
+  instanceReportSchema,
+  REPORT_METHOD,
+} from './core/instance-report.ts';
+
+/** Leaves the rest of a second for building the response. */
+export const SURVEY_TIMEOUT_MS = 850;
+
+export interface SurveyOptions {
+  readonly uuid: string;
+  readonly peers: Peers;
+  readonly clock: Clock;
+  readonly membership: Pick<MembershipService, 'senders' | 'probe'>;
+  /** Of this instance. */
+  readonly report: () => Promise<InstanceReport>;
+}
+
+export async function surveyCluster(
+  options: SurveyOptions,
+  topology: Topology,
+): Promise<ClusterView> {
+  const own = await options.report();
+  const answers = Object.entries(topology.servers).map(async ([uuid, server]) => {
+    if (server === 'expelled') return [];
+    const report = uuid === options.uuid ? own : await askReport(options, server.http_uri);
+    return report === undefined ? [] : [[uuid, report] as const];
+  });
+  const reports = new Map((await Promise.all(answers)).flat());
+  return viewCluster({ topology, own, reports, senders: options.membership.senders() });
+}
+
+export async function askReport(
+  { peers, clock }: SurveyOptions,
+  address: string,
+): Promise<InstanceReport | undefined> {
+  const endMs = clock.monotonicMs() + SURVEY_TIMEOUT_MS;
+  const call = (method: string): Promise<unknown> =>
+    peers.call(address, method, {}, { timeoutMs: endMs - clock.monotonicMs() });
+  try {
+    const answer = await call(REPORT_METHOD).catch(async (error: unknown) => {
+      // Version 0.1.0 lacks the method.
+      if (error instanceof ClusterError) return { status: await call('status') };
+      throw error;
+    });
+    return instanceReportSchema.safeParse(answer).data;
+  } catch (error) {
+    if (error instanceof PeerError || error instanceof ClusterError) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,38 @@
+/** Builds the report that this instance gives for admin queries. */
+import path from 'node:path';
+import type { InstanceReport } from '../admin/cluster/core/instance-report.ts';
+import type { InstanceStatus } from '../contract/instance-status.ts';
+import type { StorageFigures } from '../replication/storage-figures.ts';
+import type { RouterService } from '../sharding/router/router-service.ts';
+import type { InstanceOptions } from './options/core/instance-options.ts';
+
+export function reportInstance(
+  status: InstanceStatus,
+  settings: InstanceOptions,
+  storage: StorageFigures | undefined,
+  { routes }: RouterService,
+): InstanceReport {
+  const details = {
+    appName: settings.appName,
+    pid: process.pid,
+    uptimeSeconds: process.uptime(),
+    nodeVersion: process.versions.node,
+    workdir: path.resolve(settings.workdir),
+    httpHost: settings.httpHost,
+    httpPort: settings.httpPort,
+    walMode: settings.logMode,
+    memtxMemory: settings.memoryBytes,
+    allocatedBytes: storage?.memoryUsedBytes ?? 0,
+    routes: routes.groups.map((group) => ({
+      group,
+      unknown: routes.of(group)?.unknownCount ?? 0,
+      owners: Object.fromEntries(routes.of(group)?.owners() ?? []),
+    })),
+  };
+  return { status, details };
+}
+
+/** The asking instance has its own gossip view, and all of them together would grow with the square of the cluster. */
+export function withoutMembership(report: InstanceReport): InstanceReport {
+  return { ...report, status: { ...report.status, membership: [] } };
+}

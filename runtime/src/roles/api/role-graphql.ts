@@ -1,0 +1,29 @@
+/** Fields that a role adds to the GraphQL admin API of the instances where it runs. */
+import type { Identity, Right } from '../../auth/core/identity.ts';
+import type { RoleContext } from './role-context.ts';
+
+/** The result's properties answer the fields below it; a property that is a function is called when selected. */
+export type GraphqlResolver = (context: RoleContext, args: never, identity: Identity) => unknown;
+
+/** By default a query needs the right `read`, and a mutation `write`. */
+export type GraphqlField =
+  | GraphqlResolver
+  | { readonly right?: Right; readonly resolve: GraphqlResolver };
+
+export interface RoleGraphql {
+  /** Schema definition language, such as `extend type Query { hello: String }`. */
+  readonly schema?: string;
+  /** By the name of a field that `schema` adds to `Query` or `Apicluster`. */
+  readonly query?: Readonly<Record<string, GraphqlField>>;
+  /** By the name of a field that `schema` adds to `Mutation` or `MutationApicluster`. */
+  readonly mutation?: Readonly<Record<string, GraphqlField>>;
+  /** Runs before every query and mutation, including built-in ones. Throw to reject it. */
+  onResolve?(
+    context: RoleContext,
+    event: {
+      readonly operation: 'query' | 'mutation';
+      readonly field: string;
+      readonly identity: Identity;
+    },
+  ): Promise<void> | void;
+}

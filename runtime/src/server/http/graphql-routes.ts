@@ -1,0 +1,53 @@
+/** `POST /admin/api`. GraphQL is loaded by the first request, so that an idle instance does not pay for it. */
+import type { FastifyPluginAsync } from 'fastify';
+import type { AdminApi } from '../../admin/admin-service.ts';
+import type { ClusterAdmin } from '../../admin/cluster/cluster-admin.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import type { Logger } from '../../foundation/logger.ts';
+import type { RoleHost } from '../../roles/role-host.ts';
+import type { ClusterSchema } from '../../schema/ddl/cluster-schema.ts';
+import type { Engine } from './graphql/engine.ts';
+import { graphqlRequestSchema, renderGraphqlError } from './graphql/messages.ts';
+import { parseBody } from './parse-body.ts';
+import { acceptTextBodies } from './text-bodies.ts';
+
+export interface GraphqlRoutesOptions {
+  readonly admin: AdminApi;
+  readonly cluster: ClusterAdmin;
+  readonly schema: ClusterSchema;
+  readonly roles: Pick<RoleHost, 'activeRoles'>;
+  readonly logger: Logger;
+}
+
+const BODY_BYTES_MAX = 8 * 1024 * 1024;
+
+export function graphqlRoutes(options: GraphqlRoutesOptions): FastifyPluginAsync {
+  const { admin, cluster, schema, logger } = options;
+  let engine: Promise<Engine> | undefined;
+  return async (app) => {
+    // Cartridge reads JSON whatever the content type says, and scripts rely on it.
+    acceptTextBodies(app);
+    app.setErrorHandler(async (error, _request, reply) => {
+      const known = asAnswer(error);
+      if (known.code === 'INTERNAL') logger.error({ error }, 'a GraphQL request failed');
+      await reply.code(known.status).send({ errors: [renderGraphqlError(known)] });
+    });
+    app.post('/admin/api', { bodyLimit: BODY_BYTES_MAX, ...needs('read') }, async (request) => {
+      const body = parseBody(graphqlRequestSchema, parseJson(request.body));
+      engine ??= import('./graphql/engine.ts').then((loaded) => new loaded.Engine(logger));
+      const identity = identityOf(request);
+      const roles = options.roles.activeRoles.filter(({ role }) => role.graphql !== undefined);
+      const caller = { identity, admin: admin.as(identity.name), cluster, schema, roles };
+      return (await engine).run(body, caller);
+    });
+  };
+}
+
+function parseJson(body: unknown): unknown {
+  try {
+    return JSON.parse(String(body));
+  } catch {
+    const message = 'The body must be JSON, such as {"query": "{ servers { uri } }"}.';
+    throw new ClusterError('REQUEST_INVALID', { field: 'body', message });
+  }
+}

@@ -1,0 +1,90 @@
+/** Runs GraphQL requests. This module and all that it imports are loaded by the first request. */
+import fastify, { type FastifyInstance } from 'fastify';
+import { type ExecutionResult, GraphQLError } from 'graphql';
+import mercurius from 'mercurius';
+import { ClusterError } from '../../../foundation/errors.ts';
+import type { Logger } from '../../../foundation/logger.ts';
+import { asClusterError } from '../../../net/internal-calls.ts';
+import { lazyCompilers } from '../lazy-compilers.ts';
+import { buildAdminSchema } from './admin-schema.ts';
+import { Execution, type ExecutionOptions } from './execution.ts';
+import { type GraphqlRequest, type GraphqlResponse, renderGraphqlError } from './messages.ts';
+import { checkLimits } from './query-limits.ts';
+
+const TOKENS_MAX = 5000;
+const CACHED_QUERIES = 64;
+
+export class Engine {
+  readonly #logger: Logger;
+  #built: { readonly key: string; readonly app: Promise<FastifyInstance> } | undefined;
+
+  constructor(logger: Logger) {
+    this.#logger = logger;
+  }
+
+  async run(request: GraphqlRequest, options: ExecutionOptions): Promise<GraphqlResponse> {
+    const app = await this.#appFor(options);
+    const { query, variables, operationName } = request;
+    const context = { execution: new Execution(options) };
+    let result: ExecutionResult;
+    try {
+      result = await app.graphql(query, context, variables ?? {}, operationName || undefined);
+    } catch (error) {
+      return { errors: causesOf(error).map((cause) => this.#render(cause, true)) };
+    }
+    const { data, errors } = result;
+    return {
+      ...(data === undefined ? {} : { data }),
+      ...(errors && { errors: errors.map((one) => this.#render(one, one.path === undefined)) }),
+    };
+  }
+
+  /** The schema changes when a role that extends it starts or stops. */
+  #appFor({ roles }: ExecutionOptions): Promise<FastifyInstance> {
+    const key = roles.map(({ role }) => role.name).join();
+    if (this.#built?.key !== key) this.#built = { key, app: this.#build(roles) };
+    return this.#built.app;
+  }
+
+  /** Fastify accepts no plugin once it is serving, so mercurius gets an application of its own, without routes. */
+  async #build(roles: ExecutionOptions['roles']): Promise<FastifyInstance> {
+    const app = fastify({ logger: false, ...lazyCompilers() });
+    await app.register(mercurius, {
+      schema: buildAdminSchema(
+        roles.map(({ role }) => role),
+        this.#logger,
+      ),
+      routes: false,
+      cache: CACHED_QUERIES,
+      graphql: { parseOptions: { maxTokens: TOKENS_MAX } },
+      errorFormatter: (execution) => ({ statusCode: 200, response: execution }),
+    });
+    app.graphql.addHook('preValidation', async (schema, document) => checkLimits(schema, document));
+    await app.ready();
+    return app;
+  }
+
+  #render(error: unknown, isOfRequest: boolean): ReturnType<typeof renderGraphqlError> {
+    const located = error instanceof GraphQLError ? error : undefined;
+    const cause = located?.originalError ?? error;
+    const known =
+      isOfRequest && !(cause instanceof ClusterError)
+        ? new ClusterError('REQUEST_INVALID', { message: requestMessage(error) })
+        : asClusterError(cause);
+    if (known.code === 'INTERNAL')
+      this.#logger.error({ error: cause, path: located?.path }, 'a GraphQL resolver failed');
+    const { locations, path } = located ?? {};
+    return { ...renderGraphqlError(known), locations, path };
+  }
+}
+
+/** mercurius wraps syntax and validation errors. */
+function causesOf(error: unknown): readonly unknown[] {
+  const { errors } = error as { readonly errors?: unknown };
+  return Array.isArray(errors) && errors.length > 0 ? errors : [error];
+}
+
+function requestMessage(error: unknown): string {
+  if (error instanceof RangeError) return 'The query is nested too deeply.';
+  return (error instanceof Error ? error.message : String(error)).slice(0, 1000);
+}
