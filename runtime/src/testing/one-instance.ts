@@ -27,8 +27,8 @@ export class OneInstance implements AsyncDisposable {
   readonly #folder = mkdtempSync(path.join(tmpdir(), 'tonearm-one-'));
   readonly #roles: readonly AnyRole[];
   readonly #options: Options;
-  readonly #port: number;
-  readonly #httpPort: number;
+  #port: number;
+  #httpPort: number;
   #instance: Instance | undefined;
   #stopping: Promise<void> | undefined;
   /** Codes with which it has ended by itself. */
@@ -58,6 +58,14 @@ export class OneInstance implements AsyncDisposable {
       await one[Symbol.asyncDispose]();
       throw error;
     }
+  }
+
+  /** Running, without a config. */
+  static async unconfigured(roles: readonly AnyRole[], options: Options): Promise<OneInstance> {
+    const one = new OneInstance(roles, await freePorts(2), options);
+    await one.run();
+    await one.comesTo('Unconfigured');
+    return one;
   }
 
   /** Of the binary protocol. */
@@ -98,6 +106,11 @@ export class OneInstance implements AsyncDisposable {
       logger: silentLogger,
       onEnd: (code) => this.ended.push(code),
     });
+  }
+
+  async runOnOtherPorts(): Promise<void> {
+    [this.#port = 0, this.#httpPort = 0] = await freePorts(2);
+    await this.run();
   }
 
   async stop(): Promise<void> {

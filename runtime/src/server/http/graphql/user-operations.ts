@@ -29,7 +29,7 @@ export const userOperations: Operations = {
       return settingsObject(request);
     }),
     add_user: administer((user: NewUser, { auth, identity }) =>
-      auth.addUser(identity, user).then(userObject),
+      auth.addUser(identity, { role: 'admin', ...user }).then(userObject),
     ),
     edit_user: administer(({ username, ...changes }: Named & UserChanges, { auth, identity }) =>
       auth.editUser(identity, username, changes).then(userObject),

@@ -11,7 +11,7 @@ extend type Apicluster {
 extend type MutationApicluster {
   "Changes the settings that are given."
   auth_params(enabled: Boolean, cookie_max_age: Long, cookie_renew_age: Long): UserManagementAPI!
-  "The role is viewer (the default), editor or admin."
+  "The role is viewer, editor or admin. The default is admin, because every Cartridge user may do everything."
   add_user(username: String!, password: String!, fullname: String, email: String, role: String): User
   "Changes the fields that are given. A new password ends the user's sessions."
   edit_user(username: String!, password: String, fullname: String, email: String, role: String): User
