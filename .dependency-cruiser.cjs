@@ -11,6 +11,7 @@ const subsystems = [
   'state-provider',
   'membership',
   'config',
+  'auth',
   'replication',
   'failover',
   'roles',

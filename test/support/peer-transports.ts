@@ -14,6 +14,7 @@ import { IprotoListener } from '../../runtime/src/server/adapters/iproto-listene
 import { buildHttpApp } from '../../runtime/src/server/http/http-app.ts';
 import { internalRoutes } from '../../runtime/src/server/http/internal-routes.ts';
 import { IprotoServer } from '../../runtime/src/server/iproto/iproto-server.ts';
+import { identifyByHeader } from '../../runtime/src/testing/identify-by-header.ts';
 import { ReferenceIprotoStorage } from '../../runtime/src/testing/reference-iproto-storage.ts';
 
 const logger = silentLogger;
@@ -39,7 +40,7 @@ export const overHttp: PeersSetUp = {
         logger,
         open: [],
         application: [],
-        isAuthorized: (header) => header === 'same',
+        identify: identifyByHeader('same'),
         guarded: [internalRoutes(calls(handlers))],
       }),
     );

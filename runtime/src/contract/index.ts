@@ -11,4 +11,5 @@ export * from './provider-records.ts';
 export * from './rebalancer-overview.ts';
 export * from './sharding.ts';
 export * from './two-phase.ts';
+export * from './users.ts';
 export { decodeText, loadYaml, loadYamlDocuments, YamlError } from './yaml.ts';

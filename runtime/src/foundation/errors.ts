@@ -52,8 +52,23 @@ const catalog = {
   },
   UNAUTHORIZED: {
     status: 401,
-    message: 'The request has neither the cluster cookie nor a valid token.',
-    hint: 'Authenticate as `admin`, with the cluster cookie as password.',
+    message: 'The request has no valid credentials.',
+    hint: 'Log in, send an API token, or authenticate as `admin` with the cluster cookie as password.',
+  },
+  FORBIDDEN: {
+    status: 403,
+    message: 'The caller is not allowed to do this.',
+    hint: 'The message names the role that is needed. Nothing was changed.',
+  },
+  LOGIN_FAILED: {
+    status: 403,
+    message: 'The username or password is wrong.',
+    hint: 'Check both. The password of `admin` is the cluster cookie.',
+  },
+  TOO_MANY_ATTEMPTS: {
+    status: 429,
+    message: 'There were too many failed logins.',
+    hint: 'Wait for the number of seconds in the `Retry-After` header.',
   },
   REQUEST_INVALID: {
     status: 400,

@@ -7,6 +7,7 @@ import type { FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
 import { buildAdminApi } from '../admin/admin-service.ts';
 import { refuseHarm } from '../admin/refuse-harm.ts';
+import { ANONYMOUS } from '../auth/core/identity.ts';
 import { VSHARD_STORAGE } from '../built-in-roles/built-in-roles.ts';
 import { ConfigService } from '../config/config-service.ts';
 import { rolesAskedOf, stateProviderOf, topologyOf } from '../config/core/read-sections.ts';
@@ -163,7 +164,6 @@ export class Instance {
         const status = () => this.#status();
         return refuseHarm({ config: this.#config, peers: this.#peers, status }, patch);
       },
-      isAuthorized: (header) => this.#credentials.accepts(header),
       replicaSet: () => this.#replicaSet,
     });
     this.#roles = this.#services.host;
@@ -374,7 +374,8 @@ export class Instance {
     this.#listener.swap(
       await buildHttpApp({
         logger: this.#logger,
-        isAuthorized: (header) => this.#credentials.accepts(header),
+        identify: (request) =>
+          this.#credentials.identify(request.headers.authorization) ?? ANONYMOUS,
         guarded,
         open: [
           healthRoutes(() => this.#readiness()),

@@ -42,8 +42,6 @@ export interface RoleServicesOptions {
   readonly config: () => ConfigService;
   /** Rejects where a change of the config would harm the cluster as it runs. */
   readonly refuseHarm: (patch: ConfigPatch) => Promise<void>;
-  /** Judges the header `Authorization`. */
-  readonly isAuthorized: (header: string | undefined) => boolean;
   /** Undefined before the instance has joined one. */
   readonly replicaSet: () => ReplicaSetServices | undefined;
 }
@@ -132,7 +130,7 @@ export class RoleServices {
           config,
         }),
         ...builtInRoles({ groups, buckets, storage, checksBucket, clock: systemClock }),
-        crudRouter({ crud, routes: crudRoutes({ crud, isAuthorized: options.isAuthorized }) }),
+        crudRouter({ crud, routes: crudRoutes({ crud }) }),
         ...roles,
       ],
       clock: systemClock,

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
+import { COOKIE_HOLDER, OPERATOR } from '../../auth/core/identity.ts';
 import { Credentials } from './credentials.ts';
 
 const CLUSTER = '00000000-0000-4000-8000-000000000001';
@@ -42,34 +43,37 @@ describe('Credentials', () => {
 
   it('accepts the cookie as the password of admin, and nothing near it', () => {
     const basic = (text: string): string => `Basic ${Buffer.from(text).toString('base64')}`;
-    assert.equal(credentials.accepts(credentials.ownHeader), true);
-    assert.equal(credentials.accepts(basic('admin:the-cookie')), true);
+    assert.equal(credentials.identify(credentials.ownHeader), COOKIE_HOLDER);
+    assert.equal(credentials.identify(basic('admin:the-cookie')), COOKIE_HOLDER);
     for (const wrong of ['admin:the-cooki', 'admin:', 'root:the-cookie', 'the-cookie']) {
-      assert.equal(credentials.accepts(basic(wrong)), false, wrong);
+      assert.equal(credentials.identify(basic(wrong)), undefined, wrong);
     }
-    assert.equal(credentials.accepts(undefined), false);
-    assert.equal(credentials.accepts('the-cookie'), false);
+    assert.equal(credentials.identify(undefined), undefined);
+    assert.equal(credentials.identify('the-cookie'), undefined);
   });
 
   it('accepts a fresh token of a known key for this cluster only', () => {
     const claims = { aud: CLUSTER, exp: inMinute() };
-    assert.equal(credentials.accepts(token(first.privateKey, claims)), true);
-    assert.equal(credentials.accepts(token(second.privateKey, claims)), false);
-    assert.equal(credentials.accepts(token(first.privateKey, { ...claims, aud: 'other' })), false);
+    assert.equal(credentials.identify(token(first.privateKey, claims)), OPERATOR);
+    assert.equal(credentials.identify(token(second.privateKey, claims)), undefined);
     assert.equal(
-      credentials.accepts(token(first.privateKey, { ...claims, exp: Date.now() / 1000 - 600 })),
-      false,
+      credentials.identify(token(first.privateKey, { ...claims, aud: 'other' })),
+      undefined,
     );
-    assert.equal(credentials.accepts(token(first.privateKey, { aud: CLUSTER })), false);
-    assert.equal(credentials.accepts(token(first.privateKey, claims, { alg: 'none' })), false);
-    assert.equal(credentials.accepts('Bearer a.b.c'), false);
+    assert.equal(
+      credentials.identify(token(first.privateKey, { ...claims, exp: Date.now() / 1000 - 600 })),
+      undefined,
+    );
+    assert.equal(credentials.identify(token(first.privateKey, { aud: CLUSTER })), undefined);
+    assert.equal(credentials.identify(token(first.privateKey, claims, { alg: 'none' })), undefined);
+    assert.equal(credentials.identify('Bearer a.b.c'), undefined);
   });
 
   it('takes a key that was added to the file, and drops one that was removed', () => {
     writeFileSync(file, pem(second.publicKey));
     utimesSync(file, new Date(), new Date(Date.now() + 5000));
     const claims = { aud: CLUSTER, exp: inMinute() };
-    assert.equal(credentials.accepts(token(second.privateKey, claims)), true);
-    assert.equal(credentials.accepts(token(first.privateKey, claims)), false);
+    assert.equal(credentials.identify(token(second.privateKey, claims)), OPERATOR);
+    assert.equal(credentials.identify(token(first.privateKey, claims)), undefined);
   });
 });

@@ -1,11 +1,12 @@
 /**
- * Who may use the admin API and the internal calls: whoever knows the cluster's cookie, or holds a token of an operator.
+ * The credentials of the cluster itself, which have every right: the cluster cookie and operator tokens.
  *
  * A token is a JWT signed with Ed25519, with the cluster's UUID as audience, valid for a minute. Public keys come from
  * a file that the operator writes and are read again when it changes, so that a key can be rotated.
  */
 import { createHash, createPublicKey, type KeyObject, timingSafeEqual, verify } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
+import { COOKIE_HOLDER, type Identity, OPERATOR } from '../../auth/core/identity.ts';
 
 export interface CredentialsOptions {
   readonly cookie: string;
@@ -38,10 +39,13 @@ export class Credentials {
     return this.#cookieDigest.toString('hex');
   }
 
-  accepts(header: string | undefined): boolean {
-    if (header === undefined) return false;
-    if (/^basic /i.test(header)) return this.#acceptsBasic(header.slice(6).trim());
-    return /^bearer /i.test(header) && this.#acceptsToken(header.slice(7).trim());
+  /** Undefined unless the `Authorization` header carries the cluster cookie or an operator token. */
+  identify(header: string | undefined): Identity | undefined {
+    if (header === undefined) return undefined;
+    if (/^basic /i.test(header))
+      return this.#acceptsBasic(header.slice(6).trim()) ? COOKIE_HOLDER : undefined;
+    const isOperator = /^bearer /i.test(header) && this.#acceptsToken(header.slice(7).trim());
+    return isOperator ? OPERATOR : undefined;
   }
 
   #acceptsBasic(encoded: string): boolean {

@@ -2,6 +2,7 @@
 import type { FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
 import type { AdminApi } from '../../admin/admin-service.ts';
+import { needs } from '../../auth/route-rights.ts';
 import { withoutSecrets } from '../../config/core/secrets.ts';
 import {
   type ClusterConfig,
@@ -56,44 +57,52 @@ const patchSchema = z.strictObject({
 export function adminRoutes(api: () => AdminApi): FastifyPluginAsync {
   return async (app) => {
     const body = { bodyLimit: ADMIN_BODY_BYTES_MAX };
-    app.get<{ Querystring: { extended?: string } }>('/admin/status', async (request) =>
-      statusFor(await api().status(), request.query.extended === 'true'),
+    app.get<{ Querystring: { extended?: string } }>(
+      '/admin/status',
+      needs('read'),
+      async (request) => statusFor(await api().status(), request.query.extended === 'true'),
     );
-    app.get('/admin/roles', async () => ({ roles: api().roles() }));
+    app.get('/admin/roles', needs('read'), async () => ({ roles: api().roles() }));
     // As it is only for those who ask for it, as the operator does: it makes the next config from this one.
-    app.get<{ Querystring: { secrets?: string } }>('/admin/cluster-config', async (request) => {
-      const config = requireConfig(api().clusterConfig());
-      return request.query.secrets === 'shown' ? config : withoutSecrets(config);
-    });
-    app.get('/admin/failover', async () => api().failover());
-    app.get('/admin/failover/status', async () => api().failoverStatus());
-    app.patch('/admin/failover', async (request) =>
+    app.get<{ Querystring: { secrets?: string } }>(
+      '/admin/cluster-config',
+      needs('read'),
+      async (request) => {
+        const config = requireConfig(api().clusterConfig());
+        return request.query.secrets === 'shown' ? config : withoutSecrets(config);
+      },
+    );
+    app.get('/admin/failover', needs('read'), async () => api().failover());
+    app.get('/admin/failover/status', needs('read'), async () => api().failoverStatus());
+    app.patch('/admin/failover', needs('write'), async (request) =>
       api().editFailover(parseBody(failoverPatchSchema, request.body)),
     );
-    app.post('/admin/twophase/prepare', body, async (request) =>
+    app.post('/admin/twophase/prepare', { ...body, ...needs('cluster') }, async (request) =>
       api().prepare(parseBody(prepareRequestSchema, request.body)),
     );
-    app.post('/admin/twophase/commit', async (request) =>
+    app.post('/admin/twophase/commit', needs('cluster'), async (request) =>
       api().commit(parseBody(finishRequestSchema, request.body)),
     );
-    app.post('/admin/twophase/abort', async (request) =>
+    app.post('/admin/twophase/abort', needs('cluster'), async (request) =>
       api().abort(parseBody(finishRequestSchema, request.body)),
     );
-    app.get<{ Params: { changeId: string } }>('/admin/twophase/:changeId', async (request) =>
-      api().changeState(request.params.changeId),
+    app.get<{ Params: { changeId: string } }>(
+      '/admin/twophase/:changeId',
+      needs('read'),
+      async (request) => api().changeState(request.params.changeId),
     );
-    app.post('/admin/promote', async (request) => promote(api(), request.body));
-    app.post('/admin/failover/pause', async () => api().pauseFailover(true));
-    app.post('/admin/failover/resume', async () => api().pauseFailover(false));
-    app.post('/admin/expelled', body, async (request, reply) => {
+    app.post('/admin/promote', needs('write'), async (request) => promote(api(), request.body));
+    app.post('/admin/failover/pause', needs('write'), async () => api().pauseFailover(true));
+    app.post('/admin/failover/resume', needs('write'), async () => api().pauseFailover(false));
+    app.post('/admin/expelled', { ...body, ...needs('cluster') }, async (request, reply) => {
       await api().expelled(parseBody(expelledSchema, request.body).config);
       return reply.code(202).send({});
     });
-    app.post('/admin/snapshot', async () => api().snapshot());
-    app.post('/admin/reseed', async (request) =>
+    app.post('/admin/snapshot', needs('write'), async () => api().snapshot());
+    app.post('/admin/reseed', needs('admin'), async (request) =>
       api().reseed(parseBody(reseedSchema, request.body ?? {})),
     );
-    app.patch('/admin/config', body, async (request) => {
+    app.patch('/admin/config', { ...body, ...needs('write') }, async (request) => {
       const { sections, message, base } = parseBody(patchSchema, request.body);
       return api().patch(sections, message, base);
     });
@@ -131,17 +140,21 @@ function forceOf(
 function yamlConfigRoutes(api: () => AdminApi): FastifyPluginAsync {
   return async (app) => {
     acceptTextBodies(app);
-    app.get('/admin/config', async (_request, reply) => {
+    app.get('/admin/config', needs('read'), async (_request, reply) => {
       requireConfig(api().clusterConfig());
       return reply
         .type('application/yaml')
         .header('content-disposition', 'attachment; filename="config.yml"')
         .send(api().renderUserSections());
     });
-    app.put('/admin/config', { bodyLimit: ADMIN_BODY_BYTES_MAX }, async (request) => {
-      requireConfig(api().clusterConfig());
-      return api().replaceUserSections(typeof request.body === 'string' ? request.body : '');
-    });
+    app.put(
+      '/admin/config',
+      { bodyLimit: ADMIN_BODY_BYTES_MAX, ...needs('write') },
+      async (request) => {
+        requireConfig(api().clusterConfig());
+        return api().replaceUserSections(typeof request.body === 'string' ? request.body : '');
+      },
+    );
   };
 }
 

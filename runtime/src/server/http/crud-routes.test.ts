@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import type { FastifyInstance } from 'fastify';
 import { silentLogger } from '../../foundation/logger.ts';
+import { identifyByHeader } from '../../testing/identify-by-header.ts';
 import { ShardedStorages } from '../../testing/sharded-storages.ts';
 import { crudRoutes } from './crud-routes.ts';
 import { buildHttpApp } from './http-app.ts';
@@ -194,11 +195,10 @@ describe('crud over HTTP', () => {
   let app: FastifyInstance;
   before(async () => {
     const storages = await ShardedStorages.start([things]);
-    const isAuthorized = (header: string | undefined): boolean => header === 'right';
-    const plugin = crudRoutes({ crud: () => storages.crud, isAuthorized });
+    const plugin = crudRoutes({ crud: () => storages.crud });
     app = await buildHttpApp({
       logger: silentLogger,
-      isAuthorized,
+      identify: identifyByHeader('right'),
       guarded: [],
       open: [],
       application: [{ role: 'crud-router', plugin }],

@@ -6,6 +6,7 @@
 
 import type { FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
+import { needs } from '../../auth/route-rights.ts';
 import type { Json } from '../../contract/json.ts';
 import { toOptions } from '../../crud/core/call-options.ts';
 import type { NotNullFields } from '../../crud/core/fields.ts';
@@ -30,7 +31,6 @@ import { parseBody } from './parse-body.ts';
 
 export interface CrudRoutesOptions {
   readonly crud: () => CrudRouter;
-  readonly isAuthorized: (header: string | undefined) => boolean;
 }
 
 interface JsonStyle {
@@ -41,16 +41,29 @@ interface JsonStyle {
 /** Some rows were written, others were not: the body tells of each. */
 const MULTI_STATUS = 207;
 
+/** Viewers may call these. */
+const READING_FUNCTIONS = new Set([
+  'get',
+  'select',
+  'explain',
+  'count',
+  'min',
+  'max',
+  'len',
+  'schema',
+  'routes',
+  'storage_info',
+  'stats',
+]);
+
 const querySchema = z.object({ integers: z.enum(integerStyles).default('string') });
 
-export function crudRoutes({ crud, isAuthorized }: CrudRoutesOptions): FastifyPluginAsync {
+export function crudRoutes({ crud }: CrudRoutesOptions): FastifyPluginAsync {
   return async (app) => {
-    app.addHook('onRequest', async (request) => {
-      if (!isAuthorized(request.headers.authorization)) throw new ClusterError('UNAUTHORIZED');
-    });
-    app.get('/crud/openapi.json', async () => crudOpenApi(clusterFunctions));
-    const options = { bodyLimit: ADMIN_BODY_BYTES_MAX, config: EXACT_NUMBERS };
+    app.get('/crud/openapi.json', needs('read'), async () => crudOpenApi(clusterFunctions));
     for (const [name, definition] of Object.entries(clusterFunctions)) {
+      const { config } = needs(READING_FUNCTIONS.has(name) ? 'read' : 'write');
+      const options = { bodyLimit: ADMIN_BODY_BYTES_MAX, config: { ...EXACT_NUMBERS, ...config } };
       app.post(`/crud/${name}`, options, async (request, reply) => {
         const { integers } = parseBody(querySchema, request.query);
         const answer = await callWithJson(crud(), definition, request.body ?? {});

@@ -6,6 +6,7 @@ import type { ClusterConfig } from '../../contract/cluster-config.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { silentLogger } from '../../foundation/logger.ts';
 import { healthRoutes } from '../../instance/health-routes.ts';
+import { identifyByHeader } from '../../testing/identify-by-header.ts';
 import { adminRoutes } from './admin-routes.ts';
 import { buildHttpApp, type HttpAppOptions } from './http-app.ts';
 
@@ -25,7 +26,7 @@ function appWith(api: Partial<AdminApi>) {
   }) as AdminApi;
   return buildHttpApp({
     logger: silentLogger,
-    isAuthorized: (header) => header === 'right',
+    identify: identifyByHeader('right'),
     guarded: [adminRoutes(() => complete)],
     open: [
       healthRoutes(() => ({
@@ -52,7 +53,7 @@ function ofRoles(...plugins: readonly FastifyPluginAsync[]): HttpAppOptions['app
 function roleApp(...plugins: readonly FastifyPluginAsync[]): ReturnType<typeof buildHttpApp> {
   return buildHttpApp({
     logger: silentLogger,
-    isAuthorized: () => true,
+    identify: identifyByHeader('right'),
     guarded: [],
     open: [],
     application: ofRoles(...plugins),
@@ -86,7 +87,7 @@ describe('buildHttpApp', () => {
   it('answers 503 for what may only be missing because its role does not run yet', async () => {
     const app = await buildHttpApp({
       logger: silentLogger,
-      isAuthorized: () => true,
+      identify: identifyByHeader('right'),
       guarded: [],
       open: [],
       application: [],

@@ -6,20 +6,22 @@ import fastify, {
   type FastifyReply,
   type FastifyServerOptions,
 } from 'fastify';
+import type { Identify } from '../../auth/route-rights.ts';
 import { ClusterError, renderError } from '../../foundation/errors.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import { asClusterError } from '../../net/internal-calls.ts';
+import { enforceRights, requireDeclaredRights } from './enforce-rights.ts';
 import { readJsonBodies } from './json-bodies.ts';
 import { lazyCompilers } from './lazy-compilers.ts';
 
 export interface HttpAppOptions {
   readonly logger: Logger;
-  readonly isAuthorized: (header: string | undefined) => boolean;
-  /** Admin API, internal calls: only with the cookie or a token. */
+  readonly identify: Identify;
+  /** Admin API, internal calls. Each route must declare its right with `needs`. */
   readonly guarded: readonly FastifyPluginAsync[];
-  /** Health. */
+  /** Health and metrics: public, and credentials are not looked at. */
   readonly open: readonly FastifyPluginAsync[];
-  /** Routes of roles, in the order of the roles. */
+  /** Routes of roles, in the order of the roles. Public unless they declare a right. */
   readonly application: readonly { readonly role: string; readonly plugin: FastifyPluginAsync }[];
   /** A role that stops, or has stopped, gets no request any more. */
   readonly isRunning?: (role: string) => boolean;
@@ -73,12 +75,10 @@ async function assemble(
 }
 
 async function register(app: FastifyInstance, options: HttpAppOptions): Promise<void> {
+  enforceRights(app, options.identify);
   for (const plugin of options.open) await app.register(plugin);
   await app.register(async (scope) => {
-    scope.addHook('onRequest', async (request) => {
-      if (!options.isAuthorized(request.headers.authorization))
-        throw new ClusterError('UNAUTHORIZED');
-    });
+    requireDeclaredRights(scope);
     for (const plugin of options.guarded) await scope.register(plugin);
   });
   await registerRoles(app, options);

@@ -1,5 +1,6 @@
 /** `POST /internal/<method>`: calls of peers. The answer is 200 with `{ ok, value | error }`, whatever the outcome. */
 import type { FastifyPluginAsync } from 'fastify';
+import { needs } from '../../auth/route-rights.ts';
 import { INTERNAL_CONTENT_TYPE } from '../../net/core/internal-codec.ts';
 import type { InternalCalls } from '../../net/internal-calls.ts';
 import { ADMIN_BODY_BYTES_MAX } from './http-app.ts';
@@ -13,7 +14,7 @@ export function internalRoutes(calls: InternalCalls): FastifyPluginAsync {
     );
     app.post<{ Params: { method: string } }>(
       '/internal/:method',
-      { bodyLimit: ADMIN_BODY_BYTES_MAX },
+      { bodyLimit: ADMIN_BODY_BYTES_MAX, ...needs('cluster') },
       async (request, reply) => {
         const answer = await calls.answer(request.params.method, request.body as Uint8Array);
         return reply.type(INTERNAL_CONTENT_TYPE).send(answer);

@@ -1,5 +1,6 @@
 /** `/admin/schema`: the schema of the cluster as YAML; JSON is YAML as well. `/admin/migrations`: how far they are. */
 import type { FastifyPluginAsync } from 'fastify';
+import { needs } from '../../auth/route-rights.ts';
 import type { MigrationsOverview } from '../../contract/migrations.ts';
 import type { ClusterSchema } from '../../schema/ddl/cluster-schema.ts';
 import { ADMIN_BODY_BYTES_MAX } from './http-app.ts';
@@ -13,17 +14,19 @@ export interface SchemaApi {
 export function schemaRoutes(api: SchemaApi): FastifyPluginAsync {
   const { schema } = api;
   return async (app) => {
-    app.get('/admin/migrations', async () => api.migrations());
+    app.get('/admin/migrations', needs('read'), async () => api.migrations());
     acceptTextBodies(app);
     const body = { bodyLimit: ADMIN_BODY_BYTES_MAX };
-    app.get('/admin/schema', async (_request, reply) =>
+    app.get('/admin/schema', needs('read'), async (_request, reply) =>
       reply.type('application/yaml').send(schema.text),
     );
-    app.put('/admin/schema', body, async (request) => {
+    app.put('/admin/schema', { ...body, ...needs('write') }, async (request) => {
       await schema.apply(textOf(request.body));
       return {};
     });
-    app.post('/admin/schema/check', body, async (request) => schema.check(textOf(request.body)));
+    app.post('/admin/schema/check', { ...body, ...needs('read') }, async (request) =>
+      schema.check(textOf(request.body)),
+    );
   };
 }
 

@@ -1,6 +1,7 @@
 /** The part of the admin API that is about buckets: options of groups of replica sets, and their rebalancing. */
 import type { FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
+import { needs } from '../../auth/route-rights.ts';
 import { jsonSchema } from '../../contract/json.ts';
 import { previewRequestSchema } from '../../contract/rebalancer-overview.ts';
 import { pinRequestSchema, unpinRequestSchema } from '../../sharding/rebalancer/pin-buckets.ts';
@@ -19,29 +20,34 @@ const pauseSchema = z.strictObject({ group: z.string().optional() });
 
 export function shardingRoutes({ vshardGroups, rebalancer }: ShardingApi): FastifyPluginAsync {
   return async (app) => {
-    app.get('/admin/vshard-groups', async () => vshardGroups.groups());
-    app.post('/admin/vshard-groups/bootstrap', async () => vshardGroups.bootstrap());
-    app.patch<{ Params: { group: string } }>('/admin/vshard-groups/:group', async (request) =>
-      vshardGroups.edit(request.params.group, parseBody(optionsSchema, request.body)),
+    app.get('/admin/vshard-groups', needs('read'), async () => vshardGroups.groups());
+    app.post('/admin/vshard-groups/bootstrap', needs('write'), async () =>
+      vshardGroups.bootstrap(),
     );
-    app.get('/admin/rebalancer', async () => rebalancer.overview());
-    app.post('/admin/rebalancer/plan', async (request) =>
+    app.patch<{ Params: { group: string } }>(
+      '/admin/vshard-groups/:group',
+      needs('write'),
+      async (request) =>
+        vshardGroups.edit(request.params.group, parseBody(optionsSchema, request.body)),
+    );
+    app.get('/admin/rebalancer', needs('read'), async () => rebalancer.overview());
+    app.post('/admin/rebalancer/plan', needs('read'), async (request) =>
       rebalancer.preview(parseBody(previewRequestSchema, request.body ?? {})),
     );
-    app.post('/admin/rebalancer/remake', async (request) =>
+    app.post('/admin/rebalancer/remake', needs('admin'), async (request) =>
       rebalancer.remake(parseBody(remakeSchema, request.body ?? {}).group),
     );
-    app.post('/admin/rebalancer/pin', async (request) =>
+    app.post('/admin/rebalancer/pin', needs('write'), async (request) =>
       rebalancer.pin(true, parseBody(pinRequestSchema, request.body)),
     );
-    app.post('/admin/rebalancer/unpin', async (request) =>
+    app.post('/admin/rebalancer/unpin', needs('write'), async (request) =>
       rebalancer.pin(false, parseBody(unpinRequestSchema, request.body ?? {})),
     );
     for (const [path, isPaused] of [
       ['pause', true],
       ['resume', false],
     ] as const) {
-      app.post(`/admin/rebalancer/${path}`, async (request) =>
+      app.post(`/admin/rebalancer/${path}`, needs('write'), async (request) =>
         rebalancer.pause(isPaused, parseBody(pauseSchema, request.body ?? {}).group),
       );
     }

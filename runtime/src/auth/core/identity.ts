@@ -1,0 +1,53 @@
+/** Who makes a request, and what they may do. */
+import type { UserRole } from '../../contract/users.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+
+/**
+ * What a route or an operation needs.
+ *
+ * - `public`: nothing.
+ * - `read`, `write`, `admin`: at least the role viewer, editor or admin.
+ * - `cluster`: the cluster cookie or an operator token. No user or API token has it.
+ */
+export const rights = ['public', 'read', 'write', 'admin', 'cluster'] as const;
+export type Right = (typeof rights)[number];
+
+export interface Identity {
+  /** A user's name, `token:<name>` for an API token, `operator` or `anonymous`. */
+  readonly name: string;
+  /** Null without valid credentials. While authentication is disabled, anonymous callers are admins. */
+  readonly role: UserRole | null;
+  readonly via: 'anonymous' | 'session' | 'password' | 'token' | 'cluster-cookie' | 'operator';
+  readonly fullname?: string;
+}
+
+export const ANONYMOUS: Identity = { name: 'anonymous', role: null, via: 'anonymous' };
+export const COOKIE_HOLDER: Identity = { name: 'admin', role: 'admin', via: 'cluster-cookie' };
+export const OPERATOR: Identity = { name: 'operator', role: 'admin', via: 'operator' };
+
+const ROLES_WITH = {
+  read: ['viewer', 'editor', 'admin'],
+  write: ['editor', 'admin'],
+  admin: ['admin'],
+} as const satisfies Partial<Record<Right, readonly UserRole[]>>;
+
+export function hasRight({ role, via }: Identity, right: Right): boolean {
+  if (right === 'public') return true;
+  if (right === 'cluster') return via === 'cluster-cookie' || via === 'operator';
+  return ROLES_WITH[right].some((allowed) => allowed === role);
+}
+
+/**
+ * Throws UNAUTHORIZED for a caller without credentials and FORBIDDEN for one with too few rights.
+ *
+ * @param action the subject of the message, such as "Removing a user"
+ */
+export function requireRight(caller: Identity, right: Right, action = 'This request'): void {
+  if (hasRight(caller, right)) return;
+  if (caller.via === 'anonymous' || right === 'public') throw new ClusterError('UNAUTHORIZED');
+  const message =
+    right === 'cluster'
+      ? `${action} needs the cluster cookie or an operator token.`
+      : `${action} needs the role ${ROLES_WITH[right].join(' or ')}, but "${caller.name}" has the role ${caller.role}.`;
+  throw new ClusterError('FORBIDDEN', { message });
+}

@@ -1,0 +1,46 @@
+/** How an HTTP route declares the right it needs, and how its handler learns who is calling. */
+import type { FastifyReply, FastifyRequest, onRequestHookHandler } from 'fastify';
+import { ANONYMOUS, type Identity, type Right, requireRight, rights } from './core/identity.ts';
+
+/** May set a session cookie on the reply. Returns at once for peers and the operator. */
+export type Identify = (
+  request: FastifyRequest,
+  reply: FastifyReply,
+) => Identity | Promise<Identity>;
+
+const callers = new WeakMap<FastifyRequest, Identity>();
+
+/** Route options: `app.get('/orders', needs('read'), handler)`. The right is checked before the body is read. */
+export function needs(right: Right): { readonly config: { readonly requiredRight: Right } } {
+  return { config: { requiredRight: right } };
+}
+
+/** Anonymous on a route that declares no right. */
+export function callerOf(request: FastifyRequest): Identity {
+  return callers.get(request) ?? ANONYMOUS;
+}
+
+/** The right in a route's `config`. Throws if it is misspelt, which would otherwise leave the route open. */
+export function declaredRight(config: object | undefined): Right | undefined {
+  if (config === undefined || !('requiredRight' in config)) return undefined;
+  const right = rights.find((known) => known === config.requiredRight);
+  if (right !== undefined) return right;
+  throw new TypeError(`"${String(config.requiredRight)}" is not one of ${rights.join(', ')}`);
+}
+
+export function checkRight(identify: Identify, right: Right): onRequestHookHandler {
+  return (request, reply, done) => {
+    const admit = (caller: Identity): void => {
+      callers.set(request, caller);
+      try {
+        requireRight(caller, right);
+      } catch (error) {
+        return done(error as Error);
+      }
+      done();
+    };
+    const caller = identify(request, reply);
+    if (caller instanceof Promise) caller.then(admit, done);
+    else admit(caller);
+  };
+}

@@ -1,0 +1,94 @@
+/** Users, API tokens and authentication settings, as the admin API accepts and returns them. */
+import { z } from 'zod';
+
+/** Each role has the rights of those before it. */
+export const userRoles = ['viewer', 'editor', 'admin'] as const;
+export const userRoleSchema = z.enum(userRoles);
+export type UserRole = z.infer<typeof userRoleSchema>;
+
+/** Basic auth ends the name at the first colon. */
+const nameSchema = z
+  .string()
+  .min(1)
+  .max(128)
+  .regex(/^[^\p{C}:/]*$/u, 'must not contain ":", "/" or control characters')
+  .refine((name) => name === name.trim(), 'must not begin or end with a space')
+  .refine((name) => name !== '.' && name !== '..', 'must not be "." or ".."');
+const passwordSchema = z.string().min(1).max(1024);
+const fullnameSchema = z.string().trim().max(200);
+const emailSchema = z
+  .string()
+  .trim()
+  .max(254)
+  .regex(/^([^\s@]+@[^\s@]+)?$/, 'must be an email address');
+
+export const userSchema = z.object({
+  username: z.string(),
+  role: userRoleSchema,
+  fullname: z.string().nullable(),
+  email: z.string().nullable(),
+  /** The user `admin`, whose password is the cluster cookie. It cannot be edited or removed. */
+  builtIn: z.boolean(),
+});
+export type User = z.infer<typeof userSchema>;
+
+/** A field that is null or absent keeps its value. An empty `fullname` or `email` removes it. */
+export const userChangesSchema = z.strictObject({
+  password: passwordSchema.nullish(),
+  role: userRoleSchema.nullish(),
+  fullname: fullnameSchema.nullish(),
+  email: emailSchema.nullish(),
+});
+export type UserChanges = z.input<typeof userChangesSchema>;
+
+/** The default role is `viewer`. */
+export const newUserSchema = userChangesSchema.extend({
+  username: nameSchema,
+  password: passwordSchema,
+});
+export type NewUser = z.input<typeof newUserSchema>;
+
+export const passwordChangeSchema = z.strictObject({
+  currentPassword: passwordSchema,
+  password: passwordSchema,
+});
+
+export const tokenSchema = z.object({
+  name: z.string(),
+  role: userRoleSchema,
+  createdBy: z.string(),
+  /** ISO 8601, as is `expiresAt`. */
+  createdAt: z.string(),
+  expiresAt: z.string().nullable(),
+});
+export type Token = z.infer<typeof tokenSchema>;
+
+/** `token` is the secret. It is returned only once. */
+export const createdTokenSchema = tokenSchema.extend({ token: z.string() });
+export type CreatedToken = z.infer<typeof createdTokenSchema>;
+
+const TEN_YEARS_SECONDS = 10 * 366 * 86_400;
+
+export const newTokenSchema = z.strictObject({
+  name: nameSchema,
+  role: userRoleSchema.nullish(),
+  /** Seconds. Default: the token does not expire. */
+  expiresIn: z.int().min(1).max(TEN_YEARS_SECONDS).nullish(),
+});
+export type NewToken = z.input<typeof newTokenSchema>;
+
+/** The names are Cartridge's. Times are in seconds; a negative `cookie_renew_age` turns renewal off. */
+export const authSettingsSchema = z.object({
+  enabled: z.boolean(),
+  cookie_max_age: z.int().min(1).max(TEN_YEARS_SECONDS),
+  cookie_renew_age: z.int(),
+});
+export type AuthSettings = z.infer<typeof authSettingsSchema>;
+
+/** A field that is null or absent keeps its value. */
+export const authSettingsChangesSchema = z.strictObject({
+  enabled: authSettingsSchema.shape.enabled.nullish(),
+  cookie_max_age: authSettingsSchema.shape.cookie_max_age.nullish(),
+  cookie_renew_age: authSettingsSchema.shape.cookie_renew_age.nullish(),
+});
+export type AuthSettingsChanges = z.input<typeof authSettingsChangesSchema>;

@@ -1,0 +1,23 @@
+/** Checks the right that a route declares with `needs`, and lists all declared rights at `GET /admin/routes`. */
+import type { FastifyInstance } from 'fastify';
+import type { Right } from '../../auth/core/identity.ts';
+import { checkRight, declaredRight, type Identify, needs } from '../../auth/route-rights.ts';
+
+/** Applies to the routes that are registered afterwards. */
+export function enforceRights(app: FastifyInstance, identify: Identify): void {
+  const routes: { method: string; url: string; right: Right }[] = [];
+  app.addHook('onRoute', (route) => {
+    const right = declaredRight(route.config);
+    if (right === undefined) return;
+    route.onRequest = [checkRight(identify, right), ...[route.onRequest ?? []].flat()];
+    for (const method of [route.method].flat()) routes.push({ method, url: route.url, right });
+  });
+  app.get('/admin/routes', needs('read'), async () => ({ routes }));
+}
+
+export function requireDeclaredRights(scope: FastifyInstance): void {
+  scope.addHook('onRoute', ({ method, url, config }) => {
+    if (declaredRight(config) !== undefined) return;
+    throw new TypeError(`${String(method)} ${url} declares no right: add needs(…) to its options`);
+  });
+}
