@@ -11,6 +11,7 @@ const subsystems = [
   'state-provider',
   'membership',
   'config',
+  'events',
   'replication',
   'failover',
   'roles',

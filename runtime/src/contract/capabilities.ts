@@ -12,6 +12,8 @@ export const capabilities = [
   'provider-change',
   /** Reads the extension by which calls between roles keep the encoding of values. */
   'exact-values',
+  /** Accepts section names with `/`, and serves config history, dry runs, reapply and events to peers. */
+  'config-files',
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

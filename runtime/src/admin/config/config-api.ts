@@ -1,0 +1,53 @@
+/** Operations on the cluster config as files. They reject with a `ClusterError` whose `field` names the file. */
+import type { ConfigVersion } from '../../contract/cluster-config.ts';
+import type {
+  ConfigDiff,
+  ConfigFileSet,
+  ConfigOutcome,
+  ConfigRevision,
+} from '../../contract/config-files.ts';
+import type { Json } from '../../contract/json.ts';
+
+export interface ChangeOptions {
+  readonly author: string;
+  readonly message?: string | undefined;
+  /** The change is rejected with CONFIG_STALE_BASE unless this is the active config. */
+  readonly base?: ConfigVersion | undefined;
+  /** Validates on every instance and returns the diff, but changes nothing. */
+  readonly dryRun?: boolean | undefined;
+}
+
+export interface FileChanges extends ChangeOptions {
+  /** A null content removes the file. */
+  readonly files: readonly { readonly path: string; readonly content: string | null }[];
+  /** Also removes the files that are not listed, except those that the operator manages. */
+  readonly prune?: boolean | undefined;
+}
+
+export interface RoleSchema {
+  readonly role: string;
+  readonly section: string;
+  /** JSON Schema (draft 2020-12) of what may be written in the section. */
+  readonly schema: Json;
+}
+
+export interface ConfigApi {
+  /** The application's files, without system sections. Default: the active version, with secrets masked. */
+  files(options?: {
+    readonly version?: number | undefined;
+    readonly showSecrets?: boolean;
+  }): Promise<ConfigFileSet>;
+  apply(changes: FileChanges): Promise<ConfigOutcome>;
+  /** Newest first. */
+  history(): Promise<readonly ConfigRevision[]>;
+  /** Default: `to` is the active version, and `from` the one before `to`. */
+  diff(range?: {
+    readonly from?: number | undefined;
+    readonly to?: number | undefined;
+  }): Promise<ConfigDiff>;
+  /** Commits the application's files of `version` as a new version. */
+  rollback(version: number, options: ChangeOptions): Promise<ConfigOutcome>;
+  /** Makes instances (UUIDs or names; default: all enabled ones) catch up and apply their roles again. Returns their names. */
+  forceReapply(instances?: readonly string[]): Promise<readonly string[]>;
+  schemas(): readonly RoleSchema[];
+}

@@ -1,0 +1,44 @@
+/** How other subsystems record and read events. */
+import type { ClusterEvent, EventPage } from '../contract/events.ts';
+
+export interface NewEvent extends Pick<ClusterEvent, 'kind' | 'message'> {
+  /** Default `system`. */
+  readonly actor?: string;
+  /** Default `info`. */
+  readonly level?: ClusterEvent['level'];
+  /** Never passwords, tokens or config values. */
+  readonly details?: ClusterEvent['details'];
+  /** Events with the same id are stored once. Default: a random one. */
+  readonly id?: string;
+}
+
+export interface AdminAction {
+  readonly actor: string;
+  /** Such as `POST /admin/promote` or `mutation edit_topology`. */
+  readonly action: string;
+  readonly details?: ClusterEvent['details'];
+}
+
+export interface EventFilter {
+  /** Kinds (`leader.changed`) or categories (`leader`). Default: all. */
+  readonly kinds?: readonly string[] | undefined;
+  readonly actor?: string | undefined;
+  /** ISO 8601. */
+  readonly since?: string | undefined;
+}
+
+export interface EventQuery extends EventFilter {
+  /** `next` of the previous page. */
+  readonly before?: string | undefined;
+  /** Default 100. */
+  readonly limit?: number | undefined;
+}
+
+export interface Events {
+  /** Never throws or waits: the event is stored and sent to the other instances in the background. */
+  record(event: NewEvent): void;
+  /** Records an `admin.action`; `error` is the code with which it failed. */
+  audit(action: AdminAction, error?: string): void;
+  /** Events of the whole cluster, from this instance's copy. */
+  list(query?: EventQuery): EventPage;
+}
