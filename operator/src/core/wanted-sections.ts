@@ -1,5 +1,5 @@
 /** The user sections that a Cluster asks for: those of `configFrom` in their order, and over them those of `config`. */
-import type { Json } from '@tonearm/runtime/contract';
+import { type Json, ORIGINS_SECTION, SOURCES_SECTION } from '@tonearm/runtime/contract';
 import { SECTION_NAME, SECTION_NAME_RULE, SYSTEM_SECTIONS } from '../api/names.ts';
 import { toJson } from './config-draft.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
@@ -22,7 +22,7 @@ export function wantedSections(
       return { kind: 'unusable', reason: 'ConfigSourceUnusable', message };
     }
     for (const [key, value] of Object.entries(source.sections)) {
-      const name = key.endsWith('.yml') ? key.slice(0, -'.yml'.length) : key;
+      const name = sectionOf(key);
       const refusal = refuseName(name);
       if (refusal !== undefined) {
         const { reason, message } = refusal;
@@ -34,6 +34,22 @@ export function wantedSections(
   // A section without a value is none.
   const present = [...sections].filter(([, value]) => value !== null);
   return { kind: 'sections', sections: Object.fromEntries(present) };
+}
+
+/** The source of each wanted section. Instances mask those from a Secret, and name the source to whoever edits one. */
+export function sectionOrigins(
+  { cluster, configSources }: Pick<ClusterSnapshot, 'cluster' | 'configSources'>,
+  wanted: WantedSections,
+): Readonly<Record<string, string>> {
+  const own = { name: 'spec.config', sections: cluster.spec.config ?? {} };
+  const origins = [...configSources.filter((source) => source.kind === 'read'), own].flatMap(
+    (source) => Object.keys(source.sections).map((key) => [sectionOf(key), source.name] as const),
+  );
+  return Object.fromEntries(origins.filter(([name]) => Object.hasOwn(wanted.sections, name)));
+}
+
+function sectionOf(key: string): string {
+  return key.endsWith('.yml') ? key.slice(0, -'.yml'.length) : key;
 }
 
 /** What the status must record before the change: sections of now, and of before until they are gone. */
@@ -49,7 +65,7 @@ export function managedSections(snapshot: ClusterSnapshot): readonly string[] {
 
 /** What the schema cannot refuse, as it sees neither all names of `config` nor any source. */
 function refuseName(name: string): Reason | undefined {
-  if (SYSTEM_SECTIONS.some((system) => system === name)) {
+  if ([...SYSTEM_SECTIONS, ORIGINS_SECTION, SOURCES_SECTION].includes(name)) {
     const message = `the section ${name} belongs to the system: use the fields of the Cluster.`;
     return { reason: 'SectionReserved', message };
   }

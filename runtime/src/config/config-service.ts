@@ -17,6 +17,7 @@ import {
   type ConfigPatch,
   configPatchSchema,
   finishRequestSchema,
+  type PrepareRequest,
   prepareRequestSchema,
   type Refusal,
   stateRequestSchema,
@@ -56,6 +57,10 @@ export interface ConfigHooks {
   openProvider(config: StateProviderConfig): StateProvider;
   /** Can every instance of the cluster change its state provider? Left out: yes. */
   canChangeProvider?(): boolean;
+  /** Can every instance store a section with `/` in its name? Left out: yes. */
+  canNestSections?(): boolean;
+  /** The roles' `onPatch` hooks: returns the patch to commit instead, or rejects. */
+  amend?(patch: ConfigPatch, active: ClusterConfig): Promise<ConfigPatch>;
   /** Roles of the application, for the rule that refuses unknown ones. */
   knownRoles?(): readonly string[];
   storesBuckets?(roles: readonly string[]): boolean;
@@ -79,6 +84,8 @@ export const CONFIG_TIMINGS: ConfigTimings = {
   resolveAfterMs: 15_000,
   catchUpEveryMs: 30_000,
 };
+
+const LOCK_POLL_MS = 100;
 
 export interface ConfigServiceOptions {
   readonly uuid: string;
@@ -227,22 +234,78 @@ export class ConfigService {
     }
   }
 
-  async #change(patch: ConfigPatch, options: PatchOptions): Promise<PatchResult> {
-    const { clock, random, logger, tasks, uuid, clusterUuid } = this.#options;
+  /** What `patch` would send to the instances. Changes nothing. */
+  async plan(patch: ConfigPatch, options: PatchOptions): Promise<PrepareRequest | undefined> {
     const before = this.active;
+    const wanted = parseBody(configPatchSchema, patch);
+    const planned = this.#plan(before, (await this.#amend(wanted, before)) ?? wanted, options);
+    if (planned.kind === 'refused') throw toError(planned.refusal);
+    return planned.kind === 'change' ? planned.request : undefined;
+  }
+
+  /** Throws what this instance would reject `next` with. Takes no lock. */
+  async check(next: ClusterConfig): Promise<void> {
+    if (!this.#participant.isLoaded) throw new ClusterError('STATE_FORBIDS');
+    const refusal = await this.#participant.validate(next, this.active);
+    if (refusal !== undefined) throw toError(refusal);
+  }
+
+  /**
+   * Installs `committed` if it is newer, and applies the active config again. A lock is settled first, never
+   * dropped: its change may have been committed elsewhere.
+   */
+  async reapply(committed: ClusterConfig): Promise<void> {
+    if (this.active === undefined) throw new ClusterError('CONFIG_MISSING');
+    const { clock, tasks } = this.#options;
+    const endMs = clock.monotonicMs() + this.#timings.prepareTimeoutMs;
+    const held = this.lock?.change.changeId;
+    if (held !== undefined) this.#resolver.lookSoon(held);
+    while (held !== undefined && this.lock?.change.changeId === held) {
+      if (clock.monotonicMs() > endMs) throw new ClusterError('CONFIG_LOCKED');
+      await clock.sleep(LOCK_POLL_MS, tasks.signal);
+    }
+    await this.#participant.request({ kind: 'catch-up', config: committed });
+    this.#catchUp.lookSoon();
+    this.#apply(this.active, this.active);
+  }
+
+  #amend(patch: ConfigPatch, before: ClusterConfig | undefined): Promise<ConfigPatch> | undefined {
+    return before && this.#options.hooks.amend?.(patch, before);
+  }
+
+  #plan(
+    active: ClusterConfig | undefined,
+    patch: ConfigPatch,
+    options: PatchOptions,
+  ): PlannedChange {
+    const { clock, random, uuid, clusterUuid, hooks } = this.#options;
+    const nested = Object.keys(patch).find((name) => name.includes('/'));
+    if (nested !== undefined && hooks.canNestSections?.() === false) {
+      const message = `Section "${nested}" is in a folder, which needs every instance to run a version that supports folders. Upgrade the others first.`;
+      const refusal = { code: 'NOT_SUPPORTED', message, field: `sections.${nested}` };
+      return { kind: 'refused', refusal };
+    }
+    return planChange({
+      ...options,
+      missing: options.missing ?? [],
+      patch,
+      clusterUuid,
+      active,
+      time: new Date(clock.wallMs()).toISOString(),
+      coordinator: uuid,
+      self: uuid,
+      attempt: random.uuid(),
+      storesBuckets: hooks.storesBuckets?.bind(hooks),
+    });
+  }
+
+  async #change(wanted: ConfigPatch, options: PatchOptions): Promise<PatchResult> {
+    const { clock, logger, tasks } = this.#options;
+    const before = this.active;
+    const amending = this.#amend(wanted, before);
+    const patch = amending === undefined ? wanted : await amending;
     const plan = (missing: readonly string[]): PlannedChange =>
-      planChange({
-        ...options,
-        missing,
-        patch,
-        clusterUuid,
-        active: before,
-        time: new Date(clock.wallMs()).toISOString(),
-        coordinator: uuid,
-        self: uuid,
-        attempt: random.uuid(),
-        storesBuckets: this.#options.hooks.storesBuckets?.bind(this.#options.hooks),
-      });
+      this.#plan(before, patch, { ...options, missing });
     const coordinator = { clock, tasks, call: this.#call, ...this.#timings };
     const missing = options.missing ?? [];
     const first = plan(missing);

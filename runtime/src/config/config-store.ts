@@ -30,7 +30,7 @@ const FETCHED = 'config.fetched';
 const TRASH = 'config.trash';
 const DECISIONS = 'config.decisions.json';
 const HISTORY = 'config.history';
-const HISTORY_KEPT = 20;
+export const HISTORY_KEPT = 20;
 const UNFINISHED = '.tmp';
 
 const decisionsSchema = z.strictObject({

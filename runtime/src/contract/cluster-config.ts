@@ -17,14 +17,14 @@ export const HOST_PORT = /^(\[[0-9a-fA-F:]+\]|[A-Za-z0-9._-]+):\d{1,5}$/;
 /** `host:port`. */
 export const hostPortSchema = z.string().regex(HOST_PORT, 'must be host:port');
 
-/** A section is a file name: no path separators, no leading dot, no `..`. */
+/** A section is a relative path: no `..`, and no part that is empty or begins with a dot. */
 export const sectionNameSchema = z
   .string()
   .min(1)
   .max(200)
   .regex(
-    /^[A-Za-z0-9_][A-Za-z0-9._-]*$/,
-    'must be letters, digits, "_", "-" or ".", not beginning with "." or "-"',
+    /^[A-Za-z0-9_][A-Za-z0-9._-]*(\/[A-Za-z0-9_][A-Za-z0-9._-]*)*$/,
+    'must be letters, digits, "_", "-" or ".", not beginning with "." or "-", with "/" between folders',
   )
   .refine((name) => !name.includes('..'), 'must not contain ".."');
 
@@ -61,12 +61,19 @@ export interface ClusterConfig {
   readonly sections: Sections;
 }
 
+/** Written by the operator: for each section that it manages, `spec.config`, `ConfigMap NAME` or `Secret NAME`. */
+export const ORIGINS_SECTION = 'tonearm.origins';
+/** YAML sections as their authors wrote them, with comments. */
+export const SOURCES_SECTION = 'tonearm.sources';
+
 /** Sections that belong to the system: never uploaded, downloaded or replaced as user sections. */
 export const SYSTEM_SECTIONS: readonly string[] = [
   'topology',
   'vshard_groups',
   'auth',
   'users_acl',
+  ORIGINS_SECTION,
+  SOURCES_SECTION,
 ];
 
 export const serverSchema = z.strictObject({

@@ -2,9 +2,6 @@
 import { z } from 'zod';
 import { configVersionSchema } from './cluster-config.ts';
 
-/** Written by the operator: for each section that it manages, `spec.config`, `ConfigMap NAME` or `Secret NAME`. */
-export const ORIGINS_SECTION = 'tonearm.origins';
-
 const configFileSchema = z.object({
   /** `name.yml` is a YAML section; any other path is a text section. */
   path: z.string(),

@@ -25,6 +25,8 @@ export interface EventFilter {
   readonly actor?: string | undefined;
   /** ISO 8601. */
   readonly since?: string | undefined;
+  /** Includes the category `auth`, which is for admins only. Default false. */
+  readonly withLogins?: boolean | undefined;
 }
 
 export interface EventQuery extends EventFilter {
@@ -41,4 +43,14 @@ export interface Events {
   audit(action: AdminAction, error?: string): void;
   /** Events of the whole cluster, from this instance's copy. */
   list(query?: EventQuery): EventPage;
+  /** Oldest first: what follows the event `after`, or, if that is unknown, the last `limit` events. */
+  replay(filter: EventFilter, from: { after?: string | undefined; limit: number }): ClusterEvent[];
+  /** Calls `listener` for each new event, until the returned function is called. */
+  subscribe(filter: EventFilter, listener: EventListener): () => void;
+}
+
+export interface EventListener {
+  event(event: ClusterEvent): void;
+  /** The instance is stopping. */
+  end(): void;
 }

@@ -21,6 +21,7 @@ const OWN_NAMES: ReadonlySet<string> = new Set([
   'config.history',
   'config.prepare',
   'disk-rows',
+  'events.jsonl',
   'in-sync.json',
   'instance.json',
   'join',

@@ -10,6 +10,7 @@ import type {
 } from '../contract/cluster-config.ts';
 import type { InstanceIdentity } from '../contract/identity.ts';
 import type { Issue, Position } from '../contract/instance-status.ts';
+import type { RebalancerView } from '../contract/sharding.ts';
 import { answerLaneSpace, LANE_SPACE_METHOD } from '../crud/fast-path/lane-space-answer.ts';
 import type { AutomaticChanges } from '../failover/automatic-changes.ts';
 import type { CoordinatorService } from '../failover/coordinator/coordinator-service.ts';
@@ -78,6 +79,7 @@ export interface ReplicaSetServicesOptions {
   readonly onWritableChange: () => void;
   /** The leader of any replica set may have changed. */
   readonly onLeadersChange: () => void;
+  readonly onRebalancerRound: (view: RebalancerView) => void;
   /** Could the instance serve at once if it led? */
   readonly isReady: () => boolean;
   readonly fatal: (error: unknown) => void;
@@ -294,6 +296,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       usedBytes: () => this.storage.figures().memoryUsedBytes,
       isLeader: () => this.isWritable,
       isLed: (uuid) => this.#isLed(uuid),
+      onRound: this.#options.onRebalancerRound,
     });
   }
 

@@ -5,9 +5,11 @@
  * whose `init` failed is left out until the next apply tries it again.
  */
 import type { FastifyPluginAsync } from 'fastify';
+import type { z } from 'zod';
+import { scrubError, scrubSecrets } from '../config/core/secret-sections.ts';
 import type { Sections } from '../contract/cluster-config.ts';
 import type { Issue } from '../contract/instance-status.ts';
-import type { Refusal } from '../contract/two-phase.ts';
+import type { ConfigPatch, Refusal } from '../contract/two-phase.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { Logger } from '../foundation/logger.ts';
@@ -22,6 +24,7 @@ import {
   orderRoles,
   type RoleDeclaration,
 } from './core/order-roles.ts';
+import { runPatchHooks } from './patch-hooks.ts';
 import { RoleCallbacks, STOP_LIMIT_MS } from './role-callbacks.ts';
 import { keyWarner, unknownRoleKeys } from './unknown-keys.ts';
 import { parseSection, validateRole } from './validate-role.ts';
@@ -204,9 +207,29 @@ export class RoleHost {
       const role = this.#roles.get(name);
       if (role === undefined) continue;
       const refusal = await validateRole(role, next.sections, previous, { clock, deadlineMs });
-      if (refusal !== undefined) return refusal;
+      if (refusal === undefined) continue;
+      return { ...refusal, message: scrubSecrets(refusal.message, next.sections, previous ?? {}) };
     }
     return undefined;
+  }
+
+  /** The patch with what the `onPatch` hooks of the running roles add to it. */
+  amend(patch: ConfigPatch, previous: Sections): Promise<ConfigPatch> {
+    const { clock } = this.#options;
+    const hooked = this.runningRoles.flatMap((name) => {
+      const role = this.#roles.get(name);
+      const context = this.#running.get(name)?.context;
+      return role?.onPatch === undefined || context === undefined ? [] : [{ role, context }];
+    });
+    const deadlineMs = clock.monotonicMs() + VALIDATE_MS;
+    return runPatchHooks(hooked, { patch, previous }, { clock, deadlineMs });
+  }
+
+  /** Of every role that declares one. */
+  configSchemas(): readonly { role: string; section: string; schema: z.ZodType }[] {
+    return [...this.#roles.values()].flatMap(({ name, section = name, config }) =>
+      config === undefined ? [] : [{ role: name, section, schema: config }],
+    );
   }
 
   /** What the next `apply` will ask for: roles that are to go need not come to the end of what they are doing. */
@@ -270,7 +293,8 @@ export class RoleHost {
       );
       this.#failed.delete(name);
       return undefined;
-    } catch (error) {
+    } catch (thrown) {
+      const error = scrubError(thrown, goal.sections);
       this.#failed.add(name);
       this.#options.logger.error({ role: name, error }, 'a role failed to apply');
       return asRoleError(name, error);

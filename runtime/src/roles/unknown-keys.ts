@@ -21,6 +21,7 @@ const ROLE_KEYS = keysOf<RoleDefinition>({
   config: 0,
   init: 0,
   validateConfig: 0,
+  onPatch: 0,
   applyConfig: 0,
   stop: 0,
   rpc: 0,

@@ -3,6 +3,7 @@
  *
  * A role that throws refuses, and so does one that does not answer in time: what it says later is not heard.
  */
+import { withIncludes } from '../config/core/file-includes.ts';
 import type { Sections } from '../contract/cluster-config.ts';
 import type { Json } from '../contract/json.ts';
 import type { Refusal } from '../contract/two-phase.ts';
@@ -19,10 +20,10 @@ export interface Patience {
 
 /** Roles get the config itself: whoever writes to it finds out at once. */
 export function frozenSection(sections: Sections, name: string): Json | undefined {
-  return Object.hasOwn(sections, name) ? frozen(sections[name]) : undefined;
+  return Object.hasOwn(sections, name) ? frozen(withIncludes(sections, name)) : undefined;
 }
 
-function frozen(value: Json | undefined): Json | undefined {
+export function frozen(value: Json | undefined): Json | undefined {
   if (typeof value === 'object' && value !== null && !Object.isFrozen(value)) {
     for (const part of Object.values(value)) frozen(part);
     Object.freeze(value);

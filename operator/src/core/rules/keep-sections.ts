@@ -4,10 +4,10 @@
  * deleted even when the operator dies in between. All other sections belong to those who made them.
  */
 import { sameJson } from '@tonearm/runtime/config';
-import type { Json } from '@tonearm/runtime/contract';
+import { type Json, ORIGINS_SECTION } from '@tonearm/runtime/contract';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import type { Verdict } from '../verdict.ts';
-import { type WantedSections, wantedSections } from '../wanted-sections.ts';
+import { sectionOrigins, type WantedSections, wantedSections } from '../wanted-sections.ts';
 
 export function keepSections(snapshot: ClusterSnapshot): readonly Verdict[] {
   const wanted = wantedSections(snapshot);
@@ -15,22 +15,40 @@ export function keepSections(snapshot: ClusterSnapshot): readonly Verdict[] {
     return [{ kind: 'refuse', reason: wanted.reason, message: wanted.message }];
   }
   const changed = changedSections(snapshot, wanted);
-  if (changed.length === 0) return [];
+  const origins = changedOrigins(snapshot, wanted, changed.length > 0);
+  const all = [...changed, ...origins];
+  if (all.length === 0) return [];
+  const named = changed.length > 0 ? changed : origins;
   return [
     {
       kind: 'edit',
       edit: (draft) => {
         const others = new Map<string, Json>(Object.entries(draft.others));
-        for (const [name, value] of changed) {
+        for (const [name, value] of all) {
           if (value === undefined) others.delete(name);
           else others.set(name, value);
         }
         return { kind: 'edited', draft: { ...draft, others: Object.fromEntries(others) } };
       },
       reason: 'ChangingConfig',
-      message: `Config section ${changed.map(([name]) => name).join(', ')} is changed.`,
+      message: `Config section ${named.map(([name]) => name).join(', ')} is changed.`,
     },
   ];
+}
+
+/** A config from before origins were recorded gets them with its next change, or at once if a Secret needs masking. */
+function changedOrigins(
+  snapshot: ClusterSnapshot,
+  wanted: WantedSections,
+  isChanging: boolean,
+): readonly (readonly [string, Json | undefined])[] {
+  const origins = sectionOrigins(snapshot, wanted);
+  const sources = Object.values(origins);
+  const stored = snapshot.config?.sections[ORIGINS_SECTION];
+  const hasSecret = sources.some((source) => source.startsWith('Secret '));
+  if (stored === undefined && !isChanging && !hasSecret) return [];
+  const value = sources.length === 0 ? undefined : origins;
+  return sameJson(stored, value) ? [] : [[ORIGINS_SECTION, value]];
 }
 
 /** A section without a value goes. */

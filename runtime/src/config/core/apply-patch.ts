@@ -11,7 +11,7 @@ import type { Json } from '../../contract/json.ts';
 import { hasMoreLevels, SECTION_LEVELS_MAX, tooManyLevels } from '../../contract/section-levels.ts';
 import type { Change, ConfigPatch, Refusal } from '../../contract/two-phase.ts';
 import { loadYaml, YamlError } from '../../contract/yaml.ts';
-import { hashJson } from './canonical-json.ts';
+import { hashJson, sameJson } from './canonical-json.ts';
 
 export type PatchedSections =
   | { readonly kind: 'patched'; readonly sections: Sections }
@@ -102,6 +102,20 @@ export function patchSections(sections: Sections, patch: ConfigPatch): PatchedSe
   return { kind: 'patched', sections: Object.fromEntries(sorted) };
 }
 
+/** The patch that turns `before` into `after`. */
+export function patchTo(before: Sections, after: Sections): ConfigPatch {
+  const held = new Map(Object.entries(before));
+  const patch = new Map<string, ConfigPatch[string]>();
+  for (const name of held.keys()) if (!Object.hasOwn(after, name)) patch.set(name, null);
+  for (const [name, value] of Object.entries(after)) {
+    if (sameJson(held.get(name), value)) continue;
+    patch.set(name, value);
+    const replacesValue = held.has(name) && typeof held.get(name) !== 'string';
+    if (typeof value === 'string' && replacesValue) patch.set(`${name}${YAML_SUFFIX}`, null);
+  }
+  return Object.fromEntries(patch);
+}
+
 function readSection(
   name: string,
   value: Json,
@@ -161,7 +175,7 @@ function refuseTwin(name: string, patch: ConfigPatch, sections: Sections): Refus
   if (value !== null && twinValue !== undefined && twinValue !== null) {
     return invalid(name, `is given twice, as "${plain}" and as "${twin}": leave one out`);
   }
-  const held = sections[plain];
+  const held = Object.hasOwn(sections, plain) ? sections[plain] : undefined;
   const replacesValue =
     typeof value === 'string' &&
     held !== undefined &&
@@ -171,7 +185,7 @@ function refuseTwin(name: string, patch: ConfigPatch, sections: Sections): Refus
   return invalid(name, `exists as "${twin}": remove that in the same patch to put a text there`);
 }
 
-function plainName(name: string): string {
+export function plainName(name: string): string {
   return name.endsWith(YAML_SUFFIX) ? name.slice(0, -YAML_SUFFIX.length) : name;
 }
 

@@ -32,6 +32,8 @@ interface Corrupt {
 
 export const META_FILE = 'meta.yml';
 const YAML_SUFFIX = '.yml';
+/** Stands for the `/` of a nested section, so the folder stays flat. No section name contains it. */
+const SEPARATOR = '+';
 const encoder = new TextEncoder();
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true });
 
@@ -70,8 +72,9 @@ function renderSection(
   name: string,
   value: Json,
 ): { readonly file: string; readonly text: string } {
-  if (typeof value === 'string') return { file: name, text: value };
-  return { file: `${name}${YAML_SUFFIX}`, text: renderYaml(value) };
+  const file = name.replaceAll('/', SEPARATOR);
+  if (typeof value === 'string') return { file, text: value };
+  return { file: `${file}${YAML_SUFFIX}`, text: renderYaml(value) };
 }
 
 /** A config is checked and written several times in one change, and YAML takes its time. */
@@ -150,7 +153,7 @@ type ParsedSection =
 
 function parseSection(file: string, text: string): ParsedSection {
   const isYaml = file.endsWith(YAML_SUFFIX);
-  const name = isYaml ? file.slice(0, -YAML_SUFFIX.length) : file;
+  const name = (isYaml ? file.slice(0, -YAML_SUFFIX.length) : file).replaceAll(SEPARATOR, '/');
   if (!sectionNameSchema.safeParse(name).success) return corrupt(file, 'it is not a section name');
   if (!isYaml) return { kind: 'section', name, value: text };
   const parsed = parseYamlValue(text);

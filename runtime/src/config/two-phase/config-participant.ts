@@ -109,7 +109,7 @@ export class ConfigParticipant {
   async #perform(effect: Exclude<ParticipantEffect, { kind: 'done' }>): Promise<Outcome> {
     switch (effect.kind) {
       case 'validate':
-        return { kind: 'validated', refusal: await this.#validate(effect.next, effect.previous) };
+        return { kind: 'validated', refusal: await this.validate(effect.next, effect.previous) };
       case 'read-decision':
         return this.#decisions(effect.changeId).read(effect.changeId);
       case 'decide':
@@ -166,7 +166,8 @@ export class ConfigParticipant {
     }
   }
 
-  async #validate(
+  /** Takes no lock and stores nothing. */
+  async validate(
     next: ClusterConfig,
     previous: ClusterConfig | undefined,
   ): Promise<Refusal | undefined> {

@@ -6,6 +6,7 @@
  * before the database exists, so it must not use it.
  */
 import type { z } from 'zod';
+import type { Sections } from '../../contract/cluster-config.ts';
 import type { RoleContext } from './role-context.ts';
 
 export interface RoleOptions {
@@ -46,6 +47,14 @@ export interface RoleDefinition<Config = unknown> {
    * that takes some seconds is a refusal.
    */
   validateConfig?(next: Config, previous: Config | undefined): Promise<void> | void;
+  /**
+   * Before a config change that this instance coordinates is validated, also in a dry run. It may return more sections
+   * to commit with it (`null` removes one), or throw to reject the change. It is not called for the operator's changes.
+   */
+  onPatch?(
+    context: RoleContext,
+    change: { readonly next: Sections; readonly previous: Sections },
+  ): Promise<Sections | undefined> | Sections | undefined;
   /**
    * After `init`, after every config change, and when leadership has moved. All other changes wait for it: what takes long
    * belongs into the background, until `context.signal` aborts. It is repeated while it fails.

@@ -48,6 +48,8 @@ export interface RebalancerServiceOptions {
   readonly isLed: (replicaSetUuid: string) => boolean;
   /** Memory that the rows here take. */
   readonly usedBytes: () => number;
+  /** After each round in which this instance was the rebalancer. */
+  readonly onRound?: (view: RebalancerView) => void;
 }
 
 /** While buckets move: often enough to see the end of it, and to give new orders to who has none left. */
@@ -159,6 +161,7 @@ export class RebalancerService {
     const next = done.decision === work.decision ? done : { ...done, configVersion };
     this.#log(work, next, group);
     this.#work = next;
+    this.#options.onRound?.(describeWork(next, group));
     // Who begins to be waited for is mostly just applying the config that has brought this round.
     if (next.decision?.state === 'waiting' && work.decision?.state !== 'waiting') return BUSY_MS;
     return pauseUntilNext(next, isResting);

@@ -1,0 +1,155 @@
+/** The sections that result from editing files or rolling back. Throws CONFIG_INVALID, naming the file. */
+import { type Sections, sectionNameSchema } from '../../contract/cluster-config.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import { parseYamlSection, plainName } from './apply-patch.ts';
+import { sameJson } from './canonical-json.ts';
+import { renderYaml } from './config-files.ts';
+import { includesOf } from './file-includes.ts';
+import {
+  contentOf,
+  type FileTree,
+  isSystemFile,
+  pathOf,
+  SCHEMA_PATH,
+  sectionsOf,
+  type TreeFile,
+  treeOf,
+} from './file-tree.ts';
+import { maskSections, originsOf } from './secret-sections.ts';
+
+export interface FileEdit {
+  readonly path: string;
+  /** Null removes the file. */
+  readonly content: string | null;
+}
+
+const FILES_MAX = 1000;
+/** Of the files that one change writes. Parsing blocks the instance, so it is checked first. */
+const CONTENT_LENGTH_MAX = 1024 * 1024;
+
+export function editFiles(sections: Sections, given: readonly FileEdit[], prune = false): Sections {
+  const before = treeOf(sections);
+  const edits = effectiveEdits(sections, given.map(normalized));
+  const isFixed = fixedIn(sections);
+  const listed = new Set(given.map((edit) => normalized(edit).path));
+  const after = new Map(
+    [...before].filter(([path, file]) => !prune || listed.has(path) || isFixed(file)),
+  );
+  const origins = originsOf(sections);
+  for (const edit of edits) {
+    const file = readFile(edit);
+    const origin = origins.get(plainName(edit.path));
+    if (origin !== undefined) refuseManaged(edit.path, origin, before.get(edit.path), file);
+    else if (file === undefined) after.delete(edit.path);
+    else after.set(edit.path, file);
+  }
+  checkTree(before, after);
+  return sectionsOf([...after.values()]);
+}
+
+/**
+ * The application's files of `old`, with the system's and the operator's as they are now. The sections in `secret`
+ * are not restored: without their origin they would no longer be masked.
+ */
+export function restoreFiles(sections: Sections, old: Sections, secret: ReadonlySet<string>): Sections {
+  const isFixed = fixedIn(sections);
+  const stays = (file: TreeFile): boolean => isFixed(file) || secret.has(file.section);
+  const kept = [...treeOf(sections).values()].filter(stays);
+  return sectionsOf([...kept, ...[...treeOf(old).values()].filter((file) => !stays(file))]);
+}
+
+function fixedIn(sections: Sections): (file: TreeFile) => boolean {
+  const origins = originsOf(sections);
+  return (file) => isSystemFile(file) || origins.has(file.section);
+}
+
+function normalized(edit: FileEdit): FileEdit {
+  return `${edit.path}.yml` === SCHEMA_PATH ? { ...edit, path: SCHEMA_PATH } : edit;
+}
+
+/** Without the files that are sent back as they were read, masked or not. */
+function effectiveEdits(sections: Sections, edits: readonly FileEdit[]): readonly FileEdit[] {
+  if (edits.length > FILES_MAX) throw tooLarge(`One change may list ${FILES_MAX} files at most.`);
+  const seen = new Set<string>();
+  for (const { path } of edits) {
+    checkPath(path);
+    if (seen.has(path)) throw invalid(path, 'is listed twice');
+    seen.add(path);
+  }
+  const views = [treeOf(sections), treeOf(maskSections(sections))];
+  const isAsRead = ({ path, content }: FileEdit): boolean =>
+    views.some((tree) => {
+      const file = tree.get(path);
+      return content === (file === undefined ? null : contentOf(file));
+    });
+  const changed = edits.filter((edit) => !isAsRead(edit));
+  const length = changed.reduce((sum, { content }) => sum + (content?.length ?? 0), 0);
+  if (length <= CONTENT_LENGTH_MAX) return changed;
+  throw tooLarge(`The changed files have ${length} characters; the limit is ${CONTENT_LENGTH_MAX}.`);
+}
+
+function checkPath(path: string): void {
+  const section = plainName(path);
+  const rule = sectionNameSchema.safeParse(path).error?.issues[0]?.message;
+  if (rule !== undefined) throw invalid(path.slice(0, 200), `has an invalid path: ${rule}`);
+  if (section.endsWith('.yml')) throw invalid(path, 'has the extension .yml twice');
+  if (isSystemFile({ section }) || section === 'meta') {
+    throw invalid(path, 'belongs to the system and cannot be edited as a file');
+  }
+}
+
+function readFile({ path, content }: FileEdit): TreeFile | undefined {
+  if (content === null) return undefined;
+  const section = plainName(path);
+  if (section === path || path === SCHEMA_PATH) return { section, value: content };
+  const parsed = parseYamlSection(content);
+  if (parsed.kind === 'invalid') throw invalid(path, parsed.reason);
+  const { value } = parsed;
+  if (value === null || typeof value === 'string') {
+    throw invalid(path, 'must hold a map, a list, a number or a boolean; write {} for an empty one');
+  }
+  const source = content.replace(/^\uFEFF/, '');
+  return { section, value, source: source === renderYaml(value) ? undefined : source };
+}
+
+/** The operator would undo the edit. */
+function refuseManaged(path: string, origin: string, held?: TreeFile, wanted?: TreeFile): void {
+  if (sameJson(held?.value, wanted?.value)) return;
+  const place = origin === 'spec.config' ? 'spec.config of the Cluster' : origin;
+  throw invalid(path, `is managed by the operator: change it in ${place}`);
+}
+
+/** Faults that the config had before do not block other edits. */
+function checkTree(before: FileTree, after: FileTree): void {
+  const known = new Set(faultsOf(before).map((fault) => fault.join()));
+  const fault = faultsOf(after).find((one) => !known.has(one.join()));
+  if (fault !== undefined) throw invalid(...fault);
+}
+
+function faultsOf(tree: FileTree): (readonly [path: string, reason: string])[] {
+  const exists = (path: string): boolean => {
+    const file = tree.get(path);
+    return file !== undefined && !isSystemFile(file);
+  };
+  const files = [...tree.values()].filter((file) => !isSystemFile(file));
+  return files.flatMap((file) => {
+    const path = pathOf(file);
+    const folders = [...path.matchAll(/\//g)].map(({ index }) => path.slice(0, index));
+    const twins = [file.section].filter((twin) => twin !== path && tree.has(twin));
+    const missing = includesOf(file.value).filter((target) => !exists(target));
+    return [
+      ...twins.map((twin) => `and "${twin}" would be the same section: remove one of them`),
+      ...folders.filter(exists).map((folder) => `is in "${folder}", which is a file`),
+      ...missing.map((target) => `includes "${target}", which does not exist`),
+    ].map((reason) => [path, reason] as const);
+  });
+}
+
+function invalid(path: string, reason: string): ClusterError {
+  const message = `File "${path}" ${reason}.`;
+  return new ClusterError('CONFIG_INVALID', { field: `sections.${path}`, message });
+}
+
+function tooLarge(message: string): ClusterError {
+  return new ClusterError('CONFIG_INVALID', { field: 'files', message });
+}

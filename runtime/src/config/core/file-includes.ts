@@ -1,0 +1,40 @@
+/** `{ __file: path }` in a YAML section stands for the content of that file, as in Cartridge. */
+import type { Sections } from '../../contract/cluster-config.ts';
+import type { Json } from '../../contract/json.ts';
+import { contentOf, isSystemFile, treeOf } from './file-tree.ts';
+import { mapMembers, membersOf } from './secret-sections.ts';
+
+/** Roles may read their section for every request. */
+const resolved = new WeakMap<Sections, Map<string, Json>>();
+
+/** The section as roles get it. A reference to a missing file stays as it is. */
+export function withIncludes(sections: Sections, name: string): Json {
+  const known = resolved.get(sections)?.get(name);
+  if (known !== undefined) return known;
+  const stored = sections[name] ?? null;
+  const value = includesOf(stored).length === 0 ? stored : resolve(stored, sections);
+  resolved.set(sections, (resolved.get(sections) ?? new Map<string, Json>()).set(name, value));
+  return value;
+}
+
+function resolve(section: Json, sections: Sections): Json {
+  const tree = treeOf(sections);
+  const include = (value: Json): Json => {
+    const file = tree.get(referenceOf(value) ?? '');
+    return file === undefined || isSystemFile(file) ? mapMembers(value, include) : contentOf(file);
+  };
+  return include(section);
+}
+
+/** The paths that a section refers to. */
+export function includesOf(value: Json): string[] {
+  if (typeof value !== 'object') return [];
+  const path = referenceOf(value);
+  return path === undefined ? [...membersOf(value).values()].flatMap(includesOf) : [path];
+}
+
+function referenceOf(value: Json): string | undefined {
+  const members = membersOf(value);
+  const path = members.get('__file');
+  return members.size === 1 && typeof path === 'string' ? path : undefined;
+}

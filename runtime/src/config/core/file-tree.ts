@@ -1,0 +1,72 @@
+/**
+ * Sections as the files that people edit. `name.yml` is a YAML section and any other path a text section.
+ *
+ * The text of a YAML file is kept beside its value, with the checksum of that value. Once something else changes the
+ * value, the text no longer matches and the value is rendered instead.
+ */
+import { type Sections, SOURCES_SECTION, SYSTEM_SECTIONS } from '../../contract/cluster-config.ts';
+import type { Json } from '../../contract/json.ts';
+import { hashJson, sameJson } from './canonical-json.ts';
+import { renderYaml } from './config-files.ts';
+import { membersOf } from './secret-sections.ts';
+
+export interface TreeFile {
+  readonly section: string;
+  readonly value: Json;
+  /** As its author wrote it, if that differs from the rendered value. */
+  readonly source?: string | undefined;
+}
+
+/** By path. */
+export type FileTree = ReadonlyMap<string, TreeFile>;
+
+/** YAML that is stored as text, because it may hold integers that JSON cannot. */
+export const SCHEMA_PATH = 'schema.yml';
+
+export function pathOf({ section, value }: TreeFile): string {
+  const yaml = `${section}.yml`;
+  return typeof value === 'string' && yaml !== SCHEMA_PATH ? section : yaml;
+}
+
+export function contentOf({ value, source }: TreeFile): string {
+  return typeof value === 'string' ? value : (source ?? renderYaml(value));
+}
+
+/** Sorted by section. Includes system sections, except the sources. */
+export function treeOf(sections: Sections): FileTree {
+  const sources = membersOf(sections[SOURCES_SECTION]);
+  const files = Object.entries(sections)
+    .filter(([section]) => section !== SOURCES_SECTION)
+    .toSorted(([a], [b]) => (a < b ? -1 : 1))
+    .map(([section, value]) => ({ section, value, source: textOf(sources.get(section), value) }));
+  return new Map(files.map((file) => [pathOf(file), file]));
+}
+
+function textOf(source: Json | undefined, value: Json): string | undefined {
+  const fields = membersOf(source);
+  const text = fields.get('text');
+  return typeof text === 'string' && fields.get('checksum') === hashJson(value) ? text : undefined;
+}
+
+/** The inverse of `treeOf`. */
+export function sectionsOf(files: readonly TreeFile[]): Sections {
+  const sections = files.map(({ section, value }): [string, Json] => [section, value]);
+  const sources = files.flatMap(({ section, value, source }) =>
+    source === undefined ? [] : [[section, { checksum: hashJson(value), text: source }] as const],
+  );
+  if (sources.length > 0) sections.push([SOURCES_SECTION, Object.fromEntries(sources)]);
+  return Object.fromEntries(sections);
+}
+
+export function isSystemFile({ section }: Pick<TreeFile, 'section'>): boolean {
+  return SYSTEM_SECTIONS.includes(section);
+}
+
+/** Sorted. */
+export function changedPaths(before: FileTree, after: FileTree): string[] {
+  const differs = (a?: TreeFile, b?: TreeFile): boolean =>
+    !sameJson(a?.value, b?.value) || a?.source !== b?.source;
+  return [...new Set([...before.keys(), ...after.keys()])]
+    .filter((path) => differs(before.get(path), after.get(path)))
+    .toSorted();
+}

@@ -1,0 +1,87 @@
+/** Sections that the operator takes from Kubernetes Secrets: their keys are shown, their values are masked. */
+import { ORIGINS_SECTION, type Sections, SOURCES_SECTION } from '../../contract/cluster-config.ts';
+import type { Json } from '../../contract/json.ts';
+import type { ConfigPatch } from '../../contract/two-phase.ts';
+
+export const MASK = '******';
+
+/** Shorter values, such as `1` or `on`, would match all over a message. */
+const SCRUBBED_LENGTH_MIN = 4;
+
+/** The members of a map or a list; none for anything else. */
+export function membersOf(value: Json | undefined): ReadonlyMap<string, Json> {
+  return new Map(typeof value === 'object' && value !== null ? Object.entries(value) : []);
+}
+
+/** Returns `value` itself if `change` changes no member. */
+export function mapMembers(value: Json, change: (member: Json, key: string) => Json): Json {
+  const members = membersOf(value);
+  const changed = [...members].map(([key, member]) => [key, change(member, key)] as const);
+  if (changed.every(([key, member]) => member === members.get(key))) return value;
+  return Array.isArray(value) ? changed.map(([, member]) => member) : Object.fromEntries(changed);
+}
+
+/** For each section that the operator manages, where it takes it from. */
+export function originsOf(sections: Sections): ReadonlyMap<string, string> {
+  const origins = [...membersOf(sections[ORIGINS_SECTION])];
+  return new Map(origins.filter((entry): entry is [string, string] => typeof entry[1] === 'string'));
+}
+
+/** Names of the sections that come from a Secret in any of the configs. */
+export function secretNames(...configs: readonly Sections[]): ReadonlySet<string> {
+  const origins = configs.flatMap((sections) => [...originsOf(sections)]);
+  return new Set(origins.filter(([, from]) => from.startsWith('Secret ')).map(([name]) => name));
+}
+
+export function maskSections(sections: Sections, names = secretNames(sections)): Sections {
+  if (names.size === 0) return sections;
+  const mask = (value: Json, name: string): Json => {
+    if (name !== SOURCES_SECTION) return names.has(name) ? masked(value) : value;
+    return Object.fromEntries([...membersOf(value)].filter(([of]) => !names.has(of)));
+  };
+  return Object.fromEntries(
+    Object.entries(sections).map(([name, value]) => [name, mask(value, name)]),
+  );
+}
+
+function masked(value: Json): Json {
+  return typeof value === 'object' && value !== null ? mapMembers(value, masked) : MASK;
+}
+
+/** A mask that is sent back stands for the stored value at the same place. */
+export function unmaskSections(patch: ConfigPatch, sections: Sections): ConfigPatch {
+  const names = secretNames(sections);
+  const unmask = (value: Json, name: string): Json =>
+    names.has(name) ? unmasked(value, sections[name]) : value;
+  return mapMembers(patch, unmask) as ConfigPatch;
+}
+
+function unmasked(value: Json, stored: Json | undefined): Json {
+  if (value === MASK && stored !== undefined) return stored;
+  const members = membersOf(stored);
+  return mapMembers(value, (member, key) => unmasked(member, members.get(key)));
+}
+
+/** For messages of application code, which may quote the config. */
+export function scrubSecrets(text: string, ...configs: readonly Sections[]): string {
+  const names = [...secretNames(...configs)];
+  const values = configs
+    .flatMap((sections) => names.flatMap((name) => scalarsOf(sections[name])))
+    .flatMap((value) => [value, JSON.stringify(value).slice(1, -1)])
+    .filter((value) => value.length >= SCRUBBED_LENGTH_MIN)
+    .toSorted((a, b) => b.length - a.length);
+  return values.reduce((scrubbed, value) => scrubbed.replaceAll(value, MASK), text);
+}
+
+/** Where there are secrets, only the message and the stack are kept: other properties may hold them as well. */
+export function scrubError(error: unknown, sections: Sections): unknown {
+  if (secretNames(sections).size === 0) return error;
+  if (!(error instanceof Error)) return scrubSecrets(String(error), sections);
+  const stack = scrubSecrets(error.stack ?? '', sections);
+  return Object.assign(new Error(scrubSecrets(error.message, sections)), { stack });
+}
+
+function scalarsOf(value: Json | undefined): string[] {
+  if (typeof value === 'string' || typeof value === 'number') return [String(value).trim()];
+  return [...membersOf(value).values()].flatMap(scalarsOf);
+}

@@ -1,0 +1,110 @@
+/**
+ * Copies events between instances. A new event is pushed to all of them once. What a push misses is repaired by
+ * pulling from one peer after another, which also fills the timeline of a new instance.
+ */
+import { z } from 'zod';
+import { type ClusterEvent, clusterEventSchema } from '../contract/events.ts';
+import type { Clock } from '../foundation/clock.ts';
+import type { Random } from '../foundation/random.ts';
+import type { InternalHandler, InternalHandlers, Peers } from '../net/peers.ts';
+import { WakeUp } from '../foundation/wake-up.ts';
+import type { Timeline } from './core/timeline.ts';
+
+export interface ExchangeOptions {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly peers: Peers;
+  /** HTTP addresses of the other instances; none while some of them cannot exchange events. */
+  readonly addresses: () => readonly string[];
+}
+
+/** Collects a burst into one push, and keeps it out of the way of a failover. */
+const PUSH_DELAY_MS = 200;
+const PULL_EVERY_MS = 30_000;
+const PULL_RETRY_MS = 1000;
+const TIMEOUT_MS = 3000;
+
+const eventsSchema = z.object({ events: z.array(clusterEventSchema) });
+/** Sequence numbers start anew in each run of an instance. */
+const cursorSchema = z.object({ run: z.string(), sequence: z.int() });
+const pulledSchema = eventsSchema.extend({ cursor: cursorSchema });
+type Cursor = z.infer<typeof cursorSchema>;
+
+export class EventExchange {
+  readonly #options: ExchangeOptions;
+  readonly #timeline: Timeline;
+  readonly #add: (event: ClusterEvent) => void;
+  readonly #run: string;
+  readonly #wakeUp: WakeUp;
+  readonly #cursors = new Map<string, Cursor>();
+  #unsent: ClusterEvent[] = [];
+
+  constructor(options: ExchangeOptions, timeline: Timeline, add: (event: ClusterEvent) => void) {
+    this.#options = options;
+    this.#timeline = timeline;
+    this.#add = add;
+    this.#run = options.random.uuid();
+    this.#wakeUp = new WakeUp(options.clock);
+  }
+
+  handlers(): InternalHandlers {
+    return new Map<string, InternalHandler>([
+      ['events.push', async (body) => eventsSchema.parse(body).events.forEach(this.#add)],
+      [
+        'events.pull',
+        async (body) => {
+          const { run, sequence } = cursorSchema.parse(body);
+          const events = this.#timeline.arrivedAfter(run === this.#run ? sequence : 0);
+          return { events, cursor: { run: this.#run, sequence: this.#timeline.sequence } };
+        },
+      ],
+    ]);
+  }
+
+  send(event: ClusterEvent): void {
+    this.#unsent.push(event);
+    this.#wakeUp.wake();
+  }
+
+  async pushLoop(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      await this.#wakeUp.sleep(PULL_EVERY_MS, signal);
+      await this.#options.clock.sleep(PUSH_DELAY_MS, signal);
+      // Not awaited: a dead peer must not delay the next push to the others.
+      void this.push(signal);
+    }
+  }
+
+  /** Never rejects. */
+  async push(signal: AbortSignal): Promise<void> {
+    const { peers, addresses } = this.#options;
+    const events = this.#unsent;
+    this.#unsent = [];
+    if (events.length === 0) return;
+    const options = { timeoutMs: TIMEOUT_MS, signal };
+    await Promise.allSettled(
+      addresses().map((address) => peers.call(address, 'events.push', { events }, options)),
+    );
+  }
+
+  async pullLoop(signal: AbortSignal): Promise<void> {
+    const { clock, random, addresses } = this.#options;
+    // Instances begin at different peers.
+    for (let turn = Math.floor(random.fraction() * 1000); ; turn++) {
+      await clock.sleep(this.#cursors.size === 0 ? PULL_RETRY_MS : PULL_EVERY_MS, signal);
+      const all = addresses();
+      const address = all[turn % all.length];
+      // A peer that is down is asked again on its next turn.
+      if (address !== undefined) await this.#pull(address, signal).catch(() => undefined);
+    }
+  }
+
+  async #pull(address: string, signal: AbortSignal): Promise<void> {
+    const from = this.#cursors.get(address) ?? { run: '', sequence: 0 };
+    const options = { timeoutMs: TIMEOUT_MS, signal };
+    const answer = await this.#options.peers.call(address, 'events.pull', from, options);
+    const { events, cursor } = pulledSchema.parse(answer);
+    events.forEach(this.#add);
+    this.#cursors.set(address, cursor);
+  }
+}

@@ -1,0 +1,91 @@
+/** `events.jsonl`: one event per line, appended, and rewritten once most of its lines are no longer kept. */
+import { type ClusterEvent, clusterEventSchema } from '../contract/events.ts';
+import { Exclusive } from '../foundation/exclusive.ts';
+import type { Logger } from '../foundation/logger.ts';
+import type { Disk } from '../storage/disk.ts';
+import { EVENTS_KEPT } from './core/timeline.ts';
+
+const FILE = 'events.jsonl';
+const LINES_MAX = 4 * EVENTS_KEPT;
+
+interface Options {
+  readonly disk: Disk;
+  readonly logger: Logger;
+  /** Every event that is kept. */
+  readonly all: () => readonly ClusterEvent[];
+}
+
+/** A failing disk costs events, and never stops the instance. */
+export class EventFile {
+  readonly #options: Options;
+  readonly #writes = new Exclusive();
+  #pending: ClusterEvent[] = [];
+  #lines = 0;
+  /** The file may end in half a line, or lack events. */
+  #isDamaged = false;
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  async load(): Promise<ClusterEvent[]> {
+    const bytes = await this.#options.disk.read(FILE).catch((error: unknown) => {
+      this.#options.logger.warn({ error }, 'the stored events cannot be read');
+      return undefined;
+    });
+    const lines = new TextDecoder().decode(bytes).split('\n');
+    this.#isDamaged = lines.at(-1) !== '';
+    this.#lines = lines.length - 1;
+    return lines.flatMap(parseLine);
+  }
+
+  append(event: ClusterEvent): void {
+    if (this.#pending.push(event) === 1) void this.#writes.run(() => this.#flush());
+  }
+
+  flushed(): Promise<void> {
+    return this.#writes.run(async () => undefined);
+  }
+
+  async #flush(): Promise<void> {
+    const events = this.#pending;
+    this.#pending = [];
+    try {
+      this.#lines += events.length;
+      await (this.#isDamaged || this.#lines > LINES_MAX ? this.#rewrite() : this.#append(events));
+    } catch (error) {
+      this.#isDamaged = true;
+      this.#options.logger.warn({ error }, 'events could not be stored');
+    }
+  }
+
+  async #append(events: readonly ClusterEvent[]): Promise<void> {
+    const file = await this.#options.disk.openAppend(FILE);
+    try {
+      file.write(encode(events));
+      await file.sync();
+    } finally {
+      await file.close();
+    }
+  }
+
+  async #rewrite(): Promise<void> {
+    const events = this.#options.all();
+    await this.#options.disk.writeAtomic(FILE, encode(events));
+    this.#lines = events.length;
+    this.#isDamaged = false;
+  }
+}
+
+function encode(events: readonly ClusterEvent[]): Uint8Array {
+  return new TextEncoder().encode(events.map((event) => `${JSON.stringify(event)}\n`).join(''));
+}
+
+function parseLine(line: string): ClusterEvent[] {
+  try {
+    return [clusterEventSchema.parse(JSON.parse(line))];
+  } catch {
+    // Empty, or cut short by a crash.
+    return [];
+  }
+}

@@ -1,0 +1,168 @@
+/** This instance's copy of the cluster's events: records, stores, exchanges and serves them. */
+import type { ClusterConfig } from '../contract/cluster-config.ts';
+import type { ClusterEvent, EventPage } from '../contract/events.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import type { Logger } from '../foundation/logger.ts';
+import type { TaskRegistry } from '../foundation/task-registry.ts';
+import { within } from '../foundation/within.ts';
+import type { InternalHandlers } from '../net/peers.ts';
+import type { Disk } from '../storage/disk.ts';
+import { configEvents } from './core/config-events.ts';
+import { categoryOf, positionOf, Timeline } from './core/timeline.ts';
+import { EventExchange, type ExchangeOptions } from './event-exchange.ts';
+import { EventFile } from './event-file.ts';
+import type {
+  AdminAction,
+  EventFilter,
+  EventListener,
+  EventQuery,
+  Events,
+  NewEvent,
+} from './events.ts';
+
+interface Options extends ExchangeOptions {
+  /** Of this instance. */
+  readonly name: () => string;
+  readonly disk: Disk;
+  readonly logger: Logger;
+  readonly tasks: TaskRegistry;
+}
+
+const PAGE_DEFAULT = 100;
+const DETAILS_MAX = 10;
+const LAST_PUSH_MS = 300;
+
+export class EventService implements Events {
+  readonly #options: Options;
+  readonly #timeline = new Timeline();
+  readonly #file: EventFile;
+  readonly #exchange: EventExchange;
+  readonly #listeners = new Set<EventListener>();
+  #recorded = 0;
+  #isClosed = false;
+
+  constructor(options: Options) {
+    this.#options = options;
+    this.#file = new EventFile({ ...options, all: () => this.#timeline.all() });
+    this.#exchange = new EventExchange(options, this.#timeline, (event) => void this.#add(event));
+  }
+
+  async open(): Promise<void> {
+    for (const event of await this.#file.load()) this.#timeline.add(event);
+    this.#options.tasks.run('push events', (signal) => this.#exchange.pushLoop(signal));
+    this.#options.tasks.run('pull events', (signal) => this.#exchange.pullLoop(signal));
+  }
+
+  /** Before the HTTP server closes, which would wait for the streams: ends them, and sends what is left. */
+  async leave(): Promise<void> {
+    for (const listener of [...this.#listeners]) listener.end();
+    const { clock, tasks } = this.#options;
+    await within(clock, LAST_PUSH_MS, this.#exchange.push(tasks.signal));
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.#file.flushed();
+  }
+
+  handlers(): InternalHandlers {
+    return this.#exchange.handlers();
+  }
+
+  record({ id, kind, message, actor = 'system', level = 'info', details = {} }: NewEvent): void {
+    const { clock, random, name } = this.#options;
+    // The counter keeps the order of events within one millisecond.
+    const order = (this.#recorded++).toString(36).padStart(6, '0');
+    const time = new Date(clock.wallMs()).toISOString();
+    const stamp = { id: id ?? `${order}-${random.uuid()}`, time, instance: name() };
+    const event = bounded({ ...stamp, kind, level, actor, message, details });
+    if (this.#add(event)) this.#exchange.send(event);
+  }
+
+  audit({ actor, action, details }: AdminAction, error?: string): void {
+    const outcome = error ?? 'ok';
+    this.#options.logger.info({ actor, action, outcome }, 'admin action');
+    this.record({
+      kind: 'admin.action',
+      actor,
+      level: error === undefined ? 'info' : 'warning',
+      message: error === undefined ? action : `${action} failed: ${error}`,
+      details: { action, outcome, ...details },
+    });
+  }
+
+  configCommitted(next: ClusterConfig, previous: ClusterConfig | undefined): void {
+    for (const event of configEvents(next, previous)) this.#add(bounded(event));
+  }
+
+  list({ before, limit = PAGE_DEFAULT, ...filter }: EventQuery = {}): EventPage {
+    const found = this.#timeline
+      .all()
+      .filter(matcher(filter))
+      .filter((event) => before === undefined || positionOf(event) < before)
+      .reverse();
+    const events = found.slice(0, Math.max(0, limit));
+    const last = events.at(-1);
+    return { events, next: last !== undefined && found.length > limit ? positionOf(last) : null };
+  }
+
+  replay(filter: EventFilter, { after, limit }: Parameters<Events['replay']>[1]): ClusterEvent[] {
+    const sequence = this.#timeline.sequenceOf(after ?? '');
+    if (sequence === undefined) return this.list({ ...filter, limit }).events.reverse();
+    return this.#timeline.arrivedAfter(sequence).filter(matcher(filter));
+  }
+
+  subscribe(filter: EventFilter, listener: EventListener): () => void {
+    const matches = matcher(filter);
+    const filtered: EventListener = {
+      event: (event) => {
+        if (matches(event)) listener.event(event);
+      },
+      end: () => listener.end(),
+    };
+    this.#listeners.add(filtered);
+    return () => this.#listeners.delete(filtered);
+  }
+
+  #add(event: ClusterEvent): boolean {
+    if (this.#isClosed || !this.#timeline.add(event)) return false;
+    this.#file.append(event);
+    for (const listener of this.#listeners) listener.event(event);
+    return true;
+  }
+}
+
+function matcher({
+  kinds = [],
+  actor,
+  since,
+  withLogins = false,
+}: EventFilter): (event: ClusterEvent) => boolean {
+  const sinceMs = since === undefined ? undefined : Date.parse(since);
+  if (Number.isNaN(sinceMs)) {
+    const message = 'since: must be a time such as 2026-01-31T12:00:00Z';
+    throw new ClusterError('REQUEST_INVALID', { field: 'since', message });
+  }
+  return (event) =>
+    (withLogins || categoryOf(event) !== 'auth') &&
+    (kinds.length === 0 || kinds.includes(event.kind) || kinds.includes(categoryOf(event))) &&
+    (actor === undefined || event.actor === actor) &&
+    (sinceMs === undefined || Date.parse(event.time) >= sinceMs);
+}
+
+/** Within the lengths of `clusterEventSchema`: peers would reject a longer one. */
+function bounded(event: ClusterEvent): ClusterEvent {
+  const details = Object.entries(event.details)
+    .slice(0, DETAILS_MAX)
+    .map(([key, value]) => [key, typeof value === 'string' ? value.slice(0, 300) : value] as const);
+  return {
+    id: event.id.slice(0, 200),
+    time: event.time.slice(0, 40),
+    kind: event.kind.slice(0, 100),
+    level: event.level,
+    actor: event.actor.slice(0, 200),
+    instance: event.instance.slice(0, 300),
+    message: event.message.slice(0, 2000),
+    details: Object.fromEntries(details),
+  };
+}
