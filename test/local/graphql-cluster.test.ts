@@ -210,7 +210,10 @@ describe('a cluster managed through GraphQL', () => {
     await api.run(
       'mutation { cluster { config(sections: [{ filename: "a.txt", content: "a" }]) { filename } } }',
     );
-    await waitUntil('the suggestion', async () => (await problems()).suggestions.force_apply !== null);
+    await waitUntil(
+      'the suggestion',
+      async () => (await problems()).suggestions.force_apply !== null,
+    );
     const { issues, suggestions } = await problems();
     assert.deepEqual(suggestions.force_apply, [
       { uuid: uuids['b-2'], operation_error: true, config_mismatch: false },
@@ -229,7 +232,10 @@ describe('a cluster managed through GraphQL', () => {
     assert.equal((await problems()).suggestions.disable_servers, null);
 
     await instances['a-1'].runOnOtherPorts();
-    await waitUntil('the suggestion', async () => (await problems()).suggestions.refine_uri !== null);
+    await waitUntil(
+      'the suggestion',
+      async () => (await problems()).suggestions.refine_uri !== null,
+    );
     const { issues, suggestions } = await problems();
     assert.deepEqual(suggestions.refine_uri, [{ uuid, uri_old: old, uri_new: uri('a-1') }]);
     assert.ok(issues.some((one) => one.topic === 'configuration' && one.instance_uuid === uuid));

@@ -6,6 +6,8 @@
 import type { FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
 import { buildAdminApi } from '../admin/admin-service.ts';
+import { ClusterAdmin } from '../admin/cluster/cluster-admin.ts';
+import { type InstanceReport, REPORT_METHOD } from '../admin/cluster/core/instance-report.ts';
 import { refuseHarm } from '../admin/refuse-harm.ts';
 import { ANONYMOUS } from '../auth/core/identity.ts';
 import { VSHARD_STORAGE } from '../built-in-roles/built-in-roles.ts';
@@ -37,6 +39,7 @@ import { orderMigrations } from '../schema/migrations/core/order-migrations.ts';
 import { Credentials } from '../server/adapters/credentials.ts';
 import { HttpListener } from '../server/adapters/http-listener.ts';
 import { adminRoutes } from '../server/http/admin-routes.ts';
+import { graphqlRoutes } from '../server/http/graphql-routes.ts';
 import { buildHttpApp } from '../server/http/http-app.ts';
 import { internalRoutes } from '../server/http/internal-routes.ts';
 import { type RoleRoutes, sameRoutes } from '../server/http/role-routes.ts';
@@ -57,6 +60,7 @@ import { type OpenedInstance, openInstance } from './open-instance.ts';
 import type { InstanceOptions } from './options/core/instance-options.ts';
 import type { OptionValue } from './options/core/parse-options.ts';
 import { ReplicaSetServices } from './replica-set-services.ts';
+import { reportInstance, withoutMembership } from './report-instance.ts';
 import { RoleServices } from './role-services.ts';
 import { RUNTIME_VERSION } from './runtime-version.ts';
 
@@ -331,6 +335,7 @@ export class Instance {
         'status',
         async (body) => statusFor(await this.#status(), extendedSchema.safeParse(body).success),
       ],
+      [REPORT_METHOD, async () => withoutMembership(await this.#report())],
       ['rpc.call', this.#services.rpc.handle],
     ]);
     return this.#methods;
@@ -346,6 +351,27 @@ export class Instance {
       roles: this.#roles,
       replicaSet: this.#replicaSet,
       membership: this.#membership,
+    });
+  }
+
+  async #report(): Promise<InstanceReport> {
+    const storage = this.#replicaSet?.storage.figures();
+    return reportInstance(await this.#status(), this.#settings, storage, this.#services.router);
+  }
+
+  #buildClusterAdmin(): ClusterAdmin {
+    const enabled = (asked: readonly string[]): readonly string[] => this.#roles.enabled(asked);
+    return new ClusterAdmin({
+      uuid: this.#identity.uuid,
+      config: this.#config,
+      peers: this.#peers,
+      clock: systemClock,
+      random: systemRandom,
+      membership: this.#membership.service,
+      roles: { enabled, storesBuckets: (asked) => enabled(asked).includes(VSHARD_STORAGE) },
+      isManaged: this.#settings.operatorKeysFile !== '',
+      openProvider: createStateProvider,
+      report: () => this.#report(),
     });
   }
 
@@ -370,6 +396,14 @@ export class Instance {
       shardingRoutes(admin),
       internalRoutes(this.#internalCalls),
       schemaRoutes(this.#services),
+      graphqlRoutes({
+        admin: { ...admin, as: () => ({ ...admin, events: { audit() {} } }) } as never, // TEMP
+        auth: undefined as never, // TEMP
+        cluster: this.#buildClusterAdmin(),
+        schema: this.#services.schema,
+        roles: this.#roles,
+        logger: this.#logger,
+      }),
     ];
     this.#listener.swap(
       await buildHttpApp({

@@ -25,7 +25,12 @@ import {
   type ServerEdit,
   withDefaultGroup,
 } from './core/plan-topology.ts';
-import { askReport, SURVEY_TIMEOUT_MS, type SurveyOptions, surveyCluster } from './survey-cluster.ts';
+import {
+  askReport,
+  SURVEY_TIMEOUT_MS,
+  type SurveyOptions,
+  surveyCluster,
+} from './survey-cluster.ts';
 
 export interface ClusterAdminOptions extends SurveyOptions {
   readonly config: { readonly active: ClusterConfig | undefined };
@@ -193,7 +198,9 @@ export class ClusterAdmin {
     }
     if (config.active !== undefined) return;
     // Otherwise this instance would found a second cluster.
-    const member = membership.senders().find(({ payload }) => payload['state'] === 'RolesConfigured');
+    const member = membership
+      .senders()
+      .find(({ payload }) => payload['state'] === 'RolesConfigured');
     if (member === undefined) return;
     throw new ClusterError('STATE_FORBIDS', {
       message: `This instance has not joined the cluster yet. Send the request to one that has, such as the one at ${member.uri}.`,

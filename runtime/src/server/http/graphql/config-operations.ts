@@ -28,7 +28,13 @@ export const configOperations: Operations = {
     ),
     config_schemas: read((_, { admin }) => admin.config.schemas()),
     schema: read((_, { schema }) => ({ as_yaml: schema.text })),
-    events: read((query: EventQuery, { admin }) => admin.events.list(query)),
+    events: read((query: EventQuery, { admin, identity }) => {
+      if ((query.limit ?? 0) < 0) {
+        const message = 'limit must not be negative.';
+        throw new ClusterError('REQUEST_INVALID', { field: 'limit', message });
+      }
+      return admin.events.list({ ...query, withLogins: hasRight(identity, 'admin') });
+    }),
   },
   MutationApicluster: {
     config: write(async (input: ChangeInput, request) => {
@@ -52,7 +58,7 @@ export const configOperations: Operations = {
 };
 
 async function files({ admin, identity }: Request, names: readonly string[] | undefined) {
-  const found = await admin.config.files({ showSecrets: hasRight(identity, 'write') });
+  const found = await admin.config.files({ showSecrets: hasRight(identity, 'admin') });
   return found.files
     .filter(({ path }) => names?.includes(path) ?? true)
     .map(({ path, content, managedBy }) => ({ filename: path, content, managed_by: managedBy }));

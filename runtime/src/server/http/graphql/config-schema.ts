@@ -1,7 +1,7 @@
 /** Config files and their history, the DDL schema, and events. */
 export const configSchema = /* GraphQL */ `
 extend type Apicluster {
-  "The application's config files, or those that are named. Values from Secrets are masked for viewers."
+  "The application's config files, or those that are named. Values from Secrets are masked, except for admins."
   config(sections: [String!]): [ConfigSection]!
   "Validates a change on every instance without making it."
   validate_config(sections: [ConfigSectionInput]): ValidateConfigResult!

@@ -50,7 +50,11 @@ export class Execution {
     return this.#run(field, { right, resolve: () => resolve(args as never, this.#request) }, args);
   }
 
-  ofRole(field: Field & { readonly role: string }, given: GraphqlField, args: Args): Promise<unknown> {
+  ofRole(
+    field: Field & { readonly role: string },
+    given: GraphqlField,
+    args: Args,
+  ): Promise<unknown> {
     const { right = field.isMutation ? 'write' : 'read', resolve } =
       typeof given === 'function' ? { resolve: given } : given;
     const { roles, identity } = this.#options;
@@ -69,7 +73,11 @@ export class Execution {
     const { identity, admin, roles } = this.#options;
     const perform = async (): Promise<unknown> => {
       requireRight(identity, operation.right);
-      const event = { operation: isMutation ? 'mutation' : 'query', field: name, identity } as const;
+      const event = {
+        operation: isMutation ? 'mutation' : 'query',
+        field: name,
+        identity,
+      } as const;
       for (const { role, context } of roles)
         await asRole(role.name, () => role.graphql?.onResolve?.(context, event));
       return operation.resolve();

@@ -73,15 +73,13 @@ export const failoverOperations: Operations = {
     }),
     failover_pause: write((_, { admin }) => admin.pauseFailover(true).then(() => true)),
     failover_resume: write((_, { admin }) => admin.pauseFailover(false).then(() => true)),
-    edit_vshard_options: write(
-      async (input: { name: string; bucket_count?: number }, request) => {
-        const { name, bucket_count: count, ...options } = input;
-        const { admin, cluster, commit } = request;
-        if (count !== undefined) await cluster.setBucketCount(name, count, commit);
-        if (Object.keys(options).length > 0) await admin.vshardGroups.edit(name, options);
-        return groupObject(request, name, findGroup(cluster.layout.groups, name));
-      },
-    ),
+    edit_vshard_options: write(async (input: { name: string; bucket_count?: number }, request) => {
+      const { name, bucket_count: count, ...options } = input;
+      const { admin, cluster, commit } = request;
+      if (count !== undefined) await cluster.setBucketCount(name, count, commit);
+      if (Object.keys(options).length > 0) await admin.vshardGroups.edit(name, options);
+      return groupObject(request, name, findGroup(cluster.layout.groups, name));
+    }),
   },
 };
 

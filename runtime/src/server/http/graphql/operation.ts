@@ -36,7 +36,9 @@ export const write = (resolve: Resolver): Operation => ({ right: 'write', resolv
 export const administer = (resolve: Resolver): Operation => ({ right: 'admin', resolve });
 
 /** Without the fields that are undefined. */
-export function defined<T extends object>(fields: T): { [K in keyof T]?: Exclude<T[K], undefined> } {
+export function defined<T extends object>(
+  fields: T,
+): { [K in keyof T]?: Exclude<T[K], undefined> } {
   const present = Object.entries(fields).filter(([, value]) => value !== undefined);
   return Object.fromEntries(present) as { [K in keyof T]?: Exclude<T[K], undefined> };
 }

@@ -6,8 +6,8 @@ import {
   type ServerView,
 } from '../../../admin/cluster/core/cluster-view.ts';
 import type { RoleFacts } from '../../../admin/cluster/core/plan-topology.ts';
-import { configuredLeader } from '../../../config/core/topology/leader-order.ts';
 import { effectiveMode } from '../../../config/core/topology/effective-mode.ts';
+import { configuredLeader } from '../../../config/core/topology/leader-order.ts';
 import { serverInfo, serverStatistics } from './server-info.ts';
 
 export interface Scene {

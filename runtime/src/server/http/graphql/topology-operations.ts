@@ -83,7 +83,11 @@ export const topologyOperations: Operations = {
       const moved = cluster.isManaged ? [] : found.refineUri;
       return {
         refine_uri: orNull(
-          moved.map(({ server, uri }) => ({ uuid: server.uuid, uri_old: server.uri, uri_new: uri })),
+          moved.map(({ server, uri }) => ({
+            uuid: server.uuid,
+            uri_old: server.uri,
+            uri_new: uri,
+          })),
         ),
         force_apply: orNull(
           found.forceApply.map(({ uuid, isMismatched, isLocked, hasFailed }) => ({

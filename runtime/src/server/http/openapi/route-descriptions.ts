@@ -1,0 +1,220 @@
+/** What each admin route does, takes and returns. Bodies are the schemas that validate them. */
+import { z } from 'zod';
+import {
+  clusterConfigSchema,
+  configVersionSchema,
+  failoverSchema,
+  vshardGroupSchema,
+  vshardGroupsSchema,
+} from '../../../contract/cluster-config.ts';
+import {
+  configDiffSchema,
+  configFilesSchema,
+  configHistorySchema,
+  configOutcomeSchema,
+} from '../../../contract/config-files.ts';
+import { eventPageSchema } from '../../../contract/events.ts';
+import { failoverOverviewSchema } from '../../../contract/failover-overview.ts';
+import { instanceStatusSchema } from '../../../contract/instance-status.ts';
+import { migrationsOverviewSchema } from '../../../contract/migrations.ts';
+import {
+  previewRequestSchema,
+  rebalancePreviewSchema,
+  rebalancerOverviewSchema,
+} from '../../../contract/rebalancer-overview.ts';
+import {
+  changeStateSchema,
+  finishRequestSchema,
+  prepareAnswerSchema,
+  prepareRequestSchema,
+} from '../../../contract/two-phase.ts';
+import {
+  authSettingsChangesSchema,
+  authSettingsSchema,
+  createdTokenSchema,
+  newTokenSchema,
+  newUserSchema,
+  passwordChangeSchema,
+  tokenSchema,
+  userChangesSchema,
+  userSchema,
+} from '../../../contract/users.ts';
+import { optionsWithoutEffect, rebalancerOptions } from '../../../contract/vshard-options.ts';
+import { pinRequestSchema, unpinRequestSchema } from '../../../sharding/rebalancer/pin-buckets.ts';
+import {
+  expelledSchema,
+  patchSchema,
+  promoteManySchema,
+  promoteOneSchema,
+  reseedSchema,
+} from '../admin-routes.ts';
+import { loginSchema } from '../auth/auth-routes.ts';
+import { applySchema, reapplySchema, rollbackSchema } from '../config-routes.ts';
+import { graphqlRequestSchema } from '../graphql/messages.ts';
+import { pauseSchema, remakeSchema } from '../sharding-routes.ts';
+
+/** The schema of JSON, or the media type of a text. */
+export type Content = z.ZodType | 'application/yaml' | 'text/event-stream';
+
+interface Details {
+  readonly body?: Content;
+  /** Descriptions by parameter name. */
+  readonly query?: Readonly<Record<string, string>>;
+  readonly result?: Content;
+  readonly status?: number;
+}
+
+const YAML = 'application/yaml';
+const secrets = '`shown` returns secrets unmasked, to admins.';
+const eventFilter = {
+  kind: 'Kinds or categories, separated by commas.',
+  actor: 'Who acted.',
+  since: 'ISO 8601 time.',
+  limit: 'Number of past events, at most 1000.',
+};
+
+/** Each field may be left out to keep its value, or be null to restore its default. */
+function changesOf(shape: Readonly<Record<string, z.ZodType>>): z.ZodType {
+  const fields = Object.entries(shape).map(([name, field]) => {
+    const plain = field instanceof z.ZodDefault ? (field.unwrap() as z.ZodType) : field;
+    return [name, plain.nullish()] as const;
+  });
+  return z.strictObject(Object.fromEntries(fields));
+}
+
+export const routeDescriptions: Readonly<Record<string, readonly [string, Details?]>> = {
+  'POST /admin/api': ['Run a GraphQL query or mutation', { body: graphqlRequestSchema }],
+  'GET /admin/openapi.json': ['Get this document'],
+  'GET /admin/routes': ['List the routes and the rights that they need'],
+  'GET /admin/status': [
+    'Get the state of this instance',
+    { query: { extended: '`true` adds memory and capabilities.' }, result: instanceStatusSchema },
+  ],
+  'GET /admin/roles': ["List the application's roles"],
+  'POST /admin/snapshot': ['Take a snapshot of this instance'],
+  'POST /admin/reseed': ["Replace this instance's data with its leader's", { body: reseedSchema }],
+
+  'GET /admin/cluster-config': [
+    'Get the whole config',
+    { query: { secrets }, result: clusterConfigSchema },
+  ],
+  'GET /admin/config': ["Download the application's sections", { result: YAML }],
+  'PUT /admin/config': ["Replace all of the application's sections", { body: YAML }],
+  'PATCH /admin/config': [
+    'Replace or remove some sections',
+    { body: patchSchema, result: configVersionSchema },
+  ],
+  'GET /admin/config/files': [
+    'Get the config as files',
+    { query: { version: 'Default: the active one.', secrets }, result: configFilesSchema },
+  ],
+  'POST /admin/config/files': [
+    'Write or remove config files',
+    { body: applySchema, result: configOutcomeSchema },
+  ],
+  'GET /admin/config/history': ['List config versions', { result: configHistorySchema }],
+  'GET /admin/config/diff': [
+    'Compare two config versions',
+    {
+      query: { from: 'Default: the version before `to`.', to: 'Default: the active version.' },
+      result: configDiffSchema,
+    },
+  ],
+  'POST /admin/config/rollback': [
+    'Restore the files of an earlier version',
+    { body: rollbackSchema, result: configOutcomeSchema },
+  ],
+  'POST /admin/config/reapply': ['Make instances apply the config again', { body: reapplySchema }],
+  'GET /admin/config/schemas': ["Get the JSON Schema of each role's section"],
+  'GET /admin/events': [
+    'List events, newest first',
+    { query: { ...eventFilter, before: '`next` of the previous page.' }, result: eventPageSchema },
+  ],
+  'GET /admin/events/stream': ['Stream events', { query: eventFilter, result: 'text/event-stream' }],
+
+  'GET /admin/failover': ['Get the failover parameters', { result: failoverSchema }],
+  'PATCH /admin/failover': [
+    'Change failover parameters',
+    { body: changesOf(failoverSchema.shape), result: failoverSchema },
+  ],
+  'GET /admin/failover/status': [
+    'List leaders and in-sync members',
+    { result: failoverOverviewSchema },
+  ],
+  'POST /admin/failover/pause': ['Pause automatic failover'],
+  'POST /admin/failover/resume': ['Resume automatic failover'],
+  'POST /admin/promote': [
+    'Change the leader of one or more replica sets',
+    { body: z.union([promoteOneSchema, promoteManySchema]) },
+  ],
+
+  'GET /admin/schema': ['Get the DDL schema', { result: YAML }],
+  'PUT /admin/schema': ['Replace the DDL schema', { body: YAML }],
+  'POST /admin/schema/check': ['Check a DDL schema without applying it', { body: YAML }],
+  'GET /admin/migrations': ['Get the status of migrations', { result: migrationsOverviewSchema }],
+
+  'GET /admin/vshard-groups': ['List vshard groups', { result: vshardGroupsSchema }],
+  'POST /admin/vshard-groups/bootstrap': ['Create the initial buckets'],
+  'PATCH /admin/vshard-groups/:group': [
+    "Change a group's options",
+    {
+      body: changesOf({ ...rebalancerOptions, ...optionsWithoutEffect }),
+      result: vshardGroupSchema,
+    },
+  ],
+  'GET /admin/rebalancer': ['Get bucket counts and moves', { result: rebalancerOverviewSchema }],
+  'POST /admin/rebalancer/plan': [
+    'Preview a change of weights',
+    { body: previewRequestSchema, result: rebalancePreviewSchema },
+  ],
+  'POST /admin/rebalancer/pin': ['Keep buckets where they are', { body: pinRequestSchema }],
+  'POST /admin/rebalancer/unpin': ['Let buckets move again', { body: unpinRequestSchema }],
+  'POST /admin/rebalancer/pause': ['Pause rebalancing', { body: pauseSchema }],
+  'POST /admin/rebalancer/resume': ['Resume rebalancing', { body: pauseSchema }],
+  'POST /admin/rebalancer/remake': ['Recreate lost buckets, empty', { body: remakeSchema }],
+
+  'POST /admin/auth/login': ['Start a session', { body: loginSchema }],
+  'POST /admin/auth/logout': ['End the session'],
+  'GET /admin/auth/session': ['Get the identity of the caller'],
+  'POST /admin/auth/password': [
+    "Change the caller's password",
+    { body: passwordChangeSchema, result: userSchema },
+  ],
+  'GET /admin/auth/settings': ['Get the authentication settings', { result: authSettingsSchema }],
+  'PATCH /admin/auth/settings': [
+    'Change authentication settings',
+    { body: authSettingsChangesSchema, result: authSettingsSchema },
+  ],
+  'GET /admin/auth/users': ['List users', { result: z.object({ users: z.array(userSchema) }) }],
+  'POST /admin/auth/users': ['Add a user', { body: newUserSchema, result: userSchema, status: 201 }],
+  'GET /admin/auth/users/:name': ['Get a user', { result: userSchema }],
+  'PATCH /admin/auth/users/:name': ['Edit a user', { body: userChangesSchema, result: userSchema }],
+  'DELETE /admin/auth/users/:name': ['Remove a user', { result: userSchema }],
+  'GET /admin/auth/tokens': [
+    'List API tokens',
+    { result: z.object({ tokens: z.array(tokenSchema) }) },
+  ],
+  'POST /admin/auth/tokens': [
+    'Create an API token',
+    { body: newTokenSchema, result: createdTokenSchema, status: 201 },
+  ],
+  'DELETE /admin/auth/tokens/:name': ['Revoke an API token', { result: tokenSchema }],
+
+  'POST /admin/twophase/prepare': [
+    'Prepare a config change',
+    { body: prepareRequestSchema, result: prepareAnswerSchema },
+  ],
+  'POST /admin/twophase/commit': [
+    'Commit a prepared change',
+    { body: finishRequestSchema, result: changeStateSchema },
+  ],
+  'POST /admin/twophase/abort': [
+    'Abort a prepared change',
+    { body: finishRequestSchema, result: changeStateSchema },
+  ],
+  'GET /admin/twophase/:changeId': ['Get the state of a change', { result: changeStateSchema }],
+  'POST /admin/expelled': [
+    'Tell this instance that it was expelled',
+    { body: expelledSchema, status: 202 },
+  ],
+};
