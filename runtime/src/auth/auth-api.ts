@@ -37,6 +37,8 @@ export interface AuthApi {
   editUser(caller: Identity, username: string, changes: UserChanges): Promise<User>;
   /** Returns the removed user. Nobody can remove themselves. */
   removeUser(caller: Identity, username: string): Promise<User>;
+  /** For every role. The transport must have checked the caller's current password. */
+  changeOwnPassword(caller: Identity, password: string): Promise<User>;
   listTokens(caller: Identity): readonly Token[];
   createToken(caller: Identity, token: NewToken): Promise<CreatedToken>;
   revokeToken(caller: Identity, name: string): Promise<Token>;

@@ -6,7 +6,7 @@
  */
 import { createHash, createPublicKey, type KeyObject, timingSafeEqual, verify } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
-import { COOKIE_HOLDER, type Identity, OPERATOR } from '../../auth/core/identity.ts';
+import { COOKIE_HOLDER, type Identity, OPERATOR } from '../core/identity.ts';
 
 export interface CredentialsOptions {
   readonly cookie: string;

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { COOKIE_HOLDER, OPERATOR } from '../../auth/core/identity.ts';
+import { COOKIE_HOLDER, OPERATOR } from '../core/identity.ts';
 import { Credentials } from './credentials.ts';
 
 const CLUSTER = '00000000-0000-4000-8000-000000000001';

@@ -1,0 +1,97 @@
+import { createHash, createHmac, randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
+import { ClusterError } from '../../foundation/errors.ts';
+import type { AuthCrypto } from '../auth-crypto.ts';
+
+interface Cost {
+  readonly N: number;
+  readonly r: number;
+  readonly p: number;
+}
+
+/** One of OWASP's equivalent settings for scrypt. It needs 16 MiB, which fits beside the rows in a small pod. */
+const COST: Cost = { N: 16_384, r: 8, p: 5 };
+const HASH = /^scrypt\$(\d{1,7})\$(\d{1,2})\$(\d{1,2})\$([\w-]+)\$([\w-]+)$/;
+const WAITING_MAX = 32;
+const VERIFIED_MAX = 1000;
+
+export class NodeAuthCrypto implements AuthCrypto {
+  readonly #cookie: string;
+  /** Basic auth sends the password with every request; only the first pays for scrypt. */
+  readonly #verified = new Set<string>();
+  readonly #verifiedKey = randomBytes(32);
+  #sessionKey: Promise<string> | undefined;
+  #queue: Promise<unknown> = Promise.resolve();
+  #waiting = 0;
+
+  constructor(clusterCookie: string) {
+    this.#cookie = clusterCookie;
+  }
+
+  async hashPassword(password: string): Promise<string> {
+    const salt = this.random(16);
+    const key = await this.#deriveInTurn(password, salt, COST);
+    return ['scrypt', COST.N, COST.r, COST.p, salt, key].join('$');
+  }
+
+  async verifyPassword(password: string, hash: string | undefined): Promise<boolean> {
+    const [, N, r, p, salt, key] = HASH.exec(hash ?? '') ?? [];
+    if (salt === undefined || key === undefined) {
+      await this.#deriveInTurn(password, 'no such user', COST);
+      return false;
+    }
+    const seen = hmac(this.#verifiedKey, JSON.stringify([hash, password]));
+    if (this.#verified.has(seen)) return true;
+    const cost = { N: Number(N), r: Number(r), p: Number(p) };
+    if (!this.isSame(await this.#deriveInTurn(password, salt, cost), key)) return false;
+    if (this.#verified.size >= VERIFIED_MAX) this.#verified.clear();
+    this.#verified.add(seen);
+    return true;
+  }
+
+  /** The key goes through scrypt, or any viewer could test guesses of the cluster cookie against a session cheaply. */
+  async sign(text: string): Promise<string> {
+    this.#sessionKey ??= derive(this.#cookie, 'tonearm session key', COST);
+    return hmac(await this.#sessionKey, text);
+  }
+
+  digest(text: string): string {
+    return sha256(text).toString('base64url');
+  }
+
+  random(byteCount: number): string {
+    return randomBytes(byteCount).toString('base64url');
+  }
+
+  isSame(a: string, b: string): boolean {
+    return timingSafeEqual(sha256(a), sha256(b));
+  }
+
+  /** One at a time: scrypt runs in the thread pool that also writes the WAL. */
+  async #deriveInTurn(password: string, salt: string, cost: Cost): Promise<string> {
+    if (this.#waiting >= WAITING_MAX) {
+      const message = 'This instance is busy checking other passwords. Try again.';
+      throw new ClusterError('NOT_READY', { message });
+    }
+    this.#waiting++;
+    const key = this.#queue.then(() => derive(password, salt, cost)).finally(() => this.#waiting--);
+    this.#queue = key.catch(() => undefined);
+    return key;
+  }
+}
+
+/** Keyboards differ in how they compose accented letters. */
+function derive(password: string, salt: string, cost: Cost): Promise<string> {
+  return new Promise((resolve, reject) => {
+    scrypt(password.normalize('NFC'), salt, 32, cost, (error, key) =>
+      error === null ? resolve(key.toString('base64url')) : reject(error),
+    );
+  });
+}
+
+function hmac(key: string | Buffer, text: string): string {
+  return createHmac('sha256', key).update(text).digest('base64url');
+}
+
+function sha256(text: string): Buffer {
+  return createHash('sha256').update(text).digest();
+}

@@ -1,0 +1,61 @@
+import type { UserRole } from '../contract/users.ts';
+import type { Identity } from './core/identity.ts';
+
+export interface BackendUser {
+  readonly username: string;
+  /** Default: the backend's `defaultRole`. */
+  readonly role?: UserRole | null | undefined;
+  readonly fullname?: string | null | undefined;
+  readonly email?: string | null | undefined;
+  /** When it changes, the user's sessions end. Change it with the password. */
+  readonly version?: string | number | undefined;
+}
+
+/** Validated. An absent field keeps its value; a null `fullname` or `email` is removed. */
+export interface BackendUserChanges {
+  readonly password?: string;
+  readonly role?: UserRole;
+  readonly fullname?: string | null;
+  readonly email?: string | null;
+}
+
+export interface NewBackendUser {
+  readonly username: string;
+  readonly password: string;
+  readonly role: UserRole;
+  readonly fullname: string | null;
+  readonly email: string | null;
+}
+
+type Awaitable<T> = T | Promise<T>;
+
+/**
+ * Where users are kept: pass one to `runCluster` as `authBackend`. Every function is optional. The built-in `admin` and
+ * API tokens never reach the backend. Throw a `ClusterError` to tell the caller why an operation failed.
+ */
+export interface AuthBackend {
+  /** For users without a role, which is all of them if there is no `getUser`. Default: `viewer`. */
+  readonly defaultRole?: UserRole;
+  checkPassword?(username: string, password: string): Awaitable<boolean>;
+  /** Called for every request of a user, so that a removal or a new role takes effect at once. */
+  getUser?(username: string): Awaitable<BackendUser | null | undefined>;
+  listUsers?(): Awaitable<readonly BackendUser[]>;
+  addUser?(user: NewBackendUser, caller: Identity): Awaitable<BackendUser>;
+  editUser?(username: string, changes: BackendUserChanges, caller: Identity): Awaitable<BackendUser>;
+  removeUser?(username: string, caller: Identity): Awaitable<BackendUser>;
+}
+
+const FUNCTIONS = ['checkPassword', 'getUser', 'listUsers', 'addUser', 'editUser', 'removeUser'];
+
+/** Throws a `TypeError` for a backend that would fail only at the first login. */
+export function checkAuthBackend(backend: unknown): void {
+  if (typeof backend !== 'object' || backend === null)
+    throw new TypeError('authBackend must be an object');
+  const member = (name: string): unknown => Reflect.get(backend, name);
+  const wrong = FUNCTIONS.find((name) => !['function', 'undefined'].includes(typeof member(name)));
+  if (wrong !== undefined) throw new TypeError(`authBackend.${wrong} must be a function`);
+  if (FUNCTIONS.every((name) => member(name) === undefined))
+    throw new TypeError(`authBackend must have at least one of ${FUNCTIONS.join(', ')}`);
+  if (!userRoleSchema.optional().safeParse(member('defaultRole')).success)
+    throw new TypeError('authBackend.defaultRole must be viewer, editor or admin');
+}

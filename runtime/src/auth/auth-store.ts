@@ -1,0 +1,75 @@
+/** Reads and commits the config sections that hold users, tokens and settings. */
+import type { ConfigService } from '../config/config-service.ts';
+import { versionOf } from '../config/core/apply-patch.ts';
+import type { Sections } from '../contract/cluster-config.ts';
+import { configPatchSchema } from '../contract/two-phase.ts';
+import type { AuthSettings } from '../contract/users.ts';
+import type { Clock } from '../foundation/clock.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import { type Acl, aclOf, aclToEdit, settingsOf } from './core/auth-sections.ts';
+import type { Identity } from './core/identity.ts';
+
+export interface AuthStoreOptions {
+  readonly config: Pick<ConfigService, 'active' | 'patch'>;
+  readonly clock: Clock;
+}
+
+/** Another commit may be under way, such as one of the operator. */
+const ATTEMPTS = 10;
+const RETRY_MS = 200;
+
+export class AuthStore {
+  readonly #options: AuthStoreOptions;
+
+  constructor(options: AuthStoreOptions) {
+    this.#options = options;
+  }
+
+  get acl(): Acl {
+    return aclOf(this.#options.config.active?.sections ?? {});
+  }
+
+  get settings(): AuthSettings {
+    return settingsOf(this.#options.config.active?.sections ?? {});
+  }
+
+  /** `edit` may be called several times. It returns the new list and the result of the operation. */
+  editAcl<T>(caller: Identity, message: string, edit: (acl: Acl) => readonly [Acl, T]): Promise<T> {
+    return this.#commit(caller, message, (sections) => {
+      const [acl, result] = edit(aclToEdit(sections));
+      return [{ users_acl: acl }, result];
+    });
+  }
+
+  editSettings(caller: Identity, edit: (now: AuthSettings) => AuthSettings): Promise<AuthSettings> {
+    return this.#commit(caller, 'the authentication settings were changed', (sections) => {
+      const settings = edit(settingsOf(sections));
+      return [{ auth: { format: 1, ...settings } }, settings];
+    });
+  }
+
+  async #commit<T>(
+    { name: author }: Identity,
+    message: string,
+    edit: (sections: Sections) => readonly [object, T],
+  ): Promise<T> {
+    const { config, clock } = this.#options;
+    for (let attempt = 1; ; attempt++) {
+      const { active } = config;
+      if (active === undefined) throw new ClusterError('CONFIG_MISSING');
+      const [patch, result] = edit(active.sections);
+      try {
+        await config.patch(configPatchSchema.parse(patch), { author, message, base: versionOf(active) });
+        return result;
+      } catch (error) {
+        if (attempt === ATTEMPTS || !isConflict(error)) throw error;
+      }
+      await clock.sleep(RETRY_MS);
+    }
+  }
+}
+
+function isConflict(error: unknown): boolean {
+  const code = error instanceof ClusterError ? error.code : undefined;
+  return code === 'CONFIG_LOCKED' || code === 'CONFIG_STALE_BASE';
+}

@@ -1,0 +1,126 @@
+/** Turns passwords, session tickets and API tokens into identities. */
+import { z } from 'zod';
+import { type User, userRoleSchema } from '../contract/users.ts';
+import type { Clock } from '../foundation/clock.ts';
+import type { AuthBackend, BackendUser } from './auth-backend.ts';
+import type { AuthCrypto } from './auth-crypto.ts';
+import type { AuthStore } from './auth-store.ts';
+import { ANONYMOUS, type Identity } from './core/identity.ts';
+
+export interface AuthParts {
+  readonly store: AuthStore;
+  readonly backend: AuthBackend;
+  readonly crypto: AuthCrypto;
+  readonly clock: Clock;
+}
+
+/** A user, and the version of their password. */
+export interface Account {
+  readonly user: User;
+  readonly version: string;
+}
+
+export const BUILT_IN_ADMIN: User = {
+  username: 'admin',
+  role: 'admin',
+  fullname: null,
+  email: null,
+  builtIn: true,
+};
+
+/** Lets secret scanners recognize a token. */
+export const TOKEN_PREFIX = 'tonearm_';
+
+/** Username, password version, and when the ticket was issued, in milliseconds since 1970. */
+const ticketSchema = z.tuple([z.string(), z.string(), z.number()]);
+
+export class Authenticator {
+  readonly #parts: AuthParts;
+  readonly #clusterCookie: string;
+
+  constructor(parts: AuthParts, clusterCookie: string) {
+    this.#parts = parts;
+    this.#clusterCookie = clusterCookie;
+  }
+
+  anonymous(): Identity {
+    return this.#parts.store.settings.enabled ? ANONYMOUS : { ...ANONYMOUS, role: 'admin' };
+  }
+
+  async account(username: string): Promise<Account | undefined> {
+    const { backend } = this.#parts;
+    if (username === BUILT_IN_ADMIN.username) return { user: BUILT_IN_ADMIN, version: '' };
+    const found: BackendUser | null | undefined =
+      backend.getUser === undefined ? { username } : await backend.getUser(username);
+    if (found === undefined || found === null) return undefined;
+    // A backend that ignores case must not turn "Admin" into the built-in user.
+    return { user: { ...toUser(found, backend), username }, version: String(found.version ?? '') };
+  }
+
+  async byPassword(username: string, password: string): Promise<Account | undefined> {
+    const { backend, crypto } = this.#parts;
+    // An LDAP server takes an empty password as an anonymous bind, which succeeds.
+    if (username === '' || password === '') return undefined;
+    const isRight: unknown =
+      username === BUILT_IN_ADMIN.username
+        ? crypto.isSame(password, this.#clusterCookie)
+        : backend.checkPassword !== undefined && (await backend.checkPassword(username, password));
+    if (typeof isRight !== 'boolean')
+      throw new TypeError('checkPassword of the auth backend must return a boolean');
+    return isRight ? this.account(username) : undefined;
+  }
+
+  byToken(secret: string): Identity | undefined {
+    const { store, crypto, clock } = this.#parts;
+    if (!secret.startsWith(TOKEN_PREFIX)) return undefined;
+    const hash = crypto.digest(secret);
+    const token = store.acl.tokens.find((one) => one.hash === hash);
+    if (token === undefined) return undefined;
+    const isValid = token.expiresAt === null || Date.parse(token.expiresAt) > clock.wallMs();
+    return isValid ? { name: `token:${token.name}`, role: token.role, via: 'token' } : undefined;
+  }
+
+  /** The value of a session cookie. It is signed and not stored, so every instance accepts it. */
+  async issueTicket({ user, version }: Account): Promise<string> {
+    const { crypto, clock } = this.#parts;
+    // A backend may use the password hash as the version, and the user can read the ticket.
+    const content = JSON.stringify([user.username, await this.#conceal(version), clock.wallMs()]);
+    return `${content}.${await crypto.sign(content)}`;
+  }
+
+  async byTicket(
+    ticket: string,
+  ): Promise<{ readonly account: Account; readonly needsRenewal: boolean } | undefined> {
+    const { store, crypto, clock } = this.#parts;
+    const dot = ticket.lastIndexOf('.');
+    const content = ticket.slice(0, dot);
+    if (!crypto.isSame(ticket.slice(dot + 1), await crypto.sign(content))) return undefined;
+    const [username, version, issuedMs] = ticketSchema.parse(JSON.parse(content));
+    const { cookie_max_age: maxAge, cookie_renew_age: renewAge } = store.settings;
+    const age = (clock.wallMs() - issuedMs) / 1000;
+    if (age >= maxAge) return undefined;
+    const account = await this.account(username);
+    if (account === undefined || (await this.#conceal(account.version)) !== version) return undefined;
+    return { account, needsRenewal: renewAge >= 0 && age >= renewAge };
+  }
+
+  async #conceal(version: string): Promise<string> {
+    return (await this.#parts.crypto.sign(`version ${version}`)).slice(0, 16);
+  }
+}
+
+/** Copies only the public fields: a backend's record may hold a hash. */
+export function toUser(found: BackendUser, backend: AuthBackend): User {
+  return {
+    username: found.username,
+    role: userRoleSchema.parse(found.role ?? backend.defaultRole ?? 'viewer'),
+    fullname: found.fullname ?? null,
+    email: found.email ?? null,
+    builtIn: false,
+  };
+}
+
+export function identityOf({ user }: Account, via: 'session' | 'password'): Identity {
+  const { username: name, role, fullname } = user;
+  return { name, role, via, ...(fullname === null ? {} : { fullname }) };
+}

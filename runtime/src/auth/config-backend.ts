@@ -1,0 +1,41 @@
+/** The default auth backend: users in the cluster config. */
+import type { AuthBackend } from './auth-backend.ts';
+import type { AuthCrypto } from './auth-crypto.ts';
+import type { AuthStore } from './auth-store.ts';
+import { findUser, requireUser, withEditedUser, withNewUser } from './core/edit-acl.ts';
+
+export function configBackend(store: AuthStore, crypto: AuthCrypto): AuthBackend {
+  const secretsOf = async (password: string): Promise<{ hash: string; version: string }> => ({
+    hash: await crypto.hashPassword(password),
+    version: crypto.random(9),
+  });
+  return {
+    checkPassword: async (username, password) => {
+      const hash = findUser(store.acl, username)?.hash;
+      const isRight = await crypto.verifyPassword(password, hash);
+      // The password may have changed while it was being checked.
+      return isRight && findUser(store.acl, username)?.hash === hash;
+    },
+    getUser: (username) => findUser(store.acl, username),
+    listUsers: () => store.acl.users,
+    addUser: async ({ password, ...fields }, caller) => {
+      const user = { ...fields, ...(await secretsOf(password)) };
+      const message = `user "${user.username}" was added as ${user.role}`;
+      return store.editAcl(caller, message, (acl) => [withNewUser(acl, user), user]);
+    },
+    editUser: async (username, changes, caller) => {
+      const { password, ...fields } = changes;
+      const secrets = password === undefined ? {} : await secretsOf(password);
+      const what = Object.keys(changes).map((key) => (key === 'role' ? `role ${changes.role}` : key));
+      return store.editAcl(caller, `user "${username}" was edited: ${what.join(', ')}`, (acl) => {
+        const user = { ...requireUser(acl, username), ...fields, ...secrets };
+        return [withEditedUser(acl, user), user];
+      });
+    },
+    removeUser: (username, caller) =>
+      store.editAcl(caller, `user "${username}" was removed`, (acl) => {
+        const user = requireUser(acl, username);
+        return [{ ...acl, users: acl.users.filter((other) => other !== user) }, user];
+      }),
+  };
+}

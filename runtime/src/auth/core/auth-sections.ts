@@ -1,0 +1,73 @@
+/**
+ * The config sections `users_acl` (users and API tokens) and `auth` (settings).
+ *
+ * Version 0.1.0 stored anything under these names and ignored it. A section counts only with `format: 1`, so an upgrade
+ * never turns authentication off. Unknown fields are kept.
+ */
+import { z } from 'zod';
+import type { Sections } from '../../contract/cluster-config.ts';
+import {
+  type AuthSettings,
+  authSettingsSchema,
+  tokenSchema,
+  userRoleSchema,
+} from '../../contract/users.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+
+const storedUserSchema = z.looseObject({
+  username: z.string(),
+  role: userRoleSchema,
+  fullname: z.string().nullable(),
+  email: z.string().nullable(),
+  hash: z.string(),
+  /** Random, and new with each password: the sessions of a removed user do not pass to a namesake. */
+  version: z.string(),
+});
+export type StoredUser = z.infer<typeof storedUserSchema>;
+
+const aclSchema = z.looseObject({
+  format: z.literal(1),
+  users: z.array(storedUserSchema),
+  tokens: z.array(z.looseObject({ ...tokenSchema.shape, hash: z.string() })),
+});
+export type Acl = z.infer<typeof aclSchema>;
+
+const storedSettingsSchema = authSettingsSchema.extend({ format: z.literal(1) });
+
+const EMPTY_ACL: Acl = { format: 1, users: [], tokens: [] };
+const DEFAULT_SETTINGS: AuthSettings = {
+  enabled: true,
+  cookie_max_age: 30 * 86_400,
+  cookie_renew_age: 86_400,
+};
+
+/** Every request of a user reads it. */
+const parsedAcls = new WeakMap<object, Acl>();
+
+/** A section in an unknown format admits nobody. */
+export function aclOf(sections: Sections): Acl {
+  const section = sections['users_acl'];
+  if (typeof section !== 'object' || section === null) return EMPTY_ACL;
+  const acl = parsedAcls.get(section) ?? aclSchema.safeParse(section).data ?? EMPTY_ACL;
+  parsedAcls.set(section, acl);
+  return acl;
+}
+
+/** Throws rather than let an edit overwrite a section in an unknown format. */
+export function aclToEdit(sections: Sections): Acl {
+  const acl = aclOf(sections);
+  if (acl !== EMPTY_ACL || Object.keys(sections['users_acl'] ?? {}).length === 0) return acl;
+  throw new ClusterError('CONFIG_INVALID', {
+    field: 'sections.users_acl',
+    message:
+      'The config section "users_acl" has an unknown format. To start with no users, remove it: PATCH /admin/config {"sections": {"users_acl": null}}.',
+  });
+}
+
+export function settingsOf(sections: Sections): AuthSettings {
+  if (sections['auth'] === undefined) return DEFAULT_SETTINGS;
+  const { data } = storedSettingsSchema.safeParse(sections['auth']);
+  if (data === undefined) return DEFAULT_SETTINGS;
+  const { format, ...settings } = data;
+  return settings;
+}

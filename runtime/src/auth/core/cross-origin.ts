@@ -1,0 +1,29 @@
+/**
+ * CSRF protection by Fetch Metadata. Browsers say where a request comes from, in `Sec-Fetch-Site` on HTTPS and localhost
+ * and in `Origin` everywhere, and a page cannot forge either. Scripts send neither, so they need no CSRF token.
+ */
+import { ClusterError } from '../../foundation/errors.ts';
+
+export interface RequestHead {
+  readonly method: string;
+  readonly headers: Readonly<Record<string, string | string[] | undefined>>;
+}
+
+const SAFE_METHODS = ['GET', 'HEAD', 'OPTIONS'];
+
+export function refuseCrossOrigin(request: RequestHead): void {
+  if (SAFE_METHODS.includes(request.method) || !isCrossOrigin(request.headers)) return;
+  throw new ClusterError('FORBIDDEN', {
+    message:
+      'The request comes from a page of another origin. Use an API token there. Behind a proxy, forward the Host header or set X-Forwarded-Host.',
+  });
+}
+
+function isCrossOrigin(headers: RequestHead['headers']): boolean {
+  const { origin, host, 'sec-fetch-site': site, 'x-forwarded-host': forwarded } = headers;
+  if (site !== undefined) return site !== 'same-origin' && site !== 'none';
+  if (origin === undefined) return false;
+  const from = URL.parse(String(origin))?.host;
+  const own = [host, forwarded].map((name) => name?.toString().split(',')[0]?.toLowerCase());
+  return from === undefined || !own.includes(from);
+}

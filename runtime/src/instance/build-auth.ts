@@ -1,0 +1,39 @@
+/** Wires users, sessions and API tokens. */
+import type { Credentials } from '../auth/adapters/credentials.ts';
+import { NodeAuthCrypto } from '../auth/adapters/node-auth-crypto.ts';
+import type { AuthBackend } from '../auth/auth-backend.ts';
+import { AuthService } from '../auth/auth-service.ts';
+import { AuthStore } from '../auth/auth-store.ts';
+import { Authenticator } from '../auth/authenticator.ts';
+import { configBackend } from '../auth/config-backend.ts';
+import type { ConfigService } from '../config/config-service.ts';
+import type { Events } from '../events/events.ts';
+import { systemClock } from '../foundation/clock.ts';
+import type { Auth } from '../server/http/auth/auth-routes.ts';
+import { HttpAuth } from '../server/http/auth/http-auth.ts';
+
+export interface AuthOptions {
+  readonly clusterCookie: string;
+  readonly credentials: Credentials;
+  readonly config: ConfigService;
+  readonly backend: AuthBackend | undefined;
+  readonly allInstancesKnowUsers: () => boolean;
+  readonly record: Events['record'];
+}
+
+export function buildAuth(options: AuthOptions): Auth {
+  const { clusterCookie, credentials, config, record } = options;
+  const store = new AuthStore({ config, clock: systemClock });
+  const crypto = new NodeAuthCrypto(clusterCookie);
+  const backend = options.backend ?? configBackend(store, crypto);
+  const parts = { store, crypto, backend, clock: systemClock };
+  return {
+    api: new AuthService(parts, options.allInstancesKnowUsers),
+    http: new HttpAuth({
+      clusterIdentity: (header) => credentials.identify(header),
+      authenticator: new Authenticator(parts, clusterCookie),
+      sessionSeconds: () => store.settings.cookie_max_age,
+      record,
+    }),
+  };
+}

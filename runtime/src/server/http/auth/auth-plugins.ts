@@ -1,0 +1,62 @@
+/**
+ * Cookies and rate limits, from Fastify's plugins. Loaded when the first user arrives.
+ *
+ * The plugins live in a Fastify instance of their own. In the served one they would clash with an application that
+ * registers them too, and the counters would reset whenever a role starts and the routes are rebuilt.
+ */
+import cookie from '@fastify/cookie';
+import rateLimit, { normalizeIP } from '@fastify/rate-limit';
+import fastify, { type FastifyInstance, type FastifyRequest } from 'fastify';
+import { lazyCompilers } from '../lazy-compilers.ts';
+
+export interface Limit {
+  /** Counts one attempt. Returns 0 if it is allowed, otherwise the seconds to wait. */
+  take(request: FastifyRequest, key: string): Promise<number>;
+  giveBack(request: FastifyRequest, key: string): Promise<void>;
+}
+
+export interface AuthPlugins {
+  readonly cookies: Pick<FastifyInstance, 'parseCookie' | 'serializeCookie'>;
+  /** IPv6 addresses count by /64 network. */
+  networkOf(address: string): string;
+  /** Failed logins of one user from one address. */
+  readonly perUser: Limit;
+  /** Failed logins of all users from one address. */
+  readonly perAddress: Limit;
+  /** Failed logins in the audit log, which strangers must not be able to flood. */
+  readonly recorded: Limit;
+}
+
+const WINDOW_MS = 60_000;
+
+export async function openAuthPlugins(): Promise<AuthPlugins> {
+  const host = fastify(lazyCompilers());
+  await host.register(cookie);
+  await host.register(rateLimit, { global: false });
+  return {
+    cookies: host,
+    networkOf: (address) => normalizeIP(address),
+    perUser: limitOf(host, 10),
+    perAddress: limitOf(host, 100),
+    recorded: limitOf(host, 10),
+  };
+}
+
+function limitOf(host: FastifyInstance, max: number): Limit {
+  const keys = new WeakMap<FastifyRequest, string>();
+  const keyGenerator = (request: FastifyRequest): string => keys.get(request) ?? '';
+  const count = host.createRateLimit({ max, timeWindow: WINDOW_MS, keyGenerator });
+  return {
+    take: async (request, key) => {
+      keys.set(request, key);
+      const state = await count(request);
+      if (state.isAllowed || !state.isExceeded) return 0;
+      await count(request, { refund: true });
+      return Math.max(1, state.ttlInSeconds);
+    },
+    giveBack: async (request, key) => {
+      keys.set(request, key);
+      await count(request, { refund: true });
+    },
+  };
+}
