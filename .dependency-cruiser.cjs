@@ -12,6 +12,7 @@ const subsystems = [
   'membership',
   'config',
   'events',
+  'auth',
   'replication',
   'failover',
   'roles',
