@@ -1,0 +1,150 @@
+/** `tonearm user` and `tonearm token`. */
+import {
+  createdTokenSchema,
+  tokenSchema,
+  type UserRole,
+  userSchema,
+} from '@tonearm/runtime/contract';
+import { z } from 'zod';
+import { CommandError } from '../command-error.ts';
+import { type Console, renderTable } from '../console.ts';
+import { type AdminCall, callAdmin } from './admin-client.ts';
+import { findTarget, type TargetOptions } from './admin-target.ts';
+import { readPassword } from './read-password.ts';
+
+export interface OutputOptions extends TargetOptions {
+  readonly output: 'table' | 'json';
+}
+
+export interface UserOptions extends OutputOptions {
+  readonly role?: UserRole;
+  readonly passwordFile?: string;
+  readonly askPassword?: boolean;
+  readonly fullname?: string;
+  readonly email?: string;
+}
+
+export interface TokenOptions extends OutputOptions {
+  readonly role?: UserRole;
+  readonly expiresIn?: string;
+}
+
+const USAGE = 2;
+const USERS = '/admin/auth/users';
+const TOKENS = '/admin/auth/tokens';
+const UNIT_SECONDS: Readonly<Record<string, number>> = { s: 1, m: 60, h: 3600, d: 86_400 };
+
+export function listUsers(options: OutputOptions, console: Console): Promise<void> {
+  const answer = z.object({ users: z.array(userSchema) });
+  return run(options, console, { method: 'GET', path: USERS, answer }, ({ users }) =>
+    renderTable([
+      ['NAME', 'ROLE', 'FULL NAME', 'EMAIL'],
+      ...users.map(({ username, role, fullname, email, builtIn }) => [
+        username,
+        role,
+        builtIn ? '(built in)' : (fullname ?? ''),
+        email ?? '',
+      ]),
+    ]),
+  );
+}
+
+export async function addUser(
+  username: string,
+  options: UserOptions,
+  console: Console,
+): Promise<void> {
+  const { role, fullname, email } = options;
+  const body = {
+    username,
+    password: await readPassword(options.passwordFile),
+    role,
+    fullname,
+    email,
+  };
+  await run(options, console, { method: 'POST', path: USERS, body, answer: userSchema }, (user) => [
+    `Added user ${user.username} with the role ${user.role}.`,
+  ]);
+}
+
+export async function editUser(
+  name: string,
+  options: UserOptions,
+  console: Console,
+): Promise<void> {
+  const { role, fullname, email, passwordFile, askPassword = false } = options;
+  const password =
+    askPassword || passwordFile !== undefined ? await readPassword(passwordFile) : undefined;
+  const body = { password, role, fullname, email };
+  if (Object.values(body).every((value) => value === undefined)) {
+    const flags = '--role, --ask-password, --password-file, --fullname or --email';
+    throw new CommandError(`nothing to change: pass ${flags}`, USAGE);
+  }
+  const path = pathOf(USERS, name);
+  await run(options, console, { method: 'PATCH', path, body, answer: userSchema }, (user) => [
+    `Updated user ${user.username}, who has the role ${user.role}.`,
+  ]);
+}
+
+export function removeUser(name: string, options: OutputOptions, console: Console): Promise<void> {
+  const path = pathOf(USERS, name);
+  return run(options, console, { method: 'DELETE', path, answer: userSchema }, () => [
+    `Removed user ${name}.`,
+  ]);
+}
+
+export function listTokens(options: OutputOptions, console: Console): Promise<void> {
+  const answer = z.object({ tokens: z.array(tokenSchema) });
+  return run(options, console, { method: 'GET', path: TOKENS, answer }, ({ tokens }) =>
+    renderTable([
+      ['NAME', 'ROLE', 'CREATED BY', 'CREATED', 'EXPIRES'],
+      ...tokens.map(({ name, role, createdBy, createdAt, expiresAt }) => [
+        name,
+        role,
+        createdBy,
+        createdAt,
+        expiresAt ?? 'never',
+      ]),
+    ]),
+  );
+}
+
+/** Prints nothing but the token, for `$(…)`. */
+export function createToken(name: string, options: TokenOptions, console: Console): Promise<void> {
+  const body = { name, role: options.role, expiresIn: secondsOf(options.expiresIn) };
+  const call = { method: 'POST', path: TOKENS, body, answer: createdTokenSchema } as const;
+  return run(options, console, call, ({ token }) => [token]);
+}
+
+export function revokeToken(name: string, options: OutputOptions, console: Console): Promise<void> {
+  const path = pathOf(TOKENS, name);
+  return run(options, console, { method: 'DELETE', path, answer: tokenSchema }, () => [
+    `Revoked token ${name}.`,
+  ]);
+}
+
+async function run<T extends z.ZodType>(
+  options: OutputOptions,
+  console: Console,
+  call: AdminCall<T>,
+  render: (answer: z.output<T>) => readonly string[],
+): Promise<void> {
+  const answer = await callAdmin(await findTarget(options, process.env), call);
+  const lines = options.output === 'json' ? [JSON.stringify(answer, undefined, 2)] : render(answer);
+  for (const line of lines) console.line(line);
+}
+
+function pathOf(collection: string, name: string): string {
+  return `${collection}/${encodeURIComponent(name)}`;
+}
+
+function secondsOf(duration: string | undefined): number | undefined {
+  if (duration === undefined) return undefined;
+  const [, count, unit = ''] = /^([1-9]\d*)([smhd])$/.exec(duration) ?? [];
+  const seconds = UNIT_SECONDS[unit];
+  if (seconds !== undefined) return Number(count) * seconds;
+  throw new CommandError(
+    `--expires-in is a duration such as 15m, 12h or 90d, not "${duration}"`,
+    USAGE,
+  );
+}

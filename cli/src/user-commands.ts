@@ -1,0 +1,87 @@
+/** The arguments of `tonearm user` and `tonearm token`. Their actions are imported when they run. */
+import { type Command, Option } from 'commander';
+import type { OutputOptions, TokenOptions, UserOptions } from './commands/users.ts';
+import type { Console } from './console.ts';
+import { addTargetOptions } from './target-options.ts';
+
+const actions = (): Promise<typeof import('./commands/users.ts')> => import('./commands/users.ts');
+
+export function addUserCommands(
+  program: Command,
+  console: Console,
+  stateOption: () => Option,
+): void {
+  const add = (parent: Command, usage: string, description: string): Command =>
+    addTargetOptions(parent.command(usage).description(description), stateOption);
+
+  const user = program
+    .command('user')
+    .description('manage the users of the admin API')
+    .addHelpText('after', USER_EXAMPLES);
+  add(user, 'list', 'list users').action(async (options: OutputOptions) =>
+    (await actions()).listUsers(options, console),
+  );
+  withUserOptions(
+    add(user, 'add <name>', 'add a user; prompts for the password'),
+    'default: viewer',
+  ).action(async (name: string, options: UserOptions) =>
+    (await actions()).addUser(name, options, console),
+  );
+  withUserOptions(
+    add(user, 'edit <name>', "change a user's role, password or details"),
+    'the new role',
+  )
+    .addOption(new Option('--ask-password', 'prompt for a new password').conflicts('passwordFile'))
+    .action(async (name: string, options: UserOptions) =>
+      (await actions()).editUser(name, options, console),
+    );
+  add(user, 'remove <name>', 'remove a user and end their sessions').action(
+    async (name: string, options: OutputOptions) =>
+      (await actions()).removeUser(name, options, console),
+  );
+
+  const token = program
+    .command('token')
+    .description('manage API tokens')
+    .addHelpText('after', TOKEN_EXAMPLES);
+  add(token, 'list', 'list API tokens').action(async (options: OutputOptions) =>
+    (await actions()).listTokens(options, console),
+  );
+  add(token, 'create <name>', 'create an API token and print it; it cannot be shown again')
+    .addOption(roleOption('default: viewer'))
+    .option('--expires-in <duration>', 'such as 15m, 12h or 90d; default: never')
+    .action(async (name: string, options: TokenOptions) =>
+      (await actions()).createToken(name, options, console),
+    );
+  add(token, 'revoke <name>', 'revoke an API token').action(
+    async (name: string, options: OutputOptions) =>
+      (await actions()).revokeToken(name, options, console),
+  );
+}
+
+function roleOption(description: string): Option {
+  return new Option('--role <role>', description).choices(['viewer', 'editor', 'admin']);
+}
+
+function withUserOptions(command: Command, roleDescription: string): Command {
+  return command
+    .addOption(roleOption(roleDescription))
+    .option('--password-file <file>', 'read the password from a file; - for standard input')
+    .option('--fullname <text>', 'full name')
+    .option('--email <address>', 'email address');
+}
+
+const USER_EXAMPLES = `
+Examples:
+  tonearm user add alice --role editor                 prompts for the password
+  tonearm user add grafana --password-file ./password  a viewer
+  tonearm user edit alice --role admin
+  tonearm user edit alice --ask-password
+  tonearm user remove alice`;
+
+const TOKEN_EXAMPLES = `
+Examples:
+  TOKEN=$(tonearm token create ci --role editor --expires-in 90d)
+  curl -H "Authorization: Bearer $TOKEN" http://127.0.0.1:8081/admin/status
+  TONEARM_TOKEN=$TOKEN tonearm schema apply schema.yml --url http://127.0.0.1:8081
+  tonearm token revoke ci`;
