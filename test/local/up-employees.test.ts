@@ -32,9 +32,12 @@ interface Conditioned {
   };
 }
 
+const uuids = (all: readonly InstanceStatus[]): string[] => all.map(({ uuid }) => uuid);
+
 describe('employees on a laptop', needsKubectl, () => {
   const up = new TonearmUp();
   let router = '';
+  let session = { cookie: '' };
   after(async () => {
     await up.stop();
     up.remove();
@@ -55,7 +58,9 @@ describe('employees on a laptop', needsKubectl, () => {
   }
 
   /** What every instance says of itself. */
-  async function statuses(): Promise<readonly InstanceStatus[]> {
+  async function statuses(
+    credentials?: Record<string, string>,
+  ): Promise<readonly InstanceStatus[]> {
     const secret = await up.get<{ data: { cookie: string } }>('secret', 'employees-cookie');
     const cookie = Buffer.from(secret.data.cookie, 'base64').toString();
     const authorization = `Basic ${Buffer.from(`admin:${cookie}`).toString('base64')}`;
@@ -64,7 +69,7 @@ describe('employees on a laptop', needsKubectl, () => {
       pods.items.map(async ({ metadata }) => {
         const address = metadata.annotations?.['tonearm.dev/http-address'] ?? '';
         const response = await fetch(`http://${address}/admin/status`, {
-          headers: { authorization },
+          headers: credentials ?? { authorization },
         });
         return (await response.json()) as InstanceStatus;
       }),
@@ -127,6 +132,24 @@ describe('employees on a laptop', needsKubectl, () => {
     assert.match(shown, leader);
   });
 
+  it('gets a user and an API token from the command line', async () => {
+    const file = path.join(up.folder, 'password');
+    writeFileSync(file, '\ufeffsecret\r\n');
+    await up.tonearm('user', 'add', 'alice', '--password-file', file);
+    await up.tonearm('user', 'edit', 'alice', '--role', 'editor');
+    assert.match(await up.tonearm('user', 'list'), /^alice +editor$/m);
+    const token = await up.tonearm('token', 'create', 'ci', '--expires-in', '1h');
+    const body = new URLSearchParams({ username: 'alice', password: 'secret' });
+    const { headers } = await fetch(`${router}/login`, { method: 'POST', body });
+    session = { cookie: headers.getSetCookie()[0]!.split(';')[0]! };
+    const all = await statuses();
+    assert.deepEqual(await statuses(session).then(uuids), uuids(all));
+    const bearer = { authorization: `Bearer ${token.trim()}` };
+    assert.deepEqual(await statuses(bearer).then(uuids), uuids(all));
+    await up.tonearm('token', 'revoke', 'ci');
+    assert.equal((await fetch(`${router}/admin/status`, { headers: bearer })).status, 401);
+  });
+
   it('changes the config of every instance once when a changed manifest is applied', async () => {
     const before = await statuses();
     const [version = 0] = before.map(({ config }) => config.version);
@@ -155,6 +178,10 @@ describe('employees on a laptop', needsKubectl, () => {
     await up.wait('every replica set has the space', async () => {
       return (await up.tonearm('schema', 'check', file)).endsWith('All of it exists.\n');
     });
+  });
+
+  it('keeps its users when the operator changes the config', async () => {
+    assert.deepEqual(await statuses(session).then(uuids), await statuses().then(uuids));
   });
 
   it('gets a third copy of its rows, and gives it up again', async () => {

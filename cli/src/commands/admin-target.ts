@@ -17,11 +17,13 @@ export interface TargetOptions {
 export interface AdminTarget {
   /** Without a slash at its end. */
   readonly url: string;
-  readonly cookie: string;
+  /** The value of the `Authorization` header. */
+  readonly authorization: string;
 }
 
 const USAGE = 2;
 const COOKIE_VARIABLE = 'TONEARM_CLUSTER_COOKIE';
+const TOKEN_VARIABLE = 'TONEARM_TOKEN';
 const PROBE_TIMEOUT_MS = 2000;
 
 const podsSchema = z.object({
@@ -48,7 +50,7 @@ export async function findTarget(
   environment: NodeJS.ProcessEnv,
 ): Promise<AdminTarget> {
   if (options.url !== undefined) {
-    return { url: checkedUrl(options.url), cookie: cookieOf(options, environment) };
+    return { url: checkedUrl(options.url), authorization: authorizationOf(options, environment) };
   }
   const server = localServer(options.state);
   if (server === undefined) {
@@ -63,7 +65,7 @@ export async function findTarget(
   const { data } = secretSchema.parse(await readLocal(secret));
   const cookie = Buffer.from(data.cookie, 'base64').toString();
   const own = instances.filter((one) => one.cluster === cluster && one.namespace === namespace);
-  return { url: await firstThatAnswers(own, cluster), cookie };
+  return { url: await firstThatAnswers(own, cluster), authorization: basicAuth(cookie) };
 }
 
 function checkedUrl(text: string): string {
@@ -77,12 +79,22 @@ function checkedUrl(text: string): string {
   return text.replace(/\/+$/, '');
 }
 
+function authorizationOf(options: TargetOptions, environment: NodeJS.ProcessEnv): string {
+  const token = (environment[TOKEN_VARIABLE] ?? '').trim();
+  const usesToken = token !== '' && options.cookieFile === undefined;
+  return usesToken ? `Bearer ${token}` : basicAuth(cookieOf(options, environment));
+}
+
+function basicAuth(cookie: string): string {
+  return `Basic ${Buffer.from(`admin:${cookie}`).toString('base64')}`;
+}
+
 function cookieOf({ cookieFile }: TargetOptions, environment: NodeJS.ProcessEnv): string {
   const given = environment[COOKIE_VARIABLE] ?? '';
   if (cookieFile === undefined && given !== '') return given;
   if (cookieFile === undefined) {
     throw new CommandError(
-      `an instance at --url wants the cookie of its cluster: give its file with --cookie-file, or itself in ${COOKIE_VARIABLE}`,
+      `an instance at --url wants the cookie of its cluster: give its file with --cookie-file, or itself in ${COOKIE_VARIABLE}. An API token in ${TOKEN_VARIABLE} works too`,
       USAGE,
     );
   }

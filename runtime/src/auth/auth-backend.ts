@@ -1,4 +1,4 @@
-import type { UserRole } from '../contract/users.ts';
+import { type UserRole, userRoleSchema } from '../contract/users.ts';
 import type { Identity } from './core/identity.ts';
 
 export interface BackendUser {
@@ -41,7 +41,11 @@ export interface AuthBackend {
   getUser?(username: string): Awaitable<BackendUser | null | undefined>;
   listUsers?(): Awaitable<readonly BackendUser[]>;
   addUser?(user: NewBackendUser, caller: Identity): Awaitable<BackendUser>;
-  editUser?(username: string, changes: BackendUserChanges, caller: Identity): Awaitable<BackendUser>;
+  editUser?(
+    username: string,
+    changes: BackendUserChanges,
+    caller: Identity,
+  ): Awaitable<BackendUser>;
   removeUser?(username: string, caller: Identity): Awaitable<BackendUser>;
 }
 

@@ -14,6 +14,8 @@ export const capabilities = [
   'exact-values',
   /** Accepts section names with `/`, and serves config history, dry runs, reapply and events to peers. */
   'config-files',
+  /** Authenticates the users and API tokens in `users_acl`, and hides their hashes. */
+  'users',
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

@@ -1,7 +1,7 @@
 /** Wires users, sessions and API tokens. */
 import type { Credentials } from '../auth/adapters/credentials.ts';
 import { NodeAuthCrypto } from '../auth/adapters/node-auth-crypto.ts';
-import type { AuthBackend } from '../auth/auth-backend.ts';
+import { type AuthBackend, checkAuthBackend } from '../auth/auth-backend.ts';
 import { AuthService } from '../auth/auth-service.ts';
 import { AuthStore } from '../auth/auth-store.ts';
 import { Authenticator } from '../auth/authenticator.ts';
@@ -23,6 +23,7 @@ export interface AuthOptions {
 
 export function buildAuth(options: AuthOptions): Auth {
   const { clusterCookie, credentials, config, record } = options;
+  if (options.backend !== undefined) checkAuthBackend(options.backend);
   const store = new AuthStore({ config, clock: systemClock });
   const crypto = new NodeAuthCrypto(clusterCookie);
   const backend = options.backend ?? configBackend(store, crypto);

@@ -2,6 +2,7 @@
 
 import { flushCompileCache } from 'node:module';
 import { networkInterfaces } from 'node:os';
+import type { AuthBackend } from '../auth/auth-backend.ts';
 import { systemClock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { createLogger, type Logger } from '../foundation/logger.ts';
@@ -25,9 +26,17 @@ export interface ClusterOptions {
    * Others are for the roles, which find them in `context.instance.options`.
    */
   readonly options?: Readonly<Record<string, OptionValue>>;
+  /** Checks the users of the admin API. Default: users are kept in the cluster config. */
+  readonly authBackend?: AuthBackend;
 }
 
-const CLUSTER_KEYS = keysOf<ClusterOptions>({ roles: 0, migrations: 0, appName: 0, options: 0 });
+const CLUSTER_KEYS = keysOf<ClusterOptions>({
+  roles: 0,
+  migrations: 0,
+  appName: 0,
+  options: 0,
+  authBackend: 0,
+});
 
 /** systemd and a terminal signal the launcher as well, which passes it on: that is one signal, a moment apart. */
 const SAME_SIGNAL_MS = 2000;
@@ -66,6 +75,7 @@ export async function runCluster(options: ClusterOptions): Promise<void> {
     application,
     roles: options.roles,
     migrations: options.migrations ?? [],
+    authBackend: options.authBackend,
     logger,
     onEnd: (code) => process.exit(code),
   });

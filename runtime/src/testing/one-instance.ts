@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { AuthBackend } from '../auth/auth-backend.ts';
 import type { InstanceStatus } from '../contract/instance-status.ts';
 import { silentLogger } from '../foundation/logger.ts';
 import type { Instance } from '../instance/instance.ts';
@@ -20,12 +21,17 @@ export interface Answer {
 type Options = Readonly<Record<string, string | number | boolean>>;
 type Sections = Readonly<Record<string, unknown>>;
 
+interface Application {
+  readonly roles: readonly AnyRole[];
+  readonly authBackend?: AuthBackend | undefined;
+}
+
 const REPLICA_SET = '00000000-0000-4000-8000-00000000a000';
 const STATE_LIMIT_MS = 30_000;
 
 export class OneInstance implements AsyncDisposable {
   readonly #folder = mkdtempSync(path.join(tmpdir(), 'tonearm-one-'));
-  readonly #roles: readonly AnyRole[];
+  readonly #application: Application;
   readonly #options: Options;
   readonly #port: number;
   readonly #httpPort: number;
@@ -34,20 +40,21 @@ export class OneInstance implements AsyncDisposable {
   /** Codes with which it has ended by itself. */
   readonly ended: number[] = [];
 
-  private constructor(roles: readonly AnyRole[], ports: readonly number[], options: Options) {
-    this.#roles = roles;
+  private constructor(application: Application, ports: readonly number[], options: Options) {
+    this.#application = application;
     this.#options = options;
     [this.#port = 0, this.#httpPort = 0] = ports;
   }
 
   /** Running, with those roles enabled. */
   static async start(
-    roles: readonly AnyRole[],
+    given: Application | Application['roles'],
     enabled: readonly string[],
     options: Options = {},
     sections: Sections = {},
   ): Promise<OneInstance> {
-    const one = new OneInstance(roles, await freePorts(2), options);
+    const application = 'roles' in given ? given : { roles: given };
+    const one = new OneInstance(application, await freePorts(2), options);
     try {
       await one.run();
       const answer = await one.enable(enabled, sections);
@@ -94,7 +101,7 @@ export class OneInstance implements AsyncDisposable {
     this.#instance = await Instance.start({
       settings: options,
       application,
-      roles: this.#roles,
+      ...this.#application,
       logger: silentLogger,
       onEnd: (code) => this.ended.push(code),
     });

@@ -1,3 +1,4 @@
+import type { AuthBackend } from '../auth/auth-backend.ts';
 import type { AnyRole } from '../roles/api/define-role.ts';
 import { type Answer, COOKIE, OneInstance } from './one-instance.ts';
 
@@ -9,6 +10,7 @@ export interface StartInstanceOptions {
   readonly sections?: Readonly<Record<string, unknown>>;
   /** As those of `runCluster`. */
   readonly options?: Readonly<Record<string, string | number | boolean>>;
+  readonly authBackend?: AuthBackend;
 }
 
 export interface StartedInstance extends AsyncDisposable {
@@ -31,8 +33,9 @@ export async function startInstance({
   enabled = roles.map(({ name }) => name),
   sections,
   options,
+  authBackend,
 }: StartInstanceOptions): Promise<StartedInstance> {
-  const one = await OneInstance.start(roles, enabled, options, sections);
+  const one = await OneInstance.start({ roles, authBackend }, enabled, options, sections);
   const stop = (): Promise<void> => one[Symbol.asyncDispose]();
   return {
     url: one.url,
