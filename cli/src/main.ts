@@ -10,6 +10,7 @@ import type { DumpOptions, VerifyOptions } from './commands/log.ts';
 import type { StatusOptions } from './commands/status.ts';
 import type { UpOptions } from './commands/up.ts';
 import { shareCompileCache } from './compile-cache.ts';
+import { addConfigCommands } from './config-commands.ts';
 import { openConsole } from './console.ts';
 import { warmUpInstances } from './embedded/warm-up.ts';
 import { addFailoverCommands } from './failover-commands.ts';
@@ -88,6 +89,7 @@ function buildProgram(): Command {
   addFailoverCommands(program, console, stateOption);
   addRebalanceCommands(program, console, stateOption);
   addSchemaCommands(program, console, stateOption);
+  addConfigCommands(program, console, stateOption);
   addLogCommands(program);
   return program;
 }

@@ -26,14 +26,15 @@ const HELP: Readonly<Record<string, string>> = {
 };
 
 export async function callAdmin<T extends z.ZodType>(
-  { url, cookie }: AdminTarget,
+  target: AdminTarget,
   { method, path, body, text = textOf(body), answer }: AdminCall<T>,
 ): Promise<z.output<T>> {
+  const { url } = target;
   const response = await send(url, path, {
     method,
     signal: AbortSignal.timeout(TIMEOUT_MS),
     headers: {
-      authorization: `Basic ${Buffer.from(`admin:${cookie}`).toString('base64')}`,
+      authorization: authorizationOf(target),
       ...(text === undefined
         ? {}
         : { 'content-type': `application/${body === undefined ? 'yaml' : 'json'}` }),
@@ -48,6 +49,38 @@ export async function callAdmin<T extends z.ZodType>(
   throw new CommandError(
     `${url}${path} gives an answer that this command does not know: is it the HTTP port of an instance, of the same version?`,
   );
+}
+
+/** The body of a route that sends server-sent events. */
+export async function openAdminStream(
+  target: AdminTarget,
+  path: string,
+  lastEventId?: string,
+): Promise<ReadableStream<Uint8Array>> {
+  const resume = lastEventId === undefined ? {} : { 'last-event-id': lastEventId };
+  const headers = { authorization: authorizationOf(target), ...resume };
+  const response = await send(target.url, path, { headers });
+  const isStream = response.headers.get('content-type')?.startsWith('text/event-stream') === true;
+  if (isStream && response.body !== null) return response.body;
+  throw refusal(
+    `${target.url}${path}`,
+    response.status,
+    await response.json().catch(() => undefined),
+  );
+}
+
+export function withQuery(
+  path: string,
+  query: Readonly<Record<string, string | number | undefined>>,
+): string {
+  const search = new URLSearchParams();
+  for (const [name, value] of Object.entries(query))
+    if (value !== undefined) search.set(name, String(value));
+  return search.size === 0 ? path : `${path}?${search.toString()}`;
+}
+
+function authorizationOf({ cookie }: AdminTarget): string {
+  return `Basic ${Buffer.from(`admin:${cookie}`).toString('base64')}`;
 }
 
 function textOf(body: unknown): string | undefined {

@@ -1,7 +1,10 @@
 /** The admin API of an instance, over its services. */
 
-import type { ConfigService } from '../config/config-service.ts';
+import { requireRightToPatch } from '../auth/core/config-rights.ts';
+import { COOKIE_HOLDER, hasRight, type Identity } from '../auth/core/identity.ts';
+import type { ConfigService, PatchResult } from '../config/config-service.ts';
 import { topologyOf } from '../config/core/read-sections.ts';
+import { maskSections } from '../config/core/secret-sections.ts';
 import { withoutSecrets, withStoredSecrets } from '../config/core/secrets.ts';
 import { editFailover, type FailoverPatch } from '../config/core/topology/edit-topology.ts';
 import { planReplacement, renderUserSections } from '../config/user-sections.ts';
@@ -20,6 +23,7 @@ import type {
   PrepareAnswer,
   PrepareRequest,
 } from '../contract/two-phase.ts';
+import type { Events } from '../events/events.ts';
 import { failoverOverview } from '../failover/failover-overview.ts';
 import { type PauseAnswer, pauseFailover } from '../failover/failover-pause.ts';
 import {
@@ -35,9 +39,14 @@ import type { RoleHost } from '../roles/role-host.ts';
 import { type RebalancerApi, rebalancerApi } from '../sharding/rebalancer/rebalancer-api.ts';
 import type { RebalancerService } from '../sharding/rebalancer/rebalancer-service.ts';
 import { type VshardGroupsApi, vshardGroupsApi } from '../sharding/vshard-groups.ts';
+import type { ConfigApi } from './config/config-api.ts';
 import { refuseHarm } from './refuse-harm.ts';
 
 export interface AdminApi {
+  /** The same API for `caller`: config changes are checked against their rights and carry their name. */
+  as(caller: Identity): AdminApi;
+  readonly config: ConfigApi;
+  readonly events: Events;
   readonly vshardGroups: VshardGroupsApi;
   readonly rebalancer: RebalancerApi;
   status(): Promise<InstanceStatus>;
@@ -54,7 +63,7 @@ export interface AdminApi {
   editFailover(patch: FailoverPatch): Promise<FailoverConfig>;
   /** Who leads each replica set, as its instances say. */
   failoverStatus(): Promise<FailoverOverview>;
-  /** User sections as one YAML map. */
+  /** User sections as one YAML map. Values from Secrets are masked, except for admins. */
   renderUserSections(): string;
   /** Replaces all user sections, and returns the names of those that no longer exist. */
   replaceUserSections(yaml: string): Promise<{ readonly removed: readonly string[] }>;
@@ -74,6 +83,8 @@ export interface AdminServiceOptions {
   readonly name: string;
   readonly uuid: string;
   readonly config: ConfigService;
+  readonly configApi: ConfigApi;
+  readonly events: Events;
   readonly roles: RoleHost;
   readonly peers: Peers;
   readonly clock: Clock;
@@ -86,9 +97,25 @@ export interface AdminServiceOptions {
 }
 
 export function buildAdminApi(options: AdminServiceOptions): AdminApi {
+  const topology = (): Topology => topologyOf(options.config.active);
+  return apiFor(COOKIE_HOLDER, options, new PromotionService({ ...options, topology }));
+}
+
+function apiFor(
+  caller: Identity,
+  options: AdminServiceOptions,
+  promotions: PromotionService,
+): AdminApi {
   const { config, roles } = options;
   const topology = (): Topology => topologyOf(config.active);
-  const promotions = new PromotionService({ ...options, topology });
+  const commit = (
+    patch: ConfigPatch,
+    message: string,
+    base?: ConfigVersion,
+  ): Promise<PatchResult> => {
+    requireRightToPatch(caller, config.active?.sections ?? {}, patch);
+    return config.patch(patch, { author: caller.name, message, ...(base && { base }) });
+  };
   const internal = async (method: string, body: unknown): Promise<unknown> =>
     options.handlers().get(method)?.(body);
   const ofReplicaSet = async (method: string, body: unknown): Promise<unknown> => {
@@ -98,13 +125,15 @@ export function buildAdminApi(options: AdminServiceOptions): AdminApi {
   const change: AdminApi['patch'] = async (patch, message, base) => {
     const wanted = withStoredSecrets(patch, config.active?.sections ?? {});
     await refuseHarm(options, wanted);
-    const made = base === undefined ? {} : { base };
-    const { config: version } = await config.patch(wanted, { author: 'admin', message, ...made });
+    const { config: version } = await commit(wanted, message, base);
     await appliedHere(options);
     return version;
   };
   const vshardGroups = vshardGroupsApi({ config, change });
   return {
+    as: (other) => apiFor(other, options, promotions),
+    config: options.configApi,
+    events: options.events,
     vshardGroups,
     rebalancer: rebalancerApi({ rebalancer: options.rebalancer, groups: vshardGroups }),
     status: options.status,
@@ -129,14 +158,14 @@ export function buildAdminApi(options: AdminServiceOptions): AdminApi {
       if (config.active === undefined) throw new ClusterError('CONFIG_MISSING');
       return failoverOverview(options.peers, topology());
     },
-    renderUserSections: () => renderUserSections(config.active?.sections ?? {}),
+    renderUserSections: () => {
+      const sections = config.active?.sections ?? {};
+      return renderUserSections(hasRight(caller, 'admin') ? sections : maskSections(sections));
+    },
     replaceUserSections: async (yaml) => {
       const before = config.active?.sections ?? {};
-      const patch = planReplacement(before, yaml);
-      await config.patch(patch, {
-        author: 'admin',
-        message: `sections replaced through ${options.name}`,
-      });
+      const patch = withStoredSecrets(planReplacement(before, yaml), before);
+      await commit(patch, `sections replaced through ${options.name}`);
       const after = config.active?.sections ?? {};
       const removed = Object.keys(before).filter(
         (name) => patch[name] === null && !Object.hasOwn(after, name),

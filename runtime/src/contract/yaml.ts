@@ -5,9 +5,12 @@
  * Any input may hold a password, so an error gives a position and a cause but never quotes the input.
  */
 import {
+  type Alias,
   type Document,
   type ErrorCode,
   isCollection,
+  isMap,
+  isNode,
   isPair,
   isScalar,
   LineCounter,
@@ -44,8 +47,10 @@ export type YamlKind = 'json' | 'manifest' | 'options' | 'schema';
 
 const QUOTE = 'put the value in quotes';
 const NOT_UTF8 = 'the encoding is not UTF-8 (Windows-1252, perhaps)';
-/** Enough for one anchor shared by every instance of a cluster, and too few for an exponential expansion. */
-const ALIASES_MAX = 1000;
+/** Characters that aliases may add to a document: enough for one anchor shared by every instance of a cluster. */
+const EXPANSION_MAX = 2_000_000;
+/** What an alias counts at least, which allows 5000 of them. */
+const ALIAS_LENGTH_MIN = 400;
 const FILE_MODE_KEYS: readonly unknown[] = ['defaultMode', 'mode'];
 
 /** The parser's own messages quote the input. */
@@ -54,7 +59,6 @@ const CAUSES: Partial<Record<ErrorCode, string>> = {
   BAD_INDENT: 'the indentation is wrong, or a bracket is not closed',
   BAD_SCALAR_START: `a value starts with a reserved character; ${QUOTE}`,
   BLOCK_AS_IMPLICIT_KEY: 'the indentation is wrong, or a value that contains ": " needs quotes',
-  DUPLICATE_KEY: 'a key appears twice',
   MISSING_CHAR: 'a quote, bracket, comma, colon or space is missing',
   MULTILINE_IMPLICIT_KEY: 'a key must be followed by a colon and a space',
   RESOURCE_EXHAUSTION: 'it is nested too deeply',
@@ -101,7 +105,8 @@ export function loadYamlDocuments(input: string | Uint8Array, kind: YamlKind): u
       prettyErrors: false,
       logLevel: 'silent',
       lineCounter,
-      uniqueKeys: isSameKey,
+      // The parser's own check takes quadratic time.
+      uniqueKeys: false,
     });
     return documents.map((document) => toValue(document, { kind, isDamaged, fail }));
   } catch (error) {
@@ -139,13 +144,8 @@ function encodingOf([first, second, third, fourth]: Uint8Array): string {
   return second === 0 || (first === 0xff && second === 0xfe) ? 'utf-16le' : 'utf-8';
 }
 
-function isSameKey(a: Node, b: Node): boolean {
-  return isScalar(a) && isScalar(b) && typeof a.value !== 'symbol' && a.source === b.source;
-}
-
 function causeOfThrown(error: unknown): string {
   if (error instanceof RangeError) return 'it is nested too deeply';
-  if (error instanceof ReferenceError) return `aliases expand more than ${ALIASES_MAX} times`;
   return 'a merge key ("<<") must refer to a map or a list of maps';
 }
 
@@ -167,23 +167,55 @@ function toValue(document: Document.Parsed, reading: Reading): unknown {
       CAUSES[error.code] ?? `unexpected character; if it is text, ${QUOTE}`,
     );
   }
-  const anchors = new Set<string | undefined>();
+  const anchors = new Map<string | undefined, Node>();
+  const expand = expansionCounter(reading);
   visit(document, {
-    Alias(_key, alias) {
-      if (anchors.has(alias.source)) return;
+    Alias(_key, alias, path) {
+      const anchor = anchors.get(alias.source);
+      if (anchor !== undefined) return expand(alias, anchor, path);
       reading.fail(
         offsetOf(alias),
         `a value that starts with "*" refers to no anchor; if it is text, ${QUOTE}`,
       );
     },
     Value(key, node, path) {
-      anchors.add(node.anchor);
+      anchors.set(node.anchor, node);
+      checkKeys(node, reading);
       if (isStrict && key === 'key') readKey(node, reading);
       else if (isStrict && isScalar(node)) readValue(node, path.at(-1), reading);
       else if (isScalar(node) && isSafeBigint(node.value)) node.value = Number(node.value);
     },
   });
-  return document.toJS({ maxAliasCount: ALIASES_MAX });
+  return document.toJS({ maxAliasCount: -1 });
+}
+
+/** Measures what aliases and merge keys would expand to, before anything is expanded. Call it in document order. */
+function expansionCounter(
+  reading: Reading,
+): (alias: Alias, anchor: Node, path: readonly unknown[]) => void {
+  const addedWithin = new Map<unknown, number>();
+  let total = 0;
+  return (alias, anchor, path) => {
+    if (path.includes(anchor))
+      reading.fail(offsetOf(alias), 'an alias is inside its own anchor, so the value holds itself');
+    const written = (anchor.range?.[1] ?? 0) - offsetOf(anchor);
+    const added = Math.max(written, ALIAS_LENGTH_MIN) + (addedWithin.get(anchor) ?? 0);
+    total += added;
+    if (total > EXPANSION_MAX) reading.fail(offsetOf(alias), 'aliases expand too much');
+    for (const outer of path) {
+      if (isNode(outer)) addedWithin.set(outer, (addedWithin.get(outer) ?? 0) + added);
+    }
+  };
+}
+
+function checkKeys(node: Node, reading: Reading): void {
+  if (!isMap(node)) return;
+  const seen = new Set<string | undefined>();
+  for (const { key } of node.items) {
+    if (!isScalar(key) || typeof key.value === 'symbol') continue;
+    if (seen.has(key.source)) reading.fail(offsetOf(key), 'a key appears twice');
+    seen.add(key.source);
+  }
 }
 
 function isSafeBigint(value: unknown): boolean {

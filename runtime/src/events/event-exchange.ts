@@ -6,8 +6,8 @@ import { z } from 'zod';
 import { type ClusterEvent, clusterEventSchema } from '../contract/events.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { Random } from '../foundation/random.ts';
-import type { InternalHandler, InternalHandlers, Peers } from '../net/peers.ts';
 import { WakeUp } from '../foundation/wake-up.ts';
+import type { InternalHandler, InternalHandlers, Peers } from '../net/peers.ts';
 import type { Timeline } from './core/timeline.ts';
 
 export interface ExchangeOptions {

@@ -6,14 +6,22 @@
 import type { FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
 import { buildAdminApi } from '../admin/admin-service.ts';
+import { ConfigAdmin } from '../admin/config/config-admin.ts';
 import { refuseHarm } from '../admin/refuse-harm.ts';
 import { ANONYMOUS } from '../auth/core/identity.ts';
 import { VSHARD_STORAGE } from '../built-in-roles/built-in-roles.ts';
 import { ConfigService } from '../config/config-service.ts';
-import { rolesAskedOf, stateProviderOf, topologyOf } from '../config/core/read-sections.ts';
+import {
+  enabledParticipants,
+  rolesAskedOf,
+  stateProviderOf,
+  topologyOf,
+} from '../config/core/read-sections.ts';
 import type { ClusterConfig } from '../contract/cluster-config.ts';
 import type { InstanceIdentity } from '../contract/identity.ts';
 import { statusFor } from '../contract/instance-status.ts';
+import { leaderEvent, watchRebalancer } from '../events/cluster-watch.ts';
+import { EventService } from '../events/event-service.ts';
 import { ThreadRenewals } from '../failover/lease/adapters/thread-renewals.ts';
 import { systemClock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
@@ -37,6 +45,8 @@ import { orderMigrations } from '../schema/migrations/core/order-migrations.ts';
 import { Credentials } from '../server/adapters/credentials.ts';
 import { HttpListener } from '../server/adapters/http-listener.ts';
 import { adminRoutes } from '../server/http/admin-routes.ts';
+import { configRoutes } from '../server/http/config-routes.ts';
+import { eventRoutes } from '../server/http/event-routes.ts';
 import { buildHttpApp } from '../server/http/http-app.ts';
 import { internalRoutes } from '../server/http/internal-routes.ts';
 import { type RoleRoutes, sameRoutes } from '../server/http/role-routes.ts';
@@ -97,6 +107,8 @@ export class Instance {
   readonly #listener: HttpListener;
   readonly #tasks: TaskRegistry;
   readonly #config: ConfigService;
+  readonly #configAdmin: ConfigAdmin;
+  readonly #events: EventService;
   readonly #services: RoleServices;
   readonly #roles: RoleHost;
   readonly #lifecycle: InstanceLifecycle;
@@ -169,6 +181,15 @@ export class Instance {
     this.#roles = this.#services.host;
     this.#lifecycle = this.#buildLifecycle();
     this.#config = this.#buildConfig();
+    this.#configAdmin = new ConfigAdmin({
+      uuid: this.#identity.uuid,
+      config: this.#config,
+      roles: this.#roles,
+      peers: this.#peers,
+      clock: systemClock,
+      error: () => this.#lifecycle.state.error,
+    });
+    this.#events = this.#buildEvents();
   }
 
   /** Drains clients, hands leadership over, stops roles, closes the disk. */
@@ -187,6 +208,7 @@ export class Instance {
     await this.#replicaSet?.release();
     await this.#membership.leave();
     await this.#roles.stopAll();
+    await this.#events.leave();
     await clientsGone;
     await Promise.all([this.#binaryPort?.close(GRACE_MS), this.#listener.close(GRACE_MS)]);
     // A role that never ends keeps the task that applies it.
@@ -196,6 +218,7 @@ export class Instance {
     await this.#config.close();
     this.#links.close();
     await this.#peers.close();
+    await this.#events.close();
     await last?.();
     await this.#lock.release();
   }
@@ -203,6 +226,7 @@ export class Instance {
   async #open(): Promise<void> {
     await this.#rebuildHttp();
     this.#tasks.run('gossip', (signal) => this.#membership.service.run(signal));
+    await this.#events.open();
     let fault: string | undefined;
     try {
       await this.#config.open();
@@ -236,6 +260,27 @@ export class Instance {
     });
   }
 
+  #buildEvents(): EventService {
+    const { uuid } = this.#identity;
+    return new EventService({
+      name: () => {
+        const own = topologyOf(this.#config.active).servers[uuid];
+        return typeof own === 'object' ? own.alias : this.#settings.instanceName;
+      },
+      disk: this.#disk,
+      peers: this.#peers,
+      clock: systemClock,
+      random: systemRandom,
+      logger: this.#logger,
+      tasks: this.#tasks,
+      addresses: () => {
+        if (!this.#membership.capabilities.has('config-files')) return [];
+        const all = enabledParticipants(topologyOf(this.#config.active));
+        return all.filter((peer) => peer.uuid !== uuid).map(({ httpUri }) => httpUri);
+      },
+    });
+  }
+
   #buildConfig(): ConfigService {
     const { uuid, clusterUuid } = this.#identity;
     return new ConfigService({
@@ -250,13 +295,16 @@ export class Instance {
       hooks: {
         mayPrepare: () => this.#lifecycle.mayPrepare(),
         validate: (next, previous) => this.#validate(next, previous),
-        onCommitted: (next) => {
+        onCommitted: (next, previous) => {
+          this.#events.configCommitted(next, previous);
           this.#membership.configure(next);
           this.#held.report();
           return this.#lifecycle.committed(next);
         },
         openProvider: createStateProvider,
         canChangeProvider: () => this.#membership.capabilities.has('provider-change'),
+        canNestSections: () => this.#membership.capabilities.has('config-files'),
+        amend: (patch, active) => this.#roles.amend(patch, active.sections),
         knownRoles: () => this.#roles.knownRoles,
         storesBuckets: (roles) => this.#roles.enabled(roles).includes(VSHARD_STORAGE),
       },
@@ -299,7 +347,15 @@ export class Instance {
       openRenewals: (provider) => new ThreadRenewals(provider),
       reporter: this.#held,
       onOpen: () => this.#openBinaryPort(replicaSet),
-      onWritableChange: () => this.#lifecycle.leadershipChanged(),
+      onWritableChange: () => {
+        this.#lifecycle.leadershipChanged();
+        if (!replicaSet.isWritable) return;
+        const topology = topologyOf(this.#config.active);
+        this.#events.record(
+          leaderEvent(topology, this.#identity.uuid, replicaSet.storage.promisedTerm),
+        );
+      },
+      onRebalancerRound: watchRebalancer(this.#events),
       onLeadersChange: () => this.#services.leadersChanged(),
       isReady: () => this.#health().isReady,
       fatal: (error) => this.#fatal(error),
@@ -332,6 +388,8 @@ export class Instance {
         async (body) => statusFor(await this.#status(), extendedSchema.safeParse(body).success),
       ],
       ['rpc.call', this.#services.rpc.handle],
+      ...this.#configAdmin.handlers(),
+      ...this.#events.handlers(),
     ]);
     return this.#methods;
   }
@@ -356,6 +414,8 @@ export class Instance {
       name: this.#settings.instanceName,
       uuid: this.#identity.uuid,
       config: this.#config,
+      configApi: this.#configAdmin,
+      events: this.#events,
       roles: this.#roles,
       peers: this.#peers,
       clock: systemClock,
@@ -366,8 +426,10 @@ export class Instance {
       onExpelled: (config) => this.#expelled(config),
     });
     const guarded: FastifyPluginAsync[] = [
-      adminRoutes(() => admin),
-      shardingRoutes(admin),
+      adminRoutes((caller) => (caller === undefined ? admin : admin.as(caller))),
+      shardingRoutes((caller) => admin.as(caller)),
+      configRoutes(admin.config),
+      eventRoutes(admin.events),
       internalRoutes(this.#internalCalls),
       schemaRoutes(this.#services),
     ];
@@ -377,6 +439,7 @@ export class Instance {
         identify: (request) =>
           this.#credentials.identify(request.headers.authorization) ?? ANONYMOUS,
         guarded,
+        auditLog: this.#events,
         open: [
           healthRoutes(() => this.#readiness()),
           metricsRoutes({

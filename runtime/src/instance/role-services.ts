@@ -112,7 +112,7 @@ export class RoleServices {
     this.schema = new ClusterSchema({
       ...common,
       sections: () => config()?.sections,
-      patch: (patch, message) => options.config().patch(patch, { author: 'schema', message }),
+      patch: (patch, message, author) => options.config().patch(patch, { author, message }),
       applied: () =>
         appliedHere({ clock: systemClock, config: options.config(), roles: this.host }),
     });

@@ -4,7 +4,13 @@
  */
 import { patchSections } from '../../config/core/apply-patch.ts';
 import { sameJson } from '../../config/core/canonical-json.ts';
-import { type Sections, type Topology, topologySchema } from '../../contract/cluster-config.ts';
+import { secretNames } from '../../config/core/secret-sections.ts';
+import {
+  ORIGINS_SECTION,
+  type Sections,
+  type Topology,
+  topologySchema,
+} from '../../contract/cluster-config.ts';
 import type { ConfigPatch } from '../../contract/two-phase.ts';
 import { hasRight, type Identity, requireRight } from './identity.ts';
 
@@ -19,7 +25,8 @@ export function requireRightToPatch(caller: Identity, before: Sections, patch: C
 }
 
 function adminAction(before: Sections, after: Sections): string | undefined {
-  const section = ['auth', 'users_acl'].find((name) => !sameJson(before[name], after[name]));
+  const guarded = ['auth', 'users_acl', ORIGINS_SECTION, ...secretNames(before)];
+  const section = guarded.find((name) => !sameJson(before[name], after[name]));
   if (section !== undefined) return `Changing the section "${section}"`;
   const { data: present } = topologySchema.safeParse(before['topology'] ?? {});
   const { data: wanted } = topologySchema.safeParse(after['topology'] ?? {});

@@ -51,7 +51,11 @@ export function editFiles(sections: Sections, given: readonly FileEdit[], prune 
  * The application's files of `old`, with the system's and the operator's as they are now. The sections in `secret`
  * are not restored: without their origin they would no longer be masked.
  */
-export function restoreFiles(sections: Sections, old: Sections, secret: ReadonlySet<string>): Sections {
+export function restoreFiles(
+  sections: Sections,
+  old: Sections,
+  secret: ReadonlySet<string>,
+): Sections {
   const isFixed = fixedIn(sections);
   const stays = (file: TreeFile): boolean => isFixed(file) || secret.has(file.section);
   const kept = [...treeOf(sections).values()].filter(stays);
@@ -85,7 +89,9 @@ function effectiveEdits(sections: Sections, edits: readonly FileEdit[]): readonl
   const changed = edits.filter((edit) => !isAsRead(edit));
   const length = changed.reduce((sum, { content }) => sum + (content?.length ?? 0), 0);
   if (length <= CONTENT_LENGTH_MAX) return changed;
-  throw tooLarge(`The changed files have ${length} characters; the limit is ${CONTENT_LENGTH_MAX}.`);
+  throw tooLarge(
+    `The changed files have ${length} characters; the limit is ${CONTENT_LENGTH_MAX}.`,
+  );
 }
 
 function checkPath(path: string): void {
@@ -106,7 +112,10 @@ function readFile({ path, content }: FileEdit): TreeFile | undefined {
   if (parsed.kind === 'invalid') throw invalid(path, parsed.reason);
   const { value } = parsed;
   if (value === null || typeof value === 'string') {
-    throw invalid(path, 'must hold a map, a list, a number or a boolean; write {} for an empty one');
+    throw invalid(
+      path,
+      'must hold a map, a list, a number or a boolean; write {} for an empty one',
+    );
   }
   const source = content.replace(/^\uFEFF/, '');
   return { section, value, source: source === renderYaml(value) ? undefined : source };

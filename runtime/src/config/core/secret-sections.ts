@@ -24,7 +24,9 @@ export function mapMembers(value: Json, change: (member: Json, key: string) => J
 /** For each section that the operator manages, where it takes it from. */
 export function originsOf(sections: Sections): ReadonlyMap<string, string> {
   const origins = [...membersOf(sections[ORIGINS_SECTION])];
-  return new Map(origins.filter((entry): entry is [string, string] => typeof entry[1] === 'string'));
+  return new Map(
+    origins.filter((entry): entry is [string, string] => typeof entry[1] === 'string'),
+  );
 }
 
 /** Names of the sections that come from a Secret in any of the configs. */

@@ -1,18 +1,20 @@
 /**
  * Passwords in the config: shown as a mask, and a mask that is sent back stands for the stored one.
  *
- * There is one: that of the state provider. Works on sections as they are, because they may come from outside.
+ * They are the state provider's, and the values of sections from Secrets. Works on sections as they are, because they may come from outside.
  */
 import type { ClusterConfig, Sections } from '../../contract/cluster-config.ts';
 import type { Json } from '../../contract/json.ts';
 import type { ConfigPatch } from '../../contract/two-phase.ts';
+import { MASK, maskSections, unmaskSections } from './secret-sections.ts';
 
-export const MASK = '******';
+export { MASK };
 
 const PATH = ['failover', 'state_provider', 'password'] as const;
 
 /** For people: without the passwords. */
-export function withoutSecrets(config: ClusterConfig): ClusterConfig {
+export function withoutSecrets(stored: ClusterConfig): ClusterConfig {
+  const config = { ...stored, sections: maskSections(stored.sections) };
   const topology = config.sections['topology'];
   const password = valueAt(topology);
   if (topology === undefined || typeof password !== 'string' || password === '') return config;
@@ -20,7 +22,8 @@ export function withoutSecrets(config: ClusterConfig): ClusterConfig {
 }
 
 /** A mask without a stored password stays one: validation refuses it. */
-export function withStoredSecrets(patch: ConfigPatch, sections: Sections): ConfigPatch {
+export function withStoredSecrets(given: ConfigPatch, sections: Sections): ConfigPatch {
+  const patch = unmaskSections(given, sections);
   const topology = patch['topology'];
   const stored = valueAt(sections['topology']);
   if (topology === undefined || topology === null || valueAt(topology) !== MASK) return patch;

@@ -1,7 +1,11 @@
 /** The events of one config commit. Every instance derives the same ones, so they need not be sent. */
 import { changedPaths, treeOf } from '../../config/core/file-tree.ts';
 import { topologyOf, vshardGroupsOf } from '../../config/core/read-sections.ts';
-import { type ClusterConfig, ORIGINS_SECTION, type Topology } from '../../contract/cluster-config.ts';
+import {
+  type ClusterConfig,
+  ORIGINS_SECTION,
+  type Topology,
+} from '../../contract/cluster-config.ts';
 import type { ClusterEvent } from '../../contract/events.ts';
 
 type Fact = Pick<ClusterEvent, 'kind' | 'message' | 'details'> & { readonly instance?: string };
@@ -33,7 +37,11 @@ function commitFact({ meta, sections }: ClusterConfig, previous?: ClusterConfig)
   const files = changedPaths(treeOf(previous?.sections ?? {}), treeOf(sections))
     .filter((path) => path !== `${ORIGINS_SECTION}.yml`)
     .join(', ');
-  const parts = [`Config version ${meta.version}`, files && ` (${files})`, meta.message && `: ${meta.message}`];
+  const parts = [
+    `Config version ${meta.version}`,
+    files && ` (${files})`,
+    meta.message && `: ${meta.message}`,
+  ];
   return { kind: 'config.changed', message: parts.join(''), details: { files } };
 }
 

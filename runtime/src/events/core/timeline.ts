@@ -37,7 +37,9 @@ export class Timeline {
 
   /** Oldest first. */
   all(): ClusterEvent[] {
-    return [...this.#pools.values()].flat().sort((a, b) => (positionOf(a) < positionOf(b) ? -1 : 1));
+    return [...this.#pools.values()]
+      .flat()
+      .sort((a, b) => (positionOf(a) < positionOf(b) ? -1 : 1));
   }
 
   /** Counts arrivals. */

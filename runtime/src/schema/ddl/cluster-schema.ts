@@ -18,7 +18,7 @@ const previewSchema = z.object({ spaces: z.array(z.string()), sequences: z.array
 
 export interface ClusterSchemaOptions extends Leaders {
   readonly sections: () => Sections | undefined;
-  readonly patch: (patch: ConfigPatch, message: string) => Promise<unknown>;
+  readonly patch: (patch: ConfigPatch, message: string, author: string) => Promise<unknown>;
   /** Resolves when this instance has applied what was patched. */
   readonly applied: () => Promise<void>;
 }
@@ -54,15 +54,15 @@ export class ClusterSchema {
   }
 
   /** One two-phase change: every leader has looked at it before any instance has it. */
-  async set(schema: unknown): Promise<void> {
+  async set(schema: unknown, author = 'schema'): Promise<void> {
     const text = asText(schema);
     const patch: ConfigPatch = { [`${SCHEMA_SECTION}.yml`]: null, [SCHEMA_SECTION]: text };
-    await this.#options.patch(patch, 'the schema was changed');
+    await this.#options.patch(patch, 'the schema was changed', author);
   }
 
   /** The same, and waits until it is applied here: not for a role that is being applied itself. */
-  async apply(schema: unknown): Promise<void> {
-    await this.set(schema);
+  async apply(schema: unknown, author?: string): Promise<void> {
+    await this.set(schema, author);
     await this.#options.applied();
   }
 

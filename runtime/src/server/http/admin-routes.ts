@@ -2,7 +2,8 @@
 import type { FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
 import type { AdminApi } from '../../admin/admin-service.ts';
-import { needs } from '../../auth/route-rights.ts';
+import type { Identity } from '../../auth/core/identity.ts';
+import { callerOf, needs } from '../../auth/route-rights.ts';
 import { withoutSecrets } from '../../config/core/secrets.ts';
 import {
   type ClusterConfig,
@@ -54,7 +55,10 @@ const patchSchema = z.strictObject({
   base: configVersionSchema.optional(),
 });
 
-export function adminRoutes(api: () => AdminApi): FastifyPluginAsync {
+/** With a caller, config changes are checked against their rights and carry their name. */
+type ApiFor = (caller?: Identity) => AdminApi;
+
+export function adminRoutes(api: ApiFor): FastifyPluginAsync {
   return async (app) => {
     const body = { bodyLimit: ADMIN_BODY_BYTES_MAX };
     app.get<{ Querystring: { extended?: string } }>(
@@ -75,7 +79,7 @@ export function adminRoutes(api: () => AdminApi): FastifyPluginAsync {
     app.get('/admin/failover', needs('read'), async () => api().failover());
     app.get('/admin/failover/status', needs('read'), async () => api().failoverStatus());
     app.patch('/admin/failover', needs('write'), async (request) =>
-      api().editFailover(parseBody(failoverPatchSchema, request.body)),
+      api(callerOf(request)).editFailover(parseBody(failoverPatchSchema, request.body)),
     );
     app.post('/admin/twophase/prepare', { ...body, ...needs('cluster') }, async (request) =>
       api().prepare(parseBody(prepareRequestSchema, request.body)),
@@ -104,7 +108,7 @@ export function adminRoutes(api: () => AdminApi): FastifyPluginAsync {
     );
     app.patch('/admin/config', { ...body, ...needs('write') }, async (request) => {
       const { sections, message, base } = parseBody(patchSchema, request.body);
-      return api().patch(sections, message, base);
+      return api(callerOf(request)).patch(sections, message, base);
     });
     await app.register(yamlConfigRoutes(api));
   };
@@ -137,22 +141,24 @@ function forceOf(
 }
 
 /** `GET` and `PUT /admin/config`: all user sections as one YAML map; JSON is YAML as well. */
-function yamlConfigRoutes(api: () => AdminApi): FastifyPluginAsync {
+function yamlConfigRoutes(api: ApiFor): FastifyPluginAsync {
   return async (app) => {
     acceptTextBodies(app);
-    app.get('/admin/config', needs('read'), async (_request, reply) => {
+    app.get('/admin/config', needs('read'), async (request, reply) => {
       requireConfig(api().clusterConfig());
       return reply
         .type('application/yaml')
         .header('content-disposition', 'attachment; filename="config.yml"')
-        .send(api().renderUserSections());
+        .send(api(callerOf(request)).renderUserSections());
     });
     app.put(
       '/admin/config',
       { bodyLimit: ADMIN_BODY_BYTES_MAX, ...needs('write') },
       async (request) => {
         requireConfig(api().clusterConfig());
-        return api().replaceUserSections(typeof request.body === 'string' ? request.body : '');
+        return api(callerOf(request)).replaceUserSections(
+          typeof request.body === 'string' ? request.body : '',
+        );
       },
     );
   };

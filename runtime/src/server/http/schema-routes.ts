@@ -1,6 +1,6 @@
 /** `/admin/schema`: the schema of the cluster as YAML; JSON is YAML as well. `/admin/migrations`: how far they are. */
 import type { FastifyPluginAsync } from 'fastify';
-import { needs } from '../../auth/route-rights.ts';
+import { callerOf, needs } from '../../auth/route-rights.ts';
 import type { MigrationsOverview } from '../../contract/migrations.ts';
 import type { ClusterSchema } from '../../schema/ddl/cluster-schema.ts';
 import { ADMIN_BODY_BYTES_MAX } from './http-app.ts';
@@ -21,7 +21,7 @@ export function schemaRoutes(api: SchemaApi): FastifyPluginAsync {
       reply.type('application/yaml').send(schema.text),
     );
     app.put('/admin/schema', { ...body, ...needs('write') }, async (request) => {
-      await schema.apply(textOf(request.body));
+      await schema.apply(textOf(request.body), callerOf(request).name);
       return {};
     });
     app.post('/admin/schema/check', { ...body, ...needs('read') }, async (request) =>

@@ -1,7 +1,8 @@
 /** The part of the admin API that is about buckets: options of groups of replica sets, and their rebalancing. */
-import type { FastifyPluginAsync } from 'fastify';
+import type { FastifyPluginAsync, FastifyRequest } from 'fastify';
 import { z } from 'zod';
-import { needs } from '../../auth/route-rights.ts';
+import type { Identity } from '../../auth/core/identity.ts';
+import { callerOf, needs } from '../../auth/route-rights.ts';
 import { jsonSchema } from '../../contract/json.ts';
 import { previewRequestSchema } from '../../contract/rebalancer-overview.ts';
 import { pinRequestSchema, unpinRequestSchema } from '../../sharding/rebalancer/pin-buckets.ts';
@@ -18,37 +19,45 @@ const optionsSchema = z.record(z.string(), jsonSchema);
 const remakeSchema = z.strictObject({ group: z.string().default('default') });
 const pauseSchema = z.strictObject({ group: z.string().optional() });
 
-export function shardingRoutes({ vshardGroups, rebalancer }: ShardingApi): FastifyPluginAsync {
+export function shardingRoutes(apiFor: (caller: Identity) => ShardingApi): FastifyPluginAsync {
+  const api = (request: FastifyRequest): ShardingApi => apiFor(callerOf(request));
   return async (app) => {
-    app.get('/admin/vshard-groups', needs('read'), async () => vshardGroups.groups());
-    app.post('/admin/vshard-groups/bootstrap', needs('write'), async () =>
-      vshardGroups.bootstrap(),
+    app.get('/admin/vshard-groups', needs('read'), async (request) =>
+      api(request).vshardGroups.groups(),
+    );
+    app.post('/admin/vshard-groups/bootstrap', needs('write'), async (request) =>
+      api(request).vshardGroups.bootstrap(),
     );
     app.patch<{ Params: { group: string } }>(
       '/admin/vshard-groups/:group',
       needs('write'),
       async (request) =>
-        vshardGroups.edit(request.params.group, parseBody(optionsSchema, request.body)),
+        api(request).vshardGroups.edit(
+          request.params.group,
+          parseBody(optionsSchema, request.body),
+        ),
     );
-    app.get('/admin/rebalancer', needs('read'), async () => rebalancer.overview());
+    app.get('/admin/rebalancer', needs('read'), async (request) =>
+      api(request).rebalancer.overview(),
+    );
     app.post('/admin/rebalancer/plan', needs('read'), async (request) =>
-      rebalancer.preview(parseBody(previewRequestSchema, request.body ?? {})),
+      api(request).rebalancer.preview(parseBody(previewRequestSchema, request.body ?? {})),
     );
     app.post('/admin/rebalancer/remake', needs('admin'), async (request) =>
-      rebalancer.remake(parseBody(remakeSchema, request.body ?? {}).group),
+      api(request).rebalancer.remake(parseBody(remakeSchema, request.body ?? {}).group),
     );
     app.post('/admin/rebalancer/pin', needs('write'), async (request) =>
-      rebalancer.pin(true, parseBody(pinRequestSchema, request.body)),
+      api(request).rebalancer.pin(true, parseBody(pinRequestSchema, request.body)),
     );
     app.post('/admin/rebalancer/unpin', needs('write'), async (request) =>
-      rebalancer.pin(false, parseBody(unpinRequestSchema, request.body ?? {})),
+      api(request).rebalancer.pin(false, parseBody(unpinRequestSchema, request.body ?? {})),
     );
     for (const [path, isPaused] of [
       ['pause', true],
       ['resume', false],
     ] as const) {
       app.post(`/admin/rebalancer/${path}`, needs('write'), async (request) =>
-        rebalancer.pause(isPaused, parseBody(pauseSchema, request.body ?? {}).group),
+        api(request).rebalancer.pause(isPaused, parseBody(pauseSchema, request.body ?? {}).group),
       );
     }
   };

@@ -1,0 +1,187 @@
+/** `tonearm config`: the cluster config as files, through any instance. */
+import {
+  type ConfigFileSet,
+  type ConfigOutcome,
+  configDiffSchema,
+  configFilesSchema,
+  configHistorySchema,
+  configOutcomeSchema,
+  type FileDiff,
+} from '@tonearm/runtime/contract';
+import { z } from 'zod';
+import { CommandError } from '../command-error.ts';
+import type { Console } from '../console.ts';
+import { callAdmin, withQuery } from './admin-client.ts';
+import { type AdminTarget, findTarget, type TargetOptions } from './admin-target.ts';
+import { columns, printable } from './columns.ts';
+import { readConfigFiles, writeConfigFiles } from './config-folder.ts';
+
+export interface OutputOptions extends TargetOptions {
+  readonly output: 'table' | 'json';
+}
+
+export interface GetOptions extends OutputOptions {
+  readonly dir?: string;
+  readonly at?: number;
+  readonly showSecrets?: boolean;
+}
+
+export interface ChangeOptions extends OutputOptions {
+  readonly message?: string;
+  readonly dryRun?: boolean;
+}
+
+export interface ApplyOptions extends ChangeOptions {
+  readonly remove?: readonly string[];
+  readonly prune?: boolean;
+  readonly base?: number;
+}
+
+const USAGE = 2;
+const FILES = '/admin/config/files';
+
+export async function getConfig(
+  path: string | undefined,
+  options: GetOptions,
+  console: Console,
+): Promise<void> {
+  const query = {
+    version: options.at,
+    secrets: options.showSecrets === true ? 'shown' : undefined,
+  };
+  const all = await fetchFiles(await findTarget(options, process.env), query);
+  const { version } = all;
+  const files = all.files.filter(
+    (file) => path === undefined || [path, `${path}.yml`].includes(file.path),
+  );
+  if (path !== undefined && files.length === 0) {
+    throw new CommandError(
+      `version ${version} has no file "${path}": "tonearm config get" lists them`,
+    );
+  }
+  if (options.dir !== undefined) writeConfigFiles(options.dir, files);
+  print({ ...all, files }, options, console, () => {
+    if (options.dir !== undefined)
+      return [`Wrote ${files.length} files of version ${version} to ${options.dir}.`];
+    if (path !== undefined) return files.map(({ content }) => content.replace(/\n$/, ''));
+    const rows = files.map((file) => [file.path, file.managedBy ?? '-']);
+    return [`Version ${version}`, ...columns(['FILE', 'MANAGED BY'], rows)];
+  });
+}
+
+export async function applyConfig(
+  paths: readonly string[],
+  options: ApplyOptions,
+  console: Console,
+): Promise<void> {
+  const { remove = [], prune, message, dryRun } = options;
+  const files = [...readConfigFiles(paths), ...remove.map((path) => ({ path, content: null }))];
+  if (files.length === 0)
+    throw new CommandError('there is no file to apply: name files, a folder, or --remove', USAGE);
+  if (prune === true && paths.length === 0)
+    throw new CommandError('--prune needs the files or the folder to keep', USAGE);
+  const target = await findTarget(options, process.env);
+  const from =
+    options.base === undefined ? undefined : await fetchFiles(target, { version: options.base });
+  const base = from && { version: from.version, checksum: from.checksum };
+  const body = { files, prune, message, dryRun, base };
+  const outcome = await callAdmin(target, {
+    method: 'POST',
+    path: FILES,
+    body,
+    answer: configOutcomeSchema,
+  });
+  print(outcome, options, console, () => describeOutcome(outcome));
+}
+
+export async function rollBack(
+  version: number,
+  options: ChangeOptions,
+  console: Console,
+): Promise<void> {
+  const outcome = await callAdmin(await findTarget(options, process.env), {
+    method: 'POST',
+    path: '/admin/config/rollback',
+    body: { version, message: options.message, dryRun: options.dryRun },
+    answer: configOutcomeSchema,
+  });
+  print(outcome, options, console, () => describeOutcome(outcome));
+}
+
+export async function printHistory(options: OutputOptions, console: Console): Promise<void> {
+  const history = await callAdmin(await findTarget(options, process.env), {
+    method: 'GET',
+    path: '/admin/config/history',
+    answer: configHistorySchema,
+  });
+  const rows = history.versions.map(({ version, time, author, files, message }) => [
+    String(version),
+    time,
+    author,
+    files?.join(', ') ?? '?',
+    message,
+  ]);
+  print(history, options, console, () =>
+    columns(['VERSION', 'TIME', 'AUTHOR', 'FILES', 'MESSAGE'], rows),
+  );
+}
+
+export async function printDiff(
+  range: { readonly from: number | undefined; readonly to: number | undefined },
+  options: OutputOptions,
+  console: Console,
+): Promise<void> {
+  const diff = await callAdmin(await findTarget(options, process.env), {
+    method: 'GET',
+    path: withQuery('/admin/config/diff', range),
+    answer: configDiffSchema,
+  });
+  const same = `Versions ${diff.from} and ${diff.to} have the same files.`;
+  print(diff, options, console, () => (diff.changes.length === 0 ? [same] : linesOf(diff.changes)));
+}
+
+export async function reapply(
+  instances: readonly string[],
+  options: OutputOptions,
+  console: Console,
+): Promise<void> {
+  const answer = await callAdmin(await findTarget(options, process.env), {
+    method: 'POST',
+    path: '/admin/config/reapply',
+    body: instances.length === 0 ? {} : { instances },
+    answer: z.object({ reapplied: z.array(z.string()) }),
+  });
+  print(answer, options, console, () => [`Reapplied on ${answer.reapplied.join(', ')}.`]);
+}
+
+function fetchFiles(
+  target: AdminTarget,
+  query: Parameters<typeof withQuery>[1],
+): Promise<ConfigFileSet> {
+  return callAdmin(target, {
+    method: 'GET',
+    path: withQuery(FILES, query),
+    answer: configFilesSchema,
+  });
+}
+
+function describeOutcome({ version, isApplied, changes, unchecked }: ConfigOutcome): string[] {
+  if (isApplied) return [...linesOf(changes), `Applied as version ${version}.`];
+  if (changes.length === 0) return [`Nothing differs from version ${version}.`];
+  const skipped = unchecked.length === 0 ? [] : [`Not validated on ${unchecked.join(', ')}.`];
+  return [...linesOf(changes), ...skipped, 'The change is valid. Dry run: nothing was applied.'];
+}
+
+function linesOf(changes: readonly FileDiff[]): string[] {
+  return changes.flatMap(({ diff }) => diff.replace(/\n$/, '').split('\n').map(printable));
+}
+
+function print(
+  answer: object,
+  { output }: OutputOptions,
+  console: Console,
+  lines: () => readonly string[],
+): void {
+  for (const line of output === 'json' ? [JSON.stringify(answer, undefined, 2)] : lines())
+    console.line(line);
+}

@@ -1,0 +1,105 @@
+/** `tonearm events`: the timeline, oldest first. */
+import { createInterface } from 'node:readline';
+import { Readable } from 'node:stream';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type ClusterEvent, clusterEventSchema, eventPageSchema } from '@tonearm/runtime/contract';
+import type { Console } from '../console.ts';
+import { callAdmin, openAdminStream, withQuery } from './admin-client.ts';
+import { type AdminTarget, findTarget, type TargetOptions } from './admin-target.ts';
+import { columns, printable } from './columns.ts';
+
+export interface EventsOptions extends TargetOptions {
+  readonly output: 'table' | 'json';
+  readonly kind?: string;
+  readonly actor?: string;
+  readonly since?: string;
+  readonly limit: number;
+  readonly follow?: boolean;
+}
+
+const UNITS_MS: Readonly<Record<string, number>> = {
+  s: 1000,
+  m: 60_000,
+  h: 3_600_000,
+  d: 86_400_000,
+};
+const RECONNECT_MS = 1000;
+const RECONNECTS_MAX = 30;
+
+export async function printEvents(options: EventsOptions, console: Console): Promise<void> {
+  const { kind, actor, limit } = options;
+  const query = { kind, actor, limit, since: timeOf(options.since) };
+  const target = await findTarget(options, process.env);
+  if (options.follow === true) return follow(target, query, options, console);
+  const path = withQuery('/admin/events', query);
+  const page = await callAdmin(target, { method: 'GET', path, answer: eventPageSchema });
+  const lines =
+    options.output === 'json'
+      ? [JSON.stringify(page, undefined, 2)]
+      : columns(['TIME', 'KIND', 'ACTOR', 'MESSAGE'], page.events.toReversed().map(cellsOf));
+  for (const line of lines) console.line(line);
+}
+
+/** An instance ends a stream every few minutes, and when it stops. */
+async function follow(
+  first: AdminTarget,
+  query: Parameters<typeof withQuery>[1],
+  options: EventsOptions,
+  console: Console,
+): Promise<void> {
+  const printed = new Set<string>();
+  let last: string | undefined;
+  let body = await openAdminStream(first, withQuery('/admin/events/stream', query));
+  // Without an event to resume from, the latest ones fill the gap.
+  const since = query['since'] ?? (options.limit === 0 ? new Date().toISOString() : undefined);
+  const again = withQuery('/admin/events/stream', {
+    ...query,
+    since,
+    limit: options.limit || 1000,
+  });
+  for (;;) {
+    for await (const event of eventsOf(body)) {
+      last = event.id;
+      if (printed.has(event.id)) continue;
+      printed.add(event.id);
+      console.line(
+        options.output === 'json' ? JSON.stringify(event) : printable(cellsOf(event).join('  ')),
+      );
+    }
+    body = await reconnect(async () =>
+      openAdminStream(await findTarget(options, process.env), again, last),
+    );
+  }
+}
+
+async function reconnect<T>(open: () => Promise<T>): Promise<T> {
+  for (let attempt = 1; ; attempt++) {
+    await sleep(RECONNECT_MS);
+    try {
+      return await open();
+    } catch (error) {
+      if (attempt === RECONNECTS_MAX) throw error;
+    }
+  }
+}
+
+async function* eventsOf(body: ReadableStream<Uint8Array>): AsyncGenerator<ClusterEvent> {
+  try {
+    for await (const line of createInterface({ input: Readable.fromWeb(body) })) {
+      if (line.startsWith('data: ')) yield clusterEventSchema.parse(JSON.parse(line.slice(6)));
+    }
+  } catch {
+    // The connection broke; the caller resumes after the last whole event.
+  }
+}
+
+function cellsOf({ time, kind, actor, message }: ClusterEvent): string[] {
+  return [time, kind, actor, message];
+}
+
+/** An age becomes a time; the instance checks anything else. */
+function timeOf(since: string | undefined): string | undefined {
+  const [, count, unit = ''] = /^(\d{1,6})([smhd])$/.exec(since ?? '') ?? [];
+  const unitMs = UNITS_MS[unit];
+  return unitMs === undefined ? since : new Date(Date.now() - Number(count) * unitMs).toISOString();
+}

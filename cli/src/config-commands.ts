@@ -1,0 +1,92 @@
+/** What `tonearm config` and `tonearm events` take; their actions bring their own imports. */
+import { type Command, InvalidArgumentError, type Option } from 'commander';
+import type { ApplyOptions, ChangeOptions, GetOptions, OutputOptions } from './commands/config.ts';
+import type { EventsOptions } from './commands/events.ts';
+import type { Console } from './console.ts';
+import { addTargetOptions } from './target-options.ts';
+
+const load = () => import('./commands/config.ts');
+
+export function addConfigCommands(
+  program: Command,
+  console: Console,
+  stateOption: () => Option,
+): void {
+  const config = program
+    .command('config')
+    .description('the cluster config as files, and its history')
+    .addHelpText('after', CONFIG_EXAMPLES);
+  const add = (name: string, description: string): Command =>
+    addTargetOptions(config.command(name).description(description), stateOption);
+  const addChange = (name: string, description: string): Command =>
+    add(name, description)
+      .option('-m, --message <text>', 'why, for the history')
+      .option('--dry-run', 'validate on every instance and show the diff, but change nothing');
+  add('get', 'list the files, print one, or download all')
+    .argument('[path]', 'the file to print')
+    .option('--dir <dir>', 'write the files into this folder')
+    .option('--at <version>', 'an earlier version', integer)
+    .option('--show-secrets', 'do not mask values from Secrets')
+    .action(async (path: string | undefined, options: GetOptions) =>
+      (await load()).getConfig(path, options, console),
+    );
+  addChange('apply', 'commit files as a new version')
+    .argument('[paths...]', 'files, stored under their names, or folders, with all that is in them')
+    .option('--remove <path...>', 'files to remove from the config')
+    .option('--prune', 'remove every file that is not given')
+    .option('--base <version>', 'fail unless this is still the active version', integer)
+    .action(async (paths: string[], options: ApplyOptions) =>
+      (await load()).applyConfig(paths, options, console),
+    );
+  add('history', 'list the versions with author, time and message').action(
+    async (options: OutputOptions) => (await load()).printHistory(options, console),
+  );
+  add('diff', 'show what changed between two versions')
+    .argument('[from]', 'default: the version before the active one', integer)
+    .argument('[to]', 'default: the active version', integer)
+    .action(async (from: number | undefined, to: number | undefined, options: OutputOptions) =>
+      (await load()).printDiff({ from, to }, options, console),
+    );
+  addChange('rollback', 'commit the files of an earlier version as a new one')
+    .argument('<version>', 'from "tonearm config history"', integer)
+    .action(async (version: number, options: ChangeOptions) =>
+      (await load()).rollBack(version, options, console),
+    );
+  add('reapply', 'make instances catch up with the config and apply their roles again')
+    .argument('[instances...]', 'names or UUIDs; default: all enabled instances')
+    .action(async (instances: string[], options: OutputOptions) =>
+      (await load()).reapply(instances, options, console),
+    );
+  addTargetOptions(program.command('events'), stateOption)
+    .description('show the event timeline and the audit log')
+    .option('--kind <kinds>', 'kinds or categories, separated by commas, such as leader,admin')
+    .option('--actor <name>', 'only what this user did')
+    .option('--since <time>', 'a time in ISO 8601, or an age such as 30m, 12h or 7d')
+    .option('--limit <count>', 'how many of the latest events, up to 1000', integer, 50)
+    .option('-f, --follow', 'keep printing new events')
+    .addHelpText('after', EVENTS_EXAMPLES)
+    .action(async (options: EventsOptions) => {
+      const { printEvents } = await import('./commands/events.ts');
+      await printEvents(options, console);
+    });
+}
+
+function integer(text: string): number {
+  if (/^\d{1,15}$/.test(text)) return Number(text);
+  throw new InvalidArgumentError('It must be a non-negative integer.');
+}
+
+const CONFIG_EXAMPLES = `
+Examples:
+  tonearm config get --dir config               download the files
+  tonearm config apply config --dry-run         validate the edited files and show the diff
+  tonearm config apply config -m "raise limit"
+  tonearm config history
+  tonearm config diff 6 7
+  tonearm config rollback 6`;
+
+const EVENTS_EXAMPLES = `
+Examples:
+  tonearm events --kind leader --since 12h      leader changes of the last 12 hours
+  tonearm events --kind admin --actor alice     what alice did
+  tonearm events --follow --output json         one object per line, as events happen`;

@@ -1,0 +1,58 @@
+/** `/admin/config/…`: the config as files, and its history. */
+import type { FastifyPluginAsync } from 'fastify';
+import { z } from 'zod';
+import type { ConfigApi } from '../../admin/config/config-api.ts';
+import { requireRight } from '../../auth/core/identity.ts';
+import { callerOf, needs } from '../../auth/route-rights.ts';
+import { configVersionSchema } from '../../contract/cluster-config.ts';
+import { ADMIN_BODY_BYTES_MAX } from './http-app.ts';
+import { parseBody } from './parse-body.ts';
+
+const versionSchema = z
+  .string()
+  .regex(/^\d{1,15}$/, 'must be a version number')
+  .transform(Number);
+const filesQuerySchema = z.object({
+  version: versionSchema.optional(),
+  secrets: z.literal('shown').optional(),
+});
+const diffQuerySchema = z.object({ from: versionSchema.optional(), to: versionSchema.optional() });
+const changeSchema = z.strictObject({
+  message: z.string().optional(),
+  base: configVersionSchema.optional(),
+  dryRun: z.boolean().optional(),
+});
+const applySchema = changeSchema.extend({
+  files: z.array(z.strictObject({ path: z.string(), content: z.string().nullable() })),
+  prune: z.boolean().optional(),
+});
+const rollbackSchema = changeSchema.extend({ version: z.int().min(1) });
+const reapplySchema = z.strictObject({ instances: z.array(z.string()).optional() });
+
+export function configRoutes(config: ConfigApi): FastifyPluginAsync {
+  return async (app) => {
+    app.get('/admin/config/files', needs('read'), async (request) => {
+      const { version, secrets } = parseBody(filesQuerySchema, request.query);
+      if (secrets === 'shown') requireRight(callerOf(request), 'admin', 'Reading secrets');
+      return config.files({ version, showSecrets: secrets === 'shown' });
+    });
+    const upload = { bodyLimit: ADMIN_BODY_BYTES_MAX, ...needs('write') };
+    app.post('/admin/config/files', upload, async (request) =>
+      config.apply({ ...parseBody(applySchema, request.body), author: callerOf(request).name }),
+    );
+    app.get('/admin/config/history', needs('read'), async () => ({
+      versions: await config.history(),
+    }));
+    app.get('/admin/config/diff', needs('read'), async (request) =>
+      config.diff(parseBody(diffQuerySchema, request.query)),
+    );
+    app.post('/admin/config/rollback', needs('write'), async (request) => {
+      const { version, ...options } = parseBody(rollbackSchema, request.body);
+      return config.rollback(version, { ...options, author: callerOf(request).name });
+    });
+    app.post('/admin/config/reapply', needs('write'), async (request) => ({
+      reapplied: await config.forceReapply(parseBody(reapplySchema, request.body ?? {}).instances),
+    }));
+    app.get('/admin/config/schemas', needs('read'), async () => ({ schemas: config.schemas() }));
+  };
+}
