@@ -16,6 +16,7 @@ import { warmUpInstances } from './embedded/warm-up.ts';
 import { addFailoverCommands } from './failover-commands.ts';
 import { addRebalanceCommands } from './rebalance-commands.ts';
 import { addSchemaCommands } from './schema-commands.ts';
+import { addUserCommands } from './user-commands.ts';
 
 // Each command brings its own imports: `tonearm kubeconfig` stands in prompts and scripts, and must be quick.
 const STATE_DIRECTORY = '.tonearm';
@@ -90,6 +91,7 @@ function buildProgram(): Command {
   addRebalanceCommands(program, console, stateOption);
   addSchemaCommands(program, console, stateOption);
   addConfigCommands(program, console, stateOption);
+  addUserCommands(program, console, stateOption);
   addLogCommands(program);
   return program;
 }

@@ -5,7 +5,7 @@ import { CommandError } from '../command-error.ts';
 import type { AdminTarget } from './admin-target.ts';
 
 export interface AdminCall<T extends z.ZodType> {
-  readonly method: 'GET' | 'POST' | 'PUT';
+  readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
   readonly path: string;
   readonly body?: unknown;
   /** Sent as it is, in the place of a body of JSON. */
@@ -18,7 +18,8 @@ const TIMEOUT_MS = 60_000;
 
 /** Beyond what the message says by itself. */
 const HELP: Readonly<Record<string, string>> = {
-  UNAUTHORIZED: 'Give the cookie of this cluster with --cookie-file, or in TONEARM_CLUSTER_COOKIE.',
+  UNAUTHORIZED:
+    'Give the cookie of this cluster with --cookie-file, or in TONEARM_CLUSTER_COOKIE. An API token goes in TONEARM_TOKEN.',
   NOT_IN_SYNC: 'See "tonearm failover status" for who is in sync.',
   NO_COORDINATOR: 'See "tonearm failover status" for who does not answer.',
   PROVIDER_UNAVAILABLE: 'Leaders go on meanwhile: see "tonearm failover status".',
@@ -34,7 +35,7 @@ export async function callAdmin<T extends z.ZodType>(
     method,
     signal: AbortSignal.timeout(TIMEOUT_MS),
     headers: {
-      authorization: authorizationOf(target),
+      authorization: target.authorization,
       ...(text === undefined
         ? {}
         : { 'content-type': `application/${body === undefined ? 'yaml' : 'json'}` }),
@@ -58,7 +59,7 @@ export async function openAdminStream(
   lastEventId?: string,
 ): Promise<ReadableStream<Uint8Array>> {
   const resume = lastEventId === undefined ? {} : { 'last-event-id': lastEventId };
-  const headers = { authorization: authorizationOf(target), ...resume };
+  const headers = { authorization: target.authorization, ...resume };
   const response = await send(target.url, path, { headers });
   const isStream = response.headers.get('content-type')?.startsWith('text/event-stream') === true;
   if (isStream && response.body !== null) return response.body;
@@ -77,10 +78,6 @@ export function withQuery(
   for (const [name, value] of Object.entries(query))
     if (value !== undefined) search.set(name, String(value));
   return search.size === 0 ? path : `${path}?${search.toString()}`;
-}
-
-function authorizationOf({ cookie }: AdminTarget): string {
-  return `Basic ${Buffer.from(`admin:${cookie}`).toString('base64')}`;
 }
 
 function textOf(body: unknown): string | undefined {

@@ -1,6 +1,7 @@
 /** The admin API of an instance, over its services. */
 
 import { requireRightToPatch } from '../auth/core/config-rights.ts';
+import { keepingUsers } from '../auth/core/hide-users.ts';
 import { COOKIE_HOLDER, hasRight, type Identity } from '../auth/core/identity.ts';
 import type { ConfigService, PatchResult } from '../config/config-service.ts';
 import { topologyOf } from '../config/core/read-sections.ts';
@@ -123,7 +124,7 @@ function apiFor(
     return internal(method, body);
   };
   const change: AdminApi['patch'] = async (patch, message, base) => {
-    const wanted = withStoredSecrets(patch, config.active?.sections ?? {});
+    const wanted = withStoredSecrets(keepingUsers(patch), config.active?.sections ?? {});
     await refuseHarm(options, wanted);
     const { config: version } = await commit(wanted, message, base);
     await appliedHere(options);

@@ -11,7 +11,7 @@ export type Identify = (
 const callers = new WeakMap<FastifyRequest, Identity>();
 
 /** Route options: `app.get('/orders', needs('read'), handler)`. The right is checked before the body is read. */
-export function needs(right: Right): { readonly config: { readonly requiredRight: Right } } {
+export function needs(right: Right): { readonly config: object } {
   return { config: { requiredRight: right } };
 }
 

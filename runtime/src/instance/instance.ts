@@ -8,7 +8,8 @@ import { z } from 'zod';
 import { buildAdminApi } from '../admin/admin-service.ts';
 import { ConfigAdmin } from '../admin/config/config-admin.ts';
 import { refuseHarm } from '../admin/refuse-harm.ts';
-import { ANONYMOUS } from '../auth/core/identity.ts';
+import { Credentials } from '../auth/adapters/credentials.ts';
+import type { AuthBackend } from '../auth/auth-backend.ts';
 import { VSHARD_STORAGE } from '../built-in-roles/built-in-roles.ts';
 import { ConfigService } from '../config/config-service.ts';
 import {
@@ -42,9 +43,9 @@ import type { Migration } from '../roles/api/define-migration.ts';
 import type { AnyRole } from '../roles/api/define-role.ts';
 import type { RoleHost } from '../roles/role-host.ts';
 import { orderMigrations } from '../schema/migrations/core/order-migrations.ts';
-import { Credentials } from '../server/adapters/credentials.ts';
 import { HttpListener } from '../server/adapters/http-listener.ts';
 import { adminRoutes } from '../server/http/admin-routes.ts';
+import { type Auth, authRoutes, cartridgeSessionRoutes } from '../server/http/auth/auth-routes.ts';
 import { configRoutes } from '../server/http/config-routes.ts';
 import { eventRoutes } from '../server/http/event-routes.ts';
 import { buildHttpApp } from '../server/http/http-app.ts';
@@ -59,6 +60,7 @@ import { LmdbRowDatabase } from '../storage/adapters/lmdb-row-database.ts';
 import type { NodeDisk } from '../storage/adapters/node-disk.ts';
 import { archiveData } from './archive-data.ts';
 import { binaryPort } from './binary-port.ts';
+import { buildAuth } from './build-auth.ts';
 import { describeInstance } from './describe-instance.ts';
 import { describeHealth, type Health, healthRoutes } from './health-routes.ts';
 import { InstanceLifecycle } from './instance-lifecycle.ts';
@@ -76,6 +78,7 @@ export interface InstanceStartOptions {
   readonly application?: ReadonlyMap<string, OptionValue>;
   readonly roles: readonly AnyRole[];
   readonly migrations?: readonly Migration[];
+  readonly authBackend?: AuthBackend | undefined;
   readonly logger: Logger;
   /** The instance has ended by itself: 0 after it was expelled, 1 after a failure. */
   readonly onEnd: (code: number) => void;
@@ -97,6 +100,7 @@ export class Instance {
   readonly #logger: Logger;
   readonly #identity: InstanceIdentity;
   readonly #credentials: Credentials;
+  readonly #auth: Auth;
   readonly #peers: HttpPeers;
   readonly #links: InstanceLinks;
   readonly #internalCalls: InternalCalls;
@@ -190,6 +194,14 @@ export class Instance {
       error: () => this.#lifecycle.state.error,
     });
     this.#events = this.#buildEvents();
+    this.#auth = buildAuth({
+      clusterCookie: this.#settings.clusterCookie,
+      credentials: this.#credentials,
+      config: this.#config,
+      backend: options.authBackend,
+      allInstancesKnowUsers: () => this.#membership.capabilities.has('users'),
+      record: (event) => this.#events.record(event),
+    });
   }
 
   /** Drains clients, hands leadership over, stops roles, closes the disk. */
@@ -432,12 +444,12 @@ export class Instance {
       eventRoutes(admin.events),
       internalRoutes(this.#internalCalls),
       schemaRoutes(this.#services),
+      authRoutes(this.#auth),
     ];
     this.#listener.swap(
       await buildHttpApp({
         logger: this.#logger,
-        identify: (request) =>
-          this.#credentials.identify(request.headers.authorization) ?? ANONYMOUS,
+        identify: this.#auth.http.identify,
         guarded,
         auditLog: this.#events,
         open: [
@@ -449,6 +461,7 @@ export class Instance {
           }),
         ],
         application: routes,
+        fallbacks: [cartridgeSessionRoutes(this.#auth)],
         isRunning: (role) => this.#roles.isRunning(role),
         missing: () => this.#health().reason,
       }),

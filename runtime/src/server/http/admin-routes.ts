@@ -2,7 +2,9 @@
 import type { FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
 import type { AdminApi } from '../../admin/admin-service.ts';
+import { withoutUsers } from '../../auth/core/hide-users.ts';
 import type { Identity } from '../../auth/core/identity.ts';
+import { requireRight } from '../../auth/core/identity.ts';
 import { callerOf, needs } from '../../auth/route-rights.ts';
 import { withoutSecrets } from '../../config/core/secrets.ts';
 import {
@@ -67,13 +69,16 @@ export function adminRoutes(api: ApiFor): FastifyPluginAsync {
       async (request) => statusFor(await api().status(), request.query.extended === 'true'),
     );
     app.get('/admin/roles', needs('read'), async () => ({ roles: api().roles() }));
-    // As it is only for those who ask for it, as the operator does: it makes the next config from this one.
+    // Only the operator gets the hashes of users: it computes the checksum of the next config from this one.
     app.get<{ Querystring: { secrets?: string } }>(
       '/admin/cluster-config',
       needs('read'),
       async (request) => {
         const config = requireConfig(api().clusterConfig());
-        return request.query.secrets === 'shown' ? config : withoutSecrets(config);
+        if (request.query.secrets !== 'shown') return withoutUsers(withoutSecrets(config));
+        const caller = callerOf(request);
+        requireRight(caller, 'admin', 'Reading secrets');
+        return caller.via === 'operator' ? config : withoutUsers(config);
       },
     );
     app.get('/admin/failover', needs('read'), async () => api().failover());

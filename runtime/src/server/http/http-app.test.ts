@@ -2,6 +2,8 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { FastifyPluginAsync } from 'fastify';
 import type { AdminApi } from '../../admin/admin-service.ts';
+import type { Right } from '../../auth/core/identity.ts';
+import { needs } from '../../auth/route-rights.ts';
 import type { ClusterConfig } from '../../contract/cluster-config.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { silentLogger } from '../../foundation/logger.ts';
@@ -70,6 +72,25 @@ describe('buildHttpApp', () => {
     assert.equal((await app.inject('/health/live')).statusCode, 200);
     const posted = await app.inject({ method: 'POST', url: '/thing', payload: { a: 1 } });
     assert.deepEqual(posted.json(), { got: { a: 1 } });
+  });
+
+  it('does not start with a system route that declares no right, or a misspelt right', async () => {
+    const base = {
+      logger: silentLogger,
+      identify: identifyByHeader('right'),
+      open: [],
+      application: [],
+    };
+    const forgetful: FastifyPluginAsync = async (app) =>
+      void app.get('/admin/new', async () => ({}));
+    await assert.rejects(
+      buildHttpApp({ ...base, guarded: [forgetful] }),
+      /GET \/admin\/new declares no right/,
+    );
+    const misspelt = roleApp(
+      async (app) => void app.get('/x', needs('editor' as Right), async () => ({})),
+    );
+    await assert.rejects(misspelt, /"editor" is not one of public, read, write/);
   });
 
   it('shows the config without passwords, unless they are asked for', async () => {

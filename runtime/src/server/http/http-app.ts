@@ -27,6 +27,8 @@ export interface HttpAppOptions {
   readonly open: readonly FastifyPluginAsync[];
   /** Routes of roles, in the order of the roles. Public unless they declare a right. */
   readonly application: readonly { readonly role: string; readonly plugin: FastifyPluginAsync }[];
+  /** Registered after the roles, so that they can leave a path to a role that serves it. */
+  readonly fallbacks?: readonly FastifyPluginAsync[];
   /** A role that stops, or has stopped, gets no request any more. */
   readonly isRunning?: (role: string) => boolean;
   /** Why routes may be missing now: the roles that bring them do not run yet. Empty when all are here. */
@@ -87,6 +89,7 @@ async function register(app: FastifyInstance, options: HttpAppOptions): Promise<
     for (const plugin of options.guarded) await scope.register(plugin);
   });
   await registerRoles(app, options);
+  for (const plugin of options.fallbacks ?? []) await app.register(plugin);
   try {
     await app.ready();
   } catch (error) {
@@ -95,7 +98,7 @@ async function register(app: FastifyInstance, options: HttpAppOptions): Promise<
 }
 
 async function registerRoles(app: FastifyInstance, options: HttpAppOptions): Promise<void> {
-  let registering = '';
+  let registering: string | undefined;
   app.addHook('onRoute', (route) => {
     route.config = Object.assign({}, route.config, { role: registering });
   });
@@ -116,6 +119,7 @@ async function registerRoles(app: FastifyInstance, options: HttpAppOptions): Pro
       throw routesFailed([role], error);
     }
   }
+  registering = undefined;
 }
 
 function routesFailed(roles: readonly string[], error: unknown): ClusterError {
@@ -132,7 +136,7 @@ function answerErrors(app: FastifyInstance, options: HttpAppOptions): void {
     const { code } = await answerError(error, reply);
     if (code === 'INTERNAL') {
       options.logger.error(
-        { error, method: request.method, url: request.url },
+        { error, method: request.method, url: request.url.replaceAll(/(password=)[^&]*/g, '$1…') },
         'a request failed unexpectedly',
       );
     }
