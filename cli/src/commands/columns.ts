@@ -1,4 +1,5 @@
 /** Tables of text that users wrote. */
+import { renderTable } from '../console.ts';
 
 /** Without control characters, which could forge lines or drive the terminal. */
 export function printable(text: string): string {
@@ -6,12 +7,5 @@ export function printable(text: string): string {
 }
 
 export function columns(header: readonly string[], rows: readonly (readonly string[])[]): string[] {
-  const all = [header, ...rows].map((row) => row.map(printable));
-  const widths = header.map((_, at) => Math.max(...all.map((row) => row[at]?.length ?? 0)));
-  return all.map((row) =>
-    row
-      .map((cell, at) => cell.padEnd(widths[at] ?? 0))
-      .join('  ')
-      .trimEnd(),
-  );
+  return renderTable([header, ...rows].map((row) => row.map(printable)));
 }

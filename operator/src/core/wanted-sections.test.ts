@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { buildCluster } from '../testing/cluster-objects.ts';
 import { settledWorld } from '../testing/snapshots.ts';
 import type { ConfigSource } from './snapshot.ts';
-import { managedSections, wantedSections } from './wanted-sections.ts';
+import { managedSections, sectionOrigins, wantedSections } from './wanted-sections.ts';
 
 const LONG = 'x'.repeat(129);
 
@@ -102,5 +102,34 @@ describe('managedSections', () => {
       { kind: 'unusable', name: 'Secret b', reason: 'does not exist' },
     ];
     assert.deepEqual(managedSections({ ...world.snapshot(), configSources }), ['old']);
+  });
+});
+
+describe('the origins of sections', () => {
+  it('name the source that wins', () => {
+    const secret: ConfigSource = {
+      kind: 'read',
+      name: 'Secret s',
+      sections: { y: 1, z: 1, gone: 1 },
+    };
+    const given = {
+      cluster: buildCluster({ config: { 'z.yml': 2, gone: null } }),
+      configSources: [from('a', { x: 1, y: 1 }), secret],
+    };
+    const wanted = wantedSections(given);
+    assert.ok(wanted.kind === 'sections');
+    assert.deepEqual(sectionOrigins(given, wanted), {
+      x: 'ConfigMap a',
+      y: 'Secret s',
+      z: 'spec.config',
+    });
+  });
+
+  it('are in the config for as long as the sections are', () => {
+    const world = settledWorld(buildCluster({ config: { old: { a: 1 } } }));
+    assert.deepEqual(world.config?.sections['tonearm.origins'], { old: 'spec.config' });
+    world.editSpec((spec) => ({ ...spec, config: undefined }));
+    for (let round = 0; round < 5; round++) world.reconcile();
+    assert.equal(world.config?.sections['tonearm.origins'], undefined);
   });
 });

@@ -40,6 +40,7 @@ import { type RebalancerApi, rebalancerApi } from '../sharding/rebalancer/rebala
 import type { RebalancerService } from '../sharding/rebalancer/rebalancer-service.ts';
 import { type VshardGroupsApi, vshardGroupsApi } from '../sharding/vshard-groups.ts';
 import type { ConfigApi } from './config/config-api.ts';
+import { configFor } from './config/config-for.ts';
 import { refuseHarm } from './refuse-harm.ts';
 
 export interface AdminApi {
@@ -132,7 +133,7 @@ function apiFor(
   const vshardGroups = vshardGroupsApi({ config, change });
   return {
     as: (other) => apiFor(other, options, promotions),
-    config: options.configApi,
+    config: configFor(caller, options.configApi),
     events: options.events,
     vshardGroups,
     rebalancer: rebalancerApi({ rebalancer: options.rebalancer, groups: vshardGroups }),

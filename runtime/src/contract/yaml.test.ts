@@ -97,4 +97,19 @@ describe('loadYaml', () => {
     const levels = Array.from({ length: 30 }, (_, n) => `a${n + 1}: &a${n + 1} [*a${n}, *a${n}]`);
     assert.match(rejection(['a0: &a0 x', ...levels].join('\n')), /aliases expand/);
   });
+
+  it('rejects merge keys that expand exponentially', () => {
+    const levels = Array.from(
+      { length: 40 },
+      (_, n) => `a${n + 1}: &a${n + 1} {<<: [*a${n}, *a${n}]}`,
+    );
+    assert.match(rejection(['a0: &a0 {x: 1}', ...levels].join('\n')), /aliases expand/);
+  });
+
+  it('rejects a large anchor that is repeated, and accepts a small one', () => {
+    const repeated = (length: number): string =>
+      `a: &a ${'x'.repeat(length)}\nb: [${'*a,'.repeat(900)}]`;
+    assert.match(rejection(repeated(100_000)), /aliases expand too much at line 2/);
+    assert.equal((loadYaml(repeated(1000)) as { b: string[] }).b.length, 900);
+  });
 });

@@ -196,8 +196,6 @@ function expansionCounter(
   const addedWithin = new Map<unknown, number>();
   let total = 0;
   return (alias, anchor, path) => {
-    if (path.includes(anchor))
-      reading.fail(offsetOf(alias), 'an alias is inside its own anchor, so the value holds itself');
     const written = (anchor.range?.[1] ?? 0) - offsetOf(anchor);
     const added = Math.max(written, ALIAS_LENGTH_MIN) + (addedWithin.get(anchor) ?? 0);
     total += added;

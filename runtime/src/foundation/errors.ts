@@ -40,6 +40,11 @@ const catalog = {
     message: 'The cluster is not bootstrapped.',
     hint: 'Bootstrap the cluster by applying its manifest.',
   },
+  OPERATOR_OWNED: {
+    status: 409,
+    message: 'The operator manages this setting.',
+    hint: 'Change the manifest field named in `field`. Nothing was changed.',
+  },
   STATE_FORBIDS: {
     status: 409,
     message: 'The operation is not allowed in the current state of the instance.',

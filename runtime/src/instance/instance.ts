@@ -428,7 +428,7 @@ export class Instance {
     const guarded: FastifyPluginAsync[] = [
       adminRoutes((caller) => (caller === undefined ? admin : admin.as(caller))),
       shardingRoutes((caller) => admin.as(caller)),
-      configRoutes(admin.config),
+      configRoutes((caller) => admin.as(caller).config),
       eventRoutes(admin.events),
       internalRoutes(this.#internalCalls),
       schemaRoutes(this.#services),

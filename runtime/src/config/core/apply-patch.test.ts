@@ -84,7 +84,8 @@ describe('patchSections', () => {
       patch: { '..': 1 },
       want: 'sections...',
     },
-    { name: 'refuses names with a path', patch: { 'a/b': 1 }, want: 'sections.a/b' },
+    { name: 'refuses a path with an empty part', patch: { 'a//b': 1 }, want: 'sections.a//b' },
+    { name: 'refuses an absolute path', patch: { '/a': 1 }, want: 'sections./a' },
   ];
   for (const { name, have = {}, patch, want } of cases) {
     it(name, () => {

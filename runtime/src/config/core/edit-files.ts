@@ -1,4 +1,4 @@
-/** The sections that result from editing files or rolling back. Throws CONFIG_INVALID, naming the file. */
+/** The sections that result from editing files or rolling back. Errors name the file. */
 import { type Sections, sectionNameSchema } from '../../contract/cluster-config.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { parseYamlSection, plainName } from './apply-patch.ts';
@@ -124,8 +124,11 @@ function readFile({ path, content }: FileEdit): TreeFile | undefined {
 /** The operator would undo the edit. */
 function refuseManaged(path: string, origin: string, held?: TreeFile, wanted?: TreeFile): void {
   if (sameJson(held?.value, wanted?.value)) return;
-  const place = origin === 'spec.config' ? 'spec.config of the Cluster' : origin;
-  throw invalid(path, `is managed by the operator: change it in ${place}`);
+  const isInline = origin === 'spec.config';
+  throw new ClusterError('OPERATOR_OWNED', {
+    field: isInline ? `spec.config.${plainName(path)}` : 'spec.configFrom',
+    message: `File "${path}" is managed by the operator: change it in ${isInline ? 'spec.config of the Cluster' : origin}.`,
+  });
 }
 
 /** Faults that the config had before do not block other edits. */

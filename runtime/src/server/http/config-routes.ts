@@ -1,8 +1,8 @@
 /** `/admin/config/…`: the config as files, and its history. */
-import type { FastifyPluginAsync } from 'fastify';
+import type { FastifyPluginAsync, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { ConfigApi } from '../../admin/config/config-api.ts';
-import { requireRight } from '../../auth/core/identity.ts';
+import type { Identity } from '../../auth/core/identity.ts';
 import { callerOf, needs } from '../../auth/route-rights.ts';
 import { configVersionSchema } from '../../contract/cluster-config.ts';
 import { ADMIN_BODY_BYTES_MAX } from './http-app.ts';
@@ -29,30 +29,37 @@ const applySchema = changeSchema.extend({
 const rollbackSchema = changeSchema.extend({ version: z.int().min(1) });
 const reapplySchema = z.strictObject({ instances: z.array(z.string()).optional() });
 
-export function configRoutes(config: ConfigApi): FastifyPluginAsync {
+export function configRoutes(apiFor: (caller: Identity) => ConfigApi): FastifyPluginAsync {
+  const api = (request: FastifyRequest): ConfigApi => apiFor(callerOf(request));
   return async (app) => {
     app.get('/admin/config/files', needs('read'), async (request) => {
       const { version, secrets } = parseBody(filesQuerySchema, request.query);
-      if (secrets === 'shown') requireRight(callerOf(request), 'admin', 'Reading secrets');
-      return config.files({ version, showSecrets: secrets === 'shown' });
+      return api(request).files({ version, showSecrets: secrets === 'shown' });
     });
     const upload = { bodyLimit: ADMIN_BODY_BYTES_MAX, ...needs('write') };
     app.post('/admin/config/files', upload, async (request) =>
-      config.apply({ ...parseBody(applySchema, request.body), author: callerOf(request).name }),
+      api(request).apply({
+        ...parseBody(applySchema, request.body),
+        author: callerOf(request).name,
+      }),
     );
-    app.get('/admin/config/history', needs('read'), async () => ({
-      versions: await config.history(),
+    app.get('/admin/config/history', needs('read'), async (request) => ({
+      versions: await api(request).history(),
     }));
     app.get('/admin/config/diff', needs('read'), async (request) =>
-      config.diff(parseBody(diffQuerySchema, request.query)),
+      api(request).diff(parseBody(diffQuerySchema, request.query)),
     );
     app.post('/admin/config/rollback', needs('write'), async (request) => {
       const { version, ...options } = parseBody(rollbackSchema, request.body);
-      return config.rollback(version, { ...options, author: callerOf(request).name });
+      return api(request).rollback(version, { ...options, author: callerOf(request).name });
     });
     app.post('/admin/config/reapply', needs('write'), async (request) => ({
-      reapplied: await config.forceReapply(parseBody(reapplySchema, request.body ?? {}).instances),
+      reapplied: await api(request).forceReapply(
+        parseBody(reapplySchema, request.body ?? {}).instances,
+      ),
     }));
-    app.get('/admin/config/schemas', needs('read'), async () => ({ schemas: config.schemas() }));
+    app.get('/admin/config/schemas', needs('read'), async (request) => ({
+      schemas: api(request).schemas(),
+    }));
   };
 }
