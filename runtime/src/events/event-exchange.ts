@@ -21,7 +21,10 @@ export interface ExchangeOptions {
 /** Collects a burst into one push, and keeps it out of the way of a failover. */
 const PUSH_DELAY_MS = 200;
 const PULL_EVERY_MS = 30_000;
-const PULL_RETRY_MS = 1000;
+/** After a start. The first peer that is asked may be as new as this instance. */
+const QUICK_PULLS = 3;
+const QUICK_PULL_MS = 1000;
+const UNSENT_MAX = 1000;
 const TIMEOUT_MS = 3000;
 
 const eventsSchema = z.object({ events: z.array(clusterEventSchema) });
@@ -38,6 +41,7 @@ export class EventExchange {
   readonly #wakeUp: WakeUp;
   readonly #cursors = new Map<string, Cursor>();
   #unsent: ClusterEvent[] = [];
+  #pulls = 0;
 
   constructor(options: ExchangeOptions, timeline: Timeline, add: (event: ClusterEvent) => void) {
     this.#options = options;
@@ -62,7 +66,7 @@ export class EventExchange {
   }
 
   send(event: ClusterEvent): void {
-    this.#unsent.push(event);
+    if (this.#unsent.push(event) > UNSENT_MAX) this.#unsent.shift();
     this.#wakeUp.wake();
   }
 
@@ -77,13 +81,14 @@ export class EventExchange {
 
   /** Never rejects. */
   async push(signal: AbortSignal): Promise<void> {
-    const { peers, addresses } = this.#options;
+    const { peers } = this.#options;
     const events = this.#unsent;
+    const addresses = events.length === 0 ? [] : this.#options.addresses();
+    if (addresses.length === 0) return;
     this.#unsent = [];
-    if (events.length === 0) return;
     const options = { timeoutMs: TIMEOUT_MS, signal };
     await Promise.allSettled(
-      addresses().map((address) => peers.call(address, 'events.push', { events }, options)),
+      addresses.map((address) => peers.call(address, 'events.push', { events }, options)),
     );
   }
 
@@ -91,7 +96,7 @@ export class EventExchange {
     const { clock, random, addresses } = this.#options;
     // Instances begin at different peers.
     for (let turn = Math.floor(random.fraction() * 1000); ; turn++) {
-      await clock.sleep(this.#cursors.size === 0 ? PULL_RETRY_MS : PULL_EVERY_MS, signal);
+      await clock.sleep(this.#pulls < QUICK_PULLS ? QUICK_PULL_MS : PULL_EVERY_MS, signal);
       const all = addresses();
       const address = all[turn % all.length];
       // A peer that is down is asked again on its next turn.
@@ -106,5 +111,8 @@ export class EventExchange {
     const { events, cursor } = pulledSchema.parse(answer);
     events.forEach(this.#add);
     this.#cursors.set(address, cursor);
+    this.#pulls++;
+    // What was recorded before the peers were known.
+    if (this.#unsent.length > 0) this.#wakeUp.wake();
   }
 }
