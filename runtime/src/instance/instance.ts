@@ -8,14 +8,23 @@ import { z } from 'zod';
 import { buildAdminApi } from '../admin/admin-service.ts';
 import { ClusterAdmin } from '../admin/cluster/cluster-admin.ts';
 import { type InstanceReport, REPORT_METHOD } from '../admin/cluster/core/instance-report.ts';
+import { ConfigAdmin } from '../admin/config/config-admin.ts';
 import { refuseHarm } from '../admin/refuse-harm.ts';
-import { ANONYMOUS } from '../auth/core/identity.ts';
+import { Credentials } from '../auth/adapters/credentials.ts';
+import type { AuthBackend } from '../auth/auth-backend.ts';
 import { VSHARD_STORAGE } from '../built-in-roles/built-in-roles.ts';
 import { ConfigService } from '../config/config-service.ts';
-import { rolesAskedOf, stateProviderOf, topologyOf } from '../config/core/read-sections.ts';
+import {
+  enabledParticipants,
+  rolesAskedOf,
+  stateProviderOf,
+  topologyOf,
+} from '../config/core/read-sections.ts';
 import type { ClusterConfig } from '../contract/cluster-config.ts';
 import type { InstanceIdentity } from '../contract/identity.ts';
 import { statusFor } from '../contract/instance-status.ts';
+import { leaderEvent, watchRebalancer } from '../events/cluster-watch.ts';
+import { EventService } from '../events/event-service.ts';
 import { ThreadRenewals } from '../failover/lease/adapters/thread-renewals.ts';
 import { systemClock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
@@ -36,12 +45,15 @@ import type { Migration } from '../roles/api/define-migration.ts';
 import type { AnyRole } from '../roles/api/define-role.ts';
 import type { RoleHost } from '../roles/role-host.ts';
 import { orderMigrations } from '../schema/migrations/core/order-migrations.ts';
-import { Credentials } from '../server/adapters/credentials.ts';
 import { HttpListener } from '../server/adapters/http-listener.ts';
 import { adminRoutes } from '../server/http/admin-routes.ts';
 import { graphqlRoutes } from '../server/http/graphql-routes.ts';
+import { type Auth, authRoutes, cartridgeSessionRoutes } from '../server/http/auth/auth-routes.ts';
+import { configRoutes } from '../server/http/config-routes.ts';
+import { eventRoutes } from '../server/http/event-routes.ts';
 import { buildHttpApp } from '../server/http/http-app.ts';
 import { internalRoutes } from '../server/http/internal-routes.ts';
+import { openApiRoutes } from '../server/http/openapi-routes.ts';
 import { type RoleRoutes, sameRoutes } from '../server/http/role-routes.ts';
 import { schemaRoutes } from '../server/http/schema-routes.ts';
 import { shardingRoutes } from '../server/http/sharding-routes.ts';
@@ -52,6 +64,7 @@ import { LmdbRowDatabase } from '../storage/adapters/lmdb-row-database.ts';
 import type { NodeDisk } from '../storage/adapters/node-disk.ts';
 import { archiveData } from './archive-data.ts';
 import { binaryPort } from './binary-port.ts';
+import { buildAuth } from './build-auth.ts';
 import { describeInstance } from './describe-instance.ts';
 import { describeHealth, type Health, healthRoutes } from './health-routes.ts';
 import { InstanceLifecycle } from './instance-lifecycle.ts';
@@ -70,6 +83,7 @@ export interface InstanceStartOptions {
   readonly application?: ReadonlyMap<string, OptionValue>;
   readonly roles: readonly AnyRole[];
   readonly migrations?: readonly Migration[];
+  readonly authBackend?: AuthBackend | undefined;
   readonly logger: Logger;
   /** The instance has ended by itself: 0 after it was expelled, 1 after a failure. */
   readonly onEnd: (code: number) => void;
@@ -91,6 +105,7 @@ export class Instance {
   readonly #logger: Logger;
   readonly #identity: InstanceIdentity;
   readonly #credentials: Credentials;
+  readonly #auth: Auth;
   readonly #peers: HttpPeers;
   readonly #links: InstanceLinks;
   readonly #internalCalls: InternalCalls;
@@ -101,6 +116,8 @@ export class Instance {
   readonly #listener: HttpListener;
   readonly #tasks: TaskRegistry;
   readonly #config: ConfigService;
+  readonly #configAdmin: ConfigAdmin;
+  readonly #events: EventService;
   readonly #services: RoleServices;
   readonly #roles: RoleHost;
   readonly #lifecycle: InstanceLifecycle;
@@ -173,6 +190,23 @@ export class Instance {
     this.#roles = this.#services.host;
     this.#lifecycle = this.#buildLifecycle();
     this.#config = this.#buildConfig();
+    this.#configAdmin = new ConfigAdmin({
+      uuid: this.#identity.uuid,
+      config: this.#config,
+      roles: this.#roles,
+      peers: this.#peers,
+      clock: systemClock,
+      error: () => this.#lifecycle.state.error,
+    });
+    this.#events = this.#buildEvents();
+    this.#auth = buildAuth({
+      clusterCookie: this.#settings.clusterCookie,
+      credentials: this.#credentials,
+      config: this.#config,
+      backend: options.authBackend,
+      allInstancesKnowUsers: () => this.#membership.capabilities.has('users'),
+      record: (event) => this.#events.record(event),
+    });
   }
 
   /** Drains clients, hands leadership over, stops roles, closes the disk. */
@@ -191,6 +225,7 @@ export class Instance {
     await this.#replicaSet?.release();
     await this.#membership.leave();
     await this.#roles.stopAll();
+    await this.#events.leave();
     await clientsGone;
     await Promise.all([this.#binaryPort?.close(GRACE_MS), this.#listener.close(GRACE_MS)]);
     // A role that never ends keeps the task that applies it.
@@ -200,6 +235,7 @@ export class Instance {
     await this.#config.close();
     this.#links.close();
     await this.#peers.close();
+    await this.#events.close();
     await last?.();
     await this.#lock.release();
   }
@@ -207,6 +243,7 @@ export class Instance {
   async #open(): Promise<void> {
     await this.#rebuildHttp();
     this.#tasks.run('gossip', (signal) => this.#membership.service.run(signal));
+    await this.#events.open();
     let fault: string | undefined;
     try {
       await this.#config.open();
@@ -240,6 +277,27 @@ export class Instance {
     });
   }
 
+  #buildEvents(): EventService {
+    const { uuid } = this.#identity;
+    return new EventService({
+      name: () => {
+        const own = topologyOf(this.#config.active).servers[uuid];
+        return typeof own === 'object' ? own.alias : this.#settings.instanceName;
+      },
+      disk: this.#disk,
+      peers: this.#peers,
+      clock: systemClock,
+      random: systemRandom,
+      logger: this.#logger,
+      tasks: this.#tasks,
+      addresses: () => {
+        if (!this.#membership.capabilities.has('config-files')) return [];
+        const all = enabledParticipants(topologyOf(this.#config.active));
+        return all.filter((peer) => peer.uuid !== uuid).map(({ httpUri }) => httpUri);
+      },
+    });
+  }
+
   #buildConfig(): ConfigService {
     const { uuid, clusterUuid } = this.#identity;
     return new ConfigService({
@@ -254,13 +312,16 @@ export class Instance {
       hooks: {
         mayPrepare: () => this.#lifecycle.mayPrepare(),
         validate: (next, previous) => this.#validate(next, previous),
-        onCommitted: (next) => {
+        onCommitted: (next, previous) => {
+          this.#events.configCommitted(next, previous);
           this.#membership.configure(next);
           this.#held.report();
           return this.#lifecycle.committed(next);
         },
         openProvider: createStateProvider,
         canChangeProvider: () => this.#membership.capabilities.has('provider-change'),
+        canNestSections: () => this.#membership.capabilities.has('config-files'),
+        amend: (patch, active) => this.#roles.amend(patch, active.sections),
         knownRoles: () => this.#roles.knownRoles,
         storesBuckets: (roles) => this.#roles.enabled(roles).includes(VSHARD_STORAGE),
       },
@@ -303,7 +364,15 @@ export class Instance {
       openRenewals: (provider) => new ThreadRenewals(provider),
       reporter: this.#held,
       onOpen: () => this.#openBinaryPort(replicaSet),
-      onWritableChange: () => this.#lifecycle.leadershipChanged(),
+      onWritableChange: () => {
+        this.#lifecycle.leadershipChanged();
+        if (!replicaSet.isWritable) return;
+        const topology = topologyOf(this.#config.active);
+        this.#events.record(
+          leaderEvent(topology, this.#identity.uuid, replicaSet.storage.promisedTerm),
+        );
+      },
+      onRebalancerRound: watchRebalancer(this.#events),
       onLeadersChange: () => this.#services.leadersChanged(),
       isReady: () => this.#health().isReady,
       fatal: (error) => this.#fatal(error),
@@ -337,6 +406,8 @@ export class Instance {
       ],
       [REPORT_METHOD, async () => withoutMembership(await this.#report())],
       ['rpc.call', this.#services.rpc.handle],
+      ...this.#configAdmin.handlers(),
+      ...this.#events.handlers(),
     ]);
     return this.#methods;
   }
@@ -382,6 +453,8 @@ export class Instance {
       name: this.#settings.instanceName,
       uuid: this.#identity.uuid,
       config: this.#config,
+      configApi: this.#configAdmin,
+      events: this.#events,
       roles: this.#roles,
       peers: this.#peers,
       clock: systemClock,
@@ -392,25 +465,29 @@ export class Instance {
       onExpelled: (config) => this.#expelled(config),
     });
     const guarded: FastifyPluginAsync[] = [
-      adminRoutes(() => admin),
-      shardingRoutes(admin),
+      adminRoutes((caller) => (caller === undefined ? admin : admin.as(caller))),
+      shardingRoutes((caller) => admin.as(caller)),
+      configRoutes((caller) => admin.as(caller).config),
+      eventRoutes(admin.events),
       internalRoutes(this.#internalCalls),
       schemaRoutes(this.#services),
       graphqlRoutes({
-        admin: { ...admin, as: () => ({ ...admin, events: { audit() {} } }) } as never, // TEMP
-        auth: undefined as never, // TEMP
+        admin,
+        auth: this.#auth,
         cluster: this.#buildClusterAdmin(),
         schema: this.#services.schema,
         roles: this.#roles,
         logger: this.#logger,
       }),
+      authRoutes(this.#auth),
+      openApiRoutes(RUNTIME_VERSION),
     ];
     this.#listener.swap(
       await buildHttpApp({
         logger: this.#logger,
-        identify: (request) =>
-          this.#credentials.identify(request.headers.authorization) ?? ANONYMOUS,
+        identify: this.#auth.http.identify,
         guarded,
+        auditLog: this.#events,
         open: [
           healthRoutes(() => this.#readiness()),
           metricsRoutes({
@@ -420,6 +497,7 @@ export class Instance {
           }),
         ],
         application: routes,
+        fallbacks: [cartridgeSessionRoutes(this.#auth)],
         isRunning: (role) => this.#roles.isRunning(role),
         missing: () => this.#health().reason,
       }),

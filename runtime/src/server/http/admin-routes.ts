@@ -2,7 +2,10 @@
 import type { FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
 import type { AdminApi } from '../../admin/admin-service.ts';
-import { needs } from '../../auth/route-rights.ts';
+import { withoutUsers } from '../../auth/core/hide-users.ts';
+import type { Identity } from '../../auth/core/identity.ts';
+import { requireRight } from '../../auth/core/identity.ts';
+import { callerOf, needs } from '../../auth/route-rights.ts';
 import { withoutSecrets } from '../../config/core/secrets.ts';
 import {
   type ClusterConfig,
@@ -32,8 +35,8 @@ const forceSchema = {
   /** With `force`: instances that will never write again. */
   stopped: z.array(uuidSchema).default([]),
 };
-const promoteOneSchema = wantedLeaderSchema.extend(forceSchema);
-const promoteManySchema = z.strictObject({
+export const promoteOneSchema = wantedLeaderSchema.extend(forceSchema);
+export const promoteManySchema = z.strictObject({
   leaders: z
     .array(wantedLeaderSchema)
     .min(1)
@@ -44,17 +47,20 @@ const promoteManySchema = z.strictObject({
     ),
   ...forceSchema,
 });
-const reseedSchema = z.strictObject({ force: z.boolean().default(false) });
-const expelledSchema = z.strictObject({ config: clusterConfigSchema });
+export const reseedSchema = z.strictObject({ force: z.boolean().default(false) });
+export const expelledSchema = z.strictObject({ config: clusterConfigSchema });
 const failoverPatchSchema = z.record(z.string(), jsonSchema);
-const patchSchema = z.strictObject({
+export const patchSchema = z.strictObject({
   sections: configPatchSchema,
   message: z.string().max(1000).default(''),
   /** `version` and `checksum` of the config that the sections were made from. */
   base: configVersionSchema.optional(),
 });
 
-export function adminRoutes(api: () => AdminApi): FastifyPluginAsync {
+/** With a caller, config changes are checked against their rights and carry their name. */
+type ApiFor = (caller?: Identity) => AdminApi;
+
+export function adminRoutes(api: ApiFor): FastifyPluginAsync {
   return async (app) => {
     const body = { bodyLimit: ADMIN_BODY_BYTES_MAX };
     app.get<{ Querystring: { extended?: string } }>(
@@ -63,19 +69,22 @@ export function adminRoutes(api: () => AdminApi): FastifyPluginAsync {
       async (request) => statusFor(await api().status(), request.query.extended === 'true'),
     );
     app.get('/admin/roles', needs('read'), async () => ({ roles: api().roles() }));
-    // As it is only for those who ask for it, as the operator does: it makes the next config from this one.
+    // Only the operator gets the hashes of users: it computes the checksum of the next config from this one.
     app.get<{ Querystring: { secrets?: string } }>(
       '/admin/cluster-config',
       needs('read'),
       async (request) => {
         const config = requireConfig(api().clusterConfig());
-        return request.query.secrets === 'shown' ? config : withoutSecrets(config);
+        if (request.query.secrets !== 'shown') return withoutUsers(withoutSecrets(config));
+        const caller = callerOf(request);
+        requireRight(caller, 'admin', 'Reading secrets');
+        return caller.via === 'operator' ? config : withoutUsers(config);
       },
     );
     app.get('/admin/failover', needs('read'), async () => api().failover());
     app.get('/admin/failover/status', needs('read'), async () => api().failoverStatus());
     app.patch('/admin/failover', needs('write'), async (request) =>
-      api().editFailover(parseBody(failoverPatchSchema, request.body)),
+      api(callerOf(request)).editFailover(parseBody(failoverPatchSchema, request.body)),
     );
     app.post('/admin/twophase/prepare', { ...body, ...needs('cluster') }, async (request) =>
       api().prepare(parseBody(prepareRequestSchema, request.body)),
@@ -104,7 +113,7 @@ export function adminRoutes(api: () => AdminApi): FastifyPluginAsync {
     );
     app.patch('/admin/config', { ...body, ...needs('write') }, async (request) => {
       const { sections, message, base } = parseBody(patchSchema, request.body);
-      return api().patch(sections, message, base);
+      return api(callerOf(request)).patch(sections, message, base);
     });
     await app.register(yamlConfigRoutes(api));
   };
@@ -137,22 +146,24 @@ function forceOf(
 }
 
 /** `GET` and `PUT /admin/config`: all user sections as one YAML map; JSON is YAML as well. */
-function yamlConfigRoutes(api: () => AdminApi): FastifyPluginAsync {
+function yamlConfigRoutes(api: ApiFor): FastifyPluginAsync {
   return async (app) => {
     acceptTextBodies(app);
-    app.get('/admin/config', needs('read'), async (_request, reply) => {
+    app.get('/admin/config', needs('read'), async (request, reply) => {
       requireConfig(api().clusterConfig());
       return reply
         .type('application/yaml')
         .header('content-disposition', 'attachment; filename="config.yml"')
-        .send(api().renderUserSections());
+        .send(api(callerOf(request)).renderUserSections());
     });
     app.put(
       '/admin/config',
       { bodyLimit: ADMIN_BODY_BYTES_MAX, ...needs('write') },
       async (request) => {
         requireConfig(api().clusterConfig());
-        return api().replaceUserSections(typeof request.body === 'string' ? request.body : '');
+        return api(callerOf(request)).replaceUserSections(
+          typeof request.body === 'string' ? request.body : '',
+        );
       },
     );
   };

@@ -3,9 +3,22 @@ import type { FastifyInstance } from 'fastify';
 import type { Right } from '../../auth/core/identity.ts';
 import { checkRight, declaredRight, type Identify, needs } from '../../auth/route-rights.ts';
 
+export interface DeclaredRoute {
+  readonly method: string;
+  readonly url: string;
+  readonly right: Right;
+}
+
+const ROUTES = Symbol('declared routes');
+
+export function declaredRoutes(app: FastifyInstance): readonly DeclaredRoute[] {
+  return app.getDecorator<readonly DeclaredRoute[]>(ROUTES);
+}
+
 /** Applies to the routes that are registered afterwards. */
 export function enforceRights(app: FastifyInstance, identify: Identify): void {
-  const routes: { method: string; url: string; right: Right }[] = [];
+  const routes: DeclaredRoute[] = [];
+  app.decorate(ROUTES, routes);
   app.addHook('onRoute', (route) => {
     const right = declaredRight(route.config);
     if (right === undefined) return;

@@ -2,13 +2,13 @@
 import type { FastifyError, FastifyPluginAsync } from 'fastify';
 import type { AdminApi } from '../../admin/admin-service.ts';
 import type { ClusterAdmin } from '../../admin/cluster/cluster-admin.ts';
-import type { AuthApi } from '../../auth/auth-api.ts';
 import { callerOf, needs } from '../../auth/route-rights.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import { asClusterError } from '../../net/internal-calls.ts';
 import type { RoleHost } from '../../roles/role-host.ts';
 import type { ClusterSchema } from '../../schema/ddl/cluster-schema.ts';
+import type { Auth } from './auth/auth-routes.ts';
 import type { Engine } from './graphql/engine.ts';
 import { graphqlRequestSchema, renderGraphqlError } from './graphql/messages.ts';
 import { parseBody } from './parse-body.ts';
@@ -16,7 +16,7 @@ import { acceptTextBodies } from './text-bodies.ts';
 
 export interface GraphqlRoutesOptions {
   readonly admin: AdminApi;
-  readonly auth: AuthApi;
+  readonly auth: Auth;
   readonly cluster: ClusterAdmin;
   readonly schema: ClusterSchema;
   readonly roles: Pick<RoleHost, 'activeRoles'>;
@@ -43,13 +43,21 @@ export function graphqlRoutes(options: GraphqlRoutesOptions): FastifyPluginAsync
         .code(isBad ? statusCode : known.status)
         .send({ errors: [renderGraphqlError(known)] });
     });
-    app.post('/admin/api', { bodyLimit: BODY_BYTES_MAX, ...needs('read') }, async (request) => {
+    app.post('/admin/api', { bodyLimit: BODY_BYTES_MAX, ...needs('read') }, async (request, reply) => {
       const body = parseBody(graphqlRequestSchema, parseJson(request.body));
       engine ??= import('./graphql/engine.ts').then((loaded) => new loaded.Engine(logger));
       const identity = callerOf(request);
       const roles = options.roles.activeRoles.filter(({ role }) => role.graphql !== undefined);
-      const caller = { identity, admin: admin.as(identity), auth, cluster, schema, roles };
-      return (await engine).run(body, caller);
+      void reply.header('cache-control', 'no-store');
+      return (await engine).run(body, {
+        identity,
+        admin: admin.as(identity),
+        auth: auth.api,
+        refreshSession: () => auth.http.refreshSession(request, reply),
+        cluster,
+        schema,
+        roles,
+      });
     });
   };
 }

@@ -7,9 +7,11 @@ import fastify, {
   type FastifyServerOptions,
 } from 'fastify';
 import type { Identify } from '../../auth/route-rights.ts';
+import type { Events } from '../../events/events.ts';
 import { ClusterError, renderError } from '../../foundation/errors.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import { asClusterError } from '../../net/internal-calls.ts';
+import { auditRequests } from './audit-requests.ts';
 import { enforceRights, requireDeclaredRights } from './enforce-rights.ts';
 import { readJsonBodies } from './json-bodies.ts';
 import { lazyCompilers } from './lazy-compilers.ts';
@@ -19,10 +21,14 @@ export interface HttpAppOptions {
   readonly identify: Identify;
   /** Admin API, internal calls. Each route must declare its right with `needs`. */
   readonly guarded: readonly FastifyPluginAsync[];
+  /** Gets the requests to `guarded` that may change something. */
+  readonly auditLog?: Pick<Events, 'audit'>;
   /** Health and metrics: public, and credentials are not looked at. */
   readonly open: readonly FastifyPluginAsync[];
   /** Routes of roles, in the order of the roles. Public unless they declare a right. */
   readonly application: readonly { readonly role: string; readonly plugin: FastifyPluginAsync }[];
+  /** Registered after the roles, so that they can leave a path to a role that serves it. */
+  readonly fallbacks?: readonly FastifyPluginAsync[];
   /** A role that stops, or has stopped, gets no request any more. */
   readonly isRunning?: (role: string) => boolean;
   /** Why routes may be missing now: the roles that bring them do not run yet. Empty when all are here. */
@@ -79,9 +85,11 @@ async function register(app: FastifyInstance, options: HttpAppOptions): Promise<
   for (const plugin of options.open) await app.register(plugin);
   await app.register(async (scope) => {
     requireDeclaredRights(scope);
+    if (options.auditLog !== undefined) auditRequests(scope, options.auditLog);
     for (const plugin of options.guarded) await scope.register(plugin);
   });
   await registerRoles(app, options);
+  for (const plugin of options.fallbacks ?? []) await app.register(plugin);
   try {
     await app.ready();
   } catch (error) {
@@ -90,7 +98,7 @@ async function register(app: FastifyInstance, options: HttpAppOptions): Promise<
 }
 
 async function registerRoles(app: FastifyInstance, options: HttpAppOptions): Promise<void> {
-  let registering = '';
+  let registering: string | undefined;
   app.addHook('onRoute', (route) => {
     route.config = Object.assign({}, route.config, { role: registering });
   });
@@ -111,6 +119,7 @@ async function registerRoles(app: FastifyInstance, options: HttpAppOptions): Pro
       throw routesFailed([role], error);
     }
   }
+  registering = undefined;
 }
 
 function routesFailed(roles: readonly string[], error: unknown): ClusterError {
@@ -127,7 +136,7 @@ function answerErrors(app: FastifyInstance, options: HttpAppOptions): void {
     const { code } = await answerError(error, reply);
     if (code === 'INTERNAL') {
       options.logger.error(
-        { error, method: request.method, url: request.url },
+        { error, method: request.method, url: request.url.replaceAll(/(password=)[^&]*/g, '$1…') },
         'a request failed unexpectedly',
       );
     }

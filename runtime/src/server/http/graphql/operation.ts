@@ -14,6 +14,8 @@ export interface Request {
   readonly commit: Commit;
   readonly cluster: ClusterAdmin;
   readonly auth: AuthApi;
+  /** Keeps the caller logged in after a change of their own password. */
+  readonly refreshSession: () => Promise<void>;
   readonly schema: ClusterSchema;
   /** Asks the instances once per request, and again after each mutation. */
   readonly scene: () => Promise<Scene>;

@@ -31,9 +31,12 @@ export const userOperations: Operations = {
     add_user: administer((user: NewUser, { auth, identity }) =>
       auth.addUser(identity, { role: 'admin', ...user }).then(userObject),
     ),
-    edit_user: administer(({ username, ...changes }: Named & UserChanges, { auth, identity }) =>
-      auth.editUser(identity, username, changes).then(userObject),
-    ),
+    edit_user: administer(async ({ username, ...changes }: Named & UserChanges, request) => {
+      const user = await request.auth.editUser(request.identity, username, changes);
+      if (user.username === request.identity.name && changes.password !== undefined)
+        await request.refreshSession();
+      return userObject(user);
+    }),
     remove_user: administer(({ username }: Named, { auth, identity }) =>
       auth.removeUser(identity, username).then(userObject),
     ),
