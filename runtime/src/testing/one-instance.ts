@@ -69,7 +69,7 @@ export class OneInstance implements AsyncDisposable {
 
   /** Running, without a config. */
   static async unconfigured(roles: readonly AnyRole[], options: Options): Promise<OneInstance> {
-    const one = new OneInstance(roles, await freePorts(2), options);
+    const one = new OneInstance({ roles }, await freePorts(2), options);
     await one.run();
     await one.comesTo('Unconfigured');
     return one;

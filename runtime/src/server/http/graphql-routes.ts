@@ -43,22 +43,26 @@ export function graphqlRoutes(options: GraphqlRoutesOptions): FastifyPluginAsync
         .code(isBad ? statusCode : known.status)
         .send({ errors: [renderGraphqlError(known)] });
     });
-    app.post('/admin/api', { bodyLimit: BODY_BYTES_MAX, ...needs('read') }, async (request, reply) => {
-      const body = parseBody(graphqlRequestSchema, parseJson(request.body));
-      engine ??= import('./graphql/engine.ts').then((loaded) => new loaded.Engine(logger));
-      const identity = callerOf(request);
-      const roles = options.roles.activeRoles.filter(({ role }) => role.graphql !== undefined);
-      void reply.header('cache-control', 'no-store');
-      return (await engine).run(body, {
-        identity,
-        admin: admin.as(identity),
-        auth: auth.api,
-        refreshSession: () => auth.http.refreshSession(request, reply),
-        cluster,
-        schema,
-        roles,
-      });
-    });
+    app.post(
+      '/admin/api',
+      { bodyLimit: BODY_BYTES_MAX, ...needs('read') },
+      async (request, reply) => {
+        const body = parseBody(graphqlRequestSchema, parseJson(request.body));
+        engine ??= import('./graphql/engine.ts').then((loaded) => new loaded.Engine(logger));
+        const identity = callerOf(request);
+        const roles = options.roles.activeRoles.filter(({ role }) => role.graphql !== undefined);
+        void reply.header('cache-control', 'no-store');
+        return (await engine).run(body, {
+          identity,
+          admin: admin.as(identity),
+          auth: auth.api,
+          refreshSession: () => auth.http.refreshSession(request, reply),
+          cluster,
+          schema,
+          roles,
+        });
+      },
+    );
   };
 }
 

@@ -30,13 +30,21 @@ const LOGIN_BYTES_MAX = 16 * 1024;
 export function authRoutes(auth: Auth): FastifyPluginAsync {
   const { api, http } = auth;
   return async (app) => {
-    app.addHook('onSend', async (_request, reply) => void reply.header('cache-control', 'no-store'));
+    app.addHook(
+      'onSend',
+      async (_request, reply) => void reply.header('cache-control', 'no-store'),
+    );
     await app.register(async (scope) => addSessionRoutes(scope, auth, '/admin/auth'));
-    app.get('/admin/auth/session', needs('public'), async (request) => describe(api, callerOf(request)));
+    app.get('/admin/auth/session', needs('public'), async (request) =>
+      describe(api, callerOf(request)),
+    );
     app.post('/admin/auth/password', needs('read'), async (request, reply) => {
       const { currentPassword, password } = parseBody(passwordChangeSchema, request.body);
       const caller = callerOf(request);
-      await http.checkPassword(request, reply, { username: caller.name, password: currentPassword });
+      await http.checkPassword(request, reply, {
+        username: caller.name,
+        password: currentPassword,
+      });
       const user = await api.changeOwnPassword(caller, password);
       await http.refreshSession(request, reply);
       return user;
@@ -56,11 +64,16 @@ export function cartridgeSessionRoutes(auth: Auth): FastifyPluginAsync {
 }
 
 function addSessionRoutes(app: FastifyInstance, { api, http }: Auth, prefix: string): void {
-  const isFree = (url: string): boolean => (app.findRoute({ method: 'POST', url }) as unknown) === null;
+  const isFree = (url: string): boolean =>
+    (app.findRoute({ method: 'POST', url }) as unknown) === null;
   const options = { bodyLimit: LOGIN_BYTES_MAX, ...needs('public') };
   // An application may have added parsers for all routes.
   app.removeAllContentTypeParsers();
-  app.addContentTypeParser('*', { parseAs: 'string' }, async (_request: unknown, text: unknown) => text);
+  app.addContentTypeParser(
+    '*',
+    { parseAs: 'string' },
+    async (_request: unknown, text: unknown) => text,
+  );
   if (isFree(`${prefix}/login`)) {
     app.post(`${prefix}/login`, options, async (request, reply) =>
       describe(api, await http.login(request, reply, loginOf(request))),
@@ -76,7 +89,9 @@ function addSessionRoutes(app: FastifyInstance, { api, http }: Auth, prefix: str
 
 function addUserRoutes(app: FastifyInstance, { api, http }: Auth): void {
   const admin = needs('admin');
-  app.get('/admin/auth/users', admin, async (request) => ({ users: await api.listUsers(callerOf(request)) }));
+  app.get('/admin/auth/users', admin, async (request) => ({
+    users: await api.listUsers(callerOf(request)),
+  }));
   app.post('/admin/auth/users', admin, async (request, reply) => {
     const user = await api.addUser(callerOf(request), parseBody(newUserSchema, request.body));
     return reply.code(201).send(user);
@@ -99,7 +114,9 @@ function addUserRoutes(app: FastifyInstance, { api, http }: Auth): void {
 
 function addTokenRoutes(app: FastifyInstance, api: AuthApi): void {
   const admin = needs('admin');
-  app.get('/admin/auth/tokens', admin, async (request) => ({ tokens: api.listTokens(callerOf(request)) }));
+  app.get('/admin/auth/tokens', admin, async (request) => ({
+    tokens: api.listTokens(callerOf(request)),
+  }));
   app.post('/admin/auth/tokens', admin, async (request, reply) => {
     const token = await api.createToken(callerOf(request), parseBody(newTokenSchema, request.body));
     return reply.code(201).send(token);
@@ -116,7 +133,9 @@ function describe(api: AuthApi, caller: Identity): object {
 /** From JSON, a form or the query string. As in Cartridge, a missing field is a failed login. */
 function loginOf(request: FastifyRequest): Login {
   const text = typeof request.body === 'string' ? request.body : '';
-  const fields = text.trimStart().startsWith('{') ? parseJson(text) : Object.fromEntries(new URLSearchParams(text));
+  const fields = text.trimStart().startsWith('{')
+    ? parseJson(text)
+    : Object.fromEntries(new URLSearchParams(text));
   const { data } = loginSchema.safeParse({ ...(request.query as object), ...fields });
   if (data !== undefined) return data;
   const message = 'Send "username" and "password" as strings, in JSON or as a URL-encoded form.';
@@ -127,6 +146,9 @@ function parseJson(text: string): object {
   try {
     return JSON.parse(text) as object;
   } catch {
-    throw new ClusterError('REQUEST_INVALID', { field: 'body', message: 'The body is not valid JSON.' });
+    throw new ClusterError('REQUEST_INVALID', {
+      field: 'body',
+      message: 'The body is not valid JSON.',
+    });
   }
 }

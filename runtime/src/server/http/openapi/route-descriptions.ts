@@ -130,7 +130,10 @@ export const routeDescriptions: Readonly<Record<string, readonly [string, Detail
     'List events, newest first',
     { query: { ...eventFilter, before: '`next` of the previous page.' }, result: eventPageSchema },
   ],
-  'GET /admin/events/stream': ['Stream events', { query: eventFilter, result: 'text/event-stream' }],
+  'GET /admin/events/stream': [
+    'Stream events',
+    { query: eventFilter, result: 'text/event-stream' },
+  ],
 
   'GET /admin/failover': ['Get the failover parameters', { result: failoverSchema }],
   'PATCH /admin/failover': [
@@ -186,7 +189,10 @@ export const routeDescriptions: Readonly<Record<string, readonly [string, Detail
     { body: authSettingsChangesSchema, result: authSettingsSchema },
   ],
   'GET /admin/auth/users': ['List users', { result: z.object({ users: z.array(userSchema) }) }],
-  'POST /admin/auth/users': ['Add a user', { body: newUserSchema, result: userSchema, status: 201 }],
+  'POST /admin/auth/users': [
+    'Add a user',
+    { body: newUserSchema, result: userSchema, status: 201 },
+  ],
   'GET /admin/auth/users/:name': ['Get a user', { result: userSchema }],
   'PATCH /admin/auth/users/:name': ['Edit a user', { body: userChangesSchema, result: userSchema }],
   'DELETE /admin/auth/users/:name': ['Remove a user', { result: userSchema }],
