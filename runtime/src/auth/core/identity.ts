@@ -48,6 +48,6 @@ export function requireRight(caller: Identity, right: Right, action = 'This requ
   const message =
     right === 'cluster'
       ? `${action} needs the cluster cookie or an operator token.`
-      : `${action} needs the role ${ROLES_WITH[right].join(' or ')}, but "${caller.name}" has the role ${caller.role}.`;
+      : `${action} needs the role ${ROLES_WITH[right].join(' or ')}, but "${caller.name}" has the role ${caller.role ?? 'none'}.`;
   throw new ClusterError('FORBIDDEN', { message });
 }
