@@ -119,7 +119,9 @@ export class ConfigAdmin implements ConfigApi {
       throw new ClusterError('REQUEST_INVALID', { field: 'message', message: rule });
     }
     const { config } = this.#options;
-    const patch = patchTo(active.sections, sections);
+    // Outdated sources alone are not worth a version.
+    const isSame = changedPaths(treeOf(active.sections), treeOf(sections)).length === 0;
+    const patch = isSame ? {} : patchTo(active.sections, sections);
     const diffTo = (next: ClusterConfig): ReturnType<typeof diffFiles> =>
       diffFiles(active, next, secretNames(active.sections, next.sections));
     if (dryRun === true) {
