@@ -1,0 +1,131 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { topologySchema } from '../../contract/cluster-config.ts';
+import { type InstanceStatus, instanceStatusSchema } from '../../contract/instance-status.ts';
+import { systemClock } from '../../foundation/clock.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import { PeerError, type Peers } from '../../net/peers.ts';
+import type { ClusterView } from './core/cluster-view.ts';
+import { listIssues } from './core/list-issues.ts';
+import { suggestRepairs } from './core/suggest-repairs.ts';
+import { surveyCluster } from './survey-cluster.ts';
+
+const uuid = (n: number): string => `00000000-0000-4000-8000-00000000000${n}`;
+const [LEADER, FOLLOWER, SET] = [uuid(1), uuid(2), uuid(9)];
+const server = (n: number): object => ({
+  uri: `i${n}:3301`,
+  http_uri: `i${n}:8081`,
+  alias: `i${n}`,
+  replicaset_uuid: SET,
+});
+const topology = topologySchema.parse({
+  servers: { [LEADER]: server(1), [FOLLOWER]: server(2) },
+  replicasets: { [SET]: { alias: 'set', failover_priority: [LEADER, FOLLOWER] } },
+});
+
+function status(n: number, fields: object = {}, followers: object[] = []): InstanceStatus {
+  const position = { term: 1, sequence: 1 };
+  return instanceStatusSchema.parse({
+    name: `i${n}`,
+    uuid: uuid(n),
+    incarnation: 1,
+    clusterUuid: uuid(8),
+    replicaSetUuid: SET,
+    replicaSetName: null,
+    uri: `i${n}:3301`,
+    httpUri: `i${n}:8081`,
+    runtimeVersion: '0.1.0',
+    state: 'RolesConfigured',
+    error: null,
+    config: { version: 2, checksum: 'b' },
+    preparedChangeId: null,
+    replicaSet: {
+      uuid: SET,
+      leader: LEADER,
+      term: 1,
+      writable: n === 1,
+      position,
+      acknowledged: position,
+      promisedTerm: 1,
+      inSync: [LEADER],
+      bucketCount: 0,
+      followers,
+    },
+    roles: [],
+    issues: [],
+    ...fields,
+  });
+}
+
+function survey(call: Peers['call'], own = status(1)): Promise<ClusterView> {
+  const membership = { senders: () => [], probe: () => assert.fail('a survey does not probe') };
+  const report = async () => ({ status: own });
+  return surveyCluster(
+    { uuid: LEADER, clock: systemClock, peers: { call }, membership, report },
+    topology,
+  );
+}
+
+const answering = (answer: InstanceStatus) => async () => ({ status: answer });
+const topics = (view: ClusterView): string[] =>
+  listIssues(view, { groups: {}, storesBuckets: () => false }).map(({ topic }) => topic);
+
+describe('a survey of the cluster', () => {
+  it('gives a peer less than a second, and offers to disable it only with a state provider', async () => {
+    const limits: number[] = [];
+    const view = await survey(async (_address, _method, _body, { timeoutMs }) => {
+      limits.push(timeoutMs);
+      throw new PeerError('unknown', 'no answer in time');
+    });
+    assert.deepEqual(
+      limits.map((ms) => ms < 1000),
+      [true],
+    );
+    assert.equal(view.byUuid.get(FOLLOWER)?.status, 'unreachable');
+    assert.deepEqual(topics(view), ['instance']);
+    assert.deepEqual(suggestRepairs(view).disable, []);
+  });
+
+  it('falls back to the status of an instance of version 0.1.0', async () => {
+    const view = await survey(async (_address, method) => {
+      if (method !== 'status') throw new ClusterError('NOT_FOUND');
+      return status(2);
+    });
+    assert.equal(view.byUuid.get(FOLLOWER)?.status, 'healthy');
+    assert.deepEqual(topics(view), []);
+  });
+
+  it('does not take another instance at the same address for the member', async () => {
+    const view = await survey(answering(status(3)));
+    assert.equal(view.byUuid.get(FOLLOWER)?.status, 'not found');
+  });
+
+  it('blames the instance with the older config, even if it is the one that asks', async () => {
+    for (const [version, outdated] of [
+      [1, FOLLOWER],
+      [3, LEADER],
+    ] as const) {
+      const view = await survey(answering(status(2, { config: { version, checksum: 'a' } })));
+      assert.deepEqual(topics(view), ['config_mismatch']);
+      assert.deepEqual(suggestRepairs(view).forceApply, [
+        { uuid: outdated, isMismatched: true, isLocked: false, hasFailed: false },
+      ]);
+    }
+  });
+
+  it('offers to restart replication on a running follower that has gone silent', async () => {
+    const stalled = {
+      uuid: FOLLOWER,
+      isInSync: false,
+      rowsBehind: 9,
+      lagMs: 20_000,
+      idleMs: 20_000,
+    };
+    const view = await survey(answering(status(2)), status(1, {}, [stalled]));
+    assert.deepEqual(topics(view), ['replication']);
+    assert.deepEqual(
+      suggestRepairs(view).restartReplication.map((one) => one.uuid),
+      [FOLLOWER],
+    );
+  });
+});
