@@ -95,14 +95,14 @@ function viewServer(
 
 function unconfigured({ topology, own, senders }: ClusterFacts): readonly ServerView[] {
   const { uuid, uri, name, state } = own.status;
-  const self = { uri, payload: { uuid, alias: name, state } };
+  const self: Pick<GossipEntry, 'uri' | 'payload'> = { uri, payload: { uuid, alias: name, state } };
   return [self, ...senders]
-    .filter(({ payload }) => payload.state === 'Unconfigured')
-    .filter(({ payload }) => topology.servers[payload.uuid ?? ''] === undefined)
+    .filter(({ payload }) => payload['state'] === 'Unconfigured')
+    .filter(({ payload }) => topology.servers[payload['uuid'] ?? ''] === undefined)
     .map((entry) => ({
       uuid: '',
       uri: entry.uri,
-      alias: entry.payload.alias ?? '',
+      alias: entry.payload['alias'] ?? '',
       status: 'unconfigured',
       message: '',
     }));

@@ -56,7 +56,7 @@ export class Engine {
       ),
       routes: false,
       cache: CACHED_QUERIES,
-      graphql: { parseOptions: { maxTokens: TOKENS_MAX } },
+      graphql: { parseOptions: { maxLexicalTokens: TOKENS_MAX } },
       errorFormatter: (execution) => ({ statusCode: 200, response: execution }),
     });
     app.graphql.addHook('preValidation', async (schema, document) => checkLimits(schema, document));

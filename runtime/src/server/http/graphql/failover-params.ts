@@ -58,9 +58,9 @@ function providerOf(
   prefix: string,
 ): Json {
   if (name === '') return null;
-  if (name === 'etcd2' || name === 'etcd')
+  if (['etcd2', 'etcd'].includes(name))
     return etcdOf(input.etcd2_params ?? {}, present?.kind === 'etcd' ? present : { prefix });
-  if (name !== 'tarantool' && name !== 'stateboard')
+  if (!['tarantool', 'stateboard'].includes(name))
     throw invalid('state_provider', `must be "tarantool" or "etcd2", not "${name}"`);
   const kept = present?.kind === 'stateboard' ? present : undefined;
   if (kept === undefined && input.tarantool_params === undefined)
