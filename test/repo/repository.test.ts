@@ -141,6 +141,8 @@ describe('the glossary', () => {
     );
     // Words of the ancestor stay in translations at the edge; `node:` modules and Kubernetes nodes are other things.
     const forbidden = /\b(slave|masters?)\b|\bvbucket/i;
-    assert.deepEqual(linesWith(product, forbidden), []);
+    // Cartridge's GraphQL schema has a field and an argument named `master`.
+    const ours = product.filter((file) => !file.includes('/server/http/graphql/topology-'));
+    assert.deepEqual(linesWith(ours, forbidden), []);
   });
 });

@@ -124,7 +124,8 @@ export class AuthService implements AuthApi {
     const { name, role, expiresIn } = parse(newTokenSchema, input);
     this.#requireUpgraded();
     const { store, crypto, clock } = this.#parts;
-    const after = (seconds: number): string => new Date(clock.wallMs() + seconds * 1000).toISOString();
+    const after = (seconds: number): string =>
+      new Date(clock.wallMs() + seconds * 1000).toISOString();
     const token: Token = {
       name,
       role: role ?? 'viewer',
@@ -144,8 +145,14 @@ export class AuthService implements AuthApi {
     return this.#parts.store.editAcl(caller, `API token "${name}" was revoked`, (acl) => {
       const token = acl.tokens.find((one) => one.name === name);
       if (token === undefined)
-        throw new ClusterError('NOT_FOUND', { field: 'name', message: `There is no token "${name}".` });
-      return [{ ...acl, tokens: acl.tokens.filter((one) => one !== token) }, tokenSchema.parse(token)];
+        throw new ClusterError('NOT_FOUND', {
+          field: 'name',
+          message: `There is no token "${name}".`,
+        });
+      return [
+        { ...acl, tokens: acl.tokens.filter((one) => one !== token) },
+        tokenSchema.parse(token),
+      ];
     });
   }
 
@@ -183,7 +190,10 @@ function orNull(text: string | null | undefined): string | null {
 
 function refuseBuiltIn(username: string): void {
   if (username !== BUILT_IN_ADMIN.username) return;
-  throw invalid('username', 'The built-in user "admin" cannot be changed. Its password is the cluster cookie.');
+  throw invalid(
+    'username',
+    'The built-in user "admin" cannot be changed. Its password is the cluster cookie.',
+  );
 }
 
 function parse<T>(schema: z.ZodType<T>, input: unknown): T {

@@ -59,7 +59,11 @@ export class AuthStore {
       if (active === undefined) throw new ClusterError('CONFIG_MISSING');
       const [patch, result] = edit(active.sections);
       try {
-        await config.patch(configPatchSchema.parse(patch), { author, message, base: versionOf(active) });
+        await config.patch(configPatchSchema.parse(patch), {
+          author,
+          message,
+          base: versionOf(active),
+        });
         return result;
       } catch (error) {
         if (attempt === ATTEMPTS || !isConflict(error)) throw error;

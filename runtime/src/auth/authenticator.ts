@@ -100,7 +100,8 @@ export class Authenticator {
     const age = (clock.wallMs() - issuedMs) / 1000;
     if (age >= maxAge) return undefined;
     const account = await this.account(username);
-    if (account === undefined || (await this.#conceal(account.version)) !== version) return undefined;
+    if (account === undefined || (await this.#conceal(account.version)) !== version)
+      return undefined;
     return { account, needsRenewal: renewAge >= 0 && age >= renewAge };
   }
 

@@ -26,7 +26,9 @@ export function configBackend(store: AuthStore, crypto: AuthCrypto): AuthBackend
     editUser: async (username, changes, caller) => {
       const { password, ...fields } = changes;
       const secrets = password === undefined ? {} : await secretsOf(password);
-      const what = Object.keys(changes).map((key) => (key === 'role' ? `role ${changes.role ?? ''}` : key));
+      const what = Object.keys(changes).map((key) =>
+        key === 'role' ? `role ${changes.role ?? ''}` : key,
+      );
       return store.editAcl(caller, `user "${username}" was edited: ${what.join(', ')}`, (acl) => {
         const user = { ...requireUser(acl, username), ...fields, ...secrets };
         return [withEditedUser(acl, user), user];

@@ -44,7 +44,10 @@ function refuseTakenEmail(acl: Acl, { username, email }: StoredUser): void {
     (other) => other.username !== username && other.email?.toLowerCase() === email.toLowerCase(),
   );
   if (owner !== undefined)
-    throw duplicate('email', `The user "${owner.username}" already has the email address ${email}.`);
+    throw duplicate(
+      'email',
+      `The user "${owner.username}" already has the email address ${email}.`,
+    );
 }
 
 function append<T>(list: readonly T[], entry: T, what: string): T[] {

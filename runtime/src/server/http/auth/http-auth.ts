@@ -44,7 +44,11 @@ export class HttpAuth {
     this.#identifyUser(request, reply);
 
   /** Rejects with LOGIN_FAILED or TOO_MANY_ATTEMPTS. */
-  async checkPassword(request: FastifyRequest, reply: FastifyReply, login: Login): Promise<Account> {
+  async checkPassword(
+    request: FastifyRequest,
+    reply: FastifyReply,
+    login: Login,
+  ): Promise<Account> {
     const account = await this.#byPassword(request, reply, login);
     if (account === undefined) throw new ClusterError('LOGIN_FAILED');
     return account;
@@ -87,7 +91,8 @@ export class HttpAuth {
 
   async #byHeader(request: FastifyRequest, reply: FastifyReply): Promise<Identity | undefined> {
     const header = request.headers.authorization ?? '';
-    if (/^bearer /i.test(header)) return this.#options.authenticator.byToken(header.slice(7).trim());
+    if (/^bearer /i.test(header))
+      return this.#options.authenticator.byToken(header.slice(7).trim());
     if (!/^basic /i.test(header)) return undefined;
     const text = Buffer.from(header.slice(6).trim(), 'base64').toString('utf8');
     const colon = text.indexOf(':');
@@ -110,10 +115,15 @@ export class HttpAuth {
     return session === undefined ? undefined : identityOf(session.account, 'session');
   }
 
-  async #byPassword(request: FastifyRequest, reply: FastifyReply, login: Login): Promise<Account | undefined> {
+  async #byPassword(
+    request: FastifyRequest,
+    reply: FastifyReply,
+    login: Login,
+  ): Promise<Account | undefined> {
     const key = JSON.stringify([addressOf(request), login.username, login.password]);
     const running =
-      this.#underWay.get(key) ?? this.#attempt(request, login).finally(() => this.#underWay.delete(key));
+      this.#underWay.get(key) ??
+      this.#attempt(request, login).finally(() => this.#underWay.delete(key));
     this.#underWay.set(key, running);
     const attempt = await running;
     if ('account' in attempt) return attempt.account;
@@ -161,17 +171,25 @@ export class HttpAuth {
   }
 
   /** Without an account, clears the cookie. */
-  async #setSession(request: FastifyRequest, reply: FastifyReply, account: Account | undefined): Promise<void> {
+  async #setSession(
+    request: FastifyRequest,
+    reply: FastifyReply,
+    account: Account | undefined,
+  ): Promise<void> {
     const { authenticator, sessionSeconds } = this.#options;
     const ticket = account === undefined ? '' : await authenticator.issueTicket(account);
     const { cookies } = await this.#plugins();
-    const cookie = cookies.serializeCookie(SESSION_COOKIE, Buffer.from(ticket).toString('base64url'), {
-      path: '/',
-      httpOnly: true,
-      sameSite: 'lax',
-      secure: /^https/i.test(String(request.headers['x-forwarded-proto'])),
-      maxAge: account === undefined ? 0 : sessionSeconds(),
-    });
+    const cookie = cookies.serializeCookie(
+      SESSION_COOKIE,
+      Buffer.from(ticket).toString('base64url'),
+      {
+        path: '/',
+        httpOnly: true,
+        sameSite: 'lax',
+        secure: /^https/i.test(String(request.headers['x-forwarded-proto'])),
+        maxAge: account === undefined ? 0 : sessionSeconds(),
+      },
+    );
     const others = [reply.getHeader('set-cookie') ?? []]
       .flat()
       .filter((one) => !String(one).startsWith(`${SESSION_COOKIE}=`));
