@@ -11,6 +11,8 @@ const subsystems = [
   'state-provider',
   'membership',
   'config',
+  'events',
+  'auth',
   'replication',
   'failover',
   'roles',

@@ -10,12 +10,14 @@ import type { DumpOptions, VerifyOptions } from './commands/log.ts';
 import type { StatusOptions } from './commands/status.ts';
 import type { UpOptions } from './commands/up.ts';
 import { shareCompileCache } from './compile-cache.ts';
+import { addConfigCommands } from './config-commands.ts';
 import { openConsole } from './console.ts';
 import { warmUpInstances } from './embedded/warm-up.ts';
 import { addFailoverCommands } from './failover-commands.ts';
 import { addRebalanceCommands } from './rebalance-commands.ts';
 import { addRepairCommands } from './repair-commands.ts';
 import { addSchemaCommands } from './schema-commands.ts';
+import { addUserCommands } from './user-commands.ts';
 
 // Each command brings its own imports: `tonearm kubeconfig` stands in prompts and scripts, and must be quick.
 const STATE_DIRECTORY = '.tonearm';
@@ -90,6 +92,8 @@ function buildProgram(): Command {
   addRebalanceCommands(program, console, stateOption);
   addRepairCommands(program, console, stateOption);
   addSchemaCommands(program, console, stateOption);
+  addConfigCommands(program, console, stateOption);
+  addUserCommands(program, console, stateOption);
   addLogCommands(program);
   return program;
 }

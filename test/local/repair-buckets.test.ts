@@ -7,6 +7,7 @@ import { it } from 'node:test';
 import { type BucketsOptions, repairBuckets } from '../../cli/src/commands/repair.ts';
 import type { AdminApi } from '../../runtime/src/admin/admin-service.ts';
 import { silentLogger } from '../../runtime/src/foundation/logger.ts';
+import { COOKIE_HOLDER } from '../../runtime/src/auth/core/identity.ts';
 import { buildHttpApp } from '../../runtime/src/server/http/http-app.ts';
 import { repairRoutes } from '../../runtime/src/server/http/repair-routes.ts';
 import { changeBuckets } from '../../runtime/src/sharding/buckets/bucket-storage.ts';
@@ -38,7 +39,7 @@ it('tonearm repair buckets saves the rows of a copy, and only then drops it', as
   await world.b.storage.write((changes) => changes.insert('rows', [2n ** 63n, 7, 'only on b']));
   const app = await buildHttpApp({
     logger: silentLogger,
-    isAuthorized: () => true,
+    identify: () => COOKIE_HOLDER,
     guarded: [repairRoutes(adminOf(world))],
     open: [],
     application: [],

@@ -1,6 +1,8 @@
 export * from './capabilities.ts';
 export * from './cluster-config.ts';
+export * from './config-files.ts';
 export * from './error-body.ts';
+export * from './events.ts';
 export * from './failover-overview.ts';
 export * from './identity.ts';
 export * from './instance-status.ts';
@@ -12,4 +14,5 @@ export * from './rebalancer-overview.ts';
 export * from './repair.ts';
 export * from './sharding.ts';
 export * from './two-phase.ts';
+export * from './users.ts';
 export { decodeText, loadYaml, loadYamlDocuments, YamlError } from './yaml.ts';

@@ -6,13 +6,25 @@
 import type { FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
 import { buildAdminApi } from '../admin/admin-service.ts';
+import { ClusterAdmin } from '../admin/cluster/cluster-admin.ts';
+import { type InstanceReport, REPORT_METHOD } from '../admin/cluster/core/instance-report.ts';
+import { ConfigAdmin } from '../admin/config/config-admin.ts';
 import { refuseHarm } from '../admin/refuse-harm.ts';
+import { Credentials } from '../auth/adapters/credentials.ts';
+import type { AuthBackend } from '../auth/auth-backend.ts';
 import { VSHARD_STORAGE } from '../built-in-roles/built-in-roles.ts';
 import { ConfigService } from '../config/config-service.ts';
-import { rolesAskedOf, stateProviderOf, topologyOf } from '../config/core/read-sections.ts';
+import {
+  enabledParticipants,
+  rolesAskedOf,
+  stateProviderOf,
+  topologyOf,
+} from '../config/core/read-sections.ts';
 import type { ClusterConfig } from '../contract/cluster-config.ts';
 import type { InstanceIdentity } from '../contract/identity.ts';
 import { statusFor } from '../contract/instance-status.ts';
+import { leaderEvent, watchRebalancer } from '../events/cluster-watch.ts';
+import { EventService } from '../events/event-service.ts';
 import { ThreadRenewals } from '../failover/lease/adapters/thread-renewals.ts';
 import { systemClock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
@@ -33,11 +45,15 @@ import type { Migration } from '../roles/api/define-migration.ts';
 import type { AnyRole } from '../roles/api/define-role.ts';
 import type { RoleHost } from '../roles/role-host.ts';
 import { orderMigrations } from '../schema/migrations/core/order-migrations.ts';
-import { Credentials } from '../server/adapters/credentials.ts';
 import { HttpListener } from '../server/adapters/http-listener.ts';
 import { adminRoutes } from '../server/http/admin-routes.ts';
+import { type Auth, authRoutes, cartridgeSessionRoutes } from '../server/http/auth/auth-routes.ts';
+import { configRoutes } from '../server/http/config-routes.ts';
+import { eventRoutes } from '../server/http/event-routes.ts';
+import { graphqlRoutes } from '../server/http/graphql-routes.ts';
 import { buildHttpApp } from '../server/http/http-app.ts';
 import { internalRoutes } from '../server/http/internal-routes.ts';
+import { openApiRoutes } from '../server/http/openapi-routes.ts';
 import { repairRoutes } from '../server/http/repair-routes.ts';
 import { type RoleRoutes, sameRoutes } from '../server/http/role-routes.ts';
 import { schemaRoutes } from '../server/http/schema-routes.ts';
@@ -49,6 +65,7 @@ import { LmdbRowDatabase } from '../storage/adapters/lmdb-row-database.ts';
 import type { NodeDisk } from '../storage/adapters/node-disk.ts';
 import { archiveData } from './archive-data.ts';
 import { binaryPort } from './binary-port.ts';
+import { buildAuth } from './build-auth.ts';
 import { describeInstance } from './describe-instance.ts';
 import { describeHealth, type Health, healthRoutes } from './health-routes.ts';
 import { InstanceLifecycle } from './instance-lifecycle.ts';
@@ -57,6 +74,7 @@ import { type OpenedInstance, openInstance } from './open-instance.ts';
 import type { InstanceOptions } from './options/core/instance-options.ts';
 import type { OptionValue } from './options/core/parse-options.ts';
 import { ReplicaSetServices } from './replica-set-services.ts';
+import { reportInstance, withoutMembership } from './report-instance.ts';
 import { RoleServices } from './role-services.ts';
 import { RUNTIME_VERSION } from './runtime-version.ts';
 
@@ -66,6 +84,7 @@ export interface InstanceStartOptions {
   readonly application?: ReadonlyMap<string, OptionValue>;
   readonly roles: readonly AnyRole[];
   readonly migrations?: readonly Migration[];
+  readonly authBackend?: AuthBackend | undefined;
   readonly logger: Logger;
   /** The instance has ended by itself: 0 after it was expelled, 1 after a failure. */
   readonly onEnd: (code: number) => void;
@@ -87,6 +106,7 @@ export class Instance {
   readonly #logger: Logger;
   readonly #identity: InstanceIdentity;
   readonly #credentials: Credentials;
+  readonly #auth: Auth;
   readonly #peers: HttpPeers;
   readonly #links: InstanceLinks;
   readonly #internalCalls: InternalCalls;
@@ -97,6 +117,8 @@ export class Instance {
   readonly #listener: HttpListener;
   readonly #tasks: TaskRegistry;
   readonly #config: ConfigService;
+  readonly #configAdmin: ConfigAdmin;
+  readonly #events: EventService;
   readonly #services: RoleServices;
   readonly #roles: RoleHost;
   readonly #lifecycle: InstanceLifecycle;
@@ -164,12 +186,28 @@ export class Instance {
         const status = () => this.#status();
         return refuseHarm({ config: this.#config, peers: this.#peers, status }, patch);
       },
-      isAuthorized: (header) => this.#credentials.accepts(header),
       replicaSet: () => this.#replicaSet,
     });
     this.#roles = this.#services.host;
     this.#lifecycle = this.#buildLifecycle();
     this.#config = this.#buildConfig();
+    this.#configAdmin = new ConfigAdmin({
+      uuid: this.#identity.uuid,
+      config: this.#config,
+      roles: this.#roles,
+      peers: this.#peers,
+      clock: systemClock,
+      error: () => this.#lifecycle.state.error,
+    });
+    this.#events = this.#buildEvents();
+    this.#auth = buildAuth({
+      clusterCookie: this.#settings.clusterCookie,
+      credentials: this.#credentials,
+      config: this.#config,
+      backend: options.authBackend,
+      allInstancesKnowUsers: () => this.#membership.capabilities.has('users'),
+      record: (event) => this.#events.record(event),
+    });
   }
 
   /** Drains clients, hands leadership over, stops roles, closes the disk. */
@@ -188,6 +226,7 @@ export class Instance {
     await this.#replicaSet?.release();
     await this.#membership.leave();
     await this.#roles.stopAll();
+    await this.#events.leave();
     await clientsGone;
     await Promise.all([this.#binaryPort?.close(GRACE_MS), this.#listener.close(GRACE_MS)]);
     // A role that never ends keeps the task that applies it.
@@ -197,6 +236,7 @@ export class Instance {
     await this.#config.close();
     this.#links.close();
     await this.#peers.close();
+    await this.#events.close();
     await last?.();
     await this.#lock.release();
   }
@@ -204,6 +244,7 @@ export class Instance {
   async #open(): Promise<void> {
     await this.#rebuildHttp();
     this.#tasks.run('gossip', (signal) => this.#membership.service.run(signal));
+    await this.#events.open();
     let fault: string | undefined;
     try {
       await this.#config.open();
@@ -237,6 +278,27 @@ export class Instance {
     });
   }
 
+  #buildEvents(): EventService {
+    const { uuid } = this.#identity;
+    return new EventService({
+      name: () => {
+        const own = topologyOf(this.#config.active).servers[uuid];
+        return typeof own === 'object' ? own.alias : this.#settings.instanceName;
+      },
+      disk: this.#disk,
+      peers: this.#peers,
+      clock: systemClock,
+      random: systemRandom,
+      logger: this.#logger,
+      tasks: this.#tasks,
+      addresses: () => {
+        if (!this.#membership.capabilities.has('config-files')) return [];
+        const all = enabledParticipants(topologyOf(this.#config.active));
+        return all.filter((peer) => peer.uuid !== uuid).map(({ httpUri }) => httpUri);
+      },
+    });
+  }
+
   #buildConfig(): ConfigService {
     const { uuid, clusterUuid } = this.#identity;
     return new ConfigService({
@@ -251,13 +313,16 @@ export class Instance {
       hooks: {
         mayPrepare: () => this.#lifecycle.mayPrepare(),
         validate: (next, previous) => this.#validate(next, previous),
-        onCommitted: (next) => {
+        onCommitted: (next, previous) => {
+          this.#events.configCommitted(next, previous);
           this.#membership.configure(next);
           this.#held.report();
           return this.#lifecycle.committed(next);
         },
         openProvider: createStateProvider,
         canChangeProvider: () => this.#membership.capabilities.has('provider-change'),
+        canNestSections: () => this.#membership.capabilities.has('config-files'),
+        amend: (patch, active) => this.#roles.amend(patch, active.sections),
         knownRoles: () => this.#roles.knownRoles,
         storesBuckets: (roles) => this.#roles.enabled(roles).includes(VSHARD_STORAGE),
       },
@@ -300,7 +365,15 @@ export class Instance {
       openRenewals: (provider) => new ThreadRenewals(provider),
       reporter: this.#held,
       onOpen: () => this.#openBinaryPort(replicaSet),
-      onWritableChange: () => this.#lifecycle.leadershipChanged(),
+      onWritableChange: () => {
+        this.#lifecycle.leadershipChanged();
+        if (!replicaSet.isWritable) return;
+        const topology = topologyOf(this.#config.active);
+        this.#events.record(
+          leaderEvent(topology, this.#identity.uuid, replicaSet.storage.promisedTerm),
+        );
+      },
+      onRebalancerRound: watchRebalancer(this.#events),
       onLeadersChange: () => this.#services.leadersChanged(),
       isReady: () => this.#health().isReady,
       fatal: (error) => this.#fatal(error),
@@ -332,7 +405,10 @@ export class Instance {
         'status',
         async (body) => statusFor(await this.#status(), extendedSchema.safeParse(body).success),
       ],
+      [REPORT_METHOD, async () => withoutMembership(await this.#report())],
       ['rpc.call', this.#services.rpc.handle],
+      ...this.#configAdmin.handlers(),
+      ...this.#events.handlers(),
     ]);
     return this.#methods;
   }
@@ -350,6 +426,27 @@ export class Instance {
     });
   }
 
+  async #report(): Promise<InstanceReport> {
+    const storage = this.#replicaSet?.storage.figures();
+    return reportInstance(await this.#status(), this.#settings, storage, this.#services.router);
+  }
+
+  #buildClusterAdmin(): ClusterAdmin {
+    const enabled = (asked: readonly string[]): readonly string[] => this.#roles.enabled(asked);
+    return new ClusterAdmin({
+      uuid: this.#identity.uuid,
+      config: this.#config,
+      peers: this.#peers,
+      clock: systemClock,
+      random: systemRandom,
+      membership: this.#membership.service,
+      roles: { enabled, storesBuckets: (asked) => enabled(asked).includes(VSHARD_STORAGE) },
+      isManaged: this.#settings.operatorKeysFile !== '',
+      openProvider: createStateProvider,
+      report: () => this.#report(),
+    });
+  }
+
   async #rebuildHttp(): Promise<void> {
     const routes = this.#roles.httpPlugins();
     if (sameRoutes(this.#routes, routes)) return;
@@ -357,6 +454,8 @@ export class Instance {
       name: this.#settings.instanceName,
       uuid: this.#identity.uuid,
       config: this.#config,
+      configApi: this.#configAdmin,
+      events: this.#events,
       roles: this.#roles,
       peers: this.#peers,
       clock: systemClock,
@@ -367,17 +466,30 @@ export class Instance {
       onExpelled: (config) => this.#expelled(config),
     });
     const guarded: FastifyPluginAsync[] = [
-      adminRoutes(() => admin),
-      shardingRoutes(admin),
+      adminRoutes((caller) => (caller === undefined ? admin : admin.as(caller))),
+      shardingRoutes((caller) => admin.as(caller)),
+      configRoutes((caller) => admin.as(caller).config),
+      eventRoutes(admin.events),
       repairRoutes(admin),
       internalRoutes(this.#internalCalls),
       schemaRoutes(this.#services),
+      graphqlRoutes({
+        admin,
+        auth: this.#auth,
+        cluster: this.#buildClusterAdmin(),
+        schema: this.#services.schema,
+        roles: this.#roles,
+        logger: this.#logger,
+      }),
+      authRoutes(this.#auth),
+      openApiRoutes(RUNTIME_VERSION),
     ];
     this.#listener.swap(
       await buildHttpApp({
         logger: this.#logger,
-        isAuthorized: (header) => this.#credentials.accepts(header),
+        identify: this.#auth.http.identify,
         guarded,
+        auditLog: this.#events,
         open: [
           healthRoutes(() => this.#readiness()),
           metricsRoutes({
@@ -387,6 +499,7 @@ export class Instance {
           }),
         ],
         application: routes,
+        fallbacks: [cartridgeSessionRoutes(this.#auth)],
         isRunning: (role) => this.#roles.isRunning(role),
         missing: () => this.#health().reason,
       }),

@@ -21,9 +21,12 @@ const ROLE_KEYS = keysOf<RoleDefinition>({
   config: 0,
   init: 0,
   validateConfig: 0,
+  onPatch: 0,
   applyConfig: 0,
   stop: 0,
   rpc: 0,
+  getIssues: 0,
+  graphql: 0,
 });
 const MIGRATION_KEYS = keysOf<Migration>({ name: 0, up: 0 });
 const SPACE_KEYS = keysOf<SpaceDefinition>({

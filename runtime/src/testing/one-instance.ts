@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { AuthBackend } from '../auth/auth-backend.ts';
 import type { InstanceStatus } from '../contract/instance-status.ts';
 import { silentLogger } from '../foundation/logger.ts';
 import type { Instance } from '../instance/instance.ts';
@@ -20,34 +21,40 @@ export interface Answer {
 type Options = Readonly<Record<string, string | number | boolean>>;
 type Sections = Readonly<Record<string, unknown>>;
 
+interface Application {
+  readonly roles: readonly AnyRole[];
+  readonly authBackend?: AuthBackend | undefined;
+}
+
 const REPLICA_SET = '00000000-0000-4000-8000-00000000a000';
 const STATE_LIMIT_MS = 30_000;
 
 export class OneInstance implements AsyncDisposable {
   readonly #folder = mkdtempSync(path.join(tmpdir(), 'tonearm-one-'));
-  readonly #roles: readonly AnyRole[];
+  readonly #application: Application;
   readonly #options: Options;
-  readonly #port: number;
-  readonly #httpPort: number;
+  #port: number;
+  #httpPort: number;
   #instance: Instance | undefined;
   #stopping: Promise<void> | undefined;
   /** Codes with which it has ended by itself. */
   readonly ended: number[] = [];
 
-  private constructor(roles: readonly AnyRole[], ports: readonly number[], options: Options) {
-    this.#roles = roles;
+  private constructor(application: Application, ports: readonly number[], options: Options) {
+    this.#application = application;
     this.#options = options;
     [this.#port = 0, this.#httpPort = 0] = ports;
   }
 
   /** Running, with those roles enabled. */
   static async start(
-    roles: readonly AnyRole[],
+    given: Application | Application['roles'],
     enabled: readonly string[],
     options: Options = {},
     sections: Sections = {},
   ): Promise<OneInstance> {
-    const one = new OneInstance(roles, await freePorts(2), options);
+    const application = 'roles' in given ? given : { roles: given };
+    const one = new OneInstance(application, await freePorts(2), options);
     try {
       await one.run();
       const answer = await one.enable(enabled, sections);
@@ -58,6 +65,14 @@ export class OneInstance implements AsyncDisposable {
       await one[Symbol.asyncDispose]();
       throw error;
     }
+  }
+
+  /** Running, without a config. */
+  static async unconfigured(roles: readonly AnyRole[], options: Options): Promise<OneInstance> {
+    const one = new OneInstance({ roles }, await freePorts(2), options);
+    await one.run();
+    await one.comesTo('Unconfigured');
+    return one;
   }
 
   /** Of the binary protocol. */
@@ -94,10 +109,15 @@ export class OneInstance implements AsyncDisposable {
     this.#instance = await Instance.start({
       settings: options,
       application,
-      roles: this.#roles,
+      ...this.#application,
       logger: silentLogger,
       onEnd: (code) => this.ended.push(code),
     });
+  }
+
+  async runOnOtherPorts(): Promise<void> {
+    [this.#port = 0, this.#httpPort = 0] = await freePorts(2);
+    await this.run();
   }
 
   async stop(): Promise<void> {

@@ -6,7 +6,17 @@
  * before the database exists, so it must not use it.
  */
 import type { z } from 'zod';
+import type { Sections } from '../../contract/cluster-config.ts';
 import type { RoleContext } from './role-context.ts';
+import type { RoleGraphql } from './role-graphql.ts';
+
+export interface RoleIssue {
+  readonly message: string;
+  /** Default `warning`. */
+  readonly level?: 'warning' | 'critical';
+  /** Default: the role's name. */
+  readonly topic?: string;
+}
 
 export interface RoleOptions {
   /** True only on the instance that leads its replica set and accepts writes now. */
@@ -47,6 +57,14 @@ export interface RoleDefinition<Config = unknown> {
    */
   validateConfig?(next: Config, previous: Config | undefined): Promise<void> | void;
   /**
+   * Before a config change that this instance coordinates is validated, also in a dry run. It may return more sections
+   * to commit with it (`null` removes one), or throw to reject the change. It is not called for the operator's changes.
+   */
+  onPatch?(
+    context: RoleContext,
+    change: { readonly next: Sections; readonly previous: Sections },
+  ): Promise<Sections | undefined> | Sections | undefined;
+  /**
    * After `init`, after every config change, and when leadership has moved. All other changes wait for it: what takes long
    * belongs into the background, until `context.signal` aborts. It is repeated while it fails.
    */
@@ -58,6 +76,9 @@ export interface RoleDefinition<Config = unknown> {
   stop?(context: RoleContext, options: RoleOptions): Promise<void> | void;
   /** Functions that other instances call by `rpc.call` or, with a bucket, by `vshard.callrw` and `callro`. */
   readonly rpc?: Readonly<Record<string, RoleFunction>>;
+  /** Problems to list among the instance's issues. Called for every status request, so it must be quick. */
+  getIssues?(context: RoleContext): readonly RoleIssue[];
+  readonly graphql?: RoleGraphql;
 }
 
 /** A role of any config type, as `runCluster` takes it: the type of its config is its own affair. */

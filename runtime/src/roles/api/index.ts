@@ -1,3 +1,5 @@
+export { hasRight, type Identity, type Right } from '../../auth/core/identity.ts';
+export { callerOf, needs } from '../../auth/route-rights.ts';
 export { ClusterError, type ErrorCode } from '../../foundation/errors.ts';
 export { DateTime } from '../../net/core/values/datetime.ts';
 export { Decimal, decimal } from '../../net/core/values/decimal.ts';
@@ -21,6 +23,7 @@ export {
   defineRole,
   type RoleDefinition,
   type RoleFunction,
+  type RoleIssue,
   type RoleOptions,
 } from './define-role.ts';
 export {
@@ -40,6 +43,7 @@ export type {
   SpaceRow,
   WriteRowOptions,
 } from './role-context.ts';
+export type { GraphqlField, GraphqlResolver, RoleGraphql } from './role-graphql.ts';
 export type { ConditionOf, KeyOf, NewRowOf, OperationOf, RowOf } from './row-types.ts';
 export type { TypedSpace } from './typed-space.ts';
 export type {

@@ -2,10 +2,13 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { FastifyPluginAsync } from 'fastify';
 import type { AdminApi } from '../../admin/admin-service.ts';
+import type { Right } from '../../auth/core/identity.ts';
+import { needs } from '../../auth/route-rights.ts';
 import type { ClusterConfig } from '../../contract/cluster-config.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { silentLogger } from '../../foundation/logger.ts';
 import { healthRoutes } from '../../instance/health-routes.ts';
+import { identifyByHeader } from '../../testing/identify-by-header.ts';
 import { adminRoutes } from './admin-routes.ts';
 import { buildHttpApp, type HttpAppOptions } from './http-app.ts';
 
@@ -25,7 +28,7 @@ function appWith(api: Partial<AdminApi>) {
   }) as AdminApi;
   return buildHttpApp({
     logger: silentLogger,
-    isAuthorized: (header) => header === 'right',
+    identify: identifyByHeader('right'),
     guarded: [adminRoutes(() => complete)],
     open: [
       healthRoutes(() => ({
@@ -52,7 +55,7 @@ function ofRoles(...plugins: readonly FastifyPluginAsync[]): HttpAppOptions['app
 function roleApp(...plugins: readonly FastifyPluginAsync[]): ReturnType<typeof buildHttpApp> {
   return buildHttpApp({
     logger: silentLogger,
-    isAuthorized: () => true,
+    identify: identifyByHeader('right'),
     guarded: [],
     open: [],
     application: ofRoles(...plugins),
@@ -71,6 +74,25 @@ describe('buildHttpApp', () => {
     assert.deepEqual(posted.json(), { got: { a: 1 } });
   });
 
+  it('does not start with a system route that declares no right, or a misspelt right', async () => {
+    const base = {
+      logger: silentLogger,
+      identify: identifyByHeader('right'),
+      open: [],
+      application: [],
+    };
+    const forgetful: FastifyPluginAsync = async (app) =>
+      void app.get('/admin/new', async () => ({}));
+    await assert.rejects(
+      buildHttpApp({ ...base, guarded: [forgetful] }),
+      /GET \/admin\/new declares no right/,
+    );
+    const misspelt = roleApp(
+      async (app) => void app.get('/x', needs('editor' as Right), async () => ({})),
+    );
+    await assert.rejects(misspelt, /"editor" is not one of public, read, write/);
+  });
+
   it('shows the config without passwords, unless they are asked for', async () => {
     const failover = { state_provider: { password: 'secret' } };
     const config = { ...CONFIG, sections: { topology: { failover } } } as unknown as ClusterConfig;
@@ -86,7 +108,7 @@ describe('buildHttpApp', () => {
   it('answers 503 for what may only be missing because its role does not run yet', async () => {
     const app = await buildHttpApp({
       logger: silentLogger,
-      isAuthorized: () => true,
+      identify: identifyByHeader('right'),
       guarded: [],
       open: [],
       application: [],

@@ -1,0 +1,11 @@
+/** Tables of text that users wrote. */
+import { renderTable } from '../console.ts';
+
+/** Without control characters, which could forge lines or drive the terminal. */
+export function printable(text: string): string {
+  return text.replaceAll(/[^\P{Cc}\t]/gu, ' ');
+}
+
+export function columns(header: readonly string[], rows: readonly (readonly string[])[]): string[] {
+  return renderTable([header, ...rows].map((row) => row.map(printable)));
+}

@@ -1,0 +1,56 @@
+/** How other subsystems record and read events. */
+import type { ClusterEvent, EventPage } from '../contract/events.ts';
+
+export interface NewEvent extends Pick<ClusterEvent, 'kind' | 'message'> {
+  /** Default `system`. */
+  readonly actor?: string;
+  /** Default `info`. */
+  readonly level?: ClusterEvent['level'];
+  /** Never passwords, tokens or config values. */
+  readonly details?: ClusterEvent['details'];
+  /** Events with the same id are stored once. Default: a random one. */
+  readonly id?: string;
+}
+
+export interface AdminAction {
+  readonly actor: string;
+  /** Such as `POST /admin/promote` or `mutation edit_topology`. */
+  readonly action: string;
+  readonly details?: ClusterEvent['details'];
+}
+
+export interface EventFilter {
+  /** Kinds (`leader.changed`) or categories (`leader`). Default: all. */
+  readonly kinds?: readonly string[] | undefined;
+  readonly actor?: string | undefined;
+  /** ISO 8601. */
+  readonly since?: string | undefined;
+  /** Includes the category `auth`, which is for admins only. Default false. */
+  readonly withLogins?: boolean | undefined;
+}
+
+export interface EventQuery extends EventFilter {
+  /** `next` of the previous page. */
+  readonly before?: string | undefined;
+  /** Default 100. */
+  readonly limit?: number | undefined;
+}
+
+export interface Events {
+  /** Never throws or waits: the event is stored and sent to the other instances in the background. */
+  record(event: NewEvent): void;
+  /** Records an `admin.action`; `error` is the code with which it failed. */
+  audit(action: AdminAction, error?: string): void;
+  /** Events of the whole cluster, from this instance's copy. */
+  list(query?: EventQuery): EventPage;
+  /** Oldest first: what follows the event `after`, or, if that is unknown, the last `limit` events. */
+  replay(filter: EventFilter, from: { after?: string | undefined; limit: number }): ClusterEvent[];
+  /** Calls `listener` for each new event, until the returned function is called. */
+  subscribe(filter: EventFilter, listener: EventListener): () => void;
+}
+
+export interface EventListener {
+  event(event: ClusterEvent): void;
+  /** The instance is stopping. */
+  end(): void;
+}
