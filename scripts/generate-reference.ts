@@ -3,13 +3,13 @@
  * nothing and fails when a page is stale.
  */
 import { execFile } from 'node:child_process';
-import { existsSync, globSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import { crds } from '../operator/src/api/crds.ts';
 import { errorCatalog } from '../runtime/src/foundation/errors.ts';
 import { optionDefinitions } from '../runtime/src/instance/options/core/instance-options.ts';
-import { type InstanceFigures, metricsText } from '../runtime/src/metrics/metrics-text.ts';
+import { builtInMetrics } from '../runtime/src/metrics/built-in/built-in-metrics.ts';
 
 const root = path.resolve(import.meta.dirname, '..');
 const HEADER =
@@ -75,36 +75,21 @@ Any other option belongs to the application, and roles read it from \`context.in
 ${table(['Option', 'Type', 'Default', 'Description'], rows)}`;
 }
 
-/** An instance that has a sample of every metric. Only the presence of the values matters. */
-const EVERY_METRIC = {
-  uuid: '',
-  name: '',
-  issues: [],
-  replicaSet: { buckets: { counts: { active: 0 } } },
-  rebalancers: [{ group: '' }],
-  storage: { memoryLimitBytes: 0, position: {}, acknowledged: {}, followers: [{ uuid: '' }] },
-  crud: { operations: [{ space: '', operation: '', status: '', recent: 0 }], selects: [['', {}]] },
-} as unknown as InstanceFigures;
-
 function metricsPage(): string {
-  const blocks = metricsText(EVERY_METRIC).matchAll(/^# HELP (\S+) (.*)\n# TYPE \S+ (\w+)\n(.*)/gm);
-  const rows = [...blocks].map(([, name = '', help = '', type = '', sample = '']) => {
-    const labels = [...sample.matchAll(/(\w+)="/g)].map(([, label = '']) => label);
-    const own = labels.filter((label) => label !== 'alias');
-    return [code(name), type, own.map(code).join(', '), help];
-  });
-  const missing = globSync('runtime/src/metrics/**/*.ts', { cwd: root })
-    .filter((file) => !file.endsWith('.test.ts'))
-    .flatMap((file) => [...read(file).matchAll(/'((?:tnt|tonearm)_\w+)'/g)])
-    .map(([, name = '']) => code(name))
-    .filter((name) => !rows.some(([listed]) => listed === name));
-  if (missing.length > 0) throw new Error(`Add a sample to EVERY_METRIC for ${missing.join(', ')}`);
+  const rows = builtInMetrics.map(({ name, type, labels, group, help }) => [
+    code(name),
+    type,
+    labels.map(code).join(', '),
+    code(group),
+    help,
+  ]);
   return `# Metrics
 
-Every instance serves these at \`GET /metrics\`, with its name in the label \`alias\`. \`tnt_crud_*\` requires
-[crud statistics](crud.md#statistics). See also [Monitoring](../guides/monitoring.md).
+Every instance serves these at \`GET /metrics\`, with its name in the label \`alias\` and its zone, if it has one, in
+\`zone\`. A metric that has no value on an instance is omitted. \`tnt_crud_*\` requires
+[crud statistics](crud.md#statistics). The groups are for \`include\` and \`exclude\`; see [Monitoring](../guides/monitoring.md).
 
-${table(['Metric', 'Type', 'Labels', 'Description'], rows)}`;
+${table(['Metric', 'Type', 'Labels', 'Group', 'Description'], rows)}`;
 }
 
 interface Property {

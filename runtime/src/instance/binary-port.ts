@@ -6,6 +6,7 @@ import type { CallLane } from '../crud/fast-path/call-lane.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { Logger } from '../foundation/logger.ts';
+import type { Tracing } from '../metrics/tracing.ts';
 import type { InternalCalls } from '../net/internal-calls.ts';
 import type { RoleHost } from '../roles/role-host.ts';
 import { IprotoListener } from '../server/adapters/iproto-listener.ts';
@@ -23,6 +24,7 @@ export interface BinaryPortOptions {
   readonly roles: RoleHost;
   readonly internalCalls: InternalCalls;
   readonly lane: CallLane;
+  readonly tracing: Tracing | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -30,7 +32,7 @@ export interface BinaryPortOptions {
 export function binaryPort(options: BinaryPortOptions): IprotoServer {
   const { settings, uuid, replicaSet, roles, internalCalls, lane, clock, logger } = options;
   const port = Number(settings.uri.slice(settings.uri.lastIndexOf(':') + 1));
-  const ofRole = callRole(roles);
+  const ofRole = options.tracing?.calls(callRole(roles)) ?? callRole(roles);
   const server = new IprotoServer({
     storage: replicaSet.storage.requests,
     takesEncoded: (name) => roleOf(name) === CRUD_ROUTER,

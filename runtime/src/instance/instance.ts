@@ -23,6 +23,8 @@ import { within } from '../foundation/within.ts';
 import { HeldLeadership } from '../launcher/held-leadership.ts';
 import { connectToLauncher } from '../launcher/parent.ts';
 import { metricsRoutes } from '../metrics/metrics-routes.ts';
+import { MetricsService } from '../metrics/metrics-service.ts';
+import { Tracing } from '../metrics/tracing.ts';
 import { HttpPeers } from '../net/adapters/http-peers.ts';
 import { TcpDialer } from '../net/adapters/tcp-dialer.ts';
 import { BinaryPeers } from '../net/connections/binary-peers.ts';
@@ -96,6 +98,8 @@ export class Instance {
   readonly #listener: HttpListener;
   readonly #tasks: TaskRegistry;
   readonly #config: ConfigService;
+  readonly #metrics: MetricsService;
+  readonly #tracing: Tracing | undefined;
   readonly #services: RoleServices;
   readonly #roles: RoleHost;
   readonly #lifecycle: InstanceLifecycle;
@@ -150,6 +154,13 @@ export class Instance {
       identity: this.#identity,
       provider: () => stateProviderOf(this.#config.active),
     });
+    this.#metrics = this.#buildMetrics();
+    this.#tracing = this.#settings.otelTracing
+      ? new Tracing({
+          name: this.#settings.instanceName,
+          mayPropagate: () => this.#membership.capabilities.has('tolerant-readers'),
+        })
+      : undefined;
     this.#services = new RoleServices({
       uuid: this.#identity.uuid,
       name: this.#settings.instanceName,
@@ -158,6 +169,8 @@ export class Instance {
       logger: this.#logger,
       peers: new BinaryPeers(this.#links.calls, keepsEncodings),
       links: this.#links.calls,
+      metrics: this.#metrics,
+      tracing: this.#tracing,
       config: () => this.#config,
       refuseHarm: (patch) => {
         const status = () => this.#status();
@@ -195,6 +208,7 @@ export class Instance {
     await this.#membership.close();
     await this.#config.close();
     this.#links.close();
+    this.#metrics.close();
     await this.#peers.close();
     await last?.();
     await this.#lock.release();
@@ -219,6 +233,22 @@ export class Instance {
     );
     if (fault !== undefined) this.#lifecycle.fail(fault);
     else this.#tasks.run('start', () => this.#lifecycle.start());
+  }
+
+  #buildMetrics(): MetricsService {
+    return new MetricsService({
+      name: this.#settings.instanceName,
+      clock: systemClock,
+      logger: this.#logger,
+      roles: this.#options.roles,
+      disk: this.#disk,
+      status: () => this.#status(),
+      isReady: () => this.#readiness().isReady,
+      topology: () => topologyOf(this.#config.active),
+      replicaSet: () => this.#replicaSet,
+      binaryPort: () => this.#binaryPort,
+      crud: () => this.#services.crud.stats.published(),
+    });
   }
 
   #buildLifecycle(): InstanceLifecycle {
@@ -268,7 +298,8 @@ export class Instance {
     previous: ClusterConfig | undefined,
   ): ReturnType<RoleHost['validate']> {
     const asked = rolesAskedOf(topologyOf(next), this.#identity.uuid);
-    return this.#roles.validate({ sections: next.sections, asked }, previous?.sections);
+    const refusal = this.#metrics.validate(next, previous);
+    return refusal ?? this.#roles.validate({ sections: next.sections, asked }, previous?.sections);
   }
 
   #join(replicaSetUuid: string): ReplicaSetServices {
@@ -300,7 +331,10 @@ export class Instance {
       reporter: this.#held,
       onOpen: () => this.#openBinaryPort(replicaSet),
       onWritableChange: () => this.#lifecycle.leadershipChanged(),
-      onLeadersChange: () => this.#services.leadersChanged(),
+      onLeadersChange: () => {
+        this.#services.leadersChanged();
+        this.#metrics.leadersChanged();
+      },
       isReady: () => this.#health().isReady,
       fatal: (error) => this.#fatal(error),
     });
@@ -318,6 +352,7 @@ export class Instance {
       roles: this.#roles,
       internalCalls: this.#internalCalls,
       lane: this.#services.lane,
+      tracing: this.#tracing,
       clock: systemClock,
       logger: this.#logger,
     });
@@ -326,13 +361,15 @@ export class Instance {
 
   #handlers(): InternalHandlers {
     // Asked for with every call; they change when the instance joins.
-    this.#methods ??= mergeHandlers(this.#config.handlers(), this.#replicaSet?.handlers() ?? [], [
+    if (this.#methods !== undefined) return this.#methods;
+    const methods = mergeHandlers(this.#config.handlers(), this.#replicaSet?.handlers() ?? [], [
       [
         'status',
         async (body) => statusFor(await this.#status(), extendedSchema.safeParse(body).success),
       ],
       ['rpc.call', this.#services.rpc.handle],
     ]);
+    this.#methods = this.#tracing?.handlers(methods) ?? methods;
     return this.#methods;
   }
 
@@ -376,14 +413,7 @@ export class Instance {
         logger: this.#logger,
         isAuthorized: (header) => this.#credentials.accepts(header),
         guarded,
-        open: [
-          healthRoutes(() => this.#readiness()),
-          metricsRoutes({
-            status: () => this.#status(),
-            storage: () => this.#replicaSet?.storage.figures(),
-            crud: () => this.#services.crud.stats.published(),
-          }),
-        ],
+        open: [healthRoutes(() => this.#readiness()), metricsRoutes(this.#metrics, this.#tracing)],
         application: routes,
         isRunning: (role) => this.#roles.isRunning(role),
         missing: () => this.#health().reason,

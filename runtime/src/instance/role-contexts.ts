@@ -21,6 +21,7 @@ import {
 
 export interface RoleContextOptions {
   readonly instance: RoleContext['instance'];
+  readonly metrics: RoleContext['metrics'];
   readonly storage: SpaceStorage;
   readonly isWritable: () => boolean;
   readonly router: RouterService;
@@ -55,6 +56,7 @@ export function makeRoleContext(options: RoleContextOptions, scope: RoleScope): 
     logger: scope.logger,
     signal: scope.signal,
     http: { register: scope.registerHttp },
+    metrics: options.metrics,
     space: (name) => openSpace(storage, name),
     atomic: (work, options) => atomic(storage, work, options),
     createSpace: async (definition) => {

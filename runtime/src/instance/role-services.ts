@@ -17,6 +17,8 @@ import type { Leaders } from '../failover/ask-leader.ts';
 import { systemClock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
 import { systemRandom } from '../foundation/random.ts';
+import type { MetricsService } from '../metrics/metrics-service.ts';
+import type { Tracing } from '../metrics/tracing.ts';
 import type { Links } from '../net/connections/links.ts';
 import type { Peers } from '../net/peers.ts';
 import type { AnyRole } from '../roles/api/define-role.ts';
@@ -39,6 +41,9 @@ export interface RoleServicesOptions {
   readonly logger: Logger;
   readonly peers: Peers;
   readonly links: Links;
+  readonly metrics: MetricsService;
+  /** Undefined unless tracing is enabled. */
+  readonly tracing: Tracing | undefined;
   readonly config: () => ConfigService;
   /** Rejects where a change of the config would harm the cluster as it runs. */
   readonly refuseHarm: (patch: ConfigPatch) => Promise<void>;
@@ -61,7 +66,8 @@ export class RoleServices {
 
   constructor(options: RoleServicesOptions) {
     this.#options = options;
-    const { uuid, roles, logger, peers, replicaSet } = options;
+    const { uuid, roles, logger, replicaSet, tracing } = options;
+    const peers = tracing?.peers(options.peers) ?? options.peers;
     const config = () => options.config().active;
     const common = {
       peers,
@@ -94,6 +100,7 @@ export class RoleServices {
       router: this.router,
       targets,
       checksBucket,
+      isTraced: tracing?.isSampled,
       notNullFields: () => this.schema.notNullFields,
     });
     this.lane = new FastLane({
@@ -101,8 +108,9 @@ export class RoleServices {
       spaces: this.crud.spaces,
       notNullFields: this.crud.notNullFields,
       targets,
-      // What passes by is not counted.
-      isServed: () => this.host.isRunning(CRUD_ROUTER) && !this.crud.stats.config.stats,
+      // Calls on the fast path are neither measured nor traced.
+      isServed: () =>
+        tracing === undefined && this.host.isRunning(CRUD_ROUTER) && !this.crud.stats.config.stats,
     });
     this.rpc = new RpcService({
       ...common,
@@ -133,6 +141,7 @@ export class RoleServices {
         }),
         ...builtInRoles({ groups, buckets, storage, checksBucket, clock: systemClock }),
         crudRouter({ crud, routes: crudRoutes({ crud, isAuthorized: options.isAuthorized }) }),
+        ...options.metrics.roles,
         ...roles,
       ],
       clock: systemClock,
@@ -168,6 +177,7 @@ export class RoleServices {
     return makeRoleContext(
       {
         instance: { uuid, name, replicaSetUuid, options },
+        metrics: this.#options.metrics.application.forRole(scope),
         storage: buckets.storage,
         isWritable: () => storage.isWritable,
         router: this.router,

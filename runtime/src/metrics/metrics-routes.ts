@@ -1,22 +1,50 @@
-/** What monitoring scrapes. It needs no login, as scrapers have none, and tells nothing of rows. */
-import type { FastifyPluginAsync } from 'fastify';
-import type { InstanceStatus } from '../contract/instance-status.ts';
-import type { CrudFigures } from '../crud/router/crud-stats.ts';
-import type { StorageFigures } from '../replication/storage-figures.ts';
-import { metricsText } from './metrics-text.ts';
+/** Serves the metrics endpoints without authentication, and measures the routes that are registered after it. */
+import type { FastifyPluginAsync, FastifyReply } from 'fastify';
+import type { Format } from './core/metrics-section.ts';
+import type { MetricsService } from './metrics-service.ts';
+import type { Tracing } from './tracing.ts';
 
-export interface MetricsSources {
-  readonly status: () => Promise<InstanceStatus>;
-  /** Undefined before the instance has joined a replica set. */
-  readonly storage: () => StorageFigures | undefined;
-  readonly crud: () => CrudFigures | undefined;
-}
+const DEFAULT_PATH = '/metrics';
+/** Peer calls and probes would drown out the requests of users. */
+const UNMEASURED = /^\/(internal\/|health\/(live|ready|startup)$|metrics$)/;
 
-export function metricsRoutes({ status, storage, crud }: MetricsSources): FastifyPluginAsync {
-  return async (app) => {
-    app.get('/metrics', async (_request, reply) => {
-      const text = metricsText({ ...(await status()), storage: storage(), crud: crud() });
-      return reply.type('text/plain; version=0.0.4; charset=utf-8').send(text);
+export function metricsRoutes(
+  metrics: MetricsService,
+  tracing: Tracing | undefined,
+): FastifyPluginAsync {
+  const send = async (format: Format, reply: FastifyReply): Promise<void> => {
+    const { status, contentType, body } = await metrics.export(format);
+    await reply.code(status).type(contentType).send(body);
+  };
+  const plugin: FastifyPluginAsync = async (app) => {
+    app.get(DEFAULT_PATH, (_request, reply) =>
+      send(metrics.formatAt(DEFAULT_PATH) ?? 'prometheus', reply),
+    );
+    // Configured paths are not routes: they change without a rebuild, and a role's route on the same path wins.
+    app.addHook('onRequest', (request, reply, done) => {
+      const isCandidate = request.is404 && (request.method === 'GET' || request.method === 'HEAD');
+      const format = isCandidate ? metrics.formatAt(request.url.replace(/\?.*/, '')) : undefined;
+      if (format === undefined) done();
+      else send(format, reply).catch(done);
+    });
+    app.addHook('onRoute', (route) => {
+      if (UNMEASURED.test(route.url)) return;
+      const record = metrics.http.recorder(route.url);
+      route.onResponse = [
+        ...[route.onResponse ?? []].flat(),
+        (request, reply, done) => {
+          record(request.method, reply.statusCode, reply.elapsedTime);
+          done();
+        },
+      ];
+    });
+    if (tracing === undefined) return;
+    app.addHook('onRequest', (request, reply, done) => {
+      const route = request.routeOptions.url;
+      if (route === undefined || UNMEASURED.test(route)) done();
+      else tracing.httpRequest(route, reply, done);
     });
   };
+  // Fastify would otherwise apply the hooks to this plugin's own routes only.
+  return Object.assign(plugin, { [Symbol.for('skip-override')]: true });
 }

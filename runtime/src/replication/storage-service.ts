@@ -19,6 +19,7 @@ import { TaskRegistry } from '../foundation/task-registry.ts';
 import { type AwaitedRow, awaited } from '../net/core/iproto/awaited-row.ts';
 import { type InternalHandlers, mergeHandlers } from '../net/peers.ts';
 import type { BucketTable } from '../storage/core/memory/bucket-table.ts';
+import { type EngineStats, engineStats } from '../storage/core/memory/engine-stats.ts';
 import { MemoryEngine } from '../storage/core/memory/memory-engine.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
 import type { Disk } from '../storage/disk.ts';
@@ -238,6 +239,10 @@ export class StorageService {
     const inSync = current.kind === 'leader' ? current.inSync : this.#store.promise.inSync.seats;
     const isInSync = inSync.some((seat) => sameSeat(seat, this.seat));
     return storageFigures(this.#store, this.#leader, { isWritable, acknowledged, isInSync });
+  }
+
+  engineStats(): EngineStats {
+    return engineStats(this.#store.engine);
   }
 
   issues(): readonly Issue[] {

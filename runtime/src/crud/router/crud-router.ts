@@ -29,6 +29,8 @@ export interface CrudRouterOptions extends StorageInfoOptions {
   readonly targets?: LaneTargets;
   /** Is the setting `crud.check_bucket_id` on? Default: no. */
   readonly checksBucket?: () => boolean;
+  /** Whether the current operation belongs to a sampled trace. Default: no. */
+  readonly isTraced?: (() => boolean) | undefined;
   /** Default: none. */
   readonly notNullFields?: () => NotNullFields;
 }
@@ -47,7 +49,7 @@ export class CrudRouter {
   readonly notNullFields: () => NotNullFields;
 
   constructor(options: CrudRouterOptions) {
-    const { router, clock, targets } = options;
+    const { router, clock, targets, isTraced } = options;
     const calls = new StorageCalls(router, options.checksBucket);
     this.notNullFields = options.notNullFields ?? (() => noNotNullFields);
     const spaces = new SpaceCache(calls, clock);
@@ -55,7 +57,7 @@ export class CrudRouter {
     const requests = new SpaceRequests(spaces, clock);
     const stats = new CrudStats(clock, (space) => spaces.has(space));
     this.stats = stats;
-    const shortcut = targets && new RowShortcut({ router, targets, clock });
+    const shortcut = targets && new RowShortcut({ router, targets, clock, isTraced });
     this.rows = measuredRows(new RowOperations(requests, calls, shortcut), stats);
     this.turns = new Turns(clock);
     this.many = measuredMany(new ManyOperations(requests, calls, this.turns), stats);

@@ -1,7 +1,6 @@
 /** What is counted of operations, and how it is told. */
 import assert from 'node:assert/strict';
 import { before, describe, it } from 'node:test';
-import { metricsText } from '../../metrics/metrics-text.ts';
 import { ShardedStorages } from '../../testing/sharded-storages.ts';
 import { statsConfigSchema } from '../core/stats-config.ts';
 import { statsFunctions } from '../functions/stats-functions.ts';
@@ -73,20 +72,7 @@ describe('statistics of crud', () => {
   });
 
   it('are metrics as well, unless the driver is local', () => {
-    const text = metricsText({
-      uuid: 'u',
-      name: 'a',
-      issues: [],
-      storage: undefined,
-      crud: crud.stats.published(),
-    });
-    assert.match(text, /^# TYPE tnt_crud_stats summary$/m);
-    const labels = 'alias="a",operation="insert",status="ok",name="things"';
-    assert.ok(text.includes(`tnt_crud_stats_count{${labels}} 1\n`), text);
-    assert.ok(text.includes(`tnt_crud_stats{${labels},quantile="0.99"} `), text);
-    assert.ok(
-      text.includes('tnt_crud_tuples_lookup{alias="a",operation="select",name="things"} 3'),
-    );
+    assert.deepEqual(crud.stats.published(), crud.stats.figures());
     crud.stats.configure(statsConfigSchema.parse({ stats: true, stats_driver: 'local' }));
     assert.equal(crud.stats.published(), undefined);
   });

@@ -50,6 +50,7 @@ export interface RowShortcutOptions {
   readonly router: Pick<RouterService, 'ownerOf'>;
   readonly targets: LaneTargets;
   readonly clock: Clock;
+  readonly isTraced?: (() => boolean) | undefined;
 }
 
 /** Given the time that is left. */
@@ -64,7 +65,9 @@ export class RowShortcut {
 
   /** Undefined, with nothing sent, where it cannot be taken. */
   take(request: RowRequest, options: CrudOptions, usual: UsualCall): Promise<CrudRows> | undefined {
-    const { router, targets, clock } = this.#options;
+    const { router, targets, clock, isTraced } = this.#options;
+    // A plain request cannot carry a trace context.
+    if (isTraced?.() === true) return undefined;
     const { group = DEFAULT_GROUP, timeoutMs = TIMEOUT_MS_DEFAULT } = options;
     const owner = maySend(request, options) ? router.ownerOf(request.bucketId, group) : undefined;
     const target = owner === undefined ? undefined : targets.of(owner);

@@ -112,6 +112,7 @@ export class RequestStorage implements IprotoStorage {
   #select(request: DataRequest, sink: TupleSink): number {
     const { bucketId } = request;
     const engine = bucketId === 0 ? this.#access.readable() : this.#leading(bucketId, 'read');
+    engine.operations.select += 1;
     const space = engine.catalog.byId(request.space);
     const index = space.indexById(request.index);
     const keyParts = index.keys.check(request.bytes, request.keyAt);
@@ -130,6 +131,7 @@ export class RequestStorage implements IprotoStorage {
     const engine = this.#leading(request.bucketId, 'write');
     const space = engine.catalog.byId(request.space);
     if (this.#needsTransaction(space)) return this.#atomically(() => this.insert(request, sink));
+    engine.operations.insert += 1;
     const before = engine.rows.count;
     const { bytes, start, end } = this.#checkedTuple(engine, space, request);
     give(engine, engine.insert(space, bytes, start, end), sink);
@@ -140,6 +142,7 @@ export class RequestStorage implements IprotoStorage {
     const engine = this.#leading(request.bucketId, 'write');
     const space = engine.catalog.byId(request.space);
     if (this.#needsTransaction(space)) return this.#atomically(() => this.replace(request, sink));
+    engine.operations.replace += 1;
     const before = engine.rows.count;
     const { bytes, start, end } = this.#checkedTuple(engine, space, request);
     give(engine, engine.replace(space, bytes, start, end), sink);
@@ -148,6 +151,7 @@ export class RequestStorage implements IprotoStorage {
 
   update(request: DataRequest, sink: TupleSink): number {
     const engine = this.#leading(request.bucketId, 'write');
+    engine.operations.update += 1;
     const space = engine.catalog.byId(request.space);
     const before = engine.rows.count;
     const handle = this.#findOne(space, request);
@@ -162,6 +166,7 @@ export class RequestStorage implements IprotoStorage {
     const engine = this.#leading(request.bucketId, 'write');
     const space = engine.catalog.byId(request.space);
     if (this.#needsTransaction(space)) return this.#atomically(() => this.upsert(request));
+    engine.operations.upsert += 1;
     const before = engine.rows.count;
     const tuple = this.#checkedTuple(engine, space, request);
     const { bytes, operationsAt: at, indexBase } = request;
@@ -171,6 +176,7 @@ export class RequestStorage implements IprotoStorage {
 
   delete(request: DataRequest, sink: TupleSink): number {
     const engine = this.#leading(request.bucketId, 'write');
+    engine.operations.delete += 1;
     const space = engine.catalog.byId(request.space);
     const before = engine.rows.count;
     const handle = this.#findOne(space, request);

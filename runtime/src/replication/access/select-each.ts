@@ -27,6 +27,7 @@ export function selectEach(
     const message = `One request asks for the rows of at most ${KEYS_MAX} keys.`;
     throw new ClusterError('REQUEST_INVALID', { field: 'key', message });
   }
+  engine.operations.select += count >> 1;
   let at = firstField(bytes, listAt);
   for (let left = count; left > 1; left -= 2) {
     const isHere = buckets.isThere && buckets.isReadable(readUint(bytes, at));

@@ -29,6 +29,7 @@ export {
   type FieldDeclaration,
   type IndexDeclaration,
 } from './define-space.ts';
+export type { Metrics } from './metrics.ts';
 export type {
   AtomicRows,
   RoleContext,

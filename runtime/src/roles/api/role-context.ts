@@ -4,6 +4,7 @@ import type { Json } from '../../contract/json.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import type { IteratorType, UpdateOperation } from '../../storage/core/engine.ts';
 import type { Crud } from './crud.ts';
+import type { Metrics } from './metrics.ts';
 import type { SpaceDefinition } from './space-definition.ts';
 import type { TypedSpaces } from './typed-space.ts';
 import type { CallOptions, Vshard } from './vshard.ts';
@@ -106,6 +107,8 @@ export interface RoleContext {
   readonly signal: AbortSignal;
   /** HTTP routes of this role, on port 8081 beside the admin API. To be registered in `init`; they vanish with the role. */
   readonly http: { register(plugin: FastifyPluginAsync): void };
+  /** The role's own Prometheus metrics. */
+  readonly metrics: Metrics;
   space(name: string): Space;
   /**
    * Reads and changes several rows of this replica set in one step: all of it happens, or nothing. `work` sees its own

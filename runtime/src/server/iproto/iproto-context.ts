@@ -122,6 +122,20 @@ export interface SessionHandle {
 
 export type Identified = Pick<SessionHandle, 'isLink'>;
 
+/** Totals since the server started. */
+export interface IprotoCounters {
+  requests: number;
+  errors: number;
+  connections: number;
+  receivedBytes: number;
+  sentBytes: number;
+  call: number;
+  auth: number;
+  begin: number;
+  commit: number;
+  rollback: number;
+}
+
 export interface IprotoContext {
   readonly storage: IprotoStorage;
   readonly call: CallFunction;
@@ -139,7 +153,7 @@ export interface IprotoContext {
   readonly events: Events;
   /** Those that hold replies. */
   readonly waiting: Set<SessionHandle>;
-  readonly counters: { requests: number; errors: number };
+  readonly counters: IprotoCounters;
   /** Around the work on what was received: the storage may settle replies within it, which then waits. */
   enter(): void;
   leave(): void;

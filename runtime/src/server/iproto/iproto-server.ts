@@ -27,6 +27,7 @@ import {
   type InstanceIdentity,
   type InternalCall,
   type IprotoContext,
+  type IprotoCounters,
   type IprotoLimits,
   type SessionHandle,
 } from './iproto-context.ts';
@@ -61,7 +62,18 @@ export class IprotoServer {
   readonly #sessions = new Set<SessionHandle>();
   /** Those among them that are links. */
   readonly #links = new Set<Identified>();
-  readonly #counters = { requests: 0, errors: 0 };
+  readonly #counters: IprotoCounters = {
+    requests: 0,
+    errors: 0,
+    connections: 0,
+    receivedBytes: 0,
+    sentBytes: 0,
+    call: 0,
+    auth: 0,
+    begin: 0,
+    commit: 0,
+    rollback: 0,
+  };
   readonly #deferred = new DeferredReplies();
   #release: (() => void) | undefined;
   #isClosing = false;
@@ -106,6 +118,10 @@ export class IprotoServer {
     let sum = 0;
     for (const session of this.#sessions) sum += session.requestsInFlight;
     return sum;
+  }
+
+  get counters(): Readonly<IprotoCounters> {
+    return this.#counters;
   }
 
   /** Since the start. */
@@ -199,6 +215,7 @@ export class IprotoServer {
       return session;
     }
     this.#sessions.add(session);
+    this.#counters.connections += 1;
     const bytes = greeting(instance.uuid, salt);
     connection.send(bytes, 0, bytes.length);
     return session;

@@ -129,6 +129,7 @@ export class SessionRequests implements Watcher {
   }
 
   #authenticate(request: IprotoRequest): void {
+    this.#context.counters.auth += 1;
     const user = this.#text(request, request.userAt);
     if (!this.#isProven(request, user)) {
       throw new ClusterError('UNAUTHORIZED', {
@@ -182,6 +183,7 @@ export class SessionRequests implements Watcher {
       return;
     }
     if (name === INTERNAL_FUNCTION) return this.#callInternally(request);
+    this.#context.counters.call += 1;
     if (!users.mayCall(user) && !readsSystemView(name))
       throw accessDenied('Execute', `function '${name}'`, user);
     const stream = request.streamId === 0 ? undefined : request.streamId;
@@ -270,10 +272,13 @@ export class SessionRequests implements Watcher {
       throw misplaced(request, 'out of stream', errorNumber.UNABLE_TO_PROCESS_OUT_OF_STREAM);
     }
     const { streams, user } = this.#session;
+    const { counters } = this.#context;
     if (request.type === requestType.BEGIN) {
+      counters.begin += 1;
       streams.begin(request, user);
       return this.#session.ok(request);
     }
+    counters[request.type === requestType.COMMIT ? 'commit' : 'rollback'] += 1;
     const transaction = streams.end(request.streamId);
     if (request.type === requestType.ROLLBACK || transaction === undefined) {
       return this.#session.ok(request);

@@ -93,6 +93,7 @@ export class IprotoSession implements ByteSession, SessionHandle, SessionReplies
   }
 
   received(bytes: Uint8Array, start: number, end: number): void {
+    this.#context.counters.receivedBytes += end - start;
     if (this.#isEnding || this.#isClosed) return;
     if (this.#isStalled) {
       this.#rest.append(bytes, start, end);
@@ -290,7 +291,10 @@ export class IprotoSession implements ByteSession, SessionHandle, SessionReplies
         writeOk(this.#out, request, storage.schemaVersion);
         return;
       }
-      if (this.#requests.isTaken(request)) return;
+      if (this.#requests.isTaken(request)) {
+        counters.call += 1;
+        return;
+      }
       if (request.streamId !== 0 && this.#waitsForStream(bytes, start, end)) return;
       demandValid(request, storage.schemaVersion);
       if (isData(request.type)) this.#executeData(request, start, end);
@@ -413,6 +417,7 @@ export class IprotoSession implements ByteSession, SessionHandle, SessionReplies
   #flush(): void {
     const out = this.#out;
     if (out.length === 0 || this.#isClosed) return;
+    this.#context.counters.sentBytes += out.length;
     this.#connection.send(out.bytes, 0, out.length);
     out.length = 0;
     if (out.bytes.length > LARGEST_KEPT) this.#out = new MsgpackWriter(FIRST_OUTPUT);

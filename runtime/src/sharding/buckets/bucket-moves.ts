@@ -19,7 +19,7 @@ import { BucketCollector } from './bucket-collector.ts';
 import { BucketReceiver } from './bucket-receiver.ts';
 import { BucketRecovery } from './bucket-recovery.ts';
 import type { BucketReferences } from './bucket-references.ts';
-import { BucketSender } from './bucket-sender.ts';
+import { BucketSender, type SentBuckets } from './bucket-sender.ts';
 import {
   type AwaitCopies,
   type BucketStorage,
@@ -136,6 +136,10 @@ export class BucketMoves {
   /** Before a handover: what is not given away yet stays. */
   stop(): Promise<void> {
     return this.#sender.stop();
+  }
+
+  get sent(): Readonly<SentBuckets> {
+    return this.#sender.sent;
   }
 
   goOn(): void {

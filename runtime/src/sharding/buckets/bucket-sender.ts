@@ -61,7 +61,15 @@ const TURN_MS = 20;
 /** A writing function that takes longer keeps its bucket for now. */
 const WRITTEN_MS_MAX = 500;
 
+/** Totals since this process started. */
+export interface SentBuckets {
+  buckets: number;
+  bytes: number;
+  failures: number;
+}
+
 export class BucketSender {
+  readonly sent: SentBuckets = { buckets: 0, bytes: 0, failures: 0 };
   readonly #options: BucketSenderOptions;
   readonly #orders = new Map<string, Order>();
   readonly #underWay = new Set<string>();
@@ -173,6 +181,7 @@ export class BucketSender {
     } catch (error) {
       order.error = error instanceof Error ? error.message : String(error);
       order.failingSinceMs ??= beganMs;
+      this.sent.failures += 1;
       const nowMs = clock.monotonicMs();
       for (const id of ids) order.failedMs.set(id, nowMs);
       order.retryAtMs = nowMs + RETRY_MS;
@@ -207,6 +216,8 @@ export class BucketSender {
       order.moved += sent.length;
       order.left = Math.max(0, order.left - sent.length);
       order.bytes += transfer.bytes;
+      this.sent.buckets += sent.length;
+      this.sent.bytes += transfer.bytes;
       order.last = { buckets: sent.length, chunks: transfer.chunks };
       await settle(sent);
       logger.debug({ to, buckets: sent.length, bytes: transfer.bytes }, 'buckets have moved');

@@ -221,6 +221,10 @@ export class BucketService {
     return this.#moves.view();
   }
 
+  get sent(): BucketMoves['sent'] {
+    return this.#moves.sent;
+  }
+
   /** All that were never made from `first` to `last`, or none: one that has moved is owned by another set. */
   async #createMissing(range: Omit<RemadeRange, 'replicaset_uuid'>): Promise<void> {
     const { storage } = this.#options;

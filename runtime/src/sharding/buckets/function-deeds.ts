@@ -58,12 +58,13 @@ export class FunctionDeeds {
       this.#count += 1;
       return context;
     };
-    const { instance, logger, signal, http } = context;
+    const { instance, logger, signal, http, metrics } = context;
     const watched: Omit<RoleContext, Reaching> & Acting = {
       instance,
       logger,
       signal,
       http,
+      metrics,
       [ACT]: act,
       space: (name) => openSpace(own, name),
       atomic: (work, options) => atomic(own, work, options),

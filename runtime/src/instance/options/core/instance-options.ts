@@ -142,6 +142,12 @@ export const optionDefinitions = {
     default: 10_000,
     description: 'Maximum number of binary protocol connections, including those from peers.',
   },
+  otel_tracing: {
+    type: 'boolean',
+    default: false,
+    description:
+      'Create [OpenTelemetry spans](../guides/monitoring.md#tracing) for requests. The application provides the SDK.',
+  },
   checkpoint_interval: {
     type: 'number',
     default: 3600,
@@ -185,6 +191,7 @@ export interface InstanceOptions {
   readonly memoryBytes: number;
   readonly guestAccess: GuestAccess;
   readonly connectionsLimit: number;
+  readonly otelTracing: boolean;
   readonly snapshots: {
     readonly intervalMs: number;
     readonly count: number;
@@ -260,6 +267,7 @@ export function buildInstanceOptions(
     memoryBytes: readRowMemory(given, memoryLimitBytes),
     guestAccess: readOneOf('guest_access', read.text('guest_access'), ['none', 'read', 'write']),
     connectionsLimit: readAtLeast(read, 'connections_limit', 1),
+    otelTracing: read.flag('otel_tracing'),
     snapshots: {
       intervalMs: 1000 * readAtLeast(read, 'checkpoint_interval', 0),
       count: readAtLeast(read, 'checkpoint_count', 1),

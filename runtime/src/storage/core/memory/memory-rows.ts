@@ -73,6 +73,8 @@ export class MemoryRows {
   readonly disk: DiskRows | undefined;
   /** Grows with every change of a space or an index, and of how buckets of rows are found. */
   schemaVersion = 1;
+  /** Statements executed here. Rows from the WAL or from a leader are not counted. */
+  readonly operations = { select: 0, insert: 0, replace: 0, update: 0, upsert: 0, delete: 0 };
   readonly #keys = new MsgpackWriter();
   readonly #updated = new MsgpackWriter();
   #lent = new MsgpackWriter();

@@ -56,6 +56,8 @@ export class MemorySpace {
   sharding: ShardedRows | undefined;
   /** Its rows are being copied. */
   isReadOnly = false;
+  /** Size of the tuples that are in memory. */
+  tupleBytes = 0;
   readonly #memory: SpaceMemory;
   /** Where its rows are those of the buckets: whoever must hear of each. */
   readonly #buckets: BucketTable | undefined;
@@ -245,6 +247,7 @@ export class MemorySpace {
     if (options.isNew) this.#refuseBefore(bytes, end - at, previous, options);
     const handle = this.#memory.arena.store(bytes, at, end);
     this.previous = previous;
+    this.tupleBytes += end - at - (previous === 0 ? 0 : this.#memory.arena.sizeOf(previous));
     const count = this.#isLoading ? 1 : indexes.length;
     for (let i = 0; i < count; i++) {
       const index = indexes[i] as MemoryIndex;
@@ -285,6 +288,7 @@ export class MemorySpace {
 
   /** Takes a tuple out of all indexes; its memory stays. */
   remove(handle: number): void {
+    this.tupleBytes -= this.#memory.arena.sizeOf(handle);
     const count = this.#isLoading ? 1 : this.#indexes.length;
     for (let i = 0; i < count; i++) (this.#indexes[i] as MemoryIndex).remove(handle);
     if (this.#builds.length > 0) for (const build of this.#builds) build.removed(handle);
@@ -293,6 +297,7 @@ export class MemorySpace {
 
   /** Puts a tuple that was taken out back. */
   restore(handle: number): void {
+    this.tupleBytes += this.#memory.arena.sizeOf(handle);
     for (const index of this.#indexes) index.add(handle);
     if (this.#builds.length > 0) this.#tellBuilds(0, handle);
     this.#buckets?.stored(handle);

@@ -92,6 +92,7 @@ export class MemoryTransaction implements OpenTransaction {
   }
 
   get(spaceName: string, key: readonly unknown[], indexName?: string): Tuple | undefined {
+    this.#engine.operations.select += 1;
     const space = this.#space(spaceName);
     const handle = this.#find(space, space.indexByName(indexName), key);
     return handle === 0 || space.sharding?.isHidden(handle, this.seen) === true
@@ -148,6 +149,7 @@ export class MemoryTransaction implements OpenTransaction {
   }
 
   insert(spaceName: string, values: readonly unknown[]): Tuple {
+    this.#engine.operations.insert += 1;
     const space = this.#space(spaceName);
     const tuple = this.#stored(space, values);
     const { bytes, length } = this.#encoded(space, tuple);
@@ -156,6 +158,7 @@ export class MemoryTransaction implements OpenTransaction {
   }
 
   replace(spaceName: string, values: readonly unknown[]): Tuple {
+    this.#engine.operations.replace += 1;
     const space = this.#space(spaceName);
     const tuple = this.#stored(space, values);
     const { bytes, length } = this.#encoded(space, tuple);
@@ -170,6 +173,7 @@ export class MemoryTransaction implements OpenTransaction {
     kept: readonly number[] = [],
     decoder?: TupleDecoder,
   ): Tuple | undefined {
+    this.#engine.operations.update += 1;
     const space = this.#space(spaceName);
     const handle = this.#find(space, space.primary(), key);
     if (handle === 0) return undefined;
@@ -184,6 +188,7 @@ export class MemoryTransaction implements OpenTransaction {
     operations: readonly UpdateOperation[],
     kept: readonly number[] = [],
   ): void {
+    this.#engine.operations.upsert += 1;
     const space = this.#space(spaceName);
     const tuple = this.#stored(space, values);
     const encoded = encodedOperations(space, operations, () => {
@@ -197,6 +202,7 @@ export class MemoryTransaction implements OpenTransaction {
   }
 
   delete(spaceName: string, key: readonly unknown[], decoder?: TupleDecoder): Tuple | undefined {
+    this.#engine.operations.delete += 1;
     const space = this.#space(spaceName);
     const handle = this.#find(space, space.primary(), key);
     if (handle === 0) return undefined;
@@ -356,6 +362,7 @@ export class MemoryTransaction implements OpenTransaction {
   }
 
   #walkRange(options: WalkOptions, visit: (handle: number) => void): void {
+    this.#engine.operations.select += 1;
     const { space, index, range, offset, limit } = options;
     const selection = new Selection();
     if (space.overlay !== undefined) {

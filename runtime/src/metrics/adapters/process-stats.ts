@@ -1,0 +1,49 @@
+/** CPU, memory and event loop measurements of this process. */
+import { readFileSync } from 'node:fs';
+
+export interface ProcessStats {
+  readonly uptimeSeconds: number;
+  readonly cpuUserSeconds: number;
+  readonly cpuSystemSeconds: number;
+  readonly residentBytes: number;
+  /** Linux only. */
+  readonly virtualBytes: number | undefined;
+  readonly heapUsedBytes: number;
+  readonly loopBusySeconds: number;
+}
+
+/** Every tick wakes an otherwise idle process, so they are not more frequent. */
+const TICK_MS = 100;
+
+export function processStats(): ProcessStats {
+  const { user, system } = process.cpuUsage();
+  const { rss, heapUsed } = process.memoryUsage();
+  return {
+    uptimeSeconds: process.uptime(),
+    cpuUserSeconds: user / 1e6,
+    cpuSystemSeconds: system / 1e6,
+    residentBytes: rss,
+    virtualBytes: virtualBytes(),
+    heapUsedBytes: heapUsed,
+    loopBusySeconds: performance.eventLoopUtilization().active / 1000,
+  };
+}
+
+function virtualBytes(): number | undefined {
+  try {
+    const size = /^VmSize:\s+(\d+) kB/m.exec(readFileSync('/proc/self/status', 'utf8'))?.[1];
+    return size === undefined ? undefined : 1024 * Number(size);
+  } catch {
+    return undefined;
+  }
+}
+
+/** Reports how late a repeating timer fires, until the result is disposed. */
+export function watchEventLoop(onLag: (seconds: number) => void): Disposable {
+  let lastMs = performance.now();
+  return setInterval(() => {
+    const nowMs = performance.now();
+    onLag(Math.max(0, nowMs - lastMs - TICK_MS) / 1000);
+    lastMs = nowMs;
+  }, TICK_MS).unref();
+}

@@ -1,0 +1,13 @@
+/** Names that start with `tnt_` or `http_` are Tarantool's, so that its dashboards and alerts keep working. */
+import { clusterMetrics } from './cluster-metrics.ts';
+import type { BuiltInMetric } from './definition.ts';
+import { processMetrics } from './process-metrics.ts';
+import { requestMetrics } from './request-metrics.ts';
+import { storageMetrics } from './storage-metrics.ts';
+
+export const builtInMetrics: readonly BuiltInMetric[] = [
+  ...clusterMetrics,
+  ...storageMetrics,
+  ...requestMetrics,
+  ...processMetrics,
+];

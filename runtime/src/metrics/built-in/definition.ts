@@ -1,0 +1,83 @@
+/** A built-in metric is a function of a snapshot, so nothing is computed between scrapes. */
+import type { Topology } from '../../contract/cluster-config.ts';
+import type { InstanceStatus } from '../../contract/instance-status.ts';
+import type { CrudFigures } from '../../crud/router/crud-stats.ts';
+import type { StorageFigures } from '../../replication/storage-figures.ts';
+import type { IprotoServer } from '../../server/iproto/iproto-server.ts';
+import type { SentBuckets } from '../../sharding/buckets/bucket-sender.ts';
+import type { EngineStats } from '../../storage/core/memory/engine-stats.ts';
+import type { DiskSpace } from '../../storage/disk.ts';
+import type { ProcessStats } from '../adapters/process-stats.ts';
+import type { Sample } from '../core/metric-family.ts';
+import type { Group } from '../core/metrics-section.ts';
+import type { RouteLatency } from '../http-latencies.ts';
+import type { Latency } from '../latency.ts';
+
+/** The optional parts are absent until the instance has joined a replica set. */
+export interface Snapshot {
+  readonly nowMs: number;
+  readonly status: InstanceStatus;
+  readonly topology: Topology;
+  readonly isReady: boolean;
+  readonly replicaSetName: string;
+  readonly process: ProcessStats;
+  readonly loopLag: Latency;
+  readonly http: readonly RouteLatency[];
+  readonly disk: DiskSpace;
+  readonly leaderChanges: readonly { readonly replicaSet: string; readonly count: number }[];
+  /** Leader changes in total, including those of replica sets that have since been removed. */
+  readonly failovers: number;
+  readonly storage: StorageFigures | undefined;
+  readonly engine: EngineStats | undefined;
+  readonly sent: Readonly<SentBuckets> | undefined;
+  readonly binaryPort:
+    | Pick<IprotoServer, 'counters' | 'connections' | 'requestsInFlight'>
+    | undefined;
+  /** Only while crud statistics are enabled. */
+  readonly crud: CrudFigures | undefined;
+}
+
+/** Undefined, and a number that is not finite, mean that there is no value now. */
+type Reading = number | boolean | readonly Sample[] | undefined;
+
+export interface BuiltInMetric {
+  readonly name: string;
+  readonly type: 'gauge' | 'counter' | 'summary' | 'histogram';
+  readonly group: Group;
+  readonly help: string;
+  readonly labels: readonly string[];
+  readonly read: (snapshot: Snapshot, name: string) => Reading;
+}
+
+type Definition = Omit<BuiltInMetric, 'group'>;
+type Define = (
+  name: string,
+  help: string,
+  read: BuiltInMetric['read'],
+  labels?: readonly string[],
+) => Definition;
+
+function ofType(type: BuiltInMetric['type']): Define {
+  return (name, help, read, labels = []) => ({ name, type, help, labels, read });
+}
+
+export const gauge = ofType('gauge');
+export const counter = ofType('counter');
+export const summary = ofType('summary');
+export const histogram = ofType('histogram');
+
+export function group(name: Group, definitions: readonly Definition[]): readonly BuiltInMetric[] {
+  return definitions.map((definition) => ({ ...definition, group: name }));
+}
+
+/** One sample for each key, which becomes the value of the label. */
+export function byLabel(label: string, values: Readonly<Record<string, number>>): Sample[] {
+  return Object.entries(values).map(([key, value]) => ({ labels: { [label]: key }, value }));
+}
+
+export function samplesOf({ name, read }: BuiltInMetric, snapshot: Snapshot): readonly Sample[] {
+  const reading = read(snapshot, name);
+  if (typeof reading === 'object') return reading;
+  const value = Number(reading);
+  return Number.isFinite(value) ? [{ value }] : [];
+}

@@ -1,0 +1,211 @@
+/** Collects the metrics of one instance, and applies the `metrics` section of the cluster config. */
+import { isDeepStrictEqual } from 'node:util';
+import type { Metric } from 'prom-client';
+import type { ClusterConfig, Topology } from '../contract/cluster-config.ts';
+import type { InstanceStatus } from '../contract/instance-status.ts';
+import type { Refusal } from '../contract/two-phase.ts';
+import type { FailoverService } from '../failover/failover-service.ts';
+import type { Clock } from '../foundation/clock.ts';
+import type { Logger } from '../foundation/logger.ts';
+import type { StorageService } from '../replication/storage-service.ts';
+import { type AnyRole, defineRole } from '../roles/api/define-role.ts';
+import { keyWarner, unknownKeys } from '../roles/unknown-keys.ts';
+import type { BucketService } from '../sharding/buckets/bucket-service.ts';
+import type { Disk } from '../storage/disk.ts';
+import { promClient } from './adapters/libraries.ts';
+import { processStats, watchEventLoop } from './adapters/process-stats.ts';
+import { ApplicationMetrics } from './application-metrics.ts';
+import { builtInMetrics } from './built-in/built-in-metrics.ts';
+import { type Snapshot, samplesOf } from './built-in/definition.ts';
+import { type MetricFamily, toJson, withLabels } from './core/metric-family.ts';
+import {
+  checkSection,
+  type Format,
+  isEnabled,
+  METRICS_SECTION,
+  type MetricsSection,
+  metricsSectionSchema,
+  normalizePath,
+} from './core/metrics-section.ts';
+import { HttpLatencies } from './http-latencies.ts';
+import { Latency } from './latency.ts';
+
+export interface MetricsServiceOptions {
+  readonly name: string;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** The application's roles. */
+  readonly roles: readonly AnyRole[];
+  readonly disk: Pick<Disk, 'space'>;
+  readonly status: () => Promise<InstanceStatus>;
+  readonly isReady: () => boolean;
+  readonly topology: () => Topology;
+  readonly replicaSet: () =>
+    | {
+        readonly storage: StorageService;
+        readonly failover: FailoverService;
+        readonly buckets: BucketService;
+      }
+    | undefined;
+  readonly binaryPort: () => Snapshot['binaryPort'];
+  readonly crud: () => Snapshot['crud'];
+}
+
+export interface Exported {
+  readonly status: number;
+  readonly contentType: string;
+  readonly body: string;
+}
+
+const ROLE = 'metrics';
+
+export class MetricsService {
+  /** The built-in `metrics` role, unless a role of the application uses that name or section. */
+  readonly roles: readonly AnyRole[];
+  readonly application: ApplicationMetrics;
+  readonly http: HttpLatencies;
+  readonly #options: MetricsServiceOptions;
+  readonly #loopLag = new Latency();
+  /** By replica set UUID. */
+  readonly #leaders = new Map<string, { uuid: string; changes: number }>();
+  #section: MetricsSection = {};
+  #loopWatch: Disposable | undefined;
+
+  constructor(options: MetricsServiceOptions) {
+    this.#options = options;
+    this.application = new ApplicationMetrics(options.clock, options.logger);
+    this.http = new HttpLatencies(options.clock);
+    const isTaken = options.roles.some(
+      ({ name, section }) => name === ROLE || section === METRICS_SECTION,
+    );
+    this.roles = isTaken ? [] : [this.#buildRole()];
+  }
+
+  /**
+   * Checks the section only when a commit changes it. Version 0.1.0 stored any section, and an invalid one must not
+   * keep an instance from starting or joining, or block other changes.
+   */
+  validate(next: ClusterConfig, previous: ClusterConfig | undefined): Refusal | undefined {
+    const section = next.sections[METRICS_SECTION];
+    const isChanged =
+      previous === undefined
+        ? next.meta.version === 1
+        : !isDeepStrictEqual(section, previous.sections[METRICS_SECTION]);
+    return isChanged && this.roles.length > 0 ? checkSection(section) : undefined;
+  }
+
+  /** The first leader that this process learns of is not a change. */
+  leadersChanged(): void {
+    const { topology, replicaSet } = this.#options;
+    for (const set of Object.keys(topology().replicasets)) {
+      const uuid = replicaSet()?.failover.leaderOf(set)?.uuid;
+      if (uuid === undefined) continue;
+      const known = this.#leaders.get(set) ?? { uuid, changes: 0 };
+      this.#leaders.set(set, { uuid, changes: known.changes + Number(known.uuid !== uuid) });
+    }
+  }
+
+  formatAt(path: string): Format | undefined {
+    const wanted = normalizePath(path);
+    return this.#section.export?.find((one) => normalizePath(one.path) === wanted)?.format;
+  }
+
+  async export(format: Format): Promise<Exported> {
+    const { name, isReady, clock } = this.#options;
+    if (format === 'health') {
+      const [status, body] = isReady() ? [200, `${name} is OK`] : [500, `${name} is dead`];
+      return { status, contentType: 'text/plain; charset=utf-8', body };
+    }
+    const families = await this.#collect();
+    if (format === 'json')
+      return {
+        status: 200,
+        contentType: 'application/json',
+        body: toJson(families, clock.wallMs()),
+      };
+    const registry = new (promClient().Registry)();
+    for (const family of families)
+      registry.registerMetric({ name: family.name, get: () => family } as unknown as Metric);
+    return { status: 200, contentType: registry.contentType, body: await registry.metrics() };
+  }
+
+  close(): void {
+    this.#loopWatch?.[Symbol.dispose]();
+  }
+
+  #buildRole(): AnyRole {
+    const warn = keyWarner(this.#options.logger);
+    const keys = Object.keys(metricsSectionSchema.shape);
+    return defineRole({
+      name: ROLE,
+      permanent: true,
+      // `validate` rejects invalid changes.
+      config: metricsSectionSchema.catch({}),
+      applyConfig: ({ config, logger }, section) => {
+        const reason = checkSection(config.get(METRICS_SECTION))?.message;
+        if (reason !== undefined)
+          logger.warn({ reason }, 'the metrics section is invalid and is ignored');
+        warn(unknownKeys(`section "${METRICS_SECTION}"`, section, keys));
+        this.#section = section;
+        this.leadersChanged();
+      },
+    });
+  }
+
+  async #collect(): Promise<readonly MetricFamily[]> {
+    const { name: alias, clock } = this.#options;
+    // An instance that nobody scrapes needs no timer.
+    this.#loopWatch ??= watchEventLoop((lag) => this.#loopLag.add(lag, clock.monotonicMs()));
+    const snapshot = await this.#snapshot();
+    const builtIn = builtInMetrics
+      .filter(({ group }) => isEnabled(this.#section, group))
+      .map((metric) => ({ ...metric, values: samplesOf(metric, snapshot) }));
+    const server = snapshot.topology.servers[snapshot.status.uuid];
+    const zone = server === 'expelled' ? undefined : server?.zone;
+    const labels = {
+      alias,
+      ...(zone === undefined ? {} : { zone }),
+      ...this.#section['global-labels'],
+    };
+    return [...builtIn, ...(await this.application.collect())]
+      .filter(({ values }) => values.length > 0)
+      .map((family) => withLabels(family, labels));
+  }
+
+  async #snapshot(): Promise<Snapshot> {
+    const options = this.#options;
+    const status = await options.status();
+    const replicaSet = options.replicaSet();
+    const topology = options.topology();
+    const { replicasets } = topology;
+    const changesOf = (uuid: string): number => this.#leaders.get(uuid)?.changes ?? 0;
+    return {
+      nowMs: options.clock.monotonicMs(),
+      status,
+      topology,
+      isReady: options.isReady(),
+      replicaSetName: labelOf(replicasets, status.replicaSet?.uuid ?? ''),
+      process: processStats(),
+      loopLag: this.#loopLag,
+      http: this.http.all,
+      disk: options.disk.space(),
+      leaderChanges: Object.keys(replicasets).map((uuid) => ({
+        replicaSet: labelOf(replicasets, uuid),
+        count: changesOf(uuid),
+      })),
+      failovers: [...this.#leaders.values()].reduce((sum, { changes }) => sum + changes, 0),
+      storage: replicaSet?.storage.figures(),
+      engine: replicaSet?.storage.engineStats(),
+      sent: replicaSet?.buckets.sent,
+      binaryPort: options.binaryPort(),
+      crud: options.crud(),
+    };
+  }
+}
+
+/** The alias of a replica set, or its UUID if it has no alias of its own. */
+function labelOf(replicasets: Topology['replicasets'], uuid: string): string {
+  const alias = replicasets[uuid]?.alias ?? '';
+  const isUnique = Object.values(replicasets).filter((set) => set.alias === alias).length === 1;
+  return alias !== '' && isUnique ? alias : uuid;
+}

@@ -1,0 +1,34 @@
+/** Sizes and operation counts of an engine, for metrics. Nothing here scans rows. */
+import { isOwnSpace } from '../spaces/own-spaces.ts';
+import type { MemoryRows } from './memory-rows.ts';
+
+export interface SpaceStats {
+  readonly name: string;
+  readonly rows: number;
+  readonly tupleBytes: number;
+  readonly indexes: readonly { readonly name: string; readonly bytes: number }[];
+}
+
+export interface EngineStats {
+  readonly operations: Readonly<MemoryRows['operations']>;
+  /** Pages allocated for tuples. */
+  readonly tuplePageBytes: number;
+  /** The part of those pages that tuples occupy. */
+  readonly tupleLiveBytes: number;
+  /** The application's in-memory spaces. */
+  readonly spaces: readonly SpaceStats[];
+}
+
+export function engineStats({ catalog, memory, operations }: MemoryRows): EngineStats {
+  const spaces = catalog
+    .inOrder()
+    .filter(({ name, overlay }) => overlay === undefined && !isOwnSpace(name))
+    .map(({ name, size, tupleBytes, indexes }) => ({
+      name,
+      rows: size,
+      tupleBytes,
+      indexes: indexes.map((index) => ({ name: index.definition.name, bytes: index.usedBytes })),
+    }));
+  const { usedBytes, liveBytes } = memory.arena;
+  return { operations, tuplePageBytes: usedBytes, tupleLiveBytes: liveBytes, spaces };
+}
