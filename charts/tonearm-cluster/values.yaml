@@ -7,6 +7,24 @@ annotations: {}
 #   router: { maxReplicas: 6 }
 horizontalPodAutoscalers: {}
 
+# The PodMonitor and the alerts need the CRDs of the Prometheus Operator. `labels` are for its selectors.
+monitoring:
+  podMonitor:
+    enabled: false
+    interval: 15s
+    labels: {}
+  alerts:
+    enabled: false
+    # Names of alerts to leave out.
+    disabled: []
+    # Where your team reads docs/guides/alerts.md. Each alert links to its section there.
+    runbookUrl: docs/guides/alerts.md
+    labels: {}
+  # A ConfigMap for Grafana's dashboard sidecar. One dashboard shows every cluster, so enable it in one release.
+  dashboard:
+    enabled: false
+    labels: { grafana_dashboard: "1" }
+
 # Everything below is the spec of the Cluster, field by field (kubectl explain tcl.spec). What is left out gets the
 # default of the operator.
 spec:

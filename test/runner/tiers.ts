@@ -68,6 +68,10 @@ function inOneProcess(files: readonly string[]): readonly Job[] {
 async function installServersAndConnectors(files: readonly string[]): Promise<void> {
   const { findEtcd } = await import('../support/etcd.ts');
   findEtcd();
+  if (files.some((file) => file.includes('monitoring'))) {
+    const { hasPrometheus } = await import('../support/prometheus.ts');
+    hasPrometheus();
+  }
   if (!files.some((file) => file.includes('connectors'))) return;
   const { installConnectors } = await import('../integration/connectors/install.ts');
   installConnectors();

@@ -1,0 +1,154 @@
+# Prometheus alerting rules for one cluster. The chart replaces the job name and the location of the runbooks.
+groups:
+  - name: tonearm
+    rules:
+      - alert: TonearmInstanceDown
+        expr: up{job="tonearm"} == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'Prometheus cannot scrape {{ $labels.instance }}.'
+          runbook_url: docs/guides/alerts.md#tonearminstancedown
+      - alert: TonearmInstanceMissing
+        expr: max by (job) (sum by (job, alias) (tonearm_members{job="tonearm", status!="alive"})) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $value }} instances of the topology are not reachable by their peers.'
+          runbook_url: docs/guides/alerts.md#tonearminstancemissing
+      - alert: TonearmInstanceNotReady
+        expr: tonearm_ready{job="tonearm"} == 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.alias }} is running but not ready.'
+          runbook_url: docs/guides/alerts.md#tonearminstancenotready
+      - alert: TonearmNoLeader
+        expr: max by (job, replicaset) (tonearm_leader{job="tonearm"}) == 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'Replica set {{ $labels.replicaset }} accepts no writes.'
+          runbook_url: docs/guides/alerts.md#tonearmnoleader
+      - alert: TonearmFrequentFailovers
+        expr: max by (job, replicaset) (increase(tonearm_leader_changes_total{job="tonearm"}[15m])) > 4
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The leader of {{ $labels.replicaset }} keeps changing.'
+          runbook_url: docs/guides/alerts.md#tonearmfrequentfailovers
+      - alert: TonearmStateProviderUnavailable
+        expr: tonearm_peer_leases{job="tonearm"} == 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.alias }} cannot reach the state provider.'
+          runbook_url: docs/guides/alerts.md#tonearmstateproviderunavailable
+      - alert: TonearmCriticalIssues
+        expr: tnt_cartridge_issues{job="tonearm", level="critical"} > 0
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.alias }} reports {{ $value }} critical issues.'
+          runbook_url: docs/guides/alerts.md#tonearmcriticalissues
+      - alert: TonearmWarningIssues
+        expr: tnt_cartridge_issues{job="tonearm", level="warning"} > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.alias }} reports {{ $value }} warnings.'
+          runbook_url: docs/guides/alerts.md#tonearmwarningissues
+      - alert: TonearmConfigMismatch
+        expr: |-
+          max by (job) (tnt_cartridge_config_checksum{job="tonearm"})
+          != min by (job) (tnt_cartridge_config_checksum{job="tonearm"})
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Instances have different cluster configs.'
+          runbook_url: docs/guides/alerts.md#tonearmconfigmismatch
+      - alert: TonearmReplicationLag
+        expr: tnt_replication_lag{job="tonearm"} > 1
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Follower {{ $labels.id }} is {{ $value | humanizeDuration }} behind {{ $labels.alias }}.'
+          runbook_url: docs/guides/alerts.md#tonearmreplicationlag
+      - alert: TonearmFollowerNotInSync
+        expr: tonearm_in_sync{job="tonearm"} == 0 and on (job, alias) tonearm_leader{job="tonearm"} == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Follower {{ $labels.id }} of {{ $labels.alias }} is not in sync.'
+          runbook_url: docs/guides/alerts.md#tonearmfollowernotinsync
+      - alert: TonearmMemoryHigh
+        expr: tnt_slab_arena_used{job="tonearm"} / tnt_slab_quota_size{job="tonearm"} > 0.8
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.alias }} uses {{ $value | humanizePercentage }} of memtx_memory.'
+          runbook_url: docs/guides/alerts.md#tonearmmemoryhigh
+      - alert: TonearmMemoryFull
+        expr: tnt_slab_arena_used{job="tonearm"} / tnt_slab_quota_size{job="tonearm"} > 0.9
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.alias }} uses {{ $value | humanizePercentage }} of memtx_memory.'
+          runbook_url: docs/guides/alerts.md#tonearmmemoryfull
+      - alert: TonearmDiskFull
+        expr: tonearm_disk_free_bytes{job="tonearm"} / tonearm_disk_size_bytes{job="tonearm"} < 0.15
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The volume of {{ $labels.alias }} has {{ $value | humanizePercentage }} free.'
+          runbook_url: docs/guides/alerts.md#tonearmdiskfull
+      - alert: TonearmRebalancingBlocked
+        expr: tonearm_rebalancer_waiting{job="tonearm"} == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Rebalancing of group {{ $labels.group }} is blocked.'
+          runbook_url: docs/guides/alerts.md#tonearmrebalancingblocked
+      - alert: TonearmEventLoopLag
+        expr: tonearm_event_loop_lag_seconds{job="tonearm", quantile="0.99"} > 0.1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The event loop of {{ $labels.alias }} stalls for {{ $value | humanizeDuration }}.'
+          runbook_url: docs/guides/alerts.md#tonearmeventlooplag
+      - alert: TonearmHttpErrors
+        expr: |-
+          sum by (job, method, path) (rate(http_server_request_latency_count{job="tonearm", status=~"5.."}[5m]))
+          / sum by (job, method, path) (rate(http_server_request_latency_count{job="tonearm"}[5m])) > 0.05
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $value | humanizePercentage }} of {{ $labels.method }} {{ $labels.path }} requests fail.'
+          runbook_url: docs/guides/alerts.md#tonearmhttperrors
+      - alert: TonearmHttpLatency
+        expr: |-
+          histogram_quantile(0.99, sum by (job, method, path, le) (
+            rate(tonearm_http_request_duration_seconds_bucket{job="tonearm", path!~"/admin(/.*)?"}[5m]))) > 0.5
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The p99 latency of {{ $labels.method }} {{ $labels.path }} is {{ $value | humanizeDuration }}.'
+          runbook_url: docs/guides/alerts.md#tonearmhttplatency

@@ -1,0 +1,160 @@
+/** A real Prometheus scrapes the example application, with the alert rules and the dashboard of the chart. */
+import assert from 'node:assert/strict';
+import { spawnSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import path from 'node:path';
+import { after, before, describe, it } from 'node:test';
+import { parse } from 'yaml';
+import { builtInMetrics } from '../../runtime/src/metrics/built-in/built-in-metrics.ts';
+import { LocalCluster } from '../support/local-cluster.ts';
+import { hasPrometheus, type Prometheus, startPrometheus } from '../support/prometheus.ts';
+import { startStateboard } from '../support/stateboard.ts';
+import { waitUntil } from '../support/wait-until.ts';
+
+interface Rule {
+  readonly alert: string;
+  readonly expr: string;
+  readonly annotations: { readonly runbook_url: string };
+}
+
+interface Dashboard {
+  readonly panels: readonly { readonly targets?: readonly { readonly expr: string }[] }[];
+  readonly templating: { readonly list: readonly { readonly query: string }[] };
+}
+
+const root = path.resolve(import.meta.dirname, '../..');
+const read = (file: string): string => readFileSync(path.join(root, file), 'utf8');
+
+const RULES_FILE = 'charts/tonearm-cluster/files/alerts.yaml';
+const rules = (parse(read(RULES_FILE)) as { groups: { rules: Rule[] }[] }).groups.flatMap(
+  (group) => group.rules,
+);
+const dashboard = JSON.parse(read('charts/tonearm-cluster/files/dashboard.json')) as Dashboard;
+const absent = !hasPrometheus() && 'no Prometheus: install prometheus and promtool';
+
+function promtool(args: readonly string[], input = ''): void {
+  const { status, stdout, stderr } = spawnSync('promtool', args, {
+    cwd: root,
+    input,
+    encoding: 'utf8',
+  });
+  assert.equal(status, 0, stdout + stderr);
+}
+
+describe('the alert rules', () => {
+  it('each link to a runbook', () => {
+    for (const { alert, annotations } of rules) {
+      const [page = '', anchor] = annotations.runbook_url.split('#');
+      assert.equal(anchor, alert.toLowerCase());
+      assert.ok(read(page).includes(`\n## ${alert}\n`), alert);
+    }
+  });
+
+  it('use only metrics that exist', () => {
+    const known = new Set(['up', ...builtInMetrics.map(({ name }) => name)]);
+    const used = rules.flatMap(({ expr }) => expr.match(/\w+(?=\{)/g) ?? assert.fail(expr));
+    assert.deepEqual(
+      used.filter((name) => !known.has(name.replace(/_(count|bucket)$/, ''))),
+      [],
+    );
+  });
+});
+
+describe('the example under a real Prometheus', { skip: absent }, () => {
+  const running = new AsyncDisposableStack();
+  let cluster: LocalCluster;
+  let prometheus: Prometheus;
+  let hired = 0;
+
+  const values = async (query: string): Promise<readonly number[]> =>
+    (await prometheus.query(query)).map(({ value }) => Number(value[1]));
+  const reaches = (query: string, expected: number): Promise<boolean> =>
+    waitUntil(
+      `${query} is ${expected}`,
+      async () => (await values(query))[0] === expected,
+      60_000,
+      250,
+    );
+
+  async function hire(): Promise<void> {
+    const employee = {
+      employee_id: `e${++hired}`,
+      name: 'Jane Doe',
+      department: 'Delivery',
+      position: 'Developer',
+      salary: 1000,
+    };
+    assert.equal((await cluster.router.request('POST', '/employee', employee)).status, 201);
+  }
+
+  before(async () => {
+    const stateboard = running.adopt(await startStateboard(), (started) => started.stop());
+    const starting = LocalCluster.start({
+      provider: stateboard.provider('/monitoring/'),
+      storages: [2, 1],
+      bucketCount: 30,
+      fencingTtlSeconds: 3,
+    });
+    cluster = running.adopt(await starting, (started) => started.stop());
+    await hire();
+    const targets = cluster.instances.map(({ httpPort }) => `127.0.0.1:${httpPort}`);
+    // The rules are those of the chart, but fire after seconds instead of minutes.
+    const quick = read(RULES_FILE).replaceAll(/for: \d+m/g, 'for: 2s');
+    prometheus = running.use(await startPrometheus(targets, quick));
+    await reaches('sum(up)', targets.length);
+  });
+  after(() => running.disposeAsync());
+
+  it('has metrics and rules that promtool accepts', async () => {
+    promtool(['check', 'rules', '--lint-fatal', RULES_FILE]);
+    for (const { httpPort } of cluster.instances) {
+      const response = await fetch(`http://127.0.0.1:${httpPort}/metrics`);
+      promtool(['check', 'metrics'], await response.text());
+    }
+  });
+
+  it('has data for every query of the dashboard', async () => {
+    const variables = dashboard.templating.list.flatMap(({ query }) => {
+      const [, series, label] = /^label_values\((.+), (\w+)\)$/.exec(query) ?? [];
+      return series === undefined ? [] : [`count by (${label}) (${series})`];
+    });
+    const panels = dashboard.panels.flatMap(({ targets = [] }) => targets.map(({ expr }) => expr));
+    assert.ok(variables.length > 0 && panels.length > 0);
+    for (const expression of [...variables, ...panels]) {
+      const query = expression
+        .replaceAll('$job', 'tonearm')
+        .replaceAll('$alias', '.*')
+        .replaceAll('$__rate_interval', '1m');
+      const hasData = async (): Promise<boolean> => {
+        if ((await values(query)).some(Number.isFinite)) return true;
+        await hire();
+        return false;
+      };
+      await waitUntil(`${query} returns data`, hasData, 30_000, 250);
+    }
+  });
+
+  it('counts requests, rows and bucket moves', async () => {
+    await reaches('http_server_request_latency_count{path="/employee", status="201"}', hired);
+    await cluster.weigh(1, 0);
+    await reaches('sum(tonearm_buckets_sent_total)', cluster.bucketsPerSet);
+    await reaches('tnt_space_len{alias="storage-1-0", name="employee"}', hired);
+    await reaches('tnt_space_bsize{alias="storage-2-0", name="employee"}', 0);
+  });
+
+  it('fires alerts and counts the failover when a leader is killed', async () => {
+    const leader = await cluster.settled(0);
+    const firing = (alert: string, labels = ''): string =>
+      `count(ALERTS{alertname="${alert}", alertstate="firing"${labels}}) or vector(0)`;
+    const down = firing('TonearmInstanceDown', `, instance="127.0.0.1:${leader.httpPort}"`);
+    const missing = firing('TonearmInstanceMissing');
+    const changes = 'tonearm_leader_changes_total{alias="router-0", replicaset="set-1"}';
+    for (const quiet of [down, missing, firing('TonearmNoLeader')]) await reaches(quiet, 0);
+    const [earlier = Number.NaN] = await values(changes);
+    await leader.crash();
+    await reaches(down, 1);
+    await reaches(changes, earlier + 1);
+    await reaches(missing, 1);
+    for (const { expr } of rules) await assert.doesNotReject(prometheus.query(expr));
+  });
+});
