@@ -40,11 +40,11 @@ describe('tracing', () => {
     for (const registered of [otel.trace, otel.context, otel.propagation]) registered.disable();
   });
 
-  /** The spans below a parent, each the child of the one before. */
+  /** The spans below a parent, each the last child of the one before: a router may fetch the schema first. */
   function chain(traceId: string, parent: string | undefined): readonly ReadableSpan[] {
     const span = exporter
       .getFinishedSpans()
-      .find(
+      .findLast(
         (one) => one.spanContext().traceId === traceId && one.parentSpanContext?.spanId === parent,
       );
     return span === undefined ? [] : [span, ...chain(traceId, span.spanContext().spanId)];
