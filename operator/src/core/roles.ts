@@ -9,9 +9,6 @@ const ROUTER_ROLE = 'vshard-router';
 /** The role of instances that appoint leaders. */
 const COORDINATOR_ROLE = 'failover-coordinator';
 
-/** Runs on every instance and is hidden, but Cartridge users list it among the roles of a replica set. */
-const METRICS_ROLE = 'metrics';
-
 /** Does any of the roles, or what it depends on, own buckets? */
 export function storesBuckets(roles: readonly string[], known: readonly KnownRole[]): boolean {
   return withDependencies(roles, known).has(STORAGE_ROLE);
@@ -45,5 +42,5 @@ export function unknownRoles(
   known: readonly KnownRole[] | undefined,
 ): readonly string[] {
   if (known === undefined) return [];
-  return roles.filter((role) => role !== METRICS_ROLE && !known.some(({ name }) => name === role));
+  return roles.filter((role) => !known.some(({ name }) => name === role));
 }

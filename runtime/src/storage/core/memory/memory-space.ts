@@ -247,7 +247,7 @@ export class MemorySpace {
     if (options.isNew) this.#refuseBefore(bytes, end - at, previous, options);
     const handle = this.#memory.arena.store(bytes, at, end);
     this.previous = previous;
-    this.tupleBytes += end - at - (previous === 0 ? 0 : this.#memory.arena.sizeOf(previous));
+    this.tupleBytes += end - at - this.#sizeOf(previous);
     const count = this.#isLoading ? 1 : indexes.length;
     for (let i = 0; i < count; i++) {
       const index = indexes[i] as MemoryIndex;
@@ -305,6 +305,10 @@ export class MemorySpace {
 
   get #indexBuilds(): readonly IndexBuild[] {
     return this.#builds.filter((build) => build instanceof IndexBuild);
+  }
+
+  #sizeOf(handle: number): number {
+    return handle === 0 ? 0 : this.#memory.arena.sizeOf(handle);
   }
 
   #tellBuilds(previous: number, handle: number): void {
