@@ -35,6 +35,8 @@ import { within } from '../foundation/within.ts';
 import { HeldLeadership } from '../launcher/held-leadership.ts';
 import { connectToLauncher } from '../launcher/parent.ts';
 import { metricsRoutes } from '../metrics/metrics-routes.ts';
+import { MetricsService } from '../metrics/metrics-service.ts';
+import { Tracing } from '../metrics/tracing.ts';
 import { HttpPeers } from '../net/adapters/http-peers.ts';
 import { TcpDialer } from '../net/adapters/tcp-dialer.ts';
 import { BinaryPeers } from '../net/connections/binary-peers.ts';
@@ -119,6 +121,8 @@ export class Instance {
   readonly #config: ConfigService;
   readonly #configAdmin: ConfigAdmin;
   readonly #events: EventService;
+  readonly #metrics: MetricsService;
+  readonly #tracing: Tracing | undefined;
   readonly #services: RoleServices;
   readonly #roles: RoleHost;
   readonly #lifecycle: InstanceLifecycle;
@@ -173,6 +177,13 @@ export class Instance {
       identity: this.#identity,
       provider: () => stateProviderOf(this.#config.active),
     });
+    this.#metrics = this.#buildMetrics();
+    this.#tracing = this.#settings.otelTracing
+      ? new Tracing({
+          name: this.#settings.instanceName,
+          mayPropagate: () => this.#membership.capabilities.has('tolerant-readers'),
+        })
+      : undefined;
     this.#services = new RoleServices({
       uuid: this.#identity.uuid,
       name: this.#settings.instanceName,
@@ -181,6 +192,8 @@ export class Instance {
       logger: this.#logger,
       peers: new BinaryPeers(this.#links.calls, keepsEncodings),
       links: this.#links.calls,
+      metrics: this.#metrics,
+      tracing: this.#tracing,
       config: () => this.#config,
       refuseHarm: (patch) => {
         const status = () => this.#status();
@@ -235,6 +248,7 @@ export class Instance {
     await this.#membership.close();
     await this.#config.close();
     this.#links.close();
+    this.#metrics.close();
     await this.#peers.close();
     await this.#events.close();
     await last?.();
@@ -261,6 +275,22 @@ export class Instance {
     );
     if (fault !== undefined) this.#lifecycle.fail(fault);
     else this.#tasks.run('start', () => this.#lifecycle.start());
+  }
+
+  #buildMetrics(): MetricsService {
+    return new MetricsService({
+      name: this.#settings.instanceName,
+      clock: systemClock,
+      logger: this.#logger,
+      roles: this.#options.roles,
+      disk: this.#disk,
+      status: () => this.#status(),
+      isReady: () => this.#readiness().isReady,
+      topology: () => topologyOf(this.#config.active),
+      replicaSet: () => this.#replicaSet,
+      binaryPort: () => this.#binaryPort,
+      crud: () => this.#services.crud.stats.published(),
+    });
   }
 
   #buildLifecycle(): InstanceLifecycle {
@@ -334,7 +364,8 @@ export class Instance {
     previous: ClusterConfig | undefined,
   ): ReturnType<RoleHost['validate']> {
     const asked = rolesAskedOf(topologyOf(next), this.#identity.uuid);
-    return this.#roles.validate({ sections: next.sections, asked }, previous?.sections);
+    const refusal = this.#metrics.validate(next, previous);
+    return refusal ?? this.#roles.validate({ sections: next.sections, asked }, previous?.sections);
   }
 
   #join(replicaSetUuid: string): ReplicaSetServices {
@@ -374,7 +405,10 @@ export class Instance {
         );
       },
       onRebalancerRound: watchRebalancer(this.#events),
-      onLeadersChange: () => this.#services.leadersChanged(),
+      onLeadersChange: () => {
+        this.#services.leadersChanged();
+        this.#metrics.leadersChanged();
+      },
       isReady: () => this.#health().isReady,
       fatal: (error) => this.#fatal(error),
     });
@@ -392,6 +426,7 @@ export class Instance {
       roles: this.#roles,
       internalCalls: this.#internalCalls,
       lane: this.#services.lane,
+      tracing: this.#tracing,
       clock: systemClock,
       logger: this.#logger,
     });
@@ -400,7 +435,8 @@ export class Instance {
 
   #handlers(): InternalHandlers {
     // Asked for with every call; they change when the instance joins.
-    this.#methods ??= mergeHandlers(this.#config.handlers(), this.#replicaSet?.handlers() ?? [], [
+    if (this.#methods !== undefined) return this.#methods;
+    const methods = mergeHandlers(this.#config.handlers(), this.#replicaSet?.handlers() ?? [], [
       [
         'status',
         async (body) => statusFor(await this.#status(), extendedSchema.safeParse(body).success),
@@ -410,6 +446,7 @@ export class Instance {
       ...this.#configAdmin.handlers(),
       ...this.#events.handlers(),
     ]);
+    this.#methods = this.#tracing?.handlers(methods) ?? methods;
     return this.#methods;
   }
 
@@ -490,14 +527,7 @@ export class Instance {
         identify: this.#auth.http.identify,
         guarded,
         auditLog: this.#events,
-        open: [
-          healthRoutes(() => this.#readiness()),
-          metricsRoutes({
-            status: () => this.#status(),
-            storage: () => this.#replicaSet?.storage.figures(),
-            crud: () => this.#services.crud.stats.published(),
-          }),
-        ],
+        open: [healthRoutes(() => this.#readiness()), metricsRoutes(this.#metrics, this.#tracing)],
         application: routes,
         fallbacks: [cartridgeSessionRoutes(this.#auth)],
         isRunning: (role) => this.#roles.isRunning(role),

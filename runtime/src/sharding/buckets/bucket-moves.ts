@@ -20,7 +20,7 @@ import { BucketReceiver } from './bucket-receiver.ts';
 import { BucketRecovery } from './bucket-recovery.ts';
 import type { BucketReferences } from './bucket-references.ts';
 import { bucketRepairHandlers } from './bucket-repair.ts';
-import { BucketSender } from './bucket-sender.ts';
+import { BucketSender, type SentBuckets } from './bucket-sender.ts';
 import {
   type AwaitCopies,
   type BucketStorage,
@@ -138,6 +138,10 @@ export class BucketMoves {
   /** Before a handover: what is not given away yet stays. */
   stop(): Promise<void> {
     return this.#sender.stop();
+  }
+
+  get sent(): Readonly<SentBuckets> {
+    return this.#sender.sent;
   }
 
   goOn(): void {
