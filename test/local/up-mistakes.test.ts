@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
+import { pathToFileURL } from 'node:url';
 import { TonearmUp } from '../support/tonearm-up.ts';
 
 const application = path.join(import.meta.dirname, 'fixtures/mistaken-application');
@@ -22,7 +23,8 @@ describe('tonearm up with a faulty application', () => {
       initialReplicas: 2,
       roles: ['notes'],
       volume: { size: '1Gi' },
-      env: [{ name: 'FIXED', value: fixed }],
+      // A URL, because a path under /tmp would be rewritten to the pod's own /tmp volume.
+      env: [{ name: 'FIXED', value: pathToFileURL(fixed).href }],
     };
     const cluster = {
       apiVersion: 'tonearm.dev/v1alpha1',
@@ -34,5 +36,19 @@ describe('tonearm up with a faulty application', () => {
     up.start('--app', application);
     await up.said(/shop is not ready: .*Role "notes" failed: not fixed yet/);
     assert.doesNotMatch(up.output, /shop: ready/);
+  });
+
+  it('is ready once the role works, and prints misspelt keys once', async () => {
+    writeFileSync(fixed, '');
+    await up.said(/shop: ready/);
+    assert.deepEqual(up.output.match(/warning: .*/g), [
+      'warning: role "notes": unknown key "validate_config" is ignored; did you mean "validateConfig"?',
+      'warning: space "notes", field "id": unknown key "nullable" is ignored; did you mean "isNullable"?',
+    ]);
+  });
+
+  it('prints an unhandled rejection, although the instance restarts at once', async () => {
+    await fetch(`${await up.address('shop-storage')}/crash`);
+    await up.said(/has ended: \S+main\.ts:\d+: Error: nobody awaits this \(unhandled rejection\)/);
   });
 });
