@@ -1,5 +1,5 @@
 /** Secrets and ConfigMaps that a Cluster names. They are read by name each time: the operator may not list Secrets. */
-import { parseYamlSection } from '@tonearm/runtime/config';
+import { parseYamlSection, parseYamlValue } from '@tonearm/runtime/config';
 import type { Json } from '@tonearm/runtime/contract';
 import { RESOURCES } from '../api/resources.ts';
 import type { Cluster } from '../api/v1alpha1/cluster.ts';
@@ -56,33 +56,63 @@ export class ConfigSourceReader {
     const texts = await this.#readTexts(source, namespace);
     if (texts === undefined)
       return { kind: 'unusable', name, reason: 'does not exist: create it.' };
-    const sections = new Map<string, Json>();
-    for (const [key, text] of Object.entries(texts)) {
-      const parsed = parseYamlSection(text);
-      if (parsed.kind === 'invalid') {
-        return { kind: 'unusable', name, reason: `has the key ${key}, which ${parsed.reason}.` };
-      }
-      if (parsed.value === null && isCommentLine(text)) {
-        const reason = `has the key ${key}, which starts with "#" and is a YAML comment; put the value in quotes.`;
-        return { kind: 'unusable', name, reason };
-      }
-      sections.set(key.replace(/\.ya?ml$/, ''), parsed.value);
-    }
-    return { kind: 'read', name, sections: Object.fromEntries(sections) };
+    return parseSource(name, texts);
   }
 
   async #readTexts(
     { configMapName, secretName }: NamedSource,
     namespace: string,
-  ): Promise<Readonly<Record<string, string | Uint8Array>> | undefined> {
+  ): Promise<SourceTexts | undefined> {
     if (configMapName !== undefined) {
       const found = await this.#kube.get(RESOURCES.configMaps, { name: configMapName, namespace });
       // kubectl puts a file that is not UTF-8 into `binaryData`.
-      return found && { ...found.data, ...decodeValues(found.binaryData) };
+      const binary = decodeValues(found?.binaryData);
+      return found && { values: { ...found.data, ...binary }, binaryKeys: Object.keys(binary) };
     }
     const found = await this.#kube.get(RESOURCES.secrets, { name: secretName ?? '', namespace });
-    return found && decodeValues(found.data);
+    return found && { values: decodeValues(found.data), binaryKeys: [] };
   }
+}
+
+interface SourceTexts {
+  readonly values: Readonly<Record<string, string | Uint8Array>>;
+  /** Version 0.1.0 ignored these. */
+  readonly binaryKeys: readonly string[];
+}
+
+function parseSource(name: string, { values, binaryKeys }: SourceTexts): ConfigSource {
+  const parsedSections = new Map<string, Json>();
+  const rejected: string[] = [];
+  let firstReason: string | undefined;
+  for (const [key, text] of Object.entries(values)) {
+    const section = key.replace(/\.ya?ml$/, '');
+    const parsed = parseValue(text);
+    if (parsed.kind === 'parsed') {
+      parsedSections.set(section, parsed.value);
+      continue;
+    }
+    const reason = `has the key ${key}, which ${parsed.reason}.`;
+    const before = parseYamlValue(binaryKeys.includes(key) ? '' : textOf(text));
+    if (before.kind === 'invalid') return { kind: 'unusable', name, reason };
+    firstReason ??= reason;
+    rejected.push(section);
+    parsedSections.set(section, before.value);
+  }
+  const sections = Object.fromEntries(parsedSections);
+  return firstReason === undefined
+    ? { kind: 'read', name, sections }
+    : { kind: 'unusable', name, reason: firstReason, legacy: { sections, rejected } };
+}
+
+function parseValue(text: string | Uint8Array): ReturnType<typeof parseYamlSection> {
+  const parsed = parseYamlSection(text);
+  if (parsed.kind === 'invalid' || parsed.value !== null || !isCommentLine(text)) return parsed;
+  const reason = 'starts with "#" and is a YAML comment; put the value in quotes';
+  return { kind: 'invalid', reason };
+}
+
+function textOf(value: string | Uint8Array): string {
+  return typeof value === 'string' ? value : new TextDecoder().decode(value);
 }
 
 function decodeValues(data: Readonly<Record<string, string>> = {}): Record<string, Uint8Array> {
@@ -93,5 +123,5 @@ function decodeValues(data: Readonly<Record<string, string>> = {}): Record<strin
 
 /** A Secret's value such as `#secret`, which is more likely a password than a comment. */
 function isCommentLine(value: string | Uint8Array): boolean {
-  return typeof value !== 'string' && /^#.*\s*$/.test(new TextDecoder().decode(value));
+  return typeof value !== 'string' && /^#.*\s*$/.test(textOf(value));
 }

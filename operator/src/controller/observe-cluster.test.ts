@@ -169,6 +169,22 @@ describe('ClusterObserver', () => {
     );
   });
 
+  it('reports what version 0.1.0 read from a value that is rejected now', async () => {
+    const map = object('ConfigMap', 'map', { 'office.yml': 'zip: 01067', limit: '5' });
+    const { observed } = await observe({
+      cached: withSpec({ configFrom: [{ configMapName: 'map' }] }),
+      stored: [{ ...map, binaryData: { logo: btoa('\x89PNG') } }],
+    });
+    assert.ok(observed.kind === 'snapshot');
+    const [source] = observed.snapshot.configSources;
+    assert.ok(source?.kind === 'unusable');
+    assert.match(source.reason, /office\.yml, .*leading zeros/);
+    assert.deepEqual(source.legacy, {
+      sections: { office: { zip: 1067 }, limit: 5, logo: null },
+      rejected: ['office', 'logo'],
+    });
+  });
+
   for (const value of ['!Hunter2', '*Hunter2', '&Hunter2', '#Hunter2', 'a: |Hunter2', 'Hunter2ö']) {
     it(`neither changes nor prints the Secret value ${value}`, async () => {
       const { observed } = await observe({

@@ -70,7 +70,16 @@ export type ConfigSource =
       readonly name: string;
       readonly sections: Readonly<Record<string, Json>>;
     }
-  | { readonly kind: 'unusable'; readonly name: string; readonly reason: string };
+  | {
+      readonly kind: 'unusable';
+      readonly name: string;
+      readonly reason: string;
+      /** Present if version 0.1.0 accepted the source: the `rejected` sections have the values that it read. */
+      readonly legacy?: {
+        readonly sections: Readonly<Record<string, Json>>;
+        readonly rejected: readonly string[];
+      };
+    };
 
 export interface CookieSecret {
   readonly hasCookie: boolean;

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { buildCluster } from '../testing/cluster-objects.ts';
 import { settledWorld } from '../testing/snapshots.ts';
+import { keepSections } from './rules/keep-sections.ts';
 import type { ConfigSource } from './snapshot.ts';
 import { managedSections, wantedSections } from './wanted-sections.ts';
 
@@ -77,6 +78,31 @@ describe('wantedSections', () => {
       assert.deepEqual(wantedSections({ cluster, configSources: sources }), want);
     });
   }
+});
+
+describe('a source that only version 0.1.0 accepted', () => {
+  const legacy = { sections: { office: { zip: 1067 }, limit: 5 }, rejected: ['office'] };
+  const source = { kind: 'unusable', name: 'ConfigMap a', reason: 'has 01067.', legacy } as const;
+
+  function verdictsWith(office: { readonly zip: number }): readonly string[] {
+    const world = settledWorld(buildCluster({ config: { office } }));
+    world.editSpec((spec) => ({ ...spec, config: undefined }));
+    const verdicts = keepSections({ ...world.snapshot(), configSources: [source] });
+    return verdicts.map(({ kind, message }) => `${kind}: ${message}`);
+  }
+
+  it('is reported, keeps its stored section, and lets the others change', () => {
+    assert.deepEqual(verdictsWith({ zip: 1067 }), [
+      'refuse: spec.configFrom: ConfigMap a has 01067.',
+      'edit: Config section limit is changed.',
+    ]);
+  });
+
+  it('changes nothing if the rejected value is new', () => {
+    assert.deepEqual(verdictsWith({ zip: 10115 }), [
+      'refuse: spec.configFrom: ConfigMap a has 01067.',
+    ]);
+  });
 });
 
 describe('managedSections', () => {

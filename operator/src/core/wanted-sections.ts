@@ -1,19 +1,46 @@
 /** The user sections that a Cluster asks for: those of `configFrom` in their order, and over them those of `config`. */
+import { sameJson } from '@tonearm/runtime/config';
 import type { Json } from '@tonearm/runtime/contract';
 import { SECTION_NAME, SECTION_NAME_RULE, SYSTEM_SECTIONS } from '../api/names.ts';
 import { toJson } from './config-draft.ts';
-import type { ClusterSnapshot } from './snapshot.ts';
+import type { ClusterSnapshot, ConfigSource } from './snapshot.ts';
 import type { Reason } from './verdict.ts';
 
 export interface WantedSections {
   readonly kind: 'sections';
   readonly sections: Readonly<Record<string, Json>>;
+  /** A source is rejected, but does not block the others: its rejected sections stay as they are. */
+  readonly rejection?: Reason;
 }
 
+type Wanted = WantedSections | ({ readonly kind: 'unusable' } & Reason);
+
 export function wantedSections(
-  snapshot: Pick<ClusterSnapshot, 'cluster' | 'configSources'>,
-): WantedSections | ({ readonly kind: 'unusable' } & Reason) {
-  const { cluster, configSources } = snapshot;
+  snapshot: Pick<ClusterSnapshot, 'cluster' | 'configSources'> &
+    Partial<Pick<ClusterSnapshot, 'config'>>,
+): Wanted {
+  const { cluster, configSources, config } = snapshot;
+  const strict = mergeSources(cluster, configSources);
+  if (strict.kind === 'sections' || config === undefined) return strict;
+  // Version 0.1.0 accepted values such as 00123. Where it has stored them, they must not freeze the whole config.
+  const lenient = mergeSources(cluster, configSources.map(readAsBefore));
+  if (lenient.kind === 'unusable') return lenient;
+  const isStored = configSources
+    .flatMap((source) => (source.kind === 'unusable' ? (source.legacy?.rejected ?? []) : []))
+    .every((name) => sameJson(config.sections[name], lenient.sections[name]));
+  const { reason, message } = strict;
+  return isStored ? { ...lenient, rejection: { reason, message } } : strict;
+}
+
+function readAsBefore(source: ConfigSource): ConfigSource {
+  if (source.kind === 'read' || source.legacy === undefined) return source;
+  return { kind: 'read', name: source.name, sections: source.legacy.sections };
+}
+
+function mergeSources(
+  cluster: ClusterSnapshot['cluster'],
+  configSources: readonly ConfigSource[],
+): Wanted {
   const own = { kind: 'read', name: 'spec.config', sections: cluster.spec.config ?? {} } as const;
   const sections = new Map<string, Json>();
   for (const source of [...configSources, own]) {

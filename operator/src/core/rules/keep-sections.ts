@@ -15,8 +15,11 @@ export function keepSections(snapshot: ClusterSnapshot): readonly Verdict[] {
     return [{ kind: 'refuse', reason: wanted.reason, message: wanted.message }];
   }
   const changed = changedSections(snapshot, wanted);
-  if (changed.length === 0) return [];
+  const refusals: readonly Verdict[] =
+    wanted.rejection === undefined ? [] : [{ kind: 'refuse', ...wanted.rejection }];
+  if (changed.length === 0) return refusals;
   return [
+    ...refusals,
     {
       kind: 'edit',
       edit: (draft) => {

@@ -13,6 +13,7 @@ export {
   versionOf,
 } from './apply-patch.ts';
 export { canonicalJson, hashJson, sameJson } from './canonical-json.ts';
+export { parseYamlValue } from './config-files.ts';
 export { type PlannedChange, planChange } from './plan-change.ts';
 export { isSameStore } from './provider-change.ts';
 export { stateProviderOf, topologyOf, toSection, vshardGroupsOf } from './read-sections.ts';
