@@ -464,6 +464,9 @@ spec:
                         - None
                         - Zone
                         - Node
+                        - none
+                        - zone
+                        - node
                     disableRaftOnSmallClusters:
                       type: boolean
                       default: true
@@ -601,7 +604,7 @@ spec:
                       - rule: "!(self.ephemeral && has(self.volume))"
                         message: "give a volume or ephemeral: true, not both"
                         fieldPath: .ephemeral
-                      - rule: self.ephemeral || has(self.volume) || !self.roles.exists(r, r in ['vshard-storage', 'crud-storage'])
+                      - rule: self.ephemeral || has(self.volume) || !self.roles.exists(r, r in ['vshard-storage', 'cartridge.roles.vshard-storage', 'crud-storage', 'cartridge.roles.crud-storage'])
                         message: "a storage needs a volume, or ephemeral: true"
                     properties:
                       name:
@@ -636,7 +639,7 @@ spec:
                         type: array
                         default: []
                         maxItems: 32
-                        description: "What the instances do: names of roles of the application or of the runtime."
+                        description: Roles of the application, or built-in roles. Cartridge module names such as cartridge.roles.vshard-router are aliases of the built-in roles.
                         x-kubernetes-list-type: set
                         items:
                           type: string

@@ -5,6 +5,7 @@
 import type { ReplicaSet } from '../api/v1alpha1/replica-set.ts';
 import { acceptsLoss, drain } from './drain.ts';
 import { replicaSetUuidOf } from './identity.ts';
+import { resolveRoles } from './roles.ts';
 import { isPresent, seatsOf } from './seats.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
 import { readTopology } from './topology.ts';
@@ -39,10 +40,12 @@ function awaitHeir(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Verdict |
 
 /** Is there to be another replica set with the role, and none that serves yet? */
 function isAwaited(snapshot: ClusterSnapshot, role: string): boolean {
+  const hasRole = ({ roles }: { readonly roles: readonly string[] }): boolean =>
+    resolveRoles(roles, snapshot.roles).includes(role);
   const heirs = memberSets(snapshot)
     .filter((each) => !isLeaving(snapshot, each) && each.spec.replicas > 0)
-    .filter(({ spec }) => spec.roles.includes(role));
-  const isComing = comingTemplated(snapshot).some(({ template }) => template.roles.includes(role));
+    .filter(({ spec }) => hasRole(spec));
+  const isComing = comingTemplated(snapshot).some(({ template }) => hasRole(template));
   if (heirs.length === 0 && !isComing) return false;
   return !heirs.some((heir) => serves(snapshot, heir, role));
 }

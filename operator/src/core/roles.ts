@@ -1,4 +1,5 @@
 /** What roles bring with them, as the application's instances tell it. */
+import { resolveRole } from '@tonearm/runtime/contract';
 import type { KnownRole } from './snapshot.ts';
 
 /** The role with which a replica set owns buckets. */
@@ -8,6 +9,14 @@ const ROUTER_ROLE = 'vshard-router';
 
 /** The role of instances that appoint leaders. */
 const COORDINATOR_ROLE = 'failover-coordinator';
+
+/** Without aliases, which instances of version 0.1.0 reject, and without duplicates. */
+export function resolveRoles(
+  roles: readonly string[],
+  known: readonly KnownRole[] = [],
+): readonly string[] {
+  return [...new Set(roles.map((role) => resolveRole(role, known)))];
+}
 
 /** Does any of the roles, or what it depends on, own buckets? */
 export function storesBuckets(roles: readonly string[], known: readonly KnownRole[]): boolean {
@@ -27,7 +36,7 @@ function withDependencies(
   known: readonly KnownRole[],
 ): ReadonlySet<string> {
   const seen = new Set<string>();
-  const open = [...roles];
+  const open = [...resolveRoles(roles, known)];
   for (let name = open.pop(); name !== undefined; name = open.pop()) {
     if (seen.has(name)) continue;
     seen.add(name);
@@ -42,5 +51,5 @@ export function unknownRoles(
   known: readonly KnownRole[] | undefined,
 ): readonly string[] {
   if (known === undefined) return [];
-  return roles.filter((role) => !known.some(({ name }) => name === role));
+  return resolveRoles(roles, known).filter((role) => !known.some(({ name }) => name === role));
 }

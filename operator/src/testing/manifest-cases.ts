@@ -194,6 +194,14 @@ export const AGAINST_RULES: readonly ManifestCase[] = [
     },
   },
   {
+    title: 'a storage by its Cartridge name, without a volume',
+    object: withTemplate({ roles: ['cartridge.roles.crud-storage'] }),
+    problem: {
+      field: 'spec.replicaSets[0]',
+      message: 'a storage needs a volume, or ephemeral: true',
+    },
+  },
+  {
     title: 'a volume for what is ephemeral',
     object: replicaSetManifest({ ephemeral: true, volume: { size: '1Gi' } }),
     problem: { field: 'spec.ephemeral', message: 'give a volume or ephemeral: true, not both' },

@@ -9,6 +9,7 @@ export * from './memory-limit.ts';
 export * from './migrations.ts';
 export * from './provider-records.ts';
 export * from './rebalancer-overview.ts';
+export * from './role-aliases.ts';
 export * from './sharding.ts';
 export * from './two-phase.ts';
 export { decodeText, loadYaml, loadYamlDocuments, YamlError } from './yaml.ts';

@@ -7,6 +7,7 @@
 import type { FastifyPluginAsync } from 'fastify';
 import type { Sections } from '../contract/cluster-config.ts';
 import type { Issue } from '../contract/instance-status.ts';
+import { resolveRole } from '../contract/role-aliases.ts';
 import type { Refusal } from '../contract/two-phase.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
@@ -93,7 +94,7 @@ export class RoleHost {
     keyWarner(options.logger)(roles.flatMap(unknownRoleKeys));
     this.#declarations = roles.map((role) => ({
       name: role.name,
-      dependencies: role.dependencies ?? [],
+      dependencies: (role.dependencies ?? []).map((name) => resolveRole(name, roles)),
       permanent: role.permanent ?? false,
       hidden: (role.hidden ?? false) || (role.permanent ?? false),
     }));
@@ -136,7 +137,13 @@ export class RoleHost {
   }
 
   enabled(asked: readonly string[]): readonly string[] {
-    return enabledRoles(this.#declarations, this.#order, asked);
+    const names = asked.map((name) => this.resolve(name));
+    return enabledRoles(this.#declarations, this.#order, names);
+  }
+
+  /** The role that a name refers to; the name may be an alias. */
+  resolve(name: string): string {
+    return resolveRole(name, this.#declarations);
   }
 
   /** Whether the `init` of an enabled role declares the parameter that has `isLeader`. */
@@ -152,9 +159,10 @@ export class RoleHost {
   }
 
   rpcFunction(
-    role: string,
+    name: string,
     fn: string,
   ): { readonly call: RoleFunction; readonly context: RoleContext } {
+    const role = this.resolve(name);
     const running = this.#running.get(role);
     if (running === undefined) {
       throw new ClusterError('ROLE_UNKNOWN', {

@@ -49,12 +49,13 @@ export class RpcService {
   };
 
   async call(
-    role: string,
+    name: string,
     fn: string,
     args: readonly unknown[],
     { leaderOnly = false, preferLocal = true, timeoutMs }: RpcCallOptions,
   ): Promise<unknown> {
     const { ownUuid, clock, random, topology } = this.#options;
+    const role = this.#options.roles().resolve(name);
     const body = { role, fn, args };
     const candidates = this.#candidates(role, leaderOnly);
     const others = candidates.filter((uuid) => uuid !== ownUuid);

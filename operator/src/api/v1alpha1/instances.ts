@@ -1,4 +1,5 @@
 /** What a template of a Cluster and a ReplicaSet have in common: what its instances do, and what they need. */
+import { namesOfRole } from '@tonearm/runtime/contract';
 import { z } from 'zod';
 import { RESERVED_ENVIRONMENT } from '../names.ts';
 import { BYTES_PATTERN, parseBytes } from '../quantity.ts';
@@ -9,7 +10,7 @@ import { podTemplateSchema } from './pod-settings.ts';
 export const REPLICAS_MAX = 31;
 
 /** With these roles a replica set owns rows, so it needs a place for them. */
-const STORAGE_ROLES = ['vshard-storage', 'crud-storage'];
+const STORAGE_ROLES = ['vshard-storage', 'crud-storage'].flatMap(namesOfRole);
 
 export const DNS_LABEL = /^[a-z]([-a-z0-9]*[a-z0-9])?$/;
 
@@ -146,7 +147,8 @@ export const instancesShape = {
     )
     .max(32)
     .meta({
-      description: 'What the instances do: names of roles of the application or of the runtime.',
+      description:
+        'Roles of the application, or built-in roles. Cartridge module names such as cartridge.roles.vshard-router are aliases of the built-in roles.',
       'x-kubernetes-list-type': 'set',
     })
     .default([]),

@@ -197,7 +197,7 @@ export const failoverSchema = withRules(
       .optional()
       .describe('Of several instances that may lead, one of this zone is taken.'),
     spreadLeaders: z
-      .enum(['None', 'Zone', 'Node'])
+      .enum(['None', 'Zone', 'Node', 'none', 'zone', 'node'])
       .default('None')
       .describe('Whether leaders of different replica sets are kept apart, and by what.'),
     disableRaftOnSmallClusters: z

@@ -1,5 +1,6 @@
 /** A role that comes with a new image is enabled only when every pod runs that image: the old one would reject it. */
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
+import { resolveRoles } from '../roles.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { readTopology } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
@@ -12,7 +13,7 @@ export function awaitImageForRoles(
   if (snapshot.config === undefined || !planRollout(snapshot).isImagePending) return undefined;
   const { replicasets } = readTopology(snapshot.config);
   const enabled = Object.values(replicasets).flatMap(({ roles }) => roles);
-  const added = spec.roles.filter((role) => !enabled.includes(role));
+  const added = resolveRoles(spec.roles, snapshot.roles).filter((role) => !enabled.includes(role));
   if (added.length === 0) return undefined;
   const message = `ReplicaSet ${metadata.name} gets role ${added.join(', ')} when every pod runs image ${snapshot.cluster.spec.image}.`;
   return { kind: 'hold', reason: 'WaitingForRollout', message };

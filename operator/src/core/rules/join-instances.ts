@@ -20,7 +20,7 @@ import { editTopology } from '../config-draft.ts';
 import { isBeingExpelled } from '../heirs.ts';
 import { replicaSetUuidOf } from '../identity.ts';
 import { placeOf } from '../place.ts';
-import { storesBuckets, unknownRoles } from '../roles.ts';
+import { resolveRoles, storesBuckets, unknownRoles } from '../roles.ts';
 import { awaitImageForRoles } from '../rollout/new-roles.ts';
 import { isBlank, isPresent, type Seat, seatsOf } from '../seats.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
@@ -192,7 +192,8 @@ function editsOf(
   const { name, server, status } = seat;
   if (status === undefined) return [];
   const replicaSetUuid = replicaSetUuidOf(snapshot, replicaSet);
-  const { roles, weight, vshardGroup, locked } = replicaSet.spec;
+  const { weight, vshardGroup, locked } = replicaSet.spec;
+  const roles = resolveRoles(replicaSet.spec.roles, snapshot.roles);
   const { zone, labels } = placeOf(snapshot, replicaSet, seat);
   const stores = storesBuckets(roles, snapshot.roles ?? []);
   const join = (topology: Topology): TopologyEdit =>

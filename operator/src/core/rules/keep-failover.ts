@@ -8,8 +8,6 @@ import { readTopology } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
 import { refuseFailover } from './refuse-unsupported.ts';
 
-const SPREADS = { None: 'none', Zone: 'zone', Node: 'node' } as const;
-
 /** How leaders are chosen, from `spec.failover` to the config. */
 export function keepFailover(snapshot: ClusterSnapshot): readonly Verdict[] {
   if (refuseFailover(snapshot) !== undefined) return [];
@@ -61,7 +59,9 @@ function wantedFailover(snapshot: ClusterSnapshot): FailoverConfig {
     failover_suppress_timeout: failover.suppressing.windowSeconds,
     immunity_timeout: failover.immunityTimeoutSeconds,
     ...(failover.preferredZone === undefined ? {} : { preferred_zone: failover.preferredZone }),
-    spread_leaders: SPREADS[failover.spreadLeaders],
+    spread_leaders: failover.spreadLeaders.toLowerCase() as Lowercase<
+      typeof failover.spreadLeaders
+    >,
     disable_raft_on_small_clusters: failover.disableRaftOnSmallClusters,
   };
 }

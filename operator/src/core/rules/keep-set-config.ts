@@ -6,7 +6,7 @@ import { editInOrder, editTopology, releaseBuckets, toJson } from '../config-dra
 import { drain } from '../drain.ts';
 import { replicaSetUuidOf } from '../identity.ts';
 import { placeOf } from '../place.ts';
-import { storesBuckets, unknownRoles } from '../roles.ts';
+import { resolveRoles, storesBuckets, unknownRoles } from '../roles.ts';
 import { awaitImageForRoles } from '../rollout/new-roles.ts';
 import { isPresent, type Seat, seatsOf } from '../seats.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
@@ -30,8 +30,9 @@ export function keepSetConfig(snapshot: ClusterSnapshot): readonly Verdict[] {
 function keepSet(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly Verdict[] {
   const uuid = replicaSetUuidOf(snapshot, replicaSet);
   const present = readTopology(snapshot.config).replicasets[uuid];
-  const { roles, weight, locked } = replicaSet.spec;
+  const { weight, locked } = replicaSet.spec;
   const known = snapshot.roles;
+  const roles = resolveRoles(replicaSet.spec.roles, known);
   if (present === undefined || known === undefined) return [];
   if (isLeftAlone(snapshot, replicaSet)) return [];
   // Refused where instances join; a role that is enabled already may be gone from this build of the application.

@@ -48,6 +48,8 @@ describe('singlePointOfFailure', () => {
       /^True SingleStorageMember .*trs\/employees-storage-1/,
     ],
     [layout({}, { mode: 'Disabled' }), /^True FailoverDisabled/],
+    [layout({}, { mode: 'disabled' }), /^True FailoverDisabled/],
+    [layout({}, { mode: 'raft' }), /^True NoSpareVoter/],
     [layout({}, { mode: 'Raft' }), /^True NoSpareVoter/],
   ];
   for (const [snapshot, expected] of cases) {

@@ -7,7 +7,7 @@ import { LABELS } from '../../api/names.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { appointsLeaders, routesRequests, storesBuckets } from '../roles.ts';
 import type { ClusterSnapshot, KnownRole } from '../snapshot.ts';
-import { wantedProvider } from '../state-provider.ts';
+import { modeOf, wantedProvider } from '../state-provider.ts';
 import type { Reason } from '../verdict.ts';
 import { isLeaving, memberSets } from '../wanted-sets.ts';
 import type { Fact } from './conditions.ts';
@@ -65,13 +65,15 @@ function* ofEtcd(snapshot: ClusterSnapshot): Generator<Reason> {
 }
 
 function* ofInstances(snapshot: ClusterSnapshot, roles: readonly KnownRole[]): Generator<Reason> {
-  const { mode, disableRaftOnSmallClusters } = snapshot.cluster.spec.failover;
+  const { failover } = snapshot.cluster.spec;
+  const { disableRaftOnSmallClusters } = failover;
+  const mode = modeOf(failover);
   const sets = memberSets(snapshot).filter(
     (set) => set.spec.replicas > 0 && !isLeaving(snapshot, set),
   );
   const routers = sets.filter(({ spec }) => routesRequests(spec.roles, roles));
   yield* ofGroup(snapshot, routers, { reason: 'SingleRouter', noun: 'router' });
-  if (mode === 'Stateful') {
+  if (mode === 'stateful') {
     const coordinators = sets.filter(({ spec }) => appointsLeaders(spec.roles, roles));
     yield* ofGroup(snapshot, coordinators, {
       reason: 'SingleCoordinator',
@@ -79,14 +81,14 @@ function* ofInstances(snapshot: ClusterSnapshot, roles: readonly KnownRole[]): G
     });
   }
   const storages = sets.filter(({ spec }) => storesBuckets(spec.roles, roles));
-  if (mode === 'Disabled' && storages.length > 0) {
+  if (mode === 'disabled' && storages.length > 0) {
     const message = 'spec.failover.mode is Disabled, so a lost leader is not replaced.';
     yield { reason: 'FailoverDisabled', message };
   }
   for (const storage of storages) {
     const { name } = storage.metadata;
     const { replicas } = storage.spec;
-    if (mode !== 'Raft' || replicas === 1) {
+    if (mode !== 'raft' || replicas === 1) {
       yield* ofGroup(snapshot, [storage], {
         reason: 'SingleStorageMember',
         noun: `member of ${name}`,

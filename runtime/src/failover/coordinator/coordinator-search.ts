@@ -1,6 +1,9 @@
 /** Finds the active coordinator by asking all that may be it, and passes a promotion on to it. */
 import { z } from 'zod';
-import { COORDINATOR_ROLE } from '../../config/core/topology/coordinator-role.ts';
+import {
+  COORDINATOR_ROLE,
+  hasCoordinatorRole,
+} from '../../config/core/topology/coordinator-role.ts';
 import { addressOf } from '../../config/core/topology/leader-order.ts';
 import type { Topology } from '../../contract/cluster-config.ts';
 import { ClusterError } from '../../foundation/errors.ts';
@@ -52,7 +55,7 @@ function coordinatorsOf(
   return Object.entries(topology.servers).flatMap(([uuid, server]) => {
     if (server === 'expelled' || server.disabled) return [];
     const roles = topology.replicasets[server.replicaset_uuid]?.roles ?? [];
-    return roles.includes(COORDINATOR_ROLE) ? [{ uuid, name: server.alias }] : [];
+    return hasCoordinatorRole(roles) ? [{ uuid, name: server.alias }] : [];
   });
 }
 

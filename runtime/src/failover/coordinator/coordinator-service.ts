@@ -3,7 +3,7 @@
  * Many may run; the one that holds the lock in the state provider acts.
  */
 import { z } from 'zod';
-import { COORDINATOR_ROLE } from '../../config/core/topology/coordinator-role.ts';
+import { hasCoordinatorRole } from '../../config/core/topology/coordinator-role.ts';
 import {
   type StateProviderConfig,
   type Topology,
@@ -166,7 +166,7 @@ export class CoordinatorService {
     if (server === undefined || server === 'expelled' || server.disabled) return undefined;
     const roles = topology.replicasets[server.replicaset_uuid]?.roles ?? [];
     const { mode, state_provider: provider } = topology.failover;
-    return mode === 'stateful' && roles.includes(COORDINATOR_ROLE) ? provider : undefined;
+    return mode === 'stateful' && hasCoordinatorRole(roles) ? provider : undefined;
   }
 
   #start(topology: Topology, config: StateProviderConfig, key: string): void {

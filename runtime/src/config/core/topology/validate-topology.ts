@@ -1,5 +1,7 @@
 /** What must hold between the parts of a topology, and between it and the one that it replaces. */
+
 import type { ReplicaSetConfig, Server } from '../../../contract/cluster-config.ts';
+import { namesOfRole } from '../../../contract/role-aliases.ts';
 import type { ConfigIssue, ValidationView } from './validation-view.ts';
 
 type Rule = (view: ValidationView) => readonly ConfigIssue[];
@@ -127,10 +129,11 @@ function keepServers(view: ValidationView): readonly ConfigIssue[] {
 function refuseUnknownRoles(view: ValidationView): readonly ConfigIssue[] {
   const { knownRoles } = view;
   if (knownRoles === undefined) return [];
+  const accepted = knownRoles.flatMap(namesOfRole);
   return replicaSets(view).flatMap(([uuid, replicaSet]) => {
     const before = view.previous?.topology.replicasets[uuid]?.roles ?? [];
     return replicaSet.roles.flatMap((role, index) =>
-      knownRoles.includes(role) || before.includes(role)
+      accepted.includes(role) || before.includes(role)
         ? []
         : [
             issue(

@@ -1,7 +1,10 @@
 /** What is wrong with the cluster as a whole, or soon will be, as one instance sees it. */
 
 import { enabledServers } from '../../../config/core/read-sections.ts';
-import { COORDINATOR_ROLE } from '../../../config/core/topology/coordinator-role.ts';
+import {
+  COORDINATOR_ROLE,
+  hasCoordinatorRole,
+} from '../../../config/core/topology/coordinator-role.ts';
 import type { Topology } from '../../../contract/cluster-config.ts';
 import type { GossipView, Issue } from '../../../contract/instance-status.ts';
 
@@ -52,7 +55,7 @@ function isGone(status: GossipView['status']): boolean {
 function noCoordinator({ topology }: ClusterView): readonly Issue[] {
   if (topology.failover.mode !== 'stateful') return [];
   const hasOne = enabledServers(topology).some(([, server]) =>
-    topology.replicasets[server.replicaset_uuid]?.roles.includes(COORDINATOR_ROLE),
+    hasCoordinatorRole(topology.replicasets[server.replicaset_uuid]?.roles),
   );
   if (hasOne) return [];
   const message = `No enabled instance has the role ${COORDINATOR_ROLE}, so a replica set that has no leader gets none: add it to the roles of a replica set.`;
