@@ -8,11 +8,16 @@ import { spawn, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { fileURLToPath } from 'node:url';
 
-const root = path.resolve(
-  import.meta.dirname ?? path.dirname(new URL(import.meta.url).pathname),
-  '..',
-);
+if (process.platform === 'win32') {
+  process.stderr.write(
+    'Tonearm runs on Linux and macOS. On Windows, use WSL 2: https://learn.microsoft.com/windows/wsl/install\n',
+  );
+  process.exit(1);
+}
+
+const root = path.resolve(fileURLToPath(import.meta.url), '../..');
 const flags = [
   '--conditions=source',
   '--no-warnings=ExperimentalWarning',
@@ -33,10 +38,9 @@ function installWhenStale() {
   if (existsSync(stamp) && readFileSync(stamp, 'utf8') === wanted && existsSync(projectNode()))
     return;
   process.stderr.write('Installing packages (once, about a minute) …\n');
-  const npm = process.platform === 'win32' ? 'npm.cmd' : 'npm';
   // Not `npm ci`: it refuses a lock file that lacks the optional packages of other platforms.
   const outcome = spawnSync(
-    npm,
+    'npm',
     ['install', '--no-save', '--no-audit', '--no-fund', '--loglevel=error'],
     {
       cwd: root,
@@ -58,8 +62,7 @@ function installWhenStale() {
 }
 
 function projectNode() {
-  const name = process.platform === 'win32' ? 'node.exe' : 'node';
-  return path.join(root, 'node_modules', 'node', 'bin', name);
+  return path.join(root, 'node_modules', 'node', 'bin', 'node');
 }
 
 installWhenStale();

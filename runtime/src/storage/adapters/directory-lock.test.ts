@@ -67,12 +67,18 @@ describe('lockDirectory', () => {
     for (const lock of held) await lock.release();
   });
 
-  it('works in a folder whose path is longer than a socket address', {
-    skip: process.platform !== 'linux',
-  }, async () => {
-    const directory = folder('x'.repeat(150));
-    const lock = await lockDirectory(directory);
-    await assert.rejects(lockDirectory(directory), DirectoryLockedError);
-    await lock.release();
+  for (const platform of new Set([process.platform, 'darwin'] as const)) {
+    it(`works in a folder whose path is longer than a socket address, on ${platform}`, async () => {
+      const directory = folder(platform.padEnd(150, 'x'));
+      const lock = await lockDirectory(directory, platform);
+      assert.equal(readdirSync(directory).length, 1);
+      await assert.rejects(lockDirectory(directory, platform), DirectoryLockedError);
+      await lock.release();
+      assert.deepEqual(readdirSync(directory), []);
+    });
+  }
+
+  it('points to WSL on Windows', async () => {
+    await assert.rejects(lockDirectory(folder('windows'), 'win32'), /use WSL 2/);
   });
 });

@@ -6,12 +6,24 @@
  * dies, however it dies, and keeps it up while the process is stopped; its file alone means nothing.
  */
 import { randomUUID } from 'node:crypto';
-import { closeSync, openSync, readdirSync, realpathSync, rmSync } from 'node:fs';
+import {
+  closeSync,
+  mkdtempSync,
+  openSync,
+  readdirSync,
+  realpathSync,
+  rmdirSync,
+  rmSync,
+  symlinkSync,
+  unlinkSync,
+} from 'node:fs';
 import { connect, createServer, type Server } from 'node:net';
+import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { requireUnix } from '../../foundation/platform.ts';
 
 const FLAG = /^\.lock-[0-9a-f]{8}$/;
-/** Unix sockets have short paths: 104 bytes on some systems, 108 on others. */
+/** Unix sockets have short paths: 103 bytes on macOS, 107 on Linux. */
 const LONGEST_SOCKET_PATH = 100;
 
 export class DirectoryLockedError extends Error {
@@ -23,14 +35,19 @@ export interface DirectoryLock {
 }
 
 /** Rejects with `DirectoryLockedError` when a living process holds the directory. */
-export async function lockDirectory(folder: string): Promise<DirectoryLock> {
+export async function lockDirectory(
+  folder: string,
+  platform: NodeJS.Platform = process.platform,
+): Promise<DirectoryLock> {
+  requireUnix(platform);
   const real = realpathSync(folder);
   const own = `.lock-${randomUUID().slice(0, 8)}`;
-  const reach = reachable(real, own);
-  const server = await raise(path.join(reach.folder, own), real);
+  using short = shortPathTo(real, own, platform);
+  const server = await raise(path.join(short.folder, own), real);
   const release = async (): Promise<void> => {
     await new Promise<void>((resolve) => server.close(() => resolve()));
-    reach.close();
+    // Node removes the socket by the path it was bound to, which may be gone by now.
+    rmSync(path.join(real, own), { force: true });
   };
   try {
     const names = readdirSync(real).filter((name) => FLAG.test(name));
@@ -39,7 +56,7 @@ export async function lockDirectory(folder: string): Promise<DirectoryLock> {
     }
     for (const name of names) {
       if (name === own) continue;
-      if (await alive(path.join(reach.folder, name))) {
+      if (await alive(path.join(short.folder, name))) {
         throw new DirectoryLockedError(
           `Another process works in ${real}. End it first, or give this one another directory.`,
         );
@@ -53,17 +70,31 @@ export async function lockDirectory(folder: string): Promise<DirectoryLock> {
   return { release };
 }
 
-interface Reach {
+interface ShortPath extends Disposable {
   readonly folder: string;
-  close(): void;
 }
 
-/** A way to name files of the folder that fits into a socket address. */
-function reachable(folder: string, name: string): Reach {
-  const fits = Buffer.byteLength(path.join(folder, name)) <= LONGEST_SOCKET_PATH;
-  if (fits || process.platform !== 'linux') return { folder, close: () => undefined };
-  const descriptor = openSync(folder, 'r');
-  return { folder: `/proc/self/fd/${descriptor}`, close: () => closeSync(descriptor) };
+/** A temporary path to the folder, short enough for a socket address. */
+function shortPathTo(folder: string, name: string, platform: NodeJS.Platform): ShortPath {
+  const fits = (...parts: readonly string[]): boolean =>
+    Buffer.byteLength(path.join(...parts, name)) <= LONGEST_SOCKET_PATH;
+  if (fits(folder)) return { folder, [Symbol.dispose]: () => undefined };
+  // Unlike a symlink, this needs no writable temporary directory, which a container may lack.
+  if (platform === 'linux') {
+    const descriptor = openSync(folder, 'r');
+    return { folder: `/proc/self/fd/${descriptor}`, [Symbol.dispose]: () => closeSync(descriptor) };
+  }
+  const base = fits(tmpdir(), 'tonearm-XXXXXX', 'd') ? tmpdir() : '/tmp';
+  const parent = mkdtempSync(path.join(base, 'tonearm-'));
+  const link = path.join(parent, 'd');
+  symlinkSync(folder, link);
+  return {
+    folder: link,
+    [Symbol.dispose]() {
+      unlinkSync(link);
+      rmdirSync(parent);
+    },
+  };
 }
 
 function raise(address: string, folder: string): Promise<Server> {

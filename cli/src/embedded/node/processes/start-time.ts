@@ -20,6 +20,8 @@ function fromProcfs(pid: number): string | undefined {
 }
 
 function fromPs(pid: number): string | undefined {
-  const text = execFileSync('ps', ['-o', 'lstart=', '-p', String(pid)], { encoding: 'utf8' });
+  // The text is compared across shells, so it must not depend on their locale or time zone.
+  const env = { PATH: '/bin:/usr/bin', LC_ALL: 'C', TZ: 'UTC' };
+  const text = execFileSync('ps', ['-o', 'lstart=', '-p', String(pid)], { encoding: 'utf8', env });
   return text.trim() === '' ? undefined : text.trim();
 }
