@@ -114,7 +114,6 @@ jobs:
         with:
           node-version: 24
       - run: npm install --no-save
-      - run: npx tsc -b cli
       - name: Publish
         env:
           NODE_AUTH_TOKEN: ${{ secrets.NPM_TOKEN }}

@@ -1,8 +1,8 @@
-#!/usr/bin/env node
 /**
  * The `tonearm` command. Exit codes: 0 it did what was asked; 1 it could not, and said why; 2 it was asked wrongly.
  */
 import { readFileSync } from 'node:fs';
+import { requireUnix } from '@tonearm/runtime/platform';
 import { Command, CommanderError, Option } from 'commander';
 import { CommandError } from './command-error.ts';
 import type { DownOptions } from './commands/down.ts';
@@ -54,6 +54,7 @@ function buildProgram(): Command {
     .option('--etcd', 'keep leadership in an etcd, which must be installed')
     .addOption(stateOption())
     .action(async (options: UpOptions) => {
+      requireUnix();
       const { isEmpty } = shareCompileCache(process.env);
       const prepared = isEmpty ? warmUpInstances() : Promise.resolve();
       const { runUp } = await import('./commands/up.ts');

@@ -1,4 +1,3 @@
-#!/usr/bin/env node
 /** The process: read the settings, start the operator, obey signals. */
 import { createPrivateKey, createPublicKey } from 'node:crypto';
 import { readFileSync } from 'node:fs';

@@ -22,11 +22,19 @@ export class TonearmUp {
   readonly folder = mkdtempSync(path.join(tmpdir(), 'tonearm-employees-'));
   #child: ChildProcess | undefined;
   #output = '';
+  readonly #command: readonly [string, ...string[]];
+
+  /** `command` runs `tonearm` in `folder`; by default from the source. */
+  constructor(
+    command: readonly [string, ...string[]] = [process.execPath, '--conditions=source', MAIN],
+  ) {
+    this.#command = command;
+  }
 
   start(...args: readonly string[]): void {
     this.#output = '';
-    const flags = ['--conditions=source', MAIN, 'up', '--state', this.#state, ...args];
-    const child = spawn(process.execPath, flags, {
+    const [program, ...flags] = [...this.#command, 'up', '--state', this.#state, ...args];
+    const child = spawn(program, flags, {
       cwd: this.folder,
       stdio: ['ignore', 'pipe', 'pipe'],
     });
@@ -76,8 +84,8 @@ export class TonearmUp {
 
   /** Another command, for what runs here. */
   async tonearm(...args: readonly string[]): Promise<string> {
-    const command = ['--conditions=source', MAIN, ...args, '--state', this.#state];
-    const { stdout } = await promisify(execFile)(process.execPath, command, { cwd: this.folder });
+    const [program, ...flags] = [...this.#command, ...args, '--state', this.#state];
+    const { stdout } = await promisify(execFile)(program, flags, { cwd: this.folder });
     return stdout;
   }
 

@@ -1,4 +1,3 @@
-#!/usr/bin/env node
 /**
  * `tonearm-instance ENTRY [arguments]`: the first process of a container. It runs the application's entry file as its
  * child, passes signals on, releases leadership when the child is dead, and ends with the child's exit code.

@@ -1,4 +1,3 @@
-#!/usr/bin/env node
 /** The process `tonearm-stateboard`; `--help` tells how it is used. */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { createLogger } from '../foundation/logger.ts';

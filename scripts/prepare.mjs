@@ -1,0 +1,24 @@
+/**
+ * npm's `prepare` script: compiles the packages when the repository is installed from a git URL or packed.
+ * Node does not strip types under node_modules, so an installed copy needs JavaScript. A checkout runs from source.
+ */
+import { spawnSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import path from 'node:path';
+import { fileURLToPath } from 'node:url';
+
+const root = path.resolve(fileURLToPath(import.meta.url), '../..');
+const compiler = path.join(root, 'node_modules/typescript/bin/tsc');
+const { INIT_CWD = root, npm_command: command, npm_config_global: global } = process.env;
+
+// npm does not install the dependencies of a git clone when it runs with --global.
+if (global === 'true' && !existsSync(compiler)) {
+  process.stderr.write('Install Tonearm in the folder of your application, without --global.\n');
+  process.exit(1);
+}
+
+const isInCheckout = `${INIT_CWD}${path.sep}`.startsWith(`${root}${path.sep}`);
+if (!isInCheckout || command === 'pack' || global === 'true') {
+  const build = [compiler, '-b', 'cli', '--noCheck'];
+  process.exit(spawnSync(process.execPath, build, { cwd: root, stdio: 'inherit' }).status ?? 1);
+}

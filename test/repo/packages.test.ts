@@ -1,0 +1,33 @@
+/** An installation from a git URL reads only the root package.json, so that file must cover the published packages. */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import path from 'node:path';
+import { describe, it } from 'node:test';
+
+const PACKAGES = ['runtime', 'operator', 'cli'];
+
+type Manifest = Readonly<Record<'bin' | 'dependencies', Readonly<Record<string, string>>>>;
+
+function readManifest(folder: string): Manifest {
+  const file = path.join(import.meta.dirname, '../..', folder, 'package.json');
+  return JSON.parse(readFileSync(file, 'utf8')) as Manifest;
+}
+
+describe('the root package.json', () => {
+  it('has the dependencies of the published packages', () => {
+    const wanted = [
+      ...PACKAGES.flatMap((name) => Object.entries(readManifest(name).dependencies)),
+      ...PACKAGES.map((name) => [`@tonearm/${name}`, `file:${name}`] as const),
+    ];
+    assert.deepEqual(readManifest('.').dependencies, Object.fromEntries(wanted));
+  });
+
+  it('has their commands', () => {
+    const wanted = PACKAGES.flatMap((name) =>
+      Object.entries(readManifest(name).bin).map(
+        ([command, file]) => [command, `./${path.join(name, file)}`] as const,
+      ),
+    );
+    assert.deepEqual(readManifest('.').bin, Object.fromEntries(wanted));
+  });
+});
