@@ -170,10 +170,13 @@ describe('ClusterObserver', () => {
   });
 
   it('reports what version 0.1.0 read from a value that is rejected now', async () => {
-    const map = object('ConfigMap', 'map', { 'office.yml': 'zip: 01067', limit: '5' });
+    const map = {
+      ...object('ConfigMap', 'map', { 'office.yml': 'zip: 01067', limit: '5' }),
+      binaryData: { logo: btoa('\x89PNG') },
+    };
     const { observed } = await observe({
       cached: withSpec({ configFrom: [{ configMapName: 'map' }] }),
-      stored: [{ ...map, binaryData: { logo: btoa('\x89PNG') } }],
+      stored: [map],
     });
     assert.ok(observed.kind === 'snapshot');
     const [source] = observed.snapshot.configSources;

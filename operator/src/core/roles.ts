@@ -11,10 +11,7 @@ const ROUTER_ROLE = 'vshard-router';
 const COORDINATOR_ROLE = 'failover-coordinator';
 
 /** Without aliases, which instances of version 0.1.0 reject, and without duplicates. */
-export function resolveRoles(
-  roles: readonly string[],
-  known: readonly KnownRole[] = [],
-): readonly string[] {
+export function resolveRoles(roles: readonly string[], known: readonly KnownRole[] = []): string[] {
   return [...new Set(roles.map((role) => resolveRole(role, known)))];
 }
 
@@ -36,7 +33,7 @@ function withDependencies(
   known: readonly KnownRole[],
 ): ReadonlySet<string> {
   const seen = new Set<string>();
-  const open = [...resolveRoles(roles, known)];
+  const open = resolveRoles(roles, known);
   for (let name = open.pop(); name !== undefined; name = open.pop()) {
     if (seen.has(name)) continue;
     seen.add(name);
