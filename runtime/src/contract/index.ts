@@ -12,6 +12,7 @@ export * from './migrations.ts';
 export * from './provider-records.ts';
 export * from './rebalancer-overview.ts';
 export * from './repair.ts';
+export * from './role-aliases.ts';
 export * from './sharding.ts';
 export * from './two-phase.ts';
 export * from './users.ts';

@@ -15,11 +15,14 @@ export function keepSections(snapshot: ClusterSnapshot): readonly Verdict[] {
     return [{ kind: 'refuse', reason: wanted.reason, message: wanted.message }];
   }
   const changed = changedSections(snapshot, wanted);
+  const refusals: readonly Verdict[] =
+    wanted.rejection === undefined ? [] : [{ kind: 'refuse', ...wanted.rejection }];
   const origins = changedOrigins(snapshot, wanted, changed.length > 0);
   const all = [...changed, ...origins];
-  if (all.length === 0) return [];
+  if (all.length === 0) return refusals;
   const named = changed.length > 0 ? changed : origins;
   return [
+    ...refusals,
     {
       kind: 'edit',
       edit: (draft) => {

@@ -14,7 +14,6 @@ import {
   configOutcomeSchema,
 } from '../../../contract/config-files.ts';
 import { eventPageSchema } from '../../../contract/events.ts';
-import { bucketCopyRequestSchema, doubledBucketsSchema, dropBucketRequestSchema, repairedInstancesSchema, repairInstancesRequestSchema } from '../../../contract/repair.ts';
 import { failoverOverviewSchema } from '../../../contract/failover-overview.ts';
 import { instanceStatusSchema } from '../../../contract/instance-status.ts';
 import { migrationsOverviewSchema } from '../../../contract/migrations.ts';
@@ -23,6 +22,13 @@ import {
   rebalancePreviewSchema,
   rebalancerOverviewSchema,
 } from '../../../contract/rebalancer-overview.ts';
+import {
+  bucketCopyRequestSchema,
+  doubledBucketsSchema,
+  dropBucketRequestSchema,
+  repairedInstancesSchema,
+  repairInstancesRequestSchema,
+} from '../../../contract/repair.ts';
 import {
   changeStateSchema,
   finishRequestSchema,
