@@ -104,7 +104,7 @@ describe('the small example', { skip: nodes === undefined && 'needs our own node
     await kubernetes.kubectl(['cordon', node]);
     try {
       await employees.kubectl('delete', 'pod', etcd);
-      assert.match((await employees.condition('Ready', 'False')).message, /etcd/);
+      assert.match((await employees.condition('Degraded', 'True')).message, /etcd/);
     } finally {
       await kubernetes.kubectl(['uncordon', node]);
     }

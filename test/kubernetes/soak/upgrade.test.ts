@@ -61,20 +61,26 @@ describe('a cluster of the last release', {
   });
 
   it('gets the new runtime; only a router of the release may drop connections', async () => {
-    let routersFrom = '';
+    const original = new Set((await employees.instancePods()).map(({ metadata }) => metadata.uid));
+    /** The last moment at which no router had been told to stop. */
+    let routersFrom = new Date().toISOString();
     const failed = await withTraffic(
       { kubernetes, employees },
       'runtime upgrade',
       async () => {
         const { replaced, downTogether } = await watchPods(employees, async () => {
           await employees.patch({ image: kubernetes.images.employees });
-          const isRoutersTurn = async (): Promise<boolean> =>
-            (await employees.instancePods()).some(
+          const isRoutersTurn = async (): Promise<boolean> => {
+            const askedAt = new Date().toISOString();
+            const isStopping = (await employees.instancePods()).some(
               ({ metadata }) =>
-                metadata.name.includes('-router-') && metadata.deletionTimestamp !== undefined,
+                metadata.name.includes('-router-') &&
+                (metadata.deletionTimestamp !== undefined || !original.has(metadata.uid)),
             );
+            if (!isStopping) routersFrom = askedAt;
+            return isStopping;
+          };
           await kubernetes.waitUntil('the turn of the routers', isRoutersTurn, 480_000);
-          routersFrom = new Date().toISOString();
           await employees.settled();
         });
         assert.equal(replaced.length, 6);
@@ -82,8 +88,9 @@ describe('a cluster of the last release', {
       },
       { mayFail: true },
     );
+    // Such a router closes its port before the Service has stopped sending connections to it.
     const isDropped = (line: string): boolean =>
-      line > routersFrom && /^\S+ 0 .*(ECONNRESET|socket hang up|EPIPE)/.test(line);
+      line > routersFrom && /^\S+ 0 .*(ECONNRESET|ECONNREFUSED|socket hang up|EPIPE)/.test(line);
     assert.deepEqual(
       failed.filter((line) => !isDropped(line)),
       [],
