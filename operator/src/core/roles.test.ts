@@ -8,7 +8,7 @@ import { readTopology } from './topology.ts';
 describe('Cartridge role names', () => {
   it('reach the topology as built-in names, and the cluster settles', () => {
     const router = ['cartridge.roles.vshard-router', 'cartridge.roles.coordinator'];
-    const storage = ['cartridge.roles.vshard-storage', 'vshard-storage'];
+    const storage = ['cartridge.roles.vshard-storage', 'vshard-storage', 'metrics'];
     const replicaSets = [
       { ...EMPLOYEES[0], roles: router },
       { ...EMPLOYEES[1], count: 1, roles: storage },

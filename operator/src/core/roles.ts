@@ -10,9 +10,14 @@ const ROUTER_ROLE = 'vshard-router';
 /** The role of instances that appoint leaders. */
 const COORDINATOR_ROLE = 'failover-coordinator';
 
-/** Without aliases, which instances of version 0.1.0 reject, and without duplicates. */
+/** Built-in roles that run on every instance. Cartridge users list them, although instances do not offer them. */
+const ALWAYS_RUNNING: ReadonlySet<string> = new Set(['ddl-manager', 'metrics']);
+
+/** Without aliases, which instances of version 0.1.0 reject, duplicates and the roles that always run. */
 export function resolveRoles(roles: readonly string[], known: readonly KnownRole[] = []): string[] {
-  return [...new Set(roles.map((role) => resolveRole(role, known)))];
+  const isOffered = (role: string): boolean => known.some(({ name }) => name === role);
+  const resolved = new Set(roles.map((role) => resolveRole(role, known)));
+  return [...resolved].filter((role) => !ALWAYS_RUNNING.has(role) || isOffered(role));
 }
 
 /** Does any of the roles, or what it depends on, own buckets? */

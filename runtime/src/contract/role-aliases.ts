@@ -8,6 +8,7 @@ const ROLE_ALIASES: ReadonlyMap<string, string> = new Map([
   ['cartridge.roles.coordinator', 'failover-coordinator'],
   ['cartridge.roles.failover-coordinator', 'failover-coordinator'],
   ['cartridge.roles.ddl-manager', 'ddl-manager'],
+  ['cartridge.roles.metrics', 'metrics'],
 ]);
 
 /** The role that a name refers to. A role that the application defines under an alias keeps that name. */

@@ -30,6 +30,7 @@ describe('Cartridge role names', () => {
     assert.deepEqual((body as { roles: unknown }).roles, [
       'ddl-manager',
       'vshard-storage',
+      'metrics',
       own.name,
     ]);
   });
