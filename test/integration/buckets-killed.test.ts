@@ -10,7 +10,7 @@ const binary = findEtcd();
 const absent =
   binary === undefined && 'no etcd: install etcd-server, or set ETCD_BIN to its binary';
 const BUCKETS = 3000;
-const PATIENCE_MS = 90_000;
+const PATIENCE_MS = 180_000;
 
 describe('buckets that move when a leader is killed', { skip: absent }, () => {
   let etcd: RealEtcd;

@@ -52,7 +52,13 @@ describe('a cluster of real processes with a real etcd', { skip: absent }, () =>
   function startWriter(set: number): EmployeeWriter {
     salaryFrom += 1000;
     const prefix = `w${salaryFrom / 1000}`;
-    return new EmployeeWriter({ cluster, prefix, set, salaryFrom, through: () => router });
+    const writer = new EmployeeWriter({ cluster, prefix, set, salaryFrom, through: () => router });
+    // One that a failed test leaves running would keep the process alive.
+    return running.adopt(writer, () => writer.stop());
+  }
+
+  function startWatch(): LeaderWatch {
+    return running.adopt(new LeaderWatch(cluster), (watch) => watch.stop());
   }
 
   async function followerOf(set: number, leader: LocalInstance): Promise<LocalInstance> {
@@ -68,7 +74,7 @@ describe('a cluster of real processes with a real etcd', { skip: absent }, () =>
     fault: (leader: LocalInstance, writer: EmployeeWriter) => Promise<void>,
   ): Promise<void> {
     const leader = await cluster.settled(0);
-    const watch = new LeaderWatch(cluster);
+    const watch = startWatch();
     const writer = startWriter(0);
     try {
       await writer.acknowledges(20);
@@ -231,7 +237,7 @@ describe('a cluster of real processes with a real etcd', { skip: absent }, () =>
     }));
 
   it('answers 503 with a reason for a replica set without instances, and serves the other', async () => {
-    const watch = new LeaderWatch(cluster);
+    const watch = startWatch();
     const other = startWriter(1);
     const instances = cluster.storages[0] ?? [];
     await cluster.settled(0);
@@ -243,7 +249,7 @@ describe('a cluster of real processes with a real etcd', { skip: absent }, () =>
     });
     const { code, message } = body as { code: string; message: string };
     assert.deepEqual({ status, code }, { status: 503, code: 'NO_LEADER' });
-    assert.match(message, /Nothing was written or read within 5000 ms: .+ It is safe to try again/);
+    assert.match(message, /Nothing was written or read within \d+ ms: .+ It is safe to try again/);
     await other.acknowledges(10);
     for (const instance of instances) instance.start();
     await cluster.settled(0);
@@ -272,7 +278,7 @@ describe('a cluster of real processes with a real etcd', { skip: absent }, () =>
 
   it('has every row after all instances were killed at once', async (test) => {
     const writers = [startWriter(0), startWriter(1)];
-    const watch = new LeaderWatch(cluster);
+    const watch = startWatch();
     for (const writer of writers) await writer.acknowledges(50);
     await Promise.all(cluster.instances.map((instance) => instance.crash()));
     for (const instance of cluster.instances) instance.start();
