@@ -156,6 +156,6 @@ describe('the origins of sections', () => {
     assert.deepEqual(world.config?.sections['tonearm.origins'], { old: 'spec.config' });
     world.editSpec((spec) => ({ ...spec, config: undefined }));
     for (let round = 0; round < 5; round++) world.reconcile();
-    assert.equal(world.config?.sections['tonearm.origins'], undefined);
+    assert.equal(world.config.sections['tonearm.origins'], undefined);
   });
 });

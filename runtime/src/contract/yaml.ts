@@ -172,11 +172,11 @@ function toValue(document: Document.Parsed, reading: Reading): unknown {
   visit(document, {
     Alias(_key, alias, path) {
       const anchor = anchors.get(alias.source);
-      if (anchor !== undefined) return expand(alias, anchor, path);
-      reading.fail(
-        offsetOf(alias),
-        `a value that starts with "*" refers to no anchor; if it is text, ${QUOTE}`,
-      );
+      if (anchor !== undefined) expand(alias, anchor, path);
+      else {
+        const problem = `a value that starts with "*" refers to no anchor; if it is text, ${QUOTE}`;
+        reading.fail(offsetOf(alias), problem);
+      }
     },
     Value(key, node, path) {
       anchors.set(node.anchor, node);
