@@ -13,6 +13,7 @@ npm test -- --only=crud,failover   files whose path contains one of the texts (-
 npm test -- --jobs=1               one worker process at a time (default here: ${defaultSlots})
 npm test -- --verbose              list every test, not only every file
 npm test -- --tier=NAME            one of ${Object.keys(tiers).join(', ')}
+npm run test:integration -- --soak also the long suites in test/integration/soak/, which CI leaves out
 `;
 const root = path.resolve(import.meta.dirname, '..');
 
@@ -28,6 +29,7 @@ function readArguments() {
         tier: { type: 'string', default: 'fast' },
         only: { type: 'string', multiple: true, default: [] },
         jobs: { type: 'string', default: String(defaultSlots) },
+        soak: { type: 'boolean', default: false },
         verbose: { type: 'boolean', default: false },
         help: { type: 'boolean', default: false },
       },
@@ -56,6 +58,7 @@ const only = [...values.only, ...positionals].flatMap((texts) => texts.split(','
 const files = globSync([...tier.patterns], { cwd: root })
   .map((file) => file.replaceAll(path.sep, '/'))
   .filter((file) => !/(^|\/)(node_modules|dist)\//.test(file))
+  .filter((file) => values.soak || !file.startsWith('test/integration/soak/'))
   .filter((file) => only.length === 0 || only.some((text) => file.includes(text)))
   .sort();
 const unmatched = only.filter((text) => !files.some((file) => file.includes(text)));
