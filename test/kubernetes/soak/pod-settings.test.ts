@@ -18,7 +18,6 @@ describe('pod settings', { skip: kubernetes.nodes === undefined && 'needs our ow
         spec: {
           nodeSelector: { pool: 'data' },
           tolerations: [{ key: 'dedicated', operator: 'Exists' }],
-          terminationGracePeriodSeconds: 15,
           containers: [
             { name: 'sidecar', image: kubernetes.images.busybox, command: ['sleep', '3600'] },
           ],
