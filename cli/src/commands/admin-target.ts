@@ -85,8 +85,10 @@ function authorizationOf(options: TargetOptions, environment: NodeJS.ProcessEnv)
   return usesToken ? `Bearer ${token}` : basicAuth(cookieOf(options, environment));
 }
 
-function basicAuth(cookie: string): string {
-  return `Basic ${Buffer.from(`admin:${cookie}`).toString('base64')}`;
+/** Further lines of a cookie file are cookies that are only accepted. */
+function basicAuth(cookies: string): string {
+  const [first = ''] = cookies.trim().split(/\s*[\r\n]/);
+  return `Basic ${Buffer.from(`admin:${first}`).toString('base64')}`;
 }
 
 function cookieOf({ cookieFile }: TargetOptions, environment: NodeJS.ProcessEnv): string {

@@ -1,7 +1,9 @@
 /** Turns passwords, session tickets and API tokens into identities. */
+
 import { z } from 'zod';
 import { type User, userRoleSchema } from '../contract/users.ts';
 import type { Clock } from '../foundation/clock.ts';
+import { type Keyring, keyringOf } from '../foundation/keyring.ts';
 import type { AuthBackend, BackendUser } from './auth-backend.ts';
 import type { AuthCrypto } from './auth-crypto.ts';
 import type { AuthStore } from './auth-store.ts';
@@ -36,11 +38,11 @@ const ticketSchema = z.tuple([z.string(), z.string(), z.number()]);
 
 export class Authenticator {
   readonly #parts: AuthParts;
-  readonly #clusterCookie: string;
+  readonly #keyring: Keyring;
 
-  constructor(parts: AuthParts, clusterCookie: string) {
+  constructor(parts: AuthParts, clusterCookie: string | Keyring) {
     this.#parts = parts;
-    this.#clusterCookie = clusterCookie;
+    this.#keyring = keyringOf(clusterCookie);
   }
 
   anonymous(): Identity {
@@ -63,7 +65,7 @@ export class Authenticator {
     if (username === '' || password === '') return undefined;
     const isRight: unknown =
       username === BUILT_IN_ADMIN.username
-        ? crypto.isSame(password, this.#clusterCookie)
+        ? this.#keyring.accepted.some((cookie) => crypto.isSame(password, cookie))
         : backend.checkPassword !== undefined && (await backend.checkPassword(username, password));
     if (typeof isRight !== 'boolean')
       throw new TypeError('checkPassword of the auth backend must return a boolean');

@@ -120,6 +120,8 @@ const baseStatusSchema = z.object({
 const extendedFields = {
   /** What the present rows and their indexes need, and `memtx_memory`. Absent before the instance has joined. */
   memory: z.object({ liveBytes: z.number().min(0), limitBytes: z.number().positive() }).optional(),
+  /** The cookie file has changed, and not every instance has followed yet. */
+  isRotatingCookie: z.boolean().optional(),
   /** What this instance's runtime can do. */
   capabilities: z.array(z.string()).optional(),
   /** The capabilities that every instance of the cluster has, as far as this one knows. */

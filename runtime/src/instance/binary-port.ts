@@ -5,6 +5,7 @@ import { DDL_MANAGER } from '../built-in-roles/ddl-manager.ts';
 import type { CallLane } from '../crud/fast-path/call-lane.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
+import type { Keyring } from '../foundation/keyring.ts';
 import type { Logger } from '../foundation/logger.ts';
 import type { Tracing } from '../metrics/tracing.ts';
 import type { InternalCalls } from '../net/internal-calls.ts';
@@ -19,6 +20,7 @@ import type { ReplicaSetServices } from './replica-set-services.ts';
 
 export interface BinaryPortOptions {
   readonly settings: InstanceOptions;
+  readonly keyring: Keyring;
   readonly uuid: string;
   readonly replicaSet: ReplicaSetServices;
   readonly roles: RoleHost;
@@ -43,7 +45,7 @@ export function binaryPort(options: BinaryPortOptions): IprotoServer {
     callInternally: internalCalls.answer,
     lane,
     limits: { connections: settings.connectionsLimit },
-    users: usersOf(settings),
+    users: usersOf({ ...settings, clusterCookie: options.keyring }),
     listener: new IprotoListener({ host: settings.httpHost, port, logger }),
     instance: { uuid, replicaSetUuid: replicaSet.replicaSetUuid, id: 1 },
     logger,

@@ -1,4 +1,5 @@
 /** Wires users, sessions and API tokens. */
+
 import type { Credentials } from '../auth/adapters/credentials.ts';
 import { NodeAuthCrypto } from '../auth/adapters/node-auth-crypto.ts';
 import { type AuthBackend, checkAuthBackend } from '../auth/auth-backend.ts';
@@ -9,11 +10,12 @@ import { configBackend } from '../auth/config-backend.ts';
 import type { ConfigService } from '../config/config-service.ts';
 import type { Events } from '../events/events.ts';
 import { systemClock } from '../foundation/clock.ts';
+import type { Keyring } from '../foundation/keyring.ts';
 import type { Auth } from '../server/http/auth/auth-routes.ts';
 import { HttpAuth } from '../server/http/auth/http-auth.ts';
 
 export interface AuthOptions {
-  readonly clusterCookie: string;
+  readonly clusterCookie: Keyring;
   readonly credentials: Credentials;
   readonly config: ConfigService;
   readonly backend: AuthBackend | undefined;

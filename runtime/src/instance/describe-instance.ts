@@ -1,5 +1,6 @@
 /** What an instance says of itself, gathered from its services. */
 
+import type { CookieRotation } from '../auth/cookie-rotation.ts';
 import type { ConfigService } from '../config/config-service.ts';
 import { versionOf } from '../config/core/apply-patch.ts';
 import { topologyOf } from '../config/core/read-sections.ts';
@@ -39,6 +40,7 @@ export interface DescribedInstance {
   readonly lifecycle: InstanceLifecycle;
   readonly config: ConfigService;
   readonly roles: RoleHost;
+  readonly rotation: Pick<CookieRotation, 'isUnderWay' | 'issues'>;
   readonly replicaSet: DescribedReplicaSet | undefined;
   readonly membership: {
     view(): GossipView[];
@@ -71,6 +73,7 @@ export async function describeInstance(instance: DescribedInstance): Promise<Ins
     ...describeMemory(replicaSet),
     rebalancers: replicaSet?.rebalancer.views() ?? [],
     membership,
+    isRotatingCookie: instance.rotation.isUnderWay,
     capabilities: [...capabilities],
     clusterCapabilities: [...instance.membership.capabilities.shared],
   };
@@ -85,13 +88,14 @@ function describeMemory(
 }
 
 function issuesOf(
-  { config, roles, replicaSet }: DescribedInstance,
+  { config, roles, replicaSet, rotation }: DescribedInstance,
   membership: readonly GossipView[],
 ): Issue[] {
   const storage = replicaSet?.storage.figures();
   return [
     ...config.issues(),
     ...roles.issues(),
+    ...rotation.issues(),
     ...(replicaSet?.issues() ?? []),
     ...clusterIssues({ topology: topologyOf(config.active), membership, storage }),
   ];

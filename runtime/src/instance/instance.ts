@@ -3,6 +3,7 @@
  *
  * The HTTP server is first and last: whatever the instance cannot do, it can say why.
  */
+
 import type { FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
 import { buildAdminApi } from '../admin/admin-service.ts';
@@ -10,8 +11,9 @@ import { ClusterAdmin } from '../admin/cluster/cluster-admin.ts';
 import { type InstanceReport, REPORT_METHOD } from '../admin/cluster/core/instance-report.ts';
 import { ConfigAdmin } from '../admin/config/config-admin.ts';
 import { refuseHarm } from '../admin/refuse-harm.ts';
-import { Credentials } from '../auth/adapters/credentials.ts';
+import { Credentials, cookieHash, cookieHeader } from '../auth/adapters/credentials.ts';
 import type { AuthBackend } from '../auth/auth-backend.ts';
+import { CookieRotation } from '../auth/cookie-rotation.ts';
 import { VSHARD_STORAGE } from '../built-in-roles/built-in-roles.ts';
 import { ConfigService } from '../config/config-service.ts';
 import {
@@ -27,6 +29,7 @@ import { leaderEvent, watchRebalancer } from '../events/cluster-watch.ts';
 import { EventService } from '../events/event-service.ts';
 import { ThreadRenewals } from '../failover/lease/adapters/thread-renewals.ts';
 import { systemClock } from '../foundation/clock.ts';
+import type { ClusterKeyring } from '../foundation/keyring.ts';
 import type { Logger } from '../foundation/logger.ts';
 import { readBootId } from '../foundation/machine.ts';
 import { systemRandom } from '../foundation/random.ts';
@@ -73,6 +76,7 @@ import { describeHealth, type Health, healthRoutes } from './health-routes.ts';
 import { InstanceLifecycle } from './instance-lifecycle.ts';
 import type { InstanceMembership } from './instance-membership.ts';
 import { type OpenedInstance, openInstance } from './open-instance.ts';
+import { readCookieFile } from './options/cookie-file.ts';
 import type { InstanceOptions } from './options/core/instance-options.ts';
 import type { OptionValue } from './options/core/parse-options.ts';
 import { ReplicaSetServices } from './replica-set-services.ts';
@@ -107,6 +111,8 @@ export class Instance {
   readonly #migrations: readonly Migration[];
   readonly #logger: Logger;
   readonly #identity: InstanceIdentity;
+  readonly #keyring: ClusterKeyring;
+  readonly #rotation: CookieRotation;
   readonly #credentials: Credentials;
   readonly #auth: Auth;
   readonly #peers: HttpPeers;
@@ -147,21 +153,23 @@ export class Instance {
     this.#lock = opened.lock;
     this.#disk = opened.disk;
     this.#identity = opened.identity;
+    this.#keyring = opened.keyring;
     this.#logger = opened.logger;
     this.#membership = opened.membership;
     this.#listener = new HttpListener(this.#logger);
     this.#tasks = new TaskRegistry(this.#logger, (_name, error) => this.#fatal(error));
     this.#credentials = new Credentials({
-      cookie: this.#settings.clusterCookie,
+      cookie: this.#keyring,
       operatorKeysFile: this.#settings.operatorKeysFile,
       clusterUuid: () => this.#identity.clusterUuid,
     });
-    this.#peers = new HttpPeers({ authorization: this.#credentials.ownHeader });
+    this.#peers = new HttpPeers({ authorization: () => this.#credentials.ownHeader });
+    this.#rotation = this.#buildRotation();
     this.#links = new InstanceLinks({
       dialer: new TcpDialer(),
       clock: systemClock,
       http: this.#peers,
-      cookie: this.#settings.clusterCookie,
+      cookie: this.#keyring,
       topology: () => topologyOf(this.#config.active),
     });
     const keepsEncodings = (): boolean => this.#membership.capabilities.has('exact-values');
@@ -214,7 +222,7 @@ export class Instance {
     });
     this.#events = this.#buildEvents();
     this.#auth = buildAuth({
-      clusterCookie: this.#settings.clusterCookie,
+      clusterCookie: this.#keyring,
       credentials: this.#credentials,
       config: this.#config,
       backend: options.authBackend,
@@ -258,6 +266,9 @@ export class Instance {
   async #open(): Promise<void> {
     await this.#rebuildHttp();
     this.#tasks.run('gossip', (signal) => this.#membership.service.run(signal));
+    if (this.#settings.clusterCookieFile !== '') {
+      this.#tasks.run('follow the cookie file', (signal) => this.#rotation.run(signal));
+    }
     await this.#events.open();
     let fault: string | undefined;
     try {
@@ -275,6 +286,23 @@ export class Instance {
     );
     if (fault !== undefined) this.#lifecycle.fail(fault);
     else this.#tasks.run('start', () => this.#lifecycle.start());
+  }
+
+  #buildRotation(): CookieRotation {
+    return new CookieRotation({
+      keyring: this.#keyring,
+      read: () => readCookieFile(this.#settings.clusterCookieFile),
+      peersWith: (cookie) => this.#peers.as(cookieHeader(cookie)),
+      addresses: () => this.#peerAddresses(),
+      digest: cookieHash,
+      clock: systemClock,
+      logger: this.#logger,
+    });
+  }
+
+  #peerAddresses(): readonly string[] {
+    const all = enabledParticipants(topologyOf(this.#config.active));
+    return all.filter(({ uuid }) => uuid !== this.#identity.uuid).map(({ httpUri }) => httpUri);
   }
 
   #buildMetrics(): MetricsService {
@@ -321,11 +349,8 @@ export class Instance {
       random: systemRandom,
       logger: this.#logger,
       tasks: this.#tasks,
-      addresses: () => {
-        if (!this.#membership.capabilities.has('config-files')) return [];
-        const all = enabledParticipants(topologyOf(this.#config.active));
-        return all.filter((peer) => peer.uuid !== uuid).map(({ httpUri }) => httpUri);
-      },
+      addresses: () =>
+        this.#membership.capabilities.has('config-files') ? this.#peerAddresses() : [],
     });
   }
 
@@ -381,7 +406,7 @@ export class Instance {
       bucketPeers: this.#links.buckets,
       httpPeers: this.#peers,
       membership: this.#membership.service,
-      cookieHash: this.#credentials.cookieHash,
+      cookieHashes: () => this.#rotation.digests(),
       tasks: this.#tasks,
       roles: () => this.#roles,
       migrations: this.#migrations,
@@ -421,6 +446,7 @@ export class Instance {
   async #openBinaryPort(replicaSet: ReplicaSetServices): Promise<void> {
     this.#binaryPort = binaryPort({
       settings: this.#settings,
+      keyring: this.#keyring,
       uuid: this.#identity.uuid,
       replicaSet,
       roles: this.#roles,
@@ -445,6 +471,7 @@ export class Instance {
       ['rpc.call', this.#services.rpc.handle],
       ...this.#configAdmin.handlers(),
       ...this.#events.handlers(),
+      ...this.#rotation.handlers(),
     ]);
     this.#methods = this.#tracing?.handlers(methods) ?? methods;
     return this.#methods;
@@ -460,6 +487,7 @@ export class Instance {
       roles: this.#roles,
       replicaSet: this.#replicaSet,
       membership: this.#membership,
+      rotation: this.#rotation,
     });
   }
 

@@ -1,6 +1,8 @@
 /** What an instance is before it is anything else: alone in its working directory, somebody, and heard by the others. */
+
 import { mkdirSync } from 'node:fs';
 import type { InstanceIdentity } from '../contract/identity.ts';
+import { ClusterKeyring } from '../foundation/keyring.ts';
 import type { Logger } from '../foundation/logger.ts';
 import { readBootId } from '../foundation/machine.ts';
 import { systemRandom } from '../foundation/random.ts';
@@ -15,6 +17,7 @@ export interface OpenedInstance {
   readonly lock: DirectoryLock;
   readonly disk: NodeDisk;
   readonly identity: InstanceIdentity;
+  readonly keyring: ClusterKeyring;
   /** Names the instance in each line. */
   readonly logger: Logger;
   readonly membership: InstanceMembership;
@@ -38,6 +41,7 @@ export async function openInstance(
   if (opened.kind === 'failed') throw new Error(`${settings.workdir}: ${opened.reason}`);
   const { identity } = opened;
   const logger = parentLogger.child({ uuid: identity.uuid });
+  const keyring = new ClusterKeyring(settings.clusterCookie, settings.otherCookies);
   const membership = await InstanceMembership.open({ settings, identity, logger });
-  return { lock, disk, identity, logger, membership };
+  return { lock, disk, identity, keyring, logger, membership };
 }

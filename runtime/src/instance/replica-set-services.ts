@@ -60,8 +60,8 @@ export interface ReplicaSetServicesOptions {
   readonly bucketPeers: Peers;
   readonly httpPeers: Peers;
   readonly membership: Membership;
-  /** SHA-256 of the cluster's cookie, hex. */
-  readonly cookieHash: string;
+  /** SHA-256 of the cluster's cookie, hex, then of its earlier ones. */
+  readonly cookieHashes: () => readonly string[];
   readonly tasks: TaskRegistry;
   readonly roles: () => RoleHost;
   readonly migrations: readonly Migration[];

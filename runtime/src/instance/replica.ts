@@ -30,7 +30,7 @@ export interface ReplicaOptions
       'membership' | 'isReady' | 'isConfigOld' | 'configVersion' | 'comingConfigs' | 'openRenewals'
     >,
     Pick<StorageServiceOptions, 'logMode' | 'memoryBytes' | 'rowDatabase' | 'limits' | 'defer'>,
-    Pick<CoordinatorServiceOptions, 'cookieHash'> {
+    Pick<CoordinatorServiceOptions, 'cookieHashes'> {
   readonly replicaSetUuid: string;
   readonly identity: InstanceIdentity;
   readonly clock: Clock;
@@ -112,7 +112,7 @@ export class Replica {
     this.coordinator = new CoordinatorService(
       intercept.coordinator({
         ...common,
-        cookieHash: options.cookieHash,
+        cookieHashes: options.cookieHashes,
         openProvider: (config) => options.openProvider(config, 'coordinator'),
         onLockHeld: (isHeld) => reporter.lock(isHeld),
       }),

@@ -4,12 +4,14 @@
  * A token is a JWT signed with Ed25519, with the cluster's UUID as audience, valid for a minute. Public keys come from
  * a file that the operator writes and are read again when it changes, so that a key can be rotated.
  */
+
 import { createHash, createPublicKey, type KeyObject, timingSafeEqual, verify } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
+import { type Keyring, keyringOf } from '../../foundation/keyring.ts';
 import { COOKIE_HOLDER, type Identity, OPERATOR } from '../core/identity.ts';
 
 export interface CredentialsOptions {
-  readonly cookie: string;
+  readonly cookie: string | Keyring;
   /** A file of PEM public keys; empty for none. */
   readonly operatorKeysFile: string;
   readonly clusterUuid: () => string;
@@ -20,23 +22,18 @@ const CLOCK_TOLERANCE_SECONDS = 30;
 
 export class Credentials {
   readonly #options: CredentialsOptions;
-  readonly #cookieDigest: Buffer;
+  readonly #keyring: Keyring;
   #keys: readonly KeyObject[] = [];
   #keysReadAt = '';
 
   constructor(options: CredentialsOptions) {
     this.#options = options;
-    this.#cookieDigest = digest(options.cookie);
+    this.#keyring = keyringOf(options.cookie);
   }
 
   /** The header that this instance sends to its peers. */
   get ownHeader(): string {
-    return `Basic ${Buffer.from(`admin:${this.#options.cookie}`).toString('base64')}`;
-  }
-
-  /** Tells clusters apart without telling the cookie. */
-  get cookieHash(): string {
-    return this.#cookieDigest.toString('hex');
+    return cookieHeader(this.#keyring.current);
   }
 
   /** Undefined unless the `Authorization` header carries the cluster cookie or an operator token. */
@@ -52,7 +49,8 @@ export class Credentials {
     const text = Buffer.from(encoded, 'base64').toString('utf8');
     const colon = text.indexOf(':');
     if (text.slice(0, colon) !== 'admin') return false;
-    return timingSafeEqual(digest(text.slice(colon + 1)), this.#cookieDigest);
+    const given = digest(text.slice(colon + 1));
+    return this.#keyring.accepted.some((cookie) => timingSafeEqual(given, digest(cookie)));
   }
 
   #acceptsToken(token: string): boolean {
@@ -85,6 +83,15 @@ export class Credentials {
     }
     return this.#keys;
   }
+}
+
+export function cookieHeader(cookie: string): string {
+  return `Basic ${Buffer.from(`admin:${cookie}`).toString('base64')}`;
+}
+
+/** Tells clusters apart without telling the cookie. */
+export function cookieHash(cookie: string): string {
+  return digest(cookie).toString('hex');
 }
 
 function digest(text: string): Buffer {

@@ -1,5 +1,6 @@
 import { createHash, createHmac, randomBytes, scrypt, timingSafeEqual } from 'node:crypto';
 import { ClusterError } from '../../foundation/errors.ts';
+import { type Keyring, keyringOf } from '../../foundation/keyring.ts';
 import type { AuthCrypto } from '../auth-crypto.ts';
 
 interface Cost {
@@ -15,16 +16,16 @@ const WAITING_MAX = 32;
 const VERIFIED_MAX = 1000;
 
 export class NodeAuthCrypto implements AuthCrypto {
-  readonly #cookie: string;
+  readonly #keyring: Keyring;
   /** Basic auth sends the password with every request; only the first pays for scrypt. */
   readonly #verified = new Set<string>();
   readonly #verifiedKey = randomBytes(32);
-  #sessionKey: Promise<string> | undefined;
+  #sessionKey: { readonly cookie: string; readonly key: Promise<string> } | undefined;
   #queue: Promise<unknown> = Promise.resolve();
   #waiting = 0;
 
-  constructor(clusterCookie: string) {
-    this.#cookie = clusterCookie;
+  constructor(clusterCookie: string | Keyring) {
+    this.#keyring = keyringOf(clusterCookie);
   }
 
   async hashPassword(password: string): Promise<string> {
@@ -50,8 +51,11 @@ export class NodeAuthCrypto implements AuthCrypto {
 
   /** The key goes through scrypt, or any viewer could test guesses of the cluster cookie against a session cheaply. */
   async sign(text: string): Promise<string> {
-    this.#sessionKey ??= derive(this.#cookie, 'tonearm session key', COST);
-    return hmac(await this.#sessionKey, text);
+    const cookie = this.#keyring.current;
+    if (this.#sessionKey?.cookie !== cookie) {
+      this.#sessionKey = { cookie, key: derive(cookie, 'tonearm session key', COST) };
+    }
+    return hmac(await this.#sessionKey.key, text);
   }
 
   digest(text: string): string {

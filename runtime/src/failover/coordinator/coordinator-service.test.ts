@@ -74,7 +74,7 @@ function givenCoordinator(cookieHash?: string, clock = new SimulatedClock(), pro
     logger: silentLogger,
     peers: network.peersFor(A),
     changes,
-    cookieHash,
+    cookieHashes: cookieHash === undefined ? undefined : () => cookieHash.split(' '),
     openProvider: () => {
       const provider = new SimulatedStateProvider({ store, clock, random });
       provider.faults.delayMs = providerMs;
@@ -199,6 +199,15 @@ describe('the coordinator', () => {
       assert.equal(appointment()?.leader, A);
     });
   }
+
+  it('replaces the hash of a cookie that was rotated', async () => {
+    const { clock, coordinator, store, put } = givenCoordinator('two one');
+    put(providerKeys.cookieHash, stored);
+    await coordinator.configure(topology);
+    await clock.advance(2000);
+    assert.deepEqual(coordinator.issues(), []);
+    assert.match(store.get(providerKeys.cookieHash)?.value ?? '', /two/);
+  });
 
   it('takes the place of a hash that was deleted', async () => {
     const { clock, coordinator, store, put } = givenCoordinator('two');

@@ -38,8 +38,8 @@ export interface CoordinatorServiceOptions {
   readonly openProvider: (config: StateProviderConfig) => StateProvider;
   /** Whether the lock may name this process: the launcher releases it if this process dies. */
   readonly onLockHeld: (held: boolean) => void;
-  /** SHA-256 of the cluster's cookie, hex; left out: it is not compared with that in the provider. */
-  readonly cookieHash?: string | undefined;
+  /** SHA-256 of the cluster's cookie, hex, then of its earlier ones; left out: nothing is compared with the provider. */
+  readonly cookieHashes?: (() => readonly string[]) | undefined;
   /** Left out: never paused from outside. */
   readonly changes?: AutomaticChanges;
   readonly onFatal: (name: string, error: unknown) => void;
@@ -173,7 +173,7 @@ export class CoordinatorService {
     const { logger, onFatal, openProvider, onLockHeld, clock } = this.#options;
     const { fencing_ttl: ttl, check_cookie_hash: isChecked } = topology.failover;
     const ttlMs = ttl * 1000;
-    const cookieHash = isChecked ? this.#options.cookieHash : undefined;
+    const cookieHashes = isChecked ? this.#options.cookieHashes : undefined;
     const provider = openProvider(config);
     const shared = { ...this.#options, provider, config, ttlMs, changes: this.#changes };
     const lock = new CoordinatorLockKeeper({ ...shared, onHeld: onLockHeld });
@@ -187,7 +187,7 @@ export class CoordinatorService {
       session: new CoordinatorSession({
         ...shared,
         lock,
-        cookieHash,
+        cookieHashes,
         tasks,
         onDue: () => this.#wake(),
       }),

@@ -59,7 +59,7 @@ export interface CoordinatorSessionOptions {
   readonly ttlMs: number;
   readonly lock: CoordinatorLockKeeper;
   readonly changes: AutomaticChanges;
-  readonly cookieHash: string | undefined;
+  readonly cookieHashes: (() => readonly string[]) | undefined;
   readonly tasks: TaskRegistry;
   /** A full round has something to look at. */
   readonly onDue: () => void;

@@ -1,6 +1,6 @@
 /**
- * Whose state provider is this? The active coordinator stores the UUID of its cluster and a hash of the cookie, each
- * once.
+ * Whose state provider is this? The active coordinator stores the UUID of its cluster and a hash of the cookie, which
+ * follows a rotation.
  *
  * With another UUID below the prefix nothing is read or written: those are the leaders of another cluster. Another
  * cookie is only told of, since that of this cluster may have been changed; it is read again in each round, so that
@@ -23,8 +23,8 @@ export interface ProviderOwnerOptions {
   readonly identity: InstanceIdentity;
   readonly logger: Logger;
   readonly ttlMs: number;
-  /** SHA-256, hex; undefined: nothing is compared. */
-  readonly cookieHash: string | undefined;
+  /** SHA-256, hex: of the current cookie, then of earlier ones. Undefined: nothing is compared. */
+  readonly cookieHashes: (() => readonly string[]) | undefined;
   readonly lock: CoordinatorLockKeeper;
 }
 
@@ -34,6 +34,7 @@ export class ProviderOwner {
   readonly #options: ProviderOwnerOptions;
   #ofPrefix: Owner = 'unknown';
   #ofCookie: Owner = 'unknown';
+  #confirmedHash: string | undefined;
 
   constructor(options: ProviderOwnerOptions) {
     this.#options = options;
@@ -73,24 +74,33 @@ export class ProviderOwner {
       return stored === clusterUuid ? 'us' : 'another';
     }
     if (!Object.keys(replicasets).every((uuid) => view.leaders.has(uuid))) return 'unknown';
-    const isStored = await this.#store(providerKeys.identity, { v: 1, clusterUuid }, signal);
+    const absent = { key: providerKeys.identity, revision: 0 };
+    const isStored = await this.#store(absent, { v: 1, clusterUuid }, signal);
     return isStored ? 'us' : 'unknown';
   }
 
   async #compareCookie(signal: AbortSignal): Promise<void> {
-    const { provider, ttlMs, cookieHash: sha256 } = this.#options;
-    if (sha256 === undefined || this.#ofCookie === 'us') return;
+    const { provider, ttlMs, cookieHashes } = this.#options;
+    const [sha256, ...earlier] = cookieHashes?.() ?? [];
+    if (sha256 === undefined || this.#confirmedHash === sha256) return;
     const key = providerKeys.cookieHash;
     const entry = await provider.get(key, { timeoutMs: ttlMs / 3, signal });
-    if (entry !== undefined) {
-      const isOwn = parseRecord(entry, cookieHashSchema).sha256 === sha256;
-      this.#ofCookie = isOwn ? 'us' : 'another';
-    } else if (await this.#store(key, { v: 1, sha256 }, signal)) this.#ofCookie = 'us';
+    const stored = entry && parseRecord(entry, cookieHashSchema).sha256;
+    const isOwn = stored === undefined || stored === sha256 || earlier.includes(stored);
+    this.#ofCookie = isOwn ? 'us' : 'another';
+    if (!isOwn) return;
+    const at = { key, revision: entry?.revision ?? 0 };
+    if (stored === sha256 || (await this.#store(at, { v: 1, sha256 }, signal))) {
+      this.#confirmedHash = sha256;
+    }
   }
 
-  async #store(key: string, record: object, signal: AbortSignal): Promise<boolean> {
-    const write = { kind: 'put', key, value: JSON.stringify(record) } as const;
-    const { lock } = this.#options;
-    return (await lock.transact([{ key, revision: 0 }], [write], signal)) !== undefined;
+  async #store(
+    at: { readonly key: string; readonly revision: number },
+    record: object,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const write = { kind: 'put', key: at.key, value: JSON.stringify(record) } as const;
+    return (await this.#options.lock.transact([at], [write], signal)) !== undefined;
   }
 }

@@ -2,8 +2,9 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { MEMORY_LIMIT_MIN_BYTES, rowMemoryFor } from '../../contract/memory-limit.ts';
-import { decodeText, loadYaml, YamlError } from '../../contract/yaml.ts';
+import { loadYaml, YamlError } from '../../contract/yaml.ts';
 import { expandHome } from '../../foundation/expand-home.ts';
+import { readCookieFile } from './cookie-file.ts';
 import { OptionError } from './core/cast-option.ts';
 import {
   buildInstanceOptions,
@@ -12,7 +13,6 @@ import {
   type Machine,
   optionDefinitions,
   refusesEmpty,
-  validateCookie,
 } from './core/instance-options.ts';
 import {
   chooseSections,
@@ -67,11 +67,16 @@ export function readSettings(sources: SettingsSources): Settings {
   const warnings = [...file.warnings, ...warnOfMemory(options)];
   const workdir = chooseWorkdir(options.workdir, before, warnings);
   const isUnquoted = file.written.has('cluster_cookie') && !direct.has('cluster_cookie');
-  const clusterCookie = chooseCookie({ ...options, workdir }, { before, isUnquoted }, warnings);
-  const clusterUuid = options.clusterUuid || uuidOfCookie(clusterCookie);
+  const [given = options.clusterCookie, ...otherCookies] =
+    options.clusterCookieFile === '' ? [] : readCookieFile(options.clusterCookieFile);
+  const named = { ...options, workdir, clusterCookie: given };
+  const clusterCookie = chooseCookie(named, { before, isUnquoted }, warnings);
+  // The cookie names a cluster only once: it may have been rotated since.
+  const clusterUuid =
+    options.clusterUuid || (clusterUuidIn(workdir) ?? uuidOfCookie(clusterCookie));
   const operatorKeysFile = expandHome(options.operatorKeysFile);
   return {
-    options: { ...options, workdir, operatorKeysFile, clusterCookie, clusterUuid },
+    options: { ...options, workdir, operatorKeysFile, clusterCookie, otherCookies, clusterUuid },
     application: new Map([...all].filter(([name]) => !isInstanceOption(name) && name !== LAUNCHER)),
     warnings,
   };
@@ -105,7 +110,7 @@ function chooseCookie(
   file: { readonly before: ReadonlyMap<string, OptionValue>; readonly isUnquoted: boolean },
   warnings: string[],
 ): string {
-  const cookie = readCookie(options);
+  const cookie = options.clusterCookie;
   const isUnquoted = file.isUnquoted && options.clusterCookieFile === '';
   const earlier = String(
     file.before.get('cluster_cookie') ?? optionDefinitions.cluster_cookie.default,
@@ -151,28 +156,6 @@ function givenVariables(
   const isGiven = ([key, value]: readonly [string, string | undefined]): boolean =>
     value !== '' || !refusesEmpty(optionOfVariable(key));
   return Object.fromEntries(Object.entries(environment).filter(isGiven));
-}
-
-function readCookie(options: InstanceOptions): string {
-  if (options.clusterCookieFile === '') return options.clusterCookie;
-  let cookie: string;
-  try {
-    cookie = decodeText(readFileSync(expandHome(options.clusterCookieFile))).trim();
-  } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
-    throw new OptionError(
-      'cluster_cookie_file',
-      `option "cluster_cookie_file" cannot be read: ${reason}`,
-    );
-  }
-  const fault = validateCookie(cookie);
-  if (fault !== undefined) {
-    throw new OptionError(
-      'cluster_cookie_file',
-      `the cookie in ${options.clusterCookieFile} ${fault}`,
-    );
-  }
-  return cookie;
 }
 
 /** One file, or every `.yml` and `.yaml` of a folder; a section that stands in two files is refused. */

@@ -23,17 +23,25 @@ const NOT_SENT_CODES: ReadonlySet<string> = new Set([
 ]);
 
 export interface HttpPeersOptions {
-  readonly authorization: string;
+  readonly authorization: string | (() => string);
   readonly connectTimeoutMs?: number;
+}
+
+interface Call<Body> {
+  readonly address: string;
+  readonly method: string;
+  readonly body: Body;
+  readonly authorization: string;
 }
 
 export class HttpPeers implements Peers {
   readonly #agent: Agent;
-  readonly #authorization: string;
+  readonly #authorization: () => string;
   readonly #names = new NameCache();
 
   constructor(options: HttpPeersOptions) {
-    this.#authorization = options.authorization;
+    const { authorization } = options;
+    this.#authorization = typeof authorization === 'string' ? () => authorization : authorization;
     this.#agent = new Agent({
       connect: {
         timeout: options.connectTimeoutMs ?? 1000,
@@ -48,36 +56,41 @@ export class HttpPeers implements Peers {
     });
   }
 
-  async call(
-    address: string,
-    method: string,
-    body: unknown,
-    options: PeerCallOptions,
-  ): Promise<unknown> {
+  call(address: string, method: string, body: unknown, options: PeerCallOptions): Promise<unknown> {
+    return this.#call({ address, method, body, authorization: this.#authorization() }, options);
+  }
+
+  /** The same connections with another `Authorization` header. */
+  as(authorization: string): Peers {
+    return {
+      call: (address, method, body, options) =>
+        this.#call({ address, method, body, authorization }, options),
+    };
+  }
+
+  async #call(call: Call<unknown>, options: PeerCallOptions): Promise<unknown> {
     const deadline = AbortSignal.timeout(Math.max(1, Math.ceil(options.timeoutMs)));
     const signal =
       options.signal === undefined ? deadline : AbortSignal.any([deadline, options.signal]);
-    const answer = await this.#send({ address, method, body: encodeInternal(body), signal });
-    return open(answer, `${method} at ${address}`);
+    const answer = await this.#send({ ...call, body: encodeInternal(call.body) }, signal);
+    return open(answer, `${call.method} at ${call.address}`);
   }
 
   async close(): Promise<void> {
     await this.#agent.destroy();
   }
 
-  async #send(call: {
-    readonly address: string;
-    readonly method: string;
-    readonly body: Uint8Array;
-    readonly signal: AbortSignal;
-  }): Promise<{ readonly status: number; readonly bytes: Uint8Array }> {
+  async #send(
+    call: Call<Uint8Array>,
+    signal: AbortSignal,
+  ): Promise<{ readonly status: number; readonly bytes: Uint8Array }> {
     try {
       const response = await request(`http://${call.address}/internal/${call.method}`, {
         method: 'POST',
         dispatcher: this.#agent,
-        headers: { authorization: this.#authorization, 'content-type': INTERNAL_CONTENT_TYPE },
+        headers: { authorization: call.authorization, 'content-type': INTERNAL_CONTENT_TYPE },
         body: call.body,
-        signal: call.signal,
+        signal,
       });
       return { status: response.statusCode, bytes: await response.body.bytes() };
     } catch (error) {

@@ -32,6 +32,10 @@ export class InstanceLinks {
     this.buckets = this.#peers(options, new Links({ ...options, limits }));
   }
 
+  renew(): void {
+    for (const links of this.#all) links.renew();
+  }
+
   close(): void {
     for (const links of this.#all) links.close();
   }

@@ -1,6 +1,7 @@
 /** The links of this instance: one to each address that was asked something, opened when it is needed. */
 
 import type { Clock } from '../../foundation/clock.ts';
+import { type Keyring, keyringOf } from '../../foundation/keyring.ts';
 import type { ByteDialer } from '../core/iproto/connection.ts';
 import { LINK_FEATURE } from '../core/iproto/protocol.ts';
 import { defaultLinkLimits, Link, type LinkLimits } from './link.ts';
@@ -8,7 +9,7 @@ import { defaultLinkLimits, Link, type LinkLimits } from './link.ts';
 export interface LinksOptions {
   readonly dialer: ByteDialer;
   /** Of the cluster. */
-  readonly cookie: string;
+  readonly cookie: string | Keyring;
   readonly clock: Clock;
   readonly limits?: Partial<LinkLimits>;
 }
@@ -38,6 +39,11 @@ export class Links {
     );
   }
 
+  /** Further requests go over new connections. Those under way are answered on the old ones. */
+  renew(): void {
+    for (const link of [...this.#links.values()]) link.retire();
+  }
+
   close(): void {
     for (const link of [...this.#open]) link.destroy('this instance stops');
   }
@@ -49,7 +55,10 @@ export class Links {
       dialer,
       clock,
       limits: this.#limits,
-      login: { proof: { user: 'admin', password: cookie }, features: [LINK_FEATURE] },
+      login: {
+        proof: { user: 'admin', password: keyringOf(cookie).current },
+        features: [LINK_FEATURE],
+      },
       onRetired: () => {
         if (this.#links.get(address) === link) this.#links.delete(address);
       },

@@ -1,4 +1,5 @@
 import type { GuestAccess } from '../../contract/identity.ts';
+import { type Keyring, keyringOf } from '../../foundation/keyring.ts';
 import { provesPassword } from '../../net/core/iproto/greeting.ts';
 
 const ADMIN = 'admin';
@@ -18,14 +19,15 @@ export function usersOf({
   clusterCookie,
   guestAccess,
 }: {
-  readonly clusterCookie: string;
+  readonly clusterCookie: string | Keyring;
   readonly guestAccess: GuestAccess;
 }): IprotoUsers {
+  const keyring = keyringOf(clusterCookie);
   const may = (user: string, access: GuestAccess): boolean =>
     user === ADMIN || (user === GUEST && levels[guestAccess] >= levels[access]);
   return {
     authenticate: (user, salt, scramble) =>
-      (user === ADMIN && provesPassword(clusterCookie, salt, scramble)) ||
+      (user === ADMIN && keyring.accepted.some((one) => provesPassword(one, salt, scramble))) ||
       (user === GUEST && provesPassword('', salt, scramble)),
     mayRead: (user) => may(user, 'read'),
     mayWrite: (user) => may(user, 'write'),

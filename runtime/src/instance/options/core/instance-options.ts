@@ -67,7 +67,8 @@ export const optionDefinitions = {
   cluster_cookie_file: {
     type: 'string',
     default: '',
-    description: 'File that contains the cookie. Overrides `cluster_cookie`.',
+    description:
+      'File that contains the cookie. Overrides `cluster_cookie`. Editing it rotates the cookie without a restart.',
   },
   operator_keys_file: {
     type: 'string',
@@ -77,7 +78,8 @@ export const optionDefinitions = {
   cluster_uuid: {
     type: 'string',
     default: '',
-    description: 'UUID of the cluster. Set by the operator.',
+    description:
+      'UUID of the cluster. Set by the operator. Defaults to the one in `workdir`, and for a new instance to one derived from the cookie.',
   },
   cluster_name: {
     type: 'string',
@@ -179,6 +181,8 @@ export interface InstanceOptions {
   readonly httpPort: number;
   readonly httpUri: string;
   readonly clusterCookie: string;
+  /** Accepted too: the further lines of the cookie file. */
+  readonly otherCookies: readonly string[];
   readonly clusterCookieFile: string;
   readonly operatorKeysFile: string;
   readonly clusterUuid: string;
@@ -256,6 +260,7 @@ export function buildInstanceOptions(
     httpPort,
     httpUri: `${uri.slice(0, uri.lastIndexOf(':'))}:${httpPort}`,
     clusterCookie: cookie,
+    otherCookies: [],
     clusterCookieFile: read.text('cluster_cookie_file'),
     operatorKeysFile: read.text('operator_keys_file'),
     clusterUuid: readUuid('cluster_uuid', read.text('cluster_uuid')),

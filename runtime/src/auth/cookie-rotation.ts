@@ -1,0 +1,157 @@
+/**
+ * Follows the cookie file without a failed call, although instances see an edit at different times:
+ *
+ *     1. accept the new cookie too
+ *     2. once every peer accepts it, send it
+ *     3. once every peer sends it, stop accepting those that the file no longer lists
+ *
+ * Nothing is stored. An instance that starts in between knows only what the file lists, and is shut out by a peer until
+ * that one has seen the edit.
+ */
+import { z } from 'zod';
+import type { Issue } from '../contract/instance-status.ts';
+import type { Clock } from '../foundation/clock.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import type { ClusterKeyring } from '../foundation/keyring.ts';
+import type { Logger } from '../foundation/logger.ts';
+import type { InternalHandler, Peers } from '../net/peers.ts';
+
+export interface CookieRotationOptions {
+  readonly keyring: ClusterKeyring;
+  /** The cookies in the file, the one to use first. Throws when it cannot be read or is invalid. */
+  readonly read: () => readonly string[];
+  /** Calls that authenticate with this cookie. */
+  readonly peersWith: (cookie: string) => Peers;
+  /** The `http_uri` of every other enabled instance. */
+  readonly addresses: () => readonly string[];
+  readonly digest: (cookie: string) => string;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+type Standing = 'rejects' | 'accepts' | 'sends' | 'silent';
+
+const METHOD = 'cookie.is-current';
+const ROUND_MS = 1000;
+const CALL_MS = 2000;
+/** A peer that is silent for so long is not waited for: it reads the file itself when it is back. */
+const SILENCE_MS = 30_000;
+/** The kubelet may take two minutes to update a mounted Secret. */
+const OVERDUE_MS = 300_000;
+
+const questionSchema = z.object({ digest: z.string() });
+
+export class CookieRotation {
+  readonly #options: CookieRotationOptions;
+  readonly #held: Set<string>;
+  readonly #silentSinceMs = new Map<string, number>();
+  #listed: readonly string[];
+  #beganMs: number | undefined;
+  #awaited: readonly string[] = [];
+  #fault: string | undefined;
+
+  constructor(options: CookieRotationOptions) {
+    this.#options = options;
+    this.#listed = options.keyring.accepted;
+    this.#held = new Set(this.#listed);
+  }
+
+  get isUnderWay(): boolean {
+    return this.#beganMs !== undefined;
+  }
+
+  /** Of the current cookie, then of every other that this process has accepted. */
+  digests(): readonly string[] {
+    const { keyring, digest } = this.#options;
+    return [...new Set([keyring.current, ...this.#held])].map(digest);
+  }
+
+  handlers(): readonly (readonly [string, InternalHandler])[] {
+    const { keyring, digest } = this.#options;
+    return [
+      [METHOD, async (body) => questionSchema.parse(body).digest === digest(keyring.current)],
+    ];
+  }
+
+  issues(): readonly Issue[] {
+    const nowMs = this.#options.clock.monotonicMs();
+    const isOverdue = nowMs - (this.#beganMs ?? nowMs) > OVERDUE_MS;
+    const overdue = `The cluster cookie is not rotated yet: give the new one to ${this.#awaited.join(', ')} too.`;
+    const message = this.#fault ?? (isOverdue ? overdue : undefined);
+    return message === undefined ? [] : [{ level: 'warning', topic: 'security', message }];
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    for (;;) {
+      await this.#options.clock.sleep(ROUND_MS, signal);
+      this.#readFile();
+      if (this.isUnderWay) await this.#advance(signal);
+    }
+  }
+
+  #readFile(): void {
+    const { keyring, read, clock, logger } = this.#options;
+    let listed: readonly string[];
+    try {
+      listed = read();
+    } catch (error) {
+      this.#fault = `The previous cluster cookie stays in use: ${(error as Error).message}.`;
+      return;
+    }
+    this.#fault = undefined;
+    if (listed.join() === this.#listed.join()) return;
+    this.#listed = listed;
+    for (const cookie of listed) this.#held.add(cookie);
+    keyring.replace(keyring.current, [...listed, ...keyring.accepted]);
+    this.#beganMs = clock.monotonicMs();
+    this.#silentSinceMs.clear();
+    logger.info({}, 'the cookie file has changed; its cookies are accepted');
+  }
+
+  async #advance(signal: AbortSignal): Promise<void> {
+    const { keyring, addresses, clock, logger } = this.#options;
+    const [wanted = keyring.current] = this.#listed;
+    const isSent = keyring.current === wanted;
+    const enough: readonly Standing[] = isSent ? ['sends'] : ['accepts', 'sends'];
+    const awaited = await Promise.all(
+      addresses().map(async (address) => {
+        const standing = await this.#ask(address, wanted, signal);
+        return enough.includes(standing) || this.#isGone(address, standing) ? [] : [address];
+      }),
+    );
+    this.#awaited = awaited.flat();
+    if (this.#awaited.length > 0) return;
+    if (!isSent) return keyring.replace(wanted, keyring.accepted);
+    // For calls that left with the previous cookie a moment ago.
+    await clock.sleep(ROUND_MS, signal);
+    keyring.replace(wanted, this.#listed);
+    this.#beganMs = undefined;
+    logger.info({}, 'the cluster cookie is rotated');
+  }
+
+  async #ask(address: string, cookie: string, signal: AbortSignal): Promise<Standing> {
+    const { peersWith, digest } = this.#options;
+    try {
+      const question = { digest: digest(cookie) };
+      const options = { timeoutMs: CALL_MS, signal };
+      const isCurrent = await peersWith(cookie).call(address, METHOD, question, options);
+      return isCurrent === true ? 'sends' : 'accepts';
+    } catch (error) {
+      if (!(error instanceof ClusterError)) return 'silent';
+      // An older runtime lacks the method, and has only the cookie that it has just accepted.
+      if (error.code === 'NOT_FOUND') return 'sends';
+      return error.code === 'UNAUTHORIZED' ? 'rejects' : 'silent';
+    }
+  }
+
+  #isGone(address: string, standing: Standing): boolean {
+    if (standing !== 'silent') {
+      this.#silentSinceMs.delete(address);
+      return false;
+    }
+    const nowMs = this.#options.clock.monotonicMs();
+    const sinceMs = this.#silentSinceMs.get(address) ?? nowMs;
+    this.#silentSinceMs.set(address, sinceMs);
+    return nowMs - sinceMs >= SILENCE_MS;
+  }
+}

@@ -1,0 +1,29 @@
+/** The cookie file: the cookie to use on its first line, and others that are accepted too on further lines. */
+import { readFileSync } from 'node:fs';
+import { decodeText } from '../../contract/yaml.ts';
+import { expandHome } from '../../foundation/expand-home.ts';
+import { OptionError } from './core/cast-option.ts';
+import { validateCookie } from './core/instance-options.ts';
+
+const COOKIES_MAX = 8;
+
+/** At least one. Throws `OptionError`, whose message has no cookie in it. */
+export function readCookieFile(file: string): readonly string[] {
+  let text: string;
+  try {
+    text = decodeText(readFileSync(expandHome(file)));
+  } catch (error) {
+    const reason = error instanceof Error ? error.message : String(error);
+    throw new OptionError(
+      'cluster_cookie_file',
+      `option "cluster_cookie_file" cannot be read: ${reason}`,
+    );
+  }
+  const cookies = [...new Set(text.trim().split(/\s*[\r\n]\s*/))];
+  const fault =
+    cookies.length > COOKIES_MAX
+      ? `may be followed by at most ${COOKIES_MAX - 1} others`
+      : cookies.map(validateCookie).find((one) => one !== undefined);
+  if (fault === undefined) return cookies;
+  throw new OptionError('cluster_cookie_file', `the cookie in ${file} ${fault}`);
+}
