@@ -12,7 +12,6 @@ import type { UpOptions } from './commands/up.ts';
 import { shareCompileCache } from './compile-cache.ts';
 import { addConfigCommands } from './config-commands.ts';
 import { openConsole } from './console.ts';
-import { warmUpInstances } from './embedded/warm-up.ts';
 import { addFailoverCommands } from './failover-commands.ts';
 import { addRebalanceCommands } from './rebalance-commands.ts';
 import { addRepairCommands } from './repair-commands.ts';
@@ -59,6 +58,7 @@ function buildProgram(): Command {
     .action(async (options: UpOptions) => {
       requireUnix();
       const { isEmpty } = shareCompileCache(process.env);
+      const { warmUpInstances } = await import('./embedded/warm-up.ts');
       const prepared = isEmpty ? warmUpInstances() : Promise.resolve();
       const { runUp } = await import('./commands/up.ts');
       await runUp(options, console, prepared);

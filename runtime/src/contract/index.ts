@@ -11,6 +11,7 @@ export * from './memory-limit.ts';
 export * from './migrations.ts';
 export * from './provider-records.ts';
 export * from './rebalancer-overview.ts';
+export * from './reload.ts';
 export * from './repair.ts';
 export * from './role-aliases.ts';
 export * from './sharding.ts';

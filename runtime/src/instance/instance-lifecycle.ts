@@ -13,6 +13,7 @@ import type { Refusal } from '../contract/two-phase.ts';
 import { Alarm } from '../foundation/alarm.ts';
 import { assert } from '../foundation/assert.ts';
 import type { Clock } from '../foundation/clock.ts';
+import { ClusterError } from '../foundation/errors.ts';
 import { Exclusive } from '../foundation/exclusive.ts';
 import type { Logger } from '../foundation/logger.ts';
 import type { TaskRegistry } from '../foundation/task-registry.ts';
@@ -25,6 +26,7 @@ import {
   isErrorState,
   transit,
 } from './core/instance-state.ts';
+import { requireFit } from './reload/require-fit.ts';
 
 /** What a replica set's services are to the lifecycle. */
 export interface JoinedReplicaSet {
@@ -52,6 +54,8 @@ export interface InstanceLifecycleOptions {
   /** The config says that this instance was expelled: it never comes back under its UUID. */
   readonly onExpelled: (config: ClusterConfig) => void;
 }
+
+type AskedGoal = Pick<RoleGoal, 'sections' | 'asked'>;
 
 const APPLY_RETRY_MS = 500;
 const APPLY_RETRY_MS_MAX = 2000;
@@ -173,6 +177,31 @@ export class InstanceLifecycle {
   }
 
   /**
+   * Replaces the running roles with those of `next`. If they reject the config or fail to start, this rejects, and
+   * roles that were serving are started again. The state does not become an error then, so leadership stays here.
+   */
+  reload(next: RoleHost): Promise<void> {
+    const { roles, uuid, activeConfig } = this.#options;
+    return this.#work.run(async () => {
+      const config = activeConfig();
+      if (config === undefined && this.#state.name === 'Unconfigured') return roles.exchange(next);
+      if (config === undefined || !this.#canApply) {
+        const message = `Roles cannot be reloaded in state ${this.#state.name || 'starting'}.`;
+        throw new ClusterError('STATE_FORBIDS', { message });
+      }
+      const goal = { sections: config.sections, asked: rolesAskedOf(topologyOf(config), uuid) };
+      await requireFit(next, goal, roles);
+      const wasServing = this.#serves;
+      this.#transit('ConfiguringRoles');
+      await roles.exchange(next);
+      const error = await this.#tryRoles(goal, true);
+      if (error === undefined || !wasServing) this.#conclude(error, false);
+      else await roles.exchange(next).then(() => this.#applyAsked(goal, true));
+      if (error !== undefined) throw error;
+    });
+  }
+
+  /**
    * Nothing is applied any more; resolves when what was under way has ended. Roles are told, as one may wait for its
    * end while it is applied; one that does not listen is left behind, as leadership is to be handed over in any case.
    */
@@ -263,14 +292,22 @@ export class InstanceLifecycle {
     }
   }
 
-  async #applyAsked(goal: Pick<RoleGoal, 'sections' | 'asked'>, isRetry: boolean): Promise<void> {
+  async #applyAsked(goal: AskedGoal, isRetry: boolean): Promise<void> {
+    this.#conclude(await this.#tryRoles(goal, isRetry), isRetry);
+  }
+
+  async #tryRoles(goal: AskedGoal, isRetry: boolean): Promise<Error | undefined> {
     const isLeader = this.#replicaSet?.isWritable ?? false;
     const isSame = isRetry && isLeader === this.#appliedAsLeader;
     this.#appliedAsLeader = isLeader;
     const applying = await this.#applyGoal({ ...goal, isLeader, isRetry: isSame });
-    if (this.#isStopping) return;
+    if (this.#isStopping) return applying;
     const routing = await this.#changeRoutes();
-    const error = applying ?? routing;
+    return applying ?? routing;
+  }
+
+  #conclude(error: Error | undefined, isRetry: boolean): void {
+    if (this.#isStopping) return;
     this.#retry.clear();
     this.#serves = error === undefined;
     if (error === undefined) this.#transit('RolesConfigured');

@@ -59,6 +59,7 @@ import { graphqlRoutes } from '../server/http/graphql-routes.ts';
 import { buildHttpApp } from '../server/http/http-app.ts';
 import { internalRoutes } from '../server/http/internal-routes.ts';
 import { openApiRoutes } from '../server/http/openapi-routes.ts';
+import { reloadRoutes } from '../server/http/reload-routes.ts';
 import { repairRoutes } from '../server/http/repair-routes.ts';
 import { type RoleRoutes, sameRoutes } from '../server/http/role-routes.ts';
 import { schemaRoutes } from '../server/http/schema-routes.ts';
@@ -79,6 +80,7 @@ import { type OpenedInstance, openInstance } from './open-instance.ts';
 import { readCookieFile } from './options/cookie-file.ts';
 import type { InstanceOptions } from './options/core/instance-options.ts';
 import type { OptionValue } from './options/core/parse-options.ts';
+import { type ApplicationSource, RoleReload } from './reload/role-reload.ts';
 import { ReplicaSetServices } from './replica-set-services.ts';
 import { reportInstance, withoutMembership } from './report-instance.ts';
 import { RoleServices } from './role-services.ts';
@@ -91,6 +93,8 @@ export interface InstanceStartOptions {
   readonly roles: readonly AnyRole[];
   readonly migrations?: readonly Migration[];
   readonly authBackend?: AuthBackend | undefined;
+  /** Absent unless roles may be reloaded. */
+  readonly source?: ApplicationSource | undefined;
   readonly logger: Logger;
   /** The instance has ended by itself: 0 after it was expelled, 1 after a failure. */
   readonly onEnd: (code: number) => void;
@@ -132,6 +136,7 @@ export class Instance {
   readonly #services: RoleServices;
   readonly #roles: RoleHost;
   readonly #lifecycle: InstanceLifecycle;
+  readonly #reload: RoleReload;
   #replicaSet: ReplicaSetServices | undefined;
   #binaryPort: IprotoServer | undefined;
   #methods: InternalHandlers | undefined;
@@ -211,6 +216,7 @@ export class Instance {
     });
     this.#roles = this.#services.host;
     this.#lifecycle = this.#buildLifecycle();
+    this.#reload = new RoleReload(options, this.#roles, this.#lifecycle);
     this.#config = this.#buildConfig();
     this.#configAdmin = new ConfigAdmin({
       uuid: this.#identity.uuid,
@@ -536,6 +542,7 @@ export class Instance {
       configRoutes((caller) => admin.as(caller).config),
       eventRoutes(admin.events),
       repairRoutes(admin),
+      reloadRoutes(() => this.#reload.run()),
       internalRoutes(this.#internalCalls),
       schemaRoutes(this.#services),
       graphqlRoutes({

@@ -13,6 +13,7 @@ import { Instance } from './instance.ts';
 import { OptionError } from './options/core/cast-option.ts';
 import type { OptionValue } from './options/core/parse-options.ts';
 import { readSettings, type Settings } from './options/settings.ts';
+import type { EntryLoader } from './reload/adapters/entry-loader.ts';
 
 export interface ClusterOptions {
   /** Every role that the cluster may use; built-in ones need not be listed. */
@@ -42,6 +43,7 @@ const CLUSTER_KEYS = keysOf<ClusterOptions>({
 const SAME_SIGNAL_MS = 2000;
 
 let isRunning = false;
+let loader: EntryLoader<ClusterOptions> | undefined;
 
 /**
  * Makes this process an instance: reachable at once, with roles as soon as it has joined a cluster.
@@ -51,6 +53,11 @@ let isRunning = false;
  * SIGTERM and SIGINT stop the instance in order: leadership is handed over, roles stop, the disk is closed.
  */
 export async function runCluster(options: ClusterOptions): Promise<void> {
+  if (loader?.hasLoaded === true) {
+    loader.receive(options);
+    // A reload takes only the roles. What follows this call in the entry file has run already.
+    return new Promise(() => undefined);
+  }
   if (isRunning)
     throw new TypeError('runCluster was called twice in this process: one process is one instance');
   isRunning = true;
@@ -70,12 +77,14 @@ export async function runCluster(options: ClusterOptions): Promise<void> {
     // One that is misspelt stands here too.
     logger.info({ options: [...application.keys()] }, 'options left to the application');
   }
+  if (settings.options.rolesReloadAllowed) loader = await openLoader();
   const starting = Instance.start({
     settings: settings.options,
     application,
     roles: options.roles,
     migrations: options.migrations ?? [],
     authBackend: options.authBackend,
+    source: loader,
     logger,
     onEnd: (code) => process.exit(code),
   });
@@ -88,6 +97,12 @@ export async function runCluster(options: ClusterOptions): Promise<void> {
   stopOnSignals(instance, logger);
   // Node would keep what it has compiled in memory, and write it only when the process ends in order.
   flushCompileCache();
+}
+
+async function openLoader(): Promise<EntryLoader<ClusterOptions> | undefined> {
+  const [, entry] = process.argv;
+  const { EntryLoader } = await import('./reload/adapters/entry-loader.ts');
+  return entry === undefined ? undefined : new EntryLoader(entry);
 }
 
 /** Loopback and link-local addresses do not count: nearly every machine has those, and no peer uses them. */

@@ -79,9 +79,9 @@ interface RunningRole {
 
 export class RoleHost {
   readonly #options: RoleHostOptions;
-  readonly #roles: ReadonlyMap<string, RoleDefinition>;
-  readonly #declarations: readonly RoleDeclaration[];
-  readonly #order: readonly string[];
+  #roles: ReadonlyMap<string, RoleDefinition>;
+  #declarations: readonly RoleDeclaration[];
+  #order: readonly string[];
   readonly #running = new Map<string, RunningRole>();
   /** Of roles that run or are being started. */
   readonly #aborts = new Map<string, AbortController>();
@@ -289,6 +289,25 @@ export class RoleHost {
   abort(reason: string): void {
     this.#isStopping = true;
     for (const abort of this.#aborts.values()) abort.abort(new Error(reason));
+  }
+
+  /** A host that runs nothing, with `added` in place of `removed`. Throws if the roles do not fit together. */
+  variant(removed: readonly AnyRole[], added: readonly AnyRole[]): RoleHost {
+    const kept = [...this.#roles.values()].filter((role) => !removed.includes(role as AnyRole));
+    return new RoleHost({ ...this.#options, roles: [...(kept as AnyRole[]), ...added] });
+  }
+
+  /**
+   * Stops the roles that `other` defines differently, and swaps definitions with it, so a second call undoes the first.
+   * Calls for buckets are retried until the next `apply` has started the roles.
+   */
+  async exchange(other: RoleHost): Promise<void> {
+    this.#appliedAsLeader = false;
+    for (const name of this.#order.toReversed())
+      if (other.#roles.get(name) !== this.#roles.get(name)) await this.#stop(name);
+    [this.#roles, other.#roles] = [other.#roles, this.#roles];
+    [this.#declarations, other.#declarations] = [other.#declarations, this.#declarations];
+    [this.#order, other.#order] = [other.#order, this.#order];
   }
 
   async stopAll(): Promise<void> {

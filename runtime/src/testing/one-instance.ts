@@ -7,22 +7,19 @@ import type { AuthBackend } from '../auth/auth-backend.ts';
 import type { InstanceStatus } from '../contract/instance-status.ts';
 import { silentLogger } from '../foundation/logger.ts';
 import type { Instance } from '../instance/instance.ts';
+import type { Migration } from '../roles/api/define-migration.ts';
 import type { AnyRole } from '../roles/api/define-role.ts';
+import { type Answer, COOKIE, sendAsAdmin } from './admin-request.ts';
 import { freePorts } from './free-ports.ts';
 
-/** Also the password of the user `admin` of the binary protocol. */
-export const COOKIE = 'test-cookie';
-
-export interface Answer {
-  readonly status: number;
-  readonly body: unknown;
-}
+export { type Answer, COOKIE };
 
 type Options = Readonly<Record<string, string | number | boolean>>;
 type Sections = Readonly<Record<string, unknown>>;
 
 interface Application {
   readonly roles: readonly AnyRole[];
+  readonly migrations?: readonly Migration[];
   readonly authBackend?: AuthBackend | undefined;
 }
 
@@ -157,16 +154,8 @@ export class OneInstance implements AsyncDisposable {
       : this.send(method, url, JSON.stringify(body), 'application/json');
   }
 
-  async send(method: string, url: string, text?: string, mediaType = ''): Promise<Answer> {
-    const authorization = `Basic ${Buffer.from(`admin:${COOKIE}`).toString('base64')}`;
-    const signal = AbortSignal.timeout(20_000);
-    const request =
-      text === undefined
-        ? { method, signal, headers: { authorization } }
-        : { method, signal, headers: { authorization, 'content-type': mediaType }, body: text };
-    const response = await fetch(`${this.url}${url}`, request);
-    const answer = await response.text();
-    return { status: response.status, body: answer === '' ? undefined : JSON.parse(answer) };
+  send(method: string, url: string, text?: string, mediaType = ''): Promise<Answer> {
+    return sendAsAdmin(method, `${this.url}${url}`, text, mediaType);
   }
 
   async status(): Promise<InstanceStatus> {

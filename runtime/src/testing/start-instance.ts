@@ -1,4 +1,5 @@
 import type { AuthBackend } from '../auth/auth-backend.ts';
+import type { Migration } from '../roles/api/define-migration.ts';
 import type { AnyRole } from '../roles/api/define-role.ts';
 import { type Answer, COOKIE, OneInstance } from './one-instance.ts';
 
@@ -10,6 +11,7 @@ export interface StartInstanceOptions {
   readonly sections?: Readonly<Record<string, unknown>>;
   /** As those of `runCluster`. */
   readonly options?: Readonly<Record<string, string | number | boolean>>;
+  readonly migrations?: readonly Migration[];
   readonly authBackend?: AuthBackend;
 }
 
@@ -33,9 +35,15 @@ export async function startInstance({
   enabled = roles.map(({ name }) => name),
   sections,
   options,
+  migrations = [],
   authBackend,
 }: StartInstanceOptions): Promise<StartedInstance> {
-  const one = await OneInstance.start({ roles, authBackend }, enabled, options, sections);
+  const one = await OneInstance.start(
+    { roles, migrations, authBackend },
+    enabled,
+    options,
+    sections,
+  );
   const stop = (): Promise<void> => one[Symbol.asyncDispose]();
   return {
     url: one.url,

@@ -18,6 +18,7 @@ export function localOverrides(ports: LocalPorts): Record<string, string> {
     TONEARM_ADVERTISE_HOST: '127.0.0.1',
     // Nobody else in the network of a laptop is to reach what runs on it.
     TONEARM_HTTP_HOST: '127.0.0.1',
+    TONEARM_ROLES_RELOAD_ALLOWED: 'true',
   };
   for (const [name, variable] of Object.entries(PORT_VARIABLES)) {
     const port = ports[name];

@@ -150,6 +150,12 @@ export const optionDefinitions = {
     description:
       'Create [OpenTelemetry spans](../guides/monitoring.md#tracing) for requests. The application provides the SDK.',
   },
+  roles_reload_allowed: {
+    type: 'boolean',
+    default: false,
+    description:
+      'Allow [reloading roles](../guides/developing.md#reloading-roles) without a restart. `tonearm up` sets it.',
+  },
   checkpoint_interval: {
     type: 'number',
     default: 3600,
@@ -196,6 +202,7 @@ export interface InstanceOptions {
   readonly guestAccess: GuestAccess;
   readonly connectionsLimit: number;
   readonly otelTracing: boolean;
+  readonly rolesReloadAllowed: boolean;
   readonly snapshots: {
     readonly intervalMs: number;
     readonly count: number;
@@ -273,6 +280,7 @@ export function buildInstanceOptions(
     guestAccess: readOneOf('guest_access', read.text('guest_access'), ['none', 'read', 'write']),
     connectionsLimit: readAtLeast(read, 'connections_limit', 1),
     otelTracing: read.flag('otel_tracing'),
+    rolesReloadAllowed: read.flag('roles_reload_allowed'),
     snapshots: {
       intervalMs: 1000 * readAtLeast(read, 'checkpoint_interval', 0),
       count: readAtLeast(read, 'checkpoint_count', 1),

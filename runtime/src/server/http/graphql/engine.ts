@@ -16,7 +16,7 @@ const CACHED_QUERIES = 64;
 
 export class Engine {
   readonly #logger: Logger;
-  #built: { readonly key: string; readonly app: Promise<FastifyInstance> } | undefined;
+  #built: { readonly key: readonly object[]; readonly app: Promise<FastifyInstance> } | undefined;
 
   constructor(logger: Logger) {
     this.#logger = logger;
@@ -39,10 +39,11 @@ export class Engine {
     };
   }
 
-  /** The schema changes when a role that extends it starts or stops. */
+  /** The schema changes when a role that extends it starts, stops or is reloaded. */
   #appFor({ roles }: ExecutionOptions): Promise<FastifyInstance> {
-    const key = roles.map(({ role }) => role.name).join();
-    if (this.#built?.key !== key) this.#built = { key, app: this.#build(roles) };
+    const key = roles.map(({ role }) => role);
+    if (this.#built?.key.length !== key.length || this.#built.key.some((at, n) => at !== key[n]))
+      this.#built = { key, app: this.#build(roles) };
     return this.#built.app;
   }
 

@@ -22,6 +22,7 @@ import {
   rebalancePreviewSchema,
   rebalancerOverviewSchema,
 } from '../../../contract/rebalancer-overview.ts';
+import { reloadResultSchema } from '../../../contract/reload.ts';
 import {
   bucketCopyRequestSchema,
   doubledBucketsSchema,
@@ -98,6 +99,7 @@ export const routeDescriptions: Readonly<Record<string, readonly [string, Detail
     { query: { extended: '`true` adds memory and capabilities.' }, result: instanceStatusSchema },
   ],
   'GET /admin/roles': ["List the application's roles"],
+  'POST /admin/roles/reload': ["Reload this instance's roles", { result: reloadResultSchema }],
   'POST /admin/snapshot': ['Take a snapshot of this instance'],
   'POST /admin/reseed': ["Replace this instance's data with its leader's", { body: reseedSchema }],
 

@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
-import { api } from '../../examples/employees/roles/api.ts';
-import type { Employee } from '../../examples/employees/roles/employee.ts';
-import { storage } from '../../examples/employees/roles/storage.ts';
-import { OneInstance } from '../../runtime/src/testing/one-instance.ts';
+import { type StartedRole, startRole } from '@tonearm/runtime/testing';
+import { api } from '../roles/api.ts';
+import type { Employee } from '../roles/employee.ts';
+import { storage } from '../roles/storage.ts';
 
 /** More than a list gives unless it is told otherwise. */
 const EMPLOYEES = 1001;
@@ -19,12 +19,12 @@ function employee(id: string): Employee {
   };
 }
 
-describe('the employees application', () => {
-  let one: OneInstance;
+describe('the API role', () => {
+  let one: StartedRole;
   before(async () => {
-    one = await OneInstance.start([api, storage], ['app.roles.api', 'app.roles.storage']);
+    one = await startRole(api, { with: [storage] });
   });
-  after(() => one[Symbol.asyncDispose]());
+  after(() => one.stop());
 
   const add = async (id: string): Promise<number> =>
     (await one.request('POST', '/employee', employee(id))).status;
@@ -64,7 +64,8 @@ describe('the employees application', () => {
     assert.deepEqual(codeOf(await one.request('GET', `/employee/${long}`)), refused(414));
     const large = { ...employee('x'), name: 'n'.repeat(1024 * 1024) };
     assert.deepEqual(codeOf(await one.request('POST', '/employee', large)), refused(413));
-    const text = await one.send('POST', '/employee', 'hello', 'text/csv');
-    assert.deepEqual(codeOf(text), refused(415));
+    const headers = { 'content-type': 'text/csv' };
+    const text = await fetch(`${one.url}/employee`, { method: 'POST', headers, body: 'hello' });
+    assert.deepEqual(codeOf({ status: text.status, body: await text.json() }), refused(415));
   });
 });

@@ -1,0 +1,29 @@
+/** Finds the file and line of an error in the application's code. Pure. */
+
+export interface ErrorPlace {
+  readonly url: string;
+  readonly line: number;
+  /** The source around the error with a caret, if Node has put it before the stack. */
+  readonly excerpt: string;
+}
+
+const PLACE = /(file:\/\/[^\s?]+?)(?:\?[^\s:]*)?:(\d+)(?::\d+)?\)?$/gm;
+
+/** The first place in the stack that is in one of the application's files. */
+export function placeInStack(
+  stack: string,
+  isOwn: (url: string) => boolean,
+): ErrorPlace | undefined {
+  for (const { 1: url = '', 2: line, index } of stack.matchAll(PLACE)) {
+    if (!isOwn(url)) continue;
+    return { url, line: Number(line), excerpt: index === 0 ? excerptOf(stack) : '' };
+  }
+  return undefined;
+}
+
+/** Node prints `FILE:LINE`, then the source, then `SyntaxError: …`. */
+export function excerptOf(report: string): string {
+  const lines = report.split('\n').slice(1);
+  const end = lines.findIndex((line) => /^\w*Error\b/.test(line));
+  return lines.slice(0, Math.max(0, end)).join('\n').trimEnd();
+}

@@ -1,0 +1,41 @@
+/** HTTP requests to an instance under test. */
+import { errorBodySchema } from '../contract/error-body.ts';
+
+/** Also the password of the user `admin` of the binary protocol. */
+export const COOKIE = 'test-cookie';
+
+const REQUEST_LIMIT_MS = 20_000;
+
+export interface Answer {
+  readonly status: number;
+  /** Parsed if it is JSON, otherwise a string. Undefined if it is empty. */
+  readonly body: unknown;
+}
+
+export async function sendAsAdmin(
+  method: string,
+  url: string,
+  text?: string,
+  mediaType = 'application/json',
+): Promise<Answer> {
+  const authorization = `Basic ${Buffer.from(`admin:${COOKIE}`).toString('base64')}`;
+  const signal = AbortSignal.timeout(REQUEST_LIMIT_MS);
+  const request =
+    text === undefined
+      ? { method, signal, headers: { authorization } }
+      : { method, signal, headers: { authorization, 'content-type': mediaType }, body: text };
+  const response = await fetch(url, request);
+  const { status, headers } = response;
+  const answer = await response.text();
+  if (answer === '') return { status, body: undefined };
+  const isJson = /[/+]json\b/.test(headers.get('content-type') ?? '');
+  return { status, body: isJson ? JSON.parse(answer) : answer };
+}
+
+/** The body of a successful response. Throws the instance's error, with its `code`, for any other. */
+export function bodyOf({ status, body }: Answer): unknown {
+  if (status < 300) return body;
+  const { data } = errorBodySchema.safeParse(body);
+  const message = data?.message ?? `status ${status}: ${JSON.stringify(body)}`;
+  throw Object.assign(new Error(message), { code: data?.code });
+}

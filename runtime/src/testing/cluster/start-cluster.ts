@@ -1,0 +1,87 @@
+import { existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { homedir, tmpdir } from 'node:os';
+import path from 'node:path';
+import { fileURLToPath } from 'node:url';
+import type { StateProviderConfig } from '../../contract/cluster-config.ts';
+import { silentLogger } from '../../foundation/logger.ts';
+import { freePorts } from '../free-ports.ts';
+import {
+  type ClusterPlan,
+  readClusterOptions,
+  type StartClusterOptions,
+} from './cluster-options.ts';
+import { TestCluster } from './test-cluster.ts';
+import { TestInstance } from './test-instance.ts';
+
+/** Starts an application as a cluster of processes on free ports. Resolves when it is healthy and has its buckets. */
+export async function startCluster(options: StartClusterOptions): Promise<TestCluster> {
+  const plan = readClusterOptions(options);
+  const main = typeof plan.main === 'string' ? path.resolve(plan.main) : fileURLToPath(plan.main);
+  if (!existsSync(main)) throw new TypeError(`main: ${main} does not exist`);
+  const folder = mkdtempSync(path.join(tmpdir(), 'tonearm-test-'));
+  const instances = await planInstances(plan, main, folder);
+  const parts = new AsyncDisposableStack();
+  parts.defer(() => rmSync(folder, { recursive: true, force: true }));
+  const cluster = new TestCluster(plan, instances, () => parts.disposeAsync());
+  try {
+    for (const instance of instances) instance.start();
+    const provider =
+      plan.failover === 'stateful' ? await startStateboard(folder, parts) : undefined;
+    await TestCluster.bootstrap(cluster, provider);
+    return cluster;
+  } catch (error) {
+    await cluster.stop();
+    throw error;
+  }
+}
+
+async function planInstances(
+  plan: ClusterPlan,
+  main: string,
+  folder: string,
+): Promise<readonly TestInstance[]> {
+  const members = plan.replicaSets.flatMap(({ name, instances }) =>
+    Array.from({ length: instances }, (_, at) => ({ name: `${name}-${at}`, replicaSet: name })),
+  );
+  const ports = await freePorts(2 * members.length);
+  const env = { ...inheritedEnvironment(), ...plan.env };
+  return members.map((member) => {
+    const [port = 0, httpPort = 0] = ports.splice(0, 2);
+    return new TestInstance({ ...member, main, folder, port, httpPort, env });
+  });
+}
+
+/** Without the options of a real cluster that the shell may have set, and with the compile cache of `tonearm up`. */
+function inheritedEnvironment(): NodeJS.ProcessEnv {
+  const { env } = process;
+  const kept = Object.entries(env).filter(
+    ([name]) => !/^(TONEARM|TARANTOOL|NODE_TEST)_/.test(name),
+  );
+  const cache = path.join(env['XDG_CACHE_HOME'] ?? path.join(homedir(), '.cache'), 'tonearm');
+  // Coverage is less exact for cached code.
+  const isMeasured = env['NODE_V8_COVERAGE'] !== undefined;
+  return {
+    ...(isMeasured ? {} : { NODE_COMPILE_CACHE: path.join(cache, 'compiled') }),
+    ...Object.fromEntries(kept),
+  };
+}
+
+async function startStateboard(
+  folder: string,
+  parts: AsyncDisposableStack,
+): Promise<StateProviderConfig> {
+  const [{ StateboardServer }, { StateboardStore }] = await Promise.all([
+    import('../../stateboard/server.ts'),
+    import('../../stateboard/store.ts'),
+  ]);
+  const workdir = path.join(folder, 'stateboard');
+  mkdirSync(workdir);
+  const onFailure = (error: Error): void => process.emitWarning(error);
+  const store = await StateboardStore.open({ workdir, onFailure });
+  parts.defer(() => store.close());
+  const server = new StateboardServer({ store, password: '', logger: silentLogger });
+  const [wanted = 0] = await freePorts(1);
+  const port = await server.listen('127.0.0.1', wanted);
+  parts.defer(() => server.close());
+  return { kind: 'stateboard', uri: `127.0.0.1:${port}`, prefix: '/test', password: '' };
+}

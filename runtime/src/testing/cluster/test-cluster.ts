@@ -1,0 +1,167 @@
+/** A cluster of real processes on loopback, for the integration tests of an application. */
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { StateProviderConfig } from '../../contract/cluster-config.ts';
+import type { InstanceStatus } from '../../contract/instance-status.ts';
+import { loadYaml } from '../../contract/yaml.ts';
+import type { ListedRole } from '../../roles/core/order-roles.ts';
+import { type Answer, bodyOf, COOKIE, sendAsAdmin } from '../admin-request.ts';
+import type { ClusterPlan } from './cluster-options.ts';
+import { firstSections } from './first-config.ts';
+import { whyUnhealthy } from './judge-health.ts';
+import type { TestInstance } from './test-instance.ts';
+
+type Sections = Readonly<Record<string, unknown>>;
+
+const POLL_MS = 40;
+const LOG_LINES = 20;
+
+export class TestCluster implements AsyncDisposable {
+  /** In the order of the replica sets. */
+  readonly instances: readonly TestInstance[];
+  readonly password: string = COOKIE;
+  readonly #plan: ClusterPlan;
+  readonly #cleanUp: () => Promise<void>;
+
+  constructor(plan: ClusterPlan, instances: readonly TestInstance[], cleanUp: () => Promise<void>) {
+    this.#plan = plan;
+    this.instances = instances;
+    this.#cleanUp = cleanUp;
+  }
+
+  /** Joins instances that have just been started with empty disks. */
+  static async bootstrap(
+    cluster: TestCluster,
+    provider: StateProviderConfig | undefined,
+  ): Promise<void> {
+    const statuses = new Map<TestInstance, InstanceStatus>();
+    for (const instance of cluster.instances) {
+      await cluster.#wait(`${instance.name} has started`, async () => {
+        const status = await instance.status();
+        statuses.set(instance, status);
+        return status.state === 'Unconfigured' ? undefined : `its state is "${status.state}"`;
+      });
+    }
+    const { roles } = bodyOf(await cluster.request('GET', '/admin/roles')) as {
+      readonly roles: readonly ListedRole[];
+    };
+    const members = cluster.#plan.replicaSets.map(({ name }) =>
+      cluster.replicaSet(name).flatMap((instance) => statuses.get(instance) ?? []),
+    );
+    await cluster.patchConfig(firstSections(cluster.#plan, { members, roles, provider }));
+    await cluster.waitUntilHealthy();
+  }
+
+  /** The first running instance. `request`, `url` and `addresses` use it, so list the routers first. */
+  get main(): TestInstance {
+    const instance = this.instances.find(({ isRunning }) => isRunning);
+    if (instance === undefined) throw new Error('no instance of the cluster is running');
+    return instance;
+  }
+
+  get url(): string {
+    return this.main.url;
+  }
+
+  /** With `password`, the options for `connect`. */
+  get addresses(): string {
+    return this.main.addresses;
+  }
+
+  instance(name: string): TestInstance {
+    const instance = this.instances.find((one) => one.name === name);
+    if (instance !== undefined) return instance;
+    const names = this.instances.map((one) => one.name).join(', ');
+    throw new Error(`there is no instance "${name}"; the cluster has ${names}`);
+  }
+
+  replicaSet(name: string): readonly TestInstance[] {
+    const members = this.instances.filter(({ replicaSet }) => replicaSet === name);
+    if (members.length > 0) return members;
+    const names = this.#plan.replicaSets.map((one) => one.name).join(', ');
+    throw new Error(`there is no replica set "${name}"; the cluster has ${names}`);
+  }
+
+  /** Sends `body` as JSON, authenticated as `admin`. */
+  request(method: string, route: string, body?: unknown): Promise<Answer> {
+    return this.main.request(method, route, body);
+  }
+
+  /** Replaces all of the application's sections with these, given as an object or as YAML. */
+  async uploadConfig(config: Sections | string): Promise<void> {
+    const text = typeof config === 'string' ? config : JSON.stringify(config);
+    bodyOf(await sendAsAdmin('PUT', `${this.url}/admin/config`, text, 'application/yaml'));
+  }
+
+  /** Changes these sections, and keeps the others. `null` removes one. */
+  async patchConfig(sections: Sections): Promise<void> {
+    bodyOf(await this.request('PATCH', '/admin/config', { sections }));
+  }
+
+  async downloadConfig(): Promise<Sections> {
+    const text = bodyOf(await this.request('GET', '/admin/config')) as string | undefined;
+    return (loadYaml(Buffer.from(text ?? '')) ?? {}) as Sections;
+  }
+
+  /** Waits until the replica set has a leader that accepts writes. */
+  async leader(replicaSet: string): Promise<TestInstance> {
+    const members = this.replicaSet(replicaSet);
+    let name = '';
+    await this.#wait(`${replicaSet} has a leader`, async () => {
+      const statuses = await statusesOf(members);
+      name = statuses.find((status) => status.replicaSet?.writable === true)?.name ?? '';
+      return name === '' ? 'no running instance accepts writes' : undefined;
+    });
+    return this.instance(name);
+  }
+
+  /** Resolves with the killed instance, which can be started again. */
+  async killLeader(replicaSet: string): Promise<TestInstance> {
+    const leader = await this.leader(replicaSet);
+    await leader.kill();
+    return leader;
+  }
+
+  /** Waits until every running instance runs its roles, has a leader, and is in sync with it. */
+  waitUntilHealthy(): Promise<void> {
+    return this.#wait('the cluster is healthy', async () => {
+      const sets = this.#plan.replicaSets.map(
+        async ({ name }) => [name, await statusesOf(this.replicaSet(name))] as const,
+      );
+      return whyUnhealthy(new Map(await Promise.all(sets)));
+    });
+  }
+
+  /** Ends all instances, and deletes their data. */
+  async stop(): Promise<void> {
+    // Only a process that exits by itself writes its coverage.
+    const isMeasured = process.env['NODE_V8_COVERAGE'] !== undefined;
+    await Promise.all(this.instances.map((one) => (isMeasured ? one.stop() : one.kill())));
+    await this.#cleanUp();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
+  }
+
+  /** `obstacle` resolves with undefined when the wait is over. */
+  async #wait(what: string, obstacle: () => Promise<string | undefined>): Promise<void> {
+    const { timeoutMs } = this.#plan;
+    const endMs = performance.now() + timeoutMs;
+    for (;;) {
+      const crashed = this.instances.find(({ hasCrashed }) => hasCrashed);
+      if (crashed !== undefined) {
+        const lines = crashed.log().trimEnd().split('\n').slice(-LOG_LINES);
+        throw new Error(`${crashed.name} has exited:\n${lines.join('\n')}`);
+      }
+      const why = await obstacle().catch(String);
+      if (why === undefined) return;
+      if (performance.now() > endMs)
+        throw new Error(`waited ${timeoutMs} ms until ${what}, but ${why}`);
+      await sleep(POLL_MS);
+    }
+  }
+}
+
+function statusesOf(instances: readonly TestInstance[]): Promise<InstanceStatus[]> {
+  return Promise.all(instances.filter(({ isRunning }) => isRunning).map((one) => one.status()));
+}

@@ -1,0 +1,56 @@
+import type { AnyRole, RoleDefinition, RoleOptions } from '../roles/api/define-role.ts';
+import type { RoleContext } from '../roles/api/role-context.ts';
+import { bodyOf } from './admin-request.ts';
+import {
+  type StartedInstance,
+  type StartInstanceOptions,
+  startInstance,
+} from './start-instance.ts';
+
+export interface StartRoleOptions extends Omit<StartInstanceOptions, 'roles' | 'enabled'> {
+  /** The role's own config section. */
+  readonly config?: unknown;
+  /** Other roles of the application to run beside it. Built-in dependencies need not be listed. */
+  readonly with?: readonly AnyRole[];
+}
+
+export interface StartedRole extends StartedInstance {
+  /** The role's own context, to read and write spaces as the role does. */
+  readonly context: RoleContext;
+  /** Calls one of the role's `rpc` functions. */
+  call(fn: string, ...args: readonly unknown[]): Promise<unknown>;
+  /** Replaces the role's config section, and resolves once it is applied. Rejects if the role rejects it. */
+  configure(config: unknown): Promise<void>;
+}
+
+/** Runs one role as the leader of a single in-process instance, on the real storage engine. */
+export async function startRole(
+  role: AnyRole,
+  { config, with: others = [], sections, ...options }: StartRoleOptions = {},
+): Promise<StartedRole> {
+  const definition = role as RoleDefinition;
+  const { name, section = name } = definition;
+  let context: RoleContext | undefined;
+  // Declaring both parameters makes the instance wait until it leads.
+  const init = (given: RoleContext, initOptions: RoleOptions): Promise<void> | void => {
+    context = given;
+    return definition.init?.(given, initOptions);
+  };
+  const instance = await startInstance({
+    ...options,
+    roles: [...others, { ...role, init }],
+    sections: { ...sections, ...(config === undefined ? {} : { [section]: config }) },
+  });
+  const running = (): RoleContext => {
+    if (context === undefined) throw new Error(`role "${name}" has not started`);
+    return context;
+  };
+  return {
+    ...instance,
+    get context() {
+      return running();
+    },
+    call: (fn, ...args) => running().rpc.call(name, fn, args),
+    configure: async (next) => void bodyOf(await instance.patch({ [section]: next ?? null })),
+  };
+}

@@ -1,0 +1,143 @@
+/** Hot reload of roles, on a real process whose source files change. */
+import assert from 'node:assert/strict';
+import { mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { after, before, beforeEach, describe, it } from 'node:test';
+import { startCluster, startInstance, type TestCluster } from '@tonearm/runtime/testing';
+
+const root = path.resolve(import.meta.dirname, '../..');
+
+const main = (roles = 'role', migrations = ''): string => `
+import { runCluster } from '@tonearm/runtime';
+import { defineMigration } from '@tonearm/runtime/role';
+import { role } from './roles/role.ts';
+await runCluster({ roles: [${roles}], migrations: [${migrations}] });
+console.log('after runCluster');
+`;
+
+const role = (init = '', rest = ''): string => `import { defineRole } from '@tonearm/runtime/role';
+import { word } from './word.ts';
+import mark from './mark.cjs';
+export const role = defineRole({
+  name: 'words',
+  init(context) {
+    ${init}
+    context.http.register(async (app) => {
+      app.get('/word', async () => word + mark);
+      app.post('/rows', () => context.space('row').insert({ id: 1 }));
+      app.get('/rows', () => context.space('row').count());
+    });
+  },
+  async applyConfig(context, _config, { isLeader }) {
+    const space = { format: [{ name: 'id', type: 'unsigned' }], indexes: [{ name: 'id', parts: ['id'] }] };
+    if (isLeader) await context.createSpace({ name: 'row', ...space });
+  },
+  stop: () => console.log('stopped ' + word),
+  ${rest}
+});`;
+
+describe('reloading roles', () => {
+  const folder = mkdtempSync(path.join(tmpdir(), 'tonearm reload-'));
+  let cluster: TestCluster;
+  const write = (file: string, text: string): void => writeFileSync(path.join(folder, file), text);
+  const reload = () => cluster.request('POST', '/admin/roles/reload');
+  const word = async (): Promise<unknown> => (await cluster.request('GET', '/word')).body;
+  const writeAll = (): void => {
+    write('main.ts', main());
+    write('roles/role.ts', role());
+    write('roles/word.ts', "export const word: string = 'old';");
+    write('roles/mark.cjs', "module.exports = '.';");
+  };
+
+  before(async () => {
+    mkdirSync(path.join(folder, 'roles'));
+    symlinkSync(path.join(root, 'node_modules'), path.join(folder, 'node_modules'));
+    write('package.json', '{ "type": "module" }');
+    writeAll();
+    cluster = await startCluster({
+      main: path.join(folder, 'main.ts'),
+      replicaSets: [{ name: 'one', roles: ['words'] }],
+      env: { TONEARM_ROLES_RELOAD_ALLOWED: 'true' },
+    });
+    await cluster.request('POST', '/rows');
+  });
+  beforeEach(async () => {
+    writeAll();
+    assert.equal((await reload()).status, 200);
+  });
+  after(async () => {
+    await cluster.stop();
+    rmSync(folder, { recursive: true });
+  });
+
+  it('serves the new code of imported files, in the same process and term, with the same rows', async () => {
+    const before = await cluster.main.status();
+    write('roles/word.ts', "export const word: string = 'new';");
+    write('roles/mark.cjs', "module.exports = '!';");
+    assert.deepEqual((await reload()).body, { roles: ['words'], warnings: [] });
+    assert.equal(await word(), 'new!');
+    assert.equal((await cluster.request('GET', '/rows')).body, 1);
+    const after = await cluster.main.status();
+    assert.equal(after.incarnation, before.incarnation);
+    assert.equal(after.replicaSet?.term, before.replicaSet?.term);
+    assert.match(cluster.main.log(), /^stopped old$/m);
+    assert.equal(cluster.main.log().match(/^after runCluster$/gm)?.length, 1);
+  });
+
+  const mistakes: readonly (readonly [string, string, string, RegExp])[] = [
+    ['a syntax error', 'roles/word.ts', '\nexport const word = ;', /^roles\/word.ts:2: Expression/],
+    [
+      'a name declared twice',
+      'roles/word.ts',
+      "export const word: string = '';\n\nconst word = 1;",
+      /^roles\/word.ts:3: Identifier 'word' has already been declared/,
+    ],
+    ['a missing export', 'roles/word.ts', 'export {};', /^roles\/role.ts:2: .* named 'word'/],
+    ['a missing file', 'roles/word.ts', "export * from './no.ts';", /no\.ts' imported .*word\.ts$/],
+    [
+      'an error while loading',
+      'roles/word.ts',
+      "export const word = '';\nthrow new Error('broken');",
+      /^roles\/word.ts:2: broken$/,
+    ],
+    ['an error in init', 'roles/role.ts', role('missing();'), /^roles\/role.ts:7: Role "words" /],
+    [
+      'a route that exists already',
+      'roles/role.ts',
+      role("context.http.register(async (app) => void app.get('/word', () => ''));"),
+      /already declared/,
+    ],
+    [
+      'a rejected config',
+      'roles/role.ts',
+      role('', "validateConfig() { throw new Error('no'); }"),
+      /refuses the config: no/,
+    ],
+    ['an unknown dependency', 'roles/role.ts', role('', "dependencies: ['x']"), /depends on "x"/],
+    ['an enabled role that is gone', 'main.ts', main(''), /"words" is enabled/],
+  ];
+  for (const [mistake, file, text, expected] of mistakes) {
+    it(`reports ${mistake}, and keeps the old code serving`, async () => {
+      write(file, text);
+      const { status, body } = await reload();
+      assert.equal(status, 500);
+      assert.match((body as { message: string }).message, expected);
+      assert.equal(await word(), 'old.');
+      assert.equal((await cluster.request('GET', '/health/ready')).status, 200);
+    });
+  }
+
+  it('says that a new migration needs a restart', async () => {
+    write('main.ts', main('role', "defineMigration({ name: '001_first', async up() {} })"));
+    assert.match(JSON.stringify((await reload()).body), /001_first.* after a restart/);
+  });
+
+  it('needs the right `admin`, and is off by default', async () => {
+    const anonymous = await fetch(`${cluster.url}/admin/roles/reload`, { method: 'POST' });
+    assert.equal(anonymous.status, 401);
+    await using instance = await startInstance({ roles: [] });
+    const { body } = await instance.request('POST', '/admin/roles/reload');
+    assert.match((body as { message: string }).message, /roles_reload_allowed/);
+  });
+});
