@@ -121,7 +121,10 @@ export class CookieRotation {
     );
     this.#awaited = awaited.flat();
     if (this.#awaited.length > 0) return;
-    if (!isSent) return keyring.replace(wanted, keyring.accepted);
+    if (!isSent) {
+      keyring.replace(wanted, keyring.accepted);
+      return;
+    }
     // For calls that left with the previous cookie a moment ago.
     await clock.sleep(ROUND_MS, signal);
     keyring.replace(wanted, this.#listed);

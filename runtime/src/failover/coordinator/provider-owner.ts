@@ -86,7 +86,7 @@ export class ProviderOwner {
     const key = providerKeys.cookieHash;
     const entry = await provider.get(key, { timeoutMs: ttlMs / 3, signal });
     const stored = entry && parseRecord(entry, cookieHashSchema).sha256;
-    const isOwn = stored === undefined || stored === sha256 || earlier.includes(stored);
+    const isOwn = [undefined, sha256, ...earlier].includes(stored);
     this.#ofCookie = isOwn ? 'us' : 'another';
     if (!isOwn) return;
     const at = { key, revision: entry?.revision ?? 0 };
