@@ -568,6 +568,80 @@ spec:
                         minLength: 1
                         maxLength: 253
                         pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                users:
+                  type: array
+                  maxItems: 100
+                  description: Database users, for the binary protocol and crud over HTTP.
+                  x-kubernetes-list-type: map
+                  x-kubernetes-list-map-keys:
+                    - name
+                  items:
+                    type: object
+                    required:
+                      - name
+                      - passwordSecret
+                    properties:
+                      name:
+                        type: string
+                        maxLength: 64
+                        pattern: ^[A-Za-z0-9_][A-Za-z0-9_.@-]*$
+                        description: The name that clients log in with.
+                        x-kubernetes-validations:
+                          - rule: "!(self in ['admin', 'guest'])"
+                            message: admin and guest are built-in users
+                      passwordSecret:
+                        type: object
+                        required:
+                          - name
+                        description: Where the password is. Edit the Secret to rotate it.
+                        properties:
+                          name:
+                            type: string
+                            minLength: 1
+                            maxLength: 253
+                            pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                            description: A Secret in the Cluster's namespace.
+                          key:
+                            type: string
+                            default: password
+                            description: The key that holds the password.
+                            maxLength: 253
+                            pattern: ^[-._a-zA-Z0-9]+$
+                      passwordGraceSeconds:
+                        type: integer
+                        format: int32
+                        minimum: 0
+                        maximum: 2592000
+                        default: 300
+                        description: For how long the previous password still works after a change. 0 ends it at once.
+                      grants:
+                        type: object
+                        description: "What the user may do. Default: nothing."
+                        properties:
+                          read:
+                            type: array
+                            description: Spaces that the user may read, or `*` for all.
+                            maxItems: 256
+                            items:
+                              type: string
+                              maxLength: 256
+                              pattern: ^(\*|[^*]+)$
+                          write:
+                            type: array
+                            description: Spaces that the user may write, or `*` for all.
+                            maxItems: 256
+                            items:
+                              type: string
+                              maxLength: 256
+                              pattern: ^(\*|[^*]+)$
+                          execute:
+                            type: array
+                            description: "Functions that the user may call: `<role>.<function>`, `<role>.*`, or `*` for all of the application's."
+                            maxItems: 256
+                            items:
+                              type: string
+                              maxLength: 256
+                              pattern: ^(\*|[^*]+\.(\*|[^*.]+))$
                 bootstrap:
                   type: object
                   description: How the cluster begins.

@@ -12,6 +12,7 @@ import type { UpOptions } from './commands/up.ts';
 import { shareCompileCache } from './compile-cache.ts';
 import { addConfigCommands } from './config-commands.ts';
 import { openConsole } from './console.ts';
+import { addDatabaseUserCommands } from './database-user-commands.ts';
 import { addFailoverCommands } from './failover-commands.ts';
 import { addRebalanceCommands } from './rebalance-commands.ts';
 import { addRepairCommands } from './repair-commands.ts';
@@ -95,6 +96,7 @@ function buildProgram(): Command {
   addSchemaCommands(program, console, stateOption);
   addConfigCommands(program, console, stateOption);
   addUserCommands(program, console, stateOption);
+  addDatabaseUserCommands(program, console, stateOption);
   addLogCommands(program);
   return program;
 }

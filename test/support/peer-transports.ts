@@ -6,7 +6,6 @@ import { HttpPeers } from '../../runtime/src/net/adapters/http-peers.ts';
 import { TcpDialer } from '../../runtime/src/net/adapters/tcp-dialer.ts';
 import { BinaryPeers } from '../../runtime/src/net/connections/binary-peers.ts';
 import { Links } from '../../runtime/src/net/connections/links.ts';
-import { provesPassword } from '../../runtime/src/net/core/iproto/greeting.ts';
 import { InternalCalls } from '../../runtime/src/net/internal-calls.ts';
 import type { InternalHandler, InternalHandlers, Peers } from '../../runtime/src/net/peers.ts';
 import { HttpListener } from '../../runtime/src/server/adapters/http-listener.ts';
@@ -14,6 +13,7 @@ import { IprotoListener } from '../../runtime/src/server/adapters/iproto-listene
 import { buildHttpApp } from '../../runtime/src/server/http/http-app.ts';
 import { internalRoutes } from '../../runtime/src/server/http/internal-routes.ts';
 import { IprotoServer } from '../../runtime/src/server/iproto/iproto-server.ts';
+import { usersOf } from '../../runtime/src/server/iproto/iproto-users.ts';
 import { identifyByHeader } from '../../runtime/src/testing/identify-by-header.ts';
 import { ReferenceIprotoStorage } from '../../runtime/src/testing/reference-iproto-storage.ts';
 
@@ -59,12 +59,7 @@ export const overLinks: PeersSetUp = {
       listener: new IprotoListener({ host, port, logger }),
       call: async () => undefined,
       callInternally: calls(handlers).answer,
-      users: {
-        authenticate: (_user, salt, scramble) => provesPassword('same', salt, scramble),
-        mayRead: (user) => user === 'admin',
-        mayWrite: () => false,
-        mayCall: () => false,
-      },
+      users: usersOf({ clusterCookie: 'same', guestAccess: 'none' }),
       instance: { uuid: 'i', replicaSetUuid: 'r', id: 1 },
       logger,
       clock: systemClock,

@@ -111,7 +111,11 @@ export function listTokens(options: OutputOptions, console: Console): Promise<vo
 
 /** Prints nothing but the token, for `$(…)`. */
 export function createToken(name: string, options: TokenOptions, console: Console): Promise<void> {
-  const body = { name, role: options.role, expiresIn: secondsOf(options.expiresIn) };
+  const body = {
+    name,
+    role: options.role,
+    expiresIn: secondsOf(options.expiresIn, '--expires-in'),
+  };
   const call = { method: 'POST', path: TOKENS, body, answer: createdTokenSchema } as const;
   return run(options, console, call, ({ token }) => [token]);
 }
@@ -123,7 +127,7 @@ export function revokeToken(name: string, options: OutputOptions, console: Conso
   ]);
 }
 
-async function run<T extends z.ZodType>(
+export async function run<T extends z.ZodType>(
   options: OutputOptions,
   console: Console,
   call: AdminCall<T>,
@@ -134,17 +138,14 @@ async function run<T extends z.ZodType>(
   for (const line of lines) console.line(line);
 }
 
-function pathOf(collection: string, name: string): string {
+export function pathOf(collection: string, name: string): string {
   return `${collection}/${encodeURIComponent(name)}`;
 }
 
-function secondsOf(duration: string | undefined): number | undefined {
+export function secondsOf(duration: string | undefined, flag: string): number | undefined {
   if (duration === undefined) return undefined;
   const [, count, unit = ''] = /^([1-9]\d*)([smhd])$/.exec(duration) ?? [];
   const seconds = UNIT_SECONDS[unit];
   if (seconds !== undefined) return Number(count) * seconds;
-  throw new CommandError(
-    `--expires-in is a duration such as 15m, 12h or 90d, not "${duration}"`,
-    USAGE,
-  );
+  throw new CommandError(`${flag} is a duration such as 15m, 12h or 90d, not "${duration}"`, USAGE);
 }

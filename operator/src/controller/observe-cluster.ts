@@ -26,6 +26,7 @@ import type { NodeCordons } from './node-cordons.ts';
 import type { NodeZones } from './node-zones.ts';
 import { observeEtcd, readNetworkPolicies } from './observe-etcd.ts';
 import { InstanceObserver } from './observe-instances.ts';
+import { readUserPasswords } from './user-passwords.ts';
 
 export interface ClusterObserverOptions {
   readonly kube: Kube;
@@ -100,6 +101,7 @@ export class ClusterObserver {
       cookie,
       providerCredentials: await this.#sources.readCredentials(cluster, namespace),
       configSources: await this.#sources.readSections(cluster, namespace),
+      userPasswords: await readUserPasswords(kube, cluster, namespace),
       ...view,
       nodeZones: (await nodeZones?.of(nodes)) ?? new Map<string, string>(),
       cordonedNodes: (await nodeCordons?.among(nodes)) ?? new Set<string>(),

@@ -30,6 +30,7 @@ import { keepServices } from './rules/keep-services.ts';
 import { keepSetConfig } from './rules/keep-set-config.ts';
 import { keepStateProvider } from './rules/keep-state-provider.ts';
 import { keepStatefulSets } from './rules/keep-stateful-sets.ts';
+import { keepUsers } from './rules/keep-users.ts';
 import { leaveCordonedNodes } from './rules/leave-cordoned-nodes.ts';
 import { refuseTakenNames } from './rules/refuse-taken-names.ts';
 import { refuseUnsupported } from './rules/refuse-unsupported.ts';
@@ -94,6 +95,7 @@ const rules: readonly Rule[] = [
   removeUnusedEtcd,
   assignBuckets,
   keepSections,
+  keepUsers,
   awaitBalance,
   addReplicaSets,
 ];

@@ -87,6 +87,9 @@ export interface CookieSecret {
   readonly operatorKeys: string;
 }
 
+/** A problem continues a sentence about the Secret. */
+export type UserPassword = { readonly hash: string } | { readonly problem: string };
+
 export interface ProviderCredentials {
   readonly username: string;
   readonly password: string;
@@ -134,6 +137,8 @@ export interface ClusterSnapshot {
   /** Present when the cluster names a Secret with credentials of its provider, and that exists. */
   readonly providerCredentials: ProviderCredentials | undefined;
   readonly configSources: readonly ConfigSource[];
+  /** By the names in `spec.users`. */
+  readonly userPasswords?: ReadonlyMap<string, UserPassword>;
   /** Sorted by replica set and ordinal. */
   readonly instances: readonly InstanceFacts[];
   /** By pod name, of the members of the managed etcd that responded. */

@@ -20,13 +20,19 @@ const RETRY_MS = 200;
 
 export class AuthStore {
   readonly #options: AuthStoreOptions;
+  #sections: Sections | undefined;
+  #acl = aclOf({});
 
   constructor(options: AuthStoreOptions) {
     this.#options = options;
   }
 
+  /** Read for every request of a database user. */
   get acl(): Acl {
-    return aclOf(this.#options.config.active?.sections ?? {});
+    const sections = this.#options.config.active?.sections;
+    if (sections !== this.#sections) this.#acl = aclOf(sections ?? {});
+    this.#sections = sections;
+    return this.#acl;
   }
 
   get settings(): AuthSettings {

@@ -15,6 +15,13 @@ export function needs(right: Right): { readonly config: object } {
   return { config: { requiredRight: right } };
 }
 
+/** In the `config` of a route whose handler checks `callerOf(request).grants`: database users may call it too. */
+export const CHECKS_GRANTS = { checksGrants: true } as const;
+
+export function checksGrants(request: FastifyRequest): boolean {
+  return 'checksGrants' in request.routeOptions.config;
+}
+
 /** Anonymous on a route that declares no right. */
 export function callerOf(request: FastifyRequest): Identity {
   return callers.get(request) ?? ANONYMOUS;
@@ -33,7 +40,7 @@ export function checkRight(identify: Identify, right: Right): onRequestHookHandl
     const admit = (caller: Identity): void => {
       callers.set(request, caller);
       try {
-        requireRight(caller, right);
+        if (caller.grants === undefined) requireRight(caller, right);
       } catch (error) {
         return done(error as Error);
       }

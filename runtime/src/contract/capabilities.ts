@@ -16,6 +16,8 @@ export const capabilities = [
   'config-files',
   /** Authenticates the users and API tokens in `users_acl`, and hides their hashes. */
   'users',
+  /** Authenticates the database users in `users_acl`, and enforces their grants. */
+  'database-users',
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

@@ -1,6 +1,7 @@
 export * from './capabilities.ts';
 export * from './cluster-config.ts';
 export * from './config-files.ts';
+export * from './database-users.ts';
 export * from './error-body.ts';
 export * from './events.ts';
 export * from './failover-overview.ts';

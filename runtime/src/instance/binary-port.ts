@@ -1,7 +1,7 @@
 /** Wires the server of the binary protocol: who may use it, and what it calls. */
 
+import type { DatabaseLogins } from '../auth/database-logins.ts';
 import { CRUD_ROUTER } from '../built-in-roles/crud-router.ts';
-import { DDL_MANAGER } from '../built-in-roles/ddl-manager.ts';
 import type { CallLane } from '../crud/fast-path/call-lane.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
@@ -12,6 +12,7 @@ import type { InternalCalls } from '../net/internal-calls.ts';
 import type { RoleHost } from '../roles/role-host.ts';
 import { IprotoListener } from '../server/adapters/iproto-listener.ts';
 import { callBoxSpace, parseBoxSpaceCall } from '../server/iproto/box-space-calls.ts';
+import { roleOf } from '../server/iproto/call-access.ts';
 import type { CallFunction } from '../server/iproto/iproto-context.ts';
 import { IprotoServer } from '../server/iproto/iproto-server.ts';
 import { usersOf } from '../server/iproto/iproto-users.ts';
@@ -26,6 +27,7 @@ export interface BinaryPortOptions {
   readonly roles: RoleHost;
   readonly internalCalls: InternalCalls;
   readonly lane: CallLane;
+  readonly databaseUsers: DatabaseLogins;
   readonly tracing: Tracing | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -45,7 +47,11 @@ export function binaryPort(options: BinaryPortOptions): IprotoServer {
     callInternally: internalCalls.answer,
     lane,
     limits: { connections: settings.connectionsLimit },
-    users: usersOf({ ...settings, clusterCookie: options.keyring }),
+    users: usersOf({
+      ...settings,
+      clusterCookie: options.keyring,
+      databaseUsers: options.databaseUsers,
+    }),
     listener: new IprotoListener({ host: settings.httpHost, port, logger }),
     instance: { uuid, replicaSetUuid: replicaSet.replicaSetUuid, id: 1 },
     logger,
@@ -54,17 +60,6 @@ export function binaryPort(options: BinaryPortOptions): IprotoServer {
   // Pools of connectors find the leader by what they watch.
   replicaSet.storage.onWritableChange(() => server.stateChanged());
   return server;
-}
-
-/** Modules that clients know from Tarantool, whose functions belong to a role here. */
-const roleOfModule: ReadonlyMap<string, string> = new Map([
-  ['ddl', DDL_MANAGER],
-  ['crud', CRUD_ROUTER],
-]);
-
-function roleOf(name: string): string {
-  const module = name.slice(0, name.lastIndexOf('.'));
-  return roleOfModule.get(module) ?? module;
 }
 
 /** `<role>.<function>`, as for calls among instances. */

@@ -7,6 +7,8 @@ import { AuthService } from '../auth/auth-service.ts';
 import { AuthStore } from '../auth/auth-store.ts';
 import { Authenticator } from '../auth/authenticator.ts';
 import { configBackend } from '../auth/config-backend.ts';
+import { DatabaseLogins } from '../auth/database-logins.ts';
+import { DatabaseUserService } from '../auth/database-user-service.ts';
 import type { ConfigService } from '../config/config-service.ts';
 import type { Events } from '../events/events.ts';
 import { systemClock } from '../foundation/clock.ts';
@@ -20,6 +22,7 @@ export interface AuthOptions {
   readonly config: ConfigService;
   readonly backend: AuthBackend | undefined;
   readonly allInstancesKnowUsers: () => boolean;
+  readonly allInstancesKnowDatabaseUsers: () => boolean;
   readonly record: Events['record'];
 }
 
@@ -30,11 +33,15 @@ export function buildAuth(options: AuthOptions): Auth {
   const crypto = new NodeAuthCrypto(clusterCookie);
   const backend = options.backend ?? configBackend(store, crypto);
   const parts = { store, crypto, backend, clock: systemClock };
+  const databaseLogins = new DatabaseLogins(() => store.acl, systemClock);
   return {
+    databaseLogins,
+    databaseUsers: new DatabaseUserService(parts, options.allInstancesKnowDatabaseUsers),
     api: new AuthService(parts, options.allInstancesKnowUsers),
     http: new HttpAuth({
       clusterIdentity: (header) => credentials.identify(header),
       authenticator: new Authenticator(parts, clusterCookie),
+      databaseUsers: databaseLogins,
       sessionSeconds: () => store.settings.cookie_max_age,
       record,
     }),

@@ -233,6 +233,7 @@ export class Instance {
       config: this.#config,
       backend: options.authBackend,
       allInstancesKnowUsers: () => this.#membership.capabilities.has('users'),
+      allInstancesKnowDatabaseUsers: () => this.#membership.capabilities.has('database-users'),
       record: (event) => this.#events.record(event),
     });
   }
@@ -458,6 +459,7 @@ export class Instance {
       roles: this.#roles,
       internalCalls: this.#internalCalls,
       lane: this.#services.lane,
+      databaseUsers: this.#auth.databaseLogins,
       tracing: this.#tracing,
       clock: systemClock,
       logger: this.#logger,

@@ -1,4 +1,5 @@
 /** A client, and real servers of the protocol whose functions, deaths and pauses are the test's. */
+
 import { type CallOptions, Calls } from '../client/calls.ts';
 import type { EntranceOptions } from '../client/entrance.ts';
 import { Entrances } from '../client/entrances.ts';
@@ -9,6 +10,7 @@ import { ReturnedValues } from '../net/core/iproto/call-result.ts';
 import { feature } from '../net/core/iproto/protocol.ts';
 import type { CallFunction } from '../server/iproto/iproto-context.ts';
 import { IprotoServer } from '../server/iproto/iproto-server.ts';
+import { usersOf } from '../server/iproto/iproto-users.ts';
 import { MemoryNetwork } from './memory-network.ts';
 import { ReferenceIprotoStorage } from './reference-iproto-storage.ts';
 import { SimulatedClock } from './simulated-clock.ts';
@@ -45,12 +47,7 @@ export class ClientWorld {
         this.called.push(address);
         return run(...args);
       },
-      users: {
-        authenticate: () => false,
-        mayRead: () => true,
-        mayWrite: () => true,
-        mayCall: () => true,
-      },
+      users: usersOf({ clusterCookie: 'secret', guestAccess: 'write' }),
       instance: { uuid: address, replicaSetUuid: 'the-set', id: 1 },
     });
     await server.listen();

@@ -1,11 +1,11 @@
 /** An IPROTO server on connections in memory, with one space, and requests for it. */
 
 import { silentLogger } from '../foundation/logger.ts';
-import { chapSha1 } from '../net/core/iproto/greeting.ts';
 import { key, requestType } from '../net/core/iproto/protocol.ts';
 import type { Value } from '../net/core/values/values.ts';
 import type { CallFunction, IprotoLimits } from '../server/iproto/iproto-context.ts';
 import { IprotoServer } from '../server/iproto/iproto-server.ts';
+import { usersOf } from '../server/iproto/iproto-users.ts';
 import { type Fields, type ReceivedReply, requestFrame } from './iproto-frames.ts';
 import { type MemoryConnection, MemoryListener } from './memory-listener.ts';
 import { ReferenceIprotoStorage } from './reference-iproto-storage.ts';
@@ -40,20 +40,14 @@ export async function world(options: WorldOptions = {}): Promise<World> {
   });
   const listener = new MemoryListener();
   const clock = new SimulatedClock();
-  const may = (user: string): boolean => options.guestMay !== false || user === 'admin';
+  const guestAccess = options.guestMay === false ? 'none' : 'write';
   const server = new IprotoServer({
     storage,
     listener,
     clock,
     logger: silentLogger,
     call: options.call ?? (async () => undefined),
-    users: {
-      authenticate: (user, salt, scramble) =>
-        user === 'admin' && Buffer.from(chapSha1('secret', salt)).equals(Buffer.from(scramble)),
-      mayRead: may,
-      mayWrite: may,
-      mayCall: may,
-    },
+    users: usersOf({ clusterCookie: 'secret', guestAccess }),
     instance: { uuid: 'the-instance', replicaSetUuid: 'the-set', id: 1 },
     ...(options.limits === undefined ? {} : { limits: options.limits }),
   });

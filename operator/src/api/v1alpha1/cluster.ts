@@ -18,6 +18,7 @@ import { metadataSchema, referenceSchema } from './metadata.ts';
 import { podTemplateSchema, serviceSchema } from './pod-settings.ts';
 import { rolloutSpecSchema, rolloutStatusSchema } from './rollout.ts';
 import { failoverSchema } from './state-provider.ts';
+import { usersSchema } from './users.ts';
 
 export const CLUSTER_NAME_LENGTH_MAX = 40;
 
@@ -216,6 +217,7 @@ export const clusterSpecSchema = z
       .max(16)
       .optional()
       .describe('More sections, from ConfigMaps and Secrets; a later source wins over an earlier.'),
+    users: usersSchema.optional(),
     bootstrap: z
       .object({
         mode: z

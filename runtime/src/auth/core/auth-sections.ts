@@ -1,10 +1,12 @@
 /**
- * The config sections `users_acl` (users and API tokens) and `auth` (settings).
+ * The config sections `users_acl` (users, API tokens and database users) and `auth` (settings).
  *
  * Version 0.1.0 stored anything under these names and ignored it. A section counts only with `format: 1`, so an upgrade
  * never turns authentication off. Unknown fields are kept.
  */
+
 import { z } from 'zod';
+import { storedDatabaseUserSchema } from '../../config/core/database-users.ts';
 import type { Sections } from '../../contract/cluster-config.ts';
 import {
   type AuthSettings,
@@ -29,6 +31,7 @@ const aclSchema = z.looseObject({
   format: z.literal(1),
   users: z.array(storedUserSchema),
   tokens: z.array(z.looseObject({ ...tokenSchema.shape, hash: z.string() })),
+  database_users: z.array(storedDatabaseUserSchema).optional(),
 });
 export type Acl = z.infer<typeof aclSchema>;
 

@@ -50,12 +50,12 @@ function refuseTakenEmail(acl: Acl, { username, email }: StoredUser): void {
     );
 }
 
-function append<T>(list: readonly T[], entry: T, what: string): T[] {
+export function append<T>(list: readonly T[], entry: T, what: string): T[] {
   if (list.length < ENTRIES_MAX) return [...list, entry];
   const message = `A cluster can have at most ${ENTRIES_MAX} ${what}.`;
   throw new ClusterError('REQUEST_INVALID', { message });
 }
 
-function duplicate(field: string, message: string): ClusterError {
+export function duplicate(field: string, message: string): ClusterError {
   return new ClusterError('DUPLICATE_KEY', { field, message });
 }

@@ -1,6 +1,8 @@
 /** Who makes a request, and what they may do. */
+
 import type { UserRole } from '../../contract/users.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import type { Grants } from './grants.ts';
 
 /**
  * What a route or an operation needs.
@@ -19,6 +21,8 @@ export interface Identity {
   readonly role: UserRole | null;
   readonly via: 'anonymous' | 'session' | 'password' | 'token' | 'cluster-cookie' | 'operator';
   readonly fullname?: string;
+  /** A database user has these instead of a role. Only routes that check them get such a caller. */
+  readonly grants?: Grants;
 }
 
 export const ANONYMOUS: Identity = { name: 'anonymous', role: null, via: 'anonymous' };

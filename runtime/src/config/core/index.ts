@@ -14,6 +14,13 @@ export {
 } from './apply-patch.ts';
 export { canonicalJson, hashJson, sameJson } from './canonical-json.ts';
 export { parseYamlValue } from './config-files.ts';
+export {
+  hashDatabasePassword,
+  type StoredDatabaseUser,
+  storedDatabaseUserSchema,
+  withGrace,
+  withPasswordHash,
+} from './database-users.ts';
 export { type PlannedChange, planChange } from './plan-change.ts';
 export { isSameStore } from './provider-change.ts';
 export { stateProviderOf, topologyOf, toSection, vshardGroupsOf } from './read-sections.ts';

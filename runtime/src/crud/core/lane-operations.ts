@@ -1,4 +1,5 @@
 /** Functions `crud.*` that are one request of the protocol to one storage. */
+import { accessOfRequest, type SpaceAccess } from '../../auth/core/grants.ts';
 import { assert } from '../../foundation/assert.ts';
 import { key, requestType } from '../../net/core/iproto/protocol.ts';
 import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
@@ -15,6 +16,7 @@ export interface LaneOperation {
   /** Are there changes behind that? */
   readonly hasChanges: boolean;
   readonly isWrite: boolean;
+  readonly access: SpaceAccess;
   /** The name as it stands in a request. */
   readonly encodedName: Uint8Array;
 }
@@ -51,6 +53,7 @@ function operation(name: string, errorClass: string, type: number, shape: Shape)
     type,
     ...shape,
     isWrite: type !== SELECT,
+    access: accessOfRequest(type),
     encodedName,
   };
 }

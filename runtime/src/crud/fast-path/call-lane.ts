@@ -1,4 +1,5 @@
 /** A way past the decoding of calls: for those that only carry bytes to another instance and back. */
+import type { Grantee } from '../../auth/core/grants.ts';
 import type { ReplyHead } from '../../net/core/iproto/reply.ts';
 import type { IprotoRequest } from '../../net/core/iproto/request.ts';
 import type { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
@@ -13,6 +14,7 @@ export interface CallLane {
 export interface LaneCaller {
   /** That replies carry. */
   readonly schemaVersion: number;
+  readonly user: Grantee;
   callBegan(): void;
   /** Its reply is written to what this gives; undefined when the client has gone. */
   callOver(): MsgpackWriter | undefined;

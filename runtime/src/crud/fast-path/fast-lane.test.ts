@@ -1,4 +1,5 @@
 /** What becomes of a call on the fast lane, whatever its storage answers, or does not. */
+
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { errorNumber } from '../../foundation/error-numbers.ts';
@@ -11,6 +12,7 @@ import { IprotoRequest, lengthSize } from '../../net/core/iproto/request.ts';
 import { decode } from '../../net/core/msgpack/decode.ts';
 import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import type { Value } from '../../net/core/values/values.ts';
+import { ADMIN } from '../../server/iproto/iproto-users.ts';
 import { BucketRoutes } from '../../sharding/router/core/bucket-routes.ts';
 import type { ReplicaSetGate } from '../../sharding/router/replica-set-gate.ts';
 import type { RouterRoutes } from '../../sharding/router/router-routes.ts';
@@ -134,6 +136,7 @@ class World {
     const { told } = this;
     return {
       schemaVersion: 3,
+      user: ADMIN,
       callBegan: () => {
         // The reply is looked at when the storage has answered.
         setImmediate(() => {

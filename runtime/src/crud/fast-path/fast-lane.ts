@@ -87,7 +87,8 @@ export class FastLane implements CallLane {
     if (operation === undefined) return false;
     const routes = this.#routesFor(operation);
     const space = routes && this.#spaceOf(request, operation);
-    if (routes === undefined || space === undefined) return false;
+    if (routes === undefined || space === undefined || !isGranted(caller, operation, space))
+      return false;
     const bucketId = this.#place(request, { operation, space, bucketCount: routes.bucketCount });
     const owner = bucketId === 0 ? undefined : routes.ownerOf(bucketId);
     if (owner === undefined) return false;
@@ -214,6 +215,12 @@ export class FastLane implements CallLane {
     args.raw(bytes, tupleAt, tupleEnd);
     return args;
   }
+}
+
+/** The general path returns the error. */
+function isGranted({ user }: LaneCaller, { access }: LaneOperation, space: LaneSpace): boolean {
+  const { grants } = user;
+  return grants.hasAllSpaces || grants.lacks(access, space.source.definition.name) === undefined;
 }
 
 /** Nil, or a map or list without entries. */

@@ -1,4 +1,5 @@
 /** The server of the binary protocol over real sockets: what a client can do to it by malice or by being slow. */
+
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
@@ -12,6 +13,7 @@ import { type Fields, readReplies, requestFrame } from '../../testing/iproto-fra
 import { ReferenceIprotoStorage } from '../../testing/reference-iproto-storage.ts';
 import { SeededRandom } from '../../testing/seeded-random.ts';
 import { IprotoServer } from '../iproto/iproto-server.ts';
+import { usersOf } from '../iproto/iproto-users.ts';
 import { IprotoListener } from './iproto-listener.ts';
 
 const SPACE = 512;
@@ -32,12 +34,7 @@ async function start(lean: boolean, text = 'x'): Promise<Started> {
     storage,
     listener: new IprotoListener({ host: '127.0.0.1', port: 0, logger: silentLogger, lean }),
     call: async (_name, args) => args,
-    users: {
-      authenticate: () => false,
-      mayRead: () => true,
-      mayWrite: () => true,
-      mayCall: () => true,
-    },
+    users: usersOf({ clusterCookie: 'secret', guestAccess: 'write' }),
     instance: { uuid: 'i', replicaSetUuid: 'r', id: 1 },
     logger: silentLogger,
     clock: systemClock,

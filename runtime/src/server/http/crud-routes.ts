@@ -6,12 +6,14 @@
 
 import type { FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
-import { needs } from '../../auth/route-rights.ts';
+import type { Identity } from '../../auth/core/identity.ts';
+import { CHECKS_GRANTS, callerOf, needs } from '../../auth/route-rights.ts';
 import type { Json } from '../../contract/json.ts';
 import { SLICE_ROWS } from '../../crud/core/batch-limits.ts';
 import { toOptions } from '../../crud/core/call-options.ts';
 import type { NotNullFields } from '../../crud/core/fields.ts';
 import { unflatten } from '../../crud/core/flatten.ts';
+import { requireCrudAccess } from '../../crud/functions/crud-access.ts';
 import type { CrudFunction } from '../../crud/functions/crud-function.ts';
 import { Batch } from '../../crud/router/batch.ts';
 import { type CrudAnswer, formatMap } from '../../crud/router/crud-answers.ts';
@@ -72,8 +74,12 @@ export function crudRoutes({ crud }: CrudRoutesOptions): FastifyPluginAsync {
     app.get('/crud/openapi.json', needs('read'), async () => crudOpenApi(clusterFunctions));
     for (const [name, definition] of Object.entries(clusterFunctions)) {
       const { config } = needs(READING_FUNCTIONS.has(name) ? 'read' : 'write');
-      const options = { bodyLimit: ADMIN_BODY_BYTES_MAX, config: { ...EXACT_NUMBERS, ...config } };
+      const options = {
+        bodyLimit: ADMIN_BODY_BYTES_MAX,
+        config: { ...EXACT_NUMBERS, ...CHECKS_GRANTS, ...config },
+      };
       app.post(`/crud/${name}`, options, async (request, reply) => {
+        requireGrant(callerOf(request), name, request.body);
         const { integers } = parseBody(querySchema, request.query);
         const answer = await callWithJson(crud(), definition, request.body ?? {});
         const style = { integers, notNull: crud().notNullFields() };
@@ -86,6 +92,21 @@ export function crudRoutes({ crud }: CrudRoutesOptions): FastifyPluginAsync {
       });
     }
   };
+}
+
+/** Only for database users: the route's right covers other callers. */
+function requireGrant({ name, grants }: Identity, fn: string, body: unknown): void {
+  if (grants === undefined) return;
+  try {
+    requireCrudAccess(
+      { name, grants },
+      fn,
+      (body as { space?: unknown } | null | undefined)?.space,
+    );
+  } catch (error) {
+    // A 401 would make the client doubt its password.
+    throw new ClusterError('FORBIDDEN', { message: (error as Error).message });
+  }
 }
 
 async function callWithJson(

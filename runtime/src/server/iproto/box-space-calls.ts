@@ -56,12 +56,6 @@ export function parseBoxSpaceCall(name: string): BoxSpaceCall | undefined {
   return space === undefined || method === undefined ? undefined : { space, index, method };
 }
 
-/** Everybody may read the schema. */
-export function readsSystemView(name: string): boolean {
-  const call = parseBoxSpaceCall(name);
-  return call !== undefined && viewId(call.space) !== undefined;
-}
-
 export async function callBoxSpace(
   storage: Pick<SpaceStorage, 'read' | 'write'>,
   call: BoxSpaceCall,

@@ -4,6 +4,7 @@
  * Rights are checked here, before anything is read: everybody may read the schema, rows need the right.
  */
 
+import { accessOfRequest, type Grantee, requireSpace } from '../../auth/core/grants.ts';
 import { errorNumber } from '../../foundation/error-numbers.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { EACH_KEY } from '../../net/core/iproto/each-key.ts';
@@ -14,7 +15,7 @@ import type { IprotoRequest } from '../../net/core/iproto/request.ts';
 import { MsgpackReader } from '../../net/core/msgpack/decode.ts';
 import { checkedEnd, skip } from '../../net/core/msgpack/skip.ts';
 import type { Tuple } from '../../net/core/values/values.ts';
-import { isOwnSpace, refuseOwnSpace } from '../../storage/core/spaces/own-spaces.ts';
+import { refuseOwnSpace } from '../../storage/core/spaces/own-spaces.ts';
 import {
   FIRST_USER_SPACE,
   selectView,
@@ -22,35 +23,31 @@ import {
   viewIndexId,
 } from '../../storage/core/spaces/schema-views.ts';
 import { type IprotoStorage, SCHEMA } from '../../storage/iproto-storage.ts';
-import type { IprotoUsers } from './iproto-users.ts';
 
 const LAST_ITERATOR = 6;
 
 export class DataRequests {
   readonly #storage: IprotoStorage;
-  readonly #users: IprotoUsers;
   readonly #reader = new MsgpackReader(new Uint8Array(1));
   /** Names by number, as of a version of the schema. */
-  #ownSpaces: ReadonlyMap<number, string> = new Map();
+  #names: ReadonlyMap<number, string> = new Map();
   #schemaVersion = -1;
 
-  constructor(storage: IprotoStorage, users: IprotoUsers) {
+  constructor(storage: IprotoStorage) {
     this.#storage = storage;
-    this.#users = users;
   }
 
   /** Gives the tuples of the result to `reply`: the number of the row for which the reply must wait, or 0. */
-  run(request: IprotoRequest, reply: ReplyWriter, user: string): number {
+  run(request: IprotoRequest, reply: ReplyWriter, user: Grantee): number {
     if (request.spaceAt < 0 || request.indexNameAt >= 0) this.#resolveNames(request);
     if (request.type === requestType.SELECT) return this.#select(request, reply, user);
-    if (!this.#users.mayWrite(user)) throw this.#denied('Write', request.space, user);
+    this.#requireGrant(request, user);
     if (request.space < FIRST_USER_SPACE) {
       throw new ClusterError('NOT_SUPPORTED', {
         message: 'System spaces do not support changes by clients: change the schema instead.',
       });
     }
-    const ownSpace = this.#ownSpace(request.space);
-    if (ownSpace !== undefined) refuseOwnSpace(ownSpace);
+    refuseOwnSpace(this.#nameOf(request.space));
     switch (request.type) {
       case requestType.INSERT:
         return this.#storage.insert(request, reply);
@@ -65,18 +62,21 @@ export class DataRequests {
     }
   }
 
-  /** The name of a space that the runtime keeps for itself. */
-  #ownSpace(id: number): string | undefined {
-    const { schemaVersion } = this.#storage;
-    if (schemaVersion !== this.#schemaVersion) {
-      const own = this.#storage.spaces().filter(({ name }) => isOwnSpace(name));
-      this.#ownSpaces = new Map(own.map((space) => [space.id, space.name]));
-      this.#schemaVersion = schemaVersion;
-    }
-    return this.#ownSpaces.get(id);
+  #requireGrant({ type, space }: IprotoRequest, user: Grantee): void {
+    if (!user.grants.hasAllSpaces) requireSpace(user, accessOfRequest(type), this.#nameOf(space));
   }
 
-  #select(request: IprotoRequest, reply: ReplyWriter, user: string): number {
+  /** The number itself, if there is no such space. */
+  #nameOf(id: number): string {
+    const { schemaVersion } = this.#storage;
+    if (schemaVersion !== this.#schemaVersion) {
+      this.#names = new Map(this.#storage.spaces().map((space) => [space.id, space.name]));
+      this.#schemaVersion = schemaVersion;
+    }
+    return this.#names.get(id) ?? String(id);
+  }
+
+  #select(request: IprotoRequest, reply: ReplyWriter, user: Grantee): number {
     const isEach =
       request.iterator === EACH_KEY && request.bucketId !== 0 && request.space >= FIRST_USER_SPACE;
     if (request.iterator > LAST_ITERATOR && !isEach) {
@@ -95,8 +95,8 @@ export class DataRequests {
     return number;
   }
 
-  #selectRows(request: IprotoRequest, reply: ReplyWriter, user: string): number {
-    if (!this.#users.mayRead(user)) throw this.#denied('Read', request.space, user);
+  #selectRows(request: IprotoRequest, reply: ReplyWriter, user: Grantee): number {
+    this.#requireGrant(request, user);
     return this.#storage.select(request, reply);
   }
 
@@ -167,16 +167,4 @@ export class DataRequests {
       protocolNumber: errorNumber.NO_SUCH_INDEX_ID,
     });
   }
-
-  #denied(what: 'Read' | 'Write', space: number, user: string): ClusterError {
-    const name = this.#storage.spaces().find(({ id }) => id === space)?.name ?? String(space);
-    return accessDenied(what, `space '${name}'`, user);
-  }
-}
-
-export function accessDenied(what: string, object: string, user: string): ClusterError {
-  return new ClusterError('UNAUTHORIZED', {
-    message: `${what} access to ${object} is denied for user '${user}'`,
-    protocolNumber: errorNumber.ACCESS_DENIED,
-  });
 }

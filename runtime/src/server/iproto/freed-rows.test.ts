@@ -3,6 +3,7 @@
  * same sessions over an engine in plain JavaScript. A reply, a row for the log or an index that still reads what was
  * freed has other bytes than it should.
  */
+
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { silentLogger } from '../../foundation/logger.ts';
@@ -20,6 +21,7 @@ import { ReferenceIprotoStorage } from '../../testing/reference-iproto-storage.t
 import { SeededRandom } from '../../testing/seeded-random.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
 import { IprotoServer } from './iproto-server.ts';
+import { usersOf } from './iproto-users.ts';
 
 const SPACE = 512;
 const KEYS = 40;
@@ -101,12 +103,7 @@ async function connect(storage: IprotoStorage): Promise<MemoryConnection> {
     clock: new SimulatedClock(),
     logger: silentLogger,
     call: async () => undefined,
-    users: {
-      authenticate: () => true,
-      mayRead: () => true,
-      mayWrite: () => true,
-      mayCall: () => true,
-    },
+    users: usersOf({ clusterCookie: 'secret', guestAccess: 'write' }),
     instance: { uuid: 'the-instance', replicaSetUuid: 'the-set', id: 1 },
   });
   await server.listen();

@@ -2,6 +2,7 @@
  * Hundreds of thousands of requests whose bytes were changed at random: each is answered, with data or with an error
  * that the protocol knows, and leaves nothing behind.
  */
+
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { errorNumber } from '../../foundation/error-numbers.ts';
@@ -18,6 +19,7 @@ import { type MemoryConnection, MemoryListener } from '../../testing/memory-list
 import { SeededRandom } from '../../testing/seeded-random.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
 import { IprotoServer } from './iproto-server.ts';
+import { usersOf } from './iproto-users.ts';
 
 const SPACE = 512;
 const KEYS = 30;
@@ -154,12 +156,7 @@ class World {
       clock: this.#clock,
       logger: silentLogger,
       call: async () => [1],
-      users: {
-        authenticate: () => true,
-        mayRead: () => true,
-        mayWrite: () => true,
-        mayCall: () => true,
-      },
+      users: usersOf({ clusterCookie: 'secret', guestAccess: 'write' }),
       instance: { uuid: 'the-instance', replicaSetUuid: 'the-set', id: 1 },
     });
   }

@@ -97,7 +97,7 @@ export class IprotoServer {
       clock,
       instance,
       limits: { ...defaultLimits, ...options.limits },
-      data: new DataRequests(storage, users),
+      data: new DataRequests(storage),
       events: new Events(),
       waiting: deferred.waiting,
       counters: this.#counters,

@@ -7,7 +7,7 @@ it('admin proves the cookie, guest an empty password, and nobody else anything',
   const users = usersOf({ clusterCookie: 'secret', guestAccess: 'none' });
   const salt = new Uint8Array(32).fill(7);
   const isLetIn = (user: string, password: string): boolean =>
-    users.authenticate(user, salt, chapSha1(password, salt));
+    users.authenticate(user, salt, chapSha1(password, salt)) !== undefined;
   assert.deepEqual([isLetIn('admin', 'secret'), isLetIn('admin', '')], [true, false]);
   assert.deepEqual([isLetIn('guest', ''), isLetIn('guest', 'secret')], [true, false]);
   assert.deepEqual([isLetIn('other', ''), isLetIn('other', 'secret')], [false, false]);

@@ -6,17 +6,18 @@ import type { ProtocolError } from '../../net/core/iproto/describe-error.ts';
 import type { ReplyHead } from '../../net/core/iproto/reply.ts';
 import type { Value } from '../../net/core/values/values.ts';
 import type { SessionLimits } from './iproto-context.ts';
+import type { SessionUser } from './iproto-users.ts';
 import type { Streams } from './streams.ts';
 
 export interface SessionReplies extends LaneCaller {
-  readonly user: string;
+  readonly user: SessionUser;
   /** The client has said that it reads errors with their stack. */
   hasStack: boolean;
   /** Another instance has opened it. */
   isLink: boolean;
   readonly salt: Uint8Array;
   readonly streams: Streams;
-  logIn(user: string): void;
+  logIn(user: SessionUser): void;
   /** They depend on who is logged in. */
   limits(): SessionLimits;
   /** The error for exceeding one of them. */

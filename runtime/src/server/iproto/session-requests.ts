@@ -1,5 +1,6 @@
 /** Everything a client can ask besides rows: who it is, what works, functions, events, transactions. */
 
+import { executeDenied } from '../../auth/core/grants.ts';
 import { errorNumber } from '../../foundation/error-numbers.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { call16Result, callResult } from '../../net/core/iproto/call-result.ts';
@@ -24,10 +25,10 @@ import { skip } from '../../net/core/msgpack/skip.ts';
 import { EncodedValue } from '../../net/core/values/encoded-value.ts';
 import type { Value } from '../../net/core/values/values.ts';
 import { boxInfo, statusKeys } from './box-info.ts';
-import { readsSystemView } from './box-space-calls.ts';
-import { accessDenied } from './data-requests.ts';
+import { requireCall } from './call-access.ts';
 import type { Watcher } from './events.ts';
 import type { IprotoContext } from './iproto-context.ts';
+import type { SessionUser } from './iproto-users.ts';
 import type { SessionReplies } from './session-replies.ts';
 import type { Stream } from './streams.ts';
 
@@ -90,7 +91,7 @@ export class SessionRequests implements Watcher {
 
   /** Does the fast lane answer it? */
   isTaken(request: IprotoRequest): boolean {
-    const { lane, users } = this.#context;
+    const { lane } = this.#context;
     return (
       lane !== undefined &&
       request.type === requestType.CALL &&
@@ -98,7 +99,7 @@ export class SessionRequests implements Watcher {
       request.functionAt >= 0 &&
       request.tupleAt >= 0 &&
       request.tupleEnd - request.tupleAt <= LANE_BYTES_MAX &&
-      users.mayCall(this.#session.user) &&
+      this.#session.user.mayCall &&
       lane.take(request, this.#session)
     );
   }
@@ -130,8 +131,8 @@ export class SessionRequests implements Watcher {
 
   #authenticate(request: IprotoRequest): void {
     this.#context.counters.auth += 1;
-    const user = this.#text(request, request.userAt);
-    if (!this.#isProven(request, user)) {
+    const user = this.#proven(request, this.#text(request, request.userAt));
+    if (user === undefined) {
       throw new ClusterError('UNAUTHORIZED', {
         message: 'User not found or supplied credentials are invalid',
         protocolNumber: errorNumber.PASSWORD_MISMATCH,
@@ -141,11 +142,12 @@ export class SessionRequests implements Watcher {
     this.#session.ok(request);
   }
 
-  #isProven({ bytes, tupleAt }: IprotoRequest, user: string): boolean {
+  #proven({ bytes, tupleAt }: IprotoRequest, user: string): SessionUser | undefined {
+    const { users } = this.#context;
     this.#reader.reset(bytes, tupleAt);
     const count = this.#reader.arrayHeader();
     // A guest has no password: connectors prove an empty one, or nothing.
-    if (count === 0) return user === 'guest';
+    if (count === 0) return user === users.guest.name ? users.guest : undefined;
     const method = this.#reader.value();
     if (method !== 'chap-sha1') {
       throw new ClusterError('NOT_SUPPORTED', {
@@ -154,15 +156,15 @@ export class SessionRequests implements Watcher {
     }
     const at = this.#reader.position;
     const scramble = count < 2 ? undefined : rawContent(bytes, at, skip(bytes, at));
-    if (scramble?.length !== SCRAMBLE_SIZE) return false;
-    return this.#context.users.authenticate(user, this.#session.salt, scramble);
+    if (scramble?.length !== SCRAMBLE_SIZE) return undefined;
+    return users.authenticate(user, this.#session.salt, scramble);
   }
 
   #identify(request: IprotoRequest): void {
     if (request.featuresAt >= 0) {
       const wanted = this.#value(request, request.featuresAt) as readonly Value[];
       this.#session.hasStack = wanted.includes(feature.ERROR_EXTENSION);
-      this.#session.isLink = this.#session.user === 'admin' && wanted.includes(LINK_FEATURE);
+      this.#session.isLink = this.#session.user.isPeer && wanted.includes(LINK_FEATURE);
       this.#context.identified(this.#session);
     }
     // The type of a reply is not that of its request.
@@ -175,7 +177,7 @@ export class SessionRequests implements Watcher {
   }
 
   #call(request: IprotoRequest): void {
-    const { users, instance, storage } = this.#context;
+    const { instance, storage } = this.#context;
     const { user } = this.#session;
     const name = this.#text(request, request.functionAt);
     if (name === 'box.info') {
@@ -184,8 +186,7 @@ export class SessionRequests implements Watcher {
     }
     if (name === INTERNAL_FUNCTION) return this.#callInternally(request);
     this.#context.counters.call += 1;
-    if (!users.mayCall(user) && !readsSystemView(name))
-      throw accessDenied('Execute', `function '${name}'`, user);
+    requireCall(user, name, () => this.#firstArgument(request));
     const stream = request.streamId === 0 ? undefined : request.streamId;
     if (stream !== undefined && this.#session.streams.find(stream)?.transaction !== undefined) {
       throw new ClusterError('NOT_SUPPORTED', {
@@ -205,6 +206,12 @@ export class SessionRequests implements Watcher {
       size: name.length + argumentBytes,
       busy,
     });
+  }
+
+  #firstArgument({ bytes, tupleAt }: IprotoRequest): Value | undefined {
+    if (tupleAt < 0) return undefined;
+    this.#reader.reset(bytes, tupleAt);
+    return this.#reader.arrayHeader() === 0 ? undefined : this.#reader.value();
   }
 
   #arguments(
@@ -228,7 +235,7 @@ export class SessionRequests implements Watcher {
   #callInternally(request: IprotoRequest): void {
     const { callInternally, limits } = this.#context;
     if (callInternally === undefined || !this.#session.isLink)
-      throw accessDenied('Execute', `function '${INTERNAL_FUNCTION}'`, this.#session.user);
+      throw executeDenied(INTERNAL_FUNCTION, this.#session.user.name);
     const { bytes, tupleAt, tupleEnd, syncHigh, syncLow } = request;
     this.#reader.reset(bytes, tupleAt);
     if (tupleAt < 0 || this.#reader.arrayHeader() !== 2) {
@@ -252,7 +259,7 @@ export class SessionRequests implements Watcher {
     this.callBytes += call.size;
     let answer: () => void;
     try {
-      const result = await this.#context.call(call.name, call.args, { user });
+      const result = await this.#context.call(call.name, call.args, { user: user.name });
       const values = call.type === requestType.CALL ? callResult(result) : call16Result(result);
       answer = () => this.#session.values(call, values);
     } catch (error) {

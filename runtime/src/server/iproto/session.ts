@@ -26,6 +26,7 @@ import { frameLength, IprotoRequest, lengthSize } from '../../net/core/iproto/re
 import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import type { Value } from '../../net/core/values/values.ts';
 import type { IprotoContext, SessionHandle, SessionLimits } from './iproto-context.ts';
+import type { SessionUser } from './iproto-users.ts';
 import type { SessionReplies } from './session-replies.ts';
 import { SessionRequests } from './session-requests.ts';
 import { Streams } from './streams.ts';
@@ -36,7 +37,7 @@ const FLUSH_AT = 256 * 1024;
 const LARGEST_KEPT = 1024 * 1024;
 
 export class IprotoSession implements ByteSession, SessionHandle, SessionReplies, LaneCaller {
-  user = 'guest';
+  user: SessionUser;
   hasStack = false;
   isLink = false;
   readonly salt: Uint8Array;
@@ -50,7 +51,6 @@ export class IprotoSession implements ByteSession, SessionHandle, SessionReplies
   readonly #rest = new FrameAssembler();
   #out = new MsgpackWriter(FIRST_OUTPUT);
   #calls = 0;
-  #isAnonymous: boolean;
   #isWorking = false;
   #isStalled = false;
   #isEnding = false;
@@ -62,7 +62,7 @@ export class IprotoSession implements ByteSession, SessionHandle, SessionReplies
     this.#connection = connection;
     this.salt = salt;
     this.#reply = new ReplyWriter(context.limits.replyBytes);
-    this.#isAnonymous = !context.users.mayRead(this.user);
+    this.user = context.users.guest;
     this.streams = new Streams(context, this);
     this.#requests = new SessionRequests(context, this);
   }
@@ -75,20 +75,21 @@ export class IprotoSession implements ByteSession, SessionHandle, SessionReplies
     return this.#requests.isShutdownWatched;
   }
 
-  logIn(user: string): void {
+  logIn(user: SessionUser): void {
     this.user = user;
-    this.#isAnonymous = !this.#context.users.mayRead(user);
+    this.isLink &&= user.isPeer;
+    this.#context.identified(this);
   }
 
   /** All callers of another instance share one link. */
   limits(): SessionLimits {
     const { limits } = this.#context;
-    if (this.#isAnonymous) return limits.anonymous;
+    if (this.user.isAnonymous) return limits.anonymous;
     return this.isLink ? limits.link : limits;
   }
 
   overLimit(message: string): ClusterError {
-    const hint = this.#isAnonymous ? ' This limit applies until the connection logs in.' : '';
+    const hint = this.user.isAnonymous ? ' This limit applies until the connection logs in.' : '';
     return new ClusterError('REQUEST_INVALID', { message: message + hint });
   }
 

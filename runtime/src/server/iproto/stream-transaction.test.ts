@@ -13,6 +13,7 @@ import { type Fields, readReplies, requestFrame } from '../../testing/iproto-fra
 import { LeaderAndFollower } from '../../testing/leader-and-follower.ts';
 import { DataRequests } from './data-requests.ts';
 import { defaultLimits } from './iproto-context.ts';
+import { ADMIN } from './iproto-users.ts';
 import { StreamTransaction } from './stream-transaction.ts';
 
 const SPACE = 512;
@@ -39,12 +40,7 @@ class CountedSelects extends RequestStorage {
 
 class World {
   readonly storage = new CountedSelects(new LeaderAndFollower(createSpace));
-  readonly #data = new DataRequests(this.storage, {
-    authenticate: () => true,
-    mayRead: () => true,
-    mayWrite: () => true,
-    mayCall: () => true,
-  });
+  readonly #data = new DataRequests(this.storage);
 
   begin(): StreamTransaction {
     const { storage } = this;
@@ -52,7 +48,7 @@ class World {
       storage,
       data: this.#data,
       limits: defaultLimits,
-      user: 'me',
+      user: ADMIN,
       requireRoom: () => undefined,
     });
   }
@@ -79,7 +75,7 @@ class World {
     const reply = new ReplyWriter(defaultLimits.replyBytes);
     reply.open(out, request, 1);
     if (transaction === undefined) {
-      this.#data.run(request, reply, 'me');
+      this.#data.run(request, reply, ADMIN);
       reply.close();
     } else transaction.execute(request, reply, frame.subarray(1));
     return readReplies(out.take())[0]?.body[String(key.DATA)];

@@ -7,6 +7,7 @@
  * only if every one answers what the client was told. So whatever was committed meanwhile, the transaction is as if
  * it had happened as a whole at its COMMIT. Only numbers of sequences are gone, so that no two transactions get one.
  */
+
 import { ClusterError } from '../../foundation/errors.ts';
 import { later } from '../../net/core/iproto/awaited-row.ts';
 import { requestType } from '../../net/core/iproto/protocol.ts';
@@ -16,6 +17,7 @@ import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import type { IprotoStorage } from '../../storage/iproto-storage.ts';
 import type { DataRequests } from './data-requests.ts';
 import type { IprotoLimits } from './iproto-context.ts';
+import type { SessionUser } from './iproto-users.ts';
 
 interface Statement {
   /** Header and body, without the length. */
@@ -32,7 +34,7 @@ export interface TransactionOptions {
   readonly storage: IprotoStorage;
   readonly data: DataRequests;
   readonly limits: IprotoLimits;
-  readonly user: string;
+  readonly user: SessionUser;
   /** Throws if the connection may not hold so many more bytes. */
   readonly requireRoom: (bytes: number) => void;
 }

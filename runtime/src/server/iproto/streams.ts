@@ -10,6 +10,7 @@ import { ClusterError } from '../../foundation/errors.ts';
 import type { IprotoRequest } from '../../net/core/iproto/request.ts';
 import { MsgpackReader } from '../../net/core/msgpack/decode.ts';
 import type { IprotoContext, SessionLimits } from './iproto-context.ts';
+import type { SessionUser } from './iproto-users.ts';
 import { StreamTransaction } from './stream-transaction.ts';
 
 export interface Stream {
@@ -84,7 +85,7 @@ export class Streams {
     this.#forgetIfIdle(stream);
   }
 
-  begin(request: IprotoRequest, user: string): void {
+  begin(request: IprotoRequest, user: SessionUser): void {
     const { limits, storage, data, clock } = this.#context;
     const timeoutMs = this.#timeoutMs(request);
     if (this.#streams.get(request.streamId)?.transaction !== undefined) {

@@ -30,21 +30,25 @@ export function saltOfGreeting(bytes: Uint8Array): Uint8Array | undefined {
 /** What a client that knows `password` answers: sha1(password) xor sha1(salt, sha1(sha1(password))). */
 export function chapSha1(password: string, salt: Uint8Array): Uint8Array {
   const once = sha1(new TextEncoder().encode(password));
-  const seed = new Uint8Array(2 * SCRAMBLE_SIZE);
-  seed.set(salt.subarray(0, SCRAMBLE_SIZE));
-  seed.set(sha1(once), SCRAMBLE_SIZE);
-  return sha1(seed).map((byte, index) => byte ^ (once[index] ?? 0));
+  return masked(once, salt, sha1(once));
 }
 
-/** Takes as long for a wrong scramble as for a right one. */
 export function provesPassword(password: string, salt: Uint8Array, scramble: Uint8Array): boolean {
-  const wanted = chapSha1(password, salt);
-  if (scramble.length !== wanted.length) return false;
-  let difference = 0;
-  for (let index = 0; index < wanted.length; index++) {
-    difference |= (wanted[index] ?? 0) ^ (scramble[index] ?? 0);
-  }
-  return difference === 0;
+  return provesHash(sha1(sha1(new TextEncoder().encode(password))), salt, scramble);
+}
+
+/** For a server that has only sha1(sha1(password)). Takes as long for a wrong scramble as for a right one. */
+export function provesHash(hash: Uint8Array, salt: Uint8Array, scramble: Uint8Array): boolean {
+  if (scramble.length !== SCRAMBLE_SIZE) return false;
+  const found = sha1(masked(scramble, salt, hash));
+  return found.reduce((difference, byte, at) => difference | (byte ^ (hash[at] ?? 0)), 0) === 0;
+}
+
+function masked(bytes: Uint8Array, salt: Uint8Array, hash: Uint8Array): Uint8Array {
+  const seed = new Uint8Array(2 * SCRAMBLE_SIZE);
+  seed.set(salt.subarray(0, SCRAMBLE_SIZE));
+  seed.set(hash, SCRAMBLE_SIZE);
+  return sha1(seed).map((byte, index) => byte ^ (bytes[index] ?? 0));
 }
 
 function writeAscii(bytes: Uint8Array, at: number, text: string): void {

@@ -1,8 +1,11 @@
 /** Login, logout, users, API tokens and authentication settings, under `/admin/auth`. */
+
 import type { FastifyInstance, FastifyPluginAsync, FastifyRequest } from 'fastify';
 import { z } from 'zod';
 import type { AuthApi } from '../../../auth/auth-api.ts';
 import type { Identity } from '../../../auth/core/identity.ts';
+import type { DatabaseLogins } from '../../../auth/database-logins.ts';
+import type { DatabaseUserService } from '../../../auth/database-user-service.ts';
 import { callerOf, needs } from '../../../auth/route-rights.ts';
 import {
   authSettingsChangesSchema,
@@ -13,11 +16,14 @@ import {
 } from '../../../contract/users.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import { parseBody } from '../parse-body.ts';
+import { addDatabaseUserRoutes } from './database-user-routes.ts';
 import type { HttpAuth, Login } from './http-auth.ts';
 
 export interface Auth {
   readonly api: AuthApi;
   readonly http: HttpAuth;
+  readonly databaseUsers: DatabaseUserService;
+  readonly databaseLogins: DatabaseLogins;
 }
 
 interface Named {
@@ -55,6 +61,7 @@ export function authRoutes(auth: Auth): FastifyPluginAsync {
     );
     addUserRoutes(app, auth);
     addTokenRoutes(app, api);
+    addDatabaseUserRoutes(app, auth.databaseUsers);
   };
 }
 

@@ -1,10 +1,13 @@
 /** Finds out who sent an HTTP request, and starts and ends sessions. */
+
 import { Buffer } from 'node:buffer';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import { type Account, type Authenticator, identityOf } from '../../../auth/authenticator.ts';
 import { refuseCrossOrigin } from '../../../auth/core/cross-origin.ts';
+import type { Grantee } from '../../../auth/core/grants.ts';
 import type { Identity } from '../../../auth/core/identity.ts';
-import { callerOf, type Identify } from '../../../auth/route-rights.ts';
+import type { DatabaseLogins } from '../../../auth/database-logins.ts';
+import { callerOf, checksGrants, type Identify } from '../../../auth/route-rights.ts';
 import type { Events } from '../../../events/events.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import type { AuthPlugins } from './auth-plugins.ts';
@@ -13,6 +16,7 @@ export interface HttpAuthOptions {
   /** Recognizes the cluster cookie and operator tokens in an `Authorization` header. */
   readonly clusterIdentity: (header: string | undefined) => Identity | undefined;
   readonly authenticator: Authenticator;
+  readonly databaseUsers: DatabaseLogins;
   readonly sessionSeconds: () => number;
   readonly record: Events['record'];
 }
@@ -23,7 +27,8 @@ export interface Login {
 }
 
 /** The result of a password check, or how long the throttle makes the client wait. */
-type Attempt = { readonly account: Account | undefined } | { readonly waitSeconds: number };
+type Attempt = { readonly account: Proven | undefined } | { readonly waitSeconds: number };
+type Proven = Account | Grantee;
 
 /** Cartridge's name. */
 const SESSION_COOKIE = 'lsid';
@@ -50,7 +55,7 @@ export class HttpAuth {
     login: Login,
   ): Promise<Account> {
     const account = await this.#byPassword(request, reply, login);
-    if (account === undefined) throw new ClusterError('LOGIN_FAILED');
+    if (account === undefined || 'grants' in account) throw new ClusterError('LOGIN_FAILED');
     return account;
   }
 
@@ -85,7 +90,8 @@ export class HttpAuth {
       (await this.#bySession(request, reply)) ??
       this.#options.authenticator.anonymous();
     // A browser adds cookies and cached Basic credentials by itself, but never a token.
-    if (caller.role !== null && caller.via !== 'token') refuseCrossOrigin(request);
+    const hasRights = caller.role !== null || caller.grants !== undefined;
+    if (hasRights && caller.via !== 'token') refuseCrossOrigin(request);
     return caller;
   }
 
@@ -100,7 +106,9 @@ export class HttpAuth {
     // The cluster cookie was tried already. It is never throttled, or a stranger could lock peers out.
     if (colon < 0 || login.username === 'admin') return undefined;
     const account = await this.#byPassword(request, reply, login);
-    return account === undefined ? undefined : identityOf(account, 'password');
+    if (account === undefined) return undefined;
+    if (!('grants' in account)) return identityOf(account, 'password');
+    return { name: account.name, role: null, via: 'password', grants: account.grants };
   }
 
   async #bySession(request: FastifyRequest, reply: FastifyReply): Promise<Identity | undefined> {
@@ -119,8 +127,8 @@ export class HttpAuth {
     request: FastifyRequest,
     reply: FastifyReply,
     login: Login,
-  ): Promise<Account | undefined> {
-    const key = JSON.stringify([addressOf(request), login.username, login.password]);
+  ): Promise<Proven | undefined> {
+    const key = JSON.stringify([addressOf(request), checksGrants(request), login]);
     const running =
       this.#underWay.get(key) ??
       this.#attempt(request, login).finally(() => this.#underWay.delete(key));
@@ -150,7 +158,10 @@ export class HttpAuth {
         if (waitSeconds > 0) return { waitSeconds };
         taken.push(entry);
       }
-      const account = await this.#options.authenticator.byPassword(username, password);
+      const { databaseUsers, authenticator } = this.#options;
+      const account =
+        (checksGrants(request) ? databaseUsers.byPassword(username, password) : undefined) ??
+        (await authenticator.byPassword(username, password));
       if (account !== undefined) return { account };
       taken.length = 0;
       if ((await plugins.recorded.take(request, '')) === 0) this.#recordFailure(shortName, address);

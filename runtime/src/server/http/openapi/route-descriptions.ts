@@ -1,4 +1,5 @@
 /** What each admin route does, takes and returns. Bodies are the schemas that validate them. */
+
 import { z } from 'zod';
 import {
   clusterConfigSchema,
@@ -13,6 +14,11 @@ import {
   configHistorySchema,
   configOutcomeSchema,
 } from '../../../contract/config-files.ts';
+import {
+  databaseUserChangesSchema,
+  databaseUserSchema,
+  newDatabaseUserSchema,
+} from '../../../contract/database-users.ts';
 import { eventPageSchema } from '../../../contract/events.ts';
 import { failoverOverviewSchema } from '../../../contract/failover-overview.ts';
 import { instanceStatusSchema } from '../../../contract/instance-status.ts';
@@ -235,6 +241,20 @@ export const routeDescriptions: Readonly<Record<string, readonly [string, Detail
     { body: newTokenSchema, result: createdTokenSchema, status: 201 },
   ],
   'DELETE /admin/auth/tokens/:name': ['Revoke an API token', { result: tokenSchema }],
+  'GET /admin/database-users': [
+    'List database users',
+    { result: z.object({ users: z.array(databaseUserSchema) }) },
+  ],
+  'POST /admin/database-users': [
+    'Add a database user',
+    { body: newDatabaseUserSchema, result: databaseUserSchema, status: 201 },
+  ],
+  'GET /admin/database-users/:name': ['Get a database user', { result: databaseUserSchema }],
+  'PATCH /admin/database-users/:name': [
+    "Change a database user's password or grants",
+    { body: databaseUserChangesSchema, result: databaseUserSchema },
+  ],
+  'DELETE /admin/database-users/:name': ['Remove a database user', { result: databaseUserSchema }],
 
   'POST /admin/twophase/prepare': [
     'Prepare a config change',

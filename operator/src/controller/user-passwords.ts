@@ -1,0 +1,53 @@
+/** Reads the passwords of `spec.users`. Only their hashes leave this file. */
+import { hashDatabasePassword } from '@tonearm/runtime/config';
+import { decodeText, PASSWORD_LENGTH_MAX } from '@tonearm/runtime/contract';
+import { RESOURCES } from '../api/resources.ts';
+import type { Cluster } from '../api/v1alpha1/cluster.ts';
+import type { UserPassword } from '../core/snapshot.ts';
+import { type Kube, KubeError } from '../ports/kube.ts';
+import { bytesOfBase64 } from './secret-data.ts';
+
+/** The data of a Secret, or why it cannot be read. */
+type Found = Readonly<Record<string, string>> | string;
+
+/** By user name. */
+export async function readUserPasswords(
+  kube: Kube,
+  cluster: Cluster,
+  namespace: string,
+): Promise<ReadonlyMap<string, UserPassword>> {
+  const secrets = new Map<string, Found>();
+  const passwords = new Map<string, UserPassword>();
+  for (const { name: user, passwordSecret } of cluster.spec.users ?? []) {
+    const { name, key } = passwordSecret;
+    const found = secrets.get(name) ?? (await readSecret(kube, name, namespace));
+    secrets.set(name, found);
+    passwords.set(user, passwordIn(found, key));
+  }
+  return passwords;
+}
+
+async function readSecret(kube: Kube, name: string, namespace: string): Promise<Found> {
+  try {
+    const secret = await kube.get(RESOURCES.secrets, { name, namespace });
+    return secret === undefined ? 'does not exist: create it' : (secret.data ?? {});
+  } catch (error) {
+    if (!(error instanceof KubeError) || error.status !== 403) throw error;
+    return "cannot be read by the operator: add it to the chart's rbac.secretNames";
+  }
+}
+
+function passwordIn(found: Found, key: string): UserPassword {
+  if (typeof found === 'string') return { problem: found };
+  if (!Object.hasOwn(found, key)) return { problem: `has no key "${key}"` };
+  let password: string;
+  try {
+    // `kubectl create secret --from-file` keeps the line break that an editor or `echo` adds.
+    password = decodeText(bytesOfBase64(found[key] ?? '')).replace(/[\r\n]+$/, '');
+  } catch {
+    return { problem: `has a key "${key}" that is not text` };
+  }
+  if (password !== '' && password.length <= PASSWORD_LENGTH_MAX)
+    return { hash: hashDatabasePassword(password) };
+  return { problem: `must have 1 to ${PASSWORD_LENGTH_MAX} characters in the key "${key}"` };
+}

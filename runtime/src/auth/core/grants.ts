@@ -1,0 +1,76 @@
+/** What a database user may do. Checked for every request, so the answer for a wildcard needs no lookup. */
+
+import type { GrantLists } from '../../contract/database-users.ts';
+import { errorNumber } from '../../foundation/error-numbers.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import { requestType } from '../../net/core/iproto/protocol.ts';
+
+/** `change` is for update and delete: they return the stored row, so they need both grants. */
+export type SpaceAccess = 'read' | 'write' | 'change';
+
+export function accessOfRequest(type: number): SpaceAccess {
+  if (type === requestType.SELECT) return 'read';
+  return type === requestType.UPDATE || type === requestType.DELETE ? 'change' : 'write';
+}
+
+/** Functions of the runtime can change the schema and settings, so `*` does not include them. */
+const BUILT_IN_FUNCTION = /^(box|cartridge|crud|ddl|vshard)\.(?!roles\.)/;
+
+export class Grants {
+  /** Reads and writes every space. */
+  readonly hasAllSpaces: boolean;
+  readonly #readsAll: boolean;
+  readonly #writesAll: boolean;
+  readonly #read: ReadonlySet<string>;
+  readonly #write: ReadonlySet<string>;
+  readonly #execute: ReadonlySet<string>;
+
+  constructor({ read = [], write = [], execute = [] }: Partial<GrantLists>) {
+    this.#read = new Set(read);
+    this.#write = new Set(write);
+    this.#execute = new Set(execute);
+    this.#readsAll = this.#read.has('*');
+    this.#writesAll = this.#write.has('*');
+    this.hasAllSpaces = this.#readsAll && this.#writesAll;
+  }
+
+  /** The grant that is missing, if any. */
+  lacks(access: SpaceAccess, space: string): 'Read' | 'Write' | undefined {
+    if (access !== 'read' && !this.#writesAll && !this.#write.has(space)) return 'Write';
+    if (access !== 'write' && !this.#readsAll && !this.#read.has(space)) return 'Read';
+    return undefined;
+  }
+
+  mayExecute(name: string): boolean {
+    const execute = this.#execute;
+    if (execute.has(name) || execute.has(`${name.slice(0, name.lastIndexOf('.') + 1)}*`))
+      return true;
+    return execute.has('*') && !BUILT_IN_FUNCTION.test(name);
+  }
+}
+
+export const NO_GRANTS = new Grants({});
+
+/** A logged-in database user. */
+export interface Grantee {
+  readonly name: string;
+  /** The current ones: a change applies to open connections. */
+  readonly grants: Grants;
+}
+
+export function requireSpace({ name, grants }: Grantee, access: SpaceAccess, space: string): void {
+  const missing = grants.lacks(access, space);
+  if (missing !== undefined) throw accessDenied(missing, `space '${space}'`, name);
+}
+
+export function executeDenied(fn: string, user: string): ClusterError {
+  return accessDenied('Execute', `function '${fn}'`, user);
+}
+
+/** Tarantool's number and message. */
+function accessDenied(what: string, object: string, user: string): ClusterError {
+  return new ClusterError('UNAUTHORIZED', {
+    message: `${what} access to ${object} is denied for user '${user}'`,
+    protocolNumber: errorNumber.ACCESS_DENIED,
+  });
+}

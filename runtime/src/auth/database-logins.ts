@@ -1,0 +1,66 @@
+/** Checks the passwords of database users, and keeps their grants current. */
+import { hexToBytes } from '@noble/hashes/utils.js';
+import { previousPassword } from '../config/core/database-users.ts';
+import type { Clock } from '../foundation/clock.ts';
+import { chapSha1, provesHash, SALT_SIZE } from '../net/core/iproto/greeting.ts';
+import type { Acl } from './core/auth-sections.ts';
+import { type Grantee, Grants, NO_GRANTS } from './core/grants.ts';
+
+/** Checked in place of a missing hash, so that timing does not reveal which users exist. */
+const NO_HASH = '0'.repeat(40);
+const HASH = /^[0-9a-f]{40}$/;
+const NO_SALT = new Uint8Array(SALT_SIZE);
+
+export class DatabaseLogins {
+  readonly #acl: () => Acl;
+  readonly #clock: Pick<Clock, 'wallMs'>;
+
+  /** @param acl returns the same object until the config changes */
+  constructor(acl: () => Acl, clock: Pick<Clock, 'wallMs'>) {
+    this.#acl = acl;
+    this.#clock = clock;
+  }
+
+  /** The binary protocol's `chap-sha1`. */
+  byScramble(name: string, salt: Uint8Array, scramble: Uint8Array): Grantee | undefined {
+    const user = this.#acl().database_users?.find((one) => one.name === name);
+    const hashes = [user?.hash, user && previousPassword(user, this.#clock.wallMs())?.hash];
+    const proofs = hashes.map((hash = '') =>
+      provesHash(hexToBytes(HASH.test(hash) ? hash : NO_HASH), salt, scramble),
+    );
+    if (user === undefined || !proofs.includes(true)) return undefined;
+    return new LoggedIn(name, user.id, this.#acl);
+  }
+
+  byPassword(name: string, password: string): Grantee | undefined {
+    return this.byScramble(name, NO_SALT, chapSha1(password, NO_SALT));
+  }
+}
+
+/** Shared by all connections of a user. */
+const compiled = new WeakMap<object, Grants>();
+
+class LoggedIn implements Grantee {
+  readonly name: string;
+  readonly #id: string;
+  readonly #acl: () => Acl;
+  #seen: Acl | undefined;
+  #grants = NO_GRANTS;
+
+  constructor(name: string, id: string, acl: () => Acl) {
+    this.name = name;
+    this.#id = id;
+    this.#acl = acl;
+  }
+
+  get grants(): Grants {
+    const acl = this.#acl();
+    if (acl === this.#seen) return this.#grants;
+    this.#seen = acl;
+    const user = acl.database_users?.find(({ name, id }) => name === this.name && id === this.#id);
+    if (user === undefined) return (this.#grants = NO_GRANTS);
+    this.#grants = compiled.get(user) ?? new Grants(user.grants);
+    compiled.set(user, this.#grants);
+    return this.#grants;
+  }
+}

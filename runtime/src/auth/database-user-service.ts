@@ -1,0 +1,101 @@
+/** Operations on database users, independent of the transport. Each checks the caller's rights and its input. */
+import {
+  hashDatabasePassword,
+  previousPassword,
+  type StoredDatabaseUser,
+  withGrace,
+  withPasswordHash,
+} from '../config/core/database-users.ts';
+import {
+  type DatabaseUser,
+  type DatabaseUserChanges,
+  databaseUserChangesSchema,
+  type NewDatabaseUser,
+  newDatabaseUserSchema,
+} from '../contract/database-users.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import { parse } from './auth-service.ts';
+import type { AuthParts } from './authenticator.ts';
+import {
+  editableDatabaseUser,
+  editGrants,
+  requireDatabaseUser,
+  withDatabaseUser,
+  withNewDatabaseUser,
+} from './core/edit-database-users.ts';
+import { type Identity, requireRight } from './core/identity.ts';
+
+type Parts = Pick<AuthParts, 'store' | 'crypto' | 'clock'>;
+
+export class DatabaseUserService {
+  readonly #parts: Parts;
+  readonly #isSupportedEverywhere: () => boolean;
+
+  constructor(parts: Parts, isSupportedEverywhere: () => boolean) {
+    this.#parts = parts;
+    this.#isSupportedEverywhere = isSupportedEverywhere;
+  }
+
+  list(caller: Identity): readonly DatabaseUser[] {
+    requireRight(caller, 'admin', 'Listing database users');
+    return (this.#parts.store.acl.database_users ?? []).map((user) => this.#describe(user));
+  }
+
+  get(caller: Identity, name: string): DatabaseUser {
+    requireRight(caller, 'admin', 'Reading a database user');
+    return this.#describe(requireDatabaseUser(this.#parts.store.acl, name));
+  }
+
+  async add(caller: Identity, input: NewDatabaseUser): Promise<DatabaseUser> {
+    requireRight(caller, 'admin', 'Adding a database user');
+    const { name, password, grants } = parse(newDatabaseUserSchema, input);
+    if (!this.#isSupportedEverywhere()) {
+      throw new ClusterError('NOT_SUPPORTED', {
+        message:
+          'Database users can be added only when every instance runs a version that supports them. Upgrade the others first.',
+      });
+    }
+    const { store, crypto } = this.#parts;
+    const hash = hashDatabasePassword(password);
+    const user: StoredDatabaseUser = { name, id: crypto.random(12), source: 'api', grants, hash };
+    return store.editAcl(caller, `database user "${name}" was added`, (acl) => [
+      withNewDatabaseUser(acl, user),
+      this.#describe(user),
+    ]);
+  }
+
+  /** Open connections stay logged in, and get the new grants. */
+  async edit(caller: Identity, name: string, input: DatabaseUserChanges): Promise<DatabaseUser> {
+    requireRight(caller, 'admin', 'Editing a database user');
+    const { password, graceSeconds, ...changes } = parse(databaseUserChangesSchema, input);
+    const { store, clock } = this.#parts;
+    return store.editAcl(caller, `database user "${name}" was changed`, (acl) => {
+      let user = editableDatabaseUser(acl, name);
+      const nowMs = clock.wallMs();
+      const graceMs = (graceSeconds ?? 0) * 1000;
+      // An expired password must not come back with a new grace period.
+      if (previousPassword(user, nowMs) === undefined) user = withGrace(user, nowMs, 0);
+      if (password !== undefined)
+        user = withPasswordHash(user, hashDatabasePassword(password), { nowMs, graceMs });
+      if (graceSeconds !== undefined) user = withGrace(user, nowMs, graceMs);
+      user = { ...user, grants: editGrants(user.grants, changes) };
+      return [withDatabaseUser(acl, name, user), this.#describe(user)];
+    });
+  }
+
+  /** The user's open connections lose all grants. */
+  async remove(caller: Identity, name: string): Promise<DatabaseUser> {
+    requireRight(caller, 'admin', 'Removing a database user');
+    return this.#parts.store.editAcl(caller, `database user "${name}" was removed`, (acl) => [
+      withDatabaseUser(acl, name, undefined),
+      this.#describe(editableDatabaseUser(acl, name)),
+    ]);
+  }
+
+  #describe(user: StoredDatabaseUser): DatabaseUser {
+    const { name, grants, source } = user;
+    const previous = previousPassword(user, this.#parts.clock.wallMs());
+    const until = previous === undefined ? null : new Date(previous.untilMs).toISOString();
+    return { name, grants, source, previousPasswordUntil: until };
+  }
+}

@@ -1,0 +1,67 @@
+/** Database users: who may read and write spaces and call functions, over the binary protocol and `/crud`. */
+import { z } from 'zod';
+
+/** The binary protocol has these already. */
+export const BUILT_IN_DATABASE_USERS: readonly string[] = ['admin', 'guest'];
+export const DATABASE_USER_NAME = /^[A-Za-z0-9_][A-Za-z0-9_.@-]*$/;
+/** A name, or `*`. */
+export const SPACE_GRANT = /^(\*|[^*]+)$/;
+/** `<role>.<function>`, `<role>.*` or `*`. */
+export const FUNCTION_GRANT = /^(\*|[^*]+\.(\*|[^*.]+))$/;
+export const GRANTS_MAX = 256;
+export const PASSWORD_LENGTH_MAX = 1024;
+export const PASSWORD_GRACE_SECONDS_MAX = 30 * 86_400;
+
+function grantList(pattern: RegExp, rule: string): z.ZodDefault<z.ZodArray<z.ZodString>> {
+  return z.array(z.string().max(256).regex(pattern, rule)).max(GRANTS_MAX).default([]);
+}
+
+const spaces = grantList(SPACE_GRANT, 'must be the name of a space, or "*"');
+
+export const grantListsSchema = z.strictObject({
+  read: spaces,
+  write: spaces,
+  execute: grantList(FUNCTION_GRANT, 'must be <role>.<function>, <role>.* or "*"'),
+});
+export type GrantLists = z.output<typeof grantListsSchema>;
+
+const passwordSchema = z.string().min(1).max(PASSWORD_LENGTH_MAX);
+
+export const newDatabaseUserSchema = z.strictObject({
+  name: z
+    .string()
+    .max(64)
+    .regex(DATABASE_USER_NAME, 'must be letters, digits, "_", ".", "@" or "-"')
+    .refine((name) => !BUILT_IN_DATABASE_USERS.includes(name), 'is a built-in user'),
+  password: passwordSchema,
+  grants: grantListsSchema.prefault({}),
+});
+export type NewDatabaseUser = z.input<typeof newDatabaseUserSchema>;
+
+/** An absent field keeps its value. */
+export const databaseUserChangesSchema = z.strictObject({
+  password: passwordSchema.optional(),
+  /** For how long the previous password still works, from now. Default with `password`: 0. */
+  graceSeconds: z.int().min(0).max(PASSWORD_GRACE_SECONDS_MAX).optional(),
+  /** Replaces all grants. */
+  grants: grantListsSchema.optional(),
+  /** Adds grants. */
+  grant: grantListsSchema.optional(),
+  /** Removes grants, which must be written as they were granted. */
+  revoke: grantListsSchema.optional(),
+});
+export type DatabaseUserChanges = z.input<typeof databaseUserChangesSchema>;
+
+export const databaseUserSchema = z.object({
+  name: z.string(),
+  grants: z.object({
+    read: z.array(z.string()),
+    write: z.array(z.string()),
+    execute: z.array(z.string()),
+  }),
+  /** Users from `spec.users` cannot be changed through the admin API. */
+  source: z.enum(['api', 'manifest']),
+  /** ISO 8601: until then the previous password works too. */
+  previousPasswordUntil: z.string().nullable(),
+});
+export type DatabaseUser = z.infer<typeof databaseUserSchema>;

@@ -1,0 +1,34 @@
+/** Which grant each `crud.*` function needs. One that is not listed needs the execute grant. */
+import {
+  executeDenied,
+  type Grantee,
+  requireSpace,
+  type SpaceAccess,
+} from '../../auth/core/grants.ts';
+
+const FUNCTIONS: Readonly<Record<SpaceAccess | 'none', readonly string[]>> = {
+  read: ['get', 'select', 'explain', 'count', 'min', 'max', 'len'],
+  write: [
+    ...['insert', 'replace', 'upsert'].flatMap((verb) =>
+      ['', '_object', '_many', '_object_many'].map((suffix) => verb + suffix),
+    ),
+    'truncate',
+  ],
+  change: ['update', 'delete'],
+  // These return no stored rows. Clients need the first two before any other call.
+  none: ['schema', 'routes', 'cut_rows', 'cut_objects', 'unflatten_rows'],
+};
+
+const ACCESS = new Map(
+  Object.entries(FUNCTIONS).flatMap(([access, names]) =>
+    names.map((name) => [name, access as SpaceAccess | 'none'] as const),
+  ),
+);
+
+/** @param space the function's first argument, as the caller gave it */
+export function requireCrudAccess(user: Grantee, fn: string, space: unknown): void {
+  const access = ACCESS.get(fn);
+  if (access === 'none') return;
+  if (access !== undefined) requireSpace(user, access, typeof space === 'string' ? space : '');
+  else if (!user.grants.mayExecute(`crud.${fn}`)) throw executeDenied(`crud.${fn}`, user.name);
+}

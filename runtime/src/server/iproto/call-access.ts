@@ -1,0 +1,40 @@
+/** Which role a function name refers to, and who may call it. */
+import { executeDenied, requireSpace } from '../../auth/core/grants.ts';
+import { CRUD_ROUTER } from '../../built-in-roles/crud-router.ts';
+import { DDL_MANAGER } from '../../built-in-roles/ddl-manager.ts';
+import { resolveRole } from '../../contract/role-aliases.ts';
+import { requireCrudAccess } from '../../crud/functions/crud-access.ts';
+import { CRUD_STORAGE } from '../../crud/router/storage-calls.ts';
+import { viewId } from '../../storage/core/spaces/schema-views.ts';
+import { parseBoxSpaceCall } from './box-space-calls.ts';
+import type { SessionUser } from './iproto-users.ts';
+
+/** Modules that clients know from Tarantool, whose functions belong to a role here. */
+const roleOfModule: ReadonlyMap<string, string> = new Map([
+  ['ddl', DDL_MANAGER],
+  ['crud', CRUD_ROUTER],
+]);
+
+export function roleOf(name: string): string {
+  const module = name.slice(0, name.lastIndexOf('.'));
+  return roleOfModule.get(module) ?? module;
+}
+
+/** Throws Tarantool's access-denied error. A built-in function has several names, which need the same grant. */
+export function requireCall(user: SessionUser, name: string, firstArgument: () => unknown): void {
+  if (user.isPeer) return;
+  const ofSpace = parseBoxSpaceCall(name);
+  // Everybody may read the schema.
+  if (ofSpace !== undefined && viewId(ofSpace.space) !== undefined) return;
+  const role = resolveRole(roleOf(name), []);
+  // Storages trust the router that calls them to have checked the grants.
+  if (!user.mayCall || role === CRUD_STORAGE) throw executeDenied(name, user.name);
+  if (ofSpace !== undefined) {
+    const isRead = ['select', 'count', 'len'].includes(ofSpace.method);
+    return requireSpace(user, isRead ? 'read' : 'write', ofSpace.space);
+  }
+  const fn = name.slice(name.lastIndexOf('.') + 1);
+  if (role === CRUD_ROUTER) return requireCrudAccess(user, fn, firstArgument());
+  if (!user.grants.mayExecute(role === DDL_MANAGER ? `ddl.${fn}` : name))
+    throw executeDenied(name, user.name);
+}
