@@ -1,3 +1,4 @@
+export * from './admin-functions.ts';
 export * from './capabilities.ts';
 export * from './cluster-config.ts';
 export * from './config-files.ts';

@@ -190,6 +190,11 @@ const catalog = {
     message: 'A role failed.',
     hint: 'The message includes the error of the role. See the instance logs for details.',
   },
+  WRITE_IN_READ_CALL: {
+    status: 500,
+    message: 'A function that was called for reading tried to write.',
+    hint: 'The write was not applied. Call the function with `callrw` or `mapCallrw`, or set the instance option `callro_writes`.',
+  },
   ANSWER_NOT_SENT: {
     status: 500,
     message: 'The result of the function is too large or cannot be encoded.',

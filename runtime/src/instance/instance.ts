@@ -6,6 +6,7 @@
 
 import type { FastifyPluginAsync } from 'fastify';
 import { z } from 'zod';
+import { AdminFunctions } from '../admin/admin-functions.ts';
 import { buildAdminApi } from '../admin/admin-service.ts';
 import { ClusterAdmin } from '../admin/cluster/cluster-admin.ts';
 import { type InstanceReport, REPORT_METHOD } from '../admin/cluster/core/instance-report.ts';
@@ -51,6 +52,7 @@ import type { AnyRole } from '../roles/api/define-role.ts';
 import type { RoleHost } from '../roles/role-host.ts';
 import { orderMigrations } from '../schema/migrations/core/order-migrations.ts';
 import { HttpListener } from '../server/adapters/http-listener.ts';
+import { adminFunctionRoutes } from '../server/http/admin-function-routes.ts';
 import { adminRoutes } from '../server/http/admin-routes.ts';
 import { type Auth, authRoutes, cartridgeSessionRoutes } from '../server/http/auth/auth-routes.ts';
 import { configRoutes } from '../server/http/config-routes.ts';
@@ -202,6 +204,7 @@ export class Instance {
       name: this.#settings.instanceName,
       options: options.application ?? new Map(),
       roles: options.roles,
+      allowsCallroWrites: this.#settings.callroWrites,
       logger: this.#logger,
       peers: new BinaryPeers(this.#links.calls, keepsEncodings),
       links: this.#links.calls,
@@ -429,6 +432,7 @@ export class Instance {
       reporter: this.#held,
       onOpen: () => this.#openBinaryPort(replicaSet),
       onWritableChange: () => {
+        this.#roles.leadershipChanged();
         this.#lifecycle.leadershipChanged();
         if (!replicaSet.isWritable) return;
         const topology = topologyOf(this.#config.active);
@@ -545,6 +549,7 @@ export class Instance {
       eventRoutes(admin.events),
       repairRoutes(admin),
       reloadRoutes(() => this.#reload.run()),
+      adminFunctionRoutes(new AdminFunctions(this.#roles)),
       internalRoutes(this.#internalCalls),
       schemaRoutes(this.#services),
       graphqlRoutes({

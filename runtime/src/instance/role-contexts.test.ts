@@ -87,6 +87,7 @@ class Fixture {
         logger: silentLogger,
         signal: new AbortController().signal,
         registerHttp: () => undefined,
+        services: {} as RoleContext['services'],
       },
     );
   }

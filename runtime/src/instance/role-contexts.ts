@@ -4,7 +4,9 @@ import type { ConfigPatch } from '../contract/two-phase.ts';
 import { crudContext } from '../crud/router/crud-context.ts';
 import type { CrudRouter } from '../crud/router/crud-router.ts';
 import { ClusterError } from '../foundation/errors.ts';
+import { traced } from '../net/core/remote-stack.ts';
 import type { RoleContext, RpcCallOptions } from '../roles/api/role-context.ts';
+import { roleClient } from '../roles/api/typed-role.ts';
 import { withSpaces } from '../roles/api/typed-space.ts';
 import type { RoleScope } from '../roles/role-host.ts';
 import { keyWarner, unknownSpaceKeys } from '../roles/unknown-keys.ts';
@@ -51,6 +53,8 @@ export function makeRoleContext(options: RoleContextOptions, scope: RoleScope): 
     underWay.set(key, running);
     return running;
   };
+  const rpcCall: RoleContext['rpc']['call'] = (role, fn, args, call = {}) =>
+    traced(options.rpcCall(role, fn, args, call));
   return {
     instance: options.instance,
     logger: scope.logger,
@@ -68,7 +72,11 @@ export function makeRoleContext(options: RoleContextOptions, scope: RoleScope): 
       requireLeader('once', options);
       await once(key, fn);
     },
-    rpc: { call: (role, fn, args, call = {}) => options.rpcCall(role, fn, args, call) },
+    rpc: {
+      call: rpcCall,
+      of: (role, call) => roleClient(role, (fn, args) => rpcCall(role.name, fn, args, call)),
+    },
+    services: scope.services,
     vshard: makeVshard(options.router),
     crud: withSpaces(crudContext(options.crud)),
     schema: {

@@ -3,6 +3,7 @@
 import { builtInRoles, VSHARD_STORAGE } from '../built-in-roles/built-in-roles.ts';
 import { CRUD_ROUTER, crudRouter } from '../built-in-roles/crud-router.ts';
 import { ddlManager } from '../built-in-roles/ddl-manager.ts';
+import { EXPIRATION, expirationRole } from '../built-in-roles/expiration/expiration.ts';
 import type { ConfigService } from '../config/config-service.ts';
 import { topologyOf, vshardGroupsOf } from '../config/core/read-sections.ts';
 import type { MigrationsOverview } from '../contract/migrations.ts';
@@ -38,6 +39,7 @@ export interface RoleServicesOptions {
   readonly name: string;
   readonly options: ReadonlyMap<string, OptionValue>;
   readonly roles: readonly AnyRole[];
+  readonly allowsCallroWrites: boolean;
   readonly logger: Logger;
   readonly peers: Peers;
   readonly links: Links;
@@ -141,7 +143,14 @@ export class RoleServices {
         crudRouter({ crud, routes: crudRoutes({ crud }) }),
         ...options.metrics.roles,
         ...roles,
+        // An application's own role of that name takes its place.
+        ...(roles.some(({ name }) => name === EXPIRATION)
+          ? []
+          : [expirationRole(() => systemClock.wallMs())]),
       ],
+      name: options.name,
+      allowsCallroWrites: options.allowsCallroWrites,
+      isWritable: () => replicaSet()?.isWritable === true,
       clock: systemClock,
       logger,
       onApplied: () => buckets()?.leadershipChanged(),

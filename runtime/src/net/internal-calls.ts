@@ -6,6 +6,7 @@ import { ClusterError, renderError } from '../foundation/errors.ts';
 import type { Logger } from '../foundation/logger.ts';
 import { decodeLent, encodeInternal, type InternalAnswer } from './core/internal-codec.ts';
 import { keepEncodings } from './core/keep-encodings.ts';
+import { stackToSend } from './core/remote-stack.ts';
 import { type InternalHandlers, PeerError } from './peers.ts';
 
 export interface InternalCallsOptions {
@@ -61,7 +62,8 @@ export class InternalCalls {
       const answer = error instanceof ZodError ? malformed(error) : asClusterError(error);
       if (answer.code === 'INTERNAL')
         logger.error({ error, method }, 'an internal call failed unexpectedly');
-      return { ok: false, error: renderError(answer) };
+      const stack = stackToSend(answer);
+      return { ok: false, error: { ...renderError(answer), ...(stack && { stack }) } };
     }
   }
 }

@@ -15,9 +15,12 @@ import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { Logger } from '../foundation/logger.ts';
 import { within } from '../foundation/within.ts';
+import { markOrigin } from '../net/core/remote-stack.ts';
 import { PeerError } from '../net/peers.ts';
 import type { AnyRole, RoleDefinition, RoleFunction, RoleOptions } from './api/define-role.ts';
 import type { RoleContext } from './api/role-context.ts';
+import type { Services } from './api/typed-role.ts';
+import { checkDefinitions } from './check-definitions.ts';
 import {
   enabledRoles,
   type ListedRole,
@@ -25,9 +28,12 @@ import {
   orderRoles,
   type RoleDeclaration,
 } from './core/order-roles.ts';
+import { LeaderTasks } from './leader-tasks.ts';
 import { runPatchHooks } from './patch-hooks.ts';
+import { readOnlyContexts } from './read-only-context.ts';
 import { RoleCallbacks, STOP_LIMIT_MS } from './role-callbacks.ts';
 import { roleIssues } from './role-issues.ts';
+import { ServiceRegistry } from './service-registry.ts';
 import { keyWarner, unknownRoleKeys } from './unknown-keys.ts';
 import { parseSection, validateRole } from './validate-role.ts';
 
@@ -36,15 +42,22 @@ export interface RoleScope {
   readonly logger: Logger;
   readonly signal: AbortSignal;
   readonly registerHttp: (plugin: FastifyPluginAsync) => void;
+  readonly services: Services;
 }
 
 export interface RoleHostOptions {
   readonly roles: readonly AnyRole[];
+  /** Of the instance, for stack traces. */
+  readonly name?: string;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly makeContext: (scope: RoleScope) => RoleContext;
   /** All roles have been applied; `appliedAsLeader` may have changed. */
   readonly onApplied?: () => void;
+  /** Tasks run only while this is true. Default: as in the last `apply`. */
+  readonly isWritable?: () => boolean;
+  /** Functions that are called for reading may write. Default false. */
+  readonly allowsCallroWrites?: boolean;
 }
 
 export interface RoleGoal {
@@ -75,6 +88,9 @@ interface RunningRole {
   readonly context: RoleContext;
   readonly abort: AbortController;
   readonly plugins: readonly FastifyPluginAsync[];
+  readonly tasks: LeaderTasks;
+  /** By function name, made at its first call for reading. */
+  readonly readOnly: Map<string, RoleFunction>;
 }
 
 export class RoleHost {
@@ -92,6 +108,8 @@ export class RoleHost {
   readonly #failed = new Set<string>();
   /** Roles whose `init` read `isLeader` and found it false. */
   readonly #startedAsFollower = new Set<string>();
+  readonly #services = new ServiceRegistry(this);
+  #sections: Sections = {};
   #isLeader = false;
   #appliedAsLeader = false;
   #isStopping = false;
@@ -100,6 +118,7 @@ export class RoleHost {
     this.#options = options;
     this.#callbacks = new RoleCallbacks(options.clock, options.logger);
     const roles = options.roles as readonly RoleDefinition[];
+    checkDefinitions(roles);
     keyWarner(options.logger)(roles.flatMap(unknownRoleKeys));
     this.#declarations = roles.map((role) => ({
       name: role.name,
@@ -135,7 +154,8 @@ export class RoleHost {
 
   issues(): readonly Issue[] {
     const own = this.activeRoles.flatMap(({ role, context }) => roleIssues(role, context));
-    return [...this.#callbacks.issues(), ...own];
+    const ofTasks = [...this.#running.values()].flatMap(({ tasks }) => tasks.issues());
+    return [...this.#callbacks.issues(), ...own, ...ofTasks];
   }
 
   /** The running roles with their contexts, in order. */
@@ -179,6 +199,7 @@ export class RoleHost {
   rpcFunction(
     name: string,
     fn: string,
+    mode: 'read' | 'write' = 'write',
   ): { readonly call: RoleFunction; readonly context: RoleContext } {
     const role = this.resolve(name);
     const running = this.#running.get(role);
@@ -194,12 +215,27 @@ export class RoleHost {
         message: `Role "${role}" has no function "${fn}".`,
       });
     }
-    return { call: this.#tellingErrors(role, fn, call), context: running.context };
+    const { context, readOnly } = running;
+    if (mode === 'write' || this.#options.allowsCallroWrites === true)
+      return { call: this.#tellingErrors(role, fn, call), context };
+    let reading = readOnly.get(fn);
+    if (reading === undefined) {
+      const restrict = readOnlyContexts(context, `${role}.${fn}`);
+      reading = this.#tellingErrors(role, fn, (own, ...args) => call(restrict(own), ...args));
+      readOnly.set(fn, reading);
+    }
+    return { call: reading, context };
+  }
+
+  /** Tasks stop at once when the instance no longer leads: `apply` may have to wait for a role. */
+  leadershipChanged(): void {
+    for (const { tasks } of this.#running.values()) tasks.update();
   }
 
   /** What a function throws is meant for its callers, who may be on other instances. */
   #tellingErrors(role: string, fn: string, call: RoleFunction): RoleFunction {
     const fail = (error: unknown): never => {
+      markOrigin(error, `${role}.${fn} on ${this.#options.name ?? 'an instance'}, called by`);
       if (error instanceof ClusterError || error instanceof PeerError) throw error;
       this.#options.logger.warn({ role, fn, error }, 'a function of a role failed');
       const message = error instanceof Error ? error.message : String(error);
@@ -268,6 +304,8 @@ export class RoleHost {
     const wanted = this.enabled(goal.asked);
     this.#wanted = wanted;
     this.#isLeader = goal.isLeader;
+    this.#sections = goal.sections;
+    this.leadershipChanged();
     if (!goal.isLeader) this.#appliedAsLeader = false;
     let firstError: Error | undefined;
     for (const name of this.#order.toReversed()) {
@@ -328,11 +366,13 @@ export class RoleHost {
       if (signal.aborted) return undefined;
       if (goal.isLeader && this.#startedAsFollower.delete(name))
         this.#options.logger.warn({ role: name }, INIT_MISSED_LEADERSHIP);
+      const { isLeader } = goal;
+      const hasUse = role.applyConfig !== undefined || role.tasks !== undefined;
+      const config = hasUse ? parseSection(role, goal.sections) : undefined;
       await this.#callbacks.run({ role: name, callback: 'applyConfig', signal }, () =>
-        role.applyConfig?.(running.context, parseSection(role, goal.sections), {
-          isLeader: goal.isLeader,
-        }),
+        role.applyConfig?.(running.context, config, { isLeader }),
       );
+      running.tasks.applied(config, isLeader);
       this.#failed.delete(name);
       return undefined;
     } catch (thrown) {
@@ -351,6 +391,7 @@ export class RoleHost {
       role: role.name,
       logger: this.#options.logger.child({ role: role.name }),
       signal: abort.signal,
+      services: this.#services.forRole(role.name, abort.signal),
       registerHttp: (plugin) => {
         if (!isStarting) throw new ClusterError('STATE_FORBIDS', { message: REGISTERS_LATE });
         plugins.push(plugin);
@@ -360,18 +401,39 @@ export class RoleHost {
     this.#aborts.set(role.name, abort);
     try {
       await this.#callbacks.run({ role: role.name, callback: 'init', signal }, () =>
-        role.init?.(context, this.#initOptions(role.name, isLeader)),
+        this.#init(role, context, isLeader),
       );
     } catch (error) {
+      this.#services.stopped(role.name);
       this.#aborts.delete(role.name);
       abort.abort(new Error(`role "${role.name}" failed to start`));
       throw error;
     } finally {
       isStarting = false;
     }
-    const running = { context, abort, plugins };
+    const tasks = this.#tasksOf(role, context);
+    const running = { context, abort, plugins, tasks, readOnly: new Map<string, RoleFunction>() };
     this.#running.set(role.name, running);
     return running;
+  }
+
+  async #init(role: RoleDefinition, context: RoleContext, isLeader: boolean): Promise<void> {
+    await role.init?.(context, this.#initOptions(role.name, isLeader));
+    const service = await role.service?.(context);
+    if (!context.signal.aborted) this.#services.started(role.name, service);
+  }
+
+  #tasksOf({ name, tasks = {} }: RoleDefinition, context: RoleContext): LeaderTasks {
+    const { clock, logger, isWritable } = this.#options;
+    return new LeaderTasks({
+      role: name,
+      tasks,
+      context,
+      clock,
+      logger,
+      isWritable: () => this.#isLeader && isWritable?.() !== false,
+      scrub: (error) => scrubError(error, this.#sections),
+    });
   }
 
   #initOptions(name: string, isLeader: boolean): RoleOptions {
@@ -394,12 +456,15 @@ export class RoleHost {
     this.#aborts.delete(name);
     const { clock, logger } = this.#options;
     try {
+      if (!(await within(clock, STOP_LIMIT_MS, running.tasks.ended())))
+        logger.error({ role: name }, 'a task of a role does not stop; it is waited for no longer');
       const stopping = this.#stopOf(name, running.context);
       if (!(await within(clock, STOP_LIMIT_MS, stopping)))
         logger.error({ role: name }, 'a role does not stop; it is waited for no longer');
     } catch (error) {
       logger.error({ role: name, error }, 'a role failed to stop');
     }
+    this.#services.stopped(name);
   }
 
   async #stopOf(name: string, context: RoleContext): Promise<void> {

@@ -2,9 +2,11 @@
 import type { Logger } from '../foundation/logger.ts';
 import { didYouMean } from '../foundation/suggest.ts';
 import type { PartOptions } from '../storage/core/spaces/space-definition.ts';
+import type { AdminFunction } from './api/admin-function.ts';
 import type { Migration } from './api/define-migration.ts';
 import type { RoleDefinition } from './api/define-role.ts';
 import type { FieldDeclaration, IndexDeclaration } from './api/define-space.ts';
+import type { RoleTask } from './api/role-task.ts';
 import type { SpaceDefinition } from './api/space-definition.ts';
 
 /** The keys of `T` as a list; the compiler rejects a missing or an extra one. */
@@ -25,9 +27,14 @@ const ROLE_KEYS = keysOf<RoleDefinition>({
   applyConfig: 0,
   stop: 0,
   rpc: 0,
+  service: 0,
+  tasks: 0,
+  admin: 0,
   getIssues: 0,
   graphql: 0,
 });
+const TASK_KEYS = keysOf<RoleTask>({ everyMs: 0, run: 0 });
+const ADMIN_KEYS = keysOf<AdminFunction>({ usage: 0, args: 0, call: 0 });
 const MIGRATION_KEYS = keysOf<Migration>({ name: 0, up: 0 });
 const SPACE_KEYS = keysOf<SpaceDefinition>({
   name: 0,
@@ -56,8 +63,17 @@ export function unknownKeys(place: string, given: unknown, known: readonly strin
     .map((key) => `${place}: unknown key "${key}" is ignored${didYouMean(key, known)}`);
 }
 
-export function unknownRoleKeys(role: Pick<RoleDefinition, 'name'>): string[] {
-  return unknownKeys(`role "${role.name}"`, role, ROLE_KEYS);
+export function unknownRoleKeys(role: Pick<RoleDefinition, 'name' | 'tasks' | 'admin'>): string[] {
+  const place = `role "${role.name}"`;
+  return [
+    ...unknownKeys(place, role, ROLE_KEYS),
+    ...Object.entries(role.tasks ?? {}).flatMap(([name, task]) =>
+      unknownKeys(`${place}, task "${name}"`, task, TASK_KEYS),
+    ),
+    ...Object.entries(role.admin ?? {}).flatMap(([name, fn]) =>
+      unknownKeys(`${place}, admin function "${name}"`, fn, ADMIN_KEYS),
+    ),
+  ];
 }
 
 export function unknownMigrationKeys(migration: Migration): string[] {

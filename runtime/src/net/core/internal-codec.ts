@@ -4,6 +4,7 @@ import { addExtension, Packr } from 'msgpackr';
 import { ClusterError, isErrorCode } from '../../foundation/errors.ts';
 import { decodeRemembering } from './msgpack/decode-remembering.ts';
 import { extensionType } from './msgpack/extension.ts';
+import { attachRemoteStack } from './remote-stack.ts';
 import { DateTime, dateTimeBytes, dateTimeFromBytes } from './values/datetime.ts';
 import { Decimal, decimalBytes, decimalFromBytes } from './values/decimal.ts';
 import { EncodedValue } from './values/encoded-value.ts';
@@ -59,6 +60,8 @@ interface InternalError {
   readonly code: string;
   readonly message: string;
   readonly field?: string | null;
+  /** Of an error in a role's function. Version 0.1.0 ignores it. */
+  readonly stack?: string | null;
   readonly details?: Readonly<Record<string, unknown>> | null;
 }
 
@@ -69,10 +72,12 @@ export function isInternalAnswer(decoded: unknown): decoded is InternalAnswer {
 /** The value; a refusal is thrown as the peer has it. */
 export function openAnswer(answer: InternalAnswer): unknown {
   if (answer.ok) return answer.value;
-  const { code, message, field, details } = answer.error;
-  throw new ClusterError(isErrorCode(code) ? code : 'INTERNAL', {
+  const { code, message, field, details, stack } = answer.error;
+  const error = new ClusterError(isErrorCode(code) ? code : 'INTERNAL', {
     message,
     ...(field === undefined || field === null ? {} : { field }),
     ...(details === undefined || details === null ? {} : { details }),
   });
+  if (typeof stack === 'string') attachRemoteStack(error, stack);
+  throw error;
 }

@@ -7,8 +7,11 @@
  */
 import type { z } from 'zod';
 import type { Sections } from '../../contract/cluster-config.ts';
+import type { AdminFunction } from './admin-function.ts';
 import type { RoleContext } from './role-context.ts';
 import type { RoleGraphql } from './role-graphql.ts';
+import type { RoleTask } from './role-task.ts';
+import type { RoleTypes } from './typed-role.ts';
 
 export interface RoleIssue {
   readonly message: string;
@@ -26,7 +29,13 @@ export interface RoleOptions {
 /** A function of a role that peers and routers may call; arguments and result must fit MessagePack. */
 export type RoleFunction = (context: RoleContext, ...args: never[]) => unknown;
 
-export interface RoleDefinition<Config = unknown> {
+type RoleFunctions = Readonly<Record<string, RoleFunction>>;
+
+export interface RoleDefinition<
+  Config = unknown,
+  Rpc extends RoleFunctions = RoleFunctions,
+  Service = unknown,
+> {
   /** Unique among the roles given to `runCluster`. */
   readonly name: string;
   /** Name of its config section. Default: the role's name. */
@@ -75,7 +84,13 @@ export interface RoleDefinition<Config = unknown> {
    */
   stop?(context: RoleContext, options: RoleOptions): Promise<void> | void;
   /** Functions that other instances call by `rpc.call` or, with a bucket, by `vshard.callrw` and `callro`. */
-  readonly rpc?: Readonly<Record<string, RoleFunction>>;
+  readonly rpc?: Rpc;
+  /** Creates the object that other roles of this instance get from `context.services`. Called after `init`. */
+  service?(context: RoleContext): Promise<Service> | Service;
+  /** Background work for the leader, by name. It starts after `applyConfig`. */
+  readonly tasks?: Readonly<Record<string, RoleTask<NoInfer<Config>>>>;
+  /** Functions for `tonearm admin`, by a name that no other role uses. */
+  readonly admin?: Readonly<Record<string, AdminFunction>>;
   /** Problems to list among the instance's issues. Called for every status request, so it must be quick. */
   getIssues?(context: RoleContext): readonly RoleIssue[];
   readonly graphql?: RoleGraphql;
@@ -84,8 +99,15 @@ export interface RoleDefinition<Config = unknown> {
 /** A role of any config type, as `runCluster` takes it: the type of its config is its own affair. */
 export type AnyRole = RoleDefinition<never>;
 
+/** A role that carries the types of its functions and its service. */
+export type Role<Rpc, Service> = AnyRole & RoleTypes<Rpc, Service>;
+
 /** Types a role's definition and checks its names. */
-export function defineRole<Config = unknown>(definition: RoleDefinition<Config>): AnyRole {
+export function defineRole<
+  Config = unknown,
+  Rpc extends RoleFunctions = RoleFunctions,
+  Service = unknown,
+>(definition: RoleDefinition<Config, Rpc, Service>): Role<Rpc, Service> {
   if (!/^[A-Za-z0-9_][A-Za-z0-9_.-]*$/.test(definition.name)) {
     throw new TypeError(
       `role name ${JSON.stringify(definition.name)} may only have letters, digits, "_", "-" and "."`,

@@ -3,6 +3,12 @@ export { callerOf, needs } from '../../auth/route-rights.ts';
 export { ClusterError, type ErrorCode } from '../../foundation/errors.ts';
 export { DateTime } from '../../net/core/values/datetime.ts';
 export { Decimal, decimal } from '../../net/core/values/decimal.ts';
+export {
+  type AdminArgument,
+  type AdminCall,
+  type AdminFunction,
+  defineAdminFunction,
+} from './admin-function.ts';
 export type {
   Crud,
   CrudCondition,
@@ -21,6 +27,7 @@ export {
 export {
   type AnyRole,
   defineRole,
+  type Role,
   type RoleDefinition,
   type RoleFunction,
   type RoleIssue,
@@ -41,11 +48,14 @@ export type {
   SelectRowsOptions,
   Space,
   SpaceDefinition,
+  SpaceDescription,
   SpaceRow,
   WriteRowOptions,
 } from './role-context.ts';
 export type { GraphqlField, GraphqlResolver, RoleGraphql } from './role-graphql.ts';
+export type { RoleTask, TaskRun } from './role-task.ts';
 export type { ConditionOf, KeyOf, NewRowOf, OperationOf, RowOf } from './row-types.ts';
+export type { RoleClient, RoleTypes, Services } from './typed-role.ts';
 export type { TypedSpace } from './typed-space.ts';
 export type {
   BucketKey,

@@ -3,9 +3,11 @@ import type { FastifyPluginAsync } from 'fastify';
 import type { Json } from '../../contract/json.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import type { IteratorType, UpdateOperation } from '../../storage/core/engine.ts';
+import type { FieldType } from '../../storage/core/spaces/field-types.ts';
 import type { Crud } from './crud.ts';
 import type { Metrics } from './metrics.ts';
 import type { SpaceDefinition } from './space-definition.ts';
+import type { RoleClient, RoleTypes, Services } from './typed-role.ts';
 import type { TypedSpaces } from './typed-space.ts';
 import type { CallOptions, Vshard } from './vshard.ts';
 
@@ -25,6 +27,8 @@ export interface SelectRowsOptions {
   readonly key?: readonly unknown[];
   /** Default 1000: what is beyond is left out. `Number.POSITIVE_INFINITY` gives all. */
   readonly limit?: number;
+  /** The last row of the previous page. The page starts after its place in the index, even if it has been deleted. */
+  readonly after?: SpaceRow;
 }
 
 export type SpaceRow = Readonly<Record<string, unknown>>;
@@ -50,6 +54,24 @@ export interface Space {
   get(key: readonly unknown[], index?: string): Promise<SpaceRow | undefined>;
   select(options?: SelectRowsOptions): Promise<readonly SpaceRow[]>;
   count(): Promise<number>;
+  /** Undefined if the space does not exist on this instance. */
+  describe(): Promise<SpaceDescription | undefined>;
+}
+
+export interface SpaceDescription {
+  readonly name: string;
+  readonly format: readonly {
+    readonly name: string;
+    readonly type: FieldType;
+    readonly isNullable: boolean;
+  }[];
+  /** The first is the primary index. */
+  readonly indexes: readonly {
+    readonly name: string;
+    readonly type: 'tree' | 'hash';
+    readonly unique: boolean;
+    readonly parts: readonly { readonly field: string; readonly isNullable: boolean }[];
+  }[];
 }
 
 /** Rows of all spaces here within one step, in which nobody else reads or writes. */
@@ -134,7 +156,10 @@ export interface RoleContext {
       args: readonly unknown[],
       options?: RpcCallOptions,
     ): Promise<unknown>;
+    /** The functions of a role, typed from its definition. Each runs as with `call`. */
+    of<Rpc>(role: RoleTypes<Rpc>, options?: RpcCallOptions): RoleClient<Rpc>;
   };
+  readonly services: Services;
   readonly vshard: Vshard;
   /** Rows of sharded spaces, wherever they are; their storages need the role `crud-storage`. */
   readonly crud: Crud & TypedSpaces;

@@ -1,4 +1,5 @@
 /** Calls to the replica sets that have buckets (`docs/internals/sharding.md`). */
+import { type RoleClient, type RoleTypes, roleClient } from './typed-role.ts';
 
 export interface CallOptions {
   /**
@@ -53,6 +54,13 @@ export interface Vshard {
     args: readonly unknown[],
     options?: CallOptions,
   ): Promise<unknown>;
+  /** The functions of a role, typed from its definition. Each runs as with `call`. */
+  of<Rpc>(
+    role: RoleTypes<Rpc>,
+    bucketId: number,
+    mode: CallMode['mode'] | CallMode,
+    options?: CallOptions,
+  ): RoleClient<Rpc>;
   /** On the leader that has the bucket. Not repeated once it may have been executed. */
   readonly callrw: CallBucket;
   /** The same for functions that only read: repeated until it succeeds or the time is up. It sees every write. */
@@ -90,6 +98,11 @@ export interface Vshard {
   info(): Promise<RouterInfo>;
   /** The same for another group of replica sets. */
   group(name: string): Vshard;
+}
+
+export function typedBucketCalls(call: Vshard['call']): Vshard['of'] {
+  return (role, bucketId, mode, options) =>
+    roleClient(role, (fn, args) => call(bucketId, mode, `${role.name}.${fn}`, args, options));
 }
 
 export interface RouterInfo {

@@ -26,6 +26,23 @@ const RECORDED_FIELDS = [
   'role',
 ];
 
+type Report = (error?: string) => void;
+
+/** Requests whose outcome is known only after the response has begun. */
+const late = new WeakMap<FastifyRequest, Promise<string | undefined>>();
+
+/** For a streamed response: the request is recorded when the returned function is called. */
+export function reportLate(request: FastifyRequest): Report {
+  let report: Report = () => undefined;
+  late.set(
+    request,
+    new Promise((resolve) => {
+      report = resolve;
+    }),
+  );
+  return report;
+}
+
 /** Applies to the routes that are registered afterwards. */
 export function auditRequests(scope: FastifyInstance, events: Pick<Events, 'audit'>): void {
   const codes = new WeakMap<FastifyRequest, string>();
@@ -46,7 +63,11 @@ export function auditRequests(scope: FastifyInstance, events: Pick<Events, 'audi
     if (role !== null && !isDryRun) {
       const action = `${request.method} ${request.url.split('?', 1)[0]}`;
       const error = statusCode < 400 ? undefined : (codes.get(request) ?? `HTTP ${statusCode}`);
-      events.audit({ actor, action, details: detailsOf(body) }, error);
+      const record: Report = (code) =>
+        events.audit({ actor, action, details: detailsOf(body) }, code);
+      const outcome = late.get(request);
+      if (outcome === undefined) record(error);
+      else void outcome.then(record);
     }
     done();
   };

@@ -251,7 +251,7 @@ export class BucketService {
       this.#requireLeader(call.replicaSetUuid);
       if (call.hold !== undefined) this.#holds.require(call.hold);
       if (call.bucketId !== 0) this.#requireBucket(call.bucketId, call.mode);
-      return this.#options.roles().rpcFunction(call.role, call.fn);
+      return this.#options.roles().rpcFunction(call.role, call.fn, call.mode);
     } catch (error) {
       throw thrownBefore(error);
     }

@@ -10,7 +10,7 @@ import { atomic, createSpace, openSpace, type SpaceStorage } from '../spaces/spa
 
 const ACT = Symbol('act');
 
-type Reaching = 'rpc' | 'vshard' | 'crud' | 'schema';
+type Reaching = 'rpc' | 'vshard' | 'crud' | 'schema' | 'services';
 
 interface Acting {
   /** Counts a deed, and gives the context to do it with. */
@@ -26,6 +26,8 @@ const REACHING: Record<Reaching, PropertyDescriptor> = {
   vshard: counted('vshard'),
   crud: counted('crud'),
   schema: counted('schema'),
+  // A service writes with the context of its own role.
+  services: counted('services'),
 };
 
 function counted(part: Reaching): PropertyDescriptor {

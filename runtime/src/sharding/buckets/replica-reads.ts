@@ -58,7 +58,7 @@ export class ReplicaReads {
     try {
       this.#requireCopy(read.replicaSetUuid);
       this.#requireBucket(read.bucketId);
-      return roles().rpcFunction(read.role, read.fn);
+      return roles().rpcFunction(read.role, read.fn, 'read');
     } catch (error) {
       throw thrownBefore(error);
     }

@@ -1,11 +1,13 @@
 /** What roles use of the router: names and defaults of the ancestor's calls. */
 import { ClusterError } from '../../foundation/errors.ts';
-import type {
-  BucketKey,
-  CallMode,
-  CallOptions,
-  MapWriteOptions,
-  Vshard,
+import { traced } from '../../net/core/remote-stack.ts';
+import {
+  type BucketKey,
+  type CallMode,
+  type CallOptions,
+  type MapWriteOptions,
+  typedBucketCalls,
+  type Vshard,
 } from '../../roles/api/vshard.ts';
 import { DEFAULT_GROUP, requireBuckets } from '../buckets/bucket-call.ts';
 import { bucketIdMpCrc32, bucketIdStrCrc32 } from '../core/bucket-id.ts';
@@ -25,10 +27,14 @@ export function makeVshard(router: RouterService, group = DEFAULT_GROUP): Vshard
     async (bucketId, fn, args, options) => {
       const { mode, preferReplica = false, balance = false } = how;
       const request = { group, bucketId, args, ...named(fn), timeoutMs: timeoutOf(options) };
-      return mode === 'read' && (preferReplica || balance)
-        ? router.readReplica(request, { preferReplica, balance })
-        : router.call({ ...request, mode });
+      return traced(
+        mode === 'read' && (preferReplica || balance)
+          ? router.readReplica(request, { preferReplica, balance })
+          : router.call({ ...request, mode }),
+      );
     };
+  const call: Vshard['call'] = async (bucketId, mode, ...rest) =>
+    calling(typeof mode === 'string' ? { mode } : mode)(bucketId, ...rest);
   const strCrc32 = (key: BucketKey): number => bucketIdStrCrc32(key, requireBuckets(router, group));
   const routes = (): BucketRoutes | undefined => {
     const known = router.routes.of(group);
@@ -42,23 +48,25 @@ export function makeVshard(router: RouterService, group = DEFAULT_GROUP): Vshard
     bucketId: strCrc32,
     bucketIdStrCrc32: strCrc32,
     bucketIdMpCrc32: (key) => bucketIdMpCrc32(key, requireBuckets(router, group)),
-    call: async (bucketId, mode, ...call) =>
-      calling(typeof mode === 'string' ? { mode } : mode)(bucketId, ...call),
+    call,
+    of: typedBucketCalls(call),
     callrw: calling({ mode: 'write' }),
     callro: calling({ mode: 'read' }),
     callbro: calling({ mode: 'read', balance: true }),
     callre: calling({ mode: 'read', preferReplica: true }),
     callbre: calling({ mode: 'read', preferReplica: true, balance: true }),
     mapCallro: async (fn, args, options) =>
-      router.whole.read({ group, args, ...named(fn), timeoutMs: timeoutOf(options) }),
+      traced(router.whole.read({ group, args, ...named(fn), timeoutMs: timeoutOf(options) })),
     mapCallrw: async (fn, args, options) =>
-      router.wholeWrites.write({
-        group,
-        args,
-        ...bucketsOf(options?.bucketIds),
-        ...named(fn),
-        timeoutMs: timeoutOf(options),
-      }),
+      traced(
+        router.wholeWrites.write({
+          group,
+          args,
+          ...bucketsOf(options?.bucketIds),
+          ...named(fn),
+          timeoutMs: timeoutOf(options),
+        }),
+      ),
     route: (bucketId) => routes()?.ownerOf(bucketId),
     routeAll: () => routes()?.owners() ?? new Map<string, number>(),
     info: () => describeRouter(router, group),

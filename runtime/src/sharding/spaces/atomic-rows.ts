@@ -2,7 +2,12 @@
 
 import { ClusterError } from '../../foundation/errors.ts';
 import { exactItem, rememberFields } from '../../net/core/values/remembered.ts';
-import type { AtomicRows, SelectRowsOptions, SpaceRow } from '../../roles/api/role-context.ts';
+import type {
+  AtomicRows,
+  SelectRowsOptions,
+  SpaceDescription,
+  SpaceRow,
+} from '../../roles/api/role-context.ts';
 import type { Reader, Transaction, UpdateOperation } from '../../storage/core/engine.ts';
 import type { SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
 
@@ -60,10 +65,30 @@ export function getRow(
 export function selectRows(
   reader: Reader,
   name: string,
-  { key = [], limit = SELECT_LIMIT_DEFAULT, ...rest }: SelectRowsOptions = {},
+  { key = [], limit = SELECT_LIMIT_DEFAULT, after, ...rest }: SelectRowsOptions = {},
 ): readonly SpaceRow[] {
   const space = requireSpace(reader, name);
-  return reader.select(name, key, { ...rest, limit }).map((tuple) => toRow(space, tuple));
+  const options = { ...rest, limit, ...(after && { after: toTuple(space, after) }) };
+  return reader.select(name, key, options).map((tuple) => toRow(space, tuple));
+}
+
+export function describeSpace(reader: Reader, name: string): SpaceDescription | undefined {
+  const space = reader.space(name);
+  if (space === undefined) return undefined;
+  const { format } = space;
+  return {
+    name,
+    format: format.map(({ name, type, isNullable }) => ({ name, type, isNullable })),
+    indexes: space.indexes.map(({ name, type, unique, parts }) => ({
+      name,
+      type: type ?? 'tree',
+      unique,
+      parts: parts.map(({ field, isNullable }) => ({
+        field: format[field]?.name ?? String(field + 1),
+        isNullable,
+      })),
+    })),
+  };
 }
 
 export function requireSpace(reader: Reader, name: string): SpaceDefinition {

@@ -17,7 +17,7 @@ import {
   shardingOf,
   storeSharding,
 } from '../core/space-sharding.ts';
-import { getRow, requireSpace, selectRows, TransactionRows } from './atomic-rows.ts';
+import { describeSpace, getRow, requireSpace, selectRows, TransactionRows } from './atomic-rows.ts';
 
 /** What roles need of the storage service. */
 export interface SpaceStorage {
@@ -51,6 +51,7 @@ export function openSpace(storage: SpaceStorage, name: string): Space {
     get: (key, index) => storage.read((reader) => getRow(reader, name, key, index)),
     select: (options) => storage.read((reader) => selectRows(reader, name, options)),
     count: () => storage.read((reader) => reader.count(name)),
+    describe: () => storage.read((reader) => describeSpace(reader, name)),
   };
 }
 

@@ -144,6 +144,12 @@ export const optionDefinitions = {
     default: 10_000,
     description: 'Maximum number of binary protocol connections, including those from peers.',
   },
+  callro_writes: {
+    type: 'boolean',
+    default: false,
+    description:
+      'Let functions write when they are [called for reading](role-api.md#calls-by-bucket), as version 0.1.0 did. A retry can repeat such a write.',
+  },
   otel_tracing: {
     type: 'boolean',
     default: false,
@@ -201,6 +207,7 @@ export interface InstanceOptions {
   readonly memoryBytes: number;
   readonly guestAccess: GuestAccess;
   readonly connectionsLimit: number;
+  readonly callroWrites: boolean;
   readonly otelTracing: boolean;
   readonly rolesReloadAllowed: boolean;
   readonly snapshots: {
@@ -279,6 +286,7 @@ export function buildInstanceOptions(
     memoryBytes: readRowMemory(given, memoryLimitBytes),
     guestAccess: readOneOf('guest_access', read.text('guest_access'), ['none', 'read', 'write']),
     connectionsLimit: readAtLeast(read, 'connections_limit', 1),
+    callroWrites: read.flag('callro_writes'),
     otelTracing: read.flag('otel_tracing'),
     rolesReloadAllowed: read.flag('roles_reload_allowed'),
     snapshots: {

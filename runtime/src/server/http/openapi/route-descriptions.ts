@@ -2,6 +2,12 @@
 
 import { z } from 'zod';
 import {
+  adminCallRequestSchema,
+  adminCallResultSchema,
+  adminFunctionSchema,
+  adminFunctionsSchema,
+} from '../../../contract/admin-functions.ts';
+import {
   clusterConfigSchema,
   configVersionSchema,
   failoverSchema,
@@ -103,6 +109,15 @@ export const routeDescriptions: Readonly<Record<string, readonly [string, Detail
   'GET /admin/status': [
     'Get the state of this instance',
     { query: { extended: '`true` adds memory and capabilities.' }, result: instanceStatusSchema },
+  ],
+  'GET /admin/functions': [
+    'List the admin functions of the roles on this instance',
+    { result: adminFunctionsSchema },
+  ],
+  'GET /admin/functions/:name': ['Describe an admin function', { result: adminFunctionSchema }],
+  'POST /admin/functions/:name': [
+    'Call an admin function',
+    { body: adminCallRequestSchema, result: adminCallResultSchema },
   ],
   'GET /admin/roles': ["List the application's roles"],
   'POST /admin/roles/reload': ["Reload this instance's roles", { result: reloadResultSchema }],

@@ -1,0 +1,90 @@
+import assert from 'node:assert/strict';
+import { it } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { DateTime, defineRole, type RoleContext } from '../../roles/api/index.ts';
+import { OneInstance } from '../../testing/one-instance.ts';
+
+const HOUR_MS = 3_600_000;
+const byTime = { name: 'at', parts: ['at'], unique: false };
+const cases = [
+  {
+    name: 'indexed',
+    type: 'unsigned',
+    indexes: [byTime],
+    rule: {},
+    at: (ms: number) => Math.floor(ms / 1000),
+  },
+  {
+    name: 'scanned',
+    type: 'number',
+    indexes: [],
+    rule: { unit: 'milliseconds' },
+    at: (ms: number) => ms + 0.5,
+  },
+  {
+    name: 'hashed',
+    type: 'integer',
+    indexes: [],
+    rule: { unit: 'milliseconds' },
+    at: (ms: number) => ms,
+  },
+  {
+    name: 'on_disk',
+    type: 'datetime',
+    indexes: [byTime],
+    rule: { ttl: 7200 },
+    at: (ms: number) => DateTime.fromDate(new Date(ms - 2 * HOUR_MS)),
+  },
+] as const;
+
+async function until(holds: () => Promise<boolean>): Promise<void> {
+  while (!(await holds())) await sleep(10);
+}
+
+it('deletes expired rows and no others, and reports a rule that does not fit', {
+  timeout: 60_000,
+}, async () => {
+  let context!: RoleContext;
+  const app = defineRole({ name: 'app', init: (own) => void (context = own) });
+  await using one = await OneInstance.start([app], ['app', 'expiration']);
+  for (const { name, type, indexes, at } of cases) {
+    await context.createSpace({
+      name,
+      engine: name === 'on_disk' ? 'disk' : 'memory',
+      format: [
+        { name: 'id', type: 'unsigned' },
+        { name: 'bucket_id', type: 'unsigned' },
+        { name: 'at', type, isNullable: true },
+      ],
+      indexes: [
+        { name: 'primary', parts: ['id'], type: name === 'hashed' ? 'hash' : 'tree' },
+        { name: 'bucket_id', parts: ['bucket_id'], unique: false },
+        ...indexes,
+      ],
+    });
+    const times = [at(Date.now() - HOUR_MS), at(Date.now() + HOUR_MS), null];
+    await context.atomic((rows) => {
+      for (let id = 0; id < 90; id++)
+        rows.insert(name, { id, bucket_id: 1 + (id % 30), at: times[id % 3] });
+    });
+  }
+  const spaces = Object.fromEntries(
+    cases.map(({ name, rule }) => [name, { field: 'at', ...rule }]),
+  );
+  const section = { interval: 3600, batch_size: 7, spaces: { absent: { field: 'at' }, ...spaces } };
+  assert.equal((await one.patch({ expiration: { ...section, interval: 0.01 } })).status, 200);
+  for (const { name } of cases) {
+    await until(async () => (await context.space(name).count()) <= 60);
+    const left = await context.space(name).select();
+    assert.deepEqual([left.length, left.filter(({ id }) => Number(id) % 3 === 0)], [60, []], name);
+  }
+
+  const invalid = await one.patch({
+    expiration: { spaces: { indexed: { field: 'at', ttl: -1 } } },
+  });
+  assert.match(JSON.stringify(invalid.body), /expiration\.spaces\.indexed\.ttl/);
+  await one.patch({ expiration: { interval: 0.01, spaces: { indexed: { field: 'when' } } } });
+  await until(async () =>
+    (await one.status()).issues.some(({ message }) => message.includes('has no field "when"')),
+  );
+});

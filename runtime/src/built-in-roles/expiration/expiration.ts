@@ -1,0 +1,74 @@
+/** The role `expiration`, which deletes rows after a time to live. This folder uses only the public role API. */
+import { z } from 'zod';
+import { type AnyRole, defineRole, type RoleContext, type TaskRun } from '../../roles/api/index.ts';
+import { sweep } from './sweep.ts';
+
+export const EXPIRATION = 'expiration';
+
+const configSchema = z
+  .strictObject({
+    /** Seconds between two sweeps. */
+    interval: z.number().positive().default(10),
+    /** Rows of one transaction. */
+    batch_size: z.int().min(1).max(10_000).default(500),
+    spaces: z
+      .record(
+        z.string().regex(/^[^_]/, 'is a system space'),
+        z.strictObject({
+          field: z.string().min(1),
+          /** Seconds after the time in the field. */
+          ttl: z.number().min(0).max(1e10).default(0),
+          /** Of a numeric field, counted from 1970. */
+          unit: z.enum(['seconds', 'milliseconds']).default('seconds'),
+        }),
+      )
+      .default({}),
+  })
+  .prefault({});
+
+type Config = z.infer<typeof configSchema>;
+
+export function expirationRole(nowMs: () => number): AnyRole {
+  return defineRole<Config>({
+    name: EXPIRATION,
+    config: configSchema,
+    tasks: {
+      sweep: {
+        everyMs: ({ interval }) => interval * 1000,
+        async run(context, run) {
+          const faults: string[] = [];
+          for (const space of Object.keys(run.config.spaces)) {
+            await expire(context, run, { space, nowMs: nowMs() }).catch((error: unknown) => {
+              run.signal.throwIfAborted();
+              faults.push(
+                `space "${space}": ${error instanceof Error ? error.message : String(error)}`,
+              );
+            });
+          }
+          if (faults.length > 0) throw new Error(faults.join('; '));
+        },
+      },
+    },
+  });
+}
+
+async function expire(
+  context: RoleContext,
+  run: TaskRun<Config>,
+  { space, nowMs }: { readonly space: string; readonly nowMs: number },
+): Promise<void> {
+  const rule = run.config.spaces[space];
+  if (rule === undefined) return;
+  const deleted = context.metrics.counter({
+    name: 'expiration_deleted_rows_total',
+    help: 'Rows deleted by the expiration role.',
+    labelNames: ['space'],
+  });
+  const cutoffMs = nowMs - rule.ttl * 1000;
+  for await (const count of sweep(context, { ...rule, space, cutoffMs }, run.config.batch_size)) {
+    deleted.inc({ space }, count);
+    await run.sleep(0);
+    // A rule that was removed or relaxed meanwhile must delete nothing more.
+    if (JSON.stringify(run.config.spaces[space]) !== JSON.stringify(rule)) return;
+  }
+}

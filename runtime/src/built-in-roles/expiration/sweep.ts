@@ -1,0 +1,94 @@
+/** One pass over a space that deletes its expired rows. Each batch is read and deleted in one transaction, so a renewed row stays. */
+import {
+  type AtomicRows,
+  ClusterError,
+  DateTime,
+  Decimal,
+  type RoleContext,
+  type SelectRowsOptions,
+  type SpaceDescription,
+  type SpaceRow,
+} from '../../roles/api/index.ts';
+
+export interface Rule {
+  readonly space: string;
+  readonly field: string;
+  readonly unit: 'seconds' | 'milliseconds';
+  /** Rows with this time or an earlier one have expired. */
+  readonly cutoffMs: number;
+}
+
+interface Plan extends Rule {
+  readonly primaryKey: readonly string[];
+  /** Along an index that starts with the field, the first live row ends the pass. Undefined: the whole space is read. */
+  readonly range: SelectRowsOptions | undefined;
+}
+
+const TIME_TYPES = ['unsigned', 'integer', 'number', 'double', 'decimal', 'datetime'];
+
+/** Yields the number of rows that each batch has deleted. */
+export async function* sweep(
+  context: RoleContext,
+  rule: Rule,
+  limit: number,
+): AsyncGenerator<number> {
+  const description = await context.space(rule.space).describe();
+  // The role may also run on replica sets that do not have this space.
+  if (description === undefined) return;
+  const plan = planOf(rule, description);
+  let after: SpaceRow | undefined;
+  do {
+    const page = { ...plan.range, limit, ...(after && { after }) };
+    const batch = await context.atomic((rows) => {
+      const found = rows.select(plan.space, page);
+      const expired = found.filter((row) => timeMsOf(row[plan.field], plan) <= plan.cutoffMs);
+      const isLast = found.length < limit || (plan.range !== undefined && hasLiveEnd(found, plan));
+      const deleted = expired.filter((row) => remove(rows, plan, row)).length;
+      return { deleted, last: isLast ? undefined : found.at(-1) };
+    });
+    after = batch.last;
+    yield batch.deleted;
+  } while (after !== undefined);
+}
+
+function planOf(rule: Rule, { format, indexes }: SpaceDescription): Plan {
+  const field = format.find(({ name }) => name === rule.field);
+  if (field === undefined) throw new Error(`it has no field "${rule.field}"`);
+  if (!TIME_TYPES.includes(field.type))
+    throw new Error(`"${rule.field}" has the type ${field.type}, not a number or a datetime`);
+  const index = indexes.find(
+    ({ type, parts }) => type === 'tree' && parts[0]?.field === rule.field,
+  );
+  const behindNulls = { iterator: 'GT', key: [null] } as const;
+  return {
+    ...rule,
+    primaryKey: indexes[0]?.parts.map((part) => part.field) ?? [],
+    range: index && { index: index.name, ...(index.parts[0]?.isNullable === true && behindNulls) },
+  };
+}
+
+function hasLiveEnd(found: readonly SpaceRow[], plan: Plan): boolean {
+  return timeMsOf(found.at(-1)?.[plan.field], plan) > plan.cutoffMs;
+}
+
+/** NaN, which never expires, for null. */
+function timeMsOf(value: unknown, { unit }: Rule): number {
+  if (value instanceof DateTime) return value.toDate().getTime();
+  const isNumeric =
+    typeof value === 'number' || typeof value === 'bigint' || value instanceof Decimal;
+  return isNumeric ? Number(value.toString()) * (unit === 'seconds' ? 1000 : 1) : Number.NaN;
+}
+
+/** A row whose bucket is moving is left to a later pass, here or on its next replica set. */
+function remove(rows: AtomicRows, { space, primaryKey }: Plan, row: SpaceRow): boolean {
+  try {
+    return rows.delete(
+      space,
+      primaryKey.map((field) => row[field]),
+    );
+  } catch (error) {
+    const code = error instanceof ClusterError ? error.code : undefined;
+    if (code === 'BUCKET_MOVING' || code === 'WRONG_BUCKET') return false;
+    throw error;
+  }
+}

@@ -1,0 +1,50 @@
+/**
+ * Carries the stack of an error in a role's function to the instance that called it.
+ *
+ * It travels beside the error's public fields, between instances only, so it never reaches an HTTP client.
+ */
+
+const STACK_LENGTH_MAX = 16 * 1024;
+const CAUSES_MAX = 8;
+
+/** Where an error left a role's function. */
+const origins = new WeakMap<object, string>();
+/** Errors from other instances that do not have the caller's frames yet. */
+const received = new WeakSet<object>();
+
+export function markOrigin(error: unknown, origin: string): void {
+  if (error instanceof Error) origins.set(error, origin);
+}
+
+/** Undefined unless the error, or a cause of it, comes from a role's function. */
+export function stackToSend(error: unknown): string | undefined {
+  let at = error;
+  for (let depth = 0; at instanceof Error && depth < CAUSES_MAX; depth++) {
+    const origin = origins.get(at);
+    if (origin !== undefined)
+      return `${framesOf(at).slice(0, STACK_LENGTH_MAX)}\n    --- ${origin}`;
+    at = at.cause;
+  }
+  return undefined;
+}
+
+export function attachRemoteStack(error: Error, frames: string): void {
+  received.add(error);
+  error.stack = `${error.name}: ${error.message}\n${frames}`;
+}
+
+/** Adds the caller's frames to a remote stack. After an `await`, V8 lists the async functions that wait for the result. */
+export async function traced<T>(call: Promise<T>): Promise<T> {
+  try {
+    return await call;
+  } catch (error) {
+    if (error instanceof Error && received.delete(error))
+      error.stack = `${error.stack}\n${framesOf(new Error())}`;
+    throw error;
+  }
+}
+
+function framesOf({ stack = '' }: Error): string {
+  const first = stack.indexOf('\n    at ');
+  return first === -1 ? '' : stack.slice(first + 1);
+}

@@ -1,0 +1,23 @@
+/** Background work that runs only on the leader of each replica set that has the role. */
+import type { RoleContext } from './role-context.ts';
+
+export interface TaskRun<Config = unknown> {
+  /** Aborts when this instance stops leading or the role stops. The run must end then. */
+  readonly signal: AbortSignal;
+  /** The role's current config. */
+  readonly config: Config;
+  /** Rejects when `signal` aborts. `sleep(0)` lets waiting requests run. */
+  readonly sleep: (delayMs: number) => Promise<void>;
+}
+
+/** A method, so that roles with different configs stay comparable. */
+interface Interval<Config> {
+  of(config: Config): number;
+}
+
+export interface RoleTask<Config = unknown> {
+  /** The pause between the end of a run and the next. Without it, the task runs once each time the instance becomes leader. */
+  readonly everyMs?: number | Interval<Config>['of'];
+  /** A run that throws is logged, listed among the instance's issues and retried with a backoff. */
+  run(context: RoleContext, run: TaskRun<Config>): Promise<void> | void;
+}

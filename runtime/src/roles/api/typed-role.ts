@@ -1,0 +1,44 @@
+/** The types that callers get from a role's definition. */
+
+/** Never set at run time. `object` keeps roles with different functions assignable to each other. */
+export interface RoleTypes<Rpc = unknown, Service = unknown> {
+  readonly name: string;
+  readonly rpc?: object;
+  readonly '~types'?: { readonly rpc: Rpc; readonly service: Service } | object;
+}
+
+/** MessagePack has no `undefined`: a function that returns nothing gives null. */
+type Received<Result> = undefined extends Result ? NonNullable<Defined<Result>> | null : Result;
+
+// eslint-disable-next-line @typescript-eslint/no-invalid-void-type
+type Defined<Result> = Exclude<Result, void>;
+
+/** The `rpc` functions of a role, without their context parameter. */
+export type RoleClient<Rpc> = {
+  readonly [Name in keyof Rpc]: Rpc[Name] extends (
+    context: never,
+    ...args: infer Args
+  ) => infer Result
+    ? (...args: Args) => Promise<unknown extends Result ? unknown : Received<Awaited<Result>>>
+    : never;
+};
+
+export function roleClient<Rpc>(
+  role: RoleTypes<Rpc>,
+  call: (fn: string, args: readonly unknown[]) => Promise<unknown>,
+): RoleClient<Rpc> {
+  const functions = Object.keys(role.rpc ?? {}).map(
+    (fn) => [fn, (...args: readonly unknown[]) => call(fn, args)] as const,
+  );
+  return Object.fromEntries(functions) as RoleClient<Rpc>;
+}
+
+/** Objects that the roles of one instance share. Look a service up when you use it: a reload replaces it. */
+export interface Services {
+  /** The `service` of a role, or undefined unless the role runs on this instance. */
+  get<Service>(role: RoleTypes<unknown, Service>): Service | undefined;
+  /** By the name of a role, or a name given to `set`. */
+  get(name: string): unknown;
+  /** Registers an object until this role stops. `undefined` removes it. Throws if another role owns the name. */
+  set(name: string, service: unknown): void;
+}

@@ -1,0 +1,50 @@
+/** Checks the admin functions and tasks that roles declare. Node runs TypeScript without checking types. */
+import type { AdminFunctionInfo } from '../contract/admin-functions.ts';
+import type { AdminFunction } from './api/admin-function.ts';
+import type { RoleDefinition } from './api/define-role.ts';
+import { faultOfDeclaration } from './core/admin-arguments.ts';
+
+export function describeAdminFunction(
+  role: string,
+  name: string,
+  { usage, args = {} }: Partial<AdminFunction>,
+): AdminFunctionInfo {
+  return {
+    name,
+    role,
+    usage: usage ?? '',
+    args: Object.entries(args).map(([arg, { type, usage = '', required = false }]) => ({
+      name: arg,
+      type,
+      usage,
+      required,
+    })),
+  };
+}
+
+/** Throws a `TypeError` for the first mistake. */
+export function checkDefinitions(roles: readonly RoleDefinition[]): void {
+  const owners = new Map<string, string>();
+  for (const role of roles) {
+    for (const [name, fn] of Object.entries(role.admin ?? {})) {
+      const owner = owners.get(name);
+      const fault =
+        owner === undefined
+          ? (lacks(fn, 'call') ?? faultOfDeclaration(describeAdminFunction(role.name, name, fn)))
+          : `role "${owner}" has one with the same name`;
+      if (fault !== undefined)
+        throw new TypeError(`role "${role.name}", admin function "${name}": ${fault}`);
+      owners.set(name, role.name);
+    }
+    for (const [name, task] of Object.entries(role.tasks ?? {})) {
+      const fault = lacks(task, 'run');
+      if (fault !== undefined) throw new TypeError(`role "${role.name}", task "${name}": ${fault}`);
+    }
+  }
+}
+
+function lacks(definition: unknown, method: string): string | undefined {
+  const isObject = typeof definition === 'object' && definition !== null;
+  if (isObject && typeof Reflect.get(definition, method) === 'function') return undefined;
+  return `it must be an object with the function "${method}"`;
+}

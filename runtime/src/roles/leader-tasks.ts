@@ -1,0 +1,156 @@
+/**
+ * Runs the background tasks of one started role while the instance leads and the role is applied as leader.
+ *
+ * Runs of one task never overlap: after a leader change, the next waits until the aborted one has ended.
+ */
+import type { Issue } from '../contract/instance-status.ts';
+import type { Clock } from '../foundation/clock.ts';
+import type { Logger } from '../foundation/logger.ts';
+import { WakeUp } from '../foundation/wake-up.ts';
+import type { RoleContext } from './api/role-context.ts';
+import type { RoleTask } from './api/role-task.ts';
+
+export interface LeaderTasksOptions {
+  readonly role: string;
+  readonly tasks: Readonly<Record<string, RoleTask>>;
+  readonly context: RoleContext;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly isWritable: () => boolean;
+  /** Removes secrets from what a task has thrown. */
+  readonly scrub: (error: unknown) => unknown;
+}
+
+const RETRY_MS = 500;
+const RETRY_MS_MAX = 30_000;
+/** Timers overflow after 24 days. */
+const SLEEP_MS_MAX = 3_600_000;
+
+interface Slot {
+  readonly name: string;
+  readonly task: RoleTask;
+  readonly wakeUp: WakeUp;
+  ended: Promise<void>;
+  failure: string | undefined;
+}
+
+export class LeaderTasks {
+  readonly #options: LeaderTasksOptions;
+  readonly #slots: readonly Slot[];
+  #applied = { config: undefined as unknown, isLeader: false };
+  #term: AbortController | undefined;
+
+  constructor(options: LeaderTasksOptions) {
+    this.#options = options;
+    this.#slots = Object.entries(options.tasks).map(([name, task]) => ({
+      name,
+      task,
+      wakeUp: new WakeUp(options.clock),
+      ended: Promise.resolve(),
+      failure: undefined,
+    }));
+    if (this.#slots.length > 0)
+      options.context.signal.addEventListener('abort', () => this.update(), { once: true });
+  }
+
+  applied(config: unknown, isLeader: boolean): void {
+    this.#applied = { config, isLeader };
+    this.update();
+    for (const { wakeUp } of this.#slots) wakeUp.wake();
+  }
+
+  /** Starts or aborts the tasks, after leadership may have changed. */
+  update(): void {
+    if (this.#slots.length === 0) return;
+    const { context, isWritable } = this.#options;
+    if (!this.#applied.isLeader || !isWritable() || context.signal.aborted) {
+      this.#term?.abort(new Error('this instance no longer leads, or the role stops'));
+      this.#term = undefined;
+    } else if (this.#term === undefined) {
+      this.#term = new AbortController();
+      const { signal } = this.#term;
+      for (const slot of this.#slots) slot.ended = slot.ended.then(() => this.#loop(slot, signal));
+    }
+  }
+
+  /** Resolves when the aborted runs have ended. */
+  async ended(): Promise<void> {
+    await Promise.all(this.#slots.map(({ ended }) => ended));
+  }
+
+  issues(): readonly Issue[] {
+    const { role } = this.#options;
+    return this.#slots.flatMap(({ name, failure }) => {
+      const message = `Task "${name}" of role "${role}" failed and is retried: ${failure}`;
+      return failure === undefined ? [] : [{ level: 'warning', topic: role, message }];
+    });
+  }
+
+  async #loop(slot: Slot, signal: AbortSignal): Promise<void> {
+    let failures = 0;
+    while (!signal.aborted) {
+      try {
+        await this.#run(slot, signal);
+        slot.failure = undefined;
+        failures = 0;
+        if (slot.task.everyMs === undefined) return;
+        await this.#pause(slot, () => this.#intervalMs(slot.task), signal);
+      } catch (error) {
+        const delayMs = Math.min(RETRY_MS * 2 ** failures++, RETRY_MS_MAX);
+        this.#failed(slot, error, signal);
+        await slot.wakeUp.sleep(delayMs, signal);
+      }
+    }
+    slot.failure = undefined;
+  }
+
+  async #run(slot: Slot, signal: AbortSignal): Promise<void> {
+    const { context, clock } = this.#options;
+    const config = (): unknown => this.#applied.config;
+    // A task without an interval may run for the whole term: its last failure must not be listed that long.
+    const recovered = new AbortController();
+    if (slot.failure !== undefined && slot.task.everyMs === undefined) {
+      clock.sleep(RETRY_MS_MAX, recovered.signal).then(
+        () => (slot.failure = undefined),
+        () => undefined,
+      );
+    }
+    try {
+      await slot.task.run(
+        { ...context, signal },
+        {
+          signal,
+          sleep: (delayMs) => clock.sleep(delayMs, signal),
+          get config() {
+            return config();
+          },
+        },
+      );
+    } finally {
+      recovered.abort('the run has ended');
+    }
+  }
+
+  /** A config change wakes it, so that a new interval takes effect at once. */
+  async #pause(slot: Slot, intervalMs: () => number, signal: AbortSignal): Promise<void> {
+    const { clock } = this.#options;
+    const fromMs = clock.monotonicMs();
+    const leftMs = (): number => fromMs + intervalMs() - clock.monotonicMs();
+    do await slot.wakeUp.sleep(Math.min(leftMs(), SLEEP_MS_MAX), signal);
+    while (!signal.aborted && leftMs() > 0);
+  }
+
+  #intervalMs({ everyMs }: RoleTask): number {
+    const intervalMs = typeof everyMs === 'function' ? everyMs(this.#applied.config) : everyMs;
+    if (typeof intervalMs === 'number' && intervalMs >= 0) return intervalMs;
+    throw new TypeError(`everyMs must be a number of at least 0, not ${String(intervalMs)}`);
+  }
+
+  #failed(slot: Slot, thrown: unknown, signal: AbortSignal): void {
+    if (signal.aborted) return;
+    const { role, logger, scrub } = this.#options;
+    const error = scrub(thrown);
+    slot.failure = error instanceof Error ? error.message : String(error);
+    logger.error({ role, task: slot.name, error }, 'a task of a role failed');
+  }
+}

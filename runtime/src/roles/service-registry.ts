@@ -1,0 +1,51 @@
+/** The objects that the roles of one instance share. An entry ends with the role that registered it. */
+import type { RoleTypes, Services } from './api/typed-role.ts';
+
+interface Entry {
+  readonly owner: string;
+  readonly service: unknown;
+}
+
+export interface RoleNames {
+  /** Resolves an alias. */
+  resolve(name: string): string;
+  readonly knownRoles: readonly string[];
+}
+
+export class ServiceRegistry {
+  readonly #entries = new Map<string, Entry>();
+  readonly #roles: RoleNames;
+
+  constructor(roles: RoleNames) {
+    this.#roles = roles;
+  }
+
+  /** What a role sees. After `signal` has aborted it cannot replace the entries of its next start. */
+  forRole(owner: string, signal: AbortSignal): Services {
+    const get = (wanted: string | RoleTypes): unknown => {
+      const name = typeof wanted === 'string' ? wanted : wanted.name;
+      return (this.#entries.get(name) ?? this.#entries.get(this.#roles.resolve(name)))?.service;
+    };
+    const set = (name: string, service: unknown): void => {
+      if (!signal.aborted) this.set(owner, name, service);
+    };
+    return { get, set };
+  }
+
+  set(owner: string, name: string, service: unknown): void {
+    const holder = this.#roles.knownRoles.includes(name) ? name : this.#entries.get(name)?.owner;
+    if (holder !== undefined && holder !== owner)
+      throw new TypeError(`the service name "${name}" belongs to role "${holder}"`);
+    if (service === undefined) this.#entries.delete(name);
+    else this.#entries.set(name, { owner, service });
+  }
+
+  /** A role without a service is registered as an empty object, so that others can tell that it runs. */
+  started(role: string, service: unknown): void {
+    this.set(role, role, service ?? this.#entries.get(role)?.service ?? {});
+  }
+
+  stopped(role: string): void {
+    for (const [name, { owner }] of this.#entries) if (owner === role) this.#entries.delete(name);
+  }
+}
