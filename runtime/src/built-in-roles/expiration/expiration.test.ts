@@ -8,7 +8,7 @@ const HOUR_MS = 3_600_000;
 const byTime = { name: 'at', parts: ['at'], unique: false };
 const cases = [
   {
-    name: 'indexed',
+    name: 'on_disk',
     type: 'unsigned',
     indexes: [byTime],
     rule: {},
@@ -29,7 +29,7 @@ const cases = [
     at: (ms: number) => ms,
   },
   {
-    name: 'on_disk',
+    name: 'dated',
     type: 'datetime',
     indexes: [byTime],
     rule: { ttl: 7200 },
@@ -44,9 +44,15 @@ async function until(holds: () => Promise<boolean>): Promise<void> {
 it('deletes expired rows and no others, and reports a rule that does not fit', {
   timeout: 60_000,
 }, async () => {
-  let context!: RoleContext;
-  const app = defineRole({ name: 'app', init: (own) => void (context = own) });
+  const leading = Promise.withResolvers<RoleContext>();
+  const app = defineRole({
+    name: 'app',
+    applyConfig(own, _config, { isLeader }) {
+      if (isLeader) leading.resolve(own);
+    },
+  });
   await using one = await OneInstance.start([app], ['app', 'expiration']);
+  const context = await leading.promise;
   for (const { name, type, indexes, at } of cases) {
     await context.createSpace({
       name,
@@ -80,10 +86,10 @@ it('deletes expired rows and no others, and reports a rule that does not fit', {
   }
 
   const invalid = await one.patch({
-    expiration: { spaces: { indexed: { field: 'at', ttl: -1 } } },
+    expiration: { spaces: { on_disk: { field: 'at', ttl: -1 } } },
   });
-  assert.match(JSON.stringify(invalid.body), /expiration\.spaces\.indexed\.ttl/);
-  await one.patch({ expiration: { interval: 0.01, spaces: { indexed: { field: 'when' } } } });
+  assert.match(JSON.stringify(invalid.body), /expiration\.spaces\.on_disk\.ttl/);
+  await one.patch({ expiration: { interval: 0.01, spaces: { on_disk: { field: 'when' } } } });
   await until(async () =>
     (await one.status()).issues.some(({ message }) => message.includes('has no field "when"')),
   );
