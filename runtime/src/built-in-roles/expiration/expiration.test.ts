@@ -44,15 +44,16 @@ async function until(holds: () => Promise<boolean>): Promise<void> {
 it('deletes expired rows and no others, and reports a rule that does not fit', {
   timeout: 60_000,
 }, async () => {
-  const leading = Promise.withResolvers<RoleContext>();
+  const leading: RoleContext[] = [];
   const app = defineRole({
     name: 'app',
     applyConfig(own, _config, { isLeader }) {
-      if (isLeader) leading.resolve(own);
+      if (isLeader) leading.push(own);
     },
   });
   await using one = await OneInstance.start([app], ['app', 'expiration']);
-  const context = await leading.promise;
+  await until(async () => leading.length > 0);
+  const context = leading[0]!;
   for (const { name, type, indexes, at } of cases) {
     await context.createSpace({
       name,
