@@ -198,7 +198,6 @@ describe('the metrics of an instance', () => {
     [{ 'global-labels': { 'a-b': 'x' } }, '.global-labels.a-b'],
     [{ exclude: ['slabs'] }, '.exclude[0]'],
     [{ metrics: { export: [] } }, '.metrics'],
-    ['text', ''],
   ] as const) {
     it(`reject the section ${JSON.stringify(section)}`, async () => {
       const { body } = await one.patch({ metrics: section });
@@ -238,10 +237,18 @@ describe('a `metrics` section from before the built-in role', () => {
     ({ meta: { version }, sections: { metrics } }) as unknown as ClusterConfig;
 
   it('blocks neither joins nor other changes, though it is invalid', () => {
-    assert.equal(service().validate(config(7, 'on'), undefined), undefined);
-    assert.equal(service().validate(config(8, 'on'), config(7, 'on')), undefined);
-    assert.equal(service().validate(config(8, 'off'), config(7, 'on'))?.code, 'CONFIG_INVALID');
-    assert.equal(service().validate(config(1, 'on'), undefined)?.code, 'CONFIG_INVALID');
+    const [on, off] = [{ export: 'on' }, { export: 'off' }];
+    assert.equal(service().validate(config(7, on), undefined), undefined);
+    assert.equal(service().validate(config(8, on), config(7, on)), undefined);
+    assert.equal(service().validate(config(8, off), config(7, on))?.code, 'CONFIG_INVALID');
+    assert.equal(service().validate(config(1, on), undefined)?.code, 'CONFIG_INVALID');
+  });
+
+  it("can be created and changed if it is not in Cartridge's format", () => {
+    for (const section of ['off', true, 15, ['orders'], { enabled: true, interval: 5 }]) {
+      assert.equal(service().validate(config(1, section), undefined), undefined);
+      assert.equal(service().validate(config(8, section), config(7, 'on')), undefined);
+    }
   });
 
   it('stays with an application role of that name', async () => {

@@ -83,10 +83,12 @@ export class MetricsService {
 
   /**
    * Checks the section only when a commit changes it. Version 0.1.0 stored any section, and an invalid one must not
-   * keep an instance from starting or joining, or block other changes.
+   * keep an instance from starting or joining, or block other changes. A section that is not a map was never meant for
+   * this role, so it stays with the application that reads it.
    */
   validate(next: ClusterConfig, previous: ClusterConfig | undefined): Refusal | undefined {
     const section = next.sections[METRICS_SECTION];
+    if (typeof section !== 'object' || Array.isArray(section)) return undefined;
     const isChanged =
       previous === undefined
         ? next.meta.version === 1
