@@ -149,6 +149,20 @@ describe('clients of Tarantool', () => {
     await assert.rejects(call(storage, 'box.space._bucket:truncate'), /belongs to the runtime/);
   });
 
+  it('can roll back as many rows as rollback_rows_max allows', async () => {
+    const rows = Array.from({ length: 100_001 }, (_, at) => [1_000_000 + at, null, 'a']);
+    const options = { rollback_on_error: true, noreturn: true, timeout: 60 };
+    const send = async (): Promise<Value | undefined> =>
+      (await call(router, 'crud.insert_many', 'things', rows, options))[1];
+    assert.partialDeepStrictEqual(await send(), [{ field: 'rollback_on_error' }]);
+    const { status } = await cluster.patch(cluster.router, {
+      crud: { rollback_rows_max: 200_000 },
+    });
+    assert.equal(status, 200);
+    assert.equal(await send(), null);
+    assert.equal((await crud('get', 1_100_000)).rows.length, 1);
+  });
+
   it('are refused a bucket that does not follow from the key once check_bucket_id is on', async () => {
     const { status } = await cluster.patch(cluster.router, { crud: { check_bucket_id: true } });
     assert.equal(status, 200);

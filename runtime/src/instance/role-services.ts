@@ -9,7 +9,7 @@ import { topologyOf, vshardGroupsOf } from '../config/core/read-sections.ts';
 import type { MigrationsOverview } from '../contract/migrations.ts';
 import type { ConfigPatch } from '../contract/two-phase.ts';
 import type { CrudSpace } from '../crud/core/crud-space.ts';
-import { CRUD_SECTION, checksBucketId } from '../crud/core/stats-config.ts';
+import { CRUD_SECTION, checksBucketId, rollbackRowsMax } from '../crud/core/stats-config.ts';
 import { FastLane } from '../crud/fast-path/fast-lane.ts';
 import { LaneTargets } from '../crud/fast-path/lane-targets.ts';
 import { CrudRouter } from '../crud/router/crud-router.ts';
@@ -100,6 +100,7 @@ export class RoleServices {
       router: this.router,
       targets,
       checksBucket,
+      rollbackRowsMax: () => rollbackRowsMax(config()?.sections[CRUD_SECTION]),
       isTraced: tracing?.isSampled,
       notNullFields: () => this.schema.notNullFields,
     });

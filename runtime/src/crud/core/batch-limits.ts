@@ -7,15 +7,15 @@ export const SLICE_ROWS = 1000;
 export const SLICE_BYTES = 1024 * 1024;
 /** A batch of up to so many rows costs about as much as any other request, and does not wait for a turn. */
 export const SMALL_BATCH_ROWS = 100;
-/** A transaction cannot pause, so a batch that may be rolled back is not sliced. */
+/** A transaction cannot pause, so a batch that may be rolled back is not sliced. The default of `crud.rollback_rows_max`. */
 export const ROLLBACK_ROWS_MAX = 100_000;
 /** The errors of many more rows would not fit in a response. */
 export const FAILED_ROWS_MAX = 250_000;
 
-export function requireRollbackSize(count: number): void {
-  if (count <= ROLLBACK_ROWS_MAX) return;
+export function requireRollbackSize(count: number, max = ROLLBACK_ROWS_MAX): void {
+  if (count <= max) return;
   throw new ClusterError('REQUEST_INVALID', {
     field: 'rollback_on_error',
-    message: `A batch with rollback_on_error is limited to ${ROLLBACK_ROWS_MAX} rows, and this one has ${count}. Nothing was written. Send smaller batches, or drop the option.`,
+    message: `A batch with rollback_on_error is limited to ${max} rows, and this one has ${count}. Nothing was written. Send smaller batches, drop the option, or raise crud.rollback_rows_max in the cluster config.`,
   });
 }

@@ -48,14 +48,24 @@ export const statsConfigSchema: z.ZodType<StatsConfig> = statsChangeSchema
       .boolean()
       .optional()
       .describe('Reject rows whose bucket does not follow from their sharding key. Default false.'),
+    rollback_rows_max: z
+      .int()
+      .positive()
+      .optional()
+      .describe('Rows in one batch with rollback_on_error. Default 100000.'),
   })
   .optional()
   .transform((section = {}) => {
-    const { check_bucket_id: _readSeparately, ...given } = section;
+    const { check_bucket_id: _check, rollback_rows_max: _rows, ...given } = section;
     return { ...defaultStatsConfig, ...given } as StatsConfig;
   });
 
 /** Read straight from the section, because `context.crud` also works where the role `crud-router` does not run. */
 export function checksBucketId(section: unknown): boolean {
   return (section as { readonly check_bucket_id?: unknown } | undefined)?.check_bucket_id === true;
+}
+
+export function rollbackRowsMax(section: unknown): number | undefined {
+  const max = (section as { readonly rollback_rows_max?: unknown } | undefined)?.rollback_rows_max;
+  return typeof max === 'number' ? max : undefined;
 }

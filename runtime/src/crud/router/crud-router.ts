@@ -29,6 +29,8 @@ export interface CrudRouterOptions extends StorageInfoOptions {
   readonly targets?: LaneTargets;
   /** Is the setting `crud.check_bucket_id` on? Default: no. */
   readonly checksBucket?: () => boolean;
+  /** The setting `crud.rollback_rows_max`, if it is set. */
+  readonly rollbackRowsMax?: () => number | undefined;
   /** Whether the current operation belongs to a sampled trace. Default: no. */
   readonly isTraced?: (() => boolean) | undefined;
   /** Default: none. */
@@ -60,7 +62,10 @@ export class CrudRouter {
     const shortcut = targets && new RowShortcut({ router, targets, clock, isTraced });
     this.rows = measuredRows(new RowOperations(requests, calls, shortcut), stats);
     this.turns = new Turns(clock);
-    this.many = measuredMany(new ManyOperations(requests, calls, this.turns), stats);
+    this.many = measuredMany(
+      new ManyOperations(requests, calls, this.turns, options.rollbackRowsMax),
+      stats,
+    );
     this.selects = measuredSelects(new SelectOperations({ requests, spaces, calls, stats }), stats);
     this.whole = measuredWhole(new SpaceOperations(requests, calls), stats);
     this.info = new InfoOperations(options, spaces, calls, this.notNullFields);

@@ -90,8 +90,15 @@ export class ManyOperations {
   readonly #requests: SpaceRequests;
   readonly #calls: StorageCalls;
   readonly #turns: Turns;
+  readonly #rollbackRowsMax: (() => number | undefined) | undefined;
 
-  constructor(requests: SpaceRequests, calls: StorageCalls, turns: Turns) {
+  constructor(
+    requests: SpaceRequests,
+    calls: StorageCalls,
+    turns: Turns,
+    rollbackRowsMax?: () => number | undefined,
+  ) {
+    this.#rollbackRowsMax = rollbackRowsMax;
     this.#turns = turns;
     this.#requests = requests;
     this.#calls = calls;
@@ -109,7 +116,7 @@ export class ManyOperations {
       throw new ClusterError('REQUEST_INVALID', { field: 'tuples', message });
     }
     if (options.rollbackOnError === true) {
-      requireRollbackSize(batch.count);
+      requireRollbackSize(batch.count, this.#rollbackRowsMax?.());
       batch = await batch.joined(this.#turns);
     }
     const call = { change, name, options, calls: this.#calls, requests: this.#requests };
