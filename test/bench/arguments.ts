@@ -3,7 +3,7 @@ import { parseArgs } from 'node:util';
 
 export const suiteNames = [
   ...(['storage', 'growth', 'replication', 'join', 'pauses', 'start', 'failover'] as const),
-  ...(['rebalance', 'sharding', 'shards'] as const),
+  ...(['rebalance', 'sharding', 'shards', 'admin'] as const),
 ] as const;
 export type SuiteName = (typeof suiteNames)[number];
 
@@ -46,6 +46,7 @@ Suites
   rebalance     how long a second replica set takes until it has its share of 1500 buckets, under load
   sharding      rows through a router, by crud.* and over HTTP, beside Tarantool without one
   shards        memory and latency of a router in front of 1 to 40 replica sets
+  admin         the cost of metrics; a topology query and a config commit on 20 instances; writes beside a large batch
   start         how long \`npm start\` takes until the first write
 
 Options
@@ -54,7 +55,7 @@ Options
   --rows=N         in the space before it is measured (1000000; replication, sharding: 100000; rebalance: 200000)
   --sizes=N,N      growth: numbers of rows (100000,1000000,10000000)
   --targets=A,B    who is measured (tonearm,tarantool,redis; who is not installed is left out)
-  --only=TEXT,…    storage, pauses, failover: only what has one of the texts in its name
+  --only=TEXT,…    storage, pauses, failover, admin: only what has one of the texts in its name
   --output=FORMAT  table or json (table)
   --json=FILE      write the results there as well
   --compare=FILE   show how the ratios have changed since an earlier --json

@@ -2,6 +2,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { availableParallelism, cpus, release } from 'node:os';
 import { z } from 'zod';
+import { runAdmin } from './admin.ts';
 import { type BenchOptions, help, parseArguments } from './arguments.ts';
 import { compareRuns, type EarlierRatio, type SuiteResult } from './comparison.ts';
 import { type FailoverReport, runFailover } from './failover.ts';
@@ -11,6 +12,7 @@ import { runJoin } from './join.ts';
 import { type Pause, runPauses } from './pauses.ts';
 import { type RebalanceFigure, runRebalance } from './rebalance.ts';
 import {
+  renderAdmin,
   renderChanges,
   renderComparisons,
   renderFailover,
@@ -141,6 +143,13 @@ async function run(options: BenchOptions): Promise<void> {
       shards: await runShards(session),
     }));
     print(report, renderShards(report.shards));
+    return;
+  }
+  if (options.suite === 'admin') {
+    const report = await withSession(options, 'admin', async (session) => ({
+      admin: await runAdmin(session),
+    }));
+    print(report, renderAdmin(report.admin));
     return;
   }
   if (options.suite === 'failover') {

@@ -1,4 +1,5 @@
 /** Results as tables for a terminal of 100 columns. Pure. */
+import type { AdminFigure } from './admin.ts';
 import type { Comparison, Goal, RatioChange, Unit } from './comparison.ts';
 import type { IdleRow } from './failover/idle.ts';
 import type { FailoverFigure } from './failover.ts';
@@ -135,6 +136,17 @@ export function renderShards(figures: readonly ShardsFigure[]): string {
     '',
   ]);
   return renderTable([header, ...rows], 1);
+}
+
+export function renderAdmin(figures: readonly AdminFigure[]): string {
+  const rows = figures.map(({ name, unit, value, atMost, samples }) => [
+    name,
+    `${value.toFixed(1)} ${unit}`,
+    `${Math.min(...samples).toFixed(1)} to ${Math.max(...samples).toFixed(1)}`,
+    `${atMost} ${unit}`,
+    value <= atMost ? 'met' : 'missed',
+  ]);
+  return renderTable([['measurement', 'median', 'range', 'at most', ''], ...rows], 1);
 }
 
 export function renderIdle(idle: readonly IdleRow[]): string {
