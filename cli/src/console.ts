@@ -23,6 +23,11 @@ export function openConsole(): Console {
   };
 }
 
+/** Progress and remarks go to stderr, so that stdout stays parsable. */
+export function notify(text: string): void {
+  process.stderr.write(`${text}\n`);
+}
+
 /** Columns as wide as their longest cell; the last one as it is. */
 export function renderTable(rows: readonly (readonly string[])[]): string[] {
   const widths = rows.reduce<number[]>(

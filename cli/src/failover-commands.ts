@@ -1,8 +1,10 @@
 /** What `tonearm failover` takes; its actions bring their own imports. */
-import { type Command, Option } from 'commander';
+import { Argument, type Command, Option } from 'commander';
 import type { FailoverOptions, PromoteOptions } from './commands/failover.ts';
 import type { Console } from './console.ts';
-import { addTargetOptions } from './target-options.ts';
+import type { FailoverFile } from './hosts/failover-file.ts';
+import type { FailoverSetOptions } from './hosts/failover-setup.ts';
+import { addApplicationOptions, addTargetOptions } from './target-options.ts';
 
 export function addFailoverCommands(
   program: Command,
@@ -14,7 +16,9 @@ export function addFailoverCommands(
     .description('who leads the replica sets of a cluster, and to move that by hand')
     .addHelpText('after', EXAMPLES);
   const add = (name: string, description: string): Command =>
-    addTargetOptions(failover.command(name).description(description), stateOption);
+    addApplicationOptions(
+      addTargetOptions(failover.command(name).description(description), stateOption),
+    );
   add('status', 'show leaders, in-sync members, and what is wrong').action(
     async (options: FailoverOptions) => {
       const { printFailover } = await import('./commands/failover.ts');
@@ -45,7 +49,49 @@ export function addFailoverCommands(
       await pause(isPaused, options, console);
     });
   }
+  addSettingCommands(add, console);
 }
+
+function addSettingCommands(
+  add: (name: string, description: string) => Command,
+  console: Console,
+): void {
+  const set = async (mode: FailoverFile['mode'], options: FailoverSetOptions): Promise<void> => {
+    const { setFailover } = await import('./hosts/failover-setup.ts');
+    await setFailover(mode, options, console);
+  };
+  add('setup', 'apply failover.yml to a cluster that runs without Kubernetes')
+    .option('--file <file>', 'the failover parameters', 'failover.yml')
+    .addHelpText('after', '\nExample:\n  tonearm failover setup --file failover.yml')
+    .action(async (options: FailoverSetOptions & { readonly file: string }) => {
+      const { setUpFailover } = await import('./hosts/failover-setup.ts');
+      await setUpFailover(options, console);
+    });
+  add('set', 'set the failover mode of a cluster that runs without Kubernetes')
+    .addArgument(
+      new Argument('<mode>', 'the mode').choices(['disabled', 'eventual', 'stateful', 'raft']),
+    )
+    .addOption(
+      new Option('--state-provider <kind>', 'for the mode stateful').choices([
+        'stateboard',
+        'etcd2',
+        'etcd',
+      ]),
+    )
+    .option('--provider-params <json>', 'stateboard_params or etcd2_params of failover.yml')
+    .option('--params <json>', 'other parameters of failover.yml')
+    .addHelpText('after', SET_EXAMPLES)
+    .action(set);
+  add('disable', 'set the failover mode to disabled').action((options: FailoverSetOptions) =>
+    set('disabled', options),
+  );
+}
+
+const SET_EXAMPLES = `
+Examples:
+  tonearm failover set eventual --params '{"failover_timeout": 5}'
+  tonearm failover set stateful --state-provider stateboard \\
+    --provider-params '{"uri": "localhost:4401", "password": "passwd"}'`;
 
 /** Separated by commas, or given again. */
 function listOption(flags: string, description: string): Option {

@@ -14,8 +14,10 @@ import { addConfigCommands } from './config-commands.ts';
 import { openConsole } from './console.ts';
 import { addDatabaseUserCommands } from './database-user-commands.ts';
 import { addFailoverCommands } from './failover-commands.ts';
+import { addHostCommands, addSelection } from './host-commands.ts';
 import { addRebalanceCommands } from './rebalance-commands.ts';
 import { addRepairCommands } from './repair-commands.ts';
+import { addReplicaSetCommands } from './replicaset-commands.ts';
 import { addSchemaCommands } from './schema-commands.ts';
 import { addUserCommands } from './user-commands.ts';
 
@@ -81,15 +83,18 @@ function buildProgram(): Command {
       const { printKubeconfig } = await import('./commands/kubeconfig.ts');
       printKubeconfig(options, console);
     });
-  program
-    .command('status')
-    .description('show clusters, replica sets and pods')
+  addSelection(program.command('status'))
+    .description(
+      'show the clusters and pods of `tonearm up`, or else the instances of `tonearm start`',
+    )
     .addOption(new Option('-o, --output <form>', 'how').choices(['table', 'json']).default('table'))
     .addOption(stateOption())
-    .action(async (options: StatusOptions) => {
+    .action(async (names: readonly string[], options: StatusOptions) => {
       const { printStatus } = await import('./commands/status.ts');
-      await printStatus(options, console);
+      await printStatus(names, options, console);
     });
+  addHostCommands(program, console);
+  addReplicaSetCommands(program, console, stateOption);
   addFailoverCommands(program, console, stateOption);
   addRebalanceCommands(program, console, stateOption);
   addRepairCommands(program, console, stateOption);
@@ -141,7 +146,9 @@ Examples:
   tonearm log verify ./data                       is all there, and does it fit together?
   tonearm log dump ./data --from 100 --to 120     these rows
   tonearm log dump ./data --output json | jq .    one object a line
-  tonearm log reseed ./data                       when the instance does not start any more`;
+  tonearm log reseed ./data                       when the instance does not start any more
+
+For the output of instances, see "tonearm logs".`;
 
 const EXAMPLES = `
 Examples:
@@ -151,6 +158,7 @@ Examples:
   kubectl get tcl,trs,pods                then use kubectl as on any Kubernetes
   tonearm failover status                 who leads, and what is wrong
   tonearm rebalance status                where the buckets are, and where they go
+  tonearm start -d                        or run instances.yml, as cartridge-cli does
   tonearm down --purge                    stop, and delete the data`;
 
 try {

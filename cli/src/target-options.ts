@@ -3,9 +3,37 @@ import { type Command, Option } from 'commander';
 /** Options of every command that asks an instance of a cluster. */
 export function addTargetOptions(command: Command, stateOption: () => Option): Command {
   return command
-    .option('--url <url>', 'any instance; left out: a cluster that `tonearm up` runs here')
+    .option(
+      '--url <url>',
+      'any instance; left out: a cluster that `tonearm up` or `start` runs here',
+    )
     .option('--cookie-file <file>', 'its cookie; left out: TONEARM_CLUSTER_COOKIE')
     .option('--cluster <name>', 'which cluster, where `tonearm up` runs several')
-    .addOption(new Option('-o, --output <form>', 'how').choices(['table', 'json']).default('table'))
+    .addOption(outputOption())
     .addOption(stateOption());
+}
+
+export function outputOption(): Option {
+  return new Option('-o, --output <form>', 'how').choices(['table', 'json']).default('table');
+}
+
+/** Options that find the instances of `tonearm start`. */
+export function addApplicationOptions(command: Command): Command {
+  return (
+    command
+      .option('--name <application>', 'the application; default: the name in package.json')
+      .option('--cfg <path>', 'the instances file, or a folder of them; default: instances.yml')
+      .option('--run-dir <dir>', 'where pid files and sockets are kept; default: tmp/run')
+      // The spelling of cartridge-cli 1.
+      .addOption(new Option('--run_dir <dir>').hideHelp())
+      .on('option:run_dir', (folder: string) => command.setOptionValue('runDir', folder))
+  );
+}
+
+export function namesApplication(options: {
+  readonly name?: string;
+  readonly cfg?: string;
+  readonly runDir?: string;
+}): boolean {
+  return (options.name ?? options.cfg ?? options.runDir) !== undefined;
 }

@@ -2,7 +2,7 @@
 import { errorBodySchema } from '@tonearm/runtime/contract';
 import type { z } from 'zod';
 import { CommandError } from '../command-error.ts';
-import type { AdminTarget } from './admin-target.ts';
+import type { AdminTarget } from './admin-credentials.ts';
 
 export interface AdminCall<T extends z.ZodType> {
   readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
@@ -11,6 +11,8 @@ export interface AdminCall<T extends z.ZodType> {
   /** Sent as it is, in the place of a body of JSON. */
   readonly text?: string;
   readonly answer: T;
+  /** Replaces the time limit of a minute. */
+  readonly signal?: AbortSignal;
 }
 
 /** Longer than any promotion may take. */
@@ -28,12 +30,12 @@ const HELP: Readonly<Record<string, string>> = {
 
 export async function callAdmin<T extends z.ZodType>(
   target: AdminTarget,
-  { method, path, body, text = textOf(body), answer }: AdminCall<T>,
+  { method, path, body, text = textOf(body), answer, signal }: AdminCall<T>,
 ): Promise<z.output<T>> {
   const { url } = target;
-  const response = await send(url, path, {
+  const response = await send(target, path, {
     method,
-    signal: AbortSignal.timeout(TIMEOUT_MS),
+    signal: signal ?? AbortSignal.timeout(TIMEOUT_MS),
     headers: {
       authorization: target.authorization,
       ...(text === undefined
@@ -60,7 +62,7 @@ export async function openAdminStream(
 ): Promise<ReadableStream<Uint8Array>> {
   const resume = lastEventId === undefined ? {} : { 'last-event-id': lastEventId };
   const headers = { authorization: target.authorization, ...resume };
-  const response = await send(target.url, path, { headers });
+  const response = await send(target, path, { headers });
   const isStream = response.headers.get('content-type')?.startsWith('text/event-stream') === true;
   if (isStream && response.body !== null) return response.body;
   throw refusal(
@@ -84,9 +86,14 @@ function textOf(body: unknown): string | undefined {
   return body === undefined ? undefined : JSON.stringify(body);
 }
 
-async function send(url: string, path: string, init: RequestInit): Promise<Response> {
+export async function send(
+  target: AdminTarget,
+  path: string,
+  init: RequestInit,
+): Promise<Response> {
+  const { url } = target;
   try {
-    return await fetch(`${url}${path}`, init);
+    return await (target.send?.(path, init) ?? fetch(`${url}${path}`, init));
   } catch (error) {
     const { message, cause } = error as Error;
     const why = cause instanceof Error && cause.message !== '' ? cause.message : message;
@@ -96,7 +103,7 @@ async function send(url: string, path: string, init: RequestInit): Promise<Respo
   }
 }
 
-function refusal(address: string, status: number, said: unknown): CommandError {
+export function refusal(address: string, status: number, said: unknown): CommandError {
   const { data } = errorBodySchema.safeParse(said);
   if (data === undefined) {
     return new CommandError(

@@ -1,29 +1,26 @@
 /**
  * Which instance a command talks to, and with which cookie: the one of `--url`, or any of a cluster that `tonearm up`
- * runs here, whose cookie is in its Secret. Every instance takes every command of the admin API.
+ * runs here, whose cookie is in its Secret, or one of `instances.yml`. Every instance takes every command of the admin API.
  */
-import { readFileSync } from 'node:fs';
 import { z } from 'zod';
 import { CommandError } from '../command-error.ts';
+import type { ProjectOptions } from '../hosts/project.ts';
+import { namesApplication } from '../target-options.ts';
+import { type AdminTarget, authorizationOf, basicAuth } from './admin-credentials.ts';
 import { localServer, readLocal } from './local-api.ts';
 
-export interface TargetOptions {
+export interface TargetOptions extends ProjectOptions {
   readonly url?: string;
   readonly cookieFile?: string;
   readonly cluster?: string;
   readonly state: string;
+  /** Instances of `tonearm start` that must not serve the command. */
+  readonly avoid?: readonly string[];
 }
 
-export interface AdminTarget {
-  /** Without a slash at its end. */
-  readonly url: string;
-  /** The value of the `Authorization` header. */
-  readonly authorization: string;
-}
+export type { AdminTarget };
 
 const USAGE = 2;
-const COOKIE_VARIABLE = 'TONEARM_CLUSTER_COOKIE';
-const TOKEN_VARIABLE = 'TONEARM_TOKEN';
 const PROBE_TIMEOUT_MS = 2000;
 
 const podsSchema = z.object({
@@ -52,8 +49,11 @@ export async function findTarget(
   if (options.url !== undefined) {
     return { url: checkedUrl(options.url), authorization: authorizationOf(options, environment) };
   }
-  const server = localServer(options.state);
+  const server = namesApplication(options) ? undefined : localServer(options.state);
   if (server === undefined) {
+    const { findHostTarget } = await import('../hosts/host-target.ts');
+    const target = await findHostTarget(options);
+    if (target !== undefined) return target;
     throw new CommandError(
       `"tonearm up" does not run in ${options.state}: name an instance with --url http://HOST:8081, on Kubernetes behind "kubectl port-forward"`,
       USAGE,
@@ -77,34 +77,6 @@ function checkedUrl(text: string): string {
     );
   }
   return text.replace(/\/+$/, '');
-}
-
-function authorizationOf(options: TargetOptions, environment: NodeJS.ProcessEnv): string {
-  const token = (environment[TOKEN_VARIABLE] ?? '').trim();
-  const usesToken = token !== '' && options.cookieFile === undefined;
-  return usesToken ? `Bearer ${token}` : basicAuth(cookieOf(options, environment));
-}
-
-/** Further lines of a cookie file are cookies that are only accepted. */
-function basicAuth(cookies: string): string {
-  const [first = ''] = cookies.trim().split(/\s*[\r\n]/);
-  return `Basic ${Buffer.from(`admin:${first}`).toString('base64')}`;
-}
-
-function cookieOf({ cookieFile }: TargetOptions, environment: NodeJS.ProcessEnv): string {
-  const given = environment[COOKIE_VARIABLE] ?? '';
-  if (cookieFile === undefined && given !== '') return given;
-  if (cookieFile === undefined) {
-    throw new CommandError(
-      `an instance at --url wants the cookie of its cluster: give its file with --cookie-file, or itself in ${COOKIE_VARIABLE}. An API token in ${TOKEN_VARIABLE} works too`,
-      USAGE,
-    );
-  }
-  try {
-    return readFileSync(cookieFile, 'utf8').trim();
-  } catch (error) {
-    throw new CommandError(`--cookie-file cannot be read: ${(error as Error).message}`, USAGE);
-  }
 }
 
 async function instancesOf(server: string): Promise<readonly LocalInstance[]> {

@@ -8,11 +8,15 @@ import { CommandError } from '../command-error.ts';
 import { type Console, renderTable } from '../console.ts';
 import { textAt } from '../embedded/api/json.ts';
 import { StateDirectory } from '../embedded/state-directory.ts';
+import type { SelectionOptions } from '../hosts/application.ts';
+import { hasApplication } from '../hosts/host-target.ts';
+import { printInstances } from '../hosts/lifecycle.ts';
+import { namesApplication } from '../target-options.ts';
 import { openMattersOf } from './cluster-stage.ts';
 import { failureIn } from './last-words.ts';
 import { localServer, readLocal } from './local-api.ts';
 
-export interface StatusOptions {
+export interface StatusOptions extends SelectionOptions {
   readonly state: string;
   readonly output: 'table' | 'json';
 }
@@ -30,11 +34,26 @@ const tableSchema = z.object({
   rows: z.array(z.object({ cells: z.array(z.unknown()) })),
 });
 
-export async function printStatus(options: StatusOptions, console: Console): Promise<void> {
-  const server = localServer(options.state);
-  if (server === undefined) {
-    throw new CommandError(`nothing runs in ${path.resolve(options.state)}: start "tonearm up"`);
-  }
+export async function printStatus(
+  names: readonly string[],
+  options: StatusOptions,
+  console: Console,
+): Promise<void> {
+  const isOfHost =
+    names.length > 0 ||
+    namesApplication(options) ||
+    (options.stateboard ?? options.stateboardOnly) === true;
+  const server = isOfHost ? undefined : localServer(options.state);
+  if (server !== undefined) return printClusters(server, options, console);
+  if (isOfHost || hasApplication(options)) return printInstances(names, options, console);
+  throw new CommandError(`nothing runs in ${path.resolve(options.state)}: start "tonearm up"`);
+}
+
+async function printClusters(
+  server: string,
+  options: StatusOptions,
+  console: Console,
+): Promise<void> {
   if (options.output === 'json') {
     const lists = RESOURCES.map(({ api }) => readItems(server + api));
     const [clusters, replicaSets, pods] = await Promise.all(lists);

@@ -2,6 +2,7 @@ export * from './admin-functions.ts';
 export * from './capabilities.ts';
 export * from './cluster-config.ts';
 export * from './config-files.ts';
+export * from './console.ts';
 export * from './database-users.ts';
 export * from './error-body.ts';
 export * from './events.ts';

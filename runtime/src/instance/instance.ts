@@ -76,6 +76,7 @@ import { binaryPort } from './binary-port.ts';
 import { buildAuth } from './build-auth.ts';
 import { describeInstance } from './describe-instance.ts';
 import { describeHealth, type Health, healthRoutes } from './health-routes.ts';
+import { InstanceConsole } from './instance-console.ts';
 import { InstanceLifecycle } from './instance-lifecycle.ts';
 import type { InstanceMembership } from './instance-membership.ts';
 import { type OpenedInstance, openInstance } from './open-instance.ts';
@@ -139,6 +140,7 @@ export class Instance {
   readonly #roles: RoleHost;
   readonly #lifecycle: InstanceLifecycle;
   readonly #reload: RoleReload;
+  readonly #console: InstanceConsole;
   #replicaSet: ReplicaSetServices | undefined;
   #binaryPort: IprotoServer | undefined;
   #methods: InternalHandlers | undefined;
@@ -230,6 +232,13 @@ export class Instance {
       error: () => this.#lifecycle.state.error,
     });
     this.#events = this.#buildEvents();
+    this.#console = new InstanceConsole({
+      settings: this.#settings,
+      logger: this.#logger,
+      roles: this.#roles,
+      events: this.#events,
+      status: () => this.#status(),
+    });
     this.#auth = buildAuth({
       clusterCookie: this.#keyring,
       credentials: this.#credentials,
@@ -259,6 +268,7 @@ export class Instance {
     await this.#roles.stopAll();
     await this.#events.leave();
     await clientsGone;
+    this.#console.close();
     await Promise.all([this.#binaryPort?.close(GRACE_MS), this.#listener.close(GRACE_MS)]);
     // A role that never ends keeps the task that applies it.
     await within(systemClock, GRACE_MS, this.#tasks.close());
@@ -288,6 +298,7 @@ export class Instance {
       fault = error instanceof Error ? error.message : String(error);
     }
     await this.#listener.listen(this.#settings.httpHost, this.#settings.httpPort);
+    await this.#console.listen(this.#listener.handler);
     const { httpUri, workdir } = this.#settings;
     const { incarnation } = this.#identity;
     this.#logger.info(
@@ -550,6 +561,7 @@ export class Instance {
       repairRoutes(admin),
       reloadRoutes(() => this.#reload.run()),
       adminFunctionRoutes(new AdminFunctions(this.#roles)),
+      this.#console.routes,
       internalRoutes(this.#internalCalls),
       schemaRoutes(this.#services),
       graphqlRoutes({
@@ -566,7 +578,7 @@ export class Instance {
     this.#listener.swap(
       await buildHttpApp({
         logger: this.#logger,
-        identify: this.#auth.http.identify,
+        identify: this.#console.identifyOwner(this.#auth.http.identify),
         guarded,
         auditLog: this.#events,
         open: [healthRoutes(() => this.#readiness()), metricsRoutes(this.#metrics, this.#tracing)],

@@ -17,6 +17,7 @@ import { type ClusterView, ownedBuckets } from './core/cluster-view.ts';
 import { operatorOwned, rejectOwnedTopology, withOperatorLabels } from './core/operator-owned.ts';
 import {
   formerStorages,
+  type GroupEdit,
   type Join,
   type Layout,
   planTopology,
@@ -24,6 +25,7 @@ import {
   type RoleFacts,
   type ServerEdit,
   withDefaultGroup,
+  withGroups,
 } from './core/plan-topology.ts';
 import {
   askReport,
@@ -58,6 +60,7 @@ export interface ReplicaSetRequest extends Omit<ReplicaSetEdit, 'uuid' | 'joins'
 export interface TopologyRequest {
   readonly servers?: readonly ServerEdit[];
   readonly replicaSets?: readonly ReplicaSetRequest[];
+  readonly groups?: readonly GroupEdit[];
 }
 
 /** UUIDs of what a request named or created. */
@@ -118,7 +121,7 @@ export class ClusterAdmin {
   async editTopology(request: TopologyRequest, commit: Commit): Promise<Touched> {
     const { config, roles, isManaged } = this.#options;
     const base = versionOf(config.active);
-    const present = this.layout;
+    const present = withGroups(this.layout, request.groups ?? []);
     this.#checkRequest(request);
     const servers = await Promise.all((request.servers ?? []).map((one) => this.#serverEdit(one)));
     const replicaSets = await Promise.all(
@@ -189,8 +192,9 @@ export class ClusterAdmin {
     }
   }
 
-  #checkRequest({ replicaSets = [] }: TopologyRequest): void {
+  #checkRequest({ replicaSets = [], groups = [] }: TopologyRequest): void {
     const { config, membership, isManaged } = this.#options;
+    if (isManaged && groups.length > 0) throw operatorOwned('spec.vshardGroups');
     const joined = replicaSets.find(({ joins = [] }) => joins.length > 0);
     if (isManaged && joined !== undefined) {
       const alias = this.layout.topology.replicasets[joined.uuid ?? '']?.alias;

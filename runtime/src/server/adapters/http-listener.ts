@@ -47,6 +47,10 @@ export class HttpListener {
     return typeof address === 'object' && address !== null ? address.port : port;
   }
 
+  /** Serves a request that another server has accepted. */
+  readonly handler = (request: IncomingMessage, response: ServerResponse): void =>
+    this.#dispatch(request, response);
+
   swap(app: FastifyInstance): void {
     const old = this.#served;
     this.#served = { app, requestCount: 0, isRetired: false };

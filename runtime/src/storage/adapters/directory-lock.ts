@@ -6,25 +6,13 @@
  * dies, however it dies, and keeps it up while the process is stopped; its file alone means nothing.
  */
 import { randomUUID } from 'node:crypto';
-import {
-  closeSync,
-  mkdtempSync,
-  openSync,
-  readdirSync,
-  realpathSync,
-  rmdirSync,
-  rmSync,
-  symlinkSync,
-  unlinkSync,
-} from 'node:fs';
+import { readdirSync, realpathSync, rmSync } from 'node:fs';
 import { connect, createServer, type Server } from 'node:net';
-import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { requireUnix } from '../../foundation/platform.ts';
+import { shortPathTo } from '../../foundation/socket-path.ts';
 
 const FLAG = /^\.lock-[0-9a-f]{8}$/;
-/** Unix sockets have short paths: 103 bytes on macOS, 107 on Linux. */
-const LONGEST_SOCKET_PATH = 100;
 
 export class DirectoryLockedError extends Error {
   override readonly name = 'DirectoryLockedError';
@@ -68,33 +56,6 @@ export async function lockDirectory(
     throw error;
   }
   return { release };
-}
-
-interface ShortPath extends Disposable {
-  readonly folder: string;
-}
-
-/** A temporary path to the folder, short enough for a socket address. */
-function shortPathTo(folder: string, name: string, platform: NodeJS.Platform): ShortPath {
-  const fits = (...parts: readonly string[]): boolean =>
-    Buffer.byteLength(path.join(...parts, name)) <= LONGEST_SOCKET_PATH;
-  if (fits(folder)) return { folder, [Symbol.dispose]: () => undefined };
-  // Unlike a symlink, this needs no writable temporary directory, which a container may lack.
-  if (platform === 'linux') {
-    const descriptor = openSync(folder, 'r');
-    return { folder: `/proc/self/fd/${descriptor}`, [Symbol.dispose]: () => closeSync(descriptor) };
-  }
-  const base = fits(tmpdir(), 'tonearm-XXXXXX', 'd') ? tmpdir() : '/tmp';
-  const parent = mkdtempSync(path.join(base, 'tonearm-'));
-  const link = path.join(parent, 'd');
-  symlinkSync(folder, link);
-  return {
-    folder: link,
-    [Symbol.dispose]() {
-      unlinkSync(link);
-      rmdirSync(parent);
-    },
-  };
 }
 
 function raise(address: string, folder: string): Promise<Server> {

@@ -36,6 +36,11 @@ export interface ReplicaSetEdit {
   readonly joins: readonly Join[];
 }
 
+export interface GroupEdit {
+  readonly name: string;
+  readonly bucket_count?: number;
+}
+
 export interface Layout {
   readonly topology: Topology;
   readonly groups: VshardGroups;
@@ -70,6 +75,15 @@ export function planTopology(present: Layout, edits: TopologyEdits, roles: RoleF
 export function withDefaultGroup(groups: VshardGroups): VshardGroups {
   if (Object.keys(groups).length > 0) return groups;
   return { default: { bucket_count: DEFAULT_BUCKET_COUNT, bootstrapped: false, assignment: [] } };
+}
+
+/** Creates the groups that are new. Validation rejects another count once a group is bootstrapped. */
+export function withGroups(layout: Layout, edits: readonly GroupEdit[]): Layout {
+  const groups = new Map(Object.entries(layout.groups));
+  const empty = { bucket_count: DEFAULT_BUCKET_COUNT, bootstrapped: false, assignment: [] };
+  for (const { name, ...count } of edits)
+    groups.set(name, { ...empty, ...groups.get(name), ...count });
+  return { ...layout, groups: Object.fromEntries(groups) };
 }
 
 /** UUIDs of the replica sets that are removed or lose the storage role. */

@@ -150,6 +150,17 @@ export const optionDefinitions = {
     description:
       'Let functions write when they are [called for reading](role-api.md#calls-by-bucket), as version 0.1.0 did. A retry can repeat such a write.',
   },
+  console_sock: {
+    type: 'string',
+    default: 'console.sock',
+    description:
+      'Owner-only Unix socket for the [console](../guides/console.md) and the admin API, relative to `workdir`. Empty disables it.',
+  },
+  console_remote: {
+    type: 'boolean',
+    default: false,
+    description: 'Let admins open the console over the HTTP port.',
+  },
   otel_tracing: {
     type: 'boolean',
     default: false,
@@ -177,7 +188,8 @@ export const optionDefinitions = {
   log_level: {
     type: 'string',
     default: 'info',
-    description: '`debug`, `info`, `warn`, `error` or `silent`.',
+    description:
+      "`debug`, `info`, `warn`, `error` or `silent`, or one of Tarantool's numbers 1 to 7.",
   },
 } as const satisfies Record<string, OptionDefinition>;
 
@@ -208,6 +220,8 @@ export interface InstanceOptions {
   readonly guestAccess: GuestAccess;
   readonly connectionsLimit: number;
   readonly callroWrites: boolean;
+  readonly consoleSocket: string;
+  readonly consoleRemote: boolean;
   readonly otelTracing: boolean;
   readonly rolesReloadAllowed: boolean;
   readonly snapshots: {
@@ -287,6 +301,8 @@ export function buildInstanceOptions(
     guestAccess: readOneOf('guest_access', read.text('guest_access'), ['none', 'read', 'write']),
     connectionsLimit: readAtLeast(read, 'connections_limit', 1),
     callroWrites: read.flag('callro_writes'),
+    consoleSocket: read.text('console_sock'),
+    consoleRemote: read.flag('console_remote'),
     otelTracing: read.flag('otel_tracing'),
     rolesReloadAllowed: read.flag('roles_reload_allowed'),
     snapshots: {
@@ -294,7 +310,7 @@ export function buildInstanceOptions(
       count: readAtLeast(read, 'checkpoint_count', 1),
       logBytes: readAtLeast(read, 'checkpoint_wal_threshold', 1024 * 1024),
     },
-    logLevel: readOneOf('log_level', read.text('log_level'), [
+    logLevel: readOneOf('log_level', logLevelName(read.text('log_level')), [
       'debug',
       'info',
       'warn',
@@ -386,6 +402,11 @@ function readOneOf<T extends string>(name: OptionName, text: string, words: read
     );
   }
   return word;
+}
+
+function logLevelName(text: string): string {
+  const names = ['error', 'error', 'error', 'warn', 'info', 'info', 'debug'];
+  return names[Number(text) - 1] ?? text;
 }
 
 function readRowMemory(given: ReadonlyMap<string, OptionValue>, limitBytes: number): number {

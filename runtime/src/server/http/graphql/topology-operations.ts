@@ -5,7 +5,7 @@ import type {
   Touched,
 } from '../../../admin/cluster/cluster-admin.ts';
 import { listIssues } from '../../../admin/cluster/core/list-issues.ts';
-import type { ServerEdit } from '../../../admin/cluster/core/plan-topology.ts';
+import type { GroupEdit, ServerEdit } from '../../../admin/cluster/core/plan-topology.ts';
 import { suggestRepairs } from '../../../admin/cluster/core/suggest-repairs.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import { administer, defined, type Operations, type Request, read, write } from './operation.ts';
@@ -24,6 +24,7 @@ interface ReplicaSetInput extends Omit<ReplicaSetRequest, 'joins'> {
 interface TopologyInput {
   readonly servers?: readonly ServerInput[];
   readonly replicasets?: readonly ReplicaSetInput[];
+  readonly vshard_groups?: readonly GroupEdit[];
 }
 interface JoinServerInput extends JoinInput, Pick<ReplicaSetInput, 'roles' | 'vshard_group'> {
   readonly instance_uuid?: string;
@@ -148,12 +149,12 @@ function orNull<T>(list: readonly T[]): readonly T[] | null {
 }
 
 async function edit(request: Request, input: TopologyInput): Promise<Touched> {
-  const { servers = [], replicasets = [] } = input;
+  const { servers = [], replicasets = [], vshard_groups: groups = [] } = input;
   const replicaSets = replicasets.map(({ join_servers: joins = [], all_rw: allRw, ...rest }) => {
     if (allRw === true) throw unsupported('all_rw', 'a replica set has one writer');
     return { ...rest, joins: joins.map(withLabelMap) };
   });
-  const edits = { servers: servers.map(withLabelMap), replicaSets };
+  const edits = { servers: servers.map(withLabelMap), replicaSets, groups };
   return request.cluster.editTopology(edits, request.commit);
 }
 

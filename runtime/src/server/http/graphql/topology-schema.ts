@@ -66,7 +66,12 @@ type Apicluster {
 
 type MutationApicluster {
   "Edits servers and replica sets in one config change, and returns those that it touched."
-  edit_topology(replicasets: [EditReplicasetInput], servers: [EditServerInput]): EditTopologyResult
+  edit_topology(
+    replicasets: [EditReplicasetInput]
+    servers: [EditServerInput]
+    "Tonearm only. Groups to create, or to resize before they are bootstrapped."
+    vshard_groups: [VshardGroupInput!]
+  ): EditTopologyResult
   "Takes instances out of config changes, replication and leadership."
   disable_servers(uuids: [String!]): [Server]
   enable_servers(uuids: [String!]): [Server]
@@ -120,6 +125,7 @@ input EditServerInput {
   rebalancer: Boolean
 }
 
+input VshardGroupInput { name: String!, bucket_count: Int }
 input LabelInput { name: String!, value: String! }
 type Label { name: String!, value: String! }
 type EditTopologyResult { replicasets: [Replicaset]!, servers: [Server]! }

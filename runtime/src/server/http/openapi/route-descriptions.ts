@@ -21,6 +21,11 @@ import {
   configOutcomeSchema,
 } from '../../../contract/config-files.ts';
 import {
+  consoleCompletionsSchema,
+  consoleResultSchema,
+  consoleStatementSchema,
+} from '../../../contract/console.ts';
+import {
   databaseUserChangesSchema,
   databaseUserSchema,
   newDatabaseUserSchema,
@@ -119,6 +124,18 @@ export const routeDescriptions: Readonly<Record<string, readonly [string, Detail
     'Call an admin function',
     { body: adminCallRequestSchema, result: adminCallResultSchema },
   ],
+  'POST /admin/console/eval': [
+    'Run a statement in the console',
+    { body: consoleStatementSchema, result: consoleResultSchema },
+  ],
+  'GET /admin/console/completions': [
+    'Complete a name in the console',
+    {
+      query: { session: 'The console session.', path: 'A name such as `crud.ins`.' },
+      result: consoleCompletionsSchema,
+    },
+  ],
+  'DELETE /admin/console/sessions/:session': ['Drop the variables of a console session'],
   'GET /admin/roles': ["List the application's roles"],
   'POST /admin/roles/reload': ["Reload this instance's roles", { result: reloadResultSchema }],
   'POST /admin/snapshot': ['Take a snapshot of this instance'],

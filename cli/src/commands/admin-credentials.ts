@@ -1,0 +1,55 @@
+/** How a command reaches an instance and proves who it is. */
+import { readFileSync } from 'node:fs';
+import { CommandError } from '../command-error.ts';
+import type { Send } from './send-over.ts';
+
+export interface AdminTarget {
+  /** Without a slash at its end. */
+  readonly url: string;
+  /** The value of the `Authorization` header. */
+  readonly authorization: string;
+  /** Replaces `fetch`; `url` then only names the instance in messages. */
+  readonly send?: Send;
+}
+
+export interface CredentialOptions {
+  readonly cookieFile?: string;
+}
+
+const USAGE = 2;
+const COOKIE_VARIABLE = 'TONEARM_CLUSTER_COOKIE';
+const TOKEN_VARIABLE = 'TONEARM_TOKEN';
+
+/** `fallback` is the cookie to use when the command is given none. */
+export function authorizationOf(
+  options: CredentialOptions,
+  environment: NodeJS.ProcessEnv,
+  fallback = '',
+): string {
+  const token = (environment[TOKEN_VARIABLE] ?? '').trim();
+  const usesToken = token !== '' && options.cookieFile === undefined;
+  return usesToken
+    ? `Bearer ${token}`
+    : basicAuth(cookieOf(options, environment[COOKIE_VARIABLE] || fallback));
+}
+
+/** Further lines of a cookie file are cookies that are only accepted. */
+export function basicAuth(cookies: string): string {
+  const [first = ''] = cookies.trim().split(/\s*[\r\n]/);
+  return `Basic ${Buffer.from(`admin:${first}`).toString('base64')}`;
+}
+
+function cookieOf({ cookieFile }: CredentialOptions, given: string): string {
+  if (cookieFile === undefined && given !== '') return given;
+  if (cookieFile === undefined) {
+    throw new CommandError(
+      `an instance at --url wants the cookie of its cluster: give its file with --cookie-file, or itself in ${COOKIE_VARIABLE}. An API token in ${TOKEN_VARIABLE} works too`,
+      USAGE,
+    );
+  }
+  try {
+    return readFileSync(cookieFile, 'utf8').trim();
+  } catch (error) {
+    throw new CommandError(`--cookie-file cannot be read: ${(error as Error).message}`, USAGE);
+  }
+}

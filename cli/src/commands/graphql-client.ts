@@ -1,0 +1,40 @@
+/** Calls the GraphQL admin API. */
+import { z } from 'zod';
+import { CommandError } from '../command-error.ts';
+import { callAdmin } from './admin-client.ts';
+import type { AdminTarget } from './admin-credentials.ts';
+
+export class GraphqlRejection extends CommandError {
+  /** The path of the rejected field, such as `sections.topology.failover.mode`; may be empty. */
+  readonly field: string;
+
+  constructor(message: string, field: string) {
+    super(message);
+    this.field = field;
+  }
+}
+
+const responseSchema = z.object({
+  data: z.unknown().optional(),
+  errors: z
+    .array(
+      z.object({
+        message: z.string(),
+        extensions: z.object({ field: z.string().optional() }).optional(),
+      }),
+    )
+    .default([]),
+});
+
+export async function callGraphql(
+  target: AdminTarget,
+  query: string,
+  variables = {},
+): Promise<unknown> {
+  const body = { query, variables };
+  const call = { method: 'POST', path: '/admin/api', body, answer: responseSchema } as const;
+  const { data, errors } = await callAdmin(target, call);
+  const [error] = errors;
+  if (error === undefined) return data;
+  throw new GraphqlRejection(error.message, error.extensions?.field ?? '');
+}

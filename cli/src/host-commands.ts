@@ -1,0 +1,110 @@
+/** The options of `tonearm start`, `stop`, `logs` and `clean`. Their actions are imported when they run. */
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import type { Console } from './console.ts';
+import type { LifecycleOptions, StopOptions } from './hosts/lifecycle.ts';
+import type { LogsOptions } from './hosts/logs.ts';
+import type { StartOptions } from './hosts/start.ts';
+import { addApplicationOptions, outputOption } from './target-options.ts';
+
+const TIMEOUT_MS = 60_000;
+const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
+
+export function addHostCommands(program: Command, console: Console): void {
+  const add = (name: string, description: string, examples: string): Command =>
+    addSelection(program.command(name).description(description)).addHelpText(
+      'after',
+      `\nExamples:${examples}`,
+    );
+  const dataDir = [
+    '--data-dir <dir>',
+    'where instances keep their data; default: tmp/data',
+  ] as const;
+  const logDir = ['--log-dir <dir>', 'where logs are kept; default: tmp/log'] as const;
+  const noPrefix = [
+    '--no-log-prefix',
+    'do not put the name of the instance before each line',
+  ] as const;
+  add('start', 'start the instances of instances.yml on this host', START_EXAMPLES)
+    .option('-d, --daemonize', 'run in the background, and return when they are ready')
+    .addOption(new Option('--foreground').conflicts('daemonize').hideHelp())
+    .addOption(timeoutOption('with -d: how long to wait for an instance'))
+    .option('--script <file>', "the application's entry file; default: main.ts")
+    .option(...dataDir)
+    .option(...logDir)
+    .option(...noPrefix)
+    .option('--allow-unknown', 'accept names in instances.yml that look like misspelt ones')
+    .addOption(outputOption())
+    .action(async (names: readonly string[], options: StartOptions) => {
+      const { startInstances } = await import('./hosts/start.ts');
+      await startInstances(names, options, console);
+    });
+  add(
+    'stop',
+    'stop instances that `tonearm start` runs',
+    '\n  tonearm stop\n  tonearm stop s1-master --force',
+  )
+    .option('-f, --force', 'kill them at once')
+    .addOption(timeoutOption('how long to wait'))
+    .addOption(outputOption())
+    .action(async (names: readonly string[], options: StopOptions) => {
+      const { stopInstances } = await import('./hosts/lifecycle.ts');
+      await stopInstances(names, options, console);
+    });
+  add('logs', 'print the logs of instances that `tonearm start` runs', LOGS_EXAMPLES)
+    .option('-f, --follow', 'keep printing new lines')
+    .option('-n, --lines <count>', 'how many of the last lines of each', parseCount, 15)
+    .option(...logDir)
+    .option(...noPrefix)
+    .action(async (names: readonly string[], options: LogsOptions) => {
+      const { printLogs } = await import('./hosts/logs.ts');
+      await printLogs(names, options, console);
+    });
+  add('clean', 'delete the data and logs of stopped instances', '\n  tonearm stop && tonearm clean')
+    .option(...dataDir)
+    .option(...logDir)
+    .addOption(outputOption())
+    .action(async (names: readonly string[], options: LifecycleOptions) => {
+      const { cleanInstances } = await import('./hosts/lifecycle.ts');
+      await cleanInstances(names, options, console);
+    });
+}
+
+/** Which processes of an application a command is about. */
+export function addSelection(command: Command): Command {
+  return addApplicationOptions(
+    command.argument('[instances...]', 'names in instances.yml; default: all'),
+  )
+    .option('--stateboard', "include the application's stateboard")
+    .option('--stateboard-only', 'only the stateboard');
+}
+
+function timeoutOption(description: string): Option {
+  return new Option('--timeout <duration>', `${description}; 0 is no limit`)
+    .argParser(parseDuration)
+    .default(TIMEOUT_MS, '1m');
+}
+
+/** `90`, `90s` or `1m30s`, in milliseconds. */
+function parseDuration(text: string): number {
+  const part = /(\d+(?:\.\d+)?)(ms|s|m|h|$)/g;
+  if (text === '' || text.replaceAll(part, '') !== '')
+    throw new InvalidArgumentError('Use a duration such as 30s or 2m.');
+  return [...text.matchAll(part)].reduce(
+    (sum, [, count, unit = '']) => sum + Number(count) * (UNITS_MS[unit] ?? 1000),
+    0,
+  );
+}
+
+function parseCount(text: string): number {
+  if (/^\d{1,9}$/.test(text)) return Number(text);
+  throw new InvalidArgumentError('Use an integer of 0 or more.');
+}
+
+const START_EXAMPLES = `
+  tonearm start -d                        all instances, in the background
+  tonearm replicasets setup --bootstrap-vshard
+  tonearm start router s1-master          two of them, until Ctrl-C`;
+
+const LOGS_EXAMPLES = `
+  tonearm logs -f
+  tonearm logs router -n 100 --no-log-prefix | jq .msg`;

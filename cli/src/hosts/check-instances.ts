@@ -1,0 +1,149 @@
+/** Finds the mistakes in `instances.yml` before anything is started. */
+import { createServer } from 'node:net';
+import { HOST_PORT } from '@tonearm/runtime/contract';
+import {
+  normalizeOptionName,
+  optionDefinitions,
+  suggest,
+  WrittenScalar,
+} from '@tonearm/runtime/host';
+import { z } from 'zod';
+import type { CommandError } from '../command-error.ts';
+import type { Application } from './application.ts';
+import {
+  type ConfiguredInstance,
+  hostOf,
+  isLoopback,
+  portOf,
+  type Section,
+} from './instances-file.ts';
+import { textSchema } from './yaml-file.ts';
+
+export interface StateboardSettings {
+  readonly listen: string;
+  readonly password: string;
+}
+
+/** Shorter names are too often one letter away from an option of the application. */
+const SPELLING_LENGTH_MIN = 6;
+const OPTION_NAMES = [...Object.keys(optionDefinitions), 'bucket_count'];
+const ESCAPE = 'If it is meant, pass --allow-unknown';
+
+const stateboardSchema = z.looseObject({
+  listen: textSchema
+    .transform((text) => (/^\d+$/.test(text) ? `localhost:${text}` : text))
+    .refine((text) => HOST_PORT.test(text) && portOf(text) <= 65_535, 'must be HOST:PORT or PORT'),
+  password: textSchema.default(''),
+});
+
+/** Returns every instance of the application, by name. */
+export function checkInstances(
+  application: Application,
+  allowsUnknown: boolean,
+): ReadonlyMap<string, ConfiguredInstance> {
+  const { name, file } = application;
+  const names = file.instanceNames(name);
+  const used = new Set(names.flatMap((one) => file.sectionsOf(name, one)));
+  for (const [title, section] of file.sections) {
+    if (used.has(title)) checkValues(title, section);
+    if (allowsUnknown) continue;
+    if (used.has(title)) checkSpelling(title, section, OPTION_NAMES);
+    else if (title === `${name}-stateboard`) checkSpelling(title, section, ['listen', 'password']);
+    else checkTitle(title, section, application);
+  }
+  return new Map(names.map((one) => [one, file.instance(name, one)]));
+}
+
+export function readStateboard({ name, file, project }: Application): StateboardSettings {
+  const title = `${name}-stateboard`;
+  const section = file.sections.get(title);
+  if (section !== undefined)
+    return section.file.parse(z.looseObject({ [title]: stateboardSchema }))[
+      title
+    ] as StateboardSettings;
+  if (project.hasStateboard && project.settingsFile !== undefined)
+    throw project.settingsFile.mistake(['stateboard'], `${file.name} has no section ${title}`);
+  return { listen: 'localhost:4401', password: '' };
+}
+
+/** Rejects ports that two of the processes share, or that another program has. */
+export async function checkPorts(
+  { name, file }: Application,
+  instances: readonly ConfiguredInstance[],
+  stateboard: StateboardSettings | undefined,
+): Promise<void> {
+  const title = `${name}-stateboard`;
+  const claims = instances.flatMap(({ name: owner, options }) =>
+    Object.entries({ advertise_uri: portOf(options.uri), http_port: options.httpPort }).map(
+      ([key, port]) => ({
+        owner,
+        port,
+        host: options.httpHost,
+        reject: (problem: string): CommandError => file.mistake(name, owner, key, problem),
+      }),
+    ),
+  );
+  const board = file.sections.get(title)?.file;
+  if (stateboard !== undefined && board !== undefined) {
+    const host = hostOf(stateboard.listen).replaceAll(/[[\]]/g, '');
+    const reject = (problem: string): CommandError => board.mistake([title, 'listen'], problem);
+    claims.push({ owner: title, port: portOf(stateboard.listen), host, reject });
+  }
+  for (const [at, { port, host, reject }] of claims.entries()) {
+    const other = claims.slice(0, at).find((one) => one.port === port && overlap(one.host, host));
+    if (other !== undefined) throw reject(`port ${port} is also used by ${other.owner}`);
+    if (await isInUse(host, port)) throw reject(`port ${port} is in use by another process`);
+  }
+}
+
+function overlap(a: string, b: string): boolean {
+  const isAny = (host: string): boolean => host === '0.0.0.0' || host === '::';
+  return (
+    a === b || isAny(a) || isAny(b) || ([a, b].includes('localhost') && [a, b].every(isLoopback))
+  );
+}
+
+function isInUse(host: string, port: number): Promise<boolean> {
+  return new Promise((resolve) => {
+    const server = createServer();
+    server.once('error', ({ code }: NodeJS.ErrnoException) => resolve(code === 'EADDRINUSE'));
+    server.listen(port, host, () => server.close(() => resolve(false)));
+  });
+}
+
+/** An instance would pass over these with a warning, and run with the default. */
+function checkValues(title: string, { file, values }: Section): void {
+  for (const [key, value] of Object.entries(values)) {
+    const option = normalizeOptionName(key);
+    if (option === 'cluster_cookie' && value instanceof WrittenScalar)
+      throw file.mistake([title, key], 'is read by YAML as a number or boolean: put it in quotes');
+    if (
+      !OPTION_NAMES.includes(option) ||
+      typeof value !== 'object' ||
+      value instanceof WrittenScalar
+    )
+      continue;
+    throw file.mistake([title, key], value === null ? 'has no value' : 'must be a single value');
+  }
+}
+
+function checkSpelling(title: string, { file, values }: Section, known: readonly string[]): void {
+  for (const key of Object.keys(values)) {
+    if (key.length < SPELLING_LENGTH_MIN || known.includes(normalizeOptionName(key))) continue;
+    const meant = suggest(key, known);
+    if (meant !== undefined)
+      throw file.mistake([title, key], `is not a known option; did you mean "${meant}"? ${ESCAPE}`);
+  }
+}
+
+/** Sections of other applications are fine, unless one of them alone looks like a typing error. */
+function checkTitle(title: string, { file }: Section, application: Application): void {
+  const { name } = application;
+  const [owner = ''] = title.split('.');
+  if (owner === name || application.file.instanceNames(owner).length > 1) return;
+  const meant = suggest(owner, [name, `${name}-stateboard`]);
+  const isOtherBoard = application.file.applications.some((one) => title === `${one}-stateboard`);
+  if (meant === undefined || isOtherBoard) return;
+  const whole = meant + title.slice(owner.length);
+  throw file.mistake([title], `belongs to no application; did you mean "${whole}"? ${ESCAPE}`);
+}

@@ -1,0 +1,119 @@
+/** Reaches the instances of `instances.yml`: through their sockets on this host, and otherwise over HTTP. */
+import { existsSync } from 'node:fs';
+import { type InstanceStatus, instanceStatusSchema } from '@tonearm/runtime/contract';
+import { readCookieFile } from '@tonearm/runtime/host';
+import { CommandError } from '../command-error.ts';
+import { callAdmin } from '../commands/admin-client.ts';
+import {
+  type AdminTarget,
+  authorizationOf,
+  type CredentialOptions,
+} from '../commands/admin-credentials.ts';
+import { sendOverSocket } from '../commands/send-over.ts';
+import { namesApplication } from '../target-options.ts';
+import { type Application, instanceNamesOf, noInstances, openApplication } from './application.ts';
+import { HostProcess } from './host-process.ts';
+import { type ProjectOptions, readProject } from './project.ts';
+
+export interface Reached {
+  readonly name: string;
+  readonly target: AdminTarget;
+  readonly status: InstanceStatus;
+}
+
+const STATUS_TIMEOUT_MS = 5000;
+
+export function socketTarget(socket: string): AdminTarget {
+  return { url: `unix:${socket}:`, authorization: '', send: sendOverSocket(socket) };
+}
+
+/** Undefined if the instance does not respond. */
+export function statusOf(target: AdminTarget): Promise<InstanceStatus | undefined> {
+  return readStatus(target).catch(() => undefined);
+}
+
+export function hasApplication(options: ProjectOptions): boolean {
+  return namesApplication(options) || existsSync(readProject(options).cfg);
+}
+
+/** Undefined if there is no `instances.yml` here. */
+export async function findHostTarget(
+  options: ProjectOptions & CredentialOptions & { readonly avoid?: readonly string[] },
+): Promise<AdminTarget | undefined> {
+  if (!hasApplication(options)) return undefined;
+  const { avoid = [] } = options;
+  const usable = (await reachInstances(openApplication(options), options)).filter(
+    ({ name, status }) => ![name, status.name, status.uuid].some((one) => avoid.includes(one)),
+  );
+  if (usable.length > 0) return preferJoined(usable).target;
+  throw new CommandError('this needs another running instance of the cluster');
+}
+
+/** Those that respond, in the order of the file. Throws if none does. */
+export async function reachInstances(
+  application: Application,
+  options: CredentialOptions,
+  names = instanceNamesOf(application),
+): Promise<readonly Reached[]> {
+  if (names.length === 0) throw noInstances(application);
+  const targets = names.map((name) => ({ name, target: targetOf(application, name, options) }));
+  const results = await Promise.allSettled(
+    targets.map(async (one) => ({ ...one, status: await readStatus(one.target) })),
+  );
+  const reached = results.flatMap((one) => (one.status === 'fulfilled' ? one.value : []));
+  // Another program's instance may have the port.
+  const own = reached.filter(({ name, status }) => isSameInstance(application, name, status));
+  if (own.length > 0) return own;
+  const errors = results.flatMap((one) => (one.status === 'rejected' ? (one.reason as Error) : []));
+  const rejection = errors.find(({ message }) => message.includes('UNAUTHORIZED'));
+  const who =
+    names.length === 1
+      ? `${names.join()} does not respond`
+      : `no instance of ${application.name} responds`;
+  throw (
+    rejection ??
+    new CommandError(`${who}: run "tonearm start -d" or "tonearm up", or pass --url`, 2)
+  );
+}
+
+/** One that has joined the cluster, if any has. */
+export function preferJoined(reached: readonly Reached[]): Reached {
+  const rank = ({ status }: Reached): number =>
+    Number(status.replicaSet !== null) + Number(status.state === 'RolesConfigured');
+  return reached.reduce((best, one) => (rank(one) > rank(best) ? one : best));
+}
+
+export function targetOf(
+  application: Application,
+  name: string,
+  options: CredentialOptions,
+): AdminTarget {
+  const { socket } = new HostProcess(application.project, application.name, name);
+  const isInFile = application.file.instanceNames(application.name).includes(name);
+  if (existsSync(socket) || !isInFile) return socketTarget(socket);
+  const { httpUri, clusterCookie, clusterCookieFile } = application.file.instance(
+    application.name,
+    name,
+  ).options;
+  const [cookie = clusterCookie] = existsSync(clusterCookieFile)
+    ? readCookieFile(clusterCookieFile)
+    : [];
+  return { url: `http://${httpUri}`, authorization: authorizationOf(options, process.env, cookie) };
+}
+
+function isSameInstance(
+  { name: application, file, project }: Application,
+  name: string,
+  status: InstanceStatus,
+): boolean {
+  const own = new HostProcess(project, application, name);
+  if (existsSync(own.socket)) return true;
+  // It was started from this folder and has stopped, so whoever has its port is a stranger.
+  if (own.state === 'stopped') return false;
+  return [name, file.instance(application, name).options.alias].includes(status.name);
+}
+
+function readStatus(target: AdminTarget): Promise<InstanceStatus> {
+  const call = { method: 'GET', path: '/admin/status', answer: instanceStatusSchema } as const;
+  return callAdmin(target, { ...call, signal: AbortSignal.timeout(STATUS_TIMEOUT_MS) });
+}

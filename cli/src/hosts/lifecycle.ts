@@ -1,0 +1,140 @@
+/** `tonearm stop`, `status` and `clean` for the processes of `tonearm start`. */
+import { existsSync } from 'node:fs';
+import { setTimeout as delay } from 'node:timers/promises';
+import { DirectoryLockedError, lockDirectory } from '@tonearm/runtime/host';
+import { CommandError } from '../command-error.ts';
+import { columns } from '../commands/columns.ts';
+import { type Console, notify } from '../console.ts';
+import { openApplication, type SelectionOptions, selectProcesses } from './application.ts';
+import type { HostProcess } from './host-process.ts';
+import { socketTarget, statusOf } from './host-target.ts';
+import { POLL_MS } from './logs.ts';
+
+export interface LifecycleOptions extends SelectionOptions {
+  readonly output: 'table' | 'json';
+}
+
+export interface StopOptions extends LifecycleOptions {
+  readonly force?: boolean;
+  /** In milliseconds; 0 is no limit. */
+  readonly timeout: number;
+}
+
+export interface Outcome {
+  readonly name: string;
+  readonly result: string;
+}
+
+export async function stopInstances(
+  names: readonly string[],
+  options: StopOptions,
+  console: Console,
+): Promise<void> {
+  const processes = selectProcesses(openApplication(options, names), names, options);
+  const running = processes.filter(({ pid }) => pid !== undefined);
+  if (running.length > 0) notify(`Stopping ${running.map(({ id }) => id).join(', ')}`);
+  const left = await stopAll(
+    running,
+    options.force === true ? 'SIGKILL' : 'SIGTERM',
+    options.timeout,
+  );
+  const resultOf = (one: HostProcess): string => {
+    if (!running.includes(one)) return 'not running';
+    return left.includes(one) ? 'still running' : 'stopped';
+  };
+  printOutcomes(
+    processes.map((one) => ({ name: one.id, result: resultOf(one) })),
+    options,
+    console,
+  );
+  if (left.length > 0)
+    throw new CommandError('not everything stopped in time: wait, or pass --force');
+}
+
+/** Instances go first: they release their leadership in the stateboard. Returns those that still run. */
+export async function stopAll(
+  processes: readonly HostProcess[],
+  signal: 'SIGTERM' | 'SIGKILL',
+  timeoutMs: number,
+): Promise<readonly HostProcess[]> {
+  const endMs = performance.now() + (timeoutMs || Infinity);
+  const runs = ({ pid }: HostProcess): boolean => pid !== undefined;
+  for (const isInstance of [true, false]) {
+    const group = processes.filter(({ instance }) => (instance !== undefined) === isInstance);
+    for (const one of group) one.signal(signal);
+    while (group.some(runs) && performance.now() < endMs) await delay(POLL_MS);
+    if (group.some(runs)) break;
+  }
+  return processes.filter(runs);
+}
+
+export async function printInstances(
+  names: readonly string[],
+  options: LifecycleOptions,
+  console: Console,
+): Promise<void> {
+  const processes = selectProcesses(openApplication(options, names), names, options);
+  const instances = await Promise.all(processes.map(describeProcess));
+  if (options.output === 'json') console.line(JSON.stringify({ instances }, undefined, 2));
+  else {
+    const rows = instances.map(({ name, process, pid, state, isLeader, uri, httpUri }) =>
+      [name, process, pid, state, isLeader === true ? 'yes' : null, uri, httpUri].map((cell) =>
+        String(cell ?? '-'),
+      ),
+    );
+    for (const line of columns(['NAME', 'PROCESS', 'PID', 'STATE', 'LEADER', 'URI', 'HTTP'], rows))
+      console.line(line);
+    for (const { name, error } of instances)
+      if (error !== null) console.problem(`${name}: ${error}`);
+  }
+  if (instances.every((one) => one.process !== 'running'))
+    throw new CommandError('nothing runs: run "tonearm start -d" or "tonearm up"');
+}
+
+export async function cleanInstances(
+  names: readonly string[],
+  options: LifecycleOptions,
+  console: Console,
+): Promise<void> {
+  const processes = selectProcesses(openApplication(options, names), names, options);
+  for (const one of processes) await (await lockStopped(one))?.release();
+  const outcomes = processes.map((one) => ({
+    name: one.id,
+    result: one.deleteFiles() ? 'deleted' : 'nothing to delete',
+  }));
+  printOutcomes(outcomes, options, console);
+}
+
+/** Throws if it runs, however it was started. Undefined if it has no data. */
+export async function lockStopped(
+  one: HostProcess,
+): Promise<{ release(): Promise<void> } | undefined> {
+  const running = new CommandError(`${one.id} is running, so nothing was changed: stop it first`);
+  if (one.pid !== undefined) throw running;
+  try {
+    return existsSync(one.workdir) ? await lockDirectory(one.workdir) : undefined;
+  } catch (error) {
+    throw error instanceof DirectoryLockedError ? running : error;
+  }
+}
+
+export function printOutcomes(
+  outcomes: readonly Outcome[],
+  { output }: Pick<LifecycleOptions, 'output'>,
+  console: Console,
+): void {
+  const rows = outcomes.map(({ name, result }) => [name, result]);
+  if (output === 'json') console.line(JSON.stringify({ results: outcomes }, undefined, 2));
+  else for (const line of columns(['NAME', 'RESULT'], rows)) console.line(line);
+}
+
+const SILENT = { state: null, error: null, uri: null, httpUri: null, isLeader: null };
+
+async function describeProcess(one: HostProcess) {
+  // An instance that systemd started has a socket and no pid file.
+  const status = await statusOf(socketTarget(one.socket));
+  const facts = { name: one.id, process: status ? 'running' : one.state, pid: one.pid ?? null };
+  if (status === undefined) return { ...facts, ...SILENT };
+  const { state, error, uri, httpUri, replicaSet } = status;
+  return { ...facts, state, error, uri, httpUri, isLeader: replicaSet?.writable === true };
+}

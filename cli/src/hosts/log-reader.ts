@@ -1,0 +1,47 @@
+/** Reads the lines that are added to a log file. */
+import { closeSync, existsSync, fstatSync, openSync, readSync, statSync } from 'node:fs';
+
+const CHUNK_BYTES = 64 * 1024;
+const NEWLINE = 10;
+
+export class LogReader {
+  readonly #file: string;
+  #offset: number;
+
+  /** Starts `lineCount` lines before the present end. */
+  constructor(file: string, lineCount = 0) {
+    this.#file = file;
+    this.#offset = statSync(file, { throwIfNoEntry: false })?.size ?? 0;
+    // The first newline from the end closes the last line.
+    let wanted = lineCount + 1;
+    while (lineCount > 0 && this.#offset > 0) {
+      const start = Math.max(0, this.#offset - CHUNK_BYTES);
+      const chunk = this.#read(start, this.#offset);
+      const at = chunk.findLastIndex((byte) => byte === NEWLINE && --wanted === 0);
+      this.#offset = start + at + 1;
+      if (at >= 0) break;
+    }
+  }
+
+  /** The complete lines since the last call. */
+  next(): readonly string[] {
+    const size = statSync(this.#file, { throwIfNoEntry: false })?.size ?? 0;
+    // It was rotated or cleaned.
+    if (size < this.#offset) this.#offset = 0;
+    const bytes = this.#read(this.#offset, size);
+    const end = bytes.lastIndexOf(NEWLINE);
+    this.#offset += end + 1;
+    return end < 0 ? [] : bytes.toString('utf8', 0, end).split('\n');
+  }
+
+  #read(start: number, end: number): Buffer {
+    if (start >= end || !existsSync(this.#file)) return Buffer.alloc(0);
+    const descriptor = openSync(this.#file, 'r');
+    try {
+      const bytes = Buffer.alloc(Math.max(0, Math.min(end, fstatSync(descriptor).size) - start));
+      return bytes.subarray(0, readSync(descriptor, bytes, 0, bytes.length, start));
+    } finally {
+      closeSync(descriptor);
+    }
+  }
+}

@@ -1,0 +1,48 @@
+/** `tonearm logs`, and the output of `tonearm start` in the foreground. */
+import { setTimeout as delay } from 'node:timers/promises';
+import type { Console } from '../console.ts';
+import { openApplication, type SelectionOptions, selectProcesses } from './application.ts';
+import type { HostProcess } from './host-process.ts';
+import { LogReader } from './log-reader.ts';
+
+export interface LogsOptions extends SelectionOptions {
+  readonly follow?: boolean;
+  readonly lines: number;
+  readonly logPrefix: boolean;
+}
+
+export const POLL_MS = 50;
+
+export async function printLogs(
+  names: readonly string[],
+  options: LogsOptions,
+  console: Console,
+): Promise<void> {
+  const printNew = logPrinter(
+    selectProcesses(openApplication(options, names), names, options),
+    options,
+    console,
+  );
+  printNew();
+  while (options.follow === true) {
+    await delay(POLL_MS);
+    printNew();
+  }
+}
+
+/** Each call prints what the processes have logged since the last. */
+export function logPrinter(
+  processes: readonly HostProcess[],
+  { lines, logPrefix }: Pick<LogsOptions, 'lines' | 'logPrefix'>,
+  console: Console,
+): () => void {
+  const width = Math.max(...processes.map(({ id }) => id.length));
+  const logs = processes.map(({ id, logFile }) => ({
+    prefix: logPrefix ? console.dim(`${id.padEnd(width)} | `) : '',
+    reader: new LogReader(logFile, lines),
+  }));
+  return () => {
+    for (const { prefix, reader } of logs)
+      for (const line of reader.next()) console.line(prefix + line);
+  };
+}

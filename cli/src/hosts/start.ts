@@ -1,0 +1,240 @@
+/** `tonearm start`: runs the instances of `instances.yml` as processes of this host. */
+import { existsSync } from 'node:fs';
+import path from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+import { requireUnix } from '@tonearm/runtime/platform';
+import { CommandError } from '../command-error.ts';
+import { shareCompileCache } from '../compile-cache.ts';
+import { type Console, notify, relative } from '../console.ts';
+import { conditions, ENTRY_FILES, entryFileOf, runtimeFile } from '../embedded/node/pods/images.ts';
+import { warmUpInstances } from '../embedded/warm-up.ts';
+import { type Application, openApplication, selectProcesses } from './application.ts';
+import {
+  checkInstances,
+  checkPorts,
+  readStateboard,
+  type StateboardSettings,
+} from './check-instances.ts';
+import type { HostProcess, Launch } from './host-process.ts';
+import { socketTarget, statusOf } from './host-target.ts';
+import type { ConfiguredInstance } from './instances-file.ts';
+import { type LifecycleOptions, type Outcome, printOutcomes, stopAll } from './lifecycle.ts';
+import { LogReader } from './log-reader.ts';
+import { logPrinter, POLL_MS } from './logs.ts';
+
+export interface StartOptions extends LifecycleOptions {
+  readonly daemonize?: boolean;
+  /** In milliseconds; 0 is no limit. */
+  readonly timeout: number;
+  readonly logPrefix: boolean;
+  readonly allowUnknown?: boolean;
+}
+
+const FAILED = 'failed';
+const LAST_LINES = 12;
+/** After these, only the rest of the cluster can hold an instance up. */
+const STARTED_STATES = ['Unconfigured', 'RolesConfigured'];
+const WAITING_STATES = ['ConnectingFullmesh', 'ConfiguringRoles'];
+const PEERS_WAIT_MS = 10_000;
+
+export async function startInstances(
+  names: readonly string[],
+  options: StartOptions,
+  console: Console,
+): Promise<void> {
+  requireUnix();
+  const application = openApplication(options, names);
+  const instances = checkInstances(application, options.allowUnknown === true);
+  const processes = selectProcesses(application, names, options, [...instances.keys()]);
+  const stopped = processes.filter(({ pid }) => pid === undefined);
+  const launches = await planLaunches(application, stopped, instances);
+  if (stopped.length > 0) notify(`Starting ${stopped.map(({ id }) => id).join(', ')}`);
+  if (shareCompileCache(process.env).isEmpty && stopped.length > 1) await warmUpInstances();
+  if (options.daemonize !== true && stopped.length > 0)
+    return runInForeground(launches, options, console);
+  const outcomes = await Promise.all(
+    processes.map(async (one): Promise<Outcome> => {
+      const launch = launches.get(one);
+      const result = launch
+        ? await startOne(one, launch, options.timeout, console)
+        : 'already running';
+      return { name: one.id, result };
+    }),
+  );
+  printOutcomes(outcomes, options, console);
+  const failed = outcomes.filter(({ result }) => result === FAILED).map(({ name }) => name);
+  if (failed.length > 0)
+    throw new CommandError(`${failed.join(', ')} did not start: see "tonearm logs"`);
+}
+
+async function planLaunches(
+  application: Application,
+  processes: readonly HostProcess[],
+  instances: ReadonlyMap<string, ConfiguredInstance>,
+): Promise<ReadonlyMap<HostProcess, Launch>> {
+  const launches = new Map<HostProcess, Launch>();
+  const starting: ConfiguredInstance[] = [];
+  let stateboard: StateboardSettings | undefined;
+  for (const one of processes) {
+    const instance = instances.get(one.instance ?? '');
+    if (instance === undefined) {
+      stateboard = readStateboard(application);
+      launches.set(one, stateboardLaunch(one, stateboard));
+    } else {
+      starting.push(instance);
+      launches.set(one, instanceLaunch(application, one, instance));
+    }
+  }
+  await checkPorts(application, starting, stateboard);
+  for (const note of new Set(starting.flatMap((one) => notesOn(application, one)))) notify(note);
+  return launches;
+}
+
+function notesOn(
+  { name, file, project }: Application,
+  instance: ConfiguredInstance,
+): readonly string[] {
+  const note = (option: string, text: string): string =>
+    file.describe(name, instance.name, option, text);
+  const port = `127.0.0.1:${instance.options.httpPort}`;
+  return [
+    ...(instance.given.has('workdir')
+      ? [note('workdir', `is not used; the data is in ${relative(project.dataDir)}`)]
+      : []),
+    ...(instance.overrides.size > 0
+      ? [note('http_enabled', `peers need HTTP, so it is served on ${port} only`)]
+      : []),
+  ];
+}
+
+function instanceLaunch(
+  application: Application,
+  one: HostProcess,
+  instance: ConfiguredInstance,
+): Launch {
+  const options = {
+    ...Object.fromEntries(instance.overrides),
+    app_name: application.name,
+    instance_name: instance.name,
+    cfg: application.project.cfg,
+    workdir: one.workdir,
+    console_sock: one.socket,
+  };
+  const variables = Object.entries(options).map(
+    ([key, value]) => [`TONEARM_${key.toUpperCase()}`, value] as const,
+  );
+  return {
+    args: [...conditions(), runtimeFile('launcher/main'), entryOf(application)],
+    environment: { ...process.env, TONEARM_TOKEN: undefined, ...Object.fromEntries(variables) },
+  };
+}
+
+function stateboardLaunch(one: HostProcess, { listen, password }: StateboardSettings): Launch {
+  return {
+    args: [
+      ...conditions(),
+      runtimeFile('stateboard/main'),
+      '--listen',
+      listen,
+      '--workdir',
+      one.workdir,
+    ],
+    environment: { TONEARM_STATEBOARD_PASSWORD: password, ...process.env },
+  };
+}
+
+function entryOf({ name, project }: Application): string {
+  const { root, script, settingsFile } = project;
+  const entry = script ?? entryFileOf(root) ?? entryFileOf(path.join(root, name));
+  if (entry === undefined)
+    throw new CommandError(`this folder has none of ${ENTRY_FILES.join(', ')}: pass --script`, 2);
+  if (existsSync(entry)) return entry;
+  const problem = `${relative(entry)} does not exist`;
+  const isInFile = settingsFile !== undefined && 'script' in (settingsFile.value as object);
+  throw isInFile ? settingsFile.mistake(['script'], problem) : new CommandError(problem, 2);
+}
+
+async function startOne(
+  one: HostProcess,
+  launch: Launch,
+  timeoutMs: number,
+  console: Console,
+): Promise<string> {
+  const log = new LogReader(one.logFile);
+  const lines: string[] = [];
+  const fail = (why: string): string => {
+    const last = [...lines, ...log.next()].slice(-LAST_LINES).map((line) => `\n  ${line}`);
+    console.problem(`${one.id} ${why}${last.join('')}`);
+    return FAILED;
+  };
+  one.spawn(launch).once('error', (error) => lines.push(error.message));
+  const startMs = performance.now();
+  for (
+    let waitedMs = 0;
+    waitedMs < (timeoutMs || Infinity);
+    waitedMs = performance.now() - startMs
+  ) {
+    await delay(POLL_MS);
+    lines.push(...log.next());
+    if (one.pid === undefined) return fail('has exited:');
+    const progress = await progressOf(one, lines, waitedMs);
+    if (progress !== undefined)
+      return progress.error === null
+        ? progress.result
+        : fail(`runs, but failed: ${progress.error}`);
+  }
+  await stopAll([one], 'SIGKILL', 0);
+  return fail(
+    `was not ready within ${timeoutMs / 1000} s, and was killed. A longer --timeout may help.`,
+  );
+}
+
+async function progressOf(
+  one: HostProcess,
+  lines: readonly string[],
+  waitedMs: number,
+): Promise<{ readonly result: string; readonly error: string | null } | undefined> {
+  const started = { result: 'started', error: null };
+  if (one.instance === undefined)
+    return lines.some((line) => line.includes('the stateboard listens')) ? started : undefined;
+  const status = await statusOf(socketTarget(one.socket));
+  if (status === undefined) return undefined;
+  if (status.error !== null || STARTED_STATES.includes(status.state))
+    return { ...started, error: status.error };
+  const waits = waitedMs > PEERS_WAIT_MS && WAITING_STATES.includes(status.state);
+  return waits ? { result: `started, still in state ${status.state}`, error: null } : undefined;
+}
+
+/** Ends when every process has, or when a signal has stopped them. A second signal kills them. */
+async function runInForeground(
+  launches: ReadonlyMap<HostProcess, Launch>,
+  options: StartOptions,
+  console: Console,
+): Promise<void> {
+  const processes = [...launches.keys()];
+  const printNew = logPrinter(processes, { lines: 0, logPrefix: options.logPrefix }, console);
+  const failed: string[] = [];
+  const left = new Set(processes);
+  let signalMs: number | undefined;
+  const stop = (): void => {
+    signalMs ??= performance.now();
+    // npm passes on the signal that the terminal has sent already.
+    void stopAll([...left], performance.now() - signalMs > 1000 ? 'SIGKILL' : 'SIGTERM', 0);
+  };
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, stop);
+  process.once('exit', () => {
+    for (const one of left) one.signal('SIGTERM');
+  });
+  for (const [one, launch] of launches) {
+    const ended = (code: unknown): void => {
+      left.delete(one);
+      if (code !== 0 && signalMs === undefined) failed.push(one.id);
+    };
+    one.spawn(launch).once('exit', ended).once('error', ended);
+  }
+  while (left.size > 0) {
+    await delay(POLL_MS);
+    printNew();
+  }
+  if (failed.length > 0) throw new CommandError(`${failed.join(', ')} ended with an error`);
+}

@@ -1,0 +1,161 @@
+/** A YAML file that people write. Every mistake in it is reported as `FILE:LINE: KEY: problem`. */
+import { readFileSync } from 'node:fs';
+import { decodeText, loadYaml, YamlError } from '@tonearm/runtime/contract';
+import { didYouMean, WrittenScalar } from '@tonearm/runtime/host';
+import { isAlias, isMap, isNode, isScalar, isSeq, LineCounter, parseAllDocuments } from 'yaml';
+import { z } from 'zod';
+import { CommandError } from '../command-error.ts';
+import { printable } from '../commands/columns.ts';
+import { relative } from '../console.ts';
+
+export type KeyPath = readonly PropertyKey[];
+
+const USAGE = 2;
+const BYTES_MAX = 1024 * 1024;
+const MISTAKES_SHOWN = 10;
+
+export class YamlFile {
+  /** As people would type it here. */
+  readonly name: string;
+  /** An empty file is an empty map. Odd numbers are `WrittenScalar`s. */
+  readonly value: unknown;
+  readonly #bytes: Uint8Array;
+
+  static read(file: string): YamlFile {
+    return new YamlFile(relative(file), readBytes(file));
+  }
+
+  constructor(name: string, bytes: Uint8Array) {
+    this.name = name;
+    this.#bytes = bytes;
+    try {
+      this.value = loadYaml(bytes, 'options') ?? {};
+    } catch (error) {
+      throw error instanceof YamlError ? this.#syntaxError(error) : error;
+    }
+  }
+
+  parse<T extends z.ZodType>(schema: T): z.output<T> {
+    const parsed = schema.safeParse(this.value, { error: describeIssue });
+    if (parsed.success) return parsed.data;
+    const lines = parsed.error.issues.flatMap((issue) =>
+      issue.code === 'unrecognized_keys'
+        ? issue.keys.map((key) => this.#unknownKey(issue.path, key, issue.message))
+        : this.describe(issue.path, issue.message),
+    );
+    throw new CommandError(lines.slice(0, MISTAKES_SHOWN).join('\ntonearm: '), USAGE);
+  }
+
+  mistake(keys: KeyPath, problem: string): CommandError {
+    return new CommandError(this.describe(keys, problem), USAGE);
+  }
+
+  describe(keys: KeyPath, problem: string): string {
+    const key = keys
+      .map((one, at) => (typeof one === 'number' ? `[${one}]` : (at > 0 ? '.' : '') + String(one)))
+      .join('');
+    const place = `${this.name}:${this.#lineOf(keys)}`;
+    return printable(key === '' ? `${place}: ${problem}` : `${place}: ${key}: ${problem}`);
+  }
+
+  #unknownKey(keys: KeyPath, key: string, known: string): string {
+    const hint = didYouMean(key, known.split(', ')) || `; use one of ${known}`;
+    return this.describe([...keys, key], `is not a known key${hint}`);
+  }
+
+  #text(): string {
+    try {
+      return decodeText(this.#bytes).replaceAll(/\r\n?/g, '\n');
+    } catch {
+      // Another encoding is harmless in a comment, and has the same lines.
+      return new TextDecoder().decode(this.#bytes).replaceAll(/\r\n?/g, '\n');
+    }
+  }
+
+  /** Of a missing key, the line of the map that lacks it. */
+  #lineOf(keys: KeyPath): number {
+    const lineCounter = new LineCounter();
+    const documents = parseAllDocuments(this.#text(), { lineCounter, uniqueKeys: false });
+    const document = documents.find(({ contents }) => isMap(contents) || isSeq(contents));
+    if (document === undefined) return 1;
+    let node: unknown = document.contents;
+    let offset = document.contents?.range[0] ?? 0;
+    for (const key of keys) {
+      const child = childOf(isAlias(node) ? node.resolve(document) : node, key);
+      if (!isNode(child?.start)) break;
+      offset = child.start.range?.[0] ?? offset;
+      node = child.value;
+    }
+    return lineCounter.linePos(offset).line;
+  }
+
+  #syntaxError({ message }: YamlError): CommandError {
+    const line = Number(/at line (\d+)/.exec(message)?.[1] ?? 1);
+    const before = this.#text().split('\n').slice(0, line);
+    const keys = before.map((text) => /^[\s-]*([\w.-]+):(\s|$)/.exec(text)?.[1]);
+    const key = keys.findLast((one) => one !== undefined);
+    const near = key === undefined ? '' : `${keys.at(-1) === key ? '' : 'after '}${key}: `;
+    return new CommandError(`${this.name}:${line}: ${near}the file ${message}`, USAGE);
+  }
+}
+
+/** A string, even where YAML reads a number: `password: 0123`. */
+export const textSchema = z.preprocess((value) => {
+  if (value instanceof WrittenScalar) return value.text;
+  return typeof value === 'number' || typeof value === 'boolean' ? String(value) : value;
+}, z.string());
+
+export const numberSchema = z.preprocess(
+  (value) => {
+    const plain = value instanceof WrittenScalar ? value.value : value;
+    return typeof plain === 'string' && /^\d+(\.\d+)?$/.test(plain) ? Number(plain) : plain;
+  },
+  z.number().min(0, 'must not be negative'),
+);
+
+/** Cartridge reads YAML 1.1, where `yes` and `off` are booleans. */
+export const flagSchema = z.preprocess((value) => {
+  const word = value instanceof WrittenScalar ? value.text : value;
+  if (typeof word !== 'string') return word;
+  return /^(true|yes|on)$/i.test(word) || (/^(false|no|off)$/i.test(word) ? false : word);
+}, z.boolean());
+
+const TYPES: Readonly<Record<string, string>> = {
+  object: 'a map of keys and values',
+  record: 'a map of keys and values',
+  array: 'a list',
+  boolean: 'true or false',
+};
+
+/** Never quotes the value, which may be a password. For unknown keys it lists the known ones. */
+function describeIssue(issue: z.core.$ZodRawIssue): string | undefined {
+  if (issue.code === 'unrecognized_keys')
+    return issue.inst instanceof z.ZodObject ? Object.keys(issue.inst.shape).join(', ') : '';
+  if (issue.input === undefined) return 'is required';
+  if (issue.code === 'invalid_type')
+    return `must be ${TYPES[issue.expected] ?? `a ${issue.expected}`}`;
+  if (issue.code !== 'invalid_value') return undefined;
+  const words = issue.values.map(String);
+  const hint = typeof issue.input === 'string' ? didYouMean(issue.input, words) : '';
+  return `must be one of ${words.join(', ')}${hint}`;
+}
+
+function childOf(node: unknown, key: PropertyKey): { start: unknown; value: unknown } | undefined {
+  if (isSeq(node)) return { start: node.items[Number(key)], value: node.items[Number(key)] };
+  if (!isMap(node)) return undefined;
+  const pair = node.items.find((one) => isScalar(one.key) && one.key.source === String(key));
+  return pair && { start: pair.key, value: pair.value };
+}
+
+function readBytes(file: string): Uint8Array {
+  let bytes: Uint8Array;
+  try {
+    bytes = readFileSync(file);
+  } catch (error) {
+    const { code, message } = error as NodeJS.ErrnoException;
+    const why = code === 'ENOENT' ? 'does not exist' : `cannot be read: ${message}`;
+    throw new CommandError(`${relative(file)} ${why}`, USAGE);
+  }
+  if (bytes.length <= BYTES_MAX) return bytes;
+  throw new CommandError(`${relative(file)} is larger than 1 MiB`, USAGE);
+}

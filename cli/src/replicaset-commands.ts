@@ -1,0 +1,99 @@
+/** The options of `tonearm replicasets`. Its actions are imported when they run. */
+import type { Command, Option } from 'commander';
+import type { Console } from './console.ts';
+import type { EditName, EditOptions, ListName } from './hosts/replicasets.ts';
+import type { ReplicaSetsOptions, SetupOptions } from './hosts/replicasets-setup.ts';
+import { addApplicationOptions, addTargetOptions } from './target-options.ts';
+
+const LISTINGS: readonly (readonly [ListName, string])[] = [
+  ['list', 'show the replica sets and their instances'],
+  ['list-roles', "show the application's roles"],
+  ['list-vshard-groups', 'show the vshard groups'],
+];
+
+const EDITS: readonly (readonly [EditName, string, string, string])[] = [
+  ['add-roles', '<roles...>', 'enable roles on a replica set', 'metrics'],
+  ['remove-roles', '<roles...>', 'disable roles on a replica set', 'metrics'],
+  ['set-weight', '<weight>', "set a storage's share of the buckets", '2'],
+  [
+    'set-failover-priority',
+    '<instances...>',
+    'put these first in the order of leaders',
+    's1-replica',
+  ],
+];
+
+export function addReplicaSetCommands(
+  program: Command,
+  console: Console,
+  stateOption: () => Option,
+): void {
+  const group = program
+    .command('replicasets')
+    .description('configure the replica sets of a cluster that runs without Kubernetes')
+    .addHelpText('after', EXAMPLES);
+  const add = (name: string, description: string, example = ''): Command =>
+    addApplicationOptions(
+      addTargetOptions(group.command(name).description(description), stateOption),
+    ).addHelpText('after', `\nExample:\n  tonearm replicasets ${name} ${example}`.trimEnd());
+  const replicaSet = ['--replicaset <name>', 'the replica set'] as const;
+  add('setup', 'create and update the replica sets of replicasets.yml', '--bootstrap-vshard')
+    .option('--file <file>', 'the description of the replica sets', 'replicasets.yml')
+    .option('--bootstrap-vshard', 'also create the buckets')
+    .option('--vshard-groups <groups>', 'groups to create, with their bucket counts: hot=3000,cold')
+    .action(async (options: SetupOptions) => {
+      const { setUpReplicaSets } = await import('./hosts/replicasets-setup.ts');
+      await setUpReplicaSets(options, console);
+    });
+  add('save', "write the cluster's replica sets to replicasets.yml", '--file saved.yml')
+    .option('--file <file>', 'the file to write', 'replicasets.yml')
+    .action(async (options: SetupOptions) => {
+      const { saveReplicaSets } = await import('./hosts/replicasets.ts');
+      await saveReplicaSets(options, console);
+    });
+  for (const [name, description] of LISTINGS) {
+    add(name, description).action(async (options: ReplicaSetsOptions) => {
+      const { printListing } = await import('./hosts/replicasets.ts');
+      await printListing(name, options, console);
+    });
+  }
+  add(
+    'join',
+    'add instances to a replica set, which is created if it is new',
+    '--replicaset s-3 s3-master',
+  )
+    .argument('<instances...>', 'names in instances.yml')
+    .requiredOption(...replicaSet)
+    .action(async (names: readonly string[], options: EditOptions) => {
+      const { joinInstances } = await import('./hosts/replicasets-setup.ts');
+      await joinInstances(names, options, console);
+    });
+  for (const [name, argument, description, example] of EDITS) {
+    const command = add(name, description, `--replicaset s-1 ${example}`)
+      .argument(argument)
+      .requiredOption(...replicaSet)
+      .action(async (given: string | readonly string[], options: EditOptions) => {
+        const { editReplicaSet } = await import('./hosts/replicasets.ts');
+        await editReplicaSet(name, [given].flat(), options, console);
+      });
+    if (name === 'add-roles') command.option('--vshard-group <name>', 'the group of a new storage');
+  }
+  add('bootstrap-vshard', 'create the buckets').action(async (options: ReplicaSetsOptions) => {
+    const { bootstrap } = await import('./hosts/replicasets.ts');
+    await bootstrap(options, console);
+  });
+  add('expel', 'remove instances from the cluster permanently', 's1-replica')
+    .argument('<instances...>', 'names or UUIDs')
+    .action(async (names: readonly string[], options: ReplicaSetsOptions) => {
+      const { expelInstances } = await import('./hosts/replicasets.ts');
+      await expelInstances(names, options, console);
+    });
+}
+
+const EXAMPLES = `
+Examples:
+  tonearm replicasets setup --bootstrap-vshard
+  tonearm replicasets list
+  tonearm replicasets join --replicaset s-3 s3-master s3-replica
+  tonearm replicasets add-roles --replicaset s-3 vshard-storage
+  tonearm replicasets set-weight --replicaset s-3 1`;

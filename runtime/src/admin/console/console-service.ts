@@ -1,0 +1,75 @@
+/** Console sessions: what their code can reach, and the audit of what it runs. */
+import type { ConsoleResult, ConsoleStatement } from '../../contract/console.ts';
+import type { InstanceStatus } from '../../contract/instance-status.ts';
+import type { Events } from '../../events/events.ts';
+import type { RoleHost } from '../../roles/role-host.ts';
+import { compileStatement, type Statement } from './compile-statement.ts';
+
+export interface ConsoleSession {
+  run(statement: Statement, colors: boolean): Promise<ConsoleResult>;
+  complete(path: string): readonly string[];
+}
+
+export interface ConsoleApi {
+  evaluate(statement: ConsoleStatement): Promise<ConsoleResult>;
+  complete(session: string, path: string): readonly string[];
+  close(session: string): void;
+}
+
+export interface ConsoleServiceOptions {
+  readonly roles: Pick<RoleHost, 'activeRoles'>;
+  readonly events: Pick<Events, 'record'>;
+  readonly status: () => Promise<InstanceStatus>;
+  /** `globals` is called for each statement, because roles start and stop. */
+  readonly openSession: (globals: () => object) => ConsoleSession;
+}
+
+const SESSIONS_MAX = 32;
+const AUDITED_LENGTH_MAX = 1000;
+
+export class ConsoleService {
+  readonly #options: ConsoleServiceOptions;
+  /** Least recently used first. */
+  readonly #sessions = new Map<string, ConsoleSession>();
+
+  constructor(options: ConsoleServiceOptions) {
+    this.#options = options;
+  }
+
+  as(actor: string, isLocal: boolean): ConsoleApi {
+    const keyOf = (session: string): string => `${session} ${actor}`;
+    return {
+      evaluate: async ({ session, code, colors }) => {
+        const compiled = compileStatement(code);
+        if (compiled.kind !== 'compiled') return { ...compiled, output: [] };
+        // Before it runs, because it may never return.
+        this.#options.events.record({
+          kind: 'admin.console',
+          actor,
+          message: `Console: ${compiled.outline.slice(0, AUDITED_LENGTH_MAX)}`,
+          details: { via: isLocal ? 'socket' : 'network' },
+        });
+        return this.#session(keyOf(session)).run(compiled, colors);
+      },
+      complete: (session, path) => this.#session(keyOf(session)).complete(path),
+      close: (session) => void this.#sessions.delete(keyOf(session)),
+    };
+  }
+
+  #session(key: string): ConsoleSession {
+    const session = this.#sessions.get(key) ?? this.#options.openSession(() => this.#globals());
+    this.#sessions.delete(key);
+    this.#sessions.set(key, session);
+    const [oldest = ''] = this.#sessions.keys();
+    if (this.#sessions.size > SESSIONS_MAX) this.#sessions.delete(oldest);
+    return session;
+  }
+
+  /** The last role is the application's, if it has one here: built-in roles start first. */
+  #globals(): object {
+    const active = this.#options.roles.activeRoles;
+    const context = active.at(-1)?.context;
+    const roles = Object.fromEntries(active.map(({ role, context }) => [role.name, context]));
+    return { ...context, context, roles, status: this.#options.status };
+  }
+}

@@ -1,0 +1,21 @@
+/** What tools need to run instances on a host: their options, sockets and stored config. */
+export { ConfigStore } from './config/config-store.ts';
+export { WrittenScalar } from './contract/yaml.ts';
+export { expandHome } from './foundation/expand-home.ts';
+export { readBootId } from './foundation/machine.ts';
+export { shortPathTo } from './foundation/socket-path.ts';
+export { didYouMean, suggest } from './foundation/suggest.ts';
+export { readCookieFile } from './instance/options/cookie-file.ts';
+export { OptionError } from './instance/options/core/cast-option.ts';
+export {
+  buildInstanceOptions,
+  type InstanceOptions,
+  optionDefinitions,
+} from './instance/options/core/instance-options.ts';
+export {
+  chooseSections,
+  normalizeOptionName,
+  type OptionValue,
+  parseEnvironment,
+} from './instance/options/core/parse-options.ts';
+export { DirectoryLockedError, lockDirectory } from './storage/adapters/directory-lock.ts';

@@ -1,0 +1,88 @@
+/** Wires the console, and the owner's socket on which it is always available. */
+import type { RequestListener } from 'node:http';
+import path from 'node:path';
+import type { FastifyPluginAsync, FastifyRequest } from 'fastify';
+import type { ConsoleService } from '../admin/console/console-service.ts';
+import { COOKIE_HOLDER, type Identity } from '../auth/core/identity.ts';
+import { callerOf, type Identify } from '../auth/route-rights.ts';
+import type { InstanceStatus } from '../contract/instance-status.ts';
+import type { Events } from '../events/events.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import { expandHome } from '../foundation/expand-home.ts';
+import type { Logger } from '../foundation/logger.ts';
+import type { RoleHost } from '../roles/role-host.ts';
+import { isFromOwner, listenForOwner, type OwnerSocket } from '../server/adapters/owner-socket.ts';
+import { consoleRoutes } from '../server/http/console-routes.ts';
+import { type InstanceOptions, optionDefinitions } from './options/core/instance-options.ts';
+
+export interface InstanceConsoleOptions {
+  readonly settings: InstanceOptions;
+  readonly logger: Logger;
+  readonly roles: Pick<RoleHost, 'activeRoles'>;
+  readonly events: Events;
+  readonly status: () => Promise<InstanceStatus>;
+}
+
+export class InstanceConsole {
+  readonly #options: InstanceConsoleOptions;
+  #socket: OwnerSocket | undefined;
+  #service: Promise<ConsoleService> | undefined;
+
+  readonly routes: FastifyPluginAsync = consoleRoutes((request) => {
+    const isLocal = isFromOwner(request.raw);
+    if (!isLocal) this.#admitRemote(callerOf(request));
+    this.#service ??= this.#load();
+    return this.#service.then((service) => service.as(callerOf(request).name, isLocal));
+  });
+
+  constructor(options: InstanceConsoleOptions) {
+    this.#options = options;
+  }
+
+  /** The socket's owner can read the cookie and all data anyway, and so needs no credentials. */
+  identifyOwner(identify: Identify): Identify {
+    return (request: FastifyRequest, reply) =>
+      isFromOwner(request.raw) ? COOKIE_HOLDER : identify(request, reply);
+  }
+
+  /** An instance serves without its socket. */
+  async listen(handler: RequestListener): Promise<void> {
+    const { settings, logger } = this.#options;
+    if (settings.consoleSocket === '') return;
+    const file = path.resolve(settings.workdir, expandHome(settings.consoleSocket));
+    try {
+      this.#socket = await listenForOwner(file, handler);
+    } catch (error) {
+      logger.warn({ error, file }, 'the console socket cannot be opened');
+    }
+  }
+
+  close(): void {
+    this.#socket?.close();
+  }
+
+  #admitRemote({ via }: Identity): void {
+    const { consoleRemote, clusterCookie } = this.#options.settings;
+    if (!consoleRemote) {
+      const message =
+        'The console is only available on the Unix socket of this instance. Set the option console_remote to allow it over the network.';
+      throw new ClusterError('STATE_FORBIDS', { message });
+    }
+    // Anonymous callers are admins while authentication is disabled.
+    if (via === 'anonymous') throw new ClusterError('UNAUTHORIZED');
+    if (clusterCookie !== optionDefinitions.cluster_cookie.default) return;
+    const message = 'The remote console needs a cluster_cookie other than the default one.';
+    throw new ClusterError('STATE_FORBIDS', { message });
+  }
+
+  async #load(): Promise<ConsoleService> {
+    const [{ ConsoleService }, { JavaScriptSession }] = await Promise.all([
+      import('../admin/console/console-service.ts'),
+      import('../admin/console/adapters/javascript-session.ts'),
+    ]);
+    return new ConsoleService({
+      ...this.#options,
+      openSession: (globals) => new JavaScriptSession(globals),
+    });
+  }
+}

@@ -1,0 +1,50 @@
+/** Serves HTTP on a Unix socket that only the owner of the process can open. */
+import { chmodSync, lstatSync, mkdirSync, mkdtempSync, renameSync, rmSync } from 'node:fs';
+import type { IncomingMessage, RequestListener } from 'node:http';
+import path from 'node:path';
+import { nodeHttp } from '../../foundation/node-http.ts';
+import { shortPathTo } from '../../foundation/socket-path.ts';
+
+export interface OwnerSocket {
+  close(): void;
+}
+
+const ownerConnections = new WeakSet<object>();
+
+export function isFromOwner(request: IncomingMessage): boolean {
+  return ownerConnections.has(request.socket);
+}
+
+/** Replaces a socket that an earlier process left at `file`, but no other kind of file. */
+export async function listenForOwner(file: string, handler: RequestListener): Promise<OwnerSocket> {
+  if (lstatSync(file, { throwIfNoEntry: false })?.isSocket() === false)
+    throw new Error(`${file} exists and is not a socket`);
+  const server = nodeHttp.createServer(handler);
+  // A console keeps its connection while its user thinks.
+  server.keepAliveTimeout = 0;
+  server.on('connection', (socket) => ownerConnections.add(socket));
+  mkdirSync(path.dirname(file), { recursive: true, mode: 0o700 });
+  // Bound in a private folder, so that nobody can connect before the mode is set.
+  const staging = mkdtempSync(path.join(path.dirname(file), '.socket-'));
+  const name = path.basename(staging);
+  try {
+    using short = shortPathTo(staging, name);
+    await new Promise<void>((resolve, reject) => {
+      server.once('error', reject).listen(path.join(short.folder, name), resolve);
+    });
+    chmodSync(path.join(staging, name), 0o600);
+    renameSync(path.join(staging, name), file);
+  } catch (error) {
+    server.close();
+    throw error;
+  } finally {
+    rmSync(staging, { recursive: true, force: true });
+  }
+  return {
+    close() {
+      server.close();
+      server.closeAllConnections();
+      rmSync(file, { force: true });
+    },
+  };
+}

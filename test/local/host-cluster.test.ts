@@ -1,0 +1,131 @@
+/** A cluster without Kubernetes, run with cartridge-cli's commands and files. */
+import assert from 'node:assert/strict';
+import { existsSync, readdirSync } from 'node:fs';
+import path from 'node:path';
+import { after, before, describe, it } from 'node:test';
+import { HostProject } from '../support/host-project.ts';
+import { processesIn } from '../support/processes.ts';
+import { waitUntil } from '../support/wait-until.ts';
+
+const REPLICA_SETS = `router:
+  instances:
+  - router
+  roles:
+  - failover-coordinator
+  - vshard-router
+  - app.roles.api
+  all_rw: false
+s-1:
+  instances:
+  - s1-master
+  - s1-replica
+  roles:
+  - app.roles.storage
+  weight: 1
+  all_rw: false
+  vshard_group: default
+`;
+const EMPLOYEE = { employee_id: 'e1', name: 'A', department: 'B', position: 'C', salary: 100 };
+
+describe('a cluster of tonearm start', () => {
+  let project: HostProject;
+  before(async () => {
+    project = await HostProject.create(['router', 's1-master', 's1-replica']);
+  });
+  after(() => project.remove());
+
+  const servesEmployee = (): Promise<boolean> =>
+    waitUntil(
+      'the employee is read',
+      async () => (await fetch(`${project.urlOf('router')}/employee/e1`)).ok,
+    );
+
+  it('starts the instances and the stateboard in the background, once', async () => {
+    const started = await project.run('start -d');
+    assert.match(
+      started,
+      /^shop-stateboard +started\nshop.router +started\nshop.s1-master +started\nshop.s1-replica +started$/m,
+    );
+    assert.match(await project.run('start -d .router'), /^shop.router +already running$/m);
+    assert.match(await project.run('logs router -n 50'), /^shop.router \| .*the instance answers/m);
+  });
+
+  it('names the line of a mistake that only the cluster can see, and joins nobody', async () => {
+    project.write('replicasets.yml', REPLICA_SETS.replace('weight: 1', 'weight: 0'));
+    const { exitCode, problems } = await project.attempt('replicasets setup');
+    assert.equal(exitCode, 2, problems);
+    assert.match(problems, /replicasets.yml:15: s-1.weight: is 0 in every replica set/);
+    const status = await project.run('status');
+    assert.equal(status.match(/running +\d+ +Unconfigured/g)?.length, 3, status);
+  });
+
+  it('sets up the replica sets and their buckets', async () => {
+    project.write('replicasets.yml', REPLICA_SETS);
+    const output = await project.run('replicasets setup --bootstrap-vshard');
+    assert.match(output, /^router +created\ns-1 +created\nvshard +bootstrapped$/m);
+    const headers = { 'content-type': 'application/json' };
+    const body = JSON.stringify(EMPLOYEE);
+    const response = await fetch(`${project.urlOf('router')}/employee`, {
+      method: 'POST',
+      headers,
+      body,
+    });
+    assert.ok(response.ok, await response.text());
+    assert.match(await project.run('replicasets list-vshard-groups'), /^default +300 +yes$/m);
+  });
+
+  it('saves what it would set up again without a change, also over HTTP', async () => {
+    await project.run('replicasets save --file saved.yml');
+    const output = await project.run(
+      'replicasets setup --file saved.yml --bootstrap-vshard --run-dir elsewhere',
+    );
+    assert.match(output, /^router +unchanged\ns-1 +unchanged\nvshard +already bootstrapped$/m);
+  });
+
+  it('applies failover.yml, unless its stateboard rejects the password', async () => {
+    const file = `mode: stateful\nstate_provider: stateboard\nstateboard_params:\n    uri: ${project.stateboard}\n    password: passwd\n`;
+    project.write('failover.yml', file.replace('passwd', 'wrong'));
+    assert.match(
+      (await project.attempt('failover setup')).problems,
+      /failover.yml:3: stateboard_params: /,
+    );
+    project.write('failover.yml', file);
+    await project.run('failover setup');
+    assert.match(await project.run('failover status'), /^Mode +stateful, by stateboard$/m);
+  });
+
+  it('replaces a leader that is stopped, which returns as a follower', async () => {
+    await waitUntil('both are in sync', async () =>
+      /^s-1 .* 2\/2$/m.test(await project.run('failover status')),
+    );
+    assert.match(await project.run('stop s1-master'), /^shop.s1-master +stopped$/m);
+    await servesEmployee();
+    await project.run('start -d s1-master');
+    assert.match(
+      await project.run('replicasets list'),
+      /^s-1 +s1-master +- .*\n +s1-replica +yes /m,
+    );
+  });
+
+  it('edits a replica set', async () => {
+    await project.run('replicasets set-failover-priority --replicaset s-1 s1-replica');
+    const needed = await project.attempt(
+      'replicasets remove-roles --replicaset s-1 vshard-storage',
+    );
+    assert.match(needed.problems, /depends on vshard-storage: remove both/);
+    await project.run('replicasets set-weight --replicaset s-1 2.5');
+    assert.match(await project.run('replicasets list'), /^s-1 +s1-replica +yes .* default +2.5 /m);
+  });
+
+  it('stops everything, and cleans only what is stopped', async () => {
+    assert.match((await project.attempt('clean')).problems, /is running, so nothing was changed/);
+    await project.run('stop');
+    assert.deepEqual(processesIn(project.folder), []);
+    const { exitCode, output } = await project.attempt('status');
+    assert.deepEqual([exitCode, output.match(/ stopped /g)?.length], [1, 4]);
+    assert.ok(existsSync(path.join(project.folder, 'tmp/data/shop.router/config')));
+    await project.run('clean');
+    for (const folder of ['data', 'run', 'log'])
+      assert.deepEqual(readdirSync(path.join(project.folder, 'tmp', folder)), []);
+  });
+});

@@ -1,0 +1,99 @@
+/** A project folder for `tonearm start`, with Cartridge's files on free ports. */
+import assert from 'node:assert/strict';
+import { type ChildProcess, execFile } from 'node:child_process';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { shareCompileCache } from '../../cli/src/compile-cache.ts';
+import { freePorts } from '../../runtime/src/testing/free-ports.ts';
+import { processesIn } from './processes.ts';
+import type { CommandAnswer } from './tonearm-command.ts';
+
+const root = path.resolve(import.meta.dirname, '../..');
+
+export class HostProject {
+  readonly folder = mkdtempSync(path.join(tmpdir(), 'tonearm-host-'));
+  readonly ports = new Map<string, { readonly binary: number; readonly http: number }>();
+  stateboard = '';
+
+  static async create(
+    names: readonly string[],
+    entry = 'examples/employees/main.ts',
+  ): Promise<HostProject> {
+    const project = new HostProject();
+    const [board = 0, ...ports] = await freePorts(2 * names.length + 1);
+    project.stateboard = `127.0.0.1:${board}`;
+    const sections = names.map((name, at) => {
+      const [binary = 0, http = 0] = ports.slice(2 * at);
+      project.ports.set(name, { binary, http });
+      return `shop.${name}:\n  advertise_uri: 127.0.0.1:${binary}\n  http_port: ${http}\n`;
+    });
+    const common =
+      'shop:\n  http_host: 127.0.0.1\n  cluster_cookie: shop-cookie\n  bucket_count: 300\n';
+    const stateboard = `shop-stateboard:\n  listen: ${project.stateboard}\n  password: passwd\n`;
+    project.write('instances.yml', ['---', common, ...sections, stateboard].join('\n'));
+    project.write('.cartridge.yml', `stateboard: true\nscript: ${path.join(root, entry)}\n`);
+    project.write('package.json', '{"name": "shop"}');
+    return project;
+  }
+
+  write(file: string, text: string): void {
+    writeFileSync(path.join(this.folder, file), text);
+  }
+
+  read(file: string): string {
+    return readFileSync(path.join(this.folder, file), 'utf8');
+  }
+
+  urlOf(name: string): string {
+    return `http://127.0.0.1:${this.ports.get(name)?.http ?? 0}`;
+  }
+
+  /** A string is split at its spaces. */
+  spawn(
+    args: string | readonly string[],
+    input = '',
+  ): { readonly child: ChildProcess; readonly ended: Promise<CommandAnswer> } {
+    const env = { PATH: process.env['PATH'], HOME: this.folder };
+    shareCompileCache(env);
+    const words = typeof args === 'string' ? args.split(' ') : args;
+    const command = [
+      '--conditions=source',
+      '--no-warnings=ExperimentalWarning',
+      path.join(root, 'cli/src/main.ts'),
+      ...words,
+    ];
+    const { promise: ended, resolve } = Promise.withResolvers<CommandAnswer>();
+    const child = execFile(
+      process.execPath,
+      command,
+      { env, cwd: this.folder },
+      (error, output, problems) =>
+        resolve({ exitCode: error === null ? 0 : Number(error.code ?? -1), output, problems }),
+    );
+    child.stdin?.end(input);
+    return { child, ended };
+  }
+
+  attempt(args: string | readonly string[], input = ''): Promise<CommandAnswer> {
+    return this.spawn(args, input).ended;
+  }
+
+  /** Returns the output of a command that must succeed. */
+  async run(args: string | readonly string[], input = ''): Promise<string> {
+    const { exitCode, output, problems } = await this.attempt(args, input);
+    assert.equal(exitCode, 0, `tonearm ${String(args)}\n${output}${problems}`);
+    return output;
+  }
+
+  remove(): void {
+    for (const pid of processesIn(this.folder)) {
+      try {
+        process.kill(pid, 'SIGKILL');
+      } catch {
+        // It ended with its launcher.
+      }
+    }
+    rmSync(this.folder, { recursive: true, force: true, maxRetries: 5 });
+  }
+}
