@@ -42,6 +42,8 @@ serviceAccount:
   annotations: {}
 rbac:
   create: true
+  # Without watchNamespaces: admission policies that confine the operator's Secrets and pods to namespaces with a Cluster.
+  admissionPolicy: true
 
 crds:
   # Install and upgrade the CustomResourceDefinitions with this chart.

@@ -13,6 +13,7 @@ import { type KubeConfigSource, type KubeServer, openKubeServer } from './adapte
 import { LeaderElector } from './adapters/leader-elector.ts';
 import { ed25519KeyGenerator, OperatorTokens } from './adapters/operator-tokens.ts';
 import { RequestLimiter } from './adapters/request-limiter.ts';
+import { SelfBindingClient } from './adapters/self-binding-client.ts';
 import { UndiciKubeTransport } from './adapters/undici-kube-transport.ts';
 import { ClusterWatches } from './cluster-watches.ts';
 import { PlanApplier } from './controller/apply-plan.ts';
@@ -260,13 +261,12 @@ class Operator {
     limits: { readonly perSecond: number; readonly burst: number },
     mayWrite?: () => boolean,
   ): KubeClient {
-    const limiter = new RequestLimiter(this.#options.clock, limits);
-    const transport = this.#transport;
-    return new KubeClient({
-      transport,
-      limiter,
-      ...(mayWrite === undefined ? {} : { mayWrite }),
-    });
+    const { clock, settings } = this.#options;
+    const limiter = new RequestLimiter(clock, limits);
+    const options = { transport: this.#transport, limiter, ...(mayWrite && { mayWrite }) };
+    const { secretsRole: role, namespace, serviceAccount: name } = settings;
+    if (role === undefined) return new KubeClient(options);
+    return new SelfBindingClient(options, { role, serviceAccount: { namespace, name }, clock });
   }
 
   async #pause(delayMs: number, signal: AbortSignal): Promise<void> {

@@ -20,6 +20,7 @@ describe('settings of the operator', () => {
         httpPort: 8080,
         workers: 4,
         requestsPerSecond: 50,
+        serviceAccount: 'default',
         logLevel: 'info',
       },
     });

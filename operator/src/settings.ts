@@ -40,6 +40,10 @@ const settingsSchema = z.strictObject({
   openshift: z.stringbool().default(false),
   /** In the operator's namespace; made once, with the keys that sign tokens for the admin API. */
   keysSecretName: name.default('tonearm-operator-keys'),
+  /** A ClusterRole for Secrets, which the operator binds to itself in each namespace that has a Cluster. */
+  secretsRole: z.string().min(1).max(253).optional(),
+  /** The operator's own, as the subject of those bindings. */
+  serviceAccount: z.string().min(1).max(253).default('default'),
   /** A PEM file with the private key, instead of the Secret. */
   keyFile: z.string().min(1).optional(),
   /** Health and metrics; 0 takes any free port. */

@@ -1,5 +1,7 @@
 /** Proves the charts: a cluster by its own chart, an operator bound to one namespace, and what uninstalling leaves. */
 import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { topologyOf } from '@tonearm/runtime/config';
@@ -7,6 +9,7 @@ import type { ClusterConfig, Server } from '@tonearm/runtime/contract';
 import { withKubernetes } from './cluster.ts';
 import {
   installOperator,
+  operatorNamespace,
   operatorSettings,
   repository,
   uninstallOperator,
@@ -19,12 +22,14 @@ const clusterChart = path.join(repository, 'charts', 'tonearm-cluster');
 const operatorChart = path.join(repository, 'charts', 'tonearm-operator');
 
 describe('the charts', () => {
+  const folder = mkdtempSync(path.join(tmpdir(), 'tonearm-charts-'));
   let namespace = '';
   let remove = async (): Promise<void> => undefined;
   before(async () => {
     [namespace, remove] = await kubernetes.makeNamespace('charts');
   });
   after(async () => {
+    rmSync(folder, { recursive: true });
     await remove();
     await kubernetes.kubectl([...labelNodes, `${ZONE}-`]);
     await installOperator(kubernetes);
@@ -37,6 +42,7 @@ describe('the charts', () => {
     await kubernetes.helm([
       ...['install', name, clusterChart, '-n', namespace],
       ...['--set', `spec.image=${kubernetes.images.employees}`],
+      ...['--set-json', 'spec.networkPolicy={"clients":[{"podLabels":{},"namespaceLabels":{}}]}'],
       ...['--set-json', `spec.replicaSets=${JSON.stringify(replicaSets)}`],
     ]);
     await kubernetes.kubectl([
@@ -62,7 +68,46 @@ describe('the charts', () => {
     }
   };
 
-  it('make a cluster whose instances know node and zone, and remove it', async () => {
+  /** The operator's Secrets and pods are limited to the namespace of the cluster `small`. */
+  const assertConfined = async (): Promise<void> => {
+    const account = 'tonearm-tonearm-operator';
+    const asOperator = (where: string, ...command: string[]): Promise<string> =>
+      kubernetes.kubectl([
+        ...[...command, '-n', where],
+        `--as=system:serviceaccount:${operatorNamespace}:${account}`,
+      ]);
+    await kubernetes.kubectl(['get', 'networkpolicy', 'small-instances', '-n', namespace]);
+    await asOperator(namespace, 'get', 'secret', 'small-cookie');
+    await assert.rejects(asOperator(namespace, 'get', 'secrets'), /cannot list/);
+    await assert.rejects(asOperator('default', 'get', 'secret', 'any'), /cannot get/);
+    const role = `${account}-${operatorNamespace}-secrets`;
+    const copy = async (
+      kind: string,
+      name: string,
+      where: string,
+      changes = {},
+    ): Promise<string> => {
+      const found = await kubernetes.kubectl(['get', kind, name, '-n', namespace, '-o', 'json']);
+      const object = JSON.parse(found) as { metadata: { labels: object } };
+      const metadata = { name: 'copy', labels: object.metadata.labels };
+      const file = path.join(folder, 'copy.json');
+      writeFileSync(file, JSON.stringify({ ...object, ...changes, metadata }));
+      return asOperator(where, 'create', '--dry-run=server', '-f', file);
+    };
+    const binding = ['rolebinding', `${role}-${account}`] as const;
+    await copy(...binding, namespace);
+    await assert.rejects(copy(...binding, 'default'), /-bindings' .*denied/);
+    const subjects = [{ kind: 'User', name: 'somebody' }];
+    await assert.rejects(copy(...binding, namespace, { subjects }), /only to itself/);
+    await assert.rejects(copy('statefulset', 'small-all-1', 'default'), /may run pods only/);
+    // Others bind roles anywhere, as before.
+    await kubernetes.kubectl([
+      ...['create', 'rolebinding', 'other', '--clusterrole=view', '--user=somebody'],
+      ...['-n', 'default', '--dry-run=server'],
+    ]);
+  };
+
+  it('make a cluster whose instances know node and zone, confine the operator, and remove it', async () => {
     await kubernetes.kubectl([...labelNodes, `${ZONE}=north`]);
     await installOperator(kubernetes, '--set', 'nodeZones=true');
     await installCluster('small');
@@ -70,6 +115,7 @@ describe('the charts', () => {
     const node = await kubernetes.kubectl([...pod, '-o', 'jsonpath={.spec.nodeName}']);
     const { zone, labels } = (await instanceOf('small')) ?? {};
     assert.deepEqual({ zone, labels }, { zone: 'north', labels: { node } });
+    await assertConfined();
     await kubernetes.helm(['uninstall', 'small', '-n', namespace, '--wait']);
     await kubernetes.waitUntil('the pods to be gone', async () => {
       const left = await kubernetes.kubectl(['get', 'pods', '-n', namespace, '-o', 'name']);

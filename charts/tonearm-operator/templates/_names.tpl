@@ -41,3 +41,7 @@ helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | quote }}
 {{ .Values.image.repository }}:{{ default .Chart.AppVersion .Values.image.tag }}
 {{- end }}
 {{- end }}
+
+{{- define "operator.secretsRole" -}}
+{{ include "operator.fullname" . }}-{{ .Release.Namespace }}-secrets
+{{- end }}

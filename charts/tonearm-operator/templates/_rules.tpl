@@ -1,6 +1,14 @@
-{{/*
-What the operator may do where clusters live. Secrets are read by name only: with "list" it could read all of them.
-*/}}
+{{/* What the operator may do in the namespaces of clusters only. It reads these by name, and never lists them. */}}
+{{- define "operator.secretRules" -}}
+- apiGroups: [""]
+  resources: [configmaps]
+  verbs: [get]
+- apiGroups: [""]
+  resources: [secrets]
+  verbs: [get, create, patch]
+{{- end }}
+
+{{/* What the operator may do in every namespace that it watches. */}}
 {{- define "operator.rules" -}}
 - apiGroups: [tonearm.dev]
   resources: [clusters]
@@ -39,12 +47,6 @@ What the operator may do where clusters live. Secrets are read by name only: wit
 - apiGroups: [networking.k8s.io]
   resources: [networkpolicies]
   verbs: [get, create, patch, delete]
-- apiGroups: [""]
-  resources: [configmaps]
-  verbs: [get, list, watch]
-- apiGroups: [""]
-  resources: [secrets]
-  verbs: [get, create, patch]
 - apiGroups: [events.k8s.io]
   resources: [events]
   verbs: [create, patch]

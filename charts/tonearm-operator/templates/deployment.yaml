@@ -64,6 +64,12 @@ spec:
               value: {{ include "operator.fullname" . }}
             - name: TONEARM_KEYS_SECRET_NAME
               value: {{ include "operator.fullname" . }}-keys
+            {{- if and .Values.rbac.create (not .Values.watchNamespaces) }}
+            - name: TONEARM_SECRETS_ROLE
+              value: {{ include "operator.secretsRole" . }}
+            - name: TONEARM_SERVICE_ACCOUNT
+              value: {{ include "operator.serviceAccountName" . }}
+            {{- end }}
             - name: TONEARM_DEFAULT_STATE_PROVIDER
               value: {{ .Values.defaultStateProvider }}
             - name: TONEARM_ETCD_IMAGE

@@ -9,6 +9,23 @@ metadata:
     {{- include "operator.labels" . | nindent 4 }}
 rules:
   {{- include "operator.rules" . | nindent 2 }}
+  - apiGroups: [rbac.authorization.k8s.io]
+    resources: [rolebindings]
+    verbs: [create]
+  - apiGroups: [rbac.authorization.k8s.io]
+    resources: [clusterroles]
+    resourceNames: [{{ include "operator.secretsRole" . }}]
+    verbs: [bind]
+---
+# Not bound cluster-wide: the operator binds it in each namespace that has a Cluster.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: {{ include "operator.secretsRole" . }}
+  labels:
+    {{- include "operator.labels" . | nindent 4 }}
+rules:
+  {{- include "operator.secretRules" . | nindent 2 }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -36,6 +53,7 @@ metadata:
     {{- include "operator.labels" $ | nindent 4 }}
 rules:
   {{- include "operator.rules" $ | nindent 2 }}
+  {{- include "operator.secretRules" $ | nindent 2 }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -146,7 +146,7 @@ export class HttpAdminApi implements AdminApi {
   }
 
   async #exchange<T>(
-    { address, clusterUuid }: AdminTarget,
+    { address, ...audience }: AdminTarget,
     call: Call<T>,
   ): Promise<{ readonly status: number; readonly text: string }> {
     try {
@@ -154,7 +154,7 @@ export class HttpAdminApi implements AdminApi {
         dispatcher: this.#agent,
         method: call.method,
         headers: {
-          authorization: `Bearer ${this.#tokens.tokenFor(clusterUuid)}`,
+          authorization: `Bearer ${this.#tokens.tokenFor(audience)}`,
           accept: 'application/json',
           ...(call.body === undefined ? {} : { 'content-type': 'application/json' }),
         },

@@ -20,16 +20,19 @@ function read(token: string): { readonly claims: unknown; readonly isSigned: boo
   };
 }
 
+const A = { cluster: 'data/shop', clusterUuid: 'cluster-a' };
+
 describe('OperatorTokens', () => {
   it('signs a token of a minute for one cluster', () => {
     const clock = new SimulatedClock();
     const issuedAt = Math.floor(clock.wallMs() / 1000);
-    const token = new OperatorTokens(keys.privateKey, clock).tokenFor('cluster-a');
+    const token = new OperatorTokens(keys.privateKey, clock).tokenFor(A);
     assert.deepEqual(read(token), {
       claims: {
         iss: 'tonearm-operator',
         sub: 'tonearm-operator',
         aud: 'cluster-a',
+        cluster: 'data/shop',
         iat: issuedAt,
         exp: issuedAt + 60,
       },
@@ -40,11 +43,12 @@ describe('OperatorTokens', () => {
   it('uses a token for half its life, and for its cluster only', async () => {
     const clock = new SimulatedClock();
     const tokens = new OperatorTokens(keys.privateKey, clock);
-    const first = tokens.tokenFor('cluster-a');
+    const first = tokens.tokenFor(A);
     await clock.advance(29_000);
-    assert.equal(tokens.tokenFor('cluster-a'), first);
-    assert.notEqual(tokens.tokenFor('cluster-b'), first);
+    assert.equal(tokens.tokenFor(A), first);
+    assert.notEqual(tokens.tokenFor({ ...A, clusterUuid: 'cluster-b' }), first);
+    assert.notEqual(tokens.tokenFor({ ...A, cluster: 'other/shop' }), first);
     await clock.advance(1_000);
-    assert.notEqual(tokens.tokenFor('cluster-a'), first);
+    assert.notEqual(tokens.tokenFor(A), first);
   });
 });

@@ -4,6 +4,7 @@
  */
 import { createPrivateKey, generateKeyPairSync, type KeyObject, sign } from 'node:crypto';
 import type { Clock } from '@tonearm/runtime/foundation';
+import type { AdminTarget } from '../ports/admin-api.ts';
 import type { KeyGenerator } from '../ports/operator-keys.ts';
 
 const LIFETIME_SECONDS = 60;
@@ -20,6 +21,8 @@ export const ed25519KeyGenerator: KeyGenerator = {
   },
 };
 
+type Audience = Pick<AdminTarget, 'cluster' | 'clusterUuid'>;
+
 export class OperatorTokens {
   readonly #key: KeyObject;
   readonly #clock: Clock;
@@ -31,22 +34,24 @@ export class OperatorTokens {
     this.#clock = clock;
   }
 
-  tokenFor(clusterUuid: string): string {
+  tokenFor(audience: Audience): string {
+    const key = `${audience.cluster}/${audience.clusterUuid}`;
     const nowMs = this.#clock.monotonicMs();
-    const known = this.#tokens.get(clusterUuid);
+    const known = this.#tokens.get(key);
     if (known !== undefined && nowMs - known.madeAtMs < REUSE_MS) return known.token;
-    const token = this.#sign(clusterUuid);
-    this.#tokens.set(clusterUuid, { token, madeAtMs: nowMs });
+    const token = this.#sign(audience);
+    this.#tokens.set(key, { token, madeAtMs: nowMs });
     return token;
   }
 
-  #sign(audience: string): string {
+  #sign({ cluster, clusterUuid }: Audience): string {
     const issuedAt = Math.floor(this.#clock.wallMs() / 1000);
     const header = encode({ alg: 'EdDSA', typ: 'JWT' });
     const claims = encode({
       iss: 'tonearm-operator',
       sub: 'tonearm-operator',
-      aud: audience,
+      aud: clusterUuid,
+      cluster,
       iat: issuedAt,
       exp: issuedAt + LIFETIME_SECONDS,
     });

@@ -83,6 +83,12 @@ export const RESOURCES = {
     plural: 'networkpolicies',
     kind: 'NetworkPolicy',
   }),
+  roleBindings: namespaced({
+    group: 'rbac.authorization.k8s.io',
+    version: 'v1',
+    plural: 'rolebindings',
+    kind: 'RoleBinding',
+  }),
   leases: namespaced<Lease>({
     group: 'coordination.k8s.io',
     version: 'v1',

@@ -15,7 +15,7 @@ import { ownerlessLabels } from '../core/resources/labels.ts';
 import { namespaceOf } from '../core/resources/names.ts';
 import type { ClusterSnapshot } from '../core/snapshot.ts';
 import type { Action, AppliedKind, Intent } from '../core/verdict.ts';
-import type { AdminApi } from '../ports/admin-api.ts';
+import type { AdminApi, AdminTarget } from '../ports/admin-api.ts';
 import type { EtcdAdmin } from '../ports/etcd-admin.ts';
 import type { EventRecorder } from '../ports/events.ts';
 import { type Kube, KubeError } from '../ports/kube.ts';
@@ -111,21 +111,20 @@ export class PlanApplier {
   ): Promise<void> {
     const { admin, driver } = this.#options;
     const { cluster, config } = snapshot;
+    const key = keyOfCluster(cluster.metadata);
     const clusterUuid = clusterUuidOf(snapshot);
+    const at = (address: string): AdminTarget => ({ address, cluster: key, clusterUuid });
     switch (action.kind) {
       case 'promote': {
         const { address, replicaSetUuid, to } = action;
-        return admin.promote({ address, clusterUuid }, { replicaSetUuid, to });
+        return admin.promote(at(address), { replicaSetUuid, to });
       }
       case 'tell-expelled':
         if (config === undefined) return;
-        return admin.expelled({ address: action.address, clusterUuid }, config);
-      case 'finish-change': {
-        const targets = action.addresses.map((address) => ({ address, clusterUuid }));
-        return driver.finish(targets, action.changeId);
-      }
+        return admin.expelled(at(action.address), config);
+      case 'finish-change':
+        return driver.finish(action.addresses.map(at), action.changeId);
       case 'change': {
-        const key = keyOfCluster(cluster.metadata);
         const roles = snapshot.roles ?? [];
         await driver.drive({ key, clusterUuid, active: config, roles, action }, signal);
         return;

@@ -321,12 +321,12 @@ function judgeRefusal(
 
 /** Where the pods are now; the config may still name where they were. */
 function targetsOf(
-  { action, clusterUuid }: ChangeRequest,
+  { action, key, clusterUuid }: ChangeRequest,
   { change }: PrepareRequest,
 ): readonly (readonly [string, AdminTarget])[] {
   return change.participants.map(({ uuid, httpUri }) => {
     const address = action.targets.find((target) => target.uuid === uuid)?.address ?? httpUri;
-    return [uuid, { address, clusterUuid }] as const;
+    return [uuid, { address, cluster: key, clusterUuid }] as const;
   });
 }
 

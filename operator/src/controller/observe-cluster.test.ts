@@ -72,6 +72,7 @@ describe('ClusterObserver', () => {
     );
     // Only what no cache may hold, and names that somebody else could have taken.
     assert.deepEqual(kube.reads.toSorted(), [
+      'NetworkPolicy/employees-instances',
       'Secret/employees-cookie',
       'Service/employees-etcd',
       'StatefulSet/employees-etcd',

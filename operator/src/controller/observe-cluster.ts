@@ -22,9 +22,10 @@ import type { Kube } from '../ports/kube.ts';
 import type { ObjectCache } from '../ports/object-cache.ts';
 import { BY_CLUSTER, type ClusterCaches, keyOfCluster, parseKey } from './cluster-caches.ts';
 import { ConfigSourceReader } from './config-sources.ts';
+import { readNetworkPolicies } from './network-policies.ts';
 import type { NodeCordons } from './node-cordons.ts';
 import type { NodeZones } from './node-zones.ts';
-import { observeEtcd, readNetworkPolicies } from './observe-etcd.ts';
+import { observeEtcd } from './observe-etcd.ts';
 import { InstanceObserver } from './observe-instances.ts';
 import { readUserPasswords } from './user-passwords.ts';
 
@@ -94,7 +95,7 @@ export class ClusterObserver {
       operator,
       cluster,
       ...objects,
-      networkPolicies: hasEtcd ? await readNetworkPolicies(kube, cluster) : [],
+      networkPolicies: await readNetworkPolicies(kube, cluster, hasEtcd),
       etcdStatuses,
       pods,
       claims,

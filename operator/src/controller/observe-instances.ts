@@ -5,8 +5,9 @@ import { ANNOTATIONS, LABELS } from '../api/names.ts';
 import { ordinalOf, PORTS } from '../core/resources/names.ts';
 import { type InstanceFacts, type KnownRole, statusOf } from '../core/snapshot.ts';
 import { isPodReady } from '../core/status/replica-set-facts.ts';
-import { type AdminApi, AdminApiError } from '../ports/admin-api.ts';
+import { type AdminApi, AdminApiError, type AdminTarget } from '../ports/admin-api.ts';
 import { mapBounded } from './bounded.ts';
+import { keyOfCluster } from './cluster-caches.ts';
 
 /** Enough to be quick, few enough to leave the operator's other clusters some sockets. */
 const CALLS_MAX = 8;
@@ -17,10 +18,15 @@ export interface InstancesView {
   readonly roles: readonly KnownRole[] | undefined;
 }
 
+type Audience = Omit<AdminTarget, 'address'>;
+
 export class InstanceObserver {
   readonly #admin: AdminApi;
   /** Cluster UUID → its newest config that was read: it is large, and seldom new. */
-  readonly #configs = new Map<string, ClusterConfig>();
+  readonly #configs = new Map<
+    string,
+    { readonly cluster: string; readonly config: ClusterConfig }
+  >();
 
   constructor(admin: AdminApi) {
     this.#admin = admin;
@@ -28,11 +34,12 @@ export class InstanceObserver {
 
   async observe(pods: readonly Pod[], clusterUuid: string): Promise<InstancesView> {
     const sorted = pods.filter(isInstance).toSorted(byPlace);
-    const instances = await mapBounded(sorted, CALLS_MAX, (pod) => this.#ask(pod, clusterUuid));
+    const audience = { cluster: clusterOf(sorted[0]), clusterUuid };
+    const instances = await mapBounded(sorted, CALLS_MAX, (pod) => this.#ask(pod, audience));
     return {
       instances,
-      config: await this.#newestConfig(instances, clusterUuid),
-      roles: await this.#roles(instances, sorted, clusterUuid),
+      config: await this.#newestConfig(instances, audience),
+      roles: await this.#roles(instances, sorted, audience),
     };
   }
 
@@ -40,7 +47,7 @@ export class InstanceObserver {
     this.#configs.delete(clusterUuid);
   }
 
-  async #ask(pod: Pod, clusterUuid: string): Promise<InstanceFacts> {
+  async #ask(pod: Pod, audience: Audience): Promise<InstanceFacts> {
     const address = addressOf(pod);
     return {
       podName: pod.metadata.name,
@@ -51,14 +58,11 @@ export class InstanceObserver {
       terminating: pod.metadata.deletionTimestamp !== undefined,
       node: pod.spec.nodeName ?? '',
       createdMs: Date.parse(pod.metadata.creationTimestamp ?? '') || 0,
-      answer: await this.#status(pod, { address, clusterUuid }),
+      answer: await this.#status(pod, { address, ...audience }),
     };
   }
 
-  async #status(
-    pod: Pod,
-    target: { readonly address: string; readonly clusterUuid: string },
-  ): Promise<InstanceFacts['answer']> {
+  async #status(pod: Pod, target: AdminTarget): Promise<InstanceFacts['answer']> {
     const phase = pod.status?.phase ?? 'Pending';
     if (phase !== 'Running') return { kind: 'silent', reason: `its pod is ${phase}` };
     try {
@@ -79,7 +83,7 @@ export class InstanceObserver {
 
   async #newestConfig(
     instances: readonly InstanceFacts[],
-    clusterUuid: string,
+    { cluster, clusterUuid }: Audience,
   ): Promise<ClusterConfig | undefined> {
     const byAge = instances
       .filter((instance) => (statusOf(instance)?.config.version ?? 0) > 0)
@@ -87,14 +91,16 @@ export class InstanceObserver {
     const [newest] = byAge;
     if (newest === undefined) return undefined;
     const has = statusOf(newest)?.config;
-    const known = this.#configs.get(clusterUuid);
+    const cached = this.#configs.get(clusterUuid);
+    // Another Cluster may claim the same UUID.
+    const known = cached?.cluster === cluster ? cached.config : undefined;
     if (known?.meta.checksum === has?.checksum && known?.meta.version === has?.version) {
       return known;
     }
     for (const { address } of byAge.filter((one) => versionOf(one) === versionOf(newest))) {
-      const config = await this.#try(() => this.#admin.config({ address, clusterUuid }));
+      const config = await this.#try(() => this.#admin.config({ address, cluster, clusterUuid }));
       if (config === undefined) continue;
-      this.#configs.set(clusterUuid, config);
+      this.#configs.set(clusterUuid, { cluster, config });
       return config;
     }
     return undefined;
@@ -104,14 +110,14 @@ export class InstanceObserver {
   async #roles(
     instances: readonly InstanceFacts[],
     pods: readonly Pod[],
-    clusterUuid: string,
+    audience: Audience,
   ): Promise<readonly KnownRole[] | undefined> {
     const byImage = new Map<string, readonly KnownRole[]>();
     for (const [index, instance] of instances.entries()) {
       const containers = pods[index]?.spec.containers ?? [];
       const images = containers.map(({ image }) => image).join(' ');
       if (statusOf(instance) === undefined || byImage.has(images)) continue;
-      const target = { address: instance.address, clusterUuid };
+      const target = { address: instance.address, ...audience };
       const roles = await this.#try(() => this.#admin.roles(target));
       if (roles !== undefined) byImage.set(images, roles);
     }
@@ -132,6 +138,11 @@ export class InstanceObserver {
       throw error;
     }
   }
+}
+
+function clusterOf(pod: Pod | undefined): string {
+  const { namespace, labels } = pod?.metadata ?? {};
+  return keyOfCluster({ namespace, name: labels?.[LABELS.cluster] ?? '' });
 }
 
 function isInstance(pod: Pod): boolean {

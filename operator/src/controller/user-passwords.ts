@@ -4,7 +4,7 @@ import { decodeText, PASSWORD_LENGTH_MAX } from '@tonearm/runtime/contract';
 import { RESOURCES } from '../api/resources.ts';
 import type { Cluster } from '../api/v1alpha1/cluster.ts';
 import type { UserPassword } from '../core/snapshot.ts';
-import { type Kube, KubeError } from '../ports/kube.ts';
+import type { Kube } from '../ports/kube.ts';
 import { bytesOfBase64 } from './secret-data.ts';
 
 /** The data of a Secret, or why it cannot be read. */
@@ -28,13 +28,8 @@ export async function readUserPasswords(
 }
 
 async function readSecret(kube: Kube, name: string, namespace: string): Promise<Found> {
-  try {
-    const secret = await kube.get(RESOURCES.secrets, { name, namespace });
-    return secret === undefined ? 'does not exist: create it' : (secret.data ?? {});
-  } catch (error) {
-    if (!(error instanceof KubeError) || error.status !== 403) throw error;
-    return "cannot be read by the operator: add it to the chart's rbac.secretNames";
-  }
+  const secret = await kube.get(RESOURCES.secrets, { name, namespace });
+  return secret === undefined ? 'does not exist: create it' : (secret.data ?? {});
 }
 
 function passwordIn(found: Found, key: string): UserPassword {

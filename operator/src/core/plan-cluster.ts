@@ -24,6 +24,7 @@ import { keepCookie } from './rules/keep-cookie.ts';
 import { keepDisruptionBudgets } from './rules/keep-disruption-budgets.ts';
 import { keepFailover } from './rules/keep-failover.ts';
 import { keepLeaderSettings } from './rules/keep-leader-settings.ts';
+import { keepNetworkPolicy } from './rules/keep-network-policy.ts';
 import { keepReplicaSets } from './rules/keep-replica-sets.ts';
 import { keepSections } from './rules/keep-sections.ts';
 import { keepServices } from './rules/keep-services.ts';
@@ -69,6 +70,7 @@ const rules: readonly Rule[] = [
   keepCookie,
   correctStorageClasses,
   keepStateProvider,
+  keepNetworkPolicy,
   keepServices,
   keepReplicaSets,
   withdrawAcceptedLoss,

@@ -17,6 +17,8 @@ export interface AdminTarget {
   readonly address: string;
   /** Whom the token is for: an instance of another cluster refuses it. */
   readonly clusterUuid: string;
+  /** `namespace/name`, also in the token: anyone who may create a PVC can give a Cluster another's UUID. */
+  readonly cluster: string;
 }
 
 export interface Promotion {

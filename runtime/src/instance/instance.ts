@@ -170,7 +170,11 @@ export class Instance {
     this.#credentials = new Credentials({
       cookie: this.#keyring,
       operatorKeysFile: this.#settings.operatorKeysFile,
-      clusterUuid: () => this.#identity.clusterUuid,
+      cluster: {
+        uuid: this.#identity.clusterUuid,
+        name: this.#settings.clusterName,
+        uri: this.#settings.uri,
+      },
     });
     this.#peers = new HttpPeers({ authorization: () => this.#credentials.ownHeader });
     this.#rotation = this.#buildRotation();

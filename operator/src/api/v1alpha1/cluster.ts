@@ -15,6 +15,7 @@ import {
   replicasSchema,
 } from './instances.ts';
 import { metadataSchema, referenceSchema } from './metadata.ts';
+import { networkPolicySchema } from './network-policy.ts';
 import { podTemplateSchema, serviceSchema } from './pod-settings.ts';
 import { rolloutSpecSchema, rolloutStatusSchema } from './rollout.ts';
 import { failoverSchema } from './state-provider.ts';
@@ -218,6 +219,7 @@ export const clusterSpecSchema = z
       .optional()
       .describe('More sections, from ConfigMaps and Secrets; a later source wins over an earlier.'),
     users: usersSchema.optional(),
+    networkPolicy: networkPolicySchema.optional(),
     bootstrap: z
       .object({
         mode: z

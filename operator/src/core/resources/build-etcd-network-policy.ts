@@ -1,8 +1,8 @@
 /** The managed etcd has no authentication, so only the cluster's own pods and the operator may connect to it. */
-import { LABELS } from '../../api/names.ts';
 import type { Cluster } from '../../api/v1alpha1/cluster.ts';
 import type { Intent } from '../verdict.ts';
 import { etcdSelector } from './build-etcd.ts';
+import { operatorPeer } from './build-network-policy.ts';
 import { clusterLabels, instanceSelector } from './labels.ts';
 import { etcdName, namespaceOf, PORTS } from './names.ts';
 import { ownerReference } from './owner.ts';
@@ -11,10 +11,7 @@ export function buildEtcdNetworkPolicy(cluster: Cluster, operatorNamespace: stri
   const { name } = cluster.metadata;
   const members = { podSelector: { matchLabels: etcdSelector(cluster) } };
   const instances = { podSelector: { matchLabels: instanceSelector(name) } };
-  const operator = {
-    namespaceSelector: { matchLabels: { 'kubernetes.io/metadata.name': operatorNamespace } },
-    podSelector: { matchLabels: { [LABELS.partOf]: 'tonearm', [LABELS.component]: 'operator' } },
-  };
+  const operator = operatorPeer(operatorNamespace);
   return {
     apiVersion: 'networking.k8s.io/v1',
     kind: 'NetworkPolicy',

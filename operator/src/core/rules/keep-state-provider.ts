@@ -21,7 +21,7 @@ import { etcdName } from '../resources/names.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { configuredEtcdSize, wantedProvider } from '../state-provider.ts';
 import { type Action, act, type Verdict, wait } from '../verdict.ts';
-import { claimOf } from '../wanted-sets.ts';
+import { keepPolicy } from './keep-network-policy.ts';
 
 type Shape = Pick<EtcdWish, 'replicas' | 'joining' | 'isRebuilding'>;
 
@@ -111,19 +111,9 @@ function awaitQuorum({ quorum, replicas }: EtcdView, size: number): Verdict | un
 }
 
 function keepNetworkPolicy(snapshot: ClusterSnapshot): readonly Action[] {
-  const { cluster, operator, networkPolicies } = snapshot;
-  if (cluster.spec.failover.stateProvider?.etcd?.managed?.networkPolicy !== false) {
-    const policy = buildEtcdNetworkPolicy(cluster, operator.namespace);
-    return applyNeeded(snapshot, 'networkPolicies', policy);
-  }
-  return networkPolicies
-    .filter((policy) => claimOf(policy, cluster.metadata.name, cluster.metadata.uid) === 'ours')
-    .map(({ metadata: { name, uid = '' } }) => ({
-      kind: 'delete',
-      resource: 'networkPolicies',
-      name,
-      uid,
-    }));
+  const { cluster, operator } = snapshot;
+  const isWanted = cluster.spec.failover.stateProvider?.etcd?.managed?.networkPolicy !== false;
+  return keepPolicy(snapshot, buildEtcdNetworkPolicy(cluster, operator.namespace), isWanted);
 }
 
 /** Once in use an image stays, so that an operator with a newer default does not upgrade a running etcd. */

@@ -36,7 +36,7 @@ describe('Credentials', () => {
     credentials = new Credentials({
       cookie: 'the-cookie',
       operatorKeysFile: file,
-      clusterUuid: () => CLUSTER,
+      cluster: { uuid: CLUSTER, name: 'shop', uri: 'shop-router-0.shop.data.svc:3301' },
     });
   });
   after(() => rmSync(folder, { recursive: true }));
@@ -67,6 +67,14 @@ describe('Credentials', () => {
     assert.equal(credentials.identify(token(first.privateKey, { aud: CLUSTER })), undefined);
     assert.equal(credentials.identify(token(first.privateKey, claims, { alg: 'none' })), undefined);
     assert.equal(credentials.identify('Bearer a.b.c'), undefined);
+  });
+
+  it('rejects a token for a Cluster elsewhere that has the same UUID', () => {
+    const identify = (cluster: unknown) =>
+      credentials.identify(token(first.privateKey, { aud: CLUSTER, exp: inMinute(), cluster }));
+    assert.equal(identify('data/shop'), OPERATOR);
+    for (const other of ['other/shop', 'data/other', 'shop', '', null])
+      assert.equal(identify(other), undefined, String(other));
   });
 
   it('takes a key that was added to the file, and drops one that was removed', () => {

@@ -1,20 +1,21 @@
 /**
  * The credentials of the cluster itself, which have every right: the cluster cookie and operator tokens.
  *
- * A token is a JWT signed with Ed25519, with the cluster's UUID as audience, valid for a minute. Public keys come from
- * a file that the operator writes and are read again when it changes, so that a key can be rotated.
+ * A token is a JWT signed with Ed25519, for one cluster's namespace, name and UUID, valid for a minute. Public keys come
+ * from a file that the operator writes and are read again when it changes, so that a key can be rotated.
  */
 
 import { createHash, createPublicKey, type KeyObject, timingSafeEqual, verify } from 'node:crypto';
 import { readFileSync, statSync } from 'node:fs';
 import { type Keyring, keyringOf } from '../../foundation/keyring.ts';
 import { COOKIE_HOLDER, type Identity, OPERATOR } from '../core/identity.ts';
+import { isMeantFor, type OwnCluster } from '../core/token-audience.ts';
 
 export interface CredentialsOptions {
   readonly cookie: string | Keyring;
   /** A file of PEM public keys; empty for none. */
   readonly operatorKeysFile: string;
-  readonly clusterUuid: () => string;
+  readonly cluster: OwnCluster;
 }
 
 /** Clocks of two machines differ a little. */
@@ -59,7 +60,8 @@ export class Credentials {
       return false;
     if (parsePart(header)?.['alg'] !== 'EdDSA') return false;
     const claims = parsePart(payload);
-    if (claims?.['aud'] !== this.#options.clusterUuid() || !isFresh(claims)) return false;
+    if (claims === undefined || !isMeantFor(this.#options.cluster, claims) || !isFresh(claims))
+      return false;
     const signed = Buffer.from(`${header}.${payload}`);
     const bytes = Buffer.from(signature, 'base64url');
     return this.#publicKeys().some((key) => verify(null, signed, key, bytes));
@@ -100,7 +102,12 @@ function digest(text: string): Buffer {
 
 function parsePart(part: string): Record<string, unknown> | undefined {
   try {
-    return JSON.parse(Buffer.from(part, 'base64url').toString('utf8')) as Record<string, unknown>;
+    return (
+      (JSON.parse(Buffer.from(part, 'base64url').toString('utf8')) as Record<
+        string,
+        unknown
+      > | null) ?? undefined
+    );
   } catch {
     return undefined;
   }

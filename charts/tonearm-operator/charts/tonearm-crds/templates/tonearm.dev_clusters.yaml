@@ -645,6 +645,35 @@ spec:
                               type: string
                               maxLength: 256
                               pattern: ^(\*|[^*]+\.(\*|[^*.]+))$
+                networkPolicy:
+                  type: object
+                  description: If present, a NetworkPolicy admits only the cluster's own pods, the operator and `clients` to the instances.
+                  properties:
+                    clients:
+                      type: array
+                      description: "Who may connect over TCP, including Prometheus. Default: every pod in the Cluster's namespace."
+                      maxItems: 64
+                      items:
+                        type: object
+                        x-kubernetes-validations:
+                          - rule: has(self.cidr) != (has(self.podLabels) || has(self.namespaceLabels))
+                            message: a client has either cidr, or podLabels and namespaceLabels
+                        properties:
+                          podLabels:
+                            type: object
+                            description: Pods with these labels; `{}` for all.
+                            additionalProperties:
+                              type: string
+                          namespaceLabels:
+                            type: object
+                            description: "Pods in namespaces with these labels; `{}` for all. Default: the Cluster's namespace."
+                            additionalProperties:
+                              type: string
+                          cidr:
+                            type: string
+                            description: An IP range, instead of pods.
+                            minLength: 1
+                            maxLength: 64
                 bootstrap:
                   type: object
                   description: How the cluster begins.

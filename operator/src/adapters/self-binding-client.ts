@@ -1,0 +1,70 @@
+/**
+ * A client for an operator that has no cluster-wide access to Secrets. When it is denied one, it binds the chart's
+ * ClusterRole to itself in that namespace, which the chart's admission policy allows only where there is a Cluster.
+ */
+import type { Clock } from '@tonearm/runtime/foundation';
+import type { KubeObject } from '../api/kube-object.ts';
+import { LABELS } from '../api/names.ts';
+import { groupVersion, RESOURCES, type Resource } from '../api/resources.ts';
+import { MANAGED_BY } from '../core/resources/labels.ts';
+import { KubeError, type ObjectName } from '../ports/kube.ts';
+import { KubeClient, type KubeClientOptions } from './kube-client.ts';
+
+export interface SelfBinding {
+  readonly role: string;
+  readonly serviceAccount: { readonly namespace: string; readonly name: string };
+  readonly clock: Clock;
+}
+
+/** The admission policy selects bindings by the second one. */
+const BINDING_LABELS = { [LABELS.managedBy]: MANAGED_BY, 'tonearm.dev/secret-access': 'operator' };
+
+/** The authorizer learns of a new binding a moment after it is stored. */
+const RETRY_DELAYS_MS = [20, 100, 500];
+
+export class SelfBindingClient extends KubeClient {
+  readonly #binding: SelfBinding;
+
+  constructor(options: KubeClientOptions, binding: SelfBinding) {
+    super(options);
+    this.#binding = binding;
+  }
+
+  override async get<T extends KubeObject>(
+    resource: Resource<T>,
+    name: ObjectName,
+  ): Promise<T | undefined> {
+    const isCovered = resource === RESOURCES.secrets || resource === RESOURCES.configMaps;
+    for (const delayMs of isCovered ? RETRY_DELAYS_MS : []) {
+      try {
+        return await super.get(resource, name);
+      } catch (error) {
+        if (!hasStatus(error, 403)) throw error;
+      }
+      await this.#bind(name.namespace);
+      await this.#binding.clock.sleep(delayMs);
+    }
+    return super.get(resource, name);
+  }
+
+  /** Without an owner: it serves every Cluster in the namespace, and what outlives one. */
+  async #bind(namespace: string | undefined): Promise<void> {
+    const { role, serviceAccount } = this.#binding;
+    const { roleBindings } = RESOURCES;
+    try {
+      await this.create(roleBindings, {
+        apiVersion: groupVersion(roleBindings),
+        kind: roleBindings.kind,
+        metadata: { name: `${role}-${serviceAccount.name}`, namespace, labels: BINDING_LABELS },
+        roleRef: { apiGroup: roleBindings.group, kind: 'ClusterRole', name: role },
+        subjects: [{ kind: 'ServiceAccount', ...serviceAccount }],
+      });
+    } catch (error) {
+      if (!hasStatus(error, 409)) throw error;
+    }
+  }
+}
+
+function hasStatus(error: unknown, status: number): boolean {
+  return error instanceof KubeError && error.status === status;
+}

@@ -1,0 +1,58 @@
+/** The NetworkPolicy of the instances. Opt-in, because policies add up: it would open a namespace that denies by default. */
+import { LABELS } from '../../api/names.ts';
+import type { Cluster } from '../../api/v1alpha1/cluster.ts';
+import type { NetworkClient } from '../../api/v1alpha1/network-policy.ts';
+import type { Intent } from '../verdict.ts';
+import { clusterLabels, instanceSelector } from './labels.ts';
+import { namespaceOf, PORTS } from './names.ts';
+import { ownerReference } from './owner.ts';
+
+export function networkPolicyName(cluster: string): string {
+  return `${cluster}-instances`;
+}
+
+export function operatorPeer(namespace: string): object {
+  return {
+    namespaceSelector: { matchLabels: { 'kubernetes.io/metadata.name': namespace } },
+    podSelector: { matchLabels: { [LABELS.partOf]: 'tonearm', [LABELS.component]: 'operator' } },
+  };
+}
+
+export function buildNetworkPolicy(cluster: Cluster, operatorNamespace: string): Intent {
+  const { name } = cluster.metadata;
+  const { clients = [{ podLabels: {} }] } = cluster.spec.networkPolicy ?? {};
+  // An empty `from` would admit everyone. No port is named, because applications may listen on their own.
+  const forClients = { from: clients.map(peerOf), ports: [{ protocol: 'TCP' }] };
+  return {
+    apiVersion: 'networking.k8s.io/v1',
+    kind: 'NetworkPolicy',
+    metadata: {
+      name: networkPolicyName(name),
+      namespace: namespaceOf(cluster),
+      labels: clusterLabels(name, 'cluster'),
+      ownerReferences: [ownerReference(cluster)],
+    },
+    spec: {
+      podSelector: { matchLabels: instanceSelector(name) },
+      policyTypes: ['Ingress'],
+      ingress: [
+        { from: [{ podSelector: { matchLabels: { [LABELS.cluster]: name } } }] },
+        { from: [operatorPeer(operatorNamespace)], ports: [{ protocol: 'TCP', port: PORTS.http }] },
+        ...(clients.length === 0 ? [] : [forClients]),
+      ],
+    },
+  };
+}
+
+function peerOf({ cidr, podLabels, namespaceLabels }: NetworkClient): object {
+  if (cidr !== undefined) return { ipBlock: { cidr } };
+  return {
+    ...(podLabels && { podSelector: selectorOf(podLabels) }),
+    ...(namespaceLabels && { namespaceSelector: selectorOf(namespaceLabels) }),
+  };
+}
+
+/** As the API server stores it: without an empty `matchLabels`. */
+function selectorOf(matchLabels: Readonly<Record<string, string>>): object {
+  return Object.keys(matchLabels).length === 0 ? {} : { matchLabels };
+}

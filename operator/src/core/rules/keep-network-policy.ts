@@ -1,0 +1,28 @@
+import { applyNeeded } from '../apply-needed.ts';
+import { buildNetworkPolicy } from '../resources/build-network-policy.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
+import { type Action, act, type Intent, type Verdict } from '../verdict.ts';
+import { claimOf } from '../wanted-sets.ts';
+
+export function keepNetworkPolicy(snapshot: ClusterSnapshot): readonly Verdict[] {
+  const { cluster, operator } = snapshot;
+  const policy = buildNetworkPolicy(cluster, operator.namespace);
+  const isWanted = cluster.spec.networkPolicy !== undefined;
+  const actions = keepPolicy(snapshot, policy, isWanted);
+  const message = `NetworkPolicy ${policy.metadata.name} is ${isWanted ? 'applied' : 'removed'}.`;
+  return actions.length === 0 ? [] : [act(actions, 'ApplyingNetworkPolicy', message)];
+}
+
+/** Applies the policy, or deletes it if it is the cluster's own. */
+export function keepPolicy(
+  snapshot: ClusterSnapshot,
+  policy: Intent,
+  isWanted: boolean,
+): readonly Action[] {
+  if (isWanted) return applyNeeded(snapshot, 'networkPolicies', policy);
+  const { name } = policy.metadata;
+  const owner = snapshot.cluster.metadata;
+  const found = snapshot.networkPolicies.find(({ metadata }) => metadata.name === name);
+  if (claimOf(found, owner.name, owner.uid) !== 'ours') return [];
+  return [{ kind: 'delete', resource: 'networkPolicies', name, uid: found?.metadata.uid ?? '' }];
+}

@@ -1,0 +1,21 @@
+/** Whether an operator token is meant for this instance's cluster. */
+
+export interface OwnCluster {
+  readonly uuid: string;
+  /** Of the Cluster object; empty without an operator. */
+  readonly name: string;
+  /** The instance's advertised `host:port`. */
+  readonly uri: string;
+}
+
+/** `<pod>.<cluster>.<namespace>.svc`. Passing the namespace in a new variable would restart every pod. */
+const POD_ADDRESS = /^[^.]+\.[^.]+\.([^.]+)\.svc[.:]/;
+
+/** Only the operator 0.1.0 signs tokens without the claim `cluster`, which is `namespace/name`. */
+export function isMeantFor(own: OwnCluster, claims: Readonly<Record<string, unknown>>): boolean {
+  const { aud, cluster } = claims;
+  if (aud !== own.uuid) return false;
+  if (cluster === undefined || own.name === '') return true;
+  const [namespace, name] = typeof cluster === 'string' ? cluster.split('/') : [];
+  return name === own.name && namespace === (POD_ADDRESS.exec(own.uri)?.[1] ?? namespace);
+}
