@@ -14,12 +14,14 @@ import type {
 } from '../contract/instance-status.ts';
 import type { RebalancerView } from '../contract/sharding.ts';
 import type { FailoverService } from '../failover/failover-service.ts';
+import type { Keyring } from '../foundation/keyring.ts';
 import type { ClusterCapabilities } from '../membership/cluster-capabilities.ts';
 import type { StorageService } from '../replication/storage-service.ts';
 import type { RoleHost } from '../roles/role-host.ts';
 import type { BucketService } from '../sharding/buckets/bucket-service.ts';
 import type { InstanceLifecycle } from './instance-lifecycle.ts';
 import { clusterIssues } from './issues/core/cluster-issues.ts';
+import { defaultCookieIssues } from './issues/core/default-cookie.ts';
 import type { InstanceOptions } from './options/core/instance-options.ts';
 
 export interface DescribedReplicaSet {
@@ -40,6 +42,7 @@ export interface DescribedInstance {
   readonly lifecycle: InstanceLifecycle;
   readonly config: ConfigService;
   readonly roles: RoleHost;
+  readonly keyring: Keyring;
   readonly rotation: Pick<CookieRotation, 'isUnderWay' | 'issues'>;
   readonly replicaSet: DescribedReplicaSet | undefined;
   readonly membership: {
@@ -88,7 +91,7 @@ function describeMemory(
 }
 
 function issuesOf(
-  { config, roles, replicaSet, rotation }: DescribedInstance,
+  { options, keyring, config, roles, replicaSet, rotation }: DescribedInstance,
   membership: readonly GossipView[],
 ): Issue[] {
   const storage = replicaSet?.storage.figures();
@@ -98,6 +101,7 @@ function issuesOf(
     ...rotation.issues(),
     ...(replicaSet?.issues() ?? []),
     ...clusterIssues({ topology: topologyOf(config.active), membership, storage }),
+    ...defaultCookieIssues(keyring.accepted, options.httpHost),
   ];
 }
 

@@ -5,27 +5,37 @@ import type { ClusterConfig } from '../contract/cluster-config.ts';
 import type { InstanceIdentity } from '../contract/identity.ts';
 import type { GossipView, InstanceStateName } from '../contract/instance-status.ts';
 import { systemClock } from '../foundation/clock.ts';
+import type { Keyring } from '../foundation/keyring.ts';
 import type { Logger } from '../foundation/logger.ts';
 import { systemRandom } from '../foundation/random.ts';
 import { within } from '../foundation/within.ts';
+import { nodeGossipCipher } from '../membership/adapters/node-gossip-cipher.ts';
 import { ClusterCapabilities } from '../membership/cluster-capabilities.ts';
 import { describeMembership } from '../membership/describe-membership.ts';
 import { MembershipService } from '../membership/membership-service.ts';
+import { OldPeers, SEALS_METHOD } from '../membership/old-peers.ts';
+import { SealedDatagrams } from '../membership/sealed-datagrams.ts';
 import { UdpDatagrams } from '../net/adapters/udp-datagrams.ts';
+import type { InternalHandler, Peers } from '../net/peers.ts';
 import type { InstanceOptions } from './options/core/instance-options.ts';
 
 export interface InstanceMembershipOptions {
   readonly settings: InstanceOptions;
   readonly identity: InstanceIdentity;
+  readonly keyring: Keyring;
   readonly logger: Logger;
 }
 
 /** The others hear of the end at once or find out by themselves. */
 const LEAVE_MS = 200;
+const ASK_MS = 2000;
 
 export class InstanceMembership {
   readonly service: MembershipService;
   readonly capabilities: ClusterCapabilities;
+  readonly #uri: string;
+  readonly #oldPeers: OldPeers;
+  #peers: Peers | undefined;
 
   /** Rejects when the port is taken: others would never hear of this instance. */
   static async open(options: InstanceMembershipOptions): Promise<InstanceMembership> {
@@ -35,9 +45,21 @@ export class InstanceMembership {
   }
 
   private constructor(options: InstanceMembershipOptions, datagrams: UdpDatagrams) {
-    const { settings, identity, logger } = options;
+    const { settings, identity, keyring, logger } = options;
+    this.#uri = settings.uri;
+    this.#oldPeers = new OldPeers({
+      ask: async (httpUri) => this.#peers?.call(httpUri, SEALS_METHOD, {}, { timeoutMs: ASK_MS }),
+      clock: systemClock,
+      logger,
+    });
     this.service = new MembershipService({
-      datagrams,
+      datagrams: new SealedDatagrams({
+        datagrams,
+        cipher: nodeGossipCipher(keyring),
+        oldPeers: this.#oldPeers,
+        random: systemRandom,
+        logger,
+      }),
       clock: systemClock,
       random: systemRandom,
       logger,
@@ -55,12 +77,22 @@ export class InstanceMembership {
     this.service.setPayload('state', state);
   };
 
+  /** Before the first `configure`: how to ask another instance whether it seals its gossip. */
+  askWith(peers: Peers): void {
+    this.#peers = peers;
+  }
+
+  handlers(): readonly (readonly [string, InternalHandler])[] {
+    return [[SEALS_METHOD, async () => true]];
+  }
+
   configure(config: ClusterConfig | undefined): void {
     if (config === undefined) return;
     const { servers, failover } = topologyOf(config);
-    const uris = Object.values(servers).flatMap((server) =>
-      server === 'expelled' ? [] : [server.uri],
-    );
+    const members = Object.values(servers).filter((server) => server !== 'expelled');
+    const others = members.filter(({ uri }) => uri !== this.#uri);
+    this.#oldPeers.configure(new Map(others.map((server) => [server.uri, server.http_uri])));
+    const uris = members.map(({ uri }) => uri);
     this.service.configure(uris, failover.failover_timeout * 1000);
     this.capabilities.configure(servers);
   }

@@ -177,6 +177,7 @@ export class Instance {
       },
     });
     this.#peers = new HttpPeers({ authorization: () => this.#credentials.ownHeader });
+    this.#membership.askWith(this.#peers);
     this.#rotation = this.#buildRotation();
     this.#links = new InstanceLinks({
       dialer: new TcpDialer(),
@@ -499,6 +500,7 @@ export class Instance {
       ...this.#configAdmin.handlers(),
       ...this.#events.handlers(),
       ...this.#rotation.handlers(),
+      ...this.#membership.handlers(),
     ]);
     this.#methods = this.#tracing?.handlers(methods) ?? methods;
     return this.#methods;
@@ -515,6 +517,7 @@ export class Instance {
       replicaSet: this.#replicaSet,
       membership: this.#membership,
       rotation: this.#rotation,
+      keyring: this.#keyring,
     });
   }
 

@@ -11,6 +11,7 @@ import { NodeDisk } from '../storage/adapters/node-disk.ts';
 import { finishArchiving } from './archive-data.ts';
 import { openIdentity } from './identity-service.ts';
 import { InstanceMembership } from './instance-membership.ts';
+import { defaultCookieIssues } from './issues/core/default-cookie.ts';
 import type { InstanceOptions } from './options/core/instance-options.ts';
 
 export interface OpenedInstance {
@@ -42,6 +43,8 @@ export async function openInstance(
   const { identity } = opened;
   const logger = parentLogger.child({ uuid: identity.uuid });
   const keyring = new ClusterKeyring(settings.clusterCookie, settings.otherCookies);
-  const membership = await InstanceMembership.open({ settings, identity, logger });
+  for (const { message } of defaultCookieIssues(keyring.accepted, settings.httpHost))
+    logger.warn({}, message);
+  const membership = await InstanceMembership.open({ settings, identity, keyring, logger });
   return { lock, disk, identity, keyring, logger, membership };
 }

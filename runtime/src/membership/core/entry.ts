@@ -29,6 +29,14 @@ export const INCARNATION_MAX = 2 ** 52;
 /** How often an instance may raise its incarnation before those of its next start are reached: 16 million times. */
 const RAISES_PER_START = 2 ** 24;
 
+/**
+ * No instance gets this far by itself, and a rumour near the maximum could not be outbid. From here on, only the
+ * instance's own word and one's own probes count.
+ */
+export function isExhausted({ incarnation }: GossipEntry): boolean {
+  return incarnation > INCARNATION_MAX - RAISES_PER_START;
+}
+
 /** Above all those of the starts before, which others may still tell of. */
 export function firstIncarnation(start: number): number {
   return Math.min(start * RAISES_PER_START, INCARNATION_MAX - RAISES_PER_START);

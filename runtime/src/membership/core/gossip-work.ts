@@ -1,14 +1,15 @@
 /**
  * One step of the gossip machine while it is made: a copy of the state that may be written to, and what comes of it.
  *
- * Whatever is heard goes through `believe`: it is the one place where an entry changes, where news begins to spread,
- * and where this instance takes back what is said of itself.
+ * Whatever is heard goes through `believe` or `believeFirstHand`: that is where an entry changes, where news begins to
+ * spread, and where this instance takes back what is said of itself.
  */
 import {
   believed,
   type GossipEntry,
   type GossipStatus,
   INCARNATION_MAX,
+  isExhausted,
   samePayload,
   unheardEntry,
 } from './entry.ts';
@@ -109,6 +110,18 @@ export class GossipWork {
 
   believe(heard: GossipEntry): void {
     if (heard.uri === this.before.self) return this.#hearOfSelf(heard);
+    if (!isExhausted(heard)) this.#merge(heard);
+  }
+
+  /** What another instance says of itself. */
+  believeFirstHand(heard: GossipEntry): void {
+    const known = this.entryOf(heard.uri);
+    if (known === undefined || !isExhausted(known)) return this.#merge(heard);
+    const isSame = known.incarnation === heard.incarnation && known.status === heard.status;
+    if (!isSame || !samePayload(known, heard)) this.put(heard);
+  }
+
+  #merge(heard: GossipEntry): void {
     if (!this.isAllowed(heard.uri)) return;
     const known = this.entryOf(heard.uri);
     const entry = believed(known, heard);
@@ -133,7 +146,7 @@ export class GossipWork {
   /** Of another instance, by this one's own judgement. */
   judge(uri: string, status: GossipStatus): void {
     const entry = this.entryOf(uri);
-    if (entry !== undefined) this.believe({ ...entry, status });
+    if (entry !== undefined) this.#merge({ ...entry, status });
   }
 
   send(letter: Letter): void {
@@ -178,7 +191,8 @@ export class GossipWork {
     if (own.status === 'left' || heard.incarnation < own.incarnation) return;
     const isTrue = heard.status === 'alive' && samePayload(heard, own);
     if (heard.incarnation === own.incarnation && isTrue) return;
-    this.put({ ...own, incarnation: Math.min(heard.incarnation + 1, INCARNATION_MAX) });
+    if (heard.incarnation < INCARNATION_MAX)
+      this.put({ ...own, incarnation: heard.incarnation + 1 });
   }
 }
 

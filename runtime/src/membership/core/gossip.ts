@@ -16,7 +16,7 @@
  * came in.
  */
 import { unreachable } from '../../foundation/assert.ts';
-import { type GossipEntry, unheardEntry } from './entry.ts';
+import { type GossipEntry, INCARNATION_MAX, unheardEntry } from './entry.ts';
 import { type GossipState, nextTickMs } from './gossip-state.ts';
 import {
   type Answered,
@@ -95,7 +95,7 @@ function setPayload(work: GossipWork, key: string, value: string): void {
   if (own.payload[key] === value) return;
   work.put({
     ...own,
-    incarnation: own.incarnation + 1,
+    incarnation: Math.min(own.incarnation + 1, INCARNATION_MAX),
     payload: { ...own.payload, [key]: value },
   });
 }

@@ -1,7 +1,7 @@
 /**
  * Packets of gossip, as bytes.
  *
- *     version   one byte, outside of everything else: another one says how to read the rest, encrypted or not
+ *     version   one byte, outside of everything else: 1 here, and 2 for the envelope around a packet
  *     head      [cluster, kind, sequence, hops, wall time]
  *     from      the sender's own entry
  *     to        what the sender thinks of the recipient; nil: whoever gets it
@@ -16,6 +16,7 @@ import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import { checkedEnd } from '../../net/core/msgpack/skip.ts';
 import type { Value } from '../../net/core/values/values.ts';
 import { GOSSIP_STATUSES, type GossipEntry, INCARNATION_MAX } from './entry.ts';
+import { ENVELOPE_BYTES } from './envelope.ts';
 
 /** What is left of an Ethernet frame of 1500 bytes after the headers of IP and UDP. */
 export const PACKET_BYTES_MAX = 1472;
@@ -77,7 +78,7 @@ export function encodePacket(head: PacketHead, wanted: Iterable<GossipEntry>): E
   for (const entry of wanted) {
     const before = writer.length;
     writeEntry(writer, entry);
-    if (writer.length > PACKET_BYTES_MAX) {
+    if (writer.length > PACKET_BYTES_MAX - ENVELOPE_BYTES) {
       writer.length = before;
       break;
     }

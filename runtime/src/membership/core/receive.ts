@@ -26,7 +26,7 @@ export function receive(work: GossipWork, bytes: Uint8Array, from: string): stri
 
 function believeAll(work: GossipWork, packet: GossipPacket): void {
   if (!work.isAllowed(packet.from.uri)) return;
-  work.believe(packet.from);
+  work.believeFirstHand(packet.from);
   if (packet.to !== undefined) work.believe(packet.to);
   for (const entry of packet.entries) work.believe(entry);
 }

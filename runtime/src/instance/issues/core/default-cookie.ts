@@ -1,0 +1,13 @@
+import type { Issue } from '../../../contract/instance-status.ts';
+import { optionDefinitions } from '../../options/core/instance-options.ts';
+
+const LOOPBACK = /^(localhost\.?|(::ffff:)?127(\.\d+){3}|\[?[0:]+:0*1\]?)$/i;
+
+/** The default cookie is public, so it is safe only where nobody else can connect. */
+export function defaultCookieIssues(cookies: readonly string[], host: string): readonly Issue[] {
+  if (!cookies.includes(optionDefinitions.cluster_cookie.default) || LOOPBACK.test(host)) return [];
+  const message =
+    `The instance listens on ${host} with the default cluster cookie, so anyone who can connect is an admin. ` +
+    'Set cluster_cookie_file or cluster_cookie, or set http_host to 127.0.0.1.';
+  return [{ level: 'critical', topic: 'security', message }];
+}

@@ -1,0 +1,21 @@
+/** Which counters of one sender were accepted: a sliding window, as in IPsec and DTLS. */
+
+export interface ReplayWindow {
+  readonly highest: number;
+  /** Bit n: `highest - n` was accepted. */
+  readonly seen: bigint;
+}
+
+export const WINDOW_SIZE = 1024;
+export const EMPTY_WINDOW: ReplayWindow = { highest: 0, seen: 0n };
+
+/** Undefined if the counter was accepted before, or is too old to tell. */
+export function admit({ highest, seen }: ReplayWindow, counter: number): ReplayWindow | undefined {
+  if (counter > highest) {
+    const shift = BigInt(Math.min(counter - highest, WINDOW_SIZE));
+    return { highest: counter, seen: BigInt.asUintN(WINDOW_SIZE, (seen << shift) | 1n) };
+  }
+  if (highest - counter >= WINDOW_SIZE) return undefined;
+  const bit = 1n << BigInt(highest - counter);
+  return (seen & bit) === 0n ? { highest, seen: seen | bit } : undefined;
+}

@@ -1,0 +1,98 @@
+/**
+ * Which instances run version 0.1.0, whose gossip is plain text. A datagram cannot prove that, or anyone could downgrade
+ * the cluster. It only prompts a call to the instance's HTTP address in the config, where an old one lacks the method.
+ */
+import type { Clock } from '../foundation/clock.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import type { Logger } from '../foundation/logger.ts';
+
+export const SEALS_METHOD = 'gossip.is-sealed';
+
+export interface OldPeersOptions {
+  /** Calls `SEALS_METHOD`. */
+  readonly ask: (httpUri: string) => Promise<unknown>;
+  readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly logger: Logger;
+}
+
+interface Peer {
+  readonly httpUri: string;
+  kind: 'unknown' | 'old' | 'sealing';
+  askedMs: number;
+  confirmedMs: number;
+  /** Present during a call: what runs if it changes the peer from old to sealing, or back. */
+  waiting: (() => void)[] | undefined;
+}
+
+const ASK_INTERVAL_MS = 500;
+/** An old instance that is gone does not keep plain text accepted. */
+const SILENCE_MS = 60_000;
+const WAITING_MAX = 4;
+
+export class OldPeers {
+  readonly #options: OldPeersOptions;
+  #peers: ReadonlyMap<string, Peer> = new Map();
+
+  constructor(options: OldPeersOptions) {
+    this.#options = options;
+  }
+
+  /** @param httpUris of the other instances, by `uri` */
+  configure(httpUris: ReadonlyMap<string, string>): void {
+    const peerAt = (uri: string, httpUri: string): Peer => {
+      const known = this.#peers.get(uri);
+      if (known?.httpUri === httpUri) return known;
+      return { httpUri, kind: 'unknown', askedMs: -Infinity, confirmedMs: 0, waiting: undefined };
+    };
+    this.#peers = new Map([...httpUris].map(([uri, httpUri]) => [uri, peerAt(uri, httpUri)]));
+  }
+
+  get exist(): boolean {
+    return [...this.#peers.values()].some(({ kind }) => kind === 'old');
+  }
+
+  kindOf(uri: string): Peer['kind'] | undefined {
+    return this.#peers.get(uri)?.kind;
+  }
+
+  /** A sealed packet came from it. */
+  noteSealing(uri: string): void {
+    const peer = this.#peers.get(uri);
+    if (peer !== undefined) peer.kind = 'sealing';
+  }
+
+  /** Asks the instance, unless it was asked a moment ago. */
+  check(uri: string, onChange: () => void): void {
+    const peer = this.#peers.get(uri);
+    const nowMs = this.#options.clock.monotonicMs();
+    if (peer === undefined) return;
+    if (peer.waiting === undefined && nowMs - peer.askedMs >= ASK_INTERVAL_MS) {
+      peer.askedMs = nowMs;
+      peer.waiting = [];
+      void this.#ask(uri, peer);
+    }
+    if (peer.waiting !== undefined && peer.waiting.length < WAITING_MAX)
+      peer.waiting.push(onChange);
+  }
+
+  async #ask(uri: string, peer: Peer): Promise<void> {
+    const { ask, clock, logger } = this.#options;
+    const answer = await ask(peer.httpUri).then(
+      () => 'sealing' as const,
+      (error: unknown) =>
+        error instanceof ClusterError && error.code === 'NOT_FOUND' ? 'old' : undefined,
+    );
+    const { kind: before, waiting = [] } = peer;
+    peer.waiting = undefined;
+    if (answer !== undefined) peer.confirmedMs = clock.monotonicMs();
+    const isGone = before === 'old' && clock.monotonicMs() - peer.confirmedMs > SILENCE_MS;
+    peer.kind = answer ?? (isGone ? 'unknown' : before);
+    if ((before === 'old') === (peer.kind === 'old')) return;
+    if (peer.kind === 'old')
+      logger.warn(
+        { uri },
+        'an instance runs version 0.1.0; gossip is unauthenticated until it is upgraded',
+      );
+    for (const run of waiting) run();
+  }
+}

@@ -1,0 +1,189 @@
+/**
+ * Gossip's datagrams, encrypted and authenticated with the cluster cookie.
+ *
+ * An envelope names the session of its recipient and carries a counter, so a recording is accepted neither twice, nor by
+ * another instance, nor after a restart, whatever the clocks say. A sender that names the wrong session is told the right
+ * one, and sends the packet again. Plain text is used only with `OldPeers`.
+ */
+import type { Logger } from '../foundation/logger.ts';
+import type { Random } from '../foundation/random.ts';
+import type { Datagrams } from '../net/datagrams.ts';
+import {
+  decodeCounter,
+  decodeEnvelope,
+  type Envelope,
+  encodeCounter,
+  encodeEnvelope,
+  SEALED_VERSION,
+  UNKNOWN_SESSION,
+} from './core/envelope.ts';
+import { decodePacket } from './core/packet.ts';
+import { admit, EMPTY_WINDOW, type ReplayWindow } from './core/replay-window.ts';
+import type { GossipCipher } from './gossip-cipher.ts';
+import type { OldPeers } from './old-peers.ts';
+
+export interface SealedDatagramsOptions {
+  readonly datagrams: Datagrams;
+  readonly cipher: GossipCipher;
+  readonly oldPeers: OldPeers;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+/** In place of a session: the last datagram from this address was accepted as plain text. */
+const PLAIN = 'plain';
+const PLACES_MAX = 8192;
+const SENT_MAX = 256;
+
+export class SealedDatagrams implements Datagrams {
+  readonly #options: SealedDatagramsOptions;
+  /** By `uri` or address. */
+  readonly #sessions = new Map<string, string>();
+  /** By the sender's session. */
+  readonly #windows = new Map<string, ReplayWindow>();
+  /** By counter, for redirects. */
+  readonly #sent = new Map<number, { readonly to: string; readonly packet: Uint8Array }>();
+  /** The `uri` that did not respond last. */
+  #doubted = '';
+  #session: string;
+  #counter = 0;
+  #hasWarned = false;
+  #listener: (bytes: Uint8Array, from: string) => void = () => undefined;
+
+  constructor(options: SealedDatagramsOptions) {
+    this.#options = options;
+    this.#session = newSession(options.random);
+    options.datagrams.onDatagram((bytes, from) => {
+      if (bytes[0] === SEALED_VERSION) this.#receiveSealed(bytes, from);
+      else this.#receivePlain(bytes, from);
+    });
+  }
+
+  send(to: string, packet: Uint8Array): Promise<void> {
+    const { oldPeers } = this.#options;
+    const kind = oldPeers.kindOf(to);
+    if (kind === 'unknown' || (kind === 'old' && to === this.#doubted))
+      oldPeers.check(to, () => void this.#send(to, packet).catch(ignore));
+    this.#doubted = '';
+    return this.#send(to, packet);
+  }
+
+  onDatagram(listener: (bytes: Uint8Array, from: string) => void): void {
+    this.#listener = listener;
+  }
+
+  forget(to: string): void {
+    this.#doubted = to;
+    this.#options.datagrams.forget(to);
+  }
+
+  close(): Promise<void> {
+    return this.#options.datagrams.close();
+  }
+
+  #send(to: string, packet: Uint8Array): Promise<void> {
+    const { datagrams, oldPeers } = this.#options;
+    const session = this.#sessions.get(to) ?? UNKNOWN_SESSION;
+    const kind = oldPeers.kindOf(to);
+    const isPlain = kind === undefined ? session === PLAIN && oldPeers.exist : kind === 'old';
+    if (isPlain) return datagrams.send(to, packet);
+    const recipient = session === PLAIN ? UNKNOWN_SESSION : session;
+    const sealed = this.#seal({ kind: 'packet', recipient, body: packet });
+    remember(this.#sent, [this.#counter, { to, packet }], SENT_MAX);
+    return datagrams.send(to, sealed);
+  }
+
+  #seal(content: Omit<Envelope, 'sender' | 'counter'>): Uint8Array {
+    this.#counter += 1;
+    const envelope = { ...content, sender: this.#session, counter: this.#counter };
+    return this.#options.cipher.seal(encodeEnvelope(envelope));
+  }
+
+  #receiveSealed(bytes: Uint8Array, from: string): void {
+    const opened = this.#options.cipher.open(bytes);
+    const envelope = opened && decodeEnvelope(opened);
+    if (envelope === undefined) return this.#reject(from);
+    if (envelope.recipient !== this.#session) return this.#redirect(envelope, from);
+    if (!this.#isFirst(envelope)) return;
+    const { kind, sender, body } = envelope;
+    if (kind === 'redirect') return this.#sendAgain(decodeCounter(body), sender);
+    remember(this.#sessions, [from, sender], PLACES_MAX);
+    const decoded = decodePacket(body);
+    if (decoded.kind === 'packet' && decoded.packet.hops === 0) {
+      const { uri } = decoded.packet.from;
+      remember(this.#sessions, [uri, sender], PLACES_MAX);
+      this.#options.oldPeers.noteSealing(uri);
+    }
+    this.#listener(body, from);
+  }
+
+  #redirect({ kind, sender, counter }: Envelope, to: string): void {
+    if (kind === 'redirect') return;
+    const sealed = this.#seal({
+      kind: 'redirect',
+      recipient: sender,
+      body: encodeCounter(counter),
+    });
+    this.#options.datagrams.send(to, sealed).catch(ignore);
+  }
+
+  #sendAgain(counter: number, session: string): void {
+    const sent = this.#sent.get(counter);
+    if (sent === undefined) return;
+    this.#sent.delete(counter);
+    remember(this.#sessions, [sent.to, session], PLACES_MAX);
+    this.#send(sent.to, sent.packet).catch(ignore);
+  }
+
+  #isFirst({ sender, counter }: Envelope): boolean {
+    const window = admit(this.#windows.get(sender) ?? EMPTY_WINDOW, counter);
+    if (window === undefined) return false;
+    this.#windows.set(sender, window);
+    if (this.#windows.size > PLACES_MAX) {
+      // Windows may be forgotten only together with the session that their envelopes name.
+      this.#windows.clear();
+      this.#session = newSession(this.#options.random);
+    }
+    return true;
+  }
+
+  #receivePlain(bytes: Uint8Array, from: string): void {
+    const { oldPeers } = this.#options;
+    const decoded = decodePacket(bytes);
+    if (decoded.kind === 'refused') return this.#reject(from);
+    const { hops, from: origin } = decoded.packet;
+    const accept = (): boolean => {
+      // An old instance also passes on the packets of new ones.
+      if (hops === 0 ? oldPeers.kindOf(origin.uri) !== 'old' : !oldPeers.exist) return false;
+      remember(this.#sessions, [from, PLAIN], PLACES_MAX);
+      this.#listener(bytes, from);
+      return true;
+    };
+    if (!accept()) oldPeers.check(origin.uri, accept);
+  }
+
+  #reject(from: string): void {
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
+    const message =
+      'a gossip datagram was not sealed with the cluster cookie; such ones are dropped';
+    this.#options.logger.warn({ from }, message);
+  }
+}
+
+function newSession(random: Random): string {
+  return random.uuid().replaceAll('-', '');
+}
+
+/** Drops the entry that was set longest ago. */
+function remember<K, V>(map: Map<K, V>, [key, value]: readonly [K, V], max: number): void {
+  map.delete(key);
+  map.set(key, value);
+  const [oldest] = map.keys();
+  if (oldest !== undefined && map.size > max) map.delete(oldest);
+}
+
+/** A datagram that cannot be sent is like one that is lost. */
+function ignore(): void {
+  return undefined;
+}
