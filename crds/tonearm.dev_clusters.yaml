@@ -674,15 +674,171 @@ spec:
                 bootstrap:
                   type: object
                   description: How the cluster begins.
+                  x-kubernetes-validations:
+                    - rule: has(self.restore) == (has(self.mode) && self.mode == 'Restore')
+                      message: mode Restore and the field restore go together
                   default: {}
                   properties:
                     mode:
                       type: string
                       default: Auto
-                      description: Auto takes over the volumes that an earlier cluster of this name left; New refuses to start over them.
+                      description: Auto takes over the volumes that an earlier cluster of this name left; New refuses to start over them. Restore is like New, with the data of a backup.
                       enum:
                         - Auto
                         - New
+                        - Restore
+                    restore:
+                      type: object
+                      required:
+                        - source
+                      description: What to restore in mode Restore. Ignored once the cluster is bootstrapped.
+                      properties:
+                        source:
+                          type: object
+                          description: Where the backups are. It is only read.
+                          x-kubernetes-validations:
+                            - rule: "(has(self.s3) ? 1 : 0) + (has(self.claimName) ? 1 : 0) + (has(self.directory) ? 1 : 0) == 1"
+                              message: set exactly one of s3, claimName and directory
+                          properties:
+                            s3:
+                              type: object
+                              required:
+                                - bucket
+                              description: An S3-compatible bucket.
+                              properties:
+                                bucket:
+                                  type: string
+                                  minLength: 1
+                                  maxLength: 255
+                                  pattern: ^[A-Za-z0-9._-]+$
+                                  description: An existing bucket.
+                                path:
+                                  type: string
+                                  description: A prefix for all keys.
+                                  maxLength: 512
+                                endpoint:
+                                  type: string
+                                  description: "The URL of an S3-compatible server. Default: Amazon S3."
+                                  maxLength: 512
+                                  pattern: ^https?:\/\/[^\s@]+$
+                                region:
+                                  type: string
+                                  description: "Default: AWS_REGION, or us-east-1."
+                                  minLength: 1
+                                  maxLength: 64
+                                credentialsSecretName:
+                                  type: string
+                                  description: "A Secret with the keys AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN. Default: the pod's identity."
+                                  minLength: 1
+                                  maxLength: 253
+                                  pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                            claimName:
+                              type: string
+                              description: A PVC that all pods can mount (ReadWriteMany). Changing it starts a rolling update.
+                              minLength: 1
+                              maxLength: 253
+                              pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                            directory:
+                              type: string
+                              description: An absolute path that all instances share.
+                              maxLength: 1024
+                              pattern: ^\/
+                        cluster:
+                          type: string
+                          description: The name or UUID of the source cluster, if the source has backups of several.
+                          minLength: 1
+                          maxLength: 128
+                        backup:
+                          type: string
+                          description: The ID of a backup. Without time, it is restored as it was taken.
+                          maxLength: 32
+                          pattern: ^\d{8}T\d{6}Z-[0-9a-f]{8}$
+                        time:
+                          type: string
+                          description: "The point in time, such as 2026-01-31T14:05:00Z. Default: the latest."
+                          maxLength: 40
+                          pattern: ^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$
+                backup:
+                  type: object
+                  required:
+                    - destination
+                  description: The destination of Backup objects, and WAL archiving.
+                  properties:
+                    destination:
+                      type: object
+                      description: Where backups and the archived WAL are stored.
+                      x-kubernetes-validations:
+                        - rule: "(has(self.s3) ? 1 : 0) + (has(self.claimName) ? 1 : 0) + (has(self.directory) ? 1 : 0) == 1"
+                          message: set exactly one of s3, claimName and directory
+                      properties:
+                        s3:
+                          type: object
+                          required:
+                            - bucket
+                          description: An S3-compatible bucket.
+                          properties:
+                            bucket:
+                              type: string
+                              minLength: 1
+                              maxLength: 255
+                              pattern: ^[A-Za-z0-9._-]+$
+                              description: An existing bucket.
+                            path:
+                              type: string
+                              description: A prefix for all keys.
+                              maxLength: 512
+                            endpoint:
+                              type: string
+                              description: "The URL of an S3-compatible server. Default: Amazon S3."
+                              maxLength: 512
+                              pattern: ^https?:\/\/[^\s@]+$
+                            region:
+                              type: string
+                              description: "Default: AWS_REGION, or us-east-1."
+                              minLength: 1
+                              maxLength: 64
+                            credentialsSecretName:
+                              type: string
+                              description: "A Secret with the keys AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN. Default: the pod's identity."
+                              minLength: 1
+                              maxLength: 253
+                              pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                        claimName:
+                          type: string
+                          description: A PVC that all pods can mount (ReadWriteMany). Changing it starts a rolling update.
+                          minLength: 1
+                          maxLength: 253
+                          pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                        directory:
+                          type: string
+                          description: An absolute path that all instances share.
+                          maxLength: 1024
+                          pattern: ^\/
+                    archiveWal:
+                      type: boolean
+                      description: "Archive the WAL continuously, for restores to a point in time. Default: true."
+                    archiveIntervalSeconds:
+                      type: integer
+                      format: int32
+                      minimum: 1
+                      maximum: 3600
+                      description: "Time between uploads of the WAL. Default: 10."
+                    retention:
+                      type: object
+                      description: "Applied after each backup. Default: nothing is deleted."
+                      properties:
+                        count:
+                          type: integer
+                          format: int32
+                          minimum: 1
+                          maximum: 100000
+                          description: Keep at least this many backups.
+                        days:
+                          type: integer
+                          format: int32
+                          minimum: 1
+                          maximum: 100000
+                          description: Keep what is needed to restore any time in this many days.
                 replicaSets:
                   type: array
                   default: []

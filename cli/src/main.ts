@@ -1,9 +1,11 @@
 /**
  * The `tonearm` command. Exit codes: 0 it did what was asked; 1 it could not, and said why; 2 it was asked wrongly.
  */
+
 import { readFileSync } from 'node:fs';
 import { requireUnix } from '@tonearm/runtime/platform';
 import { Command, CommanderError, Option } from 'commander';
+import { addBackupCommands } from './backup-commands.ts';
 import { CommandError } from './command-error.ts';
 import type { DownOptions } from './commands/down.ts';
 import type { DumpOptions, VerifyOptions } from './commands/log.ts';
@@ -57,6 +59,13 @@ function buildProgram(): Command {
     .option('-n, --namespace <name>', 'where manifests without a namespace go', 'default')
     .addOption(new Option('--stateboard', 'keep leadership in the stateboard').conflicts('etcd'))
     .option('--etcd', 'keep leadership in an etcd, which must be installed')
+    .option(
+      '--restore <place>',
+      'start a new cluster from a backup: a directory, or s3://BUCKET/PATH',
+    )
+    .option('--restore-time <time>', 'such as 2026-01-31T14:05:00Z; default: the latest point')
+    .option('--restore-backup <id>', 'this backup; without --restore-time, as it was taken')
+    .option('--restore-cluster <name>', 'the name or UUID of the source, if there are several')
     .addOption(stateOption())
     .action(async (options: UpOptions) => {
       requireUnix();
@@ -101,6 +110,7 @@ function buildProgram(): Command {
   addSchemaCommands(program, console, stateOption);
   addConfigCommands(program, console, stateOption);
   addUserCommands(program, console, stateOption);
+  addBackupCommands(program, console, stateOption);
   addDatabaseUserCommands(program, console, stateOption);
   addLogCommands(program);
   return program;

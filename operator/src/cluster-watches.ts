@@ -1,10 +1,12 @@
 /** The caches of the controllers, the reflectors that fill them, and the way from an object to the key of its cluster. */
+
 import type { Clock, Logger, Random } from '@tonearm/runtime/foundation';
 import { Reflector } from './adapters/reflector.ts';
 import { type Indexers, ObjectStore } from './adapters/store.ts';
 import type { KubeObject } from './api/kube-object.ts';
 import { LABELS } from './api/names.ts';
 import { RESOURCES, type Resource } from './api/resources.ts';
+import { type BackupCaches, keysOfBackup } from './controller/backup-controller.ts';
 import {
   BY_CLUSTER,
   type ClusterCaches,
@@ -30,6 +32,8 @@ type KeysOf<T extends KubeObject> = (object: T) => readonly string[];
 
 export class ClusterWatches {
   readonly caches: ClusterCaches;
+  /** Not awaited by `hasSynced`: clusters are reconciled even where these CRDs are not installed. */
+  readonly backupCaches: BackupCaches;
   readonly #options: ClusterWatchesOptions;
   readonly #reflectors: Reflector<never>[] = [];
 
@@ -46,6 +50,10 @@ export class ClusterWatches {
       disruptionBudgets: this.#add(RESOURCES.disruptionBudgets, keysByLabel, ours),
       claims: this.#add(RESOURCES.claims, keysByLabel, ours),
     };
+    this.backupCaches = {
+      backups: this.#add(RESOURCES.backups, keysOfBackup),
+      schedules: this.#add(RESOURCES.scheduledBackups, keysOfBackup),
+    };
   }
 
   hasSynced(): boolean {
@@ -60,6 +68,13 @@ export class ClusterWatches {
     for (const cache of Object.values(labelled)) {
       cache.subscribe(({ object }) => keysByLabel(object).forEach(listener));
     }
+  }
+
+  /** The same for Backups and ScheduledBackups. */
+  subscribeToBackups(listener: (key: string) => void): void {
+    const { backups, schedules } = this.backupCaches;
+    backups.subscribe(({ object }) => keysOfBackup(object).forEach(listener));
+    schedules.subscribe(({ object }) => keysOfBackup(object).forEach(listener));
   }
 
   async run(signal: AbortSignal): Promise<void> {

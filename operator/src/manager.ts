@@ -3,6 +3,7 @@
  *
  * Watches run always, so that a stand-by takes over at once; work is done only while this process leads.
  */
+
 import { type Clock, type Logger, type Random, systemRandom } from '@tonearm/runtime/foundation';
 import { KubeEventRecorder } from './adapters/event-recorder.ts';
 import { HealthServer } from './adapters/health-server.ts';
@@ -17,8 +18,9 @@ import { SelfBindingClient } from './adapters/self-binding-client.ts';
 import { UndiciKubeTransport } from './adapters/undici-kube-transport.ts';
 import { ClusterWatches } from './cluster-watches.ts';
 import { PlanApplier } from './controller/apply-plan.ts';
+import { BackupController } from './controller/backup-controller.ts';
 import { ChangeDriver } from './controller/change-driver.ts';
-import { ClusterController } from './controller/cluster-controller.ts';
+import { ClusterController, type Reconciled } from './controller/cluster-controller.ts';
 import { NodeCordons } from './controller/node-cordons.ts';
 import { NodeZones } from './controller/node-zones.ts';
 import { ClusterObserver } from './controller/observe-cluster.ts';
@@ -53,6 +55,12 @@ export interface RunningOperator {
 const ELECTOR_LIMITS = { perSecond: 10, burst: 20 };
 const START_RETRY_MS = 500;
 const SYNC_POLL_MS = 50;
+const BACKUP_WORKERS = 2;
+
+interface Lane {
+  readonly queue: WorkQueue;
+  readonly controller: { reconcile(key: string, signal: AbortSignal): Promise<Reconciled> };
+}
 
 export function startOperator(options: OperatorOptions): RunningOperator {
   const stop = new AbortController();
@@ -79,6 +87,7 @@ class Operator {
   readonly #random: Random;
   readonly #transport: UndiciKubeTransport;
   readonly #queue: WorkQueue;
+  readonly #backupQueue: WorkQueue;
   readonly #elector: LeaderElector;
   readonly #kube: Kube;
   readonly #watches: ClusterWatches;
@@ -91,6 +100,7 @@ class Operator {
     this.#random = random;
     this.#transport = new UndiciKubeTransport(server, clock);
     this.#queue = new WorkQueue(clock);
+    this.#backupQueue = new WorkQueue(clock);
     const { podName, podUid } = settings;
     const pod = podUid === undefined ? undefined : `${podName}_${podUid}_`;
     this.#elector = new LeaderElector({
@@ -109,6 +119,7 @@ class Operator {
     const kube = this.#kube;
     this.#watches = new ClusterWatches({ kube, namespaces, clock, random, logger });
     this.#watches.subscribe((key) => this.#queue.add(key));
+    this.#watches.subscribeToBackups((key) => this.#backupQueue.add(key));
     this.#recorder = new KubeEventRecorder({
       kube,
       clock,
@@ -156,10 +167,26 @@ class Operator {
       this.#queue.add(`${metadata.namespace ?? 'default'}/${metadata.name}`, 'low');
     }
     logger.info({ workers: settings.workers }, 'reconciling');
-    const workers = Array.from({ length: settings.workers }, () => this.#work(controller, signal));
+    const clusters = { queue: this.#queue, controller };
+    const backups = { queue: this.#backupQueue, controller: this.#backupController(admin) };
+    const workers = [
+      ...Array.from({ length: settings.workers }, () => this.#work(clusters, signal)),
+      ...Array.from({ length: BACKUP_WORKERS }, () => this.#work(backups, signal)),
+    ];
     await Promise.all([this.#recorder.run(signal), ...workers]);
     await admin.close();
     await etcd.close();
+  }
+
+  #backupController(api: HttpAdminApi): BackupController {
+    return new BackupController({
+      kube: this.#kube,
+      caches: { ...this.#watches.caches, ...this.#watches.backupCaches },
+      api,
+      recorder: this.#recorder,
+      clock: this.#options.clock,
+      random: this.#random,
+    });
   }
 
   #controller(admin: HttpAdminApi, etcd: HttpEtcdAdmin, keys: OperatorKeys): ClusterController {
@@ -187,6 +214,7 @@ class Operator {
         kube,
         caches,
         admin,
+        backups: admin,
         etcd,
         clock,
         operator,
@@ -197,6 +225,7 @@ class Operator {
         kube,
         caches,
         admin,
+        backups: admin,
         etcd,
         driver,
         recorder,
@@ -211,24 +240,24 @@ class Operator {
     });
   }
 
-  async #work(controller: ClusterController, signal: AbortSignal): Promise<void> {
+  async #work(lane: Lane, signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       let key: string;
       try {
-        key = await this.#queue.take(signal);
+        key = await lane.queue.take(signal);
       } catch {
         return; // Only the signal interrupts it.
       }
-      await this.#reconcile(controller, key, signal);
-      this.#queue.done(key);
+      await this.#reconcile(lane, key, signal);
+      lane.queue.done(key);
     }
   }
 
-  async #reconcile(controller: ClusterController, key: string, signal: AbortSignal): Promise<void> {
+  async #reconcile({ controller, queue }: Lane, key: string, signal: AbortSignal): Promise<void> {
     try {
       const reconciled = await controller.reconcile(key, signal);
-      this.#queue.forget(key);
-      if (reconciled.kind === 'requeue') this.#queue.addAfter(key, reconciled.afterMs);
+      queue.forget(key);
+      if (reconciled.kind === 'requeue') queue.addAfter(key, reconciled.afterMs);
     } catch (error) {
       if (signal.aborted) return;
       // A bug of ours stops one cluster, not all: the key comes back later and later, and the log tells.
@@ -236,7 +265,7 @@ class Operator {
       const fields = { cluster: key, ...(isExpected ? describe(error) : { error }) };
       if (isExpected && error.status === 409) this.#options.logger.debug(fields, 'conflict');
       else this.#options.logger.error(fields, 'reconcile failed');
-      this.#queue.retry(key);
+      queue.retry(key);
     }
   }
 

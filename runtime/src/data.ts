@@ -1,4 +1,10 @@
-/** What tools need of the data directory of an instance that does not run. */
+/** What tools need to read a data directory or a backup without a running instance. */
+
+export { NodeStores } from './backup/adapters/node-stores.ts';
+export { Archive } from './backup/archive.ts';
+export { overviewOf } from './backup/catalog.ts';
+export { planRestore } from './backup/restore/plan-restore.ts';
+export { verifyArchive, verifyPlan } from './backup/verify.ts';
 export { NodeDisk } from './storage/adapters/node-disk.ts';
 export { markReseed } from './storage/snapshot/snapshot-switch.ts';
 export {

@@ -1,23 +1,14 @@
 /** Today's code opens everything that earlier releases stored. */
 import assert from 'node:assert/strict';
-import { globSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { globSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe, it } from 'node:test';
-import { brotliDecompressSync } from 'node:zlib';
 import { connect } from '@tonearm/runtime/client';
+import { unpack } from '../support/packed-folder.ts';
 import { TonearmUp } from '../support/tonearm-up.ts';
 import { rows, spaces } from './fixtures/stored-formats/rows.ts';
 
 const fixtures = path.join(import.meta.dirname, 'fixtures/stored-formats');
-
-function unpack(archive: string, state: string): void {
-  const text = brotliDecompressSync(readFileSync(path.join(fixtures, archive))).toString();
-  for (const [name, content] of Object.entries(JSON.parse(text) as Record<string, string>)) {
-    const file = path.join(state, name);
-    mkdirSync(path.dirname(file), { recursive: true, mode: 0o700 });
-    writeFileSync(file, Buffer.from(content, 'base64'), { mode: 0o600 });
-  }
-}
 
 describe('the state of an earlier release', () => {
   for (const archive of globSync('format-*.json.br', { cwd: fixtures })) {
@@ -28,7 +19,7 @@ describe('the state of an earlier release', () => {
         up.remove();
       });
       const state = path.join(up.folder, 'state');
-      unpack(archive, state);
+      unpack(path.join(fixtures, archive), state);
       const read = (pattern: string): string =>
         readFileSync(globSync(path.join(state, pattern))[0]!, 'utf8');
       const password = read('pods/*/volumes/secrets/cookie');

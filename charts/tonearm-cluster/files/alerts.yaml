@@ -152,3 +152,19 @@ groups:
         annotations:
           summary: 'The p99 latency of {{ $labels.method }} {{ $labels.path }} is {{ $value | humanizeDuration }}.'
           runbook_url: docs/guides/alerts.md#tonearmhttplatency
+      - alert: TonearmBackupStale
+        expr: time() - max by (job) (tonearm_backup_last_success_timestamp_seconds{job="tonearm"}) > 26 * 3600
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: 'No backup has completed in the last 26 hours.'
+          runbook_url: docs/guides/alerts.md#tonearmbackupstale
+      - alert: TonearmWalArchiveBehind
+        expr: tonearm_wal_archive_lag_seconds{job="tonearm"} > 300 or tonearm_wal_archive_gap{job="tonearm"} == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Recent writes to {{ $labels.alias }} cannot be restored from the WAL archive.'
+          runbook_url: docs/guides/alerts.md#tonearmwalarchivebehind

@@ -1,4 +1,5 @@
 /** `tonearm up`: runs in the foreground until Ctrl-C, a signal, or a part that must not fail does. */
+
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { CommandError } from '../command-error.ts';
@@ -9,10 +10,11 @@ import { imagesOf, type Manifest, readManifests } from '../embedded/manifests.ts
 import { ApplicationImages } from '../embedded/node/pods/images.ts';
 import { StateDirectory, type StateMemory } from '../embedded/state-directory.ts';
 import { findEtcd } from '../embedded/state-provider-process.ts';
+import type { Restoration, RestoreOptions } from './backup/restore.ts';
 import { ClusterProgress } from './cluster-progress.ts';
 import { exampleCommands, exampleManifest, isExample } from './example.ts';
 
-export interface UpOptions {
+export interface UpOptions extends RestoreOptions {
   readonly state: string;
   readonly namespace: string;
   readonly file?: readonly string[];
@@ -28,7 +30,9 @@ export async function runUp(
   prepared: Promise<void>,
 ): Promise<void> {
   const files = options.file ?? [defaultManifest()];
-  const manifests = files.flatMap((file) => readManifests(file));
+  const given = files.flatMap((file) => readManifests(file));
+  const restoration = await restorationOf(options, given);
+  const manifests = restoration?.manifests ?? given;
   const state = new StateDirectory(options.state);
   state.create();
   const verdict = state.lock();
@@ -38,15 +42,33 @@ export async function runUp(
     );
   }
   try {
+    if (restoration !== undefined) requireNew(state);
     const memory = planMemory(options, manifests, state.recall());
     state.remember(memory);
-    await run({ options, state, memory, manifests, console, prepared });
+    await run({ options, state, memory, manifests, restoration, console, prepared });
   } finally {
     state.unlock();
   }
 }
 
+async function restorationOf(
+  options: UpOptions,
+  manifests: readonly Manifest[],
+): Promise<Restoration | undefined> {
+  if (!Object.keys(options).some((name) => name.startsWith('restore'))) return undefined;
+  const { prepareRestore } = await import('./backup/restore.ts');
+  return prepareRestore(options, manifests);
+}
+
+function requireNew(state: StateDirectory): void {
+  if (!existsSync(state.objectsFile)) return;
+  throw new CommandError(
+    `${relative(state.root)} already has a cluster, and a restore never overwrites data: choose a new folder with --state, or delete this one with "tonearm down --purge"`,
+  );
+}
+
 interface Run {
+  readonly restoration: Restoration | undefined;
   readonly options: UpOptions;
   readonly state: StateDirectory;
   readonly memory: StateMemory;
@@ -86,6 +108,9 @@ async function run(parts: Run): Promise<void> {
       if (comparison === 'absent') applyManifest(kubernetes, manifest);
       else if (comparison === 'different') console.line(`  ${differs(manifest)}`);
     }
+    // In the same tick as the manifests, so the operator never sees the Cluster without it.
+    for (const addition of parts.restoration?.additions ?? []) kubernetes.add(addition);
+    if (parts.restoration !== undefined) console.line(`  ${parts.restoration.message}`);
     for (const reason of unknownImages(manifests, memory)) console.line(`  ${reason}`);
     await ending.ended;
   } finally {

@@ -4,7 +4,7 @@
  */
 import { writeFileSync } from 'node:fs';
 import { maintainEtcd } from '@tonearm/operator';
-import { crds, validateCluster, validateReplicaSet } from '@tonearm/operator/api';
+import { CUSTOM_RESOURCES, crds, parseResource } from '@tonearm/operator/api';
 import { type Clock, type Logger, systemClock } from '@tonearm/runtime/foundation';
 import type { CustomValidation } from './api/custom-resources.ts';
 import { equalJson, type JsonObject, without } from './api/json.ts';
@@ -56,6 +56,7 @@ const LAST_APPLIED = 'kubectl.kubernetes.io/last-applied-configuration';
 interface ApplyHow {
   readonly namespace?: string;
   readonly dryRun?: boolean;
+  readonly manager?: string;
 }
 
 interface Parts {
@@ -140,6 +141,12 @@ export class LocalKubernetes {
     apply(this.store, withLastApplied(manifest.object), { namespace });
   }
 
+  /** Applies fields that no file has, as another field manager: a later `apply` keeps them. */
+  add(manifest: Manifest): void {
+    const namespace = manifest.namespace === '' ? this.#parts.namespace : manifest.namespace;
+    apply(this.store, manifest.object, { namespace, manager: `${MANAGER}-options` });
+  }
+
   /** What `apply` would change. */
   compare(manifest: Manifest): Comparison {
     const resource = this.store.registry.findKind(manifest.apiVersion, manifest.kind);
@@ -214,19 +221,20 @@ async function startApi(
 }
 
 const validateCustomResource: CustomValidation = (_group, kind, object, oldObject) => {
-  const validate = kind === 'Cluster' ? validateCluster : validateReplicaSet;
-  return validate(object, oldObject as never);
+  const schema = CUSTOM_RESOURCES.find(({ resource }) => resource.kind === kind)?.schema;
+  const verdict = schema && parseResource(schema as never, object, oldObject as never);
+  return verdict?.kind === 'invalid' ? verdict.problems : [];
 };
 
 function apply(store: ObjectStore, object: object, how: ApplyHow = {}): WriteResult {
-  const { namespace = '', dryRun = false } = how;
+  const { namespace = '', dryRun = false, manager = MANAGER } = how;
   const { apiVersion = '', kind = '', metadata } = object as Partial<KubernetesObject>;
   const resource = store.registry.findKind(apiVersion, kind);
   if (resource === undefined) {
     throw new Error(`${apiVersion} ${kind} is not served here: see "kubectl api-resources"`);
   }
   const target = { namespace: resource.isNamespaced ? namespace : '', name: metadata?.name ?? '' };
-  const options = { manager: MANAGER, force: true, fieldValidation: 'Strict' as const, dryRun };
+  const options = { manager, force: true, fieldValidation: 'Strict' as const, dryRun };
   return store.apply(resource, target, { ...object }, options);
 }
 

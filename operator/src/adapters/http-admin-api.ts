@@ -1,5 +1,8 @@
 /** The admin API of instances over HTTP and JSON, with one pool of connections for all of them. */
+
 import {
+  type BackupJob,
+  backupJobSchema,
   type ChangeState,
   type ClusterConfig,
   changeStateSchema,
@@ -11,6 +14,12 @@ import {
   type PrepareAnswer,
   type PrepareRequest,
   prepareAnswerSchema,
+  type RestorePlan,
+  type RestorePlanRequest,
+  type RestoreProgress,
+  type RestoreRequest,
+  restorePlanSchema,
+  restoreProgressSchema,
 } from '@tonearm/runtime/contract';
 import { Agent, request } from '@tonearm/runtime/http-client';
 import { z } from 'zod';
@@ -21,6 +30,7 @@ import {
   type AdminTarget,
   type Promotion,
 } from '../ports/admin-api.ts';
+import type { BackupApi } from '../ports/backup-api.ts';
 import type { OperatorTokens } from './operator-tokens.ts';
 
 /** An instance that takes longer is as good as silent; statuses are asked of many. */
@@ -29,6 +39,8 @@ const STATUS_TIMEOUT_MS = 2000;
 const ACTION_TIMEOUT_MS = 10_000;
 /** Longer than the leader itself gives a handover. */
 const PROMOTE_TIMEOUT_MS = 20_000;
+/** The instance reads from the backup destination, with retries. */
+const DESTINATION_TIMEOUT_MS = 60_000;
 const CONNECT_TIMEOUT_MS = 2000;
 /** Below the instances' own keep-alive, so that a connection is not closed just when it is used. */
 const KEEP_ALIVE_MS = 4000;
@@ -45,7 +57,7 @@ interface Call<T> {
   readonly answer: z.ZodType<T>;
 }
 
-export class HttpAdminApi implements AdminApi {
+export class HttpAdminApi implements AdminApi, BackupApi {
   readonly #tokens: OperatorTokens;
   readonly #agent = new Agent({
     connect: { timeout: CONNECT_TIMEOUT_MS },
@@ -127,6 +139,43 @@ export class HttpAdminApi implements AdminApi {
   async expelled(target: AdminTarget, config: ClusterConfig): Promise<void> {
     const body = { config };
     await this.#post(target, { path: '/admin/expelled', body, answer: z.unknown() });
+  }
+
+  startBackup(target: AdminTarget, id: string): Promise<BackupJob> {
+    return this.#post(target, { path: '/admin/backups', body: { id }, answer: backupJobSchema });
+  }
+
+  backup(target: AdminTarget, id: string): Promise<BackupJob> {
+    const path = `/admin/backups/${encodeURIComponent(id)}`;
+    return this.#call(target, {
+      method: 'GET',
+      path,
+      timeoutMs: ACTION_TIMEOUT_MS,
+      answer: backupJobSchema,
+    });
+  }
+
+  planRestore(target: AdminTarget, body: RestorePlanRequest): Promise<RestorePlan> {
+    return this.#call(target, {
+      method: 'POST',
+      path: '/admin/restore/plan',
+      body,
+      timeoutMs: DESTINATION_TIMEOUT_MS,
+      answer: restorePlanSchema,
+    });
+  }
+
+  async startRestore(target: AdminTarget, body: RestoreRequest): Promise<void> {
+    await this.#post(target, { path: '/admin/restore', body, answer: z.unknown() });
+  }
+
+  restoreProgress(target: AdminTarget): Promise<RestoreProgress> {
+    return this.#call(target, {
+      method: 'GET',
+      path: '/admin/restore',
+      timeoutMs: STATUS_TIMEOUT_MS,
+      answer: restoreProgressSchema,
+    });
   }
 
   #post<T>(target: AdminTarget, call: Pick<Call<T>, 'path' | 'body' | 'answer'>): Promise<T> {

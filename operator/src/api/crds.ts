@@ -1,9 +1,11 @@
 /** The CustomResourceDefinitions, built from the schemas. */
+
 import type { z } from 'zod';
 import type { CustomResourceDefinition } from './kube-object.ts';
 import { API_GROUP, API_VERSION } from './names.ts';
 import { RESOURCES, type Resource } from './resources.ts';
 import { type JsonSchema, structuralSchema } from './structural-schema.ts';
+import { backupSchema, scheduledBackupSchema } from './v1alpha1/backup.ts';
 import { clusterSchema } from './v1alpha1/cluster.ts';
 import { replicaSetSchema } from './v1alpha1/replica-set.ts';
 
@@ -46,6 +48,10 @@ function column(name: string, jsonPath: string, description: string): PrinterCol
   return { name, type: 'integer', jsonPath, description };
 }
 
+function textColumn(name: string, jsonPath: string, description: string): PrinterColumn {
+  return { name, type: 'string', jsonPath, description };
+}
+
 export const CUSTOM_RESOURCES: readonly CustomResource[] = [
   {
     resource: RESOURCES.clusters,
@@ -85,6 +91,36 @@ export const CUSTOM_RESOURCES: readonly CustomResource[] = [
       labelSelectorPath: '.status.selector',
     },
     selectableFields: ['.spec.clusterName'],
+  },
+  {
+    resource: RESOURCES.backups,
+    schema: backupSchema,
+    shortName: 'tbk',
+    columns: [
+      textColumn('Cluster', '.spec.clusterName', 'The cluster.'),
+      textColumn('Phase', '.status.phase', 'Pending, Running, Completed or Failed.'),
+      column('Percent', '.status.percent', 'How much has been copied.'),
+      textColumn('ID', '.status.id', 'The ID of the backup in the destination.'),
+      textColumn('Message', '.status.message', 'Why it is pending or has failed.'),
+      AGE,
+    ],
+  },
+  {
+    resource: RESOURCES.scheduledBackups,
+    schema: scheduledBackupSchema,
+    shortName: 'tsb',
+    columns: [
+      textColumn('Cluster', '.spec.clusterName', 'The cluster.'),
+      textColumn('Schedule', '.spec.schedule', 'The cron expression.'),
+      textColumn(
+        'LastSuccess',
+        '.status.lastSuccessTime',
+        'When the newest completed Backup finished.',
+      ),
+      textColumn('Next', '.status.nextScheduleTime', 'When the next Backup is due.'),
+      textColumn('Message', '.status.message', 'Why no Backup is created.'),
+      AGE,
+    ],
   },
 ];
 

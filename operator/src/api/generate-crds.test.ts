@@ -31,7 +31,7 @@ describe('generated CRDs', () => {
   it('name the kinds as users type them', () => {
     assert.deepEqual(
       crds().map(({ spec }) => (spec as { names: { shortNames: string[] } }).names.shortNames),
-      [['tcl'], ['trs']],
+      [['tcl'], ['trs'], ['tbk'], ['tsb']],
     );
   });
 });

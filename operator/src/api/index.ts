@@ -11,6 +11,7 @@ export {
   LABELS,
 } from './names.ts';
 export { groupVersion, RESOURCES, type Resource } from './resources.ts';
+export type { Backup, ScheduledBackup } from './v1alpha1/backup.ts';
 export {
   type Cluster,
   type ClusterSpec,

@@ -2,6 +2,7 @@
  * The resources that the operator touches: a static table, because discovery costs requests at start and tells
  * nothing that is not known here.
  */
+
 import type {
   ConfigMap,
   KubeEvent,
@@ -17,6 +18,7 @@ import type {
   StatefulSet,
 } from './kube-object.ts';
 import { API_GROUP, API_VERSION } from './names.ts';
+import type { Backup, ScheduledBackup } from './v1alpha1/backup.ts';
 import type { Cluster } from './v1alpha1/cluster.ts';
 import type { ReplicaSet } from './v1alpha1/replica-set.ts';
 
@@ -49,6 +51,18 @@ export const RESOURCES = {
     version: API_VERSION,
     plural: 'replicasets',
     kind: 'ReplicaSet',
+  }),
+  backups: namespaced<Backup>({
+    group: API_GROUP,
+    version: API_VERSION,
+    plural: 'backups',
+    kind: 'Backup',
+  }),
+  scheduledBackups: namespaced<ScheduledBackup>({
+    group: API_GROUP,
+    version: API_VERSION,
+    plural: 'scheduledbackups',
+    kind: 'ScheduledBackup',
   }),
   statefulSets: namespaced<StatefulSet>({
     group: 'apps',

@@ -2,6 +2,7 @@
  * Carries a plan out: the status first, because later rounds find in it what was decided; then the actions, one after
  * the other, and none after one that failed. One that was refused holds up no other: the next round tells of it.
  */
+
 import type { KubeObject } from '../api/kube-object.ts';
 import { ANNOTATIONS, FIELD_MANAGERS, FINALIZER } from '../api/names.ts';
 import { groupVersion, RESOURCES, type Resource } from '../api/resources.ts';
@@ -16,6 +17,7 @@ import { namespaceOf } from '../core/resources/names.ts';
 import type { ClusterSnapshot } from '../core/snapshot.ts';
 import type { Action, AppliedKind, Intent } from '../core/verdict.ts';
 import type { AdminApi, AdminTarget } from '../ports/admin-api.ts';
+import type { BackupApi } from '../ports/backup-api.ts';
 import type { EtcdAdmin } from '../ports/etcd-admin.ts';
 import type { EventRecorder } from '../ports/events.ts';
 import { type Kube, KubeError } from '../ports/kube.ts';
@@ -29,6 +31,7 @@ export interface PlanApplierOptions {
   readonly kube: Kube;
   readonly caches: ClusterCaches;
   readonly admin: AdminApi;
+  readonly backups?: BackupApi;
   readonly etcd: EtcdAdmin;
   readonly driver: ChangeDriver;
   readonly recorder: EventRecorder;
@@ -39,7 +42,7 @@ export interface PlanApplierOptions {
 
 type InstanceAction = Extract<
   Action,
-  { kind: 'promote' | 'tell-expelled' | 'finish-change' | 'change' }
+  { kind: 'promote' | 'restore' | 'tell-expelled' | 'finish-change' | 'change' }
 >;
 type ObjectAction = Exclude<Action, InstanceAction>;
 
@@ -94,6 +97,7 @@ export class PlanApplier {
   async #act(action: Action, snapshot: ClusterSnapshot, signal: AbortSignal): Promise<void> {
     switch (action.kind) {
       case 'promote':
+      case 'restore':
       case 'tell-expelled':
       case 'finish-change':
       case 'change':
@@ -119,6 +123,8 @@ export class PlanApplier {
         const { address, replicaSetUuid, to } = action;
         return admin.promote(at(address), { replicaSetUuid, to });
       }
+      case 'restore':
+        return this.#options.backups?.startRestore(at(action.address), action.request);
       case 'tell-expelled':
         if (config === undefined) return;
         return admin.expelled(at(action.address), config);

@@ -1,9 +1,12 @@
 /** Secrets and ConfigMaps that a Cluster names. They are read by name each time: the operator may not list Secrets. */
+
 import { parseYamlSection, parseYamlValue } from '@tonearm/runtime/config';
 import type { Json } from '@tonearm/runtime/contract';
 import { RESOURCES } from '../api/resources.ts';
+import type { BackupPlace } from '../api/v1alpha1/backup-settings.ts';
 import type { Cluster } from '../api/v1alpha1/cluster.ts';
-import { cookieSecretName } from '../core/resources/names.ts';
+import { backupSources, type Credentials, credentialsOf } from '../core/backup/places.ts';
+import { cookieSecretName, namespaceOf } from '../core/resources/names.ts';
 import type { ConfigSource, CookieSecret, ProviderCredentials } from '../core/snapshot.ts';
 import type { Kube } from '../ports/kube.ts';
 import { bytesOfBase64, decodeBase64 } from './secret-data.ts';
@@ -45,7 +48,21 @@ export class ConfigSourceReader {
     for (const named of cluster.spec.configFrom ?? []) {
       sources.push(await this.#readSource(named, namespace));
     }
-    return sources;
+    const credentials = await this.readBackupCredentials(cluster, cluster.spec.backup?.destination);
+    return [...sources, ...backupSources(cluster, credentials)];
+  }
+
+  async readBackupCredentials(cluster: Cluster, place?: BackupPlace): Promise<Credentials> {
+    const name = place?.s3?.credentialsSecretName;
+    if (name === undefined) return undefined;
+    const secret = await this.#kube.get(RESOURCES.secrets, {
+      name,
+      namespace: namespaceOf(cluster),
+    });
+    const values = Object.entries(secret?.data ?? {}).map(
+      ([key, value]) => [key, decodeBase64(value)] as const,
+    );
+    return credentialsOf(name, secret && Object.fromEntries(values));
   }
 
   async #readSource(source: NamedSource, namespace: string): Promise<ConfigSource> {

@@ -5,6 +5,7 @@
  * and its claims, because identities are chosen from them; and names that no object of ours has, because somebody
  * else's may.
  */
+
 import type { Clock } from '@tonearm/runtime/foundation';
 import type { KubeObject, StatefulSet } from '../api/kube-object.ts';
 import { LABELS } from '../api/names.ts';
@@ -17,6 +18,7 @@ import { etcdName } from '../core/resources/names.ts';
 import type { ClusterSnapshot, OperatorFacts, Remembered } from '../core/snapshot.ts';
 import { wantedTemplated } from '../core/wanted-sets.ts';
 import type { AdminApi } from '../ports/admin-api.ts';
+import type { BackupApi } from '../ports/backup-api.ts';
 import type { EtcdAdmin } from '../ports/etcd-admin.ts';
 import type { Kube } from '../ports/kube.ts';
 import type { ObjectCache } from '../ports/object-cache.ts';
@@ -27,12 +29,14 @@ import type { NodeCordons } from './node-cordons.ts';
 import type { NodeZones } from './node-zones.ts';
 import { observeEtcd } from './observe-etcd.ts';
 import { InstanceObserver } from './observe-instances.ts';
+import { RestoreObserver } from './observe-restore.ts';
 import { readUserPasswords } from './user-passwords.ts';
 
 export interface ClusterObserverOptions {
   readonly kube: Kube;
   readonly caches: ClusterCaches;
   readonly admin: AdminApi;
+  readonly backups?: BackupApi;
   readonly etcd: EtcdAdmin;
   readonly clock: Clock;
   readonly operator: OperatorFacts;
@@ -52,11 +56,14 @@ export class ClusterObserver {
   readonly #options: ClusterObserverOptions;
   readonly #instances: InstanceObserver;
   readonly #sources: ConfigSourceReader;
+  readonly #restores: RestoreObserver | undefined;
 
   constructor(options: ClusterObserverOptions) {
     this.#options = options;
     this.#instances = new InstanceObserver(options.admin);
     this.#sources = new ConfigSourceReader(options.kube);
+    this.#restores =
+      options.backups && new RestoreObserver(options.backups, this.#sources, options.clock);
   }
 
   async observe(key: string, remembered: Remembered): Promise<Observed> {
@@ -104,6 +111,7 @@ export class ClusterObserver {
       configSources: await this.#sources.readSections(cluster, namespace),
       userPasswords: await readUserPasswords(kube, cluster, namespace),
       ...view,
+      restore: await this.#restores?.observe({ cluster, ...view }, clusterUuid),
       nodeZones: (await nodeZones?.of(nodes)) ?? new Map<string, string>(),
       cordonedNodes: (await nodeCordons?.among(nodes)) ?? new Set<string>(),
       ...remembered,

@@ -145,7 +145,7 @@ function clusterOf(pod: Pod | undefined): string {
   return keyOfCluster({ namespace, name: labels?.[LABELS.cluster] ?? '' });
 }
 
-function isInstance(pod: Pod): boolean {
+export function isInstance(pod: Pod): boolean {
   const labels = pod.metadata.labels ?? {};
   return labels[LABELS.component] === 'instance' && labels[LABELS.replicaSet] !== undefined;
 }
@@ -158,7 +158,7 @@ function byPlace(a: Pod, b: Pod): number {
 }
 
 /** Where pods have no names in DNS, the node writes the address on them. */
-function addressOf({ metadata }: Pod): string {
+export function addressOf({ metadata }: Pod): string {
   const given = metadata.annotations?.[ANNOTATIONS.httpAddress];
   if (given !== undefined) return given;
   const cluster = metadata.labels?.[LABELS.cluster] ?? '';

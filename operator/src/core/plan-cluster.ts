@@ -8,8 +8,10 @@
  * The plan is carried out in this order: status, then actions one after the other. What later rounds must find again
  * (the identity, the sections that are managed) is in the status, and so is stored before anyone acts on it.
  */
+
 import type { ClusterStatus } from '../api/v1alpha1/cluster.ts';
 import type { ReplicaSetStatus } from '../api/v1alpha1/replica-set.ts';
+import { restoreData } from './backup/restore-data.ts';
 import { gatherChange } from './gather-change.ts';
 import { addReplicaSets } from './rules/add-replica-sets.ts';
 import { assignBuckets } from './rules/assign-buckets.ts';
@@ -87,6 +89,7 @@ const rules: readonly Rule[] = [
   // The cluster config.
   finishChange,
   awaitFirstInstances,
+  restoreData,
   tellExpelled,
   removeReplicaSets,
   expelLastInstances,

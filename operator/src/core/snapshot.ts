@@ -2,7 +2,14 @@
  * Everything that one reconcile of a Cluster depends on, read before anything is decided. Values only: the planner
  * that gets it can neither ask again nor find that something has changed meanwhile.
  */
-import type { ClusterConfig, InstanceStatus, Json } from '@tonearm/runtime/contract';
+import type {
+  BackupLocation,
+  ClusterConfig,
+  InstanceStatus,
+  Json,
+  RestorePlan,
+  RestoreProgress,
+} from '@tonearm/runtime/contract';
 import type {
   KubeObject,
   PersistentVolumeClaim,
@@ -72,6 +79,8 @@ export type ConfigSource =
     }
   | {
       readonly kind: 'unusable';
+      /** Where it is named, if not in `spec.configFrom`. */
+      readonly field?: string;
       readonly name: string;
       readonly reason: string;
       /** Present if version 0.1.0 accepted the source: the `rejected` sections have the values that it read. */
@@ -79,6 +88,18 @@ export type ConfigSource =
         readonly sections: Readonly<Record<string, Json>>;
         readonly rejected: readonly string[];
       };
+    };
+
+/** What `spec.bootstrap.restore` finds in its source, and how far the instances have downloaded it. */
+export type RestoreFacts =
+  | { readonly kind: 'failed'; readonly message: string }
+  | {
+      readonly kind: 'planned';
+      readonly plan: RestorePlan;
+      readonly source: BackupLocation;
+      readonly progress: readonly RestoreProgress[];
+      /** Whether it is time to start failed downloads again. */
+      readonly mayRetry: boolean;
     };
 
 export interface CookieSecret {
@@ -151,6 +172,7 @@ export interface ClusterSnapshot {
   readonly config: ClusterConfig | undefined;
   /** Nothing until an instance has told them. */
   readonly roles: readonly KnownRole[] | undefined;
+  readonly restore?: RestoreFacts | undefined;
   readonly lastChange: LastChange;
   readonly refusedWishes: readonly RefusedWish[];
   readonly refusedActions: readonly RefusedAction[];

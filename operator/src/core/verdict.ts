@@ -2,7 +2,7 @@
  * What a rule may answer, and what a plan may do. Every verdict says why, so that the trace of a reconcile, the
  * conditions of the object and the tests read the same words.
  */
-import type { Sections } from '@tonearm/runtime/contract';
+import type { RestoreRequest, Sections } from '@tonearm/runtime/contract';
 import type { Edit } from './config-draft.ts';
 import type { EtcdAction } from './etcd/facts.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
@@ -104,6 +104,7 @@ export type Action =
       readonly replicaSetUuid: string;
       readonly to: string;
     }
+  | { readonly kind: 'restore'; readonly address: string; readonly request: RestoreRequest }
   | { readonly kind: 'tell-expelled'; readonly address: string; readonly instance: string }
   /** A commit that some instance has seen reaches those that still wait for it. */
   | {

@@ -45,7 +45,7 @@ function mergeSources(
   const sections = new Map<string, Json>();
   for (const source of [...configSources, own]) {
     if (source.kind === 'unusable') {
-      const message = `spec.configFrom: ${source.name} ${source.reason}`;
+      const message = `${source.field ?? 'spec.configFrom'}: ${source.name} ${source.reason}`;
       return { kind: 'unusable', reason: 'ConfigSourceUnusable', message };
     }
     for (const [key, value] of Object.entries(source.sections)) {

@@ -18,6 +18,8 @@ export const capabilities = [
   'users',
   /** Authenticates the database users in `users_acl`, and enforces their grants. */
   'database-users',
+  /** Copies its replica set for a backup, and archives its WAL. */
+  'backup',
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

@@ -1,4 +1,5 @@
 export * from './admin-functions.ts';
+export * from './backup.ts';
 export * from './capabilities.ts';
 export * from './cluster-config.ts';
 export * from './config-files.ts';

@@ -220,6 +220,16 @@ const catalog = {
     message: 'Data that the transaction read has changed.',
     hint: 'Retry the whole transaction.',
   },
+  BACKUP_FAILED: {
+    status: 502,
+    message: 'The backup or its destination failed.',
+    hint: 'The message names the object or replica set and the cause. Check the destination and its credentials, then retry.',
+  },
+  BACKUP_DAMAGED: {
+    status: 409,
+    message: 'An object of a backup is missing or corrupt.',
+    hint: 'The message names the object. Put it back, or restore another backup or an earlier time.',
+  },
   STORAGE_FAILED: {
     status: 500,
     message: 'A disk operation failed; the instance is stopping.',

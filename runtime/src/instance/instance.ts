@@ -15,6 +15,7 @@ import { refuseHarm } from '../admin/refuse-harm.ts';
 import { Credentials, cookieHash, cookieHeader } from '../auth/adapters/credentials.ts';
 import type { AuthBackend } from '../auth/auth-backend.ts';
 import { CookieRotation } from '../auth/cookie-rotation.ts';
+import { validateBackupSections } from '../backup/core/saved-config.ts';
 import { VSHARD_STORAGE } from '../built-in-roles/built-in-roles.ts';
 import { ConfigService } from '../config/config-service.ts';
 import {
@@ -55,6 +56,7 @@ import { HttpListener } from '../server/adapters/http-listener.ts';
 import { adminFunctionRoutes } from '../server/http/admin-function-routes.ts';
 import { adminRoutes } from '../server/http/admin-routes.ts';
 import { type Auth, authRoutes, cartridgeSessionRoutes } from '../server/http/auth/auth-routes.ts';
+import { backupRoutes } from '../server/http/backup-routes.ts';
 import { configRoutes } from '../server/http/config-routes.ts';
 import { eventRoutes } from '../server/http/event-routes.ts';
 import { graphqlRoutes } from '../server/http/graphql-routes.ts';
@@ -72,6 +74,7 @@ import type { DirectoryLock } from '../storage/adapters/directory-lock.ts';
 import { LmdbRowDatabase } from '../storage/adapters/lmdb-row-database.ts';
 import type { NodeDisk } from '../storage/adapters/node-disk.ts';
 import { archiveData } from './archive-data.ts';
+import { BackupServices } from './backup-services.ts';
 import { binaryPort } from './binary-port.ts';
 import { buildAuth } from './build-auth.ts';
 import { describeInstance } from './describe-instance.ts';
@@ -134,6 +137,7 @@ export class Instance {
   readonly #config: ConfigService;
   readonly #configAdmin: ConfigAdmin;
   readonly #events: EventService;
+  readonly #backups: BackupServices;
   readonly #metrics: MetricsService;
   readonly #tracing: Tracing | undefined;
   readonly #services: RoleServices;
@@ -244,6 +248,7 @@ export class Instance {
       events: this.#events,
       status: () => this.#status(),
     });
+    this.#backups = this.#buildBackups();
     this.#auth = buildAuth({
       clusterCookie: this.#keyring,
       credentials: this.#credentials,
@@ -347,6 +352,22 @@ export class Instance {
     });
   }
 
+  #buildBackups(): BackupServices {
+    return new BackupServices({
+      settings: this.#settings,
+      identity: this.#identity,
+      disk: this.#disk,
+      logger: this.#logger,
+      tasks: this.#tasks,
+      peers: this.#peers,
+      activeConfig: () => this.#config.active,
+      isConfigLocked: () => this.#config.lock !== undefined,
+      leaderOf: (uuid) => this.#replicaSet?.failover.leaderOf(uuid)?.uuid,
+      storesBuckets: (roles) => this.#roles.enabled(roles).includes(VSHARD_STORAGE),
+      allInstancesCanBackUp: () => this.#membership.capabilities.has('backup'),
+    });
+  }
+
   #buildLifecycle(): InstanceLifecycle {
     return new InstanceLifecycle({
       uuid: this.#identity.uuid,
@@ -415,7 +436,7 @@ export class Instance {
     previous: ClusterConfig | undefined,
   ): ReturnType<RoleHost['validate']> {
     const asked = rolesAskedOf(topologyOf(next), this.#identity.uuid);
-    const refusal = this.#metrics.validate(next, previous);
+    const refusal = this.#metrics.validate(next, previous) ?? validateBackupSections(next.sections);
     return refusal ?? this.#roles.validate({ sections: next.sections, asked }, previous?.sections);
   }
 
@@ -441,6 +462,7 @@ export class Instance {
       memoryBytes: this.#settings.memoryBytes,
       rowDatabase: new LmdbRowDatabase({ workdir: this.#settings.workdir, bootId: readBootId() }),
       snapshots: this.#settings.snapshots,
+      backups: this.#backups,
       config: () => this.#config.active,
       configAge: this.#config,
       openProvider: createStateProvider,
@@ -499,6 +521,7 @@ export class Instance {
       ['rpc.call', this.#services.rpc.handle],
       ...this.#configAdmin.handlers(),
       ...this.#events.handlers(),
+      ...this.#backups.backups.handlers(),
       ...this.#rotation.handlers(),
       ...this.#membership.handlers(),
     ]);
@@ -569,6 +592,7 @@ export class Instance {
       reloadRoutes(() => this.#reload.run()),
       adminFunctionRoutes(new AdminFunctions(this.#roles)),
       this.#console.routes,
+      backupRoutes(this.#backups),
       internalRoutes(this.#internalCalls),
       schemaRoutes(this.#services),
       graphqlRoutes({

@@ -1,5 +1,8 @@
 /** Wires what an instance has of its replica set: leadership, storage, replication, buckets, coordinator. */
+
 import { z } from 'zod';
+import type { SetCopier } from '../backup/set-copier.ts';
+import type { WalArchiver } from '../backup/wal-archiver.ts';
 import { VSHARD_STORAGE } from '../built-in-roles/built-in-roles.ts';
 import type { ConfigService } from '../config/config-service.ts';
 import { topologyOf, vshardGroupsOf } from '../config/core/read-sections.ts';
@@ -39,6 +42,7 @@ import { RebalancerService } from '../sharding/rebalancer/rebalancer-service.ts'
 import type { StateProvider } from '../state-provider/state-provider.ts';
 import type { Disk } from '../storage/disk.ts';
 import type { RowDatabase } from '../storage/row-database.ts';
+import type { BackupServices } from './backup-services.ts';
 import { whyNotInSync } from './core/readiness.ts';
 import type { JoinedReplicaSet } from './instance-lifecycle.ts';
 import type { InstanceOptions } from './options/core/instance-options.ts';
@@ -68,6 +72,7 @@ export interface ReplicaSetServicesOptions {
   readonly logMode: 'write' | 'fsync';
   readonly memoryBytes: number;
   readonly rowDatabase: RowDatabase;
+  readonly backups: BackupServices;
   readonly snapshots: InstanceOptions['snapshots'];
   readonly config: () => ClusterConfig | undefined;
   readonly configAge: Pick<ConfigService, 'mayBeOld' | 'isNewest' | 'lock'>;
@@ -112,6 +117,8 @@ export class ReplicaSetServices implements JoinedReplicaSet {
   readonly coordinator: CoordinatorService;
   readonly changes: AutomaticChanges;
   readonly rebalancer: RebalancerService;
+  readonly archiver: WalArchiver;
+  readonly #copier: SetCopier;
   readonly #replica: Replica;
   readonly #survey: BucketSurvey;
   readonly #replication: ReplicationService;
@@ -159,6 +166,9 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     this.schema = new SchemaService({ storage: this.storage, name: options.name });
     this.migrations = this.#buildMigrations();
     this.rebalancer = this.#buildRebalancer();
+    const backups = options.backups.forStorage(this.storage, () => this.whyNotInSync());
+    this.archiver = backups.archiver;
+    this.#copier = backups.copier;
   }
 
   /** Undefined while this instance holds a current copy of its replica set's data. */
@@ -183,6 +193,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       ...this.#absence.issues(),
       ...this.buckets.issues(),
       ...this.rebalancer.issues(),
+      ...this.archiver.issues(),
     ];
   }
 
@@ -200,6 +211,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
   }
 
   async open(): Promise<void> {
+    await this.#options.backups.restore.adopt(this.#options.config()?.sections ?? {});
     await this.#replica.open();
     const config = this.#options.config();
     if (config !== undefined) await this.configure(config);
@@ -214,6 +226,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       if (this.#wasWritable) this.#ledMs = this.#options.clock.monotonicMs();
       this.#wasWritable = isWritable;
       this.#absence.leads(isWritable);
+      this.archiver.wake();
       this.rebalancer.leadersChanged();
       this.#options.onWritableChange();
     };
@@ -227,6 +240,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     this.#options.tasks.run('tell the peers that it runs', (signal) => this.#absence.runs(signal));
     this.#options.tasks.run('move buckets', (signal) => this.buckets.run(signal));
     this.#options.tasks.run('balance buckets', (signal) => this.rebalancer.run(signal));
+    this.#options.tasks.run('archive the WAL', (signal) => this.archiver.run(signal));
     if (this.isWritable) changed(true);
   }
 
@@ -235,6 +249,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     await this.failover.configure(topology);
     await this.coordinator.configure(topology, config.meta.version);
     this.rebalancer.wake();
+    this.archiver.wake();
   }
 
   #buildSurvey(): BucketSurvey {
@@ -333,6 +348,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       this.schema.handlers(),
       this.migrations.handlers(),
       this.rebalancer.handlers(),
+      this.#copier.handlers(),
       [
         ['bucket.read', this.#replicaReads.read],
         [
@@ -360,8 +376,9 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     return {};
   }
 
-  release(): Promise<void> {
-    return this.#replica.release();
+  async release(): Promise<void> {
+    await this.archiver.flush(this.#options.tasks.signal);
+    await this.#replica.release();
   }
 
   async close(): Promise<void> {

@@ -1,6 +1,8 @@
 /** Collects the metrics of one instance, and applies the `metrics` section of the cluster config. */
+
 import { isDeepStrictEqual } from 'node:util';
 import type { Metric } from 'prom-client';
+import type { WalArchiver } from '../backup/wal-archiver.ts';
 import type { ClusterConfig, Topology } from '../contract/cluster-config.ts';
 import type { InstanceStatus } from '../contract/instance-status.ts';
 import type { Refusal } from '../contract/two-phase.ts';
@@ -43,6 +45,7 @@ export interface MetricsServiceOptions {
   readonly replicaSet: () =>
     | {
         readonly storage: StorageService;
+        readonly archiver: Pick<WalArchiver, 'figures'>;
         readonly failover: FailoverService;
         readonly buckets: BucketService;
       }
@@ -197,6 +200,7 @@ export class MetricsService {
       })),
       failovers: [...this.#leaders.values()].reduce((sum, { changes }) => sum + changes, 0),
       storage: replicaSet?.storage.figures(),
+      backup: replicaSet?.archiver.figures(),
       engine: replicaSet?.storage.engineStats(),
       sent: replicaSet?.buckets.sent,
       binaryPort: options.binaryPort(),

@@ -52,11 +52,30 @@ export class StorageCopies {
   readonly #options: StorageCopiesOptions;
   readonly #snapshots: ReplicaSnapshots;
   #joinFailure: string | undefined;
+  #archived: () => number | undefined = () => undefined;
 
   constructor(options: StorageCopiesOptions) {
     this.#options = options;
-    const slowestFollower = (): number | undefined => options.leader()?.slowest;
+    const slowestFollower = (): number | undefined => {
+      const needed = [options.leader()?.slowest, this.#archived()].flatMap((row) => row ?? []);
+      return needed.length === 0 ? undefined : Math.min(...needed);
+    };
     this.#snapshots = new ReplicaSnapshots({ ...options, slowestFollower });
+  }
+
+  /** For backups, which read snapshots and the WAL. */
+  get store(): ReplicaStore {
+    return this.#options.store;
+  }
+
+  /** The last row that is known to be on all in-sync members. */
+  get inSyncEnd(): number {
+    return this.#options.acknowledged();
+  }
+
+  /** The WAL after this row is kept for the archive, under the same size limit as for a lagging follower. */
+  keepWalAfter(archived: () => number | undefined): void {
+    this.#archived = archived;
   }
 
   /** Takes snapshots when they are due, until the signal aborts. */

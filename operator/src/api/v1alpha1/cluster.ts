@@ -2,9 +2,11 @@
  * The kind `Cluster`: what all replica sets share, and templates for them. This schema is the source of the types,
  * the CRD, the defaults and the validation.
  */
+
 import { z } from 'zod';
 import { API_GROUP_VERSION, SECTION_NAME, SECTION_NAME_RULE, SYSTEM_SECTIONS } from '../names.ts';
 import { withRules } from '../rules.ts';
+import { backupSettingsSchema, bootstrapSchema } from './backup-settings.ts';
 import { bucketProgressSchema } from './bucket-progress.ts';
 import { conditionsSchema } from './conditions.ts';
 import {
@@ -220,17 +222,8 @@ export const clusterSpecSchema = z
       .describe('More sections, from ConfigMaps and Secrets; a later source wins over an earlier.'),
     users: usersSchema.optional(),
     networkPolicy: networkPolicySchema.optional(),
-    bootstrap: z
-      .object({
-        mode: z
-          .enum(['Auto', 'New'])
-          .default('Auto')
-          .describe(
-            'Auto takes over the volumes that an earlier cluster of this name left; New refuses to start over them.',
-          ),
-      })
-      .prefault({})
-      .describe('How the cluster begins.'),
+    bootstrap: bootstrapSchema,
+    backup: backupSettingsSchema.optional(),
     replicaSets: z
       .array(templateSchema)
       .max(32)

@@ -14,6 +14,7 @@ export const CONDITION_TYPES = [
   'Draining',
   'Paused',
   'SinglePointOfFailure',
+  'WalArchived',
 ] as const;
 
 export const conditionSchema = z

@@ -4,6 +4,7 @@
  * Pods restart only when the settings that the user declared change (`rollout/pod-settings.ts`), so a change to this
  * builder reaches a pod at its next restart. A spec field that is read here must be listed there.
  */
+
 import type {
   Container,
   EnvironmentVariable,
@@ -13,6 +14,7 @@ import type {
 import { LABELS } from '../../api/names.ts';
 import type { Cluster } from '../../api/v1alpha1/cluster.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
+import { mountBackupClaims } from '../backup/places.ts';
 import type { Intent, Reason } from '../verdict.ts';
 import { checkPodTemplate } from './check-pod-template.ts';
 import { keptClaimTemplates } from './claim-templates.ts';
@@ -88,7 +90,10 @@ function buildPodTemplate(wish: StatefulSetWish): PodTemplate {
 }
 
 function basePodTemplate(wish: StatefulSetWish): PodTemplate {
-  return { metadata: { labels: instanceLabels(wish) }, spec: buildPodSpec(wish) };
+  return {
+    metadata: { labels: instanceLabels(wish) },
+    spec: mountBackupClaims(buildPodSpec(wish), wish.cluster),
+  };
 }
 
 /** From the general to the specific: what a replica set says wins over what its cluster says. */

@@ -4,6 +4,7 @@
  * A revision is a hash of these settings and never of the rendered pod template, so an operator that renders the same
  * settings differently restarts no pod. Changing how a revision is computed restarts every pod of every user.
  */
+
 import { hashJson } from '@tonearm/runtime/config';
 import { z } from 'zod';
 import type { EnvironmentVariable, StatefulSet } from '../../api/kube-object.ts';
@@ -11,6 +12,7 @@ import { ANNOTATIONS, RESERVED_ENVIRONMENT } from '../../api/names.ts';
 import { parseBytes } from '../../api/quantity.ts';
 import type { Cluster } from '../../api/v1alpha1/cluster.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
+import { type BackupClaims, backupClaimsOf, withBackupClaims } from '../backup/places.ts';
 import { toJson } from '../config-draft.ts';
 import { MEMORY } from '../resources/names.ts';
 
@@ -45,8 +47,13 @@ export function declaredSettings(
     const value = metadata.annotations?.[ANNOTATIONS.restart] ?? applied?.[key] ?? '';
     return value === '' ? [] : [[key, value]];
   });
+  const backupClaims = backupClaimsOf(cluster);
   return {
-    cluster: { ...pick(cluster.spec, CLUSTER_FIELDS), image: cluster.spec.image },
+    cluster: {
+      ...pick(cluster.spec, CLUSTER_FIELDS),
+      ...(backupClaims && { backupClaims }),
+      image: cluster.spec.image,
+    },
     replicaSet: pick(replicaSet.spec, REPLICA_SET_FIELDS),
     restarts: Object.fromEntries(restarts),
   };
@@ -54,10 +61,14 @@ export function declaredSettings(
 
 /** The two objects as they would be if they declared these settings. */
 export function withSettings({ cluster, replicaSet }: Owners, settings: PodSettings): Owners {
-  const clusterSpec = { ...omit(cluster.spec, CLUSTER_FIELDS), ...settings.cluster };
+  const { backupClaims, ...fields } = settings.cluster;
+  const clusterSpec = { ...omit(cluster.spec, CLUSTER_FIELDS), ...fields } as Cluster['spec'];
   const replicaSetSpec = { ...omit(replicaSet.spec, REPLICA_SET_FIELDS), ...settings.replicaSet };
   return {
-    cluster: { ...cluster, spec: clusterSpec as Cluster['spec'] },
+    cluster: {
+      ...cluster,
+      spec: withBackupClaims(clusterSpec, backupClaims as BackupClaims | undefined),
+    },
     replicaSet: { ...replicaSet, spec: replicaSetSpec as ReplicaSet['spec'] },
   };
 }

@@ -22,13 +22,13 @@ export function settleIdentity(snapshot: ClusterSnapshot): readonly Verdict[] {
       },
     ];
   }
-  if (identity.source === 'claims' && cluster.spec.bootstrap.mode === 'New') {
+  if (identity.source === 'claims' && cluster.spec.bootstrap.mode !== 'Auto') {
     return [
       {
         kind: 'stop',
         refused: true,
         reason: 'ClaimsExist',
-        message: `spec.bootstrap.mode is New, but claims of an earlier cluster ${name} exist: use Auto to take them over, or delete them with kubectl delete pvc -l tonearm.dev/cluster=${name}.`,
+        message: `spec.bootstrap.mode is ${cluster.spec.bootstrap.mode}, but claims of an earlier cluster ${name} exist: use Auto to take them over, or delete them with kubectl delete pvc -l tonearm.dev/cluster=${name}.`,
       },
     ];
   }

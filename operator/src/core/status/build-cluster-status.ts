@@ -1,6 +1,8 @@
 /** The status of a Cluster, from what the rules said; nothing when it says so already. */
+
 import { isSameStore, sameJson } from '@tonearm/runtime/config';
 import type { ClusterStatus } from '../../api/v1alpha1/cluster.ts';
+import { archiveCondition } from '../backup/archive-condition.ts';
 import { mayHaveBuckets } from '../buckets.ts';
 import { toJson } from '../config-draft.ts';
 import { explainProviderOutage } from '../etcd/report.ts';
@@ -98,6 +100,7 @@ function factsOf(snapshot: ClusterSnapshot, verdicts: readonly Verdict[]): reado
     specValid(verdicts),
     bootstrapped(snapshot),
     singlePointOfFailure(snapshot),
+    ...archiveCondition(snapshot),
   ];
 }
 

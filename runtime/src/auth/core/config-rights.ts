@@ -2,9 +2,11 @@
  * Which right a config change needs. Editors may change the config, except for what would make them admins: users and
  * authentication settings, and the addresses to which instances send the cluster cookie or the state provider's password.
  */
+
 import { patchSections } from '../../config/core/apply-patch.ts';
 import { sameJson } from '../../config/core/canonical-json.ts';
 import { secretNames } from '../../config/core/secret-sections.ts';
+import { BACKUP_CREDENTIALS_SECTION, BACKUP_SECTION } from '../../contract/backup.ts';
 import {
   ORIGINS_SECTION,
   type Sections,
@@ -25,7 +27,14 @@ export function requireRightToPatch(caller: Identity, before: Sections, patch: C
 }
 
 function adminAction(before: Sections, after: Sections): string | undefined {
-  const guarded = ['auth', 'users_acl', ORIGINS_SECTION, ...secretNames(before)];
+  const guarded = [
+    'auth',
+    'users_acl',
+    BACKUP_SECTION,
+    BACKUP_CREDENTIALS_SECTION,
+    ORIGINS_SECTION,
+    ...secretNames(before),
+  ];
   const section = guarded.find((name) => !sameJson(before[name], after[name]));
   if (section !== undefined) return `Changing the section "${section}"`;
   const { data: present } = topologySchema.safeParse(before['topology'] ?? {});

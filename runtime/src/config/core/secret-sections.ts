@@ -1,4 +1,5 @@
 /** Sections that the operator takes from Kubernetes Secrets: their keys are shown, their values are masked. */
+import { BACKUP_CREDENTIALS_SECTION } from '../../contract/backup.ts';
 import { ORIGINS_SECTION, type Sections, SOURCES_SECTION } from '../../contract/cluster-config.ts';
 import type { Json } from '../../contract/json.ts';
 import type { ConfigPatch } from '../../contract/two-phase.ts';
@@ -29,10 +30,12 @@ export function originsOf(sections: Sections): ReadonlyMap<string, string> {
   );
 }
 
-/** Names of the sections that come from a Secret in any of the configs. */
+/** Names of the sections that come from a Secret in any of the configs, or hold backup credentials. */
 export function secretNames(...configs: readonly Sections[]): ReadonlySet<string> {
   const origins = configs.flatMap((sections) => [...originsOf(sections)]);
-  return new Set(origins.filter(([, from]) => from.startsWith('Secret ')).map(([name]) => name));
+  const names = origins.filter(([, from]) => from.startsWith('Secret ')).map(([name]) => name);
+  const hasCredentials = configs.some((sections) => BACKUP_CREDENTIALS_SECTION in sections);
+  return new Set(hasCredentials ? [...names, BACKUP_CREDENTIALS_SECTION] : names);
 }
 
 export function maskSections(sections: Sections, names = secretNames(sections)): Sections {

@@ -1,4 +1,5 @@
 /** Names that start with `tnt_` or `http_` are Tarantool's, so that its dashboards and alerts keep working. */
+import { backupMetrics } from './backup-metrics.ts';
 import { clusterMetrics } from './cluster-metrics.ts';
 import type { BuiltInMetric } from './definition.ts';
 import { processMetrics } from './process-metrics.ts';
@@ -8,6 +9,7 @@ import { storageMetrics } from './storage-metrics.ts';
 export const builtInMetrics: readonly BuiltInMetric[] = [
   ...clusterMetrics,
   ...storageMetrics,
+  ...backupMetrics,
   ...requestMetrics,
   ...processMetrics,
 ];

@@ -1,4 +1,5 @@
 /** A built-in metric is a function of a snapshot, so nothing is computed between scrapes. */
+import type { BackupFigures } from '../../backup/wal-archiver.ts';
 import type { Topology } from '../../contract/cluster-config.ts';
 import type { InstanceStatus } from '../../contract/instance-status.ts';
 import type { CrudFigures } from '../../crud/router/crud-stats.ts';
@@ -29,6 +30,7 @@ export interface Snapshot {
   readonly failovers: number;
   readonly storage: StorageFigures | undefined;
   readonly engine: EngineStats | undefined;
+  readonly backup?: BackupFigures | undefined;
   readonly sent: Readonly<SentBuckets> | undefined;
   readonly binaryPort:
     | Pick<IprotoServer, 'counters' | 'connections' | 'requestsInFlight'>

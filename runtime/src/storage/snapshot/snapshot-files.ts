@@ -49,6 +49,7 @@ export class SnapshotFiles {
   #all: readonly SnapshotInfo[] = [];
   /** Until when somebody reads them, so that they stay. */
   readonly #heldUntilMs = new Map<string, number>();
+  readonly #pins = new Set<{ readonly name: string }>();
 
   constructor(disk: Disk) {
     this.#disk = disk;
@@ -134,7 +135,15 @@ export class SnapshotFiles {
     this.#heldUntilMs.set(name, untilMs);
   }
 
+  /** Holds it until the result is disposed of. */
+  pin(name: string): Disposable {
+    const pin = { name };
+    this.#pins.add(pin);
+    return { [Symbol.dispose]: () => void this.#pins.delete(pin) };
+  }
+
   isHeld(name: string, nowMs: number): boolean {
+    if ([...this.#pins].some((pin) => pin.name === name)) return true;
     return (this.#heldUntilMs.get(name) ?? Number.NEGATIVE_INFINITY) > nowMs;
   }
 

@@ -30,6 +30,8 @@ export type SnapshotReading =
 export interface ReadSnapshotOptions {
   /** Called with each block's payload; it may come before a fault is found. */
   readonly onBlock?: (payload: Uint8Array, rowCount: number) => void;
+  /** Reading pauses until the promise, if one is returned, resolves. */
+  readonly afterBlock?: () => Promise<void> | undefined;
   readonly chunkBytes?: number;
 }
 
@@ -48,6 +50,7 @@ class Reading {
   readonly #disk: Disk;
   readonly #path: string;
   readonly #onBlock: (payload: Uint8Array, rowCount: number) => void;
+  readonly #afterBlock: ReadSnapshotOptions['afterBlock'];
   readonly #chunkBytes: number;
   /** What was read and not used yet, and where in the file it begins. */
   #bytes: Uint8Array = new Uint8Array();
@@ -58,7 +61,8 @@ class Reading {
   #rowCount = 0;
   #blocks = 0;
 
-  constructor(disk: Disk, path: string, { onBlock, chunkBytes }: ReadSnapshotOptions) {
+  constructor(disk: Disk, path: string, { onBlock, afterBlock, chunkBytes }: ReadSnapshotOptions) {
+    this.#afterBlock = afterBlock;
     this.#disk = disk;
     this.#path = path;
     this.#onBlock = onBlock ?? (() => undefined);
@@ -90,6 +94,7 @@ class Reading {
         this.#onBlock(part.payload, part.rowCount);
         this.#rowCount += part.rowCount;
         this.#blocks++;
+        if (this.#afterBlock !== undefined) await this.#afterBlock();
       }
       this.#use(found.end);
     }

@@ -8,6 +8,14 @@ import {
   adminFunctionsSchema,
 } from '../../../contract/admin-functions.ts';
 import {
+  backupJobSchema,
+  backupOverviewSchema,
+  backupRequestSchema,
+  restorePlanRequestSchema,
+  restoreProgressSchema,
+  restoreRequestSchema,
+} from '../../../contract/backup.ts';
+import {
   clusterConfigSchema,
   configVersionSchema,
   failoverSchema,
@@ -222,6 +230,22 @@ export const routeDescriptions: Readonly<Record<string, readonly [string, Detail
   'POST /admin/rebalancer/pause': ['Pause rebalancing', { body: pauseSchema }],
   'POST /admin/rebalancer/resume': ['Resume rebalancing', { body: pauseSchema }],
   'POST /admin/rebalancer/remake': ['Recreate lost buckets, empty', { body: remakeSchema }],
+
+  'GET /admin/backups': [
+    'List backups and the recoverable time ranges',
+    { result: backupOverviewSchema },
+  ],
+  'POST /admin/backups': ['Start a backup', { body: backupRequestSchema, result: backupJobSchema }],
+  'GET /admin/backups/:id': ['Get the progress of a backup', { result: backupJobSchema }],
+  'POST /admin/restore/plan': [
+    'Plan a restore (used by the operator)',
+    { body: restorePlanRequestSchema },
+  ],
+  'POST /admin/restore': [
+    'Download data into a blank instance (used by the operator)',
+    { body: restoreRequestSchema, result: restoreProgressSchema },
+  ],
+  'GET /admin/restore': ['Get the progress of that download', { result: restoreProgressSchema }],
 
   'POST /admin/repair/disable': [
     'Disable stopped instances, and settle a config lock that waits for them',

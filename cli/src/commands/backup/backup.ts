@@ -1,0 +1,113 @@
+/** `tonearm backup`. The instances write a backup; listing and verifying one needs no cluster. */
+import { setTimeout as delay } from 'node:timers/promises';
+import {
+  type BackupOverview,
+  backupJobSchema,
+  backupOverviewSchema,
+} from '@tonearm/runtime/contract';
+import { overviewOf, verifyArchive } from '@tonearm/runtime/data';
+import { CommandError } from '../../command-error.ts';
+import type { Console } from '../../console.ts';
+import { callAdmin } from '../admin-client.ts';
+import { findTarget, type TargetOptions } from '../admin-target.ts';
+import { columns, printable } from '../columns.ts';
+import { locationOf, openArchive } from './place.ts';
+import { showProgress } from './progress.ts';
+
+interface Output {
+  readonly output: 'table' | 'json';
+}
+
+export interface ListOptions extends TargetOptions, Output {}
+
+export interface CreateOptions extends ListOptions {
+  readonly to?: string;
+  readonly keep?: number;
+}
+
+export interface VerifyOptions extends Output {
+  readonly backup?: string;
+}
+
+const POLL_MS = 100;
+
+export async function createBackup(options: CreateOptions, console: Console): Promise<void> {
+  const body = {
+    ...(options.to !== undefined && locationOf(options.to, process.env)),
+    ...(options.keep !== undefined && { retention: { count: options.keep } }),
+  };
+  const target = await findTarget(options, process.env);
+  const answer = backupJobSchema;
+  let job = await callAdmin(target, { method: 'POST', path: '/admin/backups', body, answer });
+  const progress = showProgress(`Backup ${job.id}`);
+  while (job.state === 'running') {
+    progress(job.copiedBytes, job.totalBytes);
+    await delay(POLL_MS);
+    job = await callAdmin(target, { method: 'GET', path: `/admin/backups/${job.id}`, answer });
+  }
+  if (options.output === 'json') console.line(JSON.stringify(job, null, 2));
+  if (job.state === 'failed') throw new CommandError(`backup ${job.id} failed: ${job.error ?? ''}`);
+  if (options.output === 'json') return;
+  console.line(
+    `Backup ${job.id} is complete: ${sizeOf(job.bytes)}, as of ${job.finishedAt ?? ''}.`,
+  );
+}
+
+export async function listBackups(
+  place: string | undefined,
+  options: ListOptions,
+  console: Console,
+): Promise<void> {
+  const overview =
+    place === undefined
+      ? await callAdmin(await findTarget(options, process.env), {
+          method: 'GET',
+          path: '/admin/backups',
+          answer: backupOverviewSchema,
+        })
+      : await overviewOf(await openArchive(locationOf(place, process.env)));
+  const lines = options.output === 'json' ? [JSON.stringify(overview, null, 2)] : render(overview);
+  for (const line of lines) console.line(line);
+}
+
+export async function verifyBackups(
+  place: string,
+  { backup, output }: VerifyOptions,
+  console: Console,
+): Promise<void> {
+  const archive = await openArchive(locationOf(place, process.env));
+  const verified = await verifyArchive(archive, { backup, onProgress: showProgress('Verifying') });
+  const { backups, objects, problems, warnings } = verified;
+  if (output === 'json') console.line(JSON.stringify(verified, null, 2));
+  else for (const warning of warnings) console.line(`Warning: ${warning}`);
+  if (problems.length > 0) throw new CommandError(problems.join('\n'));
+  if (output === 'json') return;
+  console.line(
+    `Verified ${backups.length} backup${backups.length === 1 ? '' : 's'} and ${objects} objects.`,
+  );
+}
+
+function render({ destination, backups, recoverable, gaps }: BackupOverview): readonly string[] {
+  if (destination === null) {
+    return ['The cluster has no backup destination. Set spec.backup, or name a directory.'];
+  }
+  if (backups.length === 0) return [`${destination} has no backups.`];
+  const rows = backups.map(({ id, cluster, state, finishedAt, rows, bytes }) =>
+    finishedAt === null
+      ? [id, '-', state, '-', '-', '-']
+      : [id, cluster, state, finishedAt, String(rows), sizeOf(bytes)],
+  );
+  const notes = [
+    ...recoverable.map(({ clusterUuid, from, to }) => {
+      const times = from === to ? from : `${from} to ${to}`;
+      return `Recoverable: ${times} (cluster ${clusterUuid})`;
+    }),
+    ...[...gaps, ...backups.flatMap(({ error }) => error ?? [])].map((text) => `Warning: ${text}`),
+  ];
+  const header = ['ID', 'CLUSTER', 'STATE', 'FINISHED', 'ROWS', 'SIZE'];
+  return [...columns(header, rows), '', ...notes.map(printable)];
+}
+
+function sizeOf(bytes: number): string {
+  return bytes < 2 ** 20 ? `${Math.ceil(bytes / 1024)} KiB` : `${(bytes / 2 ** 20).toFixed(1)} MiB`;
+}

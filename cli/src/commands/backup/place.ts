@@ -1,0 +1,48 @@
+/** A backup destination as it is typed: a directory, or an `s3://` URL with the AWS environment variables. */
+import { statSync } from 'node:fs';
+import path from 'node:path';
+import { type BackupLocation, destinationSchema } from '@tonearm/runtime/contract';
+import { Archive, NodeStores } from '@tonearm/runtime/data';
+import { CommandError } from '../../command-error.ts';
+
+const USAGE = 2;
+
+export function locationOf(place: string, environment: NodeJS.ProcessEnv): BackupLocation {
+  const [, scheme, bucket, prefix = ''] =
+    /^([a-z][a-z0-9+]*):\/\/([^/]*)(?:\/(.*))?$/i.exec(place) ?? [];
+  if (scheme === undefined && place !== '') {
+    return { destination: { kind: 'directory', path: path.resolve(place) } };
+  }
+  if (scheme !== 's3' || bucket === '') {
+    throw new CommandError(`"${place}" is neither a directory nor s3://BUCKET/PATH`, USAGE);
+  }
+  const read = (...names: readonly string[]): string | undefined =>
+    names.map((name) => environment[name]).find(Boolean);
+  const { data: destination } = destinationSchema.safeParse({
+    ...{ kind: 's3', bucket, path: prefix },
+    endpoint: read('AWS_ENDPOINT_URL_S3', 'AWS_ENDPOINT_URL'),
+    region: read('AWS_REGION', 'AWS_DEFAULT_REGION'),
+  });
+  if (destination === undefined) {
+    throw new CommandError(`${place} is too long, or AWS_ENDPOINT_URL is no http(s) URL`, USAGE);
+  }
+  const [id, secret] = [read('AWS_ACCESS_KEY_ID'), read('AWS_SECRET_ACCESS_KEY')];
+  if (id === undefined || secret === undefined) return { destination };
+  const token = read('AWS_SESSION_TOKEN');
+  return {
+    destination,
+    credentials: { access_key_id: id, secret_access_key: secret, session_token: token },
+  };
+}
+
+export async function openArchive(location: BackupLocation): Promise<Archive> {
+  const { destination } = location;
+  if (destination.kind === 'directory') {
+    const found = statSync(destination.path, { throwIfNoEntry: false });
+    if (found?.isDirectory() !== true) {
+      const why = found === undefined ? 'does not exist' : 'is not a directory';
+      throw new CommandError(`${destination.path} ${why}`);
+    }
+  }
+  return Archive.open(new NodeStores(), location);
+}

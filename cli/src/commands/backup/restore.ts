@@ -1,0 +1,127 @@
+/** `tonearm up --restore`: checks the backup before anything starts, and adds `bootstrap.restore` to the manifest's Cluster. */
+import { parseCluster } from '@tonearm/operator/api';
+import {
+  type BackupLocation,
+  type RestorePlan,
+  type RestoreTarget,
+  restoredSetName,
+  restoreTargetSchema,
+} from '@tonearm/runtime/contract';
+import { planRestore, verifyPlan } from '@tonearm/runtime/data';
+import { CommandError } from '../../command-error.ts';
+import { type JsonObject, listAt, textAt, valueAt } from '../../embedded/api/json.ts';
+import type { Manifest } from '../../embedded/manifests.ts';
+import { locationOf, openArchive } from './place.ts';
+import { showProgress } from './progress.ts';
+
+export interface RestoreOptions {
+  readonly restore?: string;
+  readonly restoreTime?: string;
+  readonly restoreBackup?: string;
+  readonly restoreCluster?: string;
+}
+
+export interface Restoration {
+  /** The given ones, with as many replica sets as the backup has. */
+  readonly manifests: readonly Manifest[];
+  /** Applied after them by another field manager, so that the file does not differ from the Cluster afterwards. */
+  readonly additions: readonly Manifest[];
+  readonly message: string;
+}
+
+const USAGE = 2;
+
+export async function prepareRestore(
+  options: RestoreOptions,
+  manifests: readonly Manifest[],
+): Promise<Restoration> {
+  if (options.restore === undefined) {
+    throw new CommandError(
+      '--restore-time, --restore-backup and --restore-cluster need --restore',
+      USAGE,
+    );
+  }
+  const [cluster, ...others] = manifests.filter(({ kind }) => kind === 'Cluster');
+  if (cluster === undefined || others.length > 0) {
+    throw new CommandError('--restore needs manifests with exactly one Cluster', USAGE);
+  }
+  const target = targetOf(options, cluster.name);
+  const location = locationOf(options.restore, process.env);
+  const archive = await openArchive(location);
+  const plan = await planRestore(archive, target);
+  requireBucketCount(cluster, plan);
+  await verifyPlan(archive, plan, showProgress('Verifying the backup'));
+  // The plan is pinned: the source cluster may still be archiving.
+  const isWhole = target.backup !== undefined && target.time === undefined;
+  const pinned = { backup: plan.backup, ...(!isWhole && { time: plan.time }) };
+  return {
+    manifests: manifests.map((one) => (one === cluster ? withEnoughSets(one, plan) : one)),
+    additions: additionsOf(cluster, location, pinned),
+    message: `Restoring backup ${plan.backup} of ${plan.cluster} to ${plan.time}.`,
+  };
+}
+
+function targetOf(options: RestoreOptions, preferredName: string): RestoreTarget {
+  const { restoreBackup: backup, restoreTime: time, restoreCluster: cluster } = options;
+  const parsed = restoreTargetSchema.safeParse({ backup, time, cluster, preferredName });
+  if (parsed.success) return parsed.data;
+  throw new CommandError(
+    parsed.error.issues[0]?.path[0] === 'time'
+      ? `--restore-time needs a date, a time and a zone, such as 2026-01-31T14:05:00Z, not "${time ?? ''}"`
+      : `--restore-backup needs an ID from "tonearm backup list", not "${backup ?? ''}"`,
+    USAGE,
+  );
+}
+
+/** The count cannot be corrected once the Cluster exists. */
+function requireBucketCount({ file, object }: Manifest, { groups }: RestorePlan): void {
+  const verdict = parseCluster(object);
+  const saved = groups['default'];
+  if (verdict.kind === 'invalid' || saved?.bootstrapped !== true) return;
+  if (verdict.object.spec.bucketCount === saved.bucket_count) return;
+  throw new CommandError(
+    `the backup has ${saved.bucket_count} buckets: set spec.bucketCount in ${file} to that`,
+  );
+}
+
+/** The source may have been scaled out since its manifest was written. */
+function withEnoughSets(cluster: Manifest, plan: RestorePlan): Manifest {
+  const names = plan.sets.map(({ name }) => restoredSetName(name, plan.cluster, cluster.name));
+  const replicaSets = listAt(cluster.object, 'spec', 'replicaSets').map((template) => {
+    const prefix = `${cluster.name}-${textAt(template, 'name')}-`;
+    const needed = names.filter((name) => name.replace(/\d+$/, '') === prefix).length;
+    const isEnough = needed <= Number(valueAt(template, 'count') ?? 1);
+    return isEnough ? template : { ...(template as JsonObject), count: needed };
+  });
+  const spec = { ...(valueAt(cluster.object, 'spec') as JsonObject), replicaSets };
+  return { ...cluster, object: { ...cluster.object, spec } };
+}
+
+function additionsOf(
+  cluster: Manifest,
+  location: BackupLocation,
+  target: object,
+): readonly Manifest[] {
+  const manifestOf = (apiVersion: string, kind: string, name: string, body: object): Manifest => ({
+    ...{ ...cluster, apiVersion, kind, name },
+    object: JSON.parse(
+      JSON.stringify({ apiVersion, kind, metadata: { name }, ...body }),
+    ) as JsonObject,
+  });
+  const { destination, credentials } = location;
+  const secret = `${cluster.name}-restore`;
+  const { kind: _kind, ...bucket } = destination;
+  const source =
+    destination.kind === 'directory'
+      ? { directory: destination.path }
+      : { s3: { ...bucket, credentialsSecretName: credentials && secret } };
+  const spec = { bootstrap: { mode: 'Restore', restore: { source, ...target } } };
+  const restoring = manifestOf(cluster.apiVersion, cluster.kind, cluster.name, { spec });
+  if (credentials === undefined) return [restoring];
+  const data = {
+    AWS_ACCESS_KEY_ID: btoa(credentials.access_key_id),
+    AWS_SECRET_ACCESS_KEY: btoa(credentials.secret_access_key),
+    AWS_SESSION_TOKEN: btoa(credentials.session_token ?? ''),
+  };
+  return [manifestOf('v1', 'Secret', secret, { data }), restoring];
+}

@@ -1,0 +1,132 @@
+/** The parts of a `Cluster` that say where its backups go, and what it is restored from. */
+import { backupIdSchema } from '@tonearm/runtime/contract';
+import { z } from 'zod';
+import { withRules } from '../rules.ts';
+import { referenceSchema } from './metadata.ts';
+
+const s3Schema = z
+  .object({
+    bucket: z
+      .string()
+      .min(1)
+      .max(255)
+      .regex(/^[A-Za-z0-9._-]+$/)
+      .describe('An existing bucket.'),
+    path: z.string().max(512).optional().describe('A prefix for all keys.'),
+    endpoint: z
+      .string()
+      .max(512)
+      .regex(/^https?:\/\/[^\s@]+$/)
+      .optional()
+      .describe('The URL of an S3-compatible server. Default: Amazon S3.'),
+    region: z.string().min(1).max(64).optional().describe('Default: AWS_REGION, or us-east-1.'),
+    credentialsSecretName: referenceSchema
+      .optional()
+      .describe(
+        "A Secret with the keys AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and optionally AWS_SESSION_TOKEN. Default: the pod's identity.",
+      ),
+  })
+  .describe('An S3-compatible bucket.');
+
+function placeSchema(description: string) {
+  return withRules(
+    z
+      .object({
+        s3: s3Schema.optional(),
+        claimName: referenceSchema
+          .optional()
+          .describe(
+            'A PVC that all pods can mount (ReadWriteMany). Changing it starts a rolling update.',
+          ),
+        directory: z
+          .string()
+          .max(1024)
+          .regex(/^\//)
+          .optional()
+          .describe('An absolute path that all instances share.'),
+      })
+      .describe(description),
+    [
+      {
+        rule: '(has(self.s3) ? 1 : 0) + (has(self.claimName) ? 1 : 0) + (has(self.directory) ? 1 : 0) == 1',
+        message: 'set exactly one of s3, claimName and directory',
+        holds: ({ s3, claimName, directory }) =>
+          [s3, claimName, directory].filter((one) => one !== undefined).length === 1,
+      },
+    ],
+  );
+}
+
+export type BackupPlace = z.output<ReturnType<typeof placeSchema>>;
+
+export const backupSettingsSchema = z
+  .object({
+    destination: placeSchema('Where backups and the archived WAL are stored.'),
+    archiveWal: z
+      .boolean()
+      .optional()
+      .describe('Archive the WAL continuously, for restores to a point in time. Default: true.'),
+    archiveIntervalSeconds: z
+      .int()
+      .min(1)
+      .max(3600)
+      .optional()
+      .describe('Time between uploads of the WAL. Default: 10.'),
+    retention: z
+      .object({
+        count: z.int().min(1).max(100_000).optional().describe('Keep at least this many backups.'),
+        days: z
+          .int()
+          .min(1)
+          .max(100_000)
+          .optional()
+          .describe('Keep what is needed to restore any time in this many days.'),
+      })
+      .optional()
+      .describe('Applied after each backup. Default: nothing is deleted.'),
+  })
+  .describe('The destination of Backup objects, and WAL archiving.');
+
+const restoreSchema = z
+  .object({
+    source: placeSchema('Where the backups are. It is only read.'),
+    cluster: z
+      .string()
+      .min(1)
+      .max(128)
+      .optional()
+      .describe('The name or UUID of the source cluster, if the source has backups of several.'),
+    backup: backupIdSchema
+      .max(32)
+      .optional()
+      .describe('The ID of a backup. Without time, it is restored as it was taken.'),
+    time: z
+      .string()
+      .max(40)
+      .regex(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/)
+      .optional()
+      .describe('The point in time, such as 2026-01-31T14:05:00Z. Default: the latest.'),
+  })
+  .describe('What to restore in mode Restore. Ignored once the cluster is bootstrapped.');
+
+export const bootstrapSchema = withRules(
+  z
+    .object({
+      mode: z
+        .enum(['Auto', 'New', 'Restore'])
+        .default('Auto')
+        .describe(
+          'Auto takes over the volumes that an earlier cluster of this name left; New refuses to start over them. Restore is like New, with the data of a backup.',
+        ),
+      restore: restoreSchema.optional(),
+    })
+    .prefault({})
+    .describe('How the cluster begins.'),
+  [
+    {
+      rule: "has(self.restore) == (has(self.mode) && self.mode == 'Restore')",
+      message: 'mode Restore and the field restore go together',
+      holds: ({ mode, restore }) => (restore !== undefined) === (mode === 'Restore'),
+    },
+  ],
+);

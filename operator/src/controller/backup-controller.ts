@@ -1,0 +1,188 @@
+/** Reconciles Backup and ScheduledBackup objects. The instances do the work: a backup goes on while the operator is down. */
+import { sameJson } from '@tonearm/runtime/config';
+import { backupIdOf } from '@tonearm/runtime/contract';
+import type { Clock, Random } from '@tonearm/runtime/foundation';
+import type { KubeObject } from '../api/kube-object.ts';
+import { API_GROUP_VERSION, FIELD_MANAGERS, LABELS } from '../api/names.ts';
+import { RESOURCES, type Resource } from '../api/resources.ts';
+import type { Backup, BackupStatus, ScheduledBackup } from '../api/v1alpha1/backup.ts';
+import { delayed, isFinished, obstacleOf, statusOfJob } from '../core/backup/backup-status.ts';
+import { planSchedule } from '../core/backup/plan-schedule.ts';
+import { toJson } from '../core/config-draft.ts';
+import { ownerReference } from '../core/resources/owner.ts';
+import { isPodReady } from '../core/status/replica-set-facts.ts';
+import { AdminApiError, type AdminTarget } from '../ports/admin-api.ts';
+import type { BackupApi } from '../ports/backup-api.ts';
+import type { EventRecorder } from '../ports/events.ts';
+import { type Kube, KubeError } from '../ports/kube.ts';
+import type { ObjectCache } from '../ports/object-cache.ts';
+import { BY_CLUSTER, type ClusterCaches, keyOfCluster, parseKey } from './cluster-caches.ts';
+import type { Reconciled } from './cluster-controller.ts';
+import { addressOf, isInstance } from './observe-instances.ts';
+
+export interface BackupCaches {
+  readonly backups: ObjectCache<Backup>;
+  readonly schedules: ObjectCache<ScheduledBackup>;
+}
+
+export interface BackupControllerOptions {
+  readonly kube: Kube;
+  readonly caches: Pick<ClusterCaches, 'clusters' | 'pods'> & BackupCaches;
+  readonly api: BackupApi;
+  readonly recorder: EventRecorder;
+  readonly clock: Clock;
+  readonly random: Random;
+}
+
+const POLL_MS = 1000;
+/** The wall clock may be set meanwhile. */
+const SLEEP_MS_MAX = 60_000;
+
+export class BackupController {
+  readonly #options: BackupControllerOptions;
+
+  constructor(options: BackupControllerOptions) {
+    this.#options = options;
+  }
+
+  /** The key is that of a cluster. Its backups run one at a time, oldest first. */
+  async reconcile(key: string): Promise<Reconciled> {
+    const { caches } = this.#options;
+    if (!caches.backups.hasSynced()) return { kind: 'requeue', afterMs: POLL_MS };
+    const delays: number[] = [];
+    for (const schedule of caches.schedules.byIndex(BY_CLUSTER, key)) {
+      if (schedule.metadata.deletionTimestamp === undefined)
+        delays.push(await this.#schedule(schedule, key));
+    }
+    const [first, ...waiting] = caches.backups
+      .byIndex(BY_CLUSTER, key)
+      .filter((backup) => !isFinished(backup))
+      .toSorted((a, b) => (orderOf(a) < orderOf(b) ? -1 : 1));
+    if (first !== undefined) {
+      await this.#report(first, await this.#advance(first, key));
+      const message = `Backup ${first.metadata.name} has not finished.`;
+      for (const backup of waiting) await this.#report(backup, delayed(backup, message));
+      delays.push(POLL_MS);
+    }
+    return delays.length === 0
+      ? { kind: 'done' }
+      : { kind: 'requeue', afterMs: Math.min(...delays) };
+  }
+
+  /** The ID is stored before it is used, so a restarted operator finds the same backup. */
+  async #advance(backup: Backup, key: string): Promise<BackupStatus> {
+    const { caches, clock, random } = this.#options;
+    const cluster = caches.clusters.get(parseKey(key));
+    const id = backup.status?.id;
+    if (id === undefined || cluster === undefined) {
+      const obstacle = obstacleOf(backup, cluster);
+      if (obstacle !== undefined) return delayed(backup, obstacle);
+      return { phase: 'Pending', id: backupIdOf(clock.wallMs(), random.uuid()) };
+    }
+    const pods = caches.pods.byIndex(BY_CLUSTER, key).filter(isInstance).filter(isPodReady);
+    const pod = pods.find(({ metadata }) => metadata.deletionTimestamp === undefined);
+    if (pod === undefined) return delayed(backup, 'No instance is ready.');
+    try {
+      return await this.#follow(
+        { address: addressOf(pod), cluster: key, clusterUuid: cluster.status?.uuid ?? '' },
+        id,
+      );
+    } catch (error) {
+      if (!(error instanceof AdminApiError)) throw error;
+      if (error.code === 'BACKUP_FAILED') return { phase: 'Failed', id, message: error.message };
+      return delayed(backup, error.message);
+    }
+  }
+
+  /** Starts it again if the instance that coordinated it has stopped. */
+  async #follow(target: AdminTarget, id: string): Promise<BackupStatus> {
+    const { api } = this.#options;
+    try {
+      return statusOfJob(await api.backup(target, id));
+    } catch (error) {
+      if (!(error instanceof AdminApiError) || error.code !== 'NOT_FOUND') throw error;
+      return statusOfJob(await api.startBackup(target, id));
+    }
+  }
+
+  async #report(backup: Backup, status: BackupStatus): Promise<void> {
+    const { caches, recorder } = this.#options;
+    await this.#applyStatus(RESOURCES.backups, caches.backups, backup, status);
+    if (!isFinished({ ...backup, status })) return;
+    const { apiVersion, kind, metadata } = backup;
+    const { name, namespace, uid } = metadata;
+    recorder.record({
+      regarding: { apiVersion, kind, name, namespace, uid },
+      type: status.phase === 'Failed' ? 'Warning' : 'Normal',
+      reason: `Backup${status.phase}`,
+      action: 'Backup',
+      note: status.message ?? `Backup ${status.id ?? ''} is complete.`,
+    });
+  }
+
+  /** Returns the time until the next look. */
+  async #schedule(schedule: ScheduledBackup, key: string): Promise<number> {
+    const { kube, caches, clock } = this.#options;
+    const own = caches.backups
+      .byIndex(BY_CLUSTER, key)
+      .filter(({ metadata }) =>
+        metadata.ownerReferences?.some(({ uid }) => uid === schedule.metadata.uid),
+      );
+    const { create, remove, status, nextMs } = planSchedule(schedule, own, clock.wallMs());
+    if (create !== undefined) await this.#create(schedule, create);
+    await this.#applyStatus(RESOURCES.scheduledBackups, caches.schedules, schedule, status);
+    for (const { metadata } of remove) {
+      await kube.delete(RESOURCES.backups, metadata, { preconditions: { uid: metadata.uid } });
+    }
+    return Math.min(SLEEP_MS_MAX, (nextMs ?? Number.POSITIVE_INFINITY) - clock.wallMs());
+  }
+
+  async #create(schedule: ScheduledBackup, name: string): Promise<void> {
+    const { kube, caches } = this.#options;
+    const { clusterName } = schedule.spec;
+    const metadata = {
+      name,
+      namespace: schedule.metadata.namespace,
+      labels: { [LABELS.cluster]: clusterName },
+      ownerReferences: [{ ...ownerReference(schedule), blockOwnerDeletion: false }],
+    };
+    try {
+      const intent = {
+        apiVersion: API_GROUP_VERSION,
+        kind: 'Backup',
+        metadata,
+        spec: { clusterName },
+      };
+      caches.backups.offer(await kube.create(RESOURCES.backups, intent));
+    } catch (error) {
+      if (!(error instanceof KubeError) || error.reason !== 'AlreadyExists') throw error;
+    }
+  }
+
+  async #applyStatus<T extends KubeObject & { readonly status?: object | undefined }>(
+    resource: Resource<T>,
+    cache: ObjectCache<T>,
+    object: T,
+    status: object,
+  ): Promise<void> {
+    if (sameJson(toJson(object.status ?? {}), toJson(status))) return;
+    const { name, namespace, uid } = object.metadata;
+    const intent = {
+      apiVersion: API_GROUP_VERSION,
+      kind: resource.kind,
+      metadata: { name, namespace, uid },
+      status,
+    };
+    const options = { fieldManager: FIELD_MANAGERS.status, force: true };
+    cache.offer(await this.#options.kube.applyStatus(resource, intent, options));
+  }
+}
+
+export function keysOfBackup({ metadata, spec }: Backup | ScheduledBackup): readonly string[] {
+  return [keyOfCluster({ namespace: metadata.namespace, name: spec.clusterName })];
+}
+
+/** One that has begun stays first. */
+function orderOf({ metadata, status }: Backup): string {
+  return `${status?.id === undefined ? 1 : 0} ${metadata.creationTimestamp ?? ''} ${metadata.name}`;
+}

@@ -1,0 +1,105 @@
+/** Asks a blank instance what there is to restore, and every instance how far it has come. */
+import type { RestorePlanRequest } from '@tonearm/runtime/contract';
+import type { Clock } from '@tonearm/runtime/foundation';
+import type { Cluster } from '../api/v1alpha1/cluster.ts';
+import { destinationOf } from '../core/backup/places.ts';
+import { type ClusterSnapshot, type RestoreFacts, statusOf } from '../core/snapshot.ts';
+import { AdminApiError, type AdminTarget } from '../ports/admin-api.ts';
+import type { BackupApi } from '../ports/backup-api.ts';
+import { mapBounded } from './bounded.ts';
+import { keyOfCluster } from './cluster-caches.ts';
+import type { ConfigSourceReader } from './config-sources.ts';
+
+type Outcome =
+  | Extract<RestoreFacts, { kind: 'failed' }>
+  | Pick<Extract<RestoreFacts, { kind: 'planned' }>, 'kind' | 'plan'>;
+
+/** Kept, because "the latest point" moves while the source cluster runs. */
+interface Planned {
+  readonly request: string;
+  readonly outcome: Outcome;
+  failedMs?: number;
+}
+
+const RETRY_MS = 15_000;
+const CALLS_MAX = 8;
+
+export class RestoreObserver {
+  readonly #api: BackupApi;
+  readonly #sources: ConfigSourceReader;
+  readonly #clock: Clock;
+  readonly #planned = new Map<string, Planned>();
+
+  constructor(api: BackupApi, sources: ConfigSourceReader, clock: Clock) {
+    this.#api = api;
+    this.#sources = sources;
+    this.#clock = clock;
+  }
+
+  async observe(
+    { cluster, config, instances }: Pick<ClusterSnapshot, 'cluster' | 'config' | 'instances'>,
+    clusterUuid: string,
+  ): Promise<RestoreFacts | undefined> {
+    const key = keyOfCluster(cluster.metadata);
+    if (config !== undefined) this.#planned.delete(key);
+    const targets = instances
+      .filter((instance) => statusOf(instance)?.state === 'Unconfigured')
+      .map(({ address }) => ({ address, cluster: key, clusterUuid }));
+    const [first] = targets;
+    if (config !== undefined || first === undefined) return undefined;
+    const request = await this.#request(cluster);
+    if (request === undefined || 'kind' in request) return request;
+    const known = this.#planned.get(key);
+    const planned = await this.#plan(first, request, known);
+    this.#planned.set(key, planned);
+    const { outcome } = planned;
+    if (outcome.kind === 'failed') return outcome;
+    const answers = await mapBounded(targets, CALLS_MAX, (target) =>
+      this.#api.restoreProgress(target).catch(ignoreRefusal),
+    );
+    const progress = answers.flatMap((answer) => answer ?? []);
+    const mayRetry = planned !== known;
+    const hasFailed = progress.some(
+      ({ id, state }) => id === outcome.plan.id && state === 'failed',
+    );
+    if (hasFailed && !mayRetry) planned.failedMs ??= this.#clock.monotonicMs();
+    return { ...outcome, source: request.source, progress, mayRetry };
+  }
+
+  async #request(cluster: Cluster): Promise<RestorePlanRequest | RestoreFacts | undefined> {
+    if (cluster.spec.bootstrap.restore === undefined) return undefined;
+    const { source, ...target } = cluster.spec.bootstrap.restore;
+    const credentials = await this.#sources.readBackupCredentials(cluster, source);
+    if (credentials !== undefined && 'problem' in credentials) {
+      const message = `spec.bootstrap.restore: Secret ${credentials.secret} ${credentials.problem}`;
+      return { kind: 'failed', message };
+    }
+    return {
+      source: { destination: destinationOf(source, 'restore'), credentials: credentials?.value },
+      target: { ...target, preferredName: cluster.metadata.name },
+    };
+  }
+
+  async #plan(target: AdminTarget, wish: RestorePlanRequest, known?: Planned): Promise<Planned> {
+    const request = JSON.stringify([target.clusterUuid, wish]);
+    const nowMs = this.#clock.monotonicMs();
+    if (known?.request === request && nowMs - (known.failedMs ?? nowMs) < RETRY_MS) return known;
+    try {
+      return {
+        request,
+        outcome: { kind: 'planned', plan: await this.#api.planRestore(target, wish) },
+      };
+    } catch (error) {
+      if (!(error instanceof AdminApiError)) throw error;
+      const outcome = {
+        kind: 'failed',
+        message: `spec.bootstrap.restore: ${error.message}`,
+      } as const;
+      return { request, outcome, failedMs: this.#clock.monotonicMs() };
+    }
+  }
+}
+
+function ignoreRefusal(error: unknown): undefined {
+  if (!(error instanceof AdminApiError)) throw error;
+}

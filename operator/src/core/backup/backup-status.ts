@@ -1,0 +1,47 @@
+/** The status of a Backup object. */
+import { BACKUP_SECTION, type BackupJob } from '@tonearm/runtime/contract';
+import type { Backup, BackupStatus } from '../../api/v1alpha1/backup.ts';
+import type { Cluster } from '../../api/v1alpha1/cluster.ts';
+
+const MESSAGE_LENGTH_MAX = 1024;
+
+export function isFinished({ status }: Backup): boolean {
+  return status?.phase === 'Completed' || status?.phase === 'Failed';
+}
+
+/** Why the backup cannot start yet. */
+export function obstacleOf({ spec }: Backup, cluster: Cluster | undefined): string | undefined {
+  const name = `Cluster ${spec.clusterName}`;
+  if (cluster === undefined) return `${name} does not exist.`;
+  if (cluster.spec.backup === undefined) return `${name} has no spec.backup.`;
+  const { conditions = [], managedSections = [] } = cluster.status ?? {};
+  const isReady = conditions.some(({ type, status }) => type === 'Ready' && status === 'True');
+  if (!isReady) return `${name} is not ready.`;
+  return managedSections.includes(BACKUP_SECTION)
+    ? undefined
+    : `${name} has not applied spec.backup.`;
+}
+
+/** The phase stays, and the next reconcile tries again. */
+export function delayed({ status }: Backup, message: string): BackupStatus {
+  return { phase: 'Pending', ...status, message: message.slice(0, MESSAGE_LENGTH_MAX) };
+}
+
+export function statusOfJob(job: BackupJob): BackupStatus {
+  const { id, rows, bytes, finishedAt, error } = job;
+  if (job.state === 'complete') {
+    return {
+      phase: 'Completed',
+      id,
+      percent: 100,
+      rows,
+      bytes,
+      finishedAt: finishedAt ?? undefined,
+    };
+  }
+  if (job.state === 'failed') {
+    return { phase: 'Failed', id, message: error?.slice(0, MESSAGE_LENGTH_MAX) };
+  }
+  const percent = Math.floor((100 * job.copiedBytes) / Math.max(job.totalBytes, 1));
+  return { phase: 'Running', id, percent: Math.min(percent, 99) };
+}

@@ -1,0 +1,56 @@
+/** What a ScheduledBackup does now. Runs that were missed, or fell due during a backup, become one. */
+import { Cron } from 'croner';
+import type { Backup, ScheduledBackup, ScheduledBackupStatus } from '../../api/v1alpha1/backup.ts';
+import { timeOf } from '../status/conditions.ts';
+import { isFinished } from './backup-status.ts';
+
+export interface SchedulePlan {
+  /** The name of a Backup. It depends only on stored state, so a repeated plan creates no second one. */
+  readonly create: string | undefined;
+  readonly remove: readonly Backup[];
+  readonly status: ScheduledBackupStatus;
+  readonly nextMs: number | undefined;
+}
+
+export function planSchedule(
+  schedule: ScheduledBackup,
+  backups: readonly Backup[],
+  nowMs: number,
+): SchedulePlan {
+  const { lastScheduleTime } = schedule.status ?? {};
+  const successes = backups.flatMap(({ status }) => status?.finishedAt ?? []);
+  const lastSuccessTime = [...successes, schedule.status?.lastSuccessTime]
+    .filter(Boolean)
+    .toSorted()
+    .at(-1);
+  const finished = backups
+    .filter(isFinished)
+    .toSorted((a, b) => (a.metadata.name < b.metadata.name ? -1 : 1));
+  const remove = finished.slice(0, -schedule.spec.historyLimit);
+  const idle = (status: ScheduledBackupStatus, nextMs?: number): SchedulePlan => ({
+    ...{ create: undefined, remove, nextMs },
+    status: { lastScheduleTime, lastSuccessTime, ...status },
+  });
+  const dueMs = dueOf(schedule);
+  if (typeof dueMs === 'string') return idle({ message: dueMs });
+  if (dueMs > nowMs) return idle({ nextScheduleTime: timeOf(dueMs) }, dueMs);
+  const name = `${schedule.metadata.name}-${timeOf(dueMs).replaceAll(/\D/g, '')}`;
+  const running = backups.find((one) => !isFinished(one) && one.metadata.name !== name);
+  if (running !== undefined) {
+    return idle({ message: `Backup ${running.metadata.name} has not finished.` });
+  }
+  return { ...idle({ lastScheduleTime: timeOf(nowMs) }, nowMs), create: name };
+}
+
+/** Or why no run is due. */
+function dueOf({ metadata, spec, status }: ScheduledBackup): number | string {
+  if (spec.suspend) return 'Suspended.';
+  const since = new Date(status?.lastScheduleTime ?? metadata.creationTimestamp ?? 0);
+  try {
+    const next = new Cron(spec.schedule, { timezone: spec.timeZone }).nextRun(since);
+    if (next === null) return 'spec.schedule never matches.';
+    return (spec.immediate && status?.lastScheduleTime === undefined ? since : next).getTime();
+  } catch (error) {
+    return `spec.schedule or spec.timeZone is invalid: ${(error as Error).message}`;
+  }
+}

@@ -1,0 +1,175 @@
+/**
+ * `bootstrap.mode: Restore`. Every instance downloads its replica set's data while it is still blank. The first config
+ * is committed only when all have it, so a cluster never starts with a part of a backup.
+ */
+import {
+  type BackupLocation,
+  RESTORED_SECTION,
+  type RestoredSet,
+  type RestorePlan,
+  type RestoreProgress,
+  restoredSetName,
+} from '@tonearm/runtime/contract';
+import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
+import type { Edit } from '../config-draft.ts';
+import { storesBuckets } from '../roles.ts';
+import { seatsOf } from '../seats.ts';
+import type { ClusterSnapshot, RestoreFacts } from '../snapshot.ts';
+import { type Action, act, type Reason, type Verdict, wait } from '../verdict.ts';
+import { wantedGroups } from '../wanted-groups.ts';
+import { isLeaving, memberSets } from '../wanted-sets.ts';
+
+interface Download {
+  readonly name: string;
+  readonly address: string;
+  readonly set: RestoredSet;
+  /** Undefined if it has not begun. */
+  readonly progress: RestoreProgress | undefined;
+}
+
+const POLL_MS = 250;
+
+export function restoreData(snapshot: ClusterSnapshot): readonly Verdict[] {
+  const { cluster, config, restore } = snapshot;
+  if (config !== undefined || cluster.spec.bootstrap.mode !== 'Restore') return [];
+  if (restore === undefined) return waitFor('The backup is being looked up.');
+  if (restore.kind === 'failed') return fail('RestoreFailed', restore.message);
+  const { plan, source } = restore;
+  const pairs = pairSets(snapshot, plan);
+  const mismatch = checkGroups(snapshot, plan) ?? checkPairs(snapshot, plan, pairs);
+  if (mismatch !== undefined) return fail('RestoreMismatch', mismatch);
+  const downloads = downloadsOf(snapshot, restore, pairs);
+  const failed = downloads.find(({ progress }) => progress?.state === 'failed');
+  if (failed !== undefined && !restore.mayRetry) {
+    return fail('RestoreFailed', `${failed.name}: ${failed.progress?.error ?? ''}`);
+  }
+  const message = `Backup ${plan.backup} of ${plan.cluster} is restored to ${plan.time}`;
+  if (downloads.every(({ progress }) => progress?.state === 'complete')) {
+    return [{ kind: 'edit', edit: firstConfig(plan), reason: 'Restoring', message: `${message}.` }];
+  }
+  return continueDownloads(
+    downloads,
+    { id: plan.id, source },
+    `${message}: ${percentOf(downloads)}%.`,
+  );
+}
+
+function continueDownloads(
+  downloads: readonly Download[],
+  request: { readonly id: string; readonly source: BackupLocation },
+  message: string,
+): readonly Verdict[] {
+  const actions = downloads
+    .filter(({ progress }) => progress === undefined || progress.state === 'failed')
+    .map(
+      ({ address, set }): Action => ({ kind: 'restore', address, request: { ...request, set } }),
+    );
+  return [...(actions.length > 0 ? [act(actions, 'Restoring', message)] : []), ...waitFor(message)];
+}
+
+/** By name. The remaining storages of a group are interchangeable, and are paired in order. */
+function pairSets(
+  snapshot: ClusterSnapshot,
+  plan: RestorePlan,
+): ReadonlyMap<RestoredSet, ReplicaSet> {
+  const free = new Set(
+    memberSets(snapshot).filter((one) => one.spec.replicas > 0 && !isLeaving(snapshot, one)),
+  );
+  const pairs = new Map<RestoredSet, ReplicaSet>();
+  const pair = (set: RestoredSet, isWanted: (name: string) => boolean): void => {
+    const found = [...free].find(
+      ({ metadata, spec }) =>
+        isWanted(metadata.name) &&
+        storesBuckets(spec.roles, snapshot.roles ?? []) === set.isStorage &&
+        (!set.isStorage || spec.vshardGroup === set.group),
+    );
+    if (found === undefined || pairs.has(set)) return;
+    pairs.set(set, found);
+    free.delete(found);
+  };
+  const { name: cluster } = snapshot.cluster.metadata;
+  for (const set of plan.sets) {
+    pair(set, (name) => name === restoredSetName(set.name, plan.cluster, cluster));
+  }
+  for (const set of plan.sets) pair(set, () => set.isStorage);
+  return pairs;
+}
+
+function checkGroups({ cluster }: ClusterSnapshot, plan: RestorePlan): string | undefined {
+  for (const [name, { bootstrapped, bucket_count: count }] of Object.entries(plan.groups)) {
+    const wanted = wantedGroups(cluster).find((group) => group.name === name);
+    if (!bootstrapped || wanted?.bucketCount === count) continue;
+    const field = name === 'default' ? 'spec.bucketCount' : `${name} in spec.vshardGroups`;
+    return `Group ${name} of the backup has ${count} buckets: create the Cluster again with that count for ${field}.`;
+  }
+  return undefined;
+}
+
+function checkPairs(
+  { cluster }: ClusterSnapshot,
+  plan: RestorePlan,
+  pairs: ReadonlyMap<RestoredSet, ReplicaSet>,
+): string | undefined {
+  const left = plan.sets.find((set) => !pairs.has(set));
+  if (left === undefined) return undefined;
+  if (!left.isStorage) {
+    const name = restoredSetName(left.name, plan.cluster, cluster.metadata.name);
+    return `The backup has data of ${left.name}, which stores no buckets: add the replica set ${name}.`;
+  }
+  const needed = plan.sets.filter(({ isStorage, group }) => isStorage && group === left.group);
+  return `The backup has ${needed.length} storage replica sets in group ${left.group}, and this cluster has fewer: raise count in spec.replicaSets. It can be lowered after the restore.`;
+}
+
+function downloadsOf(
+  snapshot: ClusterSnapshot,
+  restore: Extract<RestoreFacts, { kind: 'planned' }>,
+  pairs: ReadonlyMap<RestoredSet, ReplicaSet>,
+): readonly Download[] {
+  return [...pairs].flatMap(([set, replicaSet]) =>
+    seatsOf(snapshot, replicaSet)
+      .filter(({ wanted }) => wanted)
+      .map(({ name, instance, status }) => ({
+        name,
+        address: instance?.address ?? '',
+        set,
+        progress: restore.progress.find(
+          ({ id, instanceUuid }) => id === restore.plan.id && instanceUuid === status?.uuid,
+        ),
+      })),
+  );
+}
+
+/** In steps of five, because each is a write to the Kubernetes API. */
+function percentOf(downloads: readonly Download[]): number {
+  const done = downloads.reduce((sum, { progress }) => sum + (progress?.objects ?? 0), 0);
+  const total = downloads.reduce((sum, { set }) => sum + set.snapshot.length + set.wal.length, 0);
+  return 5 * Math.floor((20 * done) / Math.max(total, 1));
+}
+
+/** No replica set is assigned buckets, so none can create an empty one. Routers find the owners by asking. */
+function firstConfig({ id, backup, time, clusterUuid, sections, groups }: RestorePlan): Edit {
+  const restored = Object.entries(groups)
+    .filter(([, { bootstrapped }]) => bootstrapped)
+    .map(([name, group]) => {
+      const assignment = [{ replicaset_uuid: 'expelled', first: 1, last: group.bucket_count }];
+      return [name, { ...group, assignment }] as const;
+    });
+  const origin = { [RESTORED_SECTION]: { id, backup, time, cluster_uuid: clusterUuid } };
+  return (draft) => ({
+    kind: 'edited',
+    draft: {
+      ...draft,
+      groups: { ...draft.groups, ...Object.fromEntries(restored) },
+      others: { ...draft.others, ...sections, ...origin },
+    },
+  });
+}
+
+function waitFor(message: string): readonly Verdict[] {
+  const why: Reason = { reason: 'Restoring', message };
+  return [wait(why.reason, message, POLL_MS), { kind: 'stop', refused: false, ...why }];
+}
+
+function fail(reason: string, message: string): readonly Verdict[] {
+  return [{ kind: 'stop', refused: true, reason, message }];
+}

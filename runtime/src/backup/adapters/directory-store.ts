@@ -1,0 +1,81 @@
+/** Objects as files, in a directory that several machines may share. */
+import { randomUUID } from 'node:crypto';
+import { mkdir, open, readdir, readFile, rename, rm, rmdir } from 'node:fs/promises';
+import path from 'node:path';
+import { backupFailed, messageOf } from '../core/failure.ts';
+import type { ObjectStore } from '../object-store.ts';
+
+export class DirectoryStore implements ObjectStore {
+  readonly name: string;
+
+  constructor(root: string) {
+    this.name = path.resolve(root);
+  }
+
+  put(key: string, bytes: Uint8Array): Promise<void> {
+    return this.#try('written', key, async (file) => {
+      const folder = path.dirname(file);
+      // Rows and password hashes are for the owner and the pods' fsGroup only.
+      const created = await mkdir(folder, { recursive: true, mode: 0o770 });
+      const temporary = `${file}.${randomUUID()}.tmp`;
+      try {
+        await using handle = await open(temporary, 'wx', 0o660);
+        await handle.writeFile(bytes);
+        await handle.sync();
+        await rename(temporary, file);
+      } catch (error) {
+        await rm(temporary, { force: true });
+        throw error;
+      }
+      const top = created === undefined ? folder : path.dirname(created);
+      for (let at = folder; ; at = path.dirname(at)) {
+        await using handle = await open(at, 'r');
+        await handle.sync();
+        if (at === top) break;
+      }
+    });
+  }
+
+  get(key: string): Promise<Uint8Array | undefined> {
+    return this.#try('read', key, (file) => readFile(file).catch(ignoreMissing));
+  }
+
+  list(prefix: string): Promise<readonly string[]> {
+    return this.#try('listed', prefix, async (folder) => (await walk(folder, prefix)).sort());
+  }
+
+  remove(key: string): Promise<void> {
+    return this.#try('deleted', key, async (file) => {
+      await rm(file, { force: true });
+      // The folders of a backup go with their last file. The two levels above them stay, for concurrent writers.
+      const parts = key.split('/');
+      for (let depth = parts.length - 1; depth > 2 && parts[0] === 'data'; depth--) {
+        await rmdir(path.join(this.name, ...parts.slice(0, depth))).catch(() => undefined);
+      }
+    });
+  }
+
+  async #try<T>(done: string, key: string, work: (file: string) => Promise<T>): Promise<T> {
+    const file = path.join(this.name, key);
+    try {
+      if (key.split('/').includes('..')) throw new Error('it is outside of the directory');
+      return await work(file);
+    } catch (error) {
+      throw backupFailed(`${file} cannot be ${done}: ${messageOf(error)}`, error);
+    }
+  }
+}
+
+async function walk(folder: string, prefix: string): Promise<string[]> {
+  const entries = (await readdir(folder, { withFileTypes: true }).catch(ignoreMissing)) ?? [];
+  const found: string[][] = [];
+  for (const entry of entries) {
+    const key = `${prefix}${entry.name}`;
+    found.push(entry.isDirectory() ? await walk(path.join(folder, entry.name), `${key}/`) : [key]);
+  }
+  return found.flat();
+}
+
+function ignoreMissing(error: NodeJS.ErrnoException): undefined {
+  if (error.code !== 'ENOENT') throw error;
+}

@@ -1,0 +1,104 @@
+/** The objects in one destination: compressed and checksummed when written, verified when read. */
+import { z } from 'zod';
+import type { BackupLocation } from '../contract/backup.ts';
+import type { Batch } from '../storage/wal/core/log-format.ts';
+import { backupDamaged } from './core/failure.ts';
+import {
+  decodeBody,
+  decodeEnvelope,
+  encodeBody,
+  encodeEnvelope,
+  FORMAT_VERSION,
+} from './core/object-format.ts';
+import type { Codec, ObjectStore, Stores } from './object-store.ts';
+
+export interface ArchivedObject<T> {
+  readonly header: T;
+  readonly frames: readonly Batch[];
+}
+
+const keyedSchema = z.object({ key: z.string() });
+
+export class Archive {
+  readonly #store: ObjectStore;
+  readonly #codec: Codec;
+  readonly #signal: AbortSignal | undefined;
+
+  /** The signal ends every request. */
+  static async open(
+    stores: Stores,
+    location: BackupLocation,
+    signal?: AbortSignal,
+  ): Promise<Archive> {
+    return new Archive(await stores.open(location), stores.codec, signal);
+  }
+
+  constructor(store: ObjectStore, codec: Codec, signal?: AbortSignal) {
+    this.#store = store;
+    this.#codec = codec;
+    this.#signal = signal;
+  }
+
+  get name(): string {
+    return this.#store.name;
+  }
+
+  nameOf(key: string): string {
+    return `${this.name}/${key}`;
+  }
+
+  /** Returns the stored size. The header includes the key, so an object under another name is detected. */
+  async write(key: string, header: object, frames: readonly Batch[] = []): Promise<number> {
+    this.#signal?.throwIfAborted();
+    const body = encodeBody({ header: { key, ...header }, frames });
+    const compressed = await this.#codec.compress(body);
+    const bytes = encodeEnvelope(await this.#codec.sha256(compressed), compressed);
+    await this.#store.put(key, bytes, this.#signal);
+    return bytes.length;
+  }
+
+  async read<T>(key: string, schema: z.ZodType<T>): Promise<ArchivedObject<T>> {
+    const found = await this.find(key, schema);
+    if (found === undefined) throw backupDamaged(`${this.nameOf(key)} is missing.`);
+    return found;
+  }
+
+  async find<T>(key: string, schema: z.ZodType<T>): Promise<ArchivedObject<T> | undefined> {
+    this.#signal?.throwIfAborted();
+    const bytes = await this.#store.get(key, this.#signal);
+    if (bytes === undefined) return undefined;
+    const corrupt = (why: string): Error =>
+      backupDamaged(`${this.nameOf(key)} is corrupt: ${why}.`);
+    const envelope = decodeEnvelope(bytes);
+    if (envelope === undefined) throw corrupt('it does not start like a backup object');
+    const { version, digest, compressed } = envelope;
+    if (version !== FORMAT_VERSION) {
+      throw backupDamaged(
+        `${this.nameOf(key)} has format version ${version}, and this release reads version ${FORMAT_VERSION}.`,
+      );
+    }
+    const actual = await this.#codec.sha256(compressed);
+    if (actual.some((byte, at) => byte !== digest[at])) throw corrupt('its checksum is wrong');
+    const { header, frames } = decodeBody(await this.#codec.decompress(compressed));
+    if (keyedSchema.safeParse(header).data?.key !== key) {
+      throw corrupt('it was written under another name');
+    }
+    const parsed = schema.safeParse(header);
+    if (!parsed.success) throw corrupt('its header is invalid');
+    return { header: parsed.data, frames };
+  }
+
+  list(prefix: string): Promise<readonly string[]> {
+    return this.#store.list(prefix, this.#signal);
+  }
+
+  async remove(keys: readonly string[]): Promise<void> {
+    const left = [...keys];
+    const work = async (): Promise<void> => {
+      for (let key = left.pop(); key !== undefined; key = left.pop()) {
+        await this.#store.remove(key, this.#signal);
+      }
+    };
+    await Promise.all(Array.from({ length: 8 }, work));
+  }
+}

@@ -1,0 +1,221 @@
+/**
+ * Coordinates one backup, from any instance.
+ *
+ * 1. One instance of every replica set uploads a snapshot, a follower if it can. If it fails, another one takes over.
+ * 2. When all have, the leaders name their current positions: the cut.
+ * 3. The same instances upload their WAL up to the cut.
+ * 4. The coordinator checks that it sees every object and that every bucket has an owner, and writes the manifest.
+ *
+ * Buckets keep moving throughout: `core/settle-buckets.ts` decides who owns each.
+ */
+import { enabledServers, topologyOf } from '../config/core/read-sections.ts';
+import type { BackupJob, BackupLocation } from '../contract/backup.ts';
+import type { ClusterConfig, Server } from '../contract/cluster-config.ts';
+import type { Position } from '../contract/instance-status.ts';
+import type { Clock } from '../foundation/clock.ts';
+import type { Logger } from '../foundation/logger.ts';
+import type { Random } from '../foundation/random.ts';
+import type { Peers } from '../net/peers.ts';
+import type { Archive } from './archive.ts';
+import { backupFailed, messageOf } from './core/failure.ts';
+import { keys, type Manifest, objectsOf, type SavedConfig } from './core/layout.ts';
+import { saveConfig } from './core/saved-config.ts';
+import { planBackup } from './restore/plan-restore.ts';
+import { type CopyRequest, type CopyState, copyStateSchema, cutSchema } from './set-copier.ts';
+
+export interface Coordinator {
+  readonly clusterName: string;
+  readonly clusterUuid: string;
+  readonly runtimeVersion: string;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  /** Takes HTTP addresses. */
+  readonly peers: Peers;
+  readonly config: () => ClusterConfig;
+  readonly leaderOf: (replicaSetUuid: string) => string | undefined;
+  readonly storesBuckets: (roles: readonly string[]) => boolean;
+}
+
+export interface RunOptions {
+  /** Its progress is kept up to date. */
+  readonly job: BackupJob;
+  readonly archive: Archive;
+  readonly location: BackupLocation;
+  readonly signal: AbortSignal;
+}
+
+interface SetCopy {
+  readonly server: Server;
+  readonly attempt: string;
+  state?: CopyState;
+  end?: Position;
+}
+
+type SavedSet = SavedConfig['sets'][number];
+
+const POLL_MS = 100;
+const CALL_MS = 10_000;
+const RETRY_MS = 1000;
+/** Rounds in which one replica set may fail. Enough to outlast a failover or a restart. */
+const FAILURES_MAX = 30;
+
+export class BackupRun {
+  readonly #cluster: Coordinator;
+  readonly #options: RunOptions;
+  readonly #copies = new Map<string, SetCopy>();
+  /** By replica set: how often an instance failed to copy it, and how often anything failed. */
+  readonly #turns = new Map<string, number>();
+  readonly #failures = new Map<string, number>();
+  readonly #empty = new Set<string>();
+
+  constructor(cluster: Coordinator, options: RunOptions) {
+    this.#cluster = cluster;
+    this.#options = options;
+  }
+
+  async run(): Promise<Manifest> {
+    const { clock, clusterUuid, clusterName: cluster, runtimeVersion } = this.#cluster;
+    const { job, archive } = this.#options;
+    const startedMs = clock.wallMs();
+    const prefix = keys.data(clusterUuid, job.id);
+    // Fails at once if the destination is not writable, and lists the backup as incomplete from now on.
+    await archive.write(`${prefix}config`, this.#config());
+    let cut: { config: SavedConfig; finishedMs: number } | undefined;
+    while (cut === undefined) cut = await this.#round();
+    await archive.write(`${prefix}config`, cut.config);
+    const manifest: Manifest = {
+      ...{ id: job.id, cluster, clusterUuid, runtimeVersion, startedMs },
+      finishedMs: cut.finishedMs,
+      config: `${prefix}config`,
+      configVersion: cut.config.version,
+      parts: cut.config.sets.flatMap(({ uuid }) => this.#copies.get(uuid)?.state?.part ?? []),
+    };
+    const listed = new Set(await archive.list(prefix));
+    const missing = objectsOf(manifest).find((key) => !listed.has(key));
+    if (missing !== undefined) {
+      throw backupFailed(
+        `${archive.nameOf(missing)} was written by another instance and is not visible here: all instances must share the destination.`,
+      );
+    }
+    await planBackup(archive, manifest);
+    await archive.write(keys.manifest(clusterUuid, job.id), manifest);
+    return manifest;
+  }
+
+  /** Undefined if something failed, or the replica sets changed: copies that are done are reused. */
+  async #round(): Promise<{ config: SavedConfig; finishedMs: number } | undefined> {
+    const { clock } = this.#cluster;
+    while (!(await this.#copyAll())) await clock.sleep(POLL_MS, this.#options.signal);
+    const config = this.#config();
+    const sets = config.sets.filter(({ uuid }) => !this.#empty.has(uuid));
+    if (sets.some(({ uuid }) => this.#copies.get(uuid)?.state?.state !== 'copied'))
+      return undefined;
+    const ends = await Promise.all(sets.map((set) => this.#try(set, () => this.#cut(set))));
+    const finishedMs = clock.wallMs();
+    if (ends.includes(undefined)) return undefined;
+    for (const [index, { uuid }] of sets.entries()) {
+      Object.assign(this.#copies.get(uuid) ?? {}, { end: ends[index]?.end });
+    }
+    for (;;) {
+      const states = await Promise.all(sets.map((set) => this.#poll(set)));
+      if (states.every((state) => state === 'complete')) return { config, finishedMs };
+      if (states.includes(undefined)) break;
+      await clock.sleep(POLL_MS, this.#options.signal);
+    }
+    // The cut is void, and each copy has used it up.
+    this.#copies.clear();
+    return undefined;
+  }
+
+  async #copyAll(): Promise<boolean> {
+    const done = await Promise.all(
+      this.#config().sets.map(async (set) => {
+        if (!set.isStorage && !this.#copies.has(set.uuid) && (await this.#isEmpty(set)))
+          return true;
+        return (await this.#poll(set)) === 'copied';
+      }),
+    );
+    const states = [...this.#copies.values()].flatMap(({ state }) => state ?? []);
+    const { job } = this.#options;
+    job.copiedBytes = states.reduce((sum, { copiedBytes }) => sum + copiedBytes, 0);
+    job.totalBytes = states.reduce((sum, { totalBytes }) => sum + totalBytes, 0);
+    return done.every(Boolean);
+  }
+
+  async #isEmpty(set: SavedSet): Promise<boolean> {
+    if (this.#empty.has(set.uuid)) return true;
+    const cut = await this.#try(set, () => this.#cut(set));
+    if (cut?.hasData !== false) return false;
+    this.#empty.add(set.uuid);
+    return true;
+  }
+
+  async #poll(set: SavedSet): Promise<CopyState['state'] | undefined> {
+    const { job, location } = this.#options;
+    const state = await this.#try(set, async () => {
+      const copy = this.#copies.get(set.uuid) ?? this.#choose(set);
+      const { server, attempt, end } = copy;
+      const mayStart = copy.state === undefined;
+      const request: CopyRequest = { id: job.id, attempt, location, mayStart, ...(end && { end }) };
+      copy.state = copyStateSchema.parse(await this.#call(server, 'backup.copy', request));
+      return copy.state.state;
+    });
+    if (state === undefined) this.#copies.delete(set.uuid);
+    return state;
+  }
+
+  /** Followers first, and the next instance after each failure. */
+  #choose({ uuid }: SavedSet): SetCopy {
+    const { config, leaderOf, random } = this.#cluster;
+    const leader = leaderOf(uuid);
+    const members = enabledServers(topologyOf(config()))
+      .filter(([, server]) => server.replicaset_uuid === uuid)
+      .toSorted(([a], [b]) => Number(a === leader) - Number(b === leader));
+    const turn = this.#turns.get(uuid) ?? 0;
+    this.#turns.set(uuid, turn + 1);
+    const server = members[turn % members.length]?.[1];
+    if (server === undefined) throw backupFailed('It has no enabled instance.');
+    const copy = { server, attempt: random.uuid() };
+    this.#copies.set(uuid, copy);
+    return copy;
+  }
+
+  async #cut({ uuid }: SavedSet): Promise<{ end: Position; hasData: boolean }> {
+    const { config, leaderOf } = this.#cluster;
+    const leader = topologyOf(config()).servers[leaderOf(uuid) ?? ''];
+    if (typeof leader !== 'object') throw backupFailed('It has no leader.');
+    return cutSchema.parse(await this.#call(leader, 'backup.cut', {}));
+  }
+
+  async #call(
+    { alias, http_uri: address }: Server,
+    method: string,
+    body: object,
+  ): Promise<unknown> {
+    const options = { timeoutMs: CALL_MS, signal: this.#options.signal };
+    return this.#cluster.peers.call(address, method, body, options).catch((error: unknown) => {
+      throw backupFailed(`${alias}: ${messageOf(error)}`, error);
+    });
+  }
+
+  /** Undefined after a failure that is worth another try. */
+  async #try<T>({ uuid, name }: SavedSet, work: () => Promise<T>): Promise<T | undefined> {
+    const { clock, logger } = this.#cluster;
+    try {
+      return await work();
+    } catch (error) {
+      const failures = (this.#failures.get(uuid) ?? 0) + 1;
+      this.#failures.set(uuid, failures);
+      const message = `Replica set ${name} could not be backed up. ${messageOf(error)}`;
+      if (failures >= FAILURES_MAX) throw backupFailed(message, error);
+      logger.warn({ backup: this.#options.job.id, reason: message }, 'a backup step is retried');
+      await clock.sleep(RETRY_MS, this.#options.signal);
+      return undefined;
+    }
+  }
+
+  #config(): SavedConfig {
+    return saveConfig(this.#cluster.config(), this.#cluster.storesBuckets);
+  }
+}

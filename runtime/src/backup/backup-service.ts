@@ -1,0 +1,205 @@
+/** The admin operations for backups: start one, follow it, list them. Retention runs after each. */
+import { z } from 'zod';
+import { enabledParticipants, topologyOf } from '../config/core/read-sections.ts';
+import {
+  type BackupJob,
+  type BackupLocation,
+  type BackupOverview,
+  type BackupRequest,
+  type BackupRetention,
+  backupIdOf,
+  backupJobSchema,
+  destinationSchema,
+} from '../contract/backup.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import type { TaskRegistry } from '../foundation/task-registry.ts';
+import type { InternalHandler, InternalHandlers } from '../net/peers.ts';
+import type { Disk } from '../storage/disk.ts';
+import { Archive } from './archive.ts';
+import { BackupRun, type Coordinator } from './backup-run.ts';
+import { findBackups, overviewOf } from './catalog.ts';
+import { messageOf } from './core/failure.ts';
+import { isoTime, keys, type Manifest, manifestSchema, totalOf } from './core/layout.ts';
+import { planRetention } from './core/retention.ts';
+import { configuredBackup } from './core/saved-config.ts';
+import type { Stores } from './object-store.ts';
+
+export interface BackupServiceOptions extends Coordinator {
+  readonly disk: Disk;
+  readonly stores: Stores;
+  readonly tasks: TaskRegistry;
+  readonly allInstancesCanBackUp: () => boolean;
+}
+
+/** The destination of the last backup, which is listed if the config names none. */
+const LAST_DESTINATION = 'backup-destination.json';
+const JOBS_KEPT = 32;
+const PEER_MS = 2000;
+const jobsSchema = z.array(backupJobSchema);
+
+export class BackupService {
+  readonly #options: BackupServiceOptions;
+  readonly #jobs = new Map<string, BackupJob>();
+
+  constructor(options: BackupServiceOptions) {
+    this.#options = options;
+  }
+
+  handlers(): InternalHandlers {
+    return new Map<string, InternalHandler>([
+      ['backup.jobs', async () => [...this.#jobs.values()]],
+      [
+        'backup.destination',
+        async (body) => {
+          const json = JSON.stringify(destinationSchema.parse(body));
+          await this.#options.disk.writeAtomic(LAST_DESTINATION, new TextEncoder().encode(json));
+          return {};
+        },
+      ],
+    ]);
+  }
+
+  async start(request: BackupRequest): Promise<BackupJob> {
+    const { clock, random, tasks, allInstancesCanBackUp } = this.#options;
+    const { location, retention } = this.#resolve(request);
+    if (!allInstancesCanBackUp()) {
+      throw new ClusterError('STATE_FORBIDS', {
+        message:
+          'A backup needs every enabled instance to run a release that supports it. Finish the upgrade, or disable instances that have been down since this one started.',
+      });
+    }
+    const id = request.id ?? backupIdOf(clock.wallMs(), random.uuid());
+    const earlier = request.id === undefined ? undefined : await this.#find(id, location);
+    const known = this.#jobs.get(id) ?? earlier;
+    if (known !== undefined) return known;
+    const progress = { copiedBytes: 0, totalBytes: 0, bytes: 0, rows: 0 };
+    const job: BackupJob = { id, state: 'running', ...progress, finishedAt: null, error: null };
+    const ended = [...this.#jobs.values()].filter(({ state }) => state !== 'running');
+    for (const old of ended.slice(0, -JOBS_KEPT)) this.#jobs.delete(old.id);
+    this.#jobs.set(id, job);
+    tasks.run('backup', (signal) => this.#run(job, { location, retention }, signal));
+    return job;
+  }
+
+  async job(id: string): Promise<BackupJob> {
+    const job = await this.#find(id, await this.#listedLocation());
+    if (job !== undefined) return job;
+    throw new ClusterError('NOT_FOUND', {
+      message: `Backup ${id} is neither running nor complete. The instance that ran it may have stopped.`,
+    });
+  }
+
+  async overview(): Promise<BackupOverview> {
+    const { stores, clusterUuid, tasks } = this.#options;
+    const location = await this.#listedLocation();
+    if (location === undefined)
+      return { destination: null, backups: [], recoverable: [], gaps: [] };
+    const jobs = await this.#allJobs();
+    const archive = await Archive.open(stores, location, tasks.signal);
+    const overview = await overviewOf(archive, clusterUuid);
+    for (const backup of overview.backups.filter(({ state }) => state === 'incomplete')) {
+      const job = jobs.find(({ id }) => id === backup.id);
+      if (job?.state === 'running') backup.state = 'running';
+      backup.error = job?.error ?? null;
+    }
+    return overview;
+  }
+
+  /** The configured credentials are never sent to another destination. */
+  #resolve({ destination, credentials, retention }: BackupRequest): Target {
+    if (destination !== undefined) return { location: { destination, credentials }, retention };
+    const configured = configuredBackup(this.#options.config().sections);
+    if (configured !== undefined) {
+      return { location: configured.location, retention: retention ?? configured.retention };
+    }
+    throw new ClusterError('REQUEST_INVALID', {
+      field: 'destination',
+      message: 'The cluster has no backup destination: name one, or set spec.backup.',
+    });
+  }
+
+  async #run(job: BackupJob, { location, retention }: Target, signal: AbortSignal): Promise<void> {
+    const { stores, logger } = this.#options;
+    try {
+      const archive = await Archive.open(stores, location, signal);
+      const manifest = await new BackupRun(this.#options, { job, archive, location, signal }).run();
+      // Credentials are not stored, so a destination that needs them could not be listed.
+      if (location.credentials === undefined)
+        await this.#askAll('backup.destination', location.destination);
+      await this.#retain(archive, retention).catch((error: unknown) =>
+        logger.error({ error }, 'old backups could not be deleted'),
+      );
+      Object.assign(job, completed(manifest));
+      logger.info({ backup: job.id, bytes: job.bytes }, 'a backup is complete');
+    } catch (error) {
+      Object.assign(job, { state: 'failed', error: messageOf(error) });
+      logger.error({ backup: job.id, error }, 'a backup failed');
+    }
+  }
+
+  async #retain(archive: Archive, retention: BackupRetention | undefined): Promise<void> {
+    if (retention === undefined) return;
+    const { clusterUuid, clock } = this.#options;
+    const found = await findBackups(archive, clusterUuid);
+    const running = (await this.#allJobs()).filter(({ state }) => state === 'running');
+    const data = await archive.list(keys.allData(clusterUuid));
+    const { manifests, others } = planRetention(retention, {
+      nowMs: clock.wallMs(),
+      manifests: found.flatMap(({ manifest }) => manifest ?? []),
+      unreadable: found.filter(({ damage }) => damage !== undefined).map(({ id }) => id),
+      data: data.filter((key) => !running.some(({ id }) => key.includes(`/${id}/`))),
+      wal: await archive.list(keys.allWal(clusterUuid)),
+      configs: await archive.list(keys.configs(clusterUuid)),
+    });
+    await archive.remove(manifests);
+    await archive.remove(others);
+  }
+
+  async #find(id: string, location: BackupLocation | undefined): Promise<BackupJob | undefined> {
+    const { stores, clusterUuid, tasks } = this.#options;
+    const job = this.#jobs.get(id) ?? (await this.#allJobs()).find((one) => one.id === id);
+    if (job !== undefined || location === undefined) return job;
+    const archive = await Archive.open(stores, location, tasks.signal);
+    const found = await archive.find(keys.manifest(clusterUuid, id), manifestSchema);
+    return found && { id, copiedBytes: 0, totalBytes: 0, ...completed(found.header) };
+  }
+
+  async #listedLocation(): Promise<BackupLocation | undefined> {
+    const { config, disk } = this.#options;
+    const configured = configuredBackup(config().sections);
+    if (configured !== undefined) return configured.location;
+    const last = await disk.read(LAST_DESTINATION);
+    if (last === undefined) return undefined;
+    return { destination: destinationSchema.parse(JSON.parse(new TextDecoder().decode(last))) };
+  }
+
+  async #allJobs(): Promise<readonly BackupJob[]> {
+    const answers = await this.#askAll('backup.jobs', {});
+    return answers.flatMap((answer) => jobsSchema.safeParse(answer).data ?? []);
+  }
+
+  /** Including this instance. Undefined for one that does not respond. */
+  #askAll(method: string, body: object): Promise<readonly unknown[]> {
+    const { config, peers } = this.#options;
+    return Promise.all(
+      enabledParticipants(topologyOf(config())).map(({ httpUri }) =>
+        peers.call(httpUri, method, body, { timeoutMs: PEER_MS }).catch(() => undefined),
+      ),
+    );
+  }
+}
+
+interface Target {
+  readonly location: BackupLocation;
+  readonly retention: BackupRetention | undefined;
+}
+
+function completed(manifest: Manifest): Omit<BackupJob, 'id' | 'copiedBytes' | 'totalBytes'> {
+  return {
+    state: 'complete',
+    bytes: totalOf(manifest, 'bytes'),
+    rows: totalOf(manifest, 'rows'),
+    finishedAt: isoTime(manifest.finishedMs),
+    error: null,
+  };
+}

@@ -1,0 +1,19 @@
+import { ClusterError } from '../../foundation/errors.ts';
+
+export function backupFailed(message: string, cause?: unknown): ClusterError {
+  return new ClusterError('BACKUP_FAILED', { message, cause });
+}
+
+/** An object is missing or corrupt: a retry does not help. */
+export function backupDamaged(message: string): ClusterError {
+  return new ClusterError('BACKUP_DAMAGED', { message });
+}
+
+export function isDamage(error: unknown): error is ClusterError {
+  return error instanceof ClusterError && error.code === 'BACKUP_DAMAGED';
+}
+
+export function messageOf(error: unknown): string {
+  if (error instanceof AggregateError) return messageOf(error.errors[0]);
+  return error instanceof Error ? error.message : String(error);
+}

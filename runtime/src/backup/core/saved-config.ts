@@ -1,0 +1,86 @@
+/** What a backup keeps of the cluster config, and what the config says about backups. */
+import { topologyOf, vshardGroupsOf } from '../../config/core/read-sections.ts';
+import { mapMembers, membersOf, secretNames } from '../../config/core/secret-sections.ts';
+import {
+  BACKUP_CREDENTIALS_SECTION,
+  BACKUP_SECTION,
+  type BackupLocation,
+  type BackupSettings,
+  backupCredentialsSchema,
+  backupSettingsSchema,
+  RESTORED_SECTION,
+} from '../../contract/backup.ts';
+import { brokenRule } from '../../contract/broken-rule.ts';
+import {
+  type ClusterConfig,
+  ORIGINS_SECTION,
+  type Sections,
+  SOURCES_SECTION,
+  type VshardGroup,
+} from '../../contract/cluster-config.ts';
+import type { Refusal } from '../../contract/two-phase.ts';
+import type { SavedConfig } from './layout.ts';
+
+/** A restored cluster has its own identity, addresses, state provider and archive. */
+const NOT_SAVED = [
+  'topology',
+  'vshard_groups',
+  ORIGINS_SECTION,
+  BACKUP_SECTION,
+  BACKUP_CREDENTIALS_SECTION,
+  RESTORED_SECTION,
+];
+
+/** Sections from Kubernetes Secrets are left out. */
+export function saveConfig(
+  config: ClusterConfig,
+  storesBuckets: (roles: readonly string[]) => boolean,
+): SavedConfig {
+  const left = new Set([...NOT_SAVED, ...secretNames(config.sections)]);
+  const without = (sections: Sections[string] | undefined): Sections =>
+    Object.fromEntries([...membersOf(sections)].filter(([name]) => !left.has(name)));
+  const sections = mapMembers(without(config.sections), (value, name) =>
+    name === SOURCES_SECTION ? without(value) : value,
+  ) as Sections;
+  const groups = Object.entries(vshardGroupsOf(config)).map(
+    ([name, { remade: _remade, ...group }]) =>
+      [name, { ...group, assignment: [] }] as [string, VshardGroup],
+  );
+  const sets = Object.entries(topologyOf(config).replicasets).map(([uuid, set]) => ({
+    uuid,
+    name: set.alias,
+    group: set.vshard_group,
+    isStorage: storesBuckets(set.roles),
+  }));
+  const { version } = config.meta;
+  return { version, sections, groups: Object.fromEntries(groups), sets };
+}
+
+export interface Configured extends BackupSettings {
+  readonly location: BackupLocation;
+}
+
+export function configuredBackup(sections: Sections | undefined): Configured | undefined {
+  if (sections?.[BACKUP_SECTION] === undefined) return undefined;
+  const settings = backupSettingsSchema.safeParse(sections[BACKUP_SECTION]).data;
+  const credentials = backupCredentialsSchema.safeParse(sections[BACKUP_CREDENTIALS_SECTION]).data;
+  const location = settings && {
+    destination: settings.destination,
+    ...(credentials && { credentials }),
+  };
+  return settings && location && { ...settings, location };
+}
+
+export function validateBackupSections(sections: Sections): Refusal | undefined {
+  const schemas = [
+    [BACKUP_SECTION, backupSettingsSchema],
+    [BACKUP_CREDENTIALS_SECTION, backupCredentialsSchema],
+  ] as const;
+  for (const [name, schema] of schemas) {
+    const issue = schema.optional().safeParse(sections[name]).error?.issues[0];
+    if (issue === undefined) continue;
+    const field = ['sections', name, ...issue.path].join('.');
+    return { code: 'CONFIG_INVALID', field, message: `${field}: ${brokenRule(issue)}` };
+  }
+  return undefined;
+}

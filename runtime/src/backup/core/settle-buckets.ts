@@ -1,0 +1,125 @@
+/**
+ * Gives every bucket one owner, although the WALs of a group's replica sets end at slightly different moments.
+ *
+ * A bucket that moved between those moments may be in several sets: the copy of the highest generation wins. Or it may
+ * be in none, if the source's WAL ends after the transfer and the destination's before. Then the set with the bucket's
+ * newest row is cut before that row, until a copy is whole again. That row was written after the earliest of the
+ * moments, when every bucket had an owner, so no cut moves back beyond that moment.
+ */
+import type { BucketFix } from '../../contract/backup.ts';
+import type { BucketStatus } from '../../contract/sharding.ts';
+import { type BucketState, fromRuns } from './bucket-changes.ts';
+import type { BucketChange, BucketRuns } from './layout.ts';
+
+export interface SetHistory {
+  /** The table at `floor` or earlier; `changes` has all that came after it. */
+  readonly runs: BucketRuns;
+  readonly changes: readonly BucketChange[];
+  /** No cut is below it. */
+  readonly floor: number;
+  readonly until: number;
+}
+
+export interface SettledSet {
+  readonly until: number;
+  readonly buckets: BucketFix[];
+}
+
+export interface Settled {
+  readonly sets: readonly SettledSet[];
+  /** Buckets that some set knows, and none has. */
+  readonly lost: readonly number[];
+}
+
+interface CutRow extends BucketState {
+  /** The cut that takes this row back; undefined if none may. */
+  readonly undo: number | undefined;
+}
+
+interface Copy extends CutRow {
+  readonly set: number;
+}
+
+/** Among copies of one generation, the higher one is the newer. */
+const RANK: Readonly<Record<BucketStatus, number>> = {
+  active: 3,
+  pinned: 3,
+  sending: 3,
+  sent: 2,
+  received: 2,
+  garbage: 1,
+  gone: 1,
+  receiving: 0,
+};
+
+export function settleBuckets(histories: readonly SetHistory[]): Settled {
+  const cuts = histories.map(({ until }) => until);
+  for (;;) {
+    const tables = histories.map((history, set) => tableAt(history, cuts[set] ?? 0));
+    const owners = new Map<number, number>();
+    const lost: number[] = [];
+    let isCutAgain = false;
+    for (const [id, copies] of copiesOf(tables)) {
+      const [newest] = copies.sort(newestFirst);
+      const owner = copies.find((copy) => isCurrent(copy, newest));
+      if (owner !== undefined) owners.set(id, owner.set);
+      else if (newest?.undo === undefined) lost.push(id);
+      else {
+        cuts[newest.set] = Math.min(cuts[newest.set] ?? 0, newest.undo);
+        isCutAgain = true;
+      }
+    }
+    if (isCutAgain) continue;
+    const sets = tables.map((table, set) => ({
+      until: cuts[set] ?? 0,
+      buckets: fixesOf(table, (id) => owners.get(id) === set),
+    }));
+    return { sets, lost: lost.sort((a, b) => a - b) };
+  }
+}
+
+/** An owner's copy was current at its own cut. One in transit is stale once the bucket has moved again. */
+function isCurrent({ status, generation }: Copy, newest: Copy | undefined): boolean {
+  return RANK[status] === 3 || (RANK[status] === 2 && generation === newest?.generation);
+}
+
+function newestFirst(a: Copy, b: Copy): number {
+  const byUndo = Number(b.undo !== undefined) - Number(a.undo !== undefined);
+  return b.generation - a.generation || RANK[b.status] - RANK[a.status] || byUndo;
+}
+
+function tableAt({ runs, changes, floor }: SetHistory, cut: number): Map<number, CutRow> {
+  const table = new Map<number, CutRow>();
+  for (const [id, state] of fromRuns(runs)) table.set(id, { ...state, undo: undefined });
+  for (const [before, last, changed] of changes) {
+    if (last > cut) break;
+    const undo = before >= floor ? before : undefined;
+    for (const [id, state] of fromRuns(changed)) table.set(id, { ...state, undo });
+  }
+  return table;
+}
+
+function copiesOf(tables: readonly ReadonlyMap<number, CutRow>[]): Map<number, Copy[]> {
+  const copies = new Map<number, Copy[]>();
+  for (const [set, table] of tables.entries()) {
+    for (const [id, row] of table) {
+      const known = copies.get(id);
+      if (known === undefined) copies.set(id, [{ ...row, set }]);
+      else known.push({ ...row, set });
+    }
+  }
+  return copies;
+}
+
+function fixesOf(table: ReadonlyMap<number, CutRow>, owns: (id: number) => boolean): BucketFix[] {
+  const fixes: BucketFix[] = [];
+  for (const [id, { status }] of [...table].sort(([a], [b]) => a - b)) {
+    const kept = status === 'pinned' ? 'pinned' : 'active';
+    const dropped = status === 'gone' ? 'none' : 'garbage';
+    const fix = owns(id) ? kept : dropped;
+    const last = fixes.at(-1);
+    if (last?.[1] === id - 1 && last[2] === fix) last[1] = id;
+    else fixes.push([id, id, fix]);
+  }
+  return fixes;
+}

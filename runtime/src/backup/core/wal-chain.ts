@@ -1,0 +1,57 @@
+/** Follows a replica set's archived WAL from a position, across leader changes and overlapping uploads. */
+import type { Position } from '../../contract/instance-status.ts';
+import type { Chunk, Head } from './layout.ts';
+
+export interface SetArchive {
+  /** Sorted by their first row. */
+  readonly chunks: readonly Chunk[];
+  readonly head: Head | undefined;
+}
+
+export interface Chain {
+  readonly chunks: readonly Chunk[];
+  readonly end: Position;
+  /** The chain has every row that was acknowledged before this time. */
+  readonly untilMs: number;
+  /** The archive has later rows that the chain does not reach. */
+  readonly isBroken: boolean;
+  /** The first chunk after the break. */
+  readonly next: Chunk | undefined;
+}
+
+export function followChain({ chunks, head }: SetArchive, from: Position): Chain {
+  const chain: Chunk[] = [];
+  let end = from;
+  let at = 0;
+  for (;;) {
+    let best: Chunk | undefined;
+    for (; (chunks[at]?.from.sequence ?? Number.POSITIVE_INFINITY) <= end.sequence; at++) {
+      const chunk = chunks[at] as Chunk;
+      if (continues(chunk, end) && isAfter(chunk.to, best?.to ?? end)) best = chunk;
+    }
+    if (best === undefined) break;
+    chain.push(best);
+    end = best.to;
+  }
+  const next = chunks.find(({ to }) => isAfter(to, end));
+  const isAtHead = head !== undefined && samePosition(head.position, end);
+  // Several chunks can share a time, so the last one's own millisecond is not covered.
+  const untilMs = Math.max((chain.at(-1)?.atMs ?? 0) - 1, isAtHead ? head.untilMs : 0);
+  const isBroken = next !== undefined || (head !== undefined && isAfter(head.position, end));
+  return { chunks: chain, end, untilMs, isBroken, next };
+}
+
+/** A chunk has rows of one term, and a term's rows are the same in every WAL. */
+function continues({ from, to }: Chunk, position: Position): boolean {
+  if (samePosition(from, position)) return true;
+  const { term, sequence } = position;
+  return to.term === term && from.sequence < sequence && sequence < to.sequence;
+}
+
+function samePosition(a: Position, b: Position): boolean {
+  return a.term === b.term && a.sequence === b.sequence;
+}
+
+function isAfter(a: Position, b: Position): boolean {
+  return a.term > b.term || (a.term === b.term && a.sequence > b.sequence);
+}

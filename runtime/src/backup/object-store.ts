@@ -1,0 +1,26 @@
+import type { BackupLocation } from '../contract/backup.ts';
+
+/** A directory or an S3 bucket. Keys are relative, with `/`. Failures are `BACKUP_FAILED` errors. */
+export interface ObjectStore {
+  /** For messages: a path or an `s3://` URL. */
+  readonly name: string;
+  /** Atomic, and durable when it resolves. */
+  put(key: string, bytes: Uint8Array, signal?: AbortSignal): Promise<void>;
+  /** Undefined if there is no such object. */
+  get(key: string, signal?: AbortSignal): Promise<Uint8Array | undefined>;
+  /** All keys below a prefix that ends with `/`, sorted. */
+  list(prefix: string, signal?: AbortSignal): Promise<readonly string[]>;
+  remove(key: string, signal?: AbortSignal): Promise<void>;
+}
+
+/** Runs off the event loop. */
+export interface Codec {
+  compress(bytes: Uint8Array): Promise<Uint8Array>;
+  decompress(bytes: Uint8Array): Promise<Uint8Array>;
+  sha256(bytes: Uint8Array): Promise<Uint8Array>;
+}
+
+export interface Stores {
+  readonly codec: Codec;
+  open(location: BackupLocation): Promise<ObjectStore>;
+}

@@ -1,0 +1,214 @@
+/** One instance's share of a backup: it uploads a snapshot, and later the WAL from there to the backup's cut. */
+import { z } from 'zod';
+import { backupIdSchema, backupLocationSchema } from '../contract/backup.ts';
+import { type Position, positionSchema } from '../contract/instance-status.ts';
+import type { Clock } from '../foundation/clock.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import type { TaskRegistry } from '../foundation/task-registry.ts';
+import type { InternalHandler, InternalHandlers } from '../net/peers.ts';
+import type { StorageService } from '../replication/storage-service.ts';
+import type { Disk } from '../storage/disk.ts';
+import type { SnapshotInfo } from '../storage/snapshot/snapshot-files.ts';
+import { readSnapshot } from '../storage/snapshot/snapshot-reader.ts';
+import type { Batch } from '../storage/wal/core/log-format.ts';
+import { Archive } from './archive.ts';
+import { toRuns } from './core/bucket-changes.ts';
+import { backupFailed, messageOf } from './core/failure.ts';
+import { keys, type Part, partSchema } from './core/layout.ts';
+import type { Stores } from './object-store.ts';
+import { bucketSpaceOf, hasData, OBJECT_BYTES, uploadWal } from './upload-wal.ts';
+
+export interface SetCopierOptions {
+  readonly name: string;
+  readonly clusterUuid: string;
+  readonly storage: StorageService;
+  readonly disk: Disk;
+  readonly clock: Clock;
+  readonly tasks: TaskRegistry;
+  readonly stores: Stores;
+  readonly whyNotInSync: () => string | undefined;
+}
+
+const copyRequestSchema = z.object({
+  id: backupIdSchema,
+  /** Keeps the objects of a retry apart from those of a copy that was given up. */
+  attempt: z.uuid(),
+  location: backupLocationSchema,
+  /** False while polling: a restarted instance must not silently begin again. */
+  mayStart: z.boolean(),
+  /** The cut, once it is chosen. */
+  end: positionSchema.optional(),
+});
+export type CopyRequest = z.infer<typeof copyRequestSchema>;
+
+export const copyStateSchema = z.object({
+  state: z.enum(['copying', 'copied', 'complete']),
+  copiedBytes: z.number(),
+  totalBytes: z.number(),
+  part: partSchema.optional(),
+});
+export type CopyState = z.infer<typeof copyStateSchema>;
+
+export const cutSchema = z.object({ end: positionSchema, hasData: z.boolean() });
+
+interface Copy {
+  readonly state: CopyState;
+  request: CopyRequest;
+  askedMs: number;
+  error?: string;
+}
+
+/** The coordinator polls several times a second. A copy that it has forgotten releases its snapshot. */
+const ABANDONED_MS = 60_000;
+const POLL_MS = 20;
+const CATCH_UP_MS = 30_000;
+const CUT_MS = 4000;
+
+export class SetCopier {
+  readonly #options: SetCopierOptions;
+  readonly #copies = new Map<string, Copy>();
+
+  constructor(options: SetCopierOptions) {
+    this.#options = options;
+  }
+
+  handlers(): InternalHandlers {
+    return new Map<string, InternalHandler>([
+      ['backup.copy', async (body) => this.#poll(copyRequestSchema.parse(body))],
+      ['backup.cut', () => this.#cut()],
+    ]);
+  }
+
+  /** On the leader: a position that includes every acknowledged write, and that every in-sync member has. */
+  async #cut(): Promise<z.infer<typeof cutSchema>> {
+    const { storage } = this.#options;
+    const { store } = storage.copies;
+    await storage.read(() => undefined, { consistency: 'acknowledged' });
+    const end = await store.drained();
+    await this.#until('the followers', CUT_MS, () => storage.copies.inSyncEnd >= end.sequence);
+    if (!storage.isWritable || !store.history.has(end)) throw new ClusterError('NO_LEADER');
+    return { end, hasData: hasData(store) };
+  }
+
+  #poll(request: CopyRequest): CopyState {
+    const copy = this.#copies.get(request.attempt) ?? this.#start(request);
+    if (copy.error !== undefined) throw backupFailed(copy.error);
+    copy.request = request;
+    copy.askedMs = this.#options.clock.monotonicMs();
+    return copy.state;
+  }
+
+  #start(request: CopyRequest): Copy {
+    const { clock, tasks, storage, whyNotInSync } = this.#options;
+    if (!request.mayStart) throw backupFailed('The instance has restarted.');
+    storage.copies.store.usableEngine();
+    const behind = whyNotInSync();
+    if (behind !== undefined) throw backupFailed(behind);
+    const state: CopyState = { state: 'copying', copiedBytes: 0, totalBytes: 0 };
+    const copy: Copy = { state, request, askedMs: clock.monotonicMs() };
+    this.#copies.set(request.attempt, copy);
+    tasks.run('backup copy', async (closing) => {
+      const abandoned = new AbortController();
+      const copying = this.#copy(copy, AbortSignal.any([closing, abandoned.signal])).catch(
+        (error: unknown) => {
+          copy.error = messageOf(error);
+        },
+      );
+      while (!closing.aborted && clock.monotonicMs() - copy.askedMs < ABANDONED_MS) {
+        await clock.sleep(1000, closing).catch(() => undefined);
+      }
+      abandoned.abort(new Error('the backup was abandoned'));
+      await copying;
+      this.#copies.delete(request.attempt);
+    });
+    return copy;
+  }
+
+  async #copy(copy: Copy, signal: AbortSignal): Promise<void> {
+    const { storage, stores, clusterUuid, name, clock } = this.#options;
+    const { store } = storage.copies;
+    const { id, attempt, location } = copy.request;
+    const archive = await Archive.open(stores, location, signal);
+    const prefix = `${keys.data(clusterUuid, id)}${storage.replicaSetUuid}-${attempt.slice(0, 8)}/`;
+    const snapshot = await storage.copies.snapshot(signal);
+    if (snapshot === undefined) throw backupFailed('The schema or the leader has changed.');
+    // The WAL after a snapshot is kept as long as the snapshot.
+    using _pin = store.snapshots.pin(snapshot.name);
+    copy.state.totalBytes = snapshot.bytes;
+    const uploaded = await this.#uploadSnapshot({ archive, prefix, snapshot }, copy.state);
+    const { floor, runs, bucketSpace } = this.#readBuckets();
+    const buckets = `${prefix}buckets`;
+    let bytes = uploaded.bytes + (await archive.write(buckets, { runs }));
+    copy.state.state = 'copied';
+    while (copy.request.end === undefined) await clock.sleep(POLL_MS, signal);
+    const { end } = copy.request;
+    await this.#until('the WAL', CATCH_UP_MS, () => store.end.sequence >= end.sequence);
+    if (floor.sequence > end.sequence || ![floor, end].every((at) => store.history.has(at))) {
+      throw backupFailed('The leader has changed, and rows were taken back.');
+    }
+    const wal: string[] = [];
+    const range = { from: snapshot.start, previous: null, until: end, untilMs: clock.wallMs() };
+    for await (const chunk of uploadWal({ archive, store, prefix, ...range })) {
+      wal.push(chunk.key);
+      bytes += chunk.bytes;
+    }
+    const part: Part = {
+      uuid: storage.replicaSetUuid,
+      instance: name,
+      snapshot: uploaded.keys,
+      snapshotStart: snapshot.start,
+      snapshotEnd: snapshot.end.sequence,
+      floor: floor.sequence,
+      rows: uploaded.rows,
+      ...{ buckets, bucketSpace, wal, end, bytes },
+    };
+    Object.assign(copy.state, { state: 'complete', part });
+  }
+
+  #readBuckets(): { floor: Position; runs: ReturnType<typeof toRuns>; bucketSpace: number | null } {
+    const { store } = this.#options.storage.copies;
+    const { buckets } = store.usableEngine();
+    const ids = buckets.idsOf('active', 'pinned', 'sending', 'gone').concat(buckets.hiddenIds());
+    const runs = toRuns(ids.flatMap((id) => buckets.row(id) ?? []));
+    return { floor: store.applied, runs, bucketSpace: bucketSpaceOf(store) };
+  }
+
+  async #uploadSnapshot(
+    { archive, prefix, snapshot }: { archive: Archive; prefix: string; snapshot: SnapshotInfo },
+    state: CopyState,
+  ): Promise<{ keys: string[]; bytes: number; rows: number }> {
+    const uploaded = { keys: [] as string[], bytes: 0 };
+    let frames: Batch[] = [];
+    let size = 0;
+    const flush = async (): Promise<void> => {
+      const key = `${prefix}${String(uploaded.keys.length).padStart(6, '0')}.snap`;
+      uploaded.bytes += await archive.write(key, {}, frames);
+      uploaded.keys.push(key);
+      state.copiedBytes += size;
+      frames = [];
+      size = 0;
+    };
+    const reading = await readSnapshot(this.#options.disk, snapshot.path, {
+      onBlock(payload, rowCount) {
+        frames.push({ term: 0, firstSequence: 0, rowCount, payload });
+        size += payload.length;
+      },
+      afterBlock: () => (size >= OBJECT_BYTES ? flush() : undefined),
+    });
+    if (reading.kind === 'faulty') {
+      throw backupFailed(`The snapshot ${snapshot.name} is damaged: ${reading.fault.reason}.`);
+    }
+    if (frames.length > 0) await flush();
+    state.copiedBytes = snapshot.bytes;
+    return { ...uploaded, rows: reading.snapshot.rowCount };
+  }
+
+  async #until(what: string, limitMs: number, holds: () => boolean): Promise<void> {
+    const { clock, tasks } = this.#options;
+    const deadlineMs = clock.monotonicMs() + limitMs;
+    while (!holds()) {
+      if (clock.monotonicMs() > deadlineMs) throw backupFailed(`Timed out waiting for ${what}.`);
+      await clock.sleep(POLL_MS, tasks.signal);
+    }
+  }
+}

@@ -1,0 +1,67 @@
+/** Uploads a range of an instance's WAL in chunks, for a backup and for the continuous archive. */
+import type { Position } from '../contract/instance-status.ts';
+import type { ReplicaStore } from '../replication/store/replica-store.ts';
+import { BUCKET_SPACE } from '../storage/core/buckets/bucket-row.ts';
+import { lastSequence } from '../storage/wal/core/log-format.ts';
+import type { Archive } from './archive.ts';
+import { bucketChangesOf } from './core/bucket-changes.ts';
+import { backupFailed } from './core/failure.ts';
+import { type ChunkHeader, chunkKey } from './core/layout.ts';
+import type { Marks } from './core/marks.ts';
+
+/** Of rows in one object, before compression. Bounds memory use, and how long the event loop is held. */
+export const OBJECT_BYTES = 4 * 1024 * 1024;
+
+export interface WalUpload {
+  readonly archive: Archive;
+  readonly store: ReplicaStore;
+  readonly prefix: string;
+  readonly from: Position;
+  /** The chunk that ends at `from`. */
+  readonly previous: string | null;
+  /** Acknowledged, at `untilMs` or earlier. */
+  readonly until: Position;
+  readonly untilMs: number;
+  readonly marks?: Marks;
+}
+
+export async function* uploadWal(
+  upload: WalUpload,
+): AsyncGenerator<{ readonly key: string; readonly to: Position; readonly bytes: number }> {
+  const { archive, store, prefix, until, untilMs, marks } = upload;
+  let { from, previous } = upload;
+  while (from.sequence < until.sequence) {
+    const read = (await store.log.behind(from.sequence, OBJECT_BYTES)) ?? [];
+    const batches = read.filter(
+      (batch) => batch.term === read[0]?.term && lastSequence(batch) <= until.sequence,
+    );
+    const last = batches.at(-1);
+    const continues = batches[0]?.firstSequence === from.sequence + 1;
+    if (last === undefined || !continues || !store.history.has(until)) {
+      throw backupFailed(`The WAL after row ${from.sequence} is no longer on this instance.`);
+    }
+    const to = { term: last.term, sequence: lastSequence(last) };
+    const bucketSpace = bucketSpaceOf(store);
+    const header: ChunkHeader = {
+      previous,
+      marks: marks?.between(from.sequence, to.sequence) ?? [],
+      bucketSpace,
+      bucketChanges: bucketChangesOf(batches, bucketSpace),
+    };
+    const atMs = marks?.timeOf(to.sequence) ?? untilMs;
+    const key = chunkKey(prefix, { from, to, atMs, movesBuckets: header.bucketChanges.length > 0 });
+    yield { key, to, bytes: await archive.write(key, header, batches) };
+    from = to;
+    previous = key;
+  }
+}
+
+export function bucketSpaceOf(store: ReplicaStore): number | null {
+  return store.engine.catalog.find(BUCKET_SPACE)?.id ?? null;
+}
+
+/** A router without spaces of the application has nothing to back up. */
+export function hasData(store: ReplicaStore): boolean {
+  const spaces = store.engine.catalog.inOrder();
+  return spaces.some(({ name }) => name === BUCKET_SPACE || !name.startsWith('_'));
+}

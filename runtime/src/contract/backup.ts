@@ -1,0 +1,197 @@
+/** Backup settings, and the bodies of the admin routes for backup and restore. */
+import { z } from 'zod';
+import { sectionsSchema, uuidSchema, vshardGroupsSchema } from './cluster-config.ts';
+import { positionSchema } from './instance-status.ts';
+
+export const BACKUP_SECTION = 'tonearm.backup';
+/** Separate, so that it can be masked while the settings stay readable. */
+export const BACKUP_CREDENTIALS_SECTION = 'tonearm.backup-credentials';
+/** In the first config of a restored cluster: which downloaded data its instances start with. */
+export const RESTORED_SECTION = 'tonearm.restored';
+
+/** Issue topics. */
+export const ARCHIVE_FAILING = 'wal-archive-failing';
+export const ARCHIVE_GAP = 'wal-archive-gap';
+
+/** The variables in which the operator passes the mount points of backup PVCs. */
+export const BACKUP_VOLUME_VARIABLES = {
+  backup: 'TONEARM_BACKUP_VOLUME',
+  restore: 'TONEARM_RESTORE_VOLUME',
+} as const;
+
+/** The start time in UTC and a random part, so that IDs sort by age. */
+export const backupIdSchema = z
+  .string()
+  .regex(/^\d{8}T\d{6}Z-[0-9a-f]{8}$/, 'must be a backup ID, such as 20260131T020000Z-1a2b3c4d');
+
+export function backupIdOf(startedMs: number, randomHex: string): string {
+  const time = new Date(startedMs).toISOString().replaceAll(/[-:]|\.\d+/g, '');
+  return `${time}-${randomHex.slice(0, 8)}`;
+}
+
+export const destinationSchema = z.discriminatedUnion('kind', [
+  z.strictObject({
+    kind: z.literal('directory'),
+    path: z.string().startsWith('/', 'must be an absolute path'),
+  }),
+  z.strictObject({ kind: z.literal('volume'), name: z.enum(['backup', 'restore']) }),
+  z.strictObject({
+    kind: z.literal('s3'),
+    bucket: z.string().min(1).max(255),
+    path: z.string().max(512).optional(),
+    endpoint: z.url({ protocol: /^https?$/ }).optional(),
+    region: z.string().min(1).optional(),
+  }),
+]);
+export type BackupDestination = z.infer<typeof destinationSchema>;
+
+export const backupCredentialsSchema = z.strictObject({
+  access_key_id: z.string().min(1),
+  secret_access_key: z.string().min(1),
+  session_token: z.string().optional(),
+});
+export type BackupCredentials = z.infer<typeof backupCredentialsSchema>;
+
+export const backupLocationSchema = z.object({
+  destination: destinationSchema,
+  credentials: backupCredentialsSchema.optional(),
+});
+export type BackupLocation = z.infer<typeof backupLocationSchema>;
+
+export const retentionSchema = z.strictObject({
+  count: z.int().min(1).optional(),
+  days: z.int().min(1).optional(),
+});
+export type BackupRetention = z.infer<typeof retentionSchema>;
+
+export const backupSettingsSchema = z.strictObject({
+  destination: destinationSchema,
+  archive_wal: z.boolean().default(true),
+  /** Seconds between uploads of the WAL. */
+  archive_interval: z.number().min(0.1).max(3600).default(10),
+  retention: retentionSchema.optional(),
+});
+export type BackupSettings = z.infer<typeof backupSettingsSchema>;
+
+export const backupRequestSchema = z.strictObject({
+  /** A repeated request with the same ID starts no second backup. */
+  id: backupIdSchema.optional(),
+  /** Default: that of the cluster config, with its retention. */
+  destination: destinationSchema.optional(),
+  /** For `destination`. They are not stored. */
+  credentials: backupCredentialsSchema.optional(),
+  retention: retentionSchema.optional(),
+});
+export type BackupRequest = z.infer<typeof backupRequestSchema>;
+
+export const backupJobSchema = z.object({
+  id: z.string(),
+  state: z.enum(['running', 'complete', 'failed']),
+  /** Of the snapshots, before compression. */
+  copiedBytes: z.number(),
+  totalBytes: z.number(),
+  /** As stored, once complete. */
+  bytes: z.number(),
+  rows: z.number(),
+  finishedAt: z.string().nullable(),
+  error: z.string().nullable(),
+});
+export type BackupJob = z.infer<typeof backupJobSchema>;
+
+const listedBackupSchema = z.object({
+  id: z.string(),
+  cluster: z.string(),
+  clusterUuid: z.string(),
+  state: z.enum(['complete', 'running', 'incomplete', 'damaged']),
+  startedAt: z.string(),
+  finishedAt: z.string().nullable(),
+  bytes: z.number(),
+  rows: z.number(),
+  error: z.string().nullable(),
+});
+export type ListedBackup = z.infer<typeof listedBackupSchema>;
+
+export const backupOverviewSchema = z.object({
+  destination: z.string().nullable(),
+  /** Newest first. */
+  backups: z.array(listedBackupSchema),
+  /** Oldest first. */
+  recoverable: z.array(z.object({ clusterUuid: z.string(), from: z.string(), to: z.string() })),
+  gaps: z.array(z.string()),
+});
+export type BackupOverview = z.infer<typeof backupOverviewSchema>;
+
+export const restoreTargetSchema = z.object({
+  /** The name or UUID of the source cluster. */
+  cluster: z.string().optional(),
+  /** Preferred if the destination has backups of several clusters and `cluster` names none. */
+  preferredName: z.string().optional(),
+  backup: backupIdSchema.optional(),
+  time: z.iso.datetime({ offset: true }).optional(),
+});
+export type RestoreTarget = z.infer<typeof restoreTargetSchema>;
+
+export const restorePlanRequestSchema = z.object({
+  source: backupLocationSchema,
+  target: restoreTargetSchema,
+});
+export type RestorePlanRequest = z.infer<typeof restorePlanRequestSchema>;
+
+const bucketFixSchema = z.tuple([
+  z.int().min(1),
+  z.int().min(1),
+  z.enum(['active', 'pinned', 'garbage', 'none']),
+]);
+/** The first and last bucket of a range, and its status in the restored replica set. */
+export type BucketFix = z.infer<typeof bucketFixSchema>;
+
+const restoredSetSchema = z.object({
+  name: z.string(),
+  group: z.string(),
+  isStorage: z.boolean(),
+  /** Object keys, in order. */
+  snapshot: z.array(z.string()),
+  wal: z.array(z.string()),
+  snapshotStart: positionSchema,
+  snapshotEnd: z.int().min(0),
+  /** The last WAL row that is restored. */
+  until: z.int().min(0),
+  bucketSpace: z.int().nullable(),
+  buckets: z.array(bucketFixSchema),
+});
+export type RestoredSet = z.infer<typeof restoredSetSchema>;
+
+export const restorePlanSchema = z.object({
+  /** Equal for plans that restore the same rows. */
+  id: z.string(),
+  cluster: z.string(),
+  clusterUuid: uuidSchema,
+  backup: z.string(),
+  time: z.string(),
+  sections: sectionsSchema,
+  groups: vshardGroupsSchema,
+  sets: z.array(restoredSetSchema),
+});
+export type RestorePlan = z.infer<typeof restorePlanSchema>;
+
+export const restoreRequestSchema = z.object({
+  id: z.string(),
+  source: backupLocationSchema,
+  set: restoredSetSchema,
+});
+export type RestoreRequest = z.infer<typeof restoreRequestSchema>;
+
+export const restoreProgressSchema = z.object({
+  instanceUuid: z.string(),
+  id: z.string().nullable(),
+  state: z.enum(['none', 'running', 'complete', 'failed']),
+  objects: z.number(),
+  totalObjects: z.number(),
+  error: z.string().nullable(),
+});
+export type RestoreProgress = z.infer<typeof restoreProgressSchema>;
+
+/** The name of a source's replica set in the restored cluster: templates put the cluster's name first. */
+export function restoredSetName(set: string, from: string, to: string): string {
+  return set.startsWith(`${from}-`) ? `${to}${set.slice(from.length)}` : set;
+}

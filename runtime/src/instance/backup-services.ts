@@ -1,0 +1,78 @@
+/** Wires backups, WAL archiving and restore into an instance. */
+import path from 'node:path';
+import { NodeStores } from '../backup/adapters/node-stores.ts';
+import { BackupService } from '../backup/backup-service.ts';
+import { RESTORE_FOLDER, RestoreService } from '../backup/restore/restore-service.ts';
+import { SetCopier } from '../backup/set-copier.ts';
+import { WalArchiver } from '../backup/wal-archiver.ts';
+import type { ClusterConfig } from '../contract/cluster-config.ts';
+import type { InstanceIdentity } from '../contract/identity.ts';
+import { systemClock } from '../foundation/clock.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import type { Logger } from '../foundation/logger.ts';
+import { systemRandom } from '../foundation/random.ts';
+import type { TaskRegistry } from '../foundation/task-registry.ts';
+import type { Peers } from '../net/peers.ts';
+import type { StorageService } from '../replication/storage-service.ts';
+import { NodeDisk } from '../storage/adapters/node-disk.ts';
+import type { Disk } from '../storage/disk.ts';
+import type { InstanceOptions } from './options/core/instance-options.ts';
+import { RUNTIME_VERSION } from './runtime-version.ts';
+
+export interface BackupServicesOptions {
+  readonly settings: InstanceOptions;
+  readonly identity: InstanceIdentity;
+  readonly disk: Disk;
+  readonly logger: Logger;
+  readonly tasks: TaskRegistry;
+  readonly peers: Peers;
+  readonly activeConfig: () => ClusterConfig | undefined;
+  readonly isConfigLocked: () => boolean;
+  readonly leaderOf: (replicaSetUuid: string) => string | undefined;
+  readonly storesBuckets: (roles: readonly string[]) => boolean;
+  readonly allInstancesCanBackUp: () => boolean;
+}
+
+export class BackupServices {
+  readonly backups: BackupService;
+  readonly restore: RestoreService;
+  readonly #common: ReturnType<typeof commonOptions>;
+
+  constructor(options: BackupServicesOptions) {
+    const { settings, identity, activeConfig } = options;
+    this.#common = commonOptions(options);
+    this.backups = new BackupService({
+      ...this.#common,
+      clusterName: settings.clusterName,
+      runtimeVersion: RUNTIME_VERSION,
+      random: systemRandom,
+    });
+    this.restore = new RestoreService({
+      ...this.#common,
+      uuid: identity.uuid,
+      staging: new NodeDisk(path.join(settings.workdir, RESTORE_FOLDER)),
+      hasConfig: () => activeConfig() !== undefined || options.isConfigLocked(),
+    });
+  }
+
+  forStorage(
+    storage: StorageService,
+    whyNotInSync: () => string | undefined,
+  ): { readonly copier: SetCopier; readonly archiver: WalArchiver } {
+    const common = { ...this.#common, storage, name: this.#common.settings.instanceName };
+    return {
+      copier: new SetCopier({ ...common, whyNotInSync }),
+      archiver: new WalArchiver(common),
+    };
+  }
+}
+
+function commonOptions(options: BackupServicesOptions) {
+  const config = (): ClusterConfig => {
+    const active = options.activeConfig();
+    if (active === undefined) throw new ClusterError('CONFIG_MISSING');
+    return active;
+  };
+  const { clusterUuid } = options.identity;
+  return { ...options, clusterUuid, config, clock: systemClock, stores: new NodeStores() };
+}

@@ -1,0 +1,25 @@
+/** Reported by the leaders of replica sets with data, while the cluster has a backup destination. */
+import { type BuiltInMetric, counter, gauge, group } from './definition.ts';
+
+export const backupMetrics: readonly BuiltInMetric[] = group('replicas', [
+  gauge(
+    'tonearm_backup_last_success_timestamp_seconds',
+    'When the newest complete backup ended, or 0 if there is none. Leaders check the destination every minute.',
+    ({ backup }) => (backup?.lastBackupMs ?? Number.NaN) / 1000,
+  ),
+  gauge(
+    'tonearm_wal_archive_lag_seconds',
+    'How long the next upload of the WAL is overdue.',
+    ({ backup }) => (backup?.archive?.lagMs ?? Number.NaN) / 1000,
+  ),
+  gauge(
+    'tonearm_wal_archive_gap',
+    '1 if the archived WAL does not continue the newest backup.',
+    ({ backup }) => backup?.archive?.hasGap,
+  ),
+  counter(
+    'tonearm_backup_destination_failures_total',
+    'Failed attempts to archive the WAL or to check the destination.',
+    ({ backup }) => backup?.failures,
+  ),
+]);

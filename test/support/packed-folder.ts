@@ -1,0 +1,22 @@
+/** A folder as one fixture file: Brotli-compressed JSON that maps each path to its content in base64. */
+import { globSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { brotliDecompressSync } from 'node:zlib';
+
+export function readFolder(folder: string): Record<string, string> {
+  const names = globSync('**', { cwd: folder }).filter((name) =>
+    statSync(path.join(folder, name)).isFile(),
+  );
+  return Object.fromEntries(
+    names.toSorted().map((name) => [name, readFileSync(path.join(folder, name), 'base64')]),
+  );
+}
+
+export function unpack(archive: string, folder: string): void {
+  const text = brotliDecompressSync(readFileSync(archive)).toString();
+  for (const [name, content] of Object.entries(JSON.parse(text) as Record<string, string>)) {
+    const file = path.join(folder, name);
+    mkdirSync(path.dirname(file), { recursive: true, mode: 0o700 });
+    writeFileSync(file, Buffer.from(content, 'base64'), { mode: 0o600 });
+  }
+}
