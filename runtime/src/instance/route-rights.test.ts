@@ -30,7 +30,7 @@ const EXCEPTIONS: readonly (readonly [RegExp, Right])[] = [
   [/^POST \/admin\/(reseed|rebalancer\/remake|repair\/.*)$/, 'admin'],
   [/^POST \/admin\/roles\/reload$/, 'admin'],
   [/^POST \/admin\/functions\//, 'admin'],
-  [/ \/admin\/console\//, 'admin'],
+  [/ \/admin\/(console\/|database-users)/, 'admin'],
   [/^POST \/(internal\/|admin\/twophase\/|admin\/expelled$)/, 'cluster'],
 ];
 
