@@ -4,6 +4,7 @@ import { parseArgs } from 'node:util';
 export const suiteNames = [
   ...(['storage', 'growth', 'replication', 'join', 'pauses', 'start', 'failover'] as const),
   ...(['rebalance', 'sharding', 'shards', 'admin'] as const),
+  ...(['footprint', 'release', 'fleet'] as const),
 ] as const;
 export type SuiteName = (typeof suiteNames)[number];
 
@@ -15,7 +16,7 @@ export interface BenchOptions {
   readonly rounds: number;
   readonly seconds: number;
   readonly rows: number;
-  /** Of the suite `growth`. */
+  /** Of the suites `growth` and `fleet`. */
   readonly sizes: readonly number[];
   readonly competitors: readonly Competitor[];
   /** Parts of the names of what is measured; empty: all. */
@@ -38,6 +39,9 @@ export const help = `npm run bench -- [SUITE] [OPTIONS]
 
 Suites
   storage       one instance beside Tarantool and Redis: writes, reads, memory, recovery (default)
+  footprint     memory and CPU of an idle storage leader, beside a bare Node process
+  release       CPU time per request, beside the last release
+  fleet         time, memory and CPU of the operator with many replica sets, on a real API server (needs micromamba)
   growth        inserts and gets at growing numbers of rows, beside Tarantool
   replication   what followers cost a writer, beside Tarantool with an asynchronous replica
   join          how long a new follower takes until it has all rows, beside a replica of Tarantool
@@ -52,10 +56,10 @@ Suites
 Options
   --rounds=N       measure everything N times and show medians (5; start, rebalance: 3)
   --seconds=N      of each measurement, after a warm-up (1)
-  --rows=N         in the space before it is measured (1000000; replication, sharding: 100000; rebalance: 200000)
-  --sizes=N,N      growth: numbers of rows (100000,1000000,10000000)
+  --rows=N         in the space before it is measured (1000000; replication, sharding, release: 100000; rebalance: 200000)
+  --sizes=N,N      growth: numbers of rows (100000,1000000,10000000); fleet: of replica sets (50,500)
   --targets=A,B    who is measured (tonearm,tarantool,redis; who is not installed is left out)
-  --only=TEXT,…    storage, pauses, failover, admin: only what has one of the texts in its name
+  --only=TEXT,…    storage, pauses, failover, admin, fleet: only what has one of the texts in its name
   --output=FORMAT  table or json (table)
   --json=FILE      write the results there as well
   --compare=FILE   show how the ratios have changed since an earlier --json
@@ -86,6 +90,7 @@ const ROWS: Readonly<Partial<Record<SuiteName, number>>> = {
   replication: 100_000,
   rebalance: 200_000,
   sharding: 100_000,
+  release: 100_000,
 };
 const ROWS_USUAL = 1_000_000;
 const ROUNDS: Readonly<Partial<Record<SuiteName, number>>> = { start: 3, rebalance: 3 };
@@ -120,12 +125,13 @@ function build(
     throw new Refusal(`one suite at a time, not ${positionals.join(' ')}`);
   const rounds = ROUNDS[suite] ?? ROUNDS_USUAL;
   const rows = ROWS[suite] ?? ROWS_USUAL;
+  const sizes = suite === 'fleet' ? '50,500' : '100000,1000000,10000000';
   return {
     suite,
     rounds: whole('--rounds', given('rounds') ?? String(rounds)),
     seconds: positive('--seconds', given('seconds') ?? '1'),
     rows: whole('--rows', given('rows') ?? String(rows)),
-    sizes: list(given('sizes') ?? '100000,1000000,10000000').map((size) => whole('--sizes', size)),
+    sizes: list(given('sizes') ?? sizes).map((size) => whole('--sizes', size)),
     competitors: list(given('targets') ?? competitors.join(',')).map((name) =>
       word('--targets', name, competitors),
     ),

@@ -6,7 +6,7 @@
  */
 import { median } from './statistics.ts';
 
-export type Unit = 'per-second' | 'ms' | 'seconds' | 'cpu-seconds' | 'bytes';
+export type Unit = 'per-second' | 'ms' | 'seconds' | 'cpu-seconds' | 'bytes' | 'percent';
 
 export interface Goal {
   readonly bound: 'at-least' | 'at-most';

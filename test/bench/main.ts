@@ -6,11 +6,14 @@ import { runAdmin } from './admin.ts';
 import { type BenchOptions, help, parseArguments } from './arguments.ts';
 import { compareRuns, type EarlierRatio, type SuiteResult } from './comparison.ts';
 import { type FailoverReport, runFailover } from './failover.ts';
+import { runFleet } from './fleet.ts';
+import { runFootprint } from './footprint.ts';
 import { runGrowth } from './growth.ts';
 import { installMissing } from './install-missing.ts';
 import { runJoin } from './join.ts';
 import { type Pause, runPauses } from './pauses.ts';
 import { type RebalanceFigure, runRebalance } from './rebalance.ts';
+import { runRelease } from './release.ts';
 import {
   renderAdmin,
   renderChanges,
@@ -43,6 +46,9 @@ type PausesReport = Described & { readonly pauses: readonly Pause[] };
 
 const suites = {
   storage: runStorage,
+  footprint: runFootprint,
+  release: runRelease,
+  fleet: runFleet,
   growth: runGrowth,
   replication: runReplication,
   join: runJoin,

@@ -125,13 +125,23 @@ function renderRebalanceVerdict(figure: RebalanceFigure): string {
 }
 
 export function renderShards(figures: readonly ShardsFigure[]): string {
-  const header = ['replica sets', 'router', 'get p50', 'p99', 'gets, 64 at once', 'search p50', ''];
+  const header = [
+    'replica sets',
+    'router',
+    'get p50',
+    'p99',
+    'gets, 64 at once',
+    'router CPU per get',
+    'search p50',
+    '',
+  ];
   const rows = figures.map((figure) => [
     String(figure.shards),
     `${(figure.routerBytes / 1024 ** 2).toFixed(0)} MiB`,
     renderFigure(figure.getP50Ms, 'ms'),
     renderFigure(figure.getP99Ms, 'ms'),
     renderFigure(figure.getsPerSecond, 'per-second'),
+    `${figure.routerCpuMicrosPerGet.toFixed(1)} µs`,
     renderFigure(figure.searchP50Ms, 'ms'),
     '',
   ]);
@@ -174,7 +184,11 @@ export function renderFigure(figure: number | null, unit: Unit): string {
     case 'cpu-seconds':
       return `${figure.toFixed(2)} s`;
     case 'bytes':
-      return `${figure.toFixed(0)} B`;
+      return figure >= 1024 ** 2
+        ? `${(figure / 1024 ** 2).toFixed(0)} MiB`
+        : `${figure.toFixed(0)} B`;
+    case 'percent':
+      return `${figure.toFixed(2)} %`;
   }
 }
 

@@ -2,7 +2,6 @@
  * What a router needs the more replica sets there are: its memory, and how long one row takes, and a search on all of them.
  * Clusters of growing size, one after the other; each storage is one instance, and all share the machine.
  */
-import { readFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { LocalCluster } from '../support/local-cluster.ts';
 import { COOKIE } from '../support/local-instance.ts';
@@ -11,6 +10,7 @@ import { waitUntil } from '../support/wait-until.ts';
 import type { Address, Load } from './client.ts';
 import { describe, type Session } from './session.ts';
 import { median } from './statistics.ts';
+import { cpuSecondsOf, residentBytesOf } from './targets/server-process.ts';
 
 export interface ShardsFigure {
   readonly shards: number;
@@ -20,6 +20,8 @@ export interface ShardsFigure {
   readonly getP50Ms: number;
   readonly getP99Ms: number;
   readonly getsPerSecond: number;
+  /** With 64 in flight. */
+  readonly routerCpuMicrosPerGet: number;
   /** Ten employees by salary, whoever has them: each replica set is asked. */
   readonly searchP50Ms: number;
 }
@@ -73,14 +75,17 @@ async function measure({ client, options }: Session, shards: number): Promise<Sh
   await delay(SETTLE_MS);
   const alone = { operation: 'crud-get', connections: 1, keys: ROWS } as const;
   const one = await client.run(address, { ...alone, depth: 1, seconds: options.seconds });
+  const cpuBefore = cpuSecondsOf(router.dataPid);
   const many = await client.run(address, { ...alone, depth: 64, seconds: options.seconds });
+  const cpuSeconds = cpuSecondsOf(router.dataPid) - cpuBefore;
   const searches = await searchTimes(url);
   return {
     shards,
-    routerBytes: residentBytes(router.dataPid),
+    routerBytes: residentBytesOf(router.dataPid),
     getP50Ms: one.p50Ms,
     getP99Ms: one.p99Ms,
     getsPerSecond: many.opsPerSecond,
+    routerCpuMicrosPerGet: (cpuSeconds / many.answers) * 1e6,
     searchP50Ms: median(searches),
   };
 }
@@ -107,9 +112,4 @@ async function searchTimes(url: string): Promise<readonly number[]> {
     times.push(performance.now() - beganMs);
   }
   return times;
-}
-
-function residentBytes(pid: number): number {
-  const status = readFileSync(`/proc/${pid}/status`, 'utf8');
-  return Number(/VmRSS:\s+(\d+) kB/.exec(status)?.[1]) * 1024;
 }

@@ -1,6 +1,7 @@
 /** One process of a measured server: how it is started and ended, and what it used, from procfs: Linux only. */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, mkdirSync, openSync, readFileSync } from 'node:fs';
+import { killAtExit } from '../../support/processes.ts';
 
 export interface Command {
   readonly file: string;
@@ -38,6 +39,7 @@ export class ServerProcess {
       ...(command.environment === undefined ? {} : { env: command.environment }),
     });
     closeSync(log);
+    killAtExit(child);
     return new ServerProcess(child, command);
   }
 

@@ -23,7 +23,7 @@ export interface TonearmOptions {
   readonly rowsMax: number;
   /** Followers are started by `addFollowers`, not with the leader. */
   readonly hasFollowersLater?: boolean;
-  /** A file beside this one; by default that of all measurements. */
+  /** A file beside this one, or an absolute path; by default that of all measurements. */
   readonly application?: string;
 }
 
@@ -189,7 +189,7 @@ class TonearmInstance {
       arguments: [
         '--conditions=source',
         path.join(root, 'runtime/src/launcher/main.ts'),
-        path.join(import.meta.dirname, application),
+        path.resolve(import.meta.dirname, application),
       ],
       environment,
       folder,

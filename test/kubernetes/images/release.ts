@@ -4,19 +4,19 @@ import path from 'node:path';
 import { cacheFolder } from '../box/layout.ts';
 import { run } from '../box/processes.ts';
 
-const releasedCommit = '0c29d7a';
+export const releasedCommit = '0c29d7a';
 
 export const releasedTree = path.join(cacheFolder, `release-${releasedCommit}`);
 
-export async function extractRelease(): Promise<string> {
-  if (existsSync(releasedTree)) return releasedTree;
-  const partial = `${releasedTree}.partial`;
+export async function extractRelease(tree = releasedTree): Promise<string> {
+  if (existsSync(tree)) return tree;
+  const partial = `${tree}.partial`;
   rmSync(partial, { recursive: true, force: true });
   mkdirSync(partial, { recursive: true });
   const script =
-    'set -o pipefail; git archive "$0" runtime operator examples charts | tar -x -C "$1"';
+    'set -o pipefail; git archive "$0" runtime operator examples charts test/bench | tar -x -C "$1"';
   const cwd = path.resolve(import.meta.dirname, '..', '..', '..');
   await run('bash', ['-c', script, releasedCommit, partial], { cwd });
-  renameSync(partial, releasedTree);
-  return releasedTree;
+  renameSync(partial, tree);
+  return tree;
 }

@@ -1,0 +1,68 @@
+/** What an idle storage leader costs with its launcher, beside a Node process that does nothing. */
+import { spawn } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { setTimeout as delay } from 'node:timers/promises';
+import { LocalCluster } from '../support/local-cluster.ts';
+import { startStateboard } from '../support/stateboard.ts';
+import { buildComparison, type SuiteResult } from './comparison.ts';
+import type { Session } from './session.ts';
+import { atMost } from './storage-plan.ts';
+import { cpuSecondsOf, residentBytesOf } from './targets/server-process.ts';
+
+/** By then the leader has its lease thread, and code that runs every second is compiled. */
+const SETTLE_MS = 30_000;
+/** CPU time is counted in hundredths of a second, so a short round would show little. */
+const ROUND_SECONDS = 20;
+
+export async function runFootprint(session: Session): Promise<SuiteResult> {
+  await using running = new AsyncDisposableStack();
+  const bare = running.adopt(
+    spawn(process.execPath, ['-e', 'process.stdin.resume()']),
+    (child) => void child.kill(),
+  );
+  const stateboard = running.adopt(await startStateboard(), (started) => started.stop());
+  const starting = LocalCluster.start({
+    provider: stateboard.provider('/footprint'),
+    storages: [2],
+    fencingTtlSeconds: 2,
+    environment: { TONEARM_LOG_LEVEL: 'info' },
+  });
+  const cluster = running.adopt(await starting, (started) => started.stop());
+  const { pid, dataPid } = await cluster.settled(0);
+  const sum = (figureOf: (pid: number) => number): number => figureOf(pid) + figureOf(dataPid);
+  await delay(SETTLE_MS);
+  const cpu: number[] = [];
+  for (let round = 1; round <= session.options.rounds; round++) {
+    session.say(`idle, round ${round}`);
+    const before = sum(cpuSecondsOf);
+    await delay(ROUND_SECONDS * 1000);
+    cpu.push((100 * (sum(cpuSecondsOf) - before)) / ROUND_SECONDS);
+  }
+  const memory = (id: string, figureOf: (pid: number) => number) => ({
+    id,
+    title: id,
+    against: 'bare Node',
+    unit: 'bytes' as const,
+    ours: [sum(figureOf)],
+    theirs: [figureOf(bare.pid ?? 0)],
+  });
+  const comparisons = [
+    buildComparison({ ...memory('resident memory', residentBytesOf), goal: atMost(3) }),
+    buildComparison({ ...memory('of which anonymous', anonymousBytesOf), goal: null }),
+    buildComparison({
+      id: 'idle CPU',
+      title: 'idle CPU, of one core',
+      against: '',
+      unit: 'percent',
+      goal: atMost(0.7, 'ours'),
+      ours: cpu,
+      theirs: [],
+    }),
+  ];
+  return { comparisons, samples: { cpu } };
+}
+
+/** Without the pages of Node's binary, which all processes on a machine share. */
+function anonymousBytesOf(pid: number): number {
+  return Number(/RssAnon:\s+(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]) * 1024;
+}
