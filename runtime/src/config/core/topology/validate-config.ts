@@ -1,5 +1,5 @@
 /**
- * Is a wanted config one that a cluster can have? (TVAL, VVAL; each rule has a negative test.)
+ * Is a wanted config one that a cluster can have?
  *
  * Returns every issue with the path of the field and the rule that it breaks, and never throws: the wanted config
  * comes from outside. Without a topology there is nothing to run.
@@ -70,7 +70,7 @@ export function refusalOfIssues(issues: readonly ConfigIssue[]): Refusal | undef
   const more = others.length === 0 ? '' : ` (and ${others.length} more)`;
   return {
     code: 'CONFIG_INVALID',
-    message: `${first.field}: ${first.message} [${first.rule}]${more}`,
+    message: `${first.field}: ${first.message}${more}`,
     field: first.field,
   };
 }

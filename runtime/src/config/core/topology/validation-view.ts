@@ -3,7 +3,7 @@ import type { Topology, VshardGroups } from '../../../contract/cluster-config.ts
 export interface ConfigIssue {
   /** From the root of the config, e.g. `sections.topology.servers.<uuid>.uri`. */
   readonly field: string;
-  /** Id in the feature inventory, e.g. `TVAL-05`. */
+  /** A stable code for the kind of mistake. */
   readonly rule: string;
   readonly message: string;
 }
