@@ -63,6 +63,7 @@ export interface RowAccess {
 export class RequestStorage implements IprotoStorage {
   readonly #access: RowAccess;
   readonly #selection = new Selection();
+  readonly #batch = new Uint32Array(16);
   readonly #range: Range = {
     bytes: new Uint8Array(),
     iterator: 0,
@@ -293,10 +294,12 @@ export class RequestStorage implements IprotoStorage {
     }
     selection.start(space, index, range);
     for (let left = request.offset; left > 0; left--) if (selection.next() === 0) return;
-    for (let left = request.limit; left > 0; left--) {
-      const handle = selection.next();
-      if (handle === 0) return;
-      give(engine, handle, sink);
+    const batch = this.#batch;
+    for (let left = request.limit; left > 0; left -= batch.length) {
+      const count = selection.fill(batch, Math.min(left, batch.length));
+      engine.memory.arena.prefetch(batch, count);
+      for (let i = 0; i < count; i++) give(engine, batch[i] as number, sink);
+      if (count < batch.length) return;
     }
   }
 

@@ -35,6 +35,8 @@ const NONE = -1;
 /** Up to here a loop of bytes costs less than a call. */
 const SHORT = 192;
 const GROWTH = 4;
+/** Reads whose result goes nowhere would be left out. */
+const prefetched = new Uint8Array(1);
 
 export class Arena {
   readonly chunks: Uint8Array[] = [];
@@ -107,6 +109,19 @@ export class Arena {
   sizeOf(handle: number): number {
     const chunk = this.chunks[handle >>> CHUNK_UNIT_BITS] as Uint8Array;
     return lengthAt(chunk, (handle & CHUNK_UNIT_MASK) << UNIT_BITS);
+  }
+
+  /**
+   * Brings tuples into the processor's cache. Reads in a short loop wait for memory side by side, while those between
+   * two copies wait one after the other.
+   */
+  prefetch(handles: Uint32Array, count: number): void {
+    let seen = 0;
+    for (let i = 0; i < count; i++) {
+      const handle = handles[i] as number;
+      seen ^= this.chunkOf(handle)[this.startOf(handle)] as number;
+    }
+    prefetched[0] = seen;
   }
 
   /** A copy of the bytes from `start` to `end`. */

@@ -4,6 +4,7 @@ import type { KeyOrder } from './key-order.ts';
 const DIGIT_BITS = 11;
 const DIGITS = 1 << DIGIT_BITS;
 const PASSES = 6;
+const RECORD = 3;
 
 /** Entries that are handled in one step, where each is looked up in memory. */
 export const STEP_ENTRIES = 4096;
@@ -83,89 +84,92 @@ function isAscending(prefixes: Float64Array): boolean {
   return true;
 }
 
-/** The bits of a double, turned so that their order as an unsigned integer is that of the numbers. */
+/**
+ * Moves records of three words: the bits of a prefix, turned so that their order as an unsigned integer is that of the
+ * numbers, and its handle. The loops are functions of their own, which V8 compiles better than those in a generator.
+ */
 function* sortByPrefix(prefixes: Float64Array, handles: Uint32Array): Generator<void, void> {
   const count = prefixes.length;
   const words = new Uint32Array(prefixes.buffer, prefixes.byteOffset, 2 * count);
-  let lows = new Uint32Array(count);
-  let highs = new Uint32Array(count);
-  toOrderedWords(words, lows, highs);
-  let own = handles.slice();
-  let [nextLows, nextHighs, nextOwn] = [
-    new Uint32Array(count),
-    new Uint32Array(count),
-    new Uint32Array(count),
-  ];
-  const starts = new Uint32Array(DIGITS);
-  for (let pass = 0; pass < PASSES; pass++) {
+  let [records, next] = [new Uint32Array(RECORD * count), new Uint32Array(RECORD * count)];
+  const counts = new Uint32Array(PASSES * DIGITS);
+  for (let from = 0; from < count; from += STEP_MOVES) {
     yield;
-    if (!countDigits(lows, highs, pass, starts)) continue;
-    for (let i = 0; i < count; i++) {
-      if (i % STEP_MOVES === 0) yield;
-      const digit = digitOf(lows[i] as number, highs[i] as number, pass);
-      const to = starts[digit] as number;
-      starts[digit] = to + 1;
-      nextLows[to] = lows[i] as number;
-      nextHighs[to] = highs[i] as number;
-      nextOwn[to] = own[i] as number;
+    pack(words, handles, records, from);
+    countDigits(records, counts, from);
+  }
+  for (let pass = 0; pass < PASSES; pass++) {
+    const starts = counts.subarray(pass * DIGITS, (pass + 1) * DIGITS);
+    // All have the same digit.
+    if (starts.includes(count)) continue;
+    sumUp(starts);
+    for (let from = 0; from < count; from += STEP_MOVES) {
+      yield;
+      scatter(records, next, { starts, pass }, from);
     }
-    [lows, nextLows] = [nextLows, lows];
-    [highs, nextHighs] = [nextHighs, highs];
-    [own, nextOwn] = [nextOwn, own];
+    [records, next] = [next, records];
   }
-  handles.set(own);
-  backToDoubles(words, lows, highs);
+  yield;
+  unpack(records, words, handles);
 }
 
-function toOrderedWords(words: Uint32Array, lows: Uint32Array, highs: Uint32Array): void {
-  for (let i = 0; i < lows.length; i++) {
+function pack(words: Uint32Array, handles: Uint32Array, records: Uint32Array, from: number): void {
+  const end = Math.min(handles.length, from + STEP_MOVES);
+  for (let i = from; i < end; i++) {
+    const low = words[2 * i] as number;
+    const high = words[2 * i + 1] as number;
     // Minus zero and zero are equal.
-    const isZero = words[2 * i] === 0 && ((words[2 * i + 1] as number) & 0x7fff_ffff) === 0;
-    const low = isZero ? 0 : (words[2 * i] as number);
-    const high = isZero ? 0 : (words[2 * i + 1] as number);
-    const isNegative = high >>> 31 === 1;
-    lows[i] = isNegative ? ~low : low;
-    highs[i] = isNegative ? ~high : high | 0x8000_0000;
+    const isNegative = high >>> 31 === 1 && (low !== 0 || high !== 0x8000_0000);
+    records[RECORD * i] = isNegative ? ~low : low;
+    records[RECORD * i + 1] = isNegative ? ~high : high | 0x8000_0000;
+    records[RECORD * i + 2] = handles[i] as number;
   }
 }
 
-function backToDoubles(words: Uint32Array, lows: Uint32Array, highs: Uint32Array): void {
-  for (let i = 0; i < lows.length; i++) {
-    const isNegative = (highs[i] as number) >>> 31 === 0;
-    words[2 * i] = isNegative ? ~(lows[i] as number) : (lows[i] as number);
-    words[2 * i + 1] = isNegative ? ~(highs[i] as number) : (highs[i] as number) & 0x7fff_ffff;
+function unpack(records: Uint32Array, words: Uint32Array, handles: Uint32Array): void {
+  for (let i = 0; i < handles.length; i++) {
+    const low = records[RECORD * i] as number;
+    const high = records[RECORD * i + 1] as number;
+    const isNegative = high >>> 31 === 0;
+    words[2 * i] = isNegative ? ~low : low;
+    words[2 * i + 1] = isNegative ? ~high : high & 0x7fff_ffff;
+    handles[i] = records[RECORD * i + 2] as number;
   }
 }
 
-/** Where each digit begins in the next order; false when all are equal. */
-function countDigits(
-  lows: Uint32Array,
-  highs: Uint32Array,
-  pass: number,
-  starts: Uint32Array,
-): boolean {
-  starts.fill(0);
-  for (let i = 0; i < lows.length; i++) {
-    const digit = digitOf(lows[i] as number, highs[i] as number, pass);
-    starts[digit] = (starts[digit] as number) + 1;
+/** For all passes at once. */
+function countDigits(records: Uint32Array, counts: Uint32Array, from: number): void {
+  const end = Math.min(records.length, RECORD * (from + STEP_MOVES));
+  for (let at = RECORD * from; at < end; at += RECORD) {
+    for (let pass = 0; pass < PASSES; pass++) {
+      const slot = pass * DIGITS + digitOf(records, at, pass);
+      counts[slot] = (counts[slot] as number) + 1;
+    }
   }
-  let sum = 0;
-  for (let digit = 0; digit < DIGITS; digit++) {
-    const count = starts[digit] as number;
-    if (count === lows.length) return false;
-    starts[digit] = sum;
-    sum += count;
-  }
-  return true;
 }
 
-function digitOf(low: number, high: number, pass: number): number {
-  const shift = pass * DIGIT_BITS;
-  if (shift >= 32) return (high >>> (shift - 32)) & (DIGITS - 1);
-  const fromLow = low >>> shift;
-  // The digit that lies across both words.
-  const fromHigh = shift + DIGIT_BITS > 32 ? high << (32 - shift) : 0;
-  return (fromLow | fromHigh) & (DIGITS - 1);
+function scatter(
+  records: Uint32Array,
+  next: Uint32Array,
+  { starts, pass }: { readonly starts: Uint32Array; readonly pass: number },
+  from: number,
+): void {
+  const end = Math.min(records.length, RECORD * (from + STEP_MOVES));
+  for (let at = RECORD * from; at < end; at += RECORD) {
+    const digit = digitOf(records, at, pass);
+    const place = starts[digit] as number;
+    starts[digit] = place + 1;
+    next[RECORD * place] = records[at] as number;
+    next[RECORD * place + 1] = records[at + 1] as number;
+    next[RECORD * place + 2] = records[at + 2] as number;
+  }
+}
+
+/** Three digits in each of the two words. */
+function digitOf(records: Uint32Array, at: number, pass: number): number {
+  const isHigh = pass >= 3;
+  const word = records[isHigh ? at + 1 : at] as number;
+  return (word >>> ((isHigh ? pass - 3 : pass) * DIGIT_BITS)) & (DIGITS - 1);
 }
 
 function* sortTies(

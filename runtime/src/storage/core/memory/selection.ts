@@ -66,7 +66,17 @@ export class Selection {
     return handle;
   }
 
-  /** The same with those that nobody may see. */
+  /** Puts the next tuples into `handles`, and gives how many there were. */
+  fill(handles: Uint32Array, most: number): number {
+    for (let count = 0; count < most; count++) {
+      const handle = this.next();
+      if (handle === 0) return count;
+      handles[count] = handle;
+    }
+    return most;
+  }
+
+  /** As `next`, with those that nobody may see. */
   nextOfAll(): number {
     const index = this.#index as MemoryIndex;
     if (this.#isAtEnd) return 0;
