@@ -32,4 +32,3 @@ export function shortPathTo(folder: string, name: string, platform = process.pla
     },
   };
 }
-

@@ -6,6 +6,7 @@ import type { AuthBackend } from '../auth/auth-backend.ts';
 import { systemClock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { createLogger, type Logger } from '../foundation/logger.ts';
+import { shrinkHeap } from '../foundation/shrink-heap.ts';
 import type { Migration } from '../roles/api/define-migration.ts';
 import type { AnyRole } from '../roles/api/define-role.ts';
 import { keysOf, keyWarner, unknownKeys, unknownMigrationKeys } from '../roles/unknown-keys.ts';
@@ -78,6 +79,8 @@ export async function runCluster(options: ClusterOptions): Promise<void> {
     logger.info({ options: [...application.keys()] }, 'options left to the application');
   }
   if (settings.options.rolesReloadAllowed) loader = await openLoader();
+  flushCompileCache();
+  shrinkHeap();
   const starting = Instance.start({
     settings: settings.options,
     application,

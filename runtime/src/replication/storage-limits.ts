@@ -19,6 +19,8 @@ export interface StorageLimits
   readonly writeTimeoutMs: number;
   /** How often laggards, timeouts and a lapsed lease are looked for. */
   readonly tickMs: number;
+  /** The same while nobody writes. No more than half of `laggardMs`, or it would count as a pause. */
+  readonly quietTickMs: number;
 }
 
 export const defaultStorageLimits: StorageLimits = {
@@ -31,6 +33,7 @@ export const defaultStorageLimits: StorageLimits = {
   joinLogBytes: 64 * 1024 * 1024,
   writeTimeoutMs: 10_000,
   tickMs: 50,
+  quietTickMs: 200,
   moveRowsMs: 20,
   moveRowsSliceMs: 4,
 };

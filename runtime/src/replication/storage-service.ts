@@ -444,7 +444,8 @@ export class StorageService {
 
   async #tick(leader: LeaderTerm, signal: AbortSignal): Promise<void> {
     while (!leader.ended) {
-      await this.#options.clock.sleep(this.#limits.tickMs, signal);
+      const { tickMs, quietTickMs } = this.#limits;
+      await this.#options.clock.sleep(leader.isQuiet ? quietTickMs : tickMs, signal);
       this.#tasks.run('in-sync members', () => leader.tick());
       this.#checkWritable();
     }

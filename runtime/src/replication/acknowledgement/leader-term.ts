@@ -51,6 +51,7 @@ export interface LeaderTermOptions {
   readonly onProgress: () => void;
 }
 
+const QUIET_AFTER_MS = 2000;
 const TOO_LATE = 'not all who must have it had it in time';
 
 interface Waiter {
@@ -79,6 +80,7 @@ export class LeaderTerm {
   #marks: { readonly sequence: number; readonly atMs: number }[] = [];
   #sequence: number;
   #tickedMs: number;
+  #appendedMs: number;
   #acknowledged = 0;
   #ended = false;
 
@@ -86,6 +88,7 @@ export class LeaderTerm {
     this.term = options.term;
     this.#sequence = options.beganAt;
     this.#tickedMs = options.clock.monotonicMs();
+    this.#appendedMs = this.#tickedMs;
     this.#options = options;
     const current = options.leadership.current();
     this.#isMajority = current.kind === 'leader' && current.ack === 'majority';
@@ -126,6 +129,12 @@ export class LeaderTerm {
     return this.#acknowledged >= this.#options.beganAt && this.#lease() !== undefined;
   }
 
+  /** Nothing was written for a while, and nothing waits. */
+  get isQuiet(): boolean {
+    const isAnswered = this.#acknowledged >= this.#sequence && this.#waiters.length === 0;
+    return isAnswered && this.#now() - this.#appendedMs > QUIET_AFTER_MS;
+  }
+
   sequenceOf(seat: Seat): number {
     return this.#progress.sequenceOf(seat);
   }
@@ -137,7 +146,8 @@ export class LeaderTerm {
 
   appended(sequence: number): void {
     this.#sequence = sequence;
-    this.#progress.appended(sequence, this.#now());
+    this.#appendedMs = this.#now();
+    this.#progress.appended(sequence, this.#appendedMs);
     this.settle();
   }
 
