@@ -1,7 +1,9 @@
 /** The process: read the settings, start the operator, obey signals. */
 import { createPrivateKey, createPublicKey } from 'node:crypto';
 import { readFileSync } from 'node:fs';
+import { setFlagsFromString } from 'node:v8';
 import { createLogger, systemClock } from '@tonearm/runtime/foundation';
+import { defaultSource } from './adapters/kube-server.ts';
 import { startOperator } from './manager.ts';
 import type { OperatorKeys } from './ports/operator-keys.ts';
 import { readSettings, type Settings } from './settings.ts';
@@ -15,12 +17,18 @@ if (verdict.kind === 'invalid') {
 }
 
 async function run(settings: Settings): Promise<void> {
+  // Each reconcile leaves garbage, and V8 would let the heap grow to four times its live size before collecting it.
+  setFlagsFromString('--heap-growing-percent=30');
+  setFlagsFromString('--semi-space-growth-factor=1');
   const logger = createLogger({ level: settings.logLevel, fields: { component: 'operator' } });
   const keys = readKeys(settings);
   const operator = startOperator({
     settings,
     logger,
     clock: systemClock,
+    ...(settings.kubeconfig === undefined
+      ? { kubeConfig: defaultSource(process.env, settings.serviceAccountDirectory) }
+      : {}),
     ...(keys === undefined ? {} : { keys }),
     ...stateboardOf(settings),
   });

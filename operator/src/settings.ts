@@ -26,6 +26,8 @@ const settingsSchema = z.strictObject({
   podUid: z.uuid().optional(),
   /** Left out: KUBECONFIG, else the service account of the pod. */
   kubeconfig: z.string().min(1).optional(),
+  /** Where the token of the pod's service account is mounted, if not in the usual place. */
+  serviceAccountDirectory: z.string().min(1).optional(),
   leaderElection: z.stringbool().default(true),
   leaseName: name.default('tonearm-operator'),
   /** What a Cluster gets that names no state provider. */

@@ -75,7 +75,8 @@ export class HttpAdminApi implements AdminApi, BackupApi {
   status(target: AdminTarget): Promise<InstanceStatus> {
     return this.#call(target, {
       method: 'GET',
-      path: '/admin/status?extended=true',
+      // Each instance would list all the others.
+      path: '/admin/status?extended=true&membership=false',
       timeoutMs: STATUS_TIMEOUT_MS,
       answer: instanceStatusSchema,
     });

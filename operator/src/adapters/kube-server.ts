@@ -1,10 +1,13 @@
 /**
  * Where the API server is, and with which credentials it is asked.
  *
- * client-node reads kubeconfig files and credentials. It takes most of a second to load, and is loaded only for them:
- * a server on the own machine that asks for no credentials is named by its address.
+ * client-node reads kubeconfig files and their credentials. It takes most of a second and 60 MiB to load, and is loaded
+ * only for them: not in a pod, nor for a server on the own machine that asks for no credentials.
  */
+import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import type { RequestOptions } from 'node:https';
+import path from 'node:path';
 import type { KubeConfig } from '@kubernetes/client-node';
 
 export type KubeConfigSource =
@@ -12,6 +15,8 @@ export type KubeConfigSource =
   | { readonly kind: 'default' }
   | { readonly kind: 'file'; readonly path: string }
   | { readonly kind: 'text'; readonly text: string }
+  /** The service account of the pod, whose `token` and `ca.crt` are in the directory. */
+  | { readonly kind: 'pod'; readonly url: string; readonly directory: string }
   /** Of a server on the own machine, without credentials. */
   | { readonly kind: 'loopback'; readonly url: string };
 
@@ -25,11 +30,36 @@ export interface KubeServer {
 
 const LOOPBACK = /^http:\/\/(127\.0\.0\.1|localhost|\[::1\])[:/]/;
 
+const SERVICE_ACCOUNT = '/var/run/secrets/kubernetes.io/serviceaccount';
+
+/** Where credentials come from when no kubeconfig is given, in the order of kubectl. */
+export function defaultSource(
+  environment: Readonly<Record<string, string | undefined>>,
+  directory = SERVICE_ACCOUNT,
+): KubeConfigSource {
+  const { KUBECONFIG = '', HOME = '/' } = environment;
+  const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port = '443' } = environment;
+  const hasKubeconfig = KUBECONFIG !== '' || existsSync(path.join(HOME, '.kube', 'config'));
+  if (hasKubeconfig || host === undefined || !existsSync(path.join(directory, 'token')))
+    return { kind: 'default' };
+  const url = `https://${host.includes(':') ? `[${host}]` : host}:${port}`;
+  return { kind: 'pod', url, directory };
+}
+
 /** Throws when there is no server to use. */
 export async function openKubeServer(source: KubeConfigSource): Promise<KubeServer> {
   if (source.kind === 'loopback') {
     if (!LOOPBACK.test(source.url)) throw new Error(`${source.url} is not on this machine`);
     return { url: trimmed(source.url), proxyUrl: undefined, authorize: async () => undefined };
+  }
+  if (source.kind === 'pod') {
+    const read = (name: string): Promise<string> =>
+      readFile(path.join(source.directory, name), 'utf8');
+    const authorize = async (options: RequestOptions): Promise<void> => {
+      options.ca = await read('ca.crt');
+      options.headers = { authorization: `Bearer ${(await read('token')).trim()}` };
+    };
+    return { url: source.url, proxyUrl: undefined, authorize };
   }
   const config = await loadKubeConfig(source);
   const cluster = config.getCurrentCluster();
@@ -46,7 +76,7 @@ export async function openKubeServer(source: KubeConfigSource): Promise<KubeServ
 }
 
 async function loadKubeConfig(
-  source: Exclude<KubeConfigSource, { readonly kind: 'loopback' }>,
+  source: Exclude<KubeConfigSource, { readonly kind: 'loopback' | 'pod' }>,
 ): Promise<KubeConfig> {
   const client = await import('@kubernetes/client-node');
   const config = new client.KubeConfig();

@@ -6,6 +6,7 @@
  * asking too often: how often a wish was aborted, and when it may be tried again.
  */
 import {
+  extraTimeMs,
   isFinished,
   planChange,
   startTwoPhase,
@@ -26,6 +27,7 @@ import { storesBuckets } from '../core/roles.ts';
 import type { KnownRole, LastChange, RefusedWish } from '../core/snapshot.ts';
 import type { ChangeAction } from '../core/verdict.ts';
 import { type AdminApi, AdminApiError, type AdminTarget } from '../ports/admin-api.ts';
+import { Slots } from './bounded.ts';
 
 export interface ChangeDriverOptions {
   readonly admin: AdminApi;
@@ -54,6 +56,9 @@ const COORDINATOR = 'operator';
 const PREPARE_MS = 10_000;
 /** How long one reconcile spends on a change; the next one goes on with it. */
 const BUDGET_MS = 20_000;
+/** Each holds a copy of the config while it is sent. */
+const PREPARES_AT_ONCE = 16;
+const QUESTIONS_AT_ONCE = 64;
 const RETRY_MS_MIN = 1000;
 const RETRY_MS_MAX = 30_000;
 /** Each was aborted before; more than this is no accident any more. */
@@ -175,8 +180,9 @@ export class ChangeDriver {
   ): Promise<{ readonly wasAborted: boolean; readonly silent: readonly string[] }> {
     const { admin } = this.#options;
     const targets = targetsOf(request, prepare).map(([, target]) => target);
+    const slots = new Slots(QUESTIONS_AT_ONCE);
     const answers = await Promise.allSettled(
-      targets.map((target) => admin.changeState(target, prepare.change.changeId)),
+      targets.map((target) => slots.run(() => admin.changeState(target, prepare.change.changeId))),
     );
     return {
       wasAborted: answers.some(
@@ -199,6 +205,7 @@ class ChangeRun {
   readonly #request: PrepareRequest;
   readonly #targets: ReadonlyMap<string, AdminTarget>;
   readonly #events: TwoPhaseEvent[] = [];
+  readonly #prepares = new Slots(PREPARES_AT_ONCE);
   #wake: () => void = () => undefined;
 
   constructor(options: ChangeDriverOptions, request: ChangeRequest, prepare: PrepareRequest) {
@@ -216,8 +223,9 @@ class ChangeRun {
       const tracked = work.finally(() => pending.delete(tracked));
       pending.add(tracked);
     };
-    start(this.#after(PREPARE_MS, { kind: 'deadline' }, running));
-    start(this.#after(BUDGET_MS, { kind: 'give-up' }, running));
+    const extraMs = extraTimeMs(this.#request.change);
+    start(this.#after(PREPARE_MS + extraMs, { kind: 'deadline' }, running));
+    start(this.#after(BUDGET_MS + extraMs, { kind: 'give-up' }, running));
     let { state, effects } = startTwoPhase(this.#request);
     for (;;) {
       for (const effect of effects) start(this.#send(effect, running));
@@ -267,7 +275,9 @@ class ChangeRun {
       }
     }
     try {
-      this.#emit(await this.#call(effect));
+      const call = async (): Promise<void> => this.#emit(await this.#call(effect));
+      if (message === 'commit' || message === 'abort') await call();
+      else await this.#prepares.run(async () => (signal.aborted ? undefined : call()));
     } catch (error) {
       if (!(error instanceof AdminApiError)) throw error;
       this.#emit({ kind: 'failed', from, message, reason: error.message });

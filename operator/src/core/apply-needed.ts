@@ -1,6 +1,8 @@
 /** The one way in which rules write objects of Kubernetes: only what is not as wanted, and never somebody else's. */
+
 import type { KubeObject } from '../api/kube-object.ts';
 import { identifyRewritten, needsApply } from './diff/needs-apply.ts';
+import { findNamed } from './lookup.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
 import type { Action, AppliedKind, Intent } from './verdict.ts';
 import { claimOf, controllerOf } from './wanted-sets.ts';
@@ -11,7 +13,7 @@ export function applyNeeded(
   intent: Intent,
 ): readonly Action[] {
   const objects: readonly KubeObject[] = snapshot[resource];
-  const found = objects.find(({ metadata }) => metadata.name === intent.metadata.name);
+  const found = findNamed(objects, intent.metadata.name);
   const owner = controllerOf(intent)?.uid;
   const claim = claimOf(found, snapshot.cluster.metadata.name, owner);
   if (claim === 'foreign' || claim === 'leaving' || !needsApply(intent, found)) return [];

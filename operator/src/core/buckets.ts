@@ -8,7 +8,7 @@ import type { BucketStatus, RebalancerView, ReplicaSetView } from '@tonearm/runt
 import { storesBuckets } from './roles.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
 import { statusOf } from './snapshot.ts';
-import { readTopology, writableLeader } from './topology.ts';
+import { membersOf, readTopology, writableLeader } from './topology.ts';
 
 export interface BucketCount {
   /** With any row of theirs: coming, going, or about to be cleaned up. */
@@ -44,9 +44,9 @@ export function mayHaveBuckets(snapshot: ClusterSnapshot, replicaSetUuid: string
   if (replicaSet === undefined) return false;
   const { roles, instances } = snapshot;
   if (roles === undefined || storesBuckets(replicaSet.roles, roles)) return true;
-  return instances.some((instance) => {
+  return membersOf(instances, replicaSetUuid).some((instance) => {
     const view = statusOf(instance)?.replicaSet;
-    return view?.uuid === replicaSetUuid && countIn(view).present > 0;
+    return view != null && countIn(view).present > 0;
   });
 }
 

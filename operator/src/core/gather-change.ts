@@ -163,8 +163,9 @@ function missingOf(snapshot: ClusterSnapshot): readonly string[] {
   const seats = memberSets(snapshot).flatMap((replicaSet) => seatsOf(snapshot, replicaSet));
   const gone = seats.filter(isGone).flatMap(({ server }) => server?.uuid ?? []);
   // The Cluster was deleted and made again with fewer replica sets: nobody makes the pods of the others.
+  const seated = new Set(seats.map(({ server }) => server?.uuid));
   const homeless = serversOf(readTopology(snapshot.config))
-    .filter(({ uuid }) => !seats.some(({ server }) => server?.uuid === uuid))
+    .filter(({ uuid }) => !seated.has(uuid))
     .filter(({ alias }) => !snapshot.instances.some(({ podName }) => podName === alias));
   return [...gone, ...homeless.map(({ uuid }) => uuid)];
 }

@@ -7,9 +7,12 @@
  * a replica set that was removed and made again carry the UUID of the first; the config corrects what they have told.
  * Claims of etcd say nothing: it keeps the keys of each identity apart, and without rows its keys are worth nothing.
  */
+
+import type { Topology } from '@tonearm/runtime/contract';
 import type { PersistentVolumeClaim } from '../api/kube-object.ts';
 import { LABELS } from '../api/names.ts';
 import type { ReplicaSet } from '../api/v1alpha1/replica-set.ts';
+import { ofReplicaSet, once } from './lookup.ts';
 import { CLAIM_LABELS } from './resources/names.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
 import { readTopology } from './topology.ts';
@@ -66,11 +69,16 @@ export function isIdentified(snapshot: ClusterSnapshot, replicaSet: ReplicaSet):
   return claimedUuid(snapshot, replicaSet.metadata.name) !== undefined;
 }
 
+const uuidsByAlias = once(({ replicasets }: Topology) => {
+  const pairs = Object.entries(replicasets).map(([uuid, { alias }]) => [alias, uuid] as const);
+  // Of two with one alias, the first counts.
+  return new Map(pairs.toReversed());
+});
+
 export function replicaSetUuidOf(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): string {
   const name = replicaSet.metadata.name;
-  const replicaSets = Object.entries(readTopology(snapshot.config).replicasets);
-  const configured = replicaSets.find(([, { alias }]) => alias === name);
-  if (configured !== undefined) return configured[0];
+  const configured = uuidsByAlias(readTopology(snapshot.config)).get(name);
+  if (configured !== undefined) return configured;
   const recorded = replicaSet.status?.uuid;
   if (recorded !== undefined) return recorded;
   // With a config at hand, a set that is not in it was removed: its claims are those of strangers.
@@ -80,8 +88,7 @@ export function replicaSetUuidOf(snapshot: ClusterSnapshot, replicaSet: ReplicaS
 
 function claimedUuid(snapshot: ClusterSnapshot, replicaSet: string): string | undefined {
   const clusterUuid = clusterUuidOf(snapshot);
-  return snapshot.claims
-    .filter((claim) => claim.metadata.labels?.[LABELS.replicaSet] === replicaSet)
+  return ofReplicaSet(snapshot.claims, replicaSet)
     .filter((claim) => claim.metadata.labels?.[CLAIM_LABELS.clusterUuid] === clusterUuid)
     .flatMap((claim) => labelOf(claim, CLAIM_LABELS.replicaSetUuid))
     .toSorted()[0];

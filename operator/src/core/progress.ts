@@ -1,6 +1,8 @@
 /** How far the life of a cluster has come. */
+
 import { LABELS } from '../api/names.ts';
 import { clusterUuidOf } from './identity.ts';
+import { once } from './lookup.ts';
 import { CLAIM_LABELS } from './resources/names.ts';
 import { isBlank, seatsOf } from './seats.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
@@ -28,7 +30,7 @@ export function refuse({ cluster, config }: ClusterSnapshot, reason: Reason): Ve
  * May there be a config that nobody has told yet? It is on the volumes, so until the instances with volumes have
  * answered, nothing may be chosen that it may say otherwise, such as the identity of a replica set without volumes.
  */
-export function mayHideConfig(snapshot: ClusterSnapshot): boolean {
+export const mayHideConfig = once((snapshot: ClusterSnapshot): boolean => {
   if (snapshot.config !== undefined) return false;
   if (isBootstrapped(snapshot)) return true;
   const clusterUuid = clusterUuidOf(snapshot);
@@ -38,6 +40,6 @@ export function mayHideConfig(snapshot: ClusterSnapshot): boolean {
     .map(({ metadata }) => metadata.name);
   return memberSets(snapshot)
     .flatMap((replicaSet) => seatsOf(snapshot, replicaSet))
-    .filter(({ wanted, name }) => wanted && claimed.some((claim) => claim.endsWith(`-${name}`)))
-    .some((seat) => !isBlank(seat));
-}
+    .filter((seat) => seat.wanted && !isBlank(seat))
+    .some(({ name }) => claimed.some((claim) => claim.endsWith(`-${name}`)));
+});

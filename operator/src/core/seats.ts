@@ -2,9 +2,11 @@
  * The seats of a replica set: a name (that of a pod) and who sits there, by the config and by the pod's own word.
  * All rules that add or remove instances read seats, so that they cannot disagree on who is wanted.
  */
+
 import type { InstanceStatus } from '@tonearm/runtime/contract';
 import type { ReplicaSet } from '../api/v1alpha1/replica-set.ts';
 import { replicaSetUuidOf } from './identity.ts';
+import { instancesOf } from './lookup.ts';
 import { podName } from './resources/names.ts';
 import type { ClusterSnapshot, InstanceFacts } from './snapshot.ts';
 import { statusOf } from './snapshot.ts';
@@ -28,7 +30,7 @@ export interface Seat {
 export function seatsOf(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly Seat[] {
   const name = replicaSet.metadata.name;
   const servers = serversIn(readTopology(snapshot.config), replicaSetUuidOf(snapshot, replicaSet));
-  const instances = snapshot.instances.filter((instance) => instance.replicaSet === name);
+  const instances = instancesOf(snapshot.instances, name);
   const present = statefulSetOf(snapshot, replicaSet)?.spec.replicas ?? 0;
   const ordinals = [
     replicaSet.spec.replicas,

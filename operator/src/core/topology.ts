@@ -1,6 +1,8 @@
 /** The committed topology, as the operator's rules ask for it. */
+
 import { topologyOf, vshardGroupsOf } from '@tonearm/runtime/config';
 import type { ClusterConfig, Server, Topology, VshardGroups } from '@tonearm/runtime/contract';
+import { indexBy, once } from './lookup.ts';
 import type { ClusterSnapshot, InstanceFacts } from './snapshot.ts';
 import { statusOf } from './snapshot.ts';
 
@@ -13,14 +15,20 @@ export function readTopology(config: ClusterConfig | undefined): Topology {
 }
 
 /** Those that were not expelled, by instance UUID. */
-export function serversOf(topology: Topology): readonly KnownServer[] {
-  return Object.entries(topology.servers)
+export const serversOf = once((topology: Topology): readonly KnownServer[] =>
+  Object.entries(topology.servers)
     .flatMap(([uuid, server]) => (server === 'expelled' ? [] : [{ ...server, uuid }]))
-    .toSorted((a, b) => (a.uuid < b.uuid ? -1 : 1));
-}
+    .toSorted((a, b) => (a.uuid < b.uuid ? -1 : 1)),
+);
+
+const inReplicaSet = indexBy<KnownServer>((server) => server.replicaset_uuid);
+const withUuid = indexBy<InstanceFacts>((instance) => statusOf(instance)?.uuid);
+
+/** The instances that say they belong to the replica set with this UUID. */
+export const membersOf = indexBy<InstanceFacts>((instance) => statusOf(instance)?.replicaSet?.uuid);
 
 export function serversIn(topology: Topology, replicaSetUuid: string): readonly KnownServer[] {
-  return serversOf(topology).filter((server) => server.replicaset_uuid === replicaSetUuid);
+  return inReplicaSet(serversOf(topology), replicaSetUuid);
 }
 
 export function isExpelled(topology: Topology, uuid: string): boolean {
@@ -36,10 +44,9 @@ export function writableLeader(
   snapshot: ClusterSnapshot,
   replicaSetUuid: string,
 ): InstanceFacts | undefined {
-  return snapshot.instances.find((instance) => {
-    const view = statusOf(instance)?.replicaSet;
-    return view?.uuid === replicaSetUuid && view.writable;
-  });
+  return membersOf(snapshot.instances, replicaSetUuid).find(
+    (instance) => statusOf(instance)?.replicaSet?.writable,
+  );
 }
 
 /** Is nothing to be expected of the pod? One that is ready but silent may only be slow. */
@@ -62,7 +69,7 @@ export function isSettled(snapshot: ClusterSnapshot): boolean {
   const present = enabled.filter((server) => !isGone(snapshot, server));
   if (present.length * 2 < enabled.length) return false;
   return present.every((server) => {
-    const found = instances.find((instance) => statusOf(instance)?.uuid === server.uuid);
+    const [found] = withUuid(instances, server.uuid);
     const has = found === undefined ? undefined : statusOf(found)?.config;
     return has?.version === config.meta.version && has.checksum === config.meta.checksum;
   });
@@ -70,7 +77,7 @@ export function isSettled(snapshot: ClusterSnapshot): boolean {
 
 /** Its pod is down, or has lost its disk and answers as another one. */
 function isGone({ instances }: ClusterSnapshot, { uuid, alias }: KnownServer): boolean {
-  if (instances.some((instance) => statusOf(instance)?.uuid === uuid)) return false;
+  if (withUuid(instances, uuid).length > 0) return false;
   const instance = instances.find(({ podName }) => podName === alias);
   return isPodDown(instance) || (instance !== undefined && statusOf(instance) !== undefined);
 }

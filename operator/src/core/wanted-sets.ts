@@ -1,8 +1,10 @@
 /** Which ReplicaSets a cluster should have, and what is to become of those that it has. */
+
 import type { KubeObject, OwnerReference, StatefulSet } from '../api/kube-object.ts';
 import { LABELS } from '../api/names.ts';
 import type { Cluster, ReplicaSetTemplate } from '../api/v1alpha1/cluster.ts';
 import type { ReplicaSet } from '../api/v1alpha1/replica-set.ts';
+import { findNamed, once } from './lookup.ts';
 import { ordinalOf, templatedReplicaSetName } from './resources/names.ts';
 import { isOurs } from './resources/owner.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
@@ -107,12 +109,12 @@ export function controllerOf(object: KubeObject): OwnerReference | undefined {
 }
 
 /** Members of this cluster: its own templated ReplicaSets and those written by hand, sorted by name. */
-export function memberSets(snapshot: ClusterSnapshot): readonly ReplicaSet[] {
-  return snapshot.replicaSets
+export const memberSets = once((snapshot: ClusterSnapshot): readonly ReplicaSet[] =>
+  snapshot.replicaSets
     .filter((replicaSet) => replicaSet.spec.clusterName === snapshot.cluster.metadata.name)
     .filter((replicaSet) => !belongsToAnother(snapshot, replicaSet))
-    .toSorted((a, b) => (a.metadata.name < b.metadata.name ? -1 : 1));
-}
+    .toSorted((a, b) => (a.metadata.name < b.metadata.name ? -1 : 1)),
+);
 
 /** Those that should go: deleted by a user, or beyond the count of their template. */
 export function isLeaving(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): boolean {
@@ -121,8 +123,12 @@ export function isLeaving(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): bo
   return !isCounted(snapshot, replicaSet) && !standsIn(snapshot, replicaSet);
 }
 
+const countedNames = once(
+  (snapshot: ClusterSnapshot) => new Set(wantedTemplated(snapshot).map(({ name }) => name)),
+);
+
 function isCounted(snapshot: ClusterSnapshot, { metadata }: ReplicaSet): boolean {
-  return wantedTemplated(snapshot).some(({ name }) => name === metadata.name);
+  return countedNames(snapshot).has(metadata.name);
 }
 
 /**
@@ -170,7 +176,7 @@ export function statefulSetOf(
   { cluster, statefulSets }: ClusterSnapshot,
   { metadata }: ReplicaSet,
 ): StatefulSet | undefined {
-  const found = statefulSets.find((one) => one.metadata.name === metadata.name);
+  const found = findNamed(statefulSets, metadata.name);
   const claim = claimOf(found, cluster.metadata.name, metadata.uid);
   return claim === 'foreign' ? undefined : found;
 }

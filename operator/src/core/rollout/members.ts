@@ -1,10 +1,11 @@
 /** The replica sets and pods of a cluster as a rollout sees them: which revision each runs, and what is wrong with it. */
+
 import type { Pod, StatefulSet } from '../../api/kube-object.ts';
-import { LABELS } from '../../api/names.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { mayHaveBuckets } from '../buckets.ts';
 import { replicaSetUuidOf } from '../identity.ts';
 import { isInSync, leaderAmong } from '../in-sync.ts';
+import { ofReplicaSet } from '../lookup.ts';
 import { BROKEN_STATES, isPresent, type Seat, seatsOf } from '../seats.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { memberSets, statefulSetOf } from '../wanted-sets.ts';
@@ -43,13 +44,8 @@ export interface RolloutSet {
 }
 
 export function readSets(snapshot: ClusterSnapshot): readonly RolloutSet[] {
-  const pods = new Map<string | undefined, Pod[]>();
-  for (const pod of snapshot.pods) {
-    const name = pod.metadata.labels?.[LABELS.replicaSet];
-    pods.set(name, [...(pods.get(name) ?? []), pod]);
-  }
   return memberSets(snapshot).map((replicaSet) =>
-    readSet(snapshot, replicaSet, pods.get(replicaSet.metadata.name) ?? []),
+    readSet(snapshot, replicaSet, ofReplicaSet(snapshot.pods, replicaSet.metadata.name)),
   );
 }
 

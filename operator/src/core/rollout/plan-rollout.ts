@@ -7,9 +7,11 @@
  * A healthy pod restarts only while every pod of every set that the rollout has touched is ready and in sync. A set keeps
  * its stable pod template until its turn, so a pod that is evicted early does not pick up an untested image.
  */
+
 import { ANNOTATIONS } from '../../api/names.ts';
 import type { RolloutStatus } from '../../api/v1alpha1/rollout.ts';
 import { hasStoppedPolling } from '../in-sync.ts';
+import { once } from '../lookup.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { timeOf } from '../status/conditions.ts';
 import { successorsOf, switchOver } from '../switchover.ts';
@@ -45,14 +47,8 @@ export interface RolloutPlan {
   readonly isImagePending: boolean;
 }
 
-const plans = new WeakMap<ClusterSnapshot, RolloutPlan>();
-
-/** Several rules and both statuses need the plan, so it is computed once for a snapshot. */
-export function planRollout(snapshot: ClusterSnapshot): RolloutPlan {
-  const plan = plans.get(snapshot) ?? computePlan(snapshot);
-  plans.set(snapshot, plan);
-  return plan;
-}
+/** Several rules and both statuses need the plan. */
+export const planRollout = once(computePlan);
 
 function computePlan(snapshot: ClusterSnapshot): RolloutPlan {
   const all = readSets(snapshot);

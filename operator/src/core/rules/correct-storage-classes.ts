@@ -5,7 +5,9 @@
  * leaving its pods, and then its unbound PVCs; later rules apply it again, and it creates new PVCs. This rule comes
  * before those, so the PVCs are gone first. A bound PVC is never deleted.
  */
+
 import type { KubeObject, PersistentVolumeClaim } from '../../api/kube-object.ts';
+import { findNamed, indexBy } from '../lookup.ts';
 import { CLAIM_LABELS, claimName, etcdName, ordinalOf, podName } from '../resources/names.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import type { Action, Verdict } from '../verdict.ts';
@@ -38,7 +40,7 @@ export function correctStorageClasses(snapshot: ClusterSnapshot): readonly Verdi
 
 function correct(snapshot: ClusterSnapshot, wish: Wish): readonly Verdict[] {
   const { statefulSet: name, storageClass } = wish;
-  const found = snapshot.statefulSets.find(({ metadata }) => metadata.name === name);
+  const found = findNamed(snapshot.statefulSets, name);
   const ownership = claimOf(found, snapshot.cluster.metadata.name, wish.owner.metadata.uid);
   if (ownership === 'foreign') return [];
   if (ownership === 'leaving')
@@ -64,8 +66,10 @@ function correct(snapshot: ClusterSnapshot, wish: Wish): readonly Verdict[] {
   return [act(actions, REASON, `The unbound PVCs of ${name} are being recreated with ${wanted}.`)];
 }
 
+const withoutOrdinal = indexBy<KubeObject>(({ metadata }) => /^(.*)-\d+$/.exec(metadata.name)?.[1]);
+
 function claimsOf({ claims }: ClusterSnapshot, set: string): readonly PersistentVolumeClaim[] {
-  return claims.filter(
+  return withoutOrdinal(claims, claimName(set)).filter(
     ({ metadata }) =>
       metadata.name === claimName(podName(set, ordinalOf(metadata.name) ?? 0)) &&
       metadata.deletionTimestamp === undefined,

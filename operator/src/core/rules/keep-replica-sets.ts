@@ -5,9 +5,11 @@
  * Objects beyond the count are not deleted here: they go when they own nothing any more. So one that is gone before that
  * is made again, for its pods to come back and be drained.
  */
+
 import { ANNOTATIONS, FINALIZER } from '../../api/names.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { applyNeeded } from '../apply-needed.ts';
+import { findNamed } from '../lookup.ts';
 import { buildReplicaSet } from '../resources/build-replica-set.ts';
 import { MEMORY } from '../resources/names.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
@@ -42,7 +44,7 @@ function lostTemplated(snapshot: ClusterSnapshot): readonly WantedTemplated[] {
 
 function keepTemplated(snapshot: ClusterSnapshot, wanted: WantedTemplated): readonly Action[] {
   const { cluster, operator } = snapshot;
-  const found = snapshot.replicaSets.find(({ metadata }) => metadata.name === wanted.name);
+  const found = findNamed(snapshot.replicaSets, wanted.name);
   const claim = claimOf(found, cluster.metadata.name, cluster.metadata.uid);
   if (claim === 'foreign' || claim === 'leaving') return [];
   const intent = buildReplicaSet({

@@ -4,9 +4,11 @@
  *
  * A volume cannot shrink; but a size that was never reached can be taken back.
  */
+
 import type { PersistentVolumeClaim } from '../../api/kube-object.ts';
 import { LABELS } from '../../api/names.ts';
 import { parseBytes } from '../../api/quantity.ts';
+import { findNamed, instancesOf } from '../lookup.ts';
 import { claimName, etcdName } from '../resources/names.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import type { Action, Verdict } from '../verdict.ts';
@@ -19,9 +21,7 @@ const RESIZE_POLL_MS = 10_000;
 export function resizeVolumes(snapshot: ClusterSnapshot): readonly Verdict[] {
   const { metadata, spec } = snapshot.cluster;
   const ofSets = memberSets(snapshot).flatMap(({ metadata: { name }, spec: { volume } }) => {
-    const pods = snapshot.instances
-      .filter(({ replicaSet }) => replicaSet === name)
-      .map(({ podName }) => podName);
+    const pods = instancesOf(snapshot.instances, name).map(({ podName }) => podName);
     return resizeOf(snapshot, { owner: `ReplicaSet ${name}`, size: volume?.size, pods });
   });
   const ofEtcd = resizeOf(snapshot, {
@@ -63,9 +63,8 @@ function resizeOf(snapshot: ClusterSnapshot, { owner, size, pods }: Volumes): re
 
 /** Only what is bound can be resized. */
 function findClaim({ claims }: ClusterSnapshot, pod: string): readonly PersistentVolumeClaim[] {
-  return claims.filter(
-    ({ metadata, status }) => metadata.name === claimName(pod) && status?.phase === 'Bound',
-  );
+  const claim = findNamed(claims, claimName(pod));
+  return claim?.status?.phase === 'Bound' ? [claim] : [];
 }
 
 function judgeSize(

@@ -1,10 +1,11 @@
 /** What the statuses of a Cluster and of its ReplicaSets both say of a replica set. */
+
 import type { InstanceStateName } from '@tonearm/runtime/contract';
 import type { Pod } from '../../api/kube-object.ts';
-import { LABELS } from '../../api/names.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { mayHaveBuckets } from '../buckets.ts';
 import { replicaSetUuidOf } from '../identity.ts';
+import { ofReplicaSet } from '../lookup.ts';
 import { BROKEN_STATES } from '../seats.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { statusOf } from '../snapshot.ts';
@@ -20,7 +21,7 @@ export interface ReplicaSetSummary {
 
 export function summarize(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): ReplicaSetSummary {
   const { name } = replicaSet.metadata;
-  const pods = snapshot.pods.filter((pod) => pod.metadata.labels?.[LABELS.replicaSet] === name);
+  const pods = ofReplicaSet(snapshot.pods, name);
   const leader = writableLeader(snapshot, replicaSetUuidOf(snapshot, replicaSet))?.podName;
   return {
     name,

@@ -52,6 +52,7 @@ export {
 export type { ConfigIssue } from './topology/validation-view.ts';
 export { type ChangeWish, computeChangeId } from './two-phase/change-id.ts';
 export { decideParticipants, type ParticipantsAnswer } from './two-phase/decide-participants.ts';
+export { extraTimeMs } from './two-phase/extra-time.ts';
 export {
   type FinishedTwoPhase,
   isFinished,

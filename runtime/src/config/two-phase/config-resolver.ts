@@ -12,6 +12,7 @@ import type { Logger } from '../../foundation/logger.ts';
 import type { Random } from '../../foundation/random.ts';
 import { stateProviderOf } from '../core/read-sections.ts';
 import type { ParticipantView } from '../core/two-phase/decisions.ts';
+import { extraTimeMs } from '../core/two-phase/extra-time.ts';
 import type { Lock } from '../core/two-phase/participant-state.ts';
 import type { ConfigParticipant } from './config-participant.ts';
 
@@ -124,7 +125,8 @@ export class ConfigResolver {
 
   #isDue(lock: Lock): boolean {
     if (lock.change.changeId !== this.#changeId) this.heard(lock.change.changeId);
-    const isDue = this.#soon || this.#options.clock.monotonicMs() - this.#heardMs >= this.#waitMs;
+    const dueMs = this.#heardMs + this.#waitMs + extraTimeMs(lock.change);
+    const isDue = this.#soon || this.#options.clock.monotonicMs() >= dueMs;
     this.#soon = false;
     return isDue;
   }

@@ -63,10 +63,13 @@ type ApiFor = (caller?: Identity) => AdminApi;
 export function adminRoutes(api: ApiFor): FastifyPluginAsync {
   return async (app) => {
     const body = { bodyLimit: ADMIN_BODY_BYTES_MAX };
-    app.get<{ Querystring: { extended?: string } }>(
+    app.get<{ Querystring: { extended?: string; membership?: string } }>(
       '/admin/status',
       needs('read'),
-      async (request) => statusFor(await api().status(), request.query.extended === 'true'),
+      async ({ query }) => {
+        const status = statusFor(await api().status(), query.extended === 'true');
+        return query.membership === 'false' ? { ...status, membership: [] } : status;
+      },
     );
     app.get('/admin/roles', needs('read'), async () => ({ roles: api().roles() }));
     // Only the operator gets the hashes of users: it computes the checksum of the next config from this one.

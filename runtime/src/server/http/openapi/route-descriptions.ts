@@ -121,7 +121,13 @@ export const routeDescriptions: Readonly<Record<string, readonly [string, Detail
   'GET /admin/routes': ['List the routes and the rights that they need'],
   'GET /admin/status': [
     'Get the state of this instance',
-    { query: { extended: '`true` adds memory and capabilities.' }, result: instanceStatusSchema },
+    {
+      query: {
+        extended: '`true` adds memory and capabilities.',
+        membership: '`false` leaves the list of gossip members empty.',
+      },
+      result: instanceStatusSchema,
+    },
   ],
   'GET /admin/functions': [
     'List the admin functions of the roles on this instance',
