@@ -1,4 +1,5 @@
 /** Drives the change coordinator machine: sends what it asks for, and feeds it answers, failures and deadlines. */
+
 import {
   type Change,
   type ChangeState,
@@ -12,6 +13,7 @@ import { assert } from '../../foundation/assert.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { TaskRegistry } from '../../foundation/task-registry.ts';
+import { extraTimeMs } from '../core/two-phase/extra-time.ts';
 import {
   type FinishedTwoPhase,
   isFinished,
@@ -114,8 +116,9 @@ class CoordinatorRun {
     const { state, effects } = startTwoPhase(request);
     this.#state = state;
     this.#perform(effects);
-    this.#after(options.prepareTimeoutMs, { kind: 'deadline' });
-    this.#after(options.prepareTimeoutMs + options.finishTimeoutMs, { kind: 'give-up' });
+    const prepareMs = options.prepareTimeoutMs + extraTimeMs(request.change);
+    this.#after(prepareMs, { kind: 'deadline' });
+    this.#after(prepareMs + options.finishTimeoutMs, { kind: 'give-up' });
   }
 
   finished(): Promise<FinishedTwoPhase> {

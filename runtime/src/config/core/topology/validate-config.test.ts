@@ -536,14 +536,14 @@ describe('validateConfig', () => {
     );
   });
 
-  it('says the first issue, its rule, and how many more there are', () => {
+  it('says the first issue, and how many more there are', () => {
     const found = [
       { field: 'sections.a', rule: 'X-1', message: 'is wrong' },
       { field: 'sections.b', rule: 'X-2', message: 'too' },
     ];
     assert.deepEqual(refusalOfIssues(found), {
       code: 'CONFIG_INVALID',
-      message: 'sections.a: is wrong [X-1] (and 1 more)',
+      message: 'sections.a: is wrong (and 1 more)',
       field: 'sections.a',
     });
     assert.equal(refusalOfIssues([]), undefined);
