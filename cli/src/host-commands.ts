@@ -78,7 +78,7 @@ export function addSelection(command: Command): Command {
     .option('--stateboard-only', 'only the stateboard');
 }
 
-function timeoutOption(description: string): Option {
+export function timeoutOption(description: string): Option {
   return new Option('--timeout <duration>', `${description}; 0 is no limit`)
     .argParser(parseDuration)
     .default(TIMEOUT_MS, '1m');
@@ -95,7 +95,7 @@ function parseDuration(text: string): number {
   );
 }
 
-function parseCount(text: string): number {
+export function parseCount(text: string): number {
   if (/^\d{1,9}$/.test(text)) return Number(text);
   throw new InvalidArgumentError('Use an integer of 0 or more.');
 }

@@ -4,30 +4,29 @@
 
 import { readFileSync } from 'node:fs';
 import { requireUnix } from '@tonearm/runtime/platform';
-import { Command, CommanderError, Option } from 'commander';
+import { Command, Option } from 'commander';
 import { addBackupCommands } from './backup-commands.ts';
-import { CommandError } from './command-error.ts';
 import type { DownOptions } from './commands/down.ts';
 import type { DumpOptions, VerifyOptions } from './commands/log.ts';
 import type { StatusOptions } from './commands/status.ts';
 import type { UpOptions } from './commands/up.ts';
 import { shareCompileCache } from './compile-cache.ts';
+import { addCompletionCommands } from './completion-commands.ts';
 import { addConfigCommands } from './config-commands.ts';
 import { openConsole } from './console.ts';
+import { addConsoleCommands } from './console-commands.ts';
 import { addDatabaseUserCommands } from './database-user-commands.ts';
 import { addFailoverCommands } from './failover-commands.ts';
 import { addHostCommands, addSelection } from './host-commands.ts';
 import { addRebalanceCommands } from './rebalance-commands.ts';
 import { addRepairCommands } from './repair-commands.ts';
 import { addReplicaSetCommands } from './replicaset-commands.ts';
+import { runProgram } from './run-program.ts';
 import { addSchemaCommands } from './schema-commands.ts';
 import { addUserCommands } from './user-commands.ts';
 
 // Each command brings its own imports: `tonearm kubeconfig` stands in prompts and scripts, and must be quick.
 const STATE_DIRECTORY = '.tonearm';
-const USAGE = 2;
-/** What a command leaves behind, such as a connection that its peer does not close, does not keep us longer. */
-const EXIT_LIMIT_MS = 500;
 
 const console = openConsole();
 
@@ -104,6 +103,7 @@ function buildProgram(): Command {
     });
   addHostCommands(program, console);
   addReplicaSetCommands(program, console, stateOption);
+  addConsoleCommands(program, console, stateOption);
   addFailoverCommands(program, console, stateOption);
   addRebalanceCommands(program, console, stateOption);
   addRepairCommands(program, console, stateOption);
@@ -113,6 +113,11 @@ function buildProgram(): Command {
   addBackupCommands(program, console, stateOption);
   addDatabaseUserCommands(program, console, stateOption);
   addLogCommands(program);
+  addCompletionCommands(program, console, 'tonearm', async (argument) => {
+    if (!argument.startsWith('instance')) return [];
+    const { instanceNamesOf, openApplication } = await import('./hosts/application.ts');
+    return instanceNamesOf(openApplication({}));
+  });
   return program;
 }
 
@@ -171,15 +176,4 @@ Examples:
   tonearm start -d                        or run instances.yml, as cartridge-cli does
   tonearm down --purge                    stop, and delete the data`;
 
-try {
-  await buildProgram().parseAsync();
-} catch (error) {
-  if (error instanceof CommanderError) {
-    // Help and version end this way too, with exit code 0; usage errors have been printed.
-    process.exitCode = error.exitCode === 0 ? 0 : USAGE;
-  } else {
-    console.problem(error instanceof Error ? error.message : String(error));
-    process.exitCode = error instanceof CommandError ? error.exitCode : 1;
-  }
-}
-setTimeout(() => process.exit(), EXIT_LIMIT_MS).unref();
+await runProgram(buildProgram(), console);

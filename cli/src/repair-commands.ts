@@ -2,7 +2,9 @@
 import type { Command, Option } from 'commander';
 import type { BucketsOptions, InstancesOptions } from './commands/repair.ts';
 import type { Console } from './console.ts';
-import { addTargetOptions } from './target-options.ts';
+import type { Repair } from './hosts/plan-repair.ts';
+import type { OfflineOptions } from './hosts/repair-topology.ts';
+import { addApplicationOptions, addTargetOptions, outputOption } from './target-options.ts';
 
 export function addRepairCommands(
   program: Command,
@@ -42,6 +44,55 @@ export function addRepairCommands(
       const { repairBuckets } = await import('./commands/repair.ts');
       await repairBuckets(options, console);
     });
+  addOfflineCommands(repair, console);
+}
+
+function addOfflineCommands(repair: Command, console: Console): void {
+  const add = (name: string, description: string, example: string): Command =>
+    addApplicationOptions(repair.command(name).description(description))
+      .option('--data-dir <dir>', 'where instances keep their data; default: tmp/data')
+      .addOption(outputOption())
+      .addHelpText('after', `\nExample:\n  tonearm repair ${name} ${example}`);
+  const addEdit = (name: Repair['kind'], description: string, example: string): Command =>
+    add(name, `${description}, in the data of the stopped instances of this host`, example)
+      .option('--dry-run', 'only show the change')
+      .option(
+        '-f, --force',
+        'go on although configs differ, a change is unfinished or buckets are lost',
+      );
+  const run = async (wanted: Repair, options: OfflineOptions): Promise<void> => {
+    const { repairTopology } = await import('./hosts/repair-topology.ts');
+    await repairTopology(wanted, options, console);
+  };
+  const instanceArgument = ['<instance>', 'its name or UUID'] as const;
+  add(
+    'list-topology',
+    "show the topology in the data of this host's instances",
+    '--data-dir /var/lib/tonearm',
+  ).action(async (options: OfflineOptions) => {
+    const { listTopology } = await import('./hosts/repair-topology.ts');
+    await listTopology(options, console);
+  });
+  addEdit('remove-instance', 'expel an instance', 's1-replica --dry-run')
+    .argument(...instanceArgument)
+    .action((instance: string, options: OfflineOptions) =>
+      run({ kind: 'remove-instance', instance }, options),
+    );
+  addEdit('set-leader', 'put an instance first in the failover priority', 's-1 s1-replica')
+    .argument('<replica-set>', 'its name or UUID')
+    .argument(...instanceArgument)
+    .action((replicaSet: string, instance: string, options: OfflineOptions) =>
+      run({ kind: 'set-leader', replicaSet, instance }, options),
+    );
+  addEdit('set-uri', "change an instance's address", 's1-master 10.0.0.7:3302')
+    .alias('set-advertise-uri')
+    .argument(...instanceArgument)
+    .argument('<uri>', 'its new advertise_uri')
+    .option('--http-port <port>', 'its new http_port')
+    .action(
+      (instance: string, uri: string, options: OfflineOptions & { readonly httpPort?: string }) =>
+        run({ kind: 'set-uri', instance, uri, httpPort: options.httpPort }, options),
+    );
 }
 
 const EXAMPLES = `

@@ -1,8 +1,9 @@
 /** A cluster without Kubernetes, run with cartridge-cli's commands and files. */
 import assert from 'node:assert/strict';
-import { existsSync, readdirSync } from 'node:fs';
+import { existsSync, readdirSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
+import { freePorts } from '../../runtime/src/testing/free-ports.ts';
 import { HostProject } from '../support/host-project.ts';
 import { processesIn } from '../support/processes.ts';
 import { waitUntil } from '../support/wait-until.ts';
@@ -21,6 +22,7 @@ s-1:
   - s1-replica
   roles:
   - app.roles.storage
+  - app.roles.tools
   weight: 1
   all_rw: false
   vshard_group: default
@@ -31,6 +33,10 @@ describe('a cluster of tonearm start', () => {
   let project: HostProject;
   before(async () => {
     project = await HostProject.create(['router', 's1-master', 's1-replica']);
+    project.write(
+      'instances.yml',
+      project.read('instances.yml').replace('shop.router:', '$&\n  console_remote: true'),
+    );
   });
   after(() => project.remove());
 
@@ -54,7 +60,7 @@ describe('a cluster of tonearm start', () => {
     project.write('replicasets.yml', REPLICA_SETS.replace('weight: 1', 'weight: 0'));
     const { exitCode, problems } = await project.attempt('replicasets setup');
     assert.equal(exitCode, 2, problems);
-    assert.match(problems, /replicasets.yml:15: s-1.weight: is 0 in every replica set/);
+    assert.match(problems, /replicasets.yml:16: s-1.weight: is 0 in every replica set/);
     const status = await project.run('status');
     assert.equal(status.match(/running +\d+ +Unconfigured/g)?.length, 3, status);
   });
@@ -115,6 +121,66 @@ describe('a cluster of tonearm start', () => {
     assert.match(needed.problems, /depends on vshard-storage: remove both/);
     await project.run('replicasets set-weight --replicaset s-1 2.5');
     assert.match(await project.run('replicasets list'), /^s-1 +s1-replica +yes .* default +2.5 /m);
+  });
+
+  it('calls an admin function on the leader that has it', async () => {
+    assert.match(await project.run('admin --list'), /^greet +tools +Greet somebody$/m);
+    const greeted = await project.run('admin greet --loudly --who Ann --times=2');
+    assert.equal(greeted, 'on s1-replica\nHello Ann!\nHello Ann!\n');
+    const wrong = await project.attempt('admin greet --who Ann --times many --instance s1-master');
+    assert.deepEqual([wrong.exitCode, /times/.test(wrong.problems)], [2, true], wrong.problems);
+  });
+
+  it("opens the console with the role's context, on a socket that only its owner can use", async () => {
+    assert.equal(
+      statSync(path.join(project.folder, 'tmp/run/shop.router.control')).mode & 0o777,
+      0o600,
+    );
+    const script =
+      "const row = await crud.get('employee',\n  'e1')\nvoid Promise.reject(new Error('lost'))\nJSON.stringify(row).includes('e1')\n";
+    assert.equal(await project.run('enter router', script), 'true\n');
+  });
+
+  it('opens the console over the network only where it is enabled, and audits it', async () => {
+    const connect = (name: string, password: string) =>
+      project.attempt([
+        'connect',
+        `admin:${password}@127.0.0.1:${project.ports.get(name)!.binary}`,
+        '-e',
+        "'hidden'.length",
+      ]);
+    const [allowed, disabled, stranger] = await Promise.all([
+      connect('router', 'shop-cookie'),
+      connect('s1-master', 'shop-cookie'),
+      connect('router', 'guess'),
+    ]);
+    assert.equal(allowed.output, '6\n', allowed.problems);
+    assert.match(disabled.problems, /console_remote/);
+    assert.match(stranger.problems, /UNAUTHORIZED/);
+    const events = await project.run('events');
+    assert.match(events, /admin.console .*Console: '…'.length/);
+    assert.doesNotMatch(events, /hidden/);
+  });
+
+  it('repairs the topology of stopped instances, which then serve at the new address', async () => {
+    const old = `127.0.0.1:${project.ports.get('s1-replica')!.binary}`;
+    const moved = `127.0.0.1:${(await freePorts(1)).join()}`;
+    const early = await project.attempt(`repair set-uri s1-replica ${moved}`);
+    assert.match(early.problems, /is running, so nothing was changed/);
+    await project.run('stop');
+    const planned = await project.run(`repair set-uri s1-replica ${moved} --dry-run`);
+    assert.match(planned, new RegExp(`^- .* ${old} .*\\n\\+ .* ${moved} `, 'm'));
+    assert.match(
+      await project.run(`repair set-uri s1-replica ${moved}`),
+      /^shop.router +updated$/m,
+    );
+    await project.run('repair remove-instance s1-master');
+    const topology = await project.run('repair list-topology');
+    assert.deepEqual([topology.includes(moved), topology.includes('s1-master')], [true, false]);
+    project.write('instances.yml', project.read('instances.yml').replace(old, moved));
+    await project.run('start -d --stateboard router s1-replica');
+    await servesEmployee();
+    await project.run('replicasets set-weight --replicaset s-1 3');
   });
 
   it('stops everything, and cleans only what is stopped', async () => {

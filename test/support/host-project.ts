@@ -18,7 +18,7 @@ export class HostProject {
 
   static async create(
     names: readonly string[],
-    entry = 'examples/employees/main.ts',
+    entry = 'test/local/fixtures/host-application.ts',
   ): Promise<HostProject> {
     const project = new HostProject();
     const [board = 0, ...ports] = await freePorts(2 * names.length + 1);
@@ -63,7 +63,10 @@ export class HostProject {
       path.join(root, 'cli/src/main.ts'),
       ...words,
     ];
-    const { promise: ended, resolve } = Promise.withResolvers<CommandAnswer>();
+    let resolve: (answer: CommandAnswer) => void;
+    const ended = new Promise<CommandAnswer>((settle) => {
+      resolve = settle;
+    });
     const child = execFile(
       process.execPath,
       command,

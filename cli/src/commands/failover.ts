@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { CommandError } from '../command-error.ts';
 import { type Console, renderTable } from '../console.ts';
 import { callAdmin } from './admin-client.ts';
-import { findTarget, type TargetOptions } from './admin-target.ts';
+import { type AdminTarget, findTarget, type TargetOptions } from './admin-target.ts';
 import { confirm } from './confirm.ts';
 import { planPromotion } from './failover-promotion.ts';
 import { renderOverview } from './failover-table.ts';
@@ -49,7 +49,15 @@ export async function promote(
   options: PromoteOptions,
   console: Console,
 ): Promise<void> {
-  const target = await findTarget(options, process.env);
+  await promoteThrough(await findTarget(options, process.env), names, options, console);
+}
+
+export async function promoteThrough(
+  target: AdminTarget,
+  names: readonly string[],
+  options: Omit<PromoteOptions, 'state'>,
+  console: Console,
+): Promise<void> {
   const overview = await callAdmin(target, overviewCall);
   const plan = planPromotion(overview, {
     instances: names,

@@ -1,6 +1,6 @@
 /** `fetch` over a connection that it cannot make itself, such as a Unix socket. */
 import { once } from 'node:events';
-import { type IncomingMessage, request } from 'node:http';
+import { Agent, type IncomingMessage, type RequestOptions, request } from 'node:http';
 import { connect } from 'node:net';
 import path from 'node:path';
 import { type Duplex, Readable } from 'node:stream';
@@ -9,34 +9,50 @@ import { shortPathTo } from '@tonearm/runtime/host';
 export type Send = (route: string, init: RequestInit) => Promise<Response>;
 
 export function sendOverSocket(file: string): Send {
-  return sendOver(async () => {
+  return async (route, init) => {
     using short = shortPathTo(path.dirname(file), path.basename(file));
     const socket = connect(path.join(short.folder, path.basename(file)));
     await once(socket, 'connect');
-    return socket;
-  });
+    return exchange({ createConnection: () => socket }, route, init);
+  };
 }
 
-/** Opens a connection for each request. Bodies must be strings. */
-export function sendOver(open: () => Promise<Duplex>): Send {
-  return async (route, { method, headers, body, signal }) => {
-    const connection = await open();
-    const sent = request({
-      method,
-      path: route,
-      headers: { ...Object.fromEntries(new Headers(headers)), host: 'localhost' },
-      signal: signal ?? undefined,
-      createConnection: () => connection,
-    });
-    sent.end(body);
-    const [response] = (await once(sent, 'response')) as [IncomingMessage];
-    // From here on, reading the body reports it.
-    sent.on('error', () => undefined);
-    const status = response.statusCode ?? 500;
-    const stream = status === 204 ? null : (Readable.toWeb(response) as ReadableStream);
-    return new Response(stream, {
-      status,
-      headers: { 'content-type': response.headers['content-type'] ?? '' },
-    });
+/** For connections that are slow to open: requests take turns on one, which is replaced when it breaks. */
+export function keepConnection(open: () => Duplex): Disposable & { readonly send: Send } {
+  const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+  // The defaults call methods that only sockets have.
+  Object.assign(agent, {
+    createConnection: open,
+    keepSocketAlive: () => true,
+    reuseSocket: () => undefined,
+  });
+  return {
+    send: (route, init) => exchange({ agent }, route, init),
+    [Symbol.dispose]: () => agent.destroy(),
   };
+}
+
+/** A body must be a string. */
+async function exchange(
+  via: RequestOptions,
+  route: string,
+  { method, headers, body, signal }: RequestInit,
+): Promise<Response> {
+  const sent = request({
+    ...via,
+    method,
+    path: route,
+    headers: { ...Object.fromEntries(new Headers(headers)), host: 'localhost' },
+    signal: signal ?? undefined,
+  });
+  sent.end(body);
+  const [response] = (await once(sent, 'response')) as [IncomingMessage];
+  // From here on, reading the body reports it.
+  sent.on('error', () => undefined);
+  const status = response.statusCode ?? 500;
+  const stream = status === 204 ? null : (Readable.toWeb(response) as ReadableStream);
+  return new Response(stream, {
+    status,
+    headers: { 'content-type': response.headers['content-type'] ?? '' },
+  });
 }

@@ -67,6 +67,11 @@ export class ConfigStore {
     return { active, lock, decisions };
   }
 
+  /** Changes nothing, so a tool may call it while the instance runs. */
+  readActive(): Promise<ClusterConfig | undefined> {
+    return this.#readConfig(ACTIVE);
+  }
+
   async storeLock(lock: Lock): Promise<void> {
     const staged = `${PREPARE}${UNFINISHED}`;
     await this.#disk.remove(staged);

@@ -1,0 +1,122 @@
+/** `kubectl tonearm promote` and `restart`. */
+import { setTimeout as delay } from 'node:timers/promises';
+import { CommandError } from '../command-error.ts';
+import { promoteThrough } from '../commands/failover.ts';
+import { type Console, notify } from '../console.ts';
+import { printOutcomes } from '../hosts/lifecycle.ts';
+import {
+  CLUSTERS,
+  findScope,
+  isReady,
+  listScopes,
+  type Pod,
+  pickScope,
+  REPLICA_SETS,
+  type Scope,
+} from './find-scope.ts';
+import { Kubectl, type KubectlOptions } from './kubectl.ts';
+import { localAddressOf, reachScope } from './reach-pod.ts';
+
+export interface PromoteOptions extends KubectlOptions {
+  readonly output: 'table' | 'json';
+}
+
+export interface RestartOptions extends PromoteOptions {
+  readonly wait: boolean;
+  /** In milliseconds; 0 is no limit. */
+  readonly timeout: number;
+}
+
+const POLL_MS = 1000;
+
+export async function promotePods(
+  names: readonly string[],
+  options: PromoteOptions,
+  console: Console,
+): Promise<void> {
+  const kubectl = new Kubectl(options);
+  const all = await listScopes(kubectl);
+  const scopes = names.map((name) => pickScope(all, name));
+  const [first] = scopes.filter(({ kind }) => kind !== 'cluster');
+  if (first === undefined || scopes.some(({ cluster }) => cluster !== first.cluster))
+    throw new CommandError('name pods or replica sets of one cluster', 2);
+  const named = (wanted: Scope['kind']): string[] =>
+    scopes.filter(({ kind }) => kind === wanted).map(({ name }) => name);
+  const pods = named('pod');
+  // Once any replica set is named, those of the pods must be too.
+  const owners = all.filter(
+    (one) =>
+      one.kind === 'replica set' && one.pods.some(({ metadata }) => pods.includes(metadata.name)),
+  );
+  const replicaSet = [...new Set([...named('replica set'), ...owners.map(({ name }) => name)])];
+  using reached = await reachScope(kubectl, { ...first, pods: first.allPods });
+  await promoteThrough(reached.target, pods, { output: options.output, replicaSet }, console);
+}
+
+export async function restartPods(
+  name: string | undefined,
+  options: RestartOptions,
+  console: Console,
+): Promise<void> {
+  const kubectl = new Kubectl(options);
+  const scope = await findScope(kubectl, name);
+  await requestRestart(kubectl, scope);
+  if (options.wait) await waitForRestart(kubectl, scope, options.timeout);
+  printOutcomes(
+    [{ name: scope.name, result: options.wait ? 'restarted' : 'restart requested' }],
+    options,
+    console,
+  );
+}
+
+async function requestRestart(kubectl: Kubectl, { kind, name, pods }: Scope): Promise<void> {
+  const [pod] = pods;
+  if (kind === 'pod' && pod !== undefined) return evict(kubectl, pod);
+  const object = `${kind === 'cluster' ? CLUSTERS : REPLICA_SETS}/${name}`;
+  await kubectl.run([
+    'annotate',
+    '--overwrite',
+    object,
+    `tonearm.dev/restart=${new Date().toISOString()}`,
+  ]);
+}
+
+/** Unlike a deletion, an eviction respects the disruption budget of the replica set. */
+async function evict(kubectl: Kubectl, pod: Pod): Promise<void> {
+  const { name, namespace } = pod.metadata;
+  if (localAddressOf(pod) !== undefined) {
+    // The path of the embedded API is a secret, which an argument would show to other users.
+    await kubectl.run(['delete', `pod/${name}`, '--wait=false']);
+    return;
+  }
+  // `--raw` drops the path of the server's URL, which proxies such as Rancher need.
+  const server = await kubectl
+    .run(['config', 'view', '--minify', '--output=jsonpath={..server}'])
+    .catch(() => '');
+  const prefix = URL.parse(server)?.pathname.replace(/\/$/, '') ?? '';
+  const url = `${prefix}/api/v1/namespaces/${namespace}/pods/${name}/eviction`;
+  const eviction = { apiVersion: 'policy/v1', kind: 'Eviction', metadata: { name } };
+  await kubectl.run(['create', '--raw', url, '--filename=-'], JSON.stringify(eviction));
+}
+
+async function waitForRestart(kubectl: Kubectl, before: Scope, timeoutMs: number): Promise<void> {
+  const endMs = performance.now() + (timeoutMs || Infinity);
+  const old = new Set(before.pods.map(({ metadata }) => metadata.uid));
+  let shown = '';
+  for (; performance.now() < endMs; await delay(POLL_MS)) {
+    const { cluster, allPods } = await findScope(kubectl, before.cluster.metadata.name);
+    const isBack = (name: string): boolean =>
+      allPods.some(
+        (pod) => pod.metadata.name === name && !old.has(pod.metadata.uid) && isReady(pod),
+      );
+    const count = before.pods.filter(({ metadata }) => isBack(metadata.name)).length;
+    if (count === old.size) return;
+    const step = cluster.status.conditions.find(
+      ({ type, status }) => type === 'UpToDate' && status === 'False',
+    );
+    const progress = `${count} of ${old.size} pods restarted. ${step?.message ?? ''}`.trim();
+    if (progress !== shown) notify(progress);
+    shown = progress;
+  }
+  throw new CommandError(`the restart is not finished, and goes on without this command: ${shown}`);
+}

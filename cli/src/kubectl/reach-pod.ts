@@ -1,0 +1,95 @@
+/** Reaches the admin API of a pod: through a port forward, or directly under `tonearm up`. */
+import { createInterface } from 'node:readline';
+import { CommandError } from '../command-error.ts';
+import { type AdminTarget, basicAuth } from '../commands/admin-credentials.ts';
+import { type Cluster, type Pod, rankPods, type Scope } from './find-scope.ts';
+import type { Kubectl } from './kubectl.ts';
+
+export interface Access {
+  readonly scheme: 'http' | 'https';
+  readonly cookie: string;
+}
+
+export interface ReachedPod extends Disposable {
+  readonly target: AdminTarget;
+  /** Resolves if the port forward ends. */
+  readonly ended: Promise<unknown>;
+}
+
+const HTTP_PORT = 8081;
+const PROBE_TIMEOUT_MS = 5000;
+
+export async function readAccess(kubectl: Kubectl, { metadata }: Cluster): Promise<Access> {
+  const name = `${metadata.name}-cookie`;
+  const [cookie = ''] = (await kubectl.secret(name))?.get('cookie')?.trim().split(/\s/) ?? [];
+  if (cookie === '') throw new CommandError(`the Secret ${name} has no cookie yet`);
+  return { scheme: 'http', cookie };
+}
+
+/** Undefined on real Kubernetes, whose pods never have a loopback address. */
+export function localAddressOf({ metadata, status }: Pod): string | undefined {
+  const address = metadata.annotations['tonearm.dev/http-address'] ?? '';
+  return status.podIP === '127.0.0.1' && /^127\.0\.0\.1:\d+$/.test(address) ? address : undefined;
+}
+
+/** `port` is the local end of the port forward; 0 picks a free one. */
+export async function reachPod(
+  kubectl: Kubectl,
+  pod: Pod,
+  { scheme, cookie }: Access,
+  port = 0,
+): Promise<ReachedPod> {
+  const targetAt = (address: string): AdminTarget => ({
+    url: `${scheme}://${address}`,
+    authorization: basicAuth(cookie),
+  });
+  const local = localAddressOf(pod);
+  if (local !== undefined)
+    return {
+      target: targetAt(local),
+      ended: new Promise(() => undefined),
+      [Symbol.dispose]: () => undefined,
+    };
+  const ports = `${port || ''}:${HTTP_PORT}`;
+  const { child, ended } = kubectl.spawn([
+    'port-forward',
+    '--address=127.0.0.1',
+    `pod/${pod.metadata.name}`,
+    ports,
+  ]);
+  for await (const line of createInterface(child.stdout)) {
+    const address = /^Forwarding from (127\.0\.0\.1:\d+)/.exec(line)?.[1];
+    if (address === undefined) continue;
+    // It prints a line for each connection, and would block if nobody read them.
+    setImmediate(() => child.stdout.resume());
+    return { target: targetAt(address), ended, [Symbol.dispose]: () => void child.kill() };
+  }
+  throw (await ended) ?? new CommandError(`the port forward to ${pod.metadata.name} has ended`);
+}
+
+/** The first pod of the scope that responds. */
+export async function reachScope(
+  kubectl: Kubectl,
+  scope: Scope,
+  access?: Access,
+  port = 0,
+): Promise<ReachedPod> {
+  const pods = rankPods(scope);
+  const known = access ?? (await readAccess(kubectl, scope.cluster));
+  let failure = '';
+  for (const pod of pods) {
+    let reached: ReachedPod | undefined;
+    try {
+      reached = await reachPod(kubectl, pod, known, port);
+      const response = await fetch(`${reached.target.url}/health/live`, {
+        signal: AbortSignal.timeout(PROBE_TIMEOUT_MS),
+      });
+      await response.arrayBuffer();
+      return reached;
+    } catch (error) {
+      reached?.[Symbol.dispose]();
+      failure = (error as Error).message;
+    }
+  }
+  throw new CommandError(`no pod of ${scope.name} responds: ${failure}`);
+}

@@ -1,0 +1,131 @@
+/** Keeps secrets out of a support bundle: by where they can be, by their known values, and by their look. Pure. */
+import { loadYaml } from '@tonearm/runtime/contract';
+
+const MASK = '[redacted]';
+const SECRET_WORD =
+  'pass(?:word|wd|phrase)|pwd|secret|token|cookie|credentials?|(?:api|access|private)[_-]?key|authorization';
+const SECRET_KEY = new RegExp(`${SECRET_WORD}|key$|dsn$`, 'i');
+/** Keys that name a Secret, or one of its keys. */
+const REFERENCE_KEY = /^(key|topologyKey)$|(Name|Ref|File)$/;
+/** Users can put anything below these. */
+const FREE_KEYS = [
+  'config',
+  'command',
+  'args',
+  'httpHeaders',
+  'data',
+  'stringData',
+  'volumeAttributes',
+];
+const PLAIN_VARIABLE =
+  /^TONEARM_(CLUSTER_(UUID|NAME)|REPLICA_SET_\w+|ADVERTISE_HOST|\w*PORT|WORKDIR|\w+_FILE|\w*MEMORY\w*|LOG_LEVEL|WAL_MODE)$/;
+/** Others can hold a copy of the whole spec. */
+const PLAIN_ANNOTATION =
+  /^tonearm\.dev\/(paused|\w*-?restart|approve-\w+|[\w-]*revision|[\w-]*uuid)$/;
+/** Shorter values would mask ordinary words. */
+const KNOWN_LENGTH_MIN = 6;
+
+const PATTERNS: readonly (readonly [RegExp, string])[] = [
+  [/-----BEGIN [A-Z ]*PRIVATE KEY-----[^-]*(-----END [A-Z ]*-----)?/g, MASK],
+  [/(:\/\/)[^\s/@"]{1,500}@/g, `$1${MASK}@`],
+  [/\b(Bearer|Basic) [\w.~+/=-]{8,}/g, `$1 ${MASK}`],
+  [new RegExp(`((?:${SECRET_WORD})": ?")(?:[^"\\\\\\n]|\\\\.)+`, 'gi'), `$1${MASK}`],
+  [
+    new RegExp(
+      `((?:${SECRET_WORD})(?:=|: |\\\\": ?\\\\")['"]?)(?!\\[redacted)[^\\s&"'\\\\,;]+`,
+      'gi',
+    ),
+    `$1${MASK}`,
+  ],
+];
+
+export class Redactor {
+  readonly #known = new Set<string>();
+
+  /** The content of a Secret, or of one of its keys: it is masked wherever it appears. */
+  addSecret(key: string, value: string): void {
+    this.#remember(value.trim());
+    for (const line of value.split(/\r?\n/)) this.#remember(line.trim());
+    if (key.endsWith('.json') || !value.includes(':')) return;
+    try {
+      this.#mask(loadYaml(value), '', true);
+    } catch {
+      // It is not a config section, and its lines are known already.
+    }
+  }
+
+  /** A copy of a Kubernetes object or of an API response. Redact all objects before any text. */
+  object(value: unknown, key = ''): unknown {
+    if (FREE_KEYS.includes(key) && !isConfigVersion(value)) return this.#mask(value, key, false);
+    if (Array.isArray(value))
+      return value.map((item) => (key === 'env' ? this.#variable(item) : this.object(item, key)));
+    if (typeof value === 'string') return isSecretKey(key) ? this.#mask(value, key, false) : value;
+    if (!isRecord(value)) return value;
+    const entries = Object.entries(value).filter(([name]) => name !== 'managedFields');
+    const copy = (name: string, item: unknown): unknown => {
+      if (key !== 'annotations') return this.object(item, name);
+      return PLAIN_ANNOTATION.test(name) ? item : MASK;
+    };
+    return Object.fromEntries(entries.map(([name, item]) => [name, copy(name, item)]));
+  }
+
+  text(text: string): string {
+    const longestFirst = [...this.#known].toSorted((a, b) => b.length - a.length);
+    const masked = longestFirst.reduce((result, secret) => result.replaceAll(secret, MASK), text);
+    return PATTERNS.reduce((result, [pattern, mask]) => result.replaceAll(pattern, mask), masked);
+  }
+
+  #variable(variable: unknown): unknown {
+    if (!isRecord(variable) || variable['value'] === undefined) return variable;
+    const name = String(variable['name']);
+    return PLAIN_VARIABLE.test(name)
+      ? variable
+      : { name, value: this.#mask(variable['value'], name, false) };
+  }
+
+  /** Keeps the keys and masks every value. */
+  #mask(value: unknown, key: string, isSecret: boolean): unknown {
+    const isBelowSecret = isSecret || SECRET_KEY.test(key);
+    if (Array.isArray(value)) return value.map((item) => this.#mask(item, key, isBelowSecret));
+    if (isRecord(value))
+      return Object.fromEntries(
+        Object.entries(value).map(([name, item]) => [name, this.#mask(item, name, isBelowSecret)]),
+      );
+    if (isBelowSecret && (typeof value === 'string' || typeof value === 'number'))
+      this.#remember(String(value));
+    return MASK;
+  }
+
+  #remember(secret: string): void {
+    if (secret.length < KNOWN_LENGTH_MIN) return;
+    const forms = [
+      secret,
+      JSON.stringify(secret).slice(1, -1),
+      encodeURIComponent(secret.toWellFormed()),
+      Buffer.from(secret).toString('base64'),
+    ];
+    for (const form of forms) this.#known.add(form);
+  }
+}
+
+/** The names of the Secrets that objects refer to. */
+export function secretNamesIn(value: unknown, key = ''): readonly string[] {
+  if (typeof value === 'string') return /secret(name)?$/i.test(key) ? [value] : [];
+  if (Array.isArray(value)) return value.flatMap((item) => secretNamesIn(item, key));
+  if (!isRecord(value) || FREE_KEYS.includes(key) || key === 'metadata') return [];
+  const { name } = value;
+  if (/secret(key)?(ref)?$/i.test(key) && typeof name === 'string') return [name];
+  return Object.entries(value).flatMap(([inner, item]) => secretNamesIn(item, inner));
+}
+
+function isSecretKey(key: string): boolean {
+  return SECRET_KEY.test(key) && !REFERENCE_KEY.test(key);
+}
+
+function isConfigVersion(value: unknown): boolean {
+  return isRecord(value) && Object.keys(value).toSorted().join() === 'checksum,version';
+}
+
+function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === 'object' && value !== null;
+}

@@ -1,0 +1,243 @@
+/** `kubectl tonearm report`: a support bundle. What cannot be collected is listed in it, and does not stop the rest. */
+import { execFile } from 'node:child_process';
+import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { promisify } from 'node:util';
+import { z } from 'zod';
+import { CommandError } from '../command-error.ts';
+import { callAdmin, send } from '../commands/admin-client.ts';
+import type { AdminTarget } from '../commands/admin-credentials.ts';
+import { type Console, notify } from '../console.ts';
+import { textAt } from '../embedded/api/json.ts';
+import {
+  CLUSTER_LABEL,
+  findScope,
+  listPods,
+  type Pod,
+  REPLICA_SETS,
+  type Scope,
+} from './find-scope.ts';
+import { Kubectl, type KubectlOptions } from './kubectl.ts';
+import { reachPod, reachScope, readAccess } from './reach-pod.ts';
+import { Redactor, secretNamesIn } from './redact.ts';
+
+export interface ReportOptions extends KubectlOptions {
+  readonly file?: string;
+  readonly tail: number;
+  readonly logs: boolean;
+  readonly output: 'table' | 'json';
+}
+
+const KINDS = [
+  REPLICA_SETS,
+  'statefulsets',
+  'services',
+  'persistentvolumeclaims',
+  'poddisruptionbudgets',
+];
+const CLUSTER_ROUTES = {
+  failover: '/admin/failover/status',
+  rebalancer: '/admin/rebalancer',
+  migrations: '/admin/migrations',
+  events: '/admin/events?limit=1000',
+};
+const OPERATOR = 'app.kubernetes.io/name=tonearm-operator';
+const REQUEST_TIMEOUT_MS = 15_000;
+
+const configSchema = z.object({ meta: z.unknown(), sections: z.record(z.string(), z.unknown()) });
+
+class Bundle {
+  readonly redactor = new Redactor();
+  readonly files = new Map<string, string>();
+  readonly missing: string[] = [];
+  readonly secretNames = new Set<string>();
+
+  async attempt<T>(what: string, read: () => Promise<T>): Promise<T | undefined> {
+    try {
+      return await read();
+    } catch (error) {
+      this.missing.push(`${what}: ${(error as Error).message}`);
+      return undefined;
+    }
+  }
+
+  async add(file: string, read: () => Promise<unknown>): Promise<void> {
+    const value = await this.attempt(file, read);
+    if (value === undefined) return;
+    if (file.startsWith('kubernetes/'))
+      for (const name of secretNamesIn(value)) this.secretNames.add(name);
+    this.files.set(
+      file,
+      typeof value === 'string'
+        ? value
+        : `${JSON.stringify(this.redactor.object(value), undefined, 2)}\n`,
+    );
+  }
+}
+
+export async function writeReport(
+  name: string | undefined,
+  options: ReportOptions,
+  console: Console,
+): Promise<void> {
+  const kubectl = new Kubectl(options);
+  const found = await findScope(kubectl, name);
+  const scope = { ...found, pods: found.allPods };
+  const title = `${scope.cluster.metadata.name}-report-${new Date().toISOString().replaceAll(/[-:]|\.\d+/g, '')}`;
+  const file = options.file ?? `${title}.tar.gz`;
+  if (existsSync(file)) throw new CommandError(`${file} exists already`, 2);
+  const bundle = new Bundle();
+  notify('Reading Kubernetes objects');
+  const pods = await collectObjects(bundle, kubectl, scope);
+  const knowsSecrets = await learnSecrets(bundle, kubectl);
+  notify('Asking the instances');
+  await bundle.attempt('instances', () => collectInstances(bundle, kubectl, scope));
+  if (options.logs && knowsSecrets) await collectLogs(bundle, kubectl, pods, options.tail);
+  else if (options.logs)
+    bundle.missing.push('logs: left out, because they could not be checked against every Secret');
+  if (bundle.missing.length > 0) bundle.files.set('missing.txt', `${bundle.missing.join('\n')}\n`);
+  await pack(bundle, title, file);
+  const missing = bundle.missing.map((one) => bundle.redactor.text(one));
+  if (options.output === 'json')
+    return console.line(
+      JSON.stringify({ file, files: [...bundle.files.keys()], missing }, undefined, 2),
+    );
+  for (const one of missing) notify(`Not collected: ${one}`);
+  console.line(
+    `Wrote ${file} with ${bundle.files.size} files. Look through its logs before you share it: an application can log anything.`,
+  );
+}
+
+/** Returns the pods of the cluster, those of its etcd too. */
+async function collectObjects(
+  bundle: Bundle,
+  kubectl: Kubectl,
+  { cluster }: Scope,
+): Promise<readonly Pod[]> {
+  const { name } = cluster.metadata;
+  const selector = `${CLUSTER_LABEL}=${name}`;
+  const pods = await listPods(kubectl, selector);
+  const isOwn = (event: unknown): boolean =>
+    new RegExp(`^(data-)?${name}(-|$)`).test(textAt(event, 'involvedObject', 'name'));
+  await Promise.all([
+    bundle.add('kubernetes/cluster.json', async () => cluster),
+    bundle.add('kubernetes/pods.json', async () => pods),
+    bundle.add('kubernetes/version.json', () => kubectl.run(['version', '--output=json'])),
+    bundle.add('kubernetes/events.json', async () => (await kubectl.list('events')).filter(isOwn)),
+    ...KINDS.map((kind) =>
+      bundle.add(`kubernetes/${kind}.json`, () => kubectl.list(kind, `--selector=${selector}`)),
+    ),
+  ]);
+  return pods;
+}
+
+/** Secrets are read only to find their values in the other files. Returns whether all could be read. */
+async function learnSecrets(bundle: Bundle, kubectl: Kubectl): Promise<boolean> {
+  const read = [...bundle.secretNames].map((name) =>
+    bundle.attempt('a Secret', async () => {
+      for (const [key, value] of (await kubectl.secret(name)) ?? [])
+        bundle.redactor.addSecret(key, value);
+      return true;
+    }),
+  );
+  return (await Promise.all(read)).every(Boolean);
+}
+
+async function collectInstances(bundle: Bundle, kubectl: Kubectl, scope: Scope): Promise<void> {
+  const access = await readAccess(kubectl, scope.cluster);
+  bundle.redactor.addSecret('cookie', access.cookie);
+  for (const pod of scope.pods) {
+    const folder = `instances/${pod.metadata.name}`;
+    using reached = await bundle.attempt(folder, () => reachPod(kubectl, pod, access));
+    if (reached === undefined) continue;
+    await bundle.add(`${folder}/status.json`, () =>
+      get(reached.target, '/admin/status?extended=true'),
+    );
+    await bundle.add(`${folder}/metrics.txt`, () => readMetrics(reached.target));
+  }
+  using reached = await reachScope(kubectl, scope, access);
+  for (const [name, route] of Object.entries(CLUSTER_ROUTES))
+    await bundle.add(`cluster/${name}.json`, () => get(reached.target, route));
+  await bundle.add('cluster/topology.json', async () => {
+    const { meta, sections } = configSchema.parse(
+      await get(reached.target, '/admin/cluster-config'),
+    );
+    return {
+      meta,
+      sectionNames: Object.keys(sections),
+      topology: sections['topology'],
+      vshardGroups: sections['vshard_groups'],
+    };
+  });
+}
+
+function get(target: AdminTarget, route: string): Promise<unknown> {
+  return callAdmin(target, {
+    method: 'GET',
+    path: route,
+    answer: z.unknown(),
+    signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
+  });
+}
+
+async function readMetrics(target: AdminTarget): Promise<string> {
+  const response = await send(target, '/metrics', {
+    signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
+  });
+  if (response.ok) return response.text();
+  throw new CommandError(`/metrics responds with ${response.status}`);
+}
+
+async function collectLogs(
+  bundle: Bundle,
+  kubectl: Kubectl,
+  pods: readonly Pod[],
+  tail: number,
+): Promise<void> {
+  notify('Reading logs');
+  for (const { metadata, status } of pods) {
+    const read = (...flags: readonly string[]): Promise<string> =>
+      kubectl.run(['logs', `pod/${metadata.name}`, `--tail=${tail}`, ...flags]);
+    await bundle.add(`logs/${metadata.name}.log`, read);
+    if (status.containerStatuses.some(({ restartCount }) => restartCount > 0))
+      await bundle.add(`logs/${metadata.name}.previous.log`, () => read('--previous'));
+  }
+  const { namespace = '', labels = {} } = pods[0]?.metadata ?? {};
+  const operators = await bundle.attempt('the operator', () =>
+    kubectl.list('pods', '--all-namespaces', `--selector=${OPERATOR}`),
+  );
+  for (const operator of operators ?? []) {
+    const name = textAt(operator, 'metadata', 'name');
+    await bundle.add(`logs/${name}.log`, async () => {
+      const log = await kubectl
+        .inNamespace(textAt(operator, 'metadata', 'namespace'))
+        .run(['logs', `pod/${name}`, `--tail=${tail}`]);
+      // The rest is about other clusters, whose secrets are not known here.
+      const lines = log
+        .split('\n')
+        .filter((line) => line.includes(namespace) && line.includes(labels[CLUSTER_LABEL] ?? ''));
+      return `${lines.join('\n')}\n`;
+    });
+  }
+}
+
+async function pack({ files, redactor }: Bundle, title: string, file: string): Promise<void> {
+  const folder = mkdtempSync(path.join(tmpdir(), 'tonearm-report-'));
+  try {
+    for (const [name, text] of files) {
+      const place = path.join(folder, title, name);
+      mkdirSync(path.dirname(place), { recursive: true });
+      writeFileSync(place, redactor.text(text));
+    }
+    const options = { encoding: 'buffer', maxBuffer: Infinity } as const;
+    const { stdout } = await promisify(execFile)(
+      'tar',
+      ['-czf', '-', '-C', folder, title],
+      options,
+    );
+    writeFileSync(file, stdout, { mode: 0o600, flag: 'wx' });
+  } finally {
+    rmSync(folder, { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,80 @@
+/** `kubectl tonearm status`: what Kubernetes knows of a cluster, and what its instances say. */
+import { type FailoverOverview, failoverOverviewSchema } from '@tonearm/runtime/contract';
+import { callAdmin } from '../commands/admin-client.ts';
+import { openMattersOf } from '../commands/cluster-stage.ts';
+import { columns, printable } from '../commands/columns.ts';
+import { renderOverview } from '../commands/failover-table.ts';
+import type { Console } from '../console.ts';
+import { findScope, isLeader, isReady, replicaSetOf, type Scope } from './find-scope.ts';
+import { Kubectl, type KubectlOptions } from './kubectl.ts';
+import { reachScope } from './reach-pod.ts';
+
+export interface StatusOptions extends KubectlOptions {
+  readonly output: 'table' | 'json';
+}
+
+export async function printStatus(
+  name: string | undefined,
+  options: StatusOptions,
+  console: Console,
+): Promise<void> {
+  const kubectl = new Kubectl(options);
+  const scope = await findScope(kubectl, name);
+  const { cluster } = scope;
+  const problems = [...openMattersOf(cluster)];
+  // Someone who may not read the cookie still gets what Kubernetes knows.
+  const failover = await readOverview(kubectl, scope).catch((error: unknown) => {
+    problems.push(`The instances could not be asked: ${(error as Error).message}`);
+    return null;
+  });
+  const summary = {
+    name: cluster.metadata.name,
+    namespace: cluster.metadata.namespace,
+    image: cluster.spec.image,
+    isReady: cluster.status.conditions.some(
+      ({ type, status }) => type === 'Ready' && status === 'True',
+    ),
+    configVersion: cluster.status.configVersion ?? null,
+  };
+  const pods = scope.pods.map((pod) => ({
+    name: pod.metadata.name,
+    replicaSet: replicaSetOf(pod),
+    isLeader: isLeader(pod, cluster),
+    isReady: isReady(pod),
+    phase: pod.status.phase,
+    restarts: pod.status.containerStatuses.reduce((sum, one) => sum + one.restartCount, 0),
+    node: pod.spec.nodeName ?? null,
+  }));
+  if (options.output === 'json')
+    return console.line(JSON.stringify({ ...summary, pods, failover, problems }, undefined, 2));
+  const rows = pods.map((pod) => [
+    pod.name,
+    pod.replicaSet,
+    pod.isLeader ? 'leader' : 'follower',
+    pod.isReady ? 'yes' : `no (${pod.phase})`,
+    `${pod.restarts}`,
+    pod.node ?? '-',
+  ]);
+  const lines = [
+    console.bold(
+      `Cluster ${summary.namespace}/${summary.name} is ${summary.isReady ? 'ready' : 'not ready'}`,
+    ),
+    printable(`Image ${summary.image}, config version ${summary.configVersion ?? '-'}`),
+    '',
+    ...columns(['POD', 'REPLICA SET', 'ROLE', 'READY', 'RESTARTS', 'NODE'], rows),
+    ...(failover === null ? [] : ['', ...renderOverview(failover, console)]),
+    ...(problems.length === 0
+      ? []
+      : ['', console.bold('Problems'), ...problems.map((one) => `  ${printable(one)}`)]),
+  ];
+  for (const line of lines) console.line(line);
+}
+
+async function readOverview(kubectl: Kubectl, scope: Scope): Promise<FailoverOverview> {
+  using reached = await reachScope(kubectl, { ...scope, pods: scope.allPods });
+  return await callAdmin(reached.target, {
+    method: 'GET',
+    path: '/admin/failover/status',
+    answer: failoverOverviewSchema,
+  });
+}

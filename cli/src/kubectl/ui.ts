@@ -1,0 +1,76 @@
+/** `kubectl tonearm ui`: forwards a port to the Web UI, and logs the browser in without showing the cookie. */
+import { spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { once } from 'node:events';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { CommandError } from '../command-error.ts';
+import { send } from '../commands/admin-client.ts';
+import type { AdminTarget } from '../commands/admin-credentials.ts';
+import type { Console } from '../console.ts';
+import { findScope } from './find-scope.ts';
+import { Kubectl, type KubectlOptions } from './kubectl.ts';
+import { reachScope, readAccess } from './reach-pod.ts';
+
+export interface UiOptions extends KubectlOptions {
+  readonly port?: number;
+  readonly open: boolean;
+}
+
+export async function openUi(
+  name: string | undefined,
+  options: UiOptions,
+  console: Console,
+): Promise<void> {
+  const kubectl = new Kubectl(options);
+  const scope = await findScope(kubectl, name);
+  const access = await readAccess(kubectl, scope.cluster);
+  using reached = await reachScope(kubectl, scope, access, options.port);
+  const page = `${reached.target.url}/admin`;
+  const link = await serveLoginLink(page, await logIn(reached.target, access.cookie));
+  console.line(`The Web UI is at ${page} until you press Ctrl-C.`);
+  console.line(`This link logs you in as admin, once: ${link}`);
+  if (options.open) openBrowser(link);
+  await reached.ended;
+  throw new CommandError(
+    'the port forward has ended, perhaps because the pod restarted: run this again',
+  );
+}
+
+/** The `Set-Cookie` headers of a new session; none if the cluster lets no `admin` log in. */
+async function logIn(target: AdminTarget, password: string): Promise<readonly string[]> {
+  const response = await send(target, '/admin/auth/login', {
+    method: 'POST',
+    headers: { 'content-type': 'application/json' },
+    body: JSON.stringify({ username: 'admin', password }),
+  });
+  await response.arrayBuffer();
+  return response.headers.getSetCookie();
+}
+
+/** Browsers share cookies between the ports of a host, so another port can hand the session over. */
+async function serveLoginLink(page: string, cookies: readonly string[]): Promise<string> {
+  const secret = `/${randomBytes(24).toString('base64url')}`;
+  let isUsed = false;
+  const server = createServer((request, response) => {
+    const isValid = request.url === secret && !isUsed;
+    isUsed ||= isValid;
+    response
+      .writeHead(302, {
+        location: page,
+        'cache-control': 'no-store',
+        ...(isValid ? { 'set-cookie': [...cookies] } : {}),
+      })
+      .end();
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  return `http://127.0.0.1:${(server.address() as AddressInfo).port}${secret}`;
+}
+
+function openBrowser(link: string): void {
+  const opener = process.platform === 'darwin' ? 'open' : 'xdg-open';
+  // Without a desktop, the printed link will do.
+  spawn(opener, [link], { stdio: 'ignore', detached: true })
+    .on('error', () => undefined)
+    .unref();
+}

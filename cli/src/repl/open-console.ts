@@ -1,0 +1,123 @@
+/** `tonearm enter` and `tonearm connect`: find an instance, and open its console. */
+import { existsSync, statSync } from 'node:fs';
+import path from 'node:path';
+import { optionDefinitions } from '@tonearm/runtime/host';
+import { z } from 'zod';
+import { CommandError } from '../command-error.ts';
+import { type AdminTarget, authorizationOf } from '../commands/admin-credentials.ts';
+import { findTarget, type TargetOptions } from '../commands/admin-target.ts';
+import { callGraphql } from '../commands/graphql-client.ts';
+import { localServer } from '../commands/local-api.ts';
+import { readPassword } from '../commands/read-password.ts';
+import type { Console } from '../console.ts';
+import { instanceNamesOf, openApplication, resolveInstance } from '../hosts/application.ts';
+import { HostProcess } from '../hosts/host-process.ts';
+import { hasApplication, socketTarget } from '../hosts/host-target.ts';
+import { unknown } from '../hosts/plan-replicasets.ts';
+import { namesApplication } from '../target-options.ts';
+import { type ConsoleOptions, runConsole } from './run-console.ts';
+
+export interface ConnectOptions extends TargetOptions, ConsoleOptions {
+  readonly username?: string;
+  readonly password?: string;
+  readonly passwordFile?: string;
+}
+
+const USAGE = 2;
+
+const workdirsSchema = z.object({
+  servers: z.array(
+    z.object({
+      alias: z.string(),
+      boxinfo: z.object({ general: z.object({ work_dir: z.string() }) }).nullable(),
+    }),
+  ),
+});
+
+export async function enter(
+  name: string,
+  options: TargetOptions & ConsoleOptions,
+  console: Console,
+): Promise<void> {
+  const isLocalPod = !namesApplication(options) && localServer(options.state) !== undefined;
+  const socket = isLocalPod
+    ? await socketOfLocalPod(await findTarget(options, process.env), name)
+    : socketOfInstance(name, options);
+  await runConsole(socketTarget(socket), options, console);
+}
+
+export async function connect(
+  address: string,
+  options: ConnectOptions,
+  console: Console,
+): Promise<void> {
+  await runConsole(await targetAt(address, options), options, console);
+}
+
+/** A pod of `tonearm up` is a process of this machine. */
+export async function socketOfLocalPod(target: AdminTarget, name: string): Promise<string> {
+  const { servers } = workdirsSchema.parse(
+    await callGraphql(target, '{ servers { alias boxinfo { general { work_dir } } } }'),
+  );
+  const server = servers.find(({ alias }) => alias === name);
+  if (server === undefined)
+    throw new CommandError(
+      unknown(
+        'instance',
+        name,
+        servers.map(({ alias }) => alias),
+      ),
+      USAGE,
+    );
+  if (server.boxinfo === null) throw new CommandError(`${name} does not respond`);
+  return path.join(server.boxinfo.general.work_dir, optionDefinitions.console_sock.default);
+}
+
+/** The path of a socket, or `[http[s]://][USER:PASSWORD@]HOST:PORT`. */
+export async function targetAt(address: string, options: ConnectOptions): Promise<AdminTarget> {
+  const file = address.replace(/^unix\/?:(\/\/)?/, '');
+  if (existsSync(file) || /^[./]/.test(file)) {
+    if (statSync(file, { throwIfNoEntry: false })?.isSocket() === true) return socketTarget(file);
+    throw new CommandError(`${file} is not the socket of an instance`, USAGE);
+  }
+  const url = URL.parse(
+    /^https?:\/\//.test(address) ? address : `http://${address.replace(/^tcp:\/\//, '')}`,
+  );
+  if (url === null)
+    throw new CommandError('the address must be HOST:PORT, a URL or the path of a socket', USAGE);
+  const origin = `${url.protocol}//${httpAddressOf(url.host, options)}`;
+  const user = options.username ?? decodeURIComponent(url.username);
+  const password = await passwordOf(url, options);
+  if (password === undefined && ['', 'admin'].includes(user))
+    return { url: origin, authorization: authorizationOf(options, process.env) };
+  if (password === undefined)
+    throw new CommandError(`give the password of ${user} with --password-file`, USAGE);
+  return {
+    url: origin,
+    authorization: `Basic ${Buffer.from(`${user || 'admin'}:${password}`).toString('base64')}`,
+  };
+}
+
+async function passwordOf(
+  url: URL,
+  { password, passwordFile }: ConnectOptions,
+): Promise<string | undefined> {
+  if (passwordFile !== undefined) return readPassword(passwordFile);
+  return password ?? (url.password === '' ? undefined : decodeURIComponent(url.password));
+}
+
+/** cartridge-cli connects to the binary port, so an `advertise_uri` of `instances.yml` stands for its instance. */
+function httpAddressOf(address: string, options: TargetOptions): string {
+  if (!hasApplication(options)) return address;
+  const { name, file } = openApplication(options);
+  const all = file.instanceNames(name).map((one) => file.instance(name, one).options);
+  return all.find(({ uri }) => uri === address)?.httpUri ?? address;
+}
+
+function socketOfInstance(given: string, options: TargetOptions): string {
+  const application = openApplication(options, [given]);
+  const name = resolveInstance(application, given, instanceNamesOf(application));
+  const { id, socket } = new HostProcess(application.project, application.name, name);
+  if (existsSync(socket)) return socket;
+  throw new CommandError(`${id} does not run here: there is no socket ${socket}`);
+}

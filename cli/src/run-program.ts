@@ -1,0 +1,25 @@
+/** Runs a command line, and sets the exit code: 0 on success, 1 on failure and 2 for a usage error. */
+import { type Command, CommanderError } from 'commander';
+import { CommandError } from './command-error.ts';
+import type { Console } from './console.ts';
+
+const USAGE = 2;
+/** What a command leaves behind, such as a connection that its peer does not close, does not keep us longer. */
+const EXIT_LIMIT_MS = 500;
+
+export async function runProgram(program: Command, console: Console): Promise<void> {
+  try {
+    await program.parseAsync();
+  } catch (error) {
+    if (error instanceof CommanderError) {
+      // Help and version end this way too, with exit code 0; usage errors have been printed.
+      process.exitCode = error.exitCode === 0 ? 0 : USAGE;
+    } else {
+      console.problem(error instanceof Error ? error.message : String(error));
+      process.exitCode = error instanceof CommandError ? error.exitCode : 1;
+    }
+  }
+  // Output to a pipe is asynchronous, and a slow reader must get all of it.
+  await new Promise((resolve) => process.stdout.write('', resolve));
+  setTimeout(() => process.exit(), EXIT_LIMIT_MS).unref();
+}

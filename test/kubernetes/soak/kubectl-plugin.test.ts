@@ -1,0 +1,21 @@
+/** `kubectl tonearm` through real port forwards, `exec` and evictions. */
+import { after, before, describe } from 'node:test';
+import { itOperatesTheCluster } from '../../support/kubectl-plugin.ts';
+import { withKubernetes } from '../cluster.ts';
+import { Employees } from '../fixtures/employees.ts';
+
+const kubernetes = withKubernetes();
+
+describe('kubectl tonearm', () => {
+  let employees: Employees;
+  before(async () => {
+    employees = await Employees.open(kubernetes);
+  });
+  after(async () => {
+    await employees.settled();
+    await employees.close();
+  });
+
+  const world = () => ({ kubeconfig: kubernetes.kubeconfig, namespace: employees.namespace });
+  itOperatesTheCluster(world, ['employees-storage-2-1', 'employees-storage-1']);
+});
