@@ -23,6 +23,7 @@ import { addRepairCommands } from './repair-commands.ts';
 import { addReplicaSetCommands } from './replicaset-commands.ts';
 import { runProgram } from './run-program.ts';
 import { addSchemaCommands } from './schema-commands.ts';
+import { addTransferCommands } from './transfer-commands.ts';
 import { addUserCommands } from './user-commands.ts';
 
 // Each command brings its own imports: `tonearm kubeconfig` stands in prompts and scripts, and must be quick.
@@ -108,6 +109,7 @@ function buildProgram(): Command {
   addRebalanceCommands(program, console, stateOption);
   addRepairCommands(program, console, stateOption);
   addSchemaCommands(program, console, stateOption);
+  addTransferCommands(program, console, stateOption);
   addConfigCommands(program, console, stateOption);
   addUserCommands(program, console, stateOption);
   addBackupCommands(program, console, stateOption);

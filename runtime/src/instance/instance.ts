@@ -66,6 +66,7 @@ import { openApiRoutes } from '../server/http/openapi-routes.ts';
 import { reloadRoutes } from '../server/http/reload-routes.ts';
 import { repairRoutes } from '../server/http/repair-routes.ts';
 import { type RoleRoutes, sameRoutes } from '../server/http/role-routes.ts';
+import { rowRoutes } from '../server/http/row-routes.ts';
 import { schemaRoutes } from '../server/http/schema-routes.ts';
 import { shardingRoutes } from '../server/http/sharding-routes.ts';
 import type { IprotoServer } from '../server/iproto/iproto-server.ts';
@@ -590,6 +591,7 @@ export class Instance {
       eventRoutes(admin.events),
       repairRoutes(admin),
       reloadRoutes(() => this.#reload.run()),
+      rowRoutes(() => this.#services.crud),
       adminFunctionRoutes(new AdminFunctions(this.#roles)),
       this.#console.routes,
       backupRoutes(this.#backups),

@@ -29,6 +29,7 @@ const EXCEPTIONS: readonly (readonly [RegExp, Right])[] = [
   [/ \/admin\/auth\/(users|tokens)|^PATCH \/admin\/auth\/settings$/, 'admin'],
   [/^POST \/admin\/(reseed|rebalancer\/remake|repair\/.*)$/, 'admin'],
   [/^POST \/admin\/roles\/reload$/, 'admin'],
+  [/^POST \/admin\/rows\/(schema|routes|len|select)$/, 'read'],
   [/^POST \/admin\/functions\//, 'admin'],
   [/ \/admin\/(console\/|database-users)/, 'admin'],
   [/^POST \/(internal\/|admin\/twophase\/|admin\/expelled$)/, 'cluster'],

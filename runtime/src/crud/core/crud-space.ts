@@ -35,7 +35,10 @@ export function bucketFieldOf({ definition }: CrudSpace): number {
   return field;
 }
 
-export function fieldNumberOf({ format }: SpaceDefinition, name: string): number | undefined {
+export function fieldNumberOf(
+  { format }: Pick<SpaceDefinition, 'format'>,
+  name: string,
+): number | undefined {
   const field = format.findIndex((each) => each.name === name);
   return field === -1 ? undefined : field;
 }

@@ -20,6 +20,11 @@ import {
 import { showValue } from '../../storage/core/spaces/show-value.ts';
 import { bucketFieldOf, type CrudSpace, fieldNumberOf, primaryOf } from './crud-space.ts';
 
+/** The part of a space that decides buckets. */
+interface Sharded extends Pick<CrudSpace, 'sharding'> {
+  readonly definition: Pick<CrudSpace['definition'], 'name' | 'format'>;
+}
+
 export interface BucketOptions {
   readonly bucketCount: number;
   /** As the caller gives it; undefined: it follows from the sharding key. */
@@ -113,7 +118,7 @@ function namedBucket(
 }
 
 /** Numbers of the fields that decide the bucket. */
-export function shardingFieldsOf({ definition, sharding }: CrudSpace): readonly number[] {
+export function shardingFieldsOf({ definition, sharding }: Sharded): readonly number[] {
   return sharding.key.map((name) => {
     const field = fieldNumberOf(definition, name);
     if (field !== undefined) return field;
@@ -137,7 +142,7 @@ export function isFoundByKey(space: CrudSpace): boolean {
   return shardingFieldsOf(space).every((field) => parts.some((part) => part.field === field));
 }
 
-export function bucketOfKey(space: CrudSpace, key: readonly Value[], bucketCount: number): number {
+export function bucketOfKey(space: Sharded, key: readonly Value[], bucketCount: number): number {
   const { func } = space.sharding;
   const fields = shardingFieldsOf(space);
   const parts = key.map((given, at) => {

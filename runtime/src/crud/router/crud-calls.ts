@@ -7,6 +7,7 @@
 
 import type { z } from 'zod';
 import { brokenRule } from '../../contract/broken-rule.ts';
+import { assert } from '../../foundation/assert.ts';
 import { errorNumber } from '../../foundation/error-numbers.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Turns } from '../../foundation/turns.ts';
@@ -42,6 +43,16 @@ export function crudRoleFunctions(crud: () => CrudRouter): Readonly<Record<strin
     return [name, call] as const;
   });
   return Object.fromEntries(called);
+}
+
+export function callCrudByName(
+  crud: CrudRouter,
+  name: string,
+  given: readonly unknown[],
+): Promise<ReturnedValues> {
+  const definition = clusterFunctions[name];
+  assert(definition !== undefined, 'the function is one of crud');
+  return callCrud(crud, definition, named(definition, given));
 }
 
 async function callCrud(

@@ -78,11 +78,14 @@ export function auditRequests(scope: FastifyInstance, events: Pick<Events, 'audi
   });
 }
 
-/** The steps of a two-phase commit appear as one `config.changed`. GraphQL is public, and audits each mutation. */
+/**
+ * The steps of a two-phase commit appear as one `config.changed`. GraphQL is public, and audits each mutation. Writes of
+ * rows would crowd everything else out.
+ */
 function isAudited({ method, url, config }: RouteOptions): boolean {
   const right = declaredRight(config);
   const reads = method === 'GET' || method === 'HEAD' || right === 'read' || right === 'public';
-  return !reads && url.startsWith('/admin/') && !url.startsWith('/admin/twophase/');
+  return !reads && url.startsWith('/admin/') && !/^\/admin\/(twophase|rows)\//.test(url);
 }
 
 function detailsOf(body: ReadonlyMap<string, unknown>): ClusterEvent['details'] {

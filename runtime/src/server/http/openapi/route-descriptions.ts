@@ -87,7 +87,7 @@ import { graphqlRequestSchema } from '../graphql/messages.ts';
 import { pauseSchema, remakeSchema } from '../sharding-routes.ts';
 
 /** The schema of JSON, or the media type of a text. */
-export type Content = z.ZodType | 'application/yaml' | 'text/event-stream';
+export type Content = z.ZodType | 'application/yaml' | 'text/event-stream' | typeof MSGPACK;
 
 interface Details {
   readonly body?: Content;
@@ -98,6 +98,8 @@ interface Details {
 }
 
 const YAML = 'application/yaml';
+const MSGPACK = 'application/vnd.msgpack';
+const CRUD_CALL = { body: MSGPACK, result: MSGPACK } as const;
 const secrets = '`shown` returns secrets unmasked, to admins.';
 const eventFilter = {
   kind: 'Kinds or categories, separated by commas.',
@@ -129,6 +131,12 @@ export const routeDescriptions: Readonly<Record<string, readonly [string, Detail
       result: instanceStatusSchema,
     },
   ],
+  'POST /admin/rows/schema': ['Call crud.schema', CRUD_CALL],
+  'POST /admin/rows/routes': ['Call crud.routes', CRUD_CALL],
+  'POST /admin/rows/len': ['Call crud.len', CRUD_CALL],
+  'POST /admin/rows/select': ['Call crud.select', CRUD_CALL],
+  'POST /admin/rows/insert_many': ['Call crud.insert_many', CRUD_CALL],
+  'POST /admin/rows/replace_many': ['Call crud.replace_many', CRUD_CALL],
   'GET /admin/functions': [
     'List the admin functions of the roles on this instance',
     { result: adminFunctionsSchema },

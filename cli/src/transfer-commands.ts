@@ -1,0 +1,91 @@
+/** The options of `tonearm import` and `tonearm export`. Their actions are imported when they run. */
+import { type Command, Option } from 'commander';
+import type { Console } from './console.ts';
+import { addTargetOptions } from './target-options.ts';
+import type { ExportOptions } from './transfer/export.ts';
+import type { ImportOptions } from './transfer/import-file.ts';
+import type { CopyOptions } from './transfer/tarantool/copy.ts';
+
+const FILE_OPTIONS = ['format', 'delimiter', 'decimal', 'encoding', 'columns'];
+
+export function addTransferCommands(
+  program: Command,
+  console: Console,
+  stateOption: () => Option,
+): void {
+  const add = (name: string, description: string): Command =>
+    addTargetOptions(program.command(name).description(description), stateOption).option(
+      '--group <name>',
+      'the vshard group',
+      'default',
+    );
+  const format = (): Option =>
+    new Option('--format <format>', "default: from the file's extension").choices(['csv', 'jsonl']);
+  add('import', 'load rows from a CSV or JSON Lines file, or from a running Tarantool')
+    .usage('[options] <space> <file> | --from <uri> [spaces...]')
+    .argument('[arguments...]', 'a space and a file ("-" is stdin), or the spaces to copy')
+    .addOption(
+      new Option('--on-conflict <action>', 'what happens to a row whose key exists')
+        .choices(['reject', 'skip', 'replace'])
+        .default('reject'),
+    )
+    .addOption(
+      new Option(
+        '--buckets <action>',
+        'what happens to a given bucket_id; default: it is checked',
+      ).choices(['keep', 'compute']),
+    )
+    .option('--rejected <path>', 'the file of rejected rows; with --from, their folder')
+    .option('--dry-run', 'check the rows, and write nothing to the cluster')
+    .addOption(format())
+    .option('--delimiter <character>', 'CSV: the field separator, or "tab"; default: detected')
+    .addOption(
+      new Option('--decimal <mark>', 'CSV: the decimal mark; default: detected').choices([
+        'point',
+        'comma',
+      ]),
+    )
+    .option('--columns <names>', 'CSV without a header: the fields, separated by commas')
+    .option('--encoding <name>', 'such as windows-1252; default: UTF-8, or UTF-16 with a BOM')
+    .addOption(
+      new Option('--from <uri>', 'Tarantool or Cartridge at [user@]host:port; can be repeated')
+        .argParser((uri, earlier: readonly string[] = []) => [...earlier, uri])
+        .conflicts(FILE_OPTIONS),
+    )
+    .option('--from-password-file <file>', 'its password; default: TONEARM_FROM_PASSWORD')
+    .option('--no-discovery', 'do not ask Cartridge for its other replica sets')
+    .addHelpText('after', IMPORT_EXAMPLES)
+    .action(async (args: readonly string[], options: ImportOptions | CopyOptions) => {
+      if ('from' in options) {
+        const { copySpaces } = await import('./transfer/tarantool/copy.ts');
+        return copySpaces(args, options, console);
+      }
+      const { importFile } = await import('./transfer/import-file.ts');
+      return importFile(args, options, console);
+    });
+  add('export', 'write the rows of a space as CSV or JSON Lines')
+    .argument('<space>', 'a sharded space')
+    .argument('[file]', 'default: stdout, as JSON Lines', '-')
+    .addOption(format())
+    .option('--delimiter <character>', 'CSV: the field separator, or "tab"; default: a comma')
+    .option('--bom', 'CSV: start with a byte order mark, so that Excel reads it as UTF-8')
+    .addHelpText('after', EXPORT_EXAMPLES)
+    .action(async (space: string, file: string, options: ExportOptions) => {
+      const { exportSpace } = await import('./transfer/export.ts');
+      await exportSpace(space, file, options, console);
+    });
+}
+
+const IMPORT_EXAMPLES = `
+Examples:
+  tonearm import customer customers.csv --dry-run
+  tonearm import customer customers.csv
+  zcat orders.jsonl.gz | tonearm import order - --on-conflict replace
+  tonearm import --from admin@old-router:3301 --from-password-file ./old-cookie
+  tonearm import --from old-host:3301 customer order`;
+
+const EXPORT_EXAMPLES = `
+Examples:
+  tonearm export customer customers.jsonl       keeps every value and type
+  tonearm export customer customers.csv --bom   for a spreadsheet
+  tonearm export order | gzip > orders.jsonl.gz`;

@@ -1,0 +1,56 @@
+/** What is checked before a row is sent: what would fail its whole batch, or store it where nobody finds it. */
+import {
+  checkedEnd,
+  EncodedValue,
+  encode,
+  hasOnlyUtf8,
+  isNestedBeyond,
+  plainValue,
+  type Tuple,
+} from '@tonearm/runtime/wire';
+import { isRequired, RowFault } from './fields.ts';
+import type { RemoteSpace } from './remote-space.ts';
+
+export const ROW_BYTES_MAX = 16 * 1024 * 1024;
+/** A request has 128 levels, two of which are around the row. */
+export const ROW_LEVELS_MAX = 126;
+
+/** `check`: a given bucket must be the one that follows from the sharding key. */
+export type BucketAction = 'check' | 'keep' | 'compute';
+
+/** The row as it is sent. Throws `RowFault`. */
+export function encodeRow(space: RemoteSpace, given: Tuple, buckets: BucketAction): Uint8Array {
+  const missing = space.fields.find(
+    (_, at) => (given[at] ?? null) === null && isRequired(space, at),
+  );
+  if (missing !== undefined) throw new RowFault(`"${missing.name}" has no value`);
+  requireUtf8Keys(space, given);
+  const bytes = encode(withBucket(space, given, buckets));
+  if (bytes.length > ROW_BYTES_MAX) throw new RowFault('the row is larger than 16 MiB');
+  if (isNestedBeyond(bytes, 0, bytes.length, ROW_LEVELS_MAX))
+    throw new RowFault(`the row is nested more than ${ROW_LEVELS_MAX} levels deep`);
+  if (checkedEnd(bytes, 0, bytes.length) !== bytes.length)
+    throw new RowFault('the row has a decimal or a datetime that is out of range');
+  return bytes;
+}
+
+function requireUtf8Keys({ primary, shardingKey, fields }: RemoteSpace, tuple: Tuple): void {
+  for (const key of [primary, shardingKey]) {
+    for (const at of key) {
+      const value = tuple[at];
+      if (value instanceof EncodedValue && !hasOnlyUtf8(value.bytes, 0, value.bytes.length))
+        throw new RowFault(`the key field "${fields[at]?.name}" is not UTF-8: make it varbinary`);
+    }
+  }
+}
+
+function withBucket(space: RemoteSpace, tuple: Tuple, buckets: BucketAction): Tuple {
+  const given = plainValue(tuple[space.bucketField] ?? null);
+  if (given === null || buckets === 'keep') return tuple;
+  if (buckets === 'compute') return tuple.with(space.bucketField, null);
+  const computed = space.bucketOf(tuple);
+  if (computed === undefined || computed === given) return tuple;
+  throw new RowFault(
+    `"bucket_id" is not ${computed}, the bucket of the row's sharding key in this cluster: use --buckets compute, or --buckets keep if the application chooses its buckets`,
+  );
+}

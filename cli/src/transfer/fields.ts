@@ -1,0 +1,54 @@
+/** The fields of a space, and how names in a file are matched with them. */
+import type { FieldType } from '@tonearm/runtime/wire';
+
+export const BUCKET_ID = 'bucket_id';
+/** The key or column that a file of rejected rows adds. An import ignores it. */
+export const ERROR_KEY = '$error';
+
+export interface Field {
+  readonly name: string;
+  readonly type: FieldType;
+  readonly isNullable: boolean;
+}
+
+export interface SpaceShape {
+  readonly name: string;
+  readonly fields: readonly Field[];
+  /** Positions of the primary key's fields. */
+  readonly primary: readonly number[];
+}
+
+/** Why one row cannot be imported. */
+export class RowFault extends Error {}
+
+/** The position of the field with this name, or else of the only one that differs in case, spaces and punctuation. */
+export function findField(fields: readonly Field[], name: string): number | undefined {
+  const exact = fields.findIndex((field) => field.name === name);
+  if (exact !== -1) return exact;
+  const wanted = loosely(name);
+  const close = fields.flatMap((field, at) => (loosely(field.name) === wanted ? [at] : []));
+  return close.length === 1 && wanted !== '' ? close[0] : undefined;
+}
+
+function loosely(name: string): string {
+  return name
+    .normalize('NFKC')
+    .toLowerCase()
+    .replaceAll(/[^\p{L}\p{N}]/gu, '');
+}
+
+export function namesOf(fields: readonly Field[]): string[] {
+  return fields.map(({ name }) => name);
+}
+
+/** An integer at the start of the primary key is not required here, because a sequence may fill it. */
+export function isRequired({ fields, primary }: SpaceShape, at: number): boolean {
+  const { isNullable = true, type = 'any' } = fields[at] ?? {};
+  const mayBeCounted = at === primary[0] && (type === 'unsigned' || type === 'integer');
+  return !isNullable && type !== 'any' && !mayBeCounted;
+}
+
+/** For messages. */
+export function quoted(text: string): string {
+  return JSON.stringify(text.length > 60 ? `${text.slice(0, 60)}…` : text);
+}

@@ -1,0 +1,22 @@
+/** The formats of files with rows. */
+import { CommandError } from '../../command-error.ts';
+
+export type Format = 'csv' | 'jsonl';
+
+export interface RowWriter {
+  readonly header: string;
+  lines(rows: readonly Uint8Array[]): string;
+  /** What the format could not hold, of the rows so far. */
+  warnings(): readonly string[];
+}
+
+export function formatOfName(file: string): Format | undefined {
+  if (/\.[ct]sv$/i.test(file)) return 'csv';
+  return /\.(jsonl|ndjson|json)$/i.test(file) ? 'jsonl' : undefined;
+}
+
+export function readDelimiter(given: string | undefined): string | undefined {
+  if (given === 'tab' || given === '\\t') return '\t';
+  if (given === undefined || /^[^"\r\n]$/u.test(given)) return given;
+  throw new CommandError('--delimiter is one character other than a quote, or "tab"', 2);
+}

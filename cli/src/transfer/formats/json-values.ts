@@ -1,0 +1,117 @@
+/** Reads field values from JSON. `json-text.ts` writes what this reads. */
+import {
+  checkedEnd,
+  EncodedValue,
+  type FieldType,
+  JsonNumber,
+  MapEntries,
+  mayHaveInexactNumbers,
+  parseKeepingNumbers,
+  type Value,
+} from '@tonearm/runtime/wire';
+import { ROW_LEVELS_MAX } from '../check-row.ts';
+import { RowFault } from '../fields.ts';
+import { readScalar } from './scalars.ts';
+
+/** An object with just one of these keys stands for a value of that type. */
+const TYPE_TAGS = new Map<string, FieldType>([
+  ['$decimal', 'decimal'],
+  ['$datetime', 'datetime'],
+  ['$uuid', 'uuid'],
+  ['$binary', 'varbinary'],
+  ['$double', 'double'],
+]);
+
+export function isTag(key: string): boolean {
+  return TYPE_TAGS.has(key) || key === '$map' || key === '$msgpack';
+}
+
+/** Numbers that a double would change become `JsonNumber`s. Throws like `JSON.parse`. */
+export function parseJson(text: string): unknown {
+  return mayHaveInexactNumbers(`[${text}`) ? parseKeepingNumbers(text) : JSON.parse(text);
+}
+
+export function isJsonObject(json: unknown): json is Readonly<Record<string, unknown>> {
+  return (
+    typeof json === 'object' &&
+    json !== null &&
+    !Array.isArray(json) &&
+    !(json instanceof JsonNumber)
+  );
+}
+
+/** Throws `RowFault`. */
+export function valueOfJson(json: unknown, type: FieldType): Value {
+  const value = typeof json === 'string' ? readScalar(type, json, 'plain') : undefined;
+  if (value !== undefined) return value;
+  const isNumber = typeof json === 'number' || json instanceof JsonNumber;
+  const typed = isNumber ? numberOf(json, type) : plainOf(json, 1);
+  requireKind(json, type);
+  return typed;
+}
+
+function numberOf(json: number | JsonNumber, type: FieldType): Value {
+  const isExact = type === 'unsigned' || type === 'integer' || type === 'decimal';
+  if (typeof json === 'number' && !isExact) return json;
+  const text = typeof json === 'number' ? String(json) : json.text;
+  const isLongFraction = type === 'double' && !/^-?\d{1,20}$/.test(text);
+  return readScalar(isExact || isLongFraction ? type : 'number', text, 'plain') ?? null;
+}
+
+/** The storage checks all types. This lets a dry run find the common mistakes. */
+function requireKind(json: unknown, type: FieldType): void {
+  if (json === null || type === 'any') return;
+  const kind = kindOf(json);
+  if (kind === 'tagged' || KINDS[kind].includes(type)) return;
+  throw new RowFault(`a JSON ${kind} does not fit the type ${type}`);
+}
+
+const KINDS = {
+  string: ['string', 'scalar'],
+  number: ['unsigned', 'integer', 'number', 'double', 'decimal', 'scalar'],
+  boolean: ['boolean', 'scalar'],
+  array: ['array'],
+  object: ['map'],
+};
+
+function kindOf(json: unknown): keyof typeof KINDS | 'tagged' {
+  if (Array.isArray(json)) return 'array';
+  if (isJsonObject(json)) return tagOf(json) === undefined ? 'object' : 'tagged';
+  if (typeof json === 'string') return 'string';
+  return typeof json === 'boolean' ? 'boolean' : 'number';
+}
+
+function tagOf(json: Readonly<Record<string, unknown>>): string | undefined {
+  const [key, other] = Object.keys(json);
+  return key !== undefined && other === undefined && isTag(key) ? key : undefined;
+}
+
+function plainOf(json: unknown, depth: number): Value {
+  if (typeof json === 'string' && !json.isWellFormed())
+    throw new RowFault('a string has half of a surrogate pair, which UTF-8 cannot hold');
+  if (typeof json !== 'object' || json === null) return json as Value;
+  if (json instanceof JsonNumber) return numberOf(json, 'any');
+  if (depth > ROW_LEVELS_MAX)
+    throw new RowFault(`it is nested more than ${ROW_LEVELS_MAX} levels deep`);
+  const inner = (item: unknown): Value => plainOf(item, depth + 1);
+  if (!isJsonObject(json)) return (json as readonly unknown[]).map(inner);
+  const tag = tagOf(json);
+  if (tag !== undefined && tag !== '$map') return taggedOf(tag, json[tag]);
+  const entries = tag === undefined ? Object.entries(json) : entriesOf(json[tag]);
+  return new MapEntries(entries.map(([key, item]) => [inner(key), inner(item)] as const));
+}
+
+function entriesOf(json: unknown): readonly (readonly unknown[])[] {
+  const isPair = (entry: unknown): entry is unknown[] => Array.isArray(entry) && entry.length === 2;
+  if (Array.isArray(json) && json.every(isPair)) return json;
+  throw new RowFault('"$map" must be a list of [key, value] pairs');
+}
+
+function taggedOf(tag: string, json: unknown): Value {
+  if (typeof json !== 'string') throw new RowFault(`"${tag}" must be a string`);
+  const value = readScalar(TYPE_TAGS.get(tag) ?? 'varbinary', json, 'plain') ?? null;
+  if (tag !== '$msgpack') return value;
+  const bytes = value as Uint8Array;
+  if (checkedEnd(bytes, 0, bytes.length) === bytes.length) return new EncodedValue(bytes);
+  throw new RowFault('"$msgpack" is not one MessagePack value that can be stored');
+}

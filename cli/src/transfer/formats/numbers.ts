@@ -1,0 +1,108 @@
+/** Numbers as people and spreadsheets write them. Nothing is rounded or guessed silently. */
+import { Decimal, EncodedValue, encodeWith, type Value } from '@tonearm/runtime/wire';
+import { RowFault } from '../fields.ts';
+
+/**
+ * - `point`, `comma`: that is the decimal mark, and the other one may separate thousands.
+ * - `plain`: a decimal point, and no commas.
+ * - `unsure`: the same, but `1.234` is rejected too, because the file may come from a locale that means 1234.
+ */
+export type DecimalMark = 'point' | 'comma' | 'plain' | 'unsure';
+
+const PLAIN = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i;
+const SMALL_INTEGER = /^-?\d{1,15}$/;
+const AMBIGUOUS = /^[+-]?[1-9]\d{0,2}[.,]\d{3}$/;
+const GROUPED = {
+  point: /^[+-]?[1-9]\d{0,2}([, '’])\d{3}(?:\1\d{3})*(?:\.\d+)?$/,
+  comma: /^[+-]?[1-9]\d{0,2}([. '’])\d{3}(?:\1\d{3})*(?:,\d+)?$/,
+};
+const SPECIAL = /^(?:[+-]?inf(?:inity)?|nan)$/i;
+/** A double keeps so many digits at most. */
+const DOUBLE_DIGITS = 17;
+
+/** The number with a decimal point and no separators; undefined if it is none in that notation. */
+function plainText(given: string, mark: 'point' | 'comma'): string | undefined {
+  const separator = GROUPED[mark].exec(given)?.[1];
+  const text = separator === undefined ? given : given.replaceAll(separator, '');
+  if (mark === 'comma' && text.includes('.')) return undefined;
+  const plain = mark === 'comma' ? text.replace(',', '.') : text;
+  return PLAIN.test(plain) ? plain : undefined;
+}
+
+/** Also turns full-width digits and no-break spaces into ASCII, but not superscripts or fractions. */
+function ascii(text: string): string {
+  return text
+    .replaceAll(/[\uff01-\uff5e\u00a0\u202f\u2009]/g, (sign) => sign.normalize('NFKC'))
+    .replace('\u2212', '-');
+}
+
+/** The mark that these cells prove, if they prove only one. */
+export function detectMark(cells: readonly string[]): 'point' | 'comma' | undefined {
+  const proven = new Set<'point' | 'comma'>();
+  for (const cell of cells.map(ascii)) {
+    const [point, comma] = [plainText(cell, 'point'), plainText(cell, 'comma')];
+    if ((point === undefined) !== (comma === undefined))
+      proven.add(point === undefined ? 'comma' : 'point');
+  }
+  return proven.size === 1 ? [...proven][0] : undefined;
+}
+
+function normalize(given: string, mark: DecimalMark): string {
+  if ((mark === 'plain' || mark === 'point') && PLAIN.test(given)) return given;
+  const text = ascii(given);
+  const isKnown = mark === 'point' || mark === 'comma';
+  const isDoubtful =
+    !isKnown && (text.includes(',') || (mark === 'unsure' && AMBIGUOUS.test(text)));
+  const plain = isDoubtful ? undefined : plainText(text, mark === 'comma' ? mark : 'point');
+  if (plain !== undefined) return plain;
+  const isOtherNotation = (plainText(text, 'point') ?? plainText(text, 'comma')) !== undefined;
+  throw new RowFault(
+    isOtherNotation
+      ? 'has an unclear decimal mark; for CSV, give --decimal point or --decimal comma'
+      : 'is not a number',
+  );
+}
+
+export function readInteger(given: string, mark: DecimalMark): number | bigint {
+  if (SMALL_INTEGER.test(given)) return Number(given) + 0;
+  const text = normalize(given, mark);
+  const exact = Decimal.parse(text);
+  const whole = exact?.floor();
+  if (exact === undefined || whole === undefined || !has64Bits(whole))
+    throw new RowFault('is outside of -2^63 to 2^64-1');
+  if (exact.compare(whole) !== 0) throw new RowFault('is not an integer');
+  return Number.isSafeInteger(Number(whole)) ? Number(whole) : whole;
+}
+
+export function readDecimal(given: string, mark: DecimalMark): Decimal {
+  const decimal = Decimal.parse(normalize(given, mark));
+  if (decimal === undefined) throw new RowFault('has more than 38 digits');
+  return decimal;
+}
+
+export function readDouble(given: string, mark: DecimalMark): Value {
+  if (SPECIAL.test(given)) {
+    if (/nan/i.test(given)) return Number.NaN;
+    return given.startsWith('-') ? Number.NEGATIVE_INFINITY : Number.POSITIVE_INFINITY;
+  }
+  const value = Number(normalize(given, mark));
+  if (!Number.isFinite(value)) throw new RowFault('is too large for a double');
+  // A whole JavaScript number would be encoded as an integer.
+  return Number.isSafeInteger(value)
+    ? new EncodedValue(encodeWith((out) => out.double(value)))
+    : value;
+}
+
+/** An integer if it is written as one, otherwise a double, or a decimal if a double would drop digits. */
+export function readAnyNumber(given: string, mark: DecimalMark): Value {
+  if (SPECIAL.test(given)) return readDouble(given, mark);
+  const text = normalize(given, mark);
+  if (/^[+-]?\d{1,20}$/.test(text) && has64Bits(BigInt(text))) return readInteger(text, 'plain');
+  const digits = text.replaceAll(/e.*|\D/gi, '').replace(/^0+/, '');
+  const isLong = digits.length > DOUBLE_DIGITS && /[1-9]/.test(digits.slice(DOUBLE_DIGITS));
+  return isLong ? readDecimal(text, 'plain') : readDouble(text, 'plain');
+}
+
+function has64Bits(whole: bigint): boolean {
+  return whole >= -(2n ** 63n) && whole < 2n ** 64n;
+}

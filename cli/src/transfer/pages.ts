@@ -1,0 +1,39 @@
+/** Reads encoded rows page by page, in bounded memory. */
+import { MsgpackReader, skip } from '@tonearm/runtime/wire';
+
+const FIRST_PAGE_ROWS = 4;
+const PAGE_ROWS_MAX = 2000;
+const PAGE_BYTES = 2 * 1024 * 1024;
+const GROWTH = 8;
+
+type ReadPage = (limit: number, after: Uint8Array | undefined) => Promise<readonly Uint8Array[]>;
+
+/** The next page is fetched while the caller handles one. */
+export async function* readPages(read: ReadPage): AsyncGenerator<readonly Uint8Array[]> {
+  let limit = FIRST_PAGE_ROWS;
+  let next: ReturnType<ReadPage> | undefined = read(limit, undefined);
+  while (next !== undefined) {
+    const rows: readonly Uint8Array[] = await next;
+    next = undefined;
+    if (rows.length === limit) {
+      const bytes = rows.reduce((sum, row) => sum + row.length, 0);
+      limit = Math.min(Math.ceil((PAGE_BYTES * limit) / bytes), limit * GROWTH, PAGE_ROWS_MAX);
+      next = read(limit, rows.at(-1));
+      // It is awaited only after the caller's work.
+      next.catch(() => undefined);
+    }
+    yield rows;
+  }
+}
+
+/** The encoded items of the MessagePack array at `at`. */
+export function itemsOf(bytes: Uint8Array, at: number): Uint8Array[] {
+  const reader = new MsgpackReader(bytes, at);
+  const items: Uint8Array[] = [];
+  for (let left = reader.arrayHeader(), start = reader.position; left > 0; left--) {
+    const end = skip(bytes, start);
+    items.push(bytes.subarray(start, end));
+    start = end;
+  }
+  return items;
+}

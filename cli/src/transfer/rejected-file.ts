@@ -1,0 +1,49 @@
+/** The file of rejected rows. It is created with its first row. */
+import { accessSync, closeSync, constants, existsSync, openSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { CommandError } from '../command-error.ts';
+
+export class RejectedFile implements Disposable {
+  readonly path: string;
+  readonly #header: string;
+  #descriptor: number | undefined;
+
+  /** A file that exists is never overwritten: it may hold the only copy of rows from a pipe. */
+  constructor(wanted: string, header: string) {
+    const { dir, name, ext } = path.parse(wanted);
+    let free = wanted;
+    for (let number = 2; existsSync(free) && !wanted.startsWith('/dev/'); number++)
+      free = path.join(dir, `${name}-${number}${ext}`);
+    this.path = free;
+    this.#header = header;
+  }
+
+  static nameFor(space: string, extension: string): string {
+    return `${space.replaceAll(/[^\p{L}\p{N}_.-]/gu, '_')}.rejected.${extension}`;
+  }
+
+  /** For a folder that the user has named: better now than after half of the rows. */
+  static requireFolder(folder: string): void {
+    try {
+      accessSync(folder, folder === '/dev' ? constants.F_OK : constants.W_OK);
+    } catch (error) {
+      throw new CommandError(`--rejected cannot be written: ${(error as Error).message}`, 2);
+    }
+  }
+
+  add(text: string): void {
+    try {
+      const isFirst = this.#descriptor === undefined;
+      this.#descriptor ??= openSync(this.path, 'a');
+      writeFileSync(this.#descriptor, isFirst ? this.#header + text : text);
+    } catch (error) {
+      throw new CommandError(
+        `rejected rows cannot be saved (${(error as Error).message}): choose another place with --rejected`,
+      );
+    }
+  }
+
+  [Symbol.dispose](): void {
+    if (this.#descriptor !== undefined) closeSync(this.#descriptor);
+  }
+}

@@ -1,0 +1,34 @@
+/** The result of an import. */
+import { CommandError } from '../command-error.ts';
+import type { Console } from '../console.ts';
+import type { Loaded } from './load-rows.ts';
+import { countRows } from './progress.ts';
+
+export interface ReportOptions {
+  readonly output: 'table' | 'json';
+  readonly dryRun?: boolean;
+}
+
+/** Throws after printing if any row was rejected. `more` is added to the JSON output. */
+export function reportImport(
+  spaces: readonly Loaded[],
+  { output, dryRun = false }: ReportOptions,
+  console: Console,
+  more: object = {},
+): void {
+  if (output === 'json') console.line(JSON.stringify({ dryRun, spaces, ...more }, null, 2));
+  else {
+    for (const { space, imported, skipped } of spaces) {
+      const done = dryRun ? 'passed the checks; nothing was written' : 'imported';
+      const existing = skipped === 0 ? '' : `, ${countRows(skipped)} skipped as duplicates`;
+      console.line(`${space}: ${countRows(imported)} ${done}${existing}.`);
+    }
+  }
+  const problems = spaces
+    .filter(({ rejected }) => rejected > 0)
+    .flatMap(({ space, rejected, rejectedFile, errors }) => [
+      `${space}: ${countRows(rejected)} rejected, and saved with the reasons in ${rejectedFile}`,
+      ...errors.map((error) => `  ${error}`),
+    ]);
+  if (problems.length > 0) throw new CommandError(problems.join('\n'));
+}

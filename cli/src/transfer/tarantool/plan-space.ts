@@ -1,0 +1,164 @@
+/** How a Tarantool space maps to a sharded one: its definition in the schema, and where each field goes. */
+import { type FieldType, fieldTypes } from '@tonearm/runtime/wire';
+import { CommandError } from '../../command-error.ts';
+import { BUCKET_ID, type Field, findField } from '../fields.ts';
+import type { SourceIndex, SourceSpace } from './catalog.ts';
+
+type Part = SourceIndex['parts'][number];
+
+const COLLATIONS = ['unicode', 'unicode_ci'];
+const SHARDING_FUNCTION = /^(vshard\.router\.)?bucket_id_(str|mp)crc32$/;
+const OTHER_TYPES: readonly (readonly [RegExp, FieldType])[] = [
+  [/^(num|uint\d+)$/, 'unsigned'],
+  [/^int\d*$/, 'integer'],
+  [/^float\d+$/, 'number'],
+  [/^decimal\d+$/, 'decimal'],
+  [/^str$/, 'string'],
+];
+
+function typeOf(given: string): FieldType {
+  const name = given.toLowerCase();
+  const other = OTHER_TYPES.find(([pattern]) => pattern.test(name));
+  return fieldTypes.find((type) => type === name) ?? other?.[1] ?? 'any';
+}
+
+function isSupported({ type, isFunctional, parts }: SourceIndex): boolean {
+  return (
+    (type === 'TREE' || type === 'HASH') && !isFunctional && parts.every(({ path }) => path == null)
+  );
+}
+
+/** The position of the field with the row's vshard bucket. */
+export function bucketFieldOf({ format, indexes }: SourceSpace): number | undefined {
+  const named = format.findIndex(({ name }) => name === BUCKET_ID);
+  return named === -1 ? indexes.find(({ name }) => name === BUCKET_ID)?.parts[0]?.field : named;
+}
+
+export function requirePageable({ name, indexes: [primary] }: SourceSpace): void {
+  if (primary !== undefined && isSupported(primary)) return;
+  throw new CommandError(
+    `${name} cannot be copied: its primary index has a JSON path. Name the other spaces to copy them.`,
+  );
+}
+
+/** The format, extended to the last indexed field, with the types that the indexes demand. */
+function fieldsOf(space: SourceSpace): Field[] {
+  const parts = space.indexes.filter(isSupported).flatMap((index) => index.parts);
+  const length = Math.max(space.format.length, ...parts.map(({ field }) => field + 1));
+  const bucketField = bucketFieldOf(space);
+  return Array.from({ length }, (_, at): Field => {
+    if (at === bucketField) return { name: BUCKET_ID, type: 'unsigned', isNullable: false };
+    const declared = space.format[at];
+    const own = parts.filter(({ field }) => field === at);
+    const types = [declared?.type ?? 'any', ...own.map(({ type }) => type)].map(typeOf);
+    const narrowest = ['unsigned', 'integer', 'double', 'decimal'] as const;
+    const type =
+      narrowest.find((one) => types.includes(one)) ??
+      types.find((one) => one !== 'any' && one !== 'scalar') ??
+      (types.includes('scalar') ? 'scalar' : 'any');
+    const isNullable =
+      (declared === undefined || declared.is_nullable === true) &&
+      own.every((part) => part.is_nullable === true);
+    return { name: declared?.name ?? `field_${at + 1}`, type, isNullable };
+  });
+}
+
+export interface SpacePlan {
+  /** In the format of the cluster's schema. */
+  readonly definition: object;
+  /** What is left out or changed. */
+  readonly warnings: readonly string[];
+}
+
+export function planSpace(space: SourceSpace): SpacePlan {
+  const warnings = new Set<string>();
+  const fields = fieldsOf(space);
+  const nameOf = ({ field }: Part): string => fields[field]?.name ?? '';
+  const partOf = (part: Part): unknown => {
+    const collation = space.collations.get(part.collation ?? 0) ?? 'none';
+    const isKnown = COLLATIONS.includes(collation);
+    if (!isKnown && collation !== 'none' && collation !== 'binary')
+      warnings.add(
+        `the collation ${collation} of "${nameOf(part)}" is not supported, so it is compared by bytes`,
+      );
+    const more = {
+      ...(isKnown && { collation }),
+      ...(part.exclude_null === true && { exclude_null: true }),
+    };
+    return Object.keys(more).length === 0 ? nameOf(part) : { path: nameOf(part), ...more };
+  };
+  for (const { name } of space.indexes.filter((index) => !isSupported(index)))
+    warnings.add(
+      `the index "${name}" is left out: only TREE and HASH indexes on whole fields are supported`,
+    );
+  const indexes = space.indexes.filter(isSupported).map(({ name, type, unique, parts }) => ({
+    name,
+    parts: parts.map(partOf),
+    ...(type === 'HASH' && { type }),
+    ...(!unique && { unique }),
+  }));
+  const func = space.shardingFunc;
+  if (func !== undefined && !SHARDING_FUNCTION.test(func))
+    warnings.add(
+      'its sharding function is not supported, so calls by key need the option bucket_id unless you use --buckets compute',
+    );
+  const primary = (space.indexes[0]?.parts ?? []).map(nameOf).filter((name) => name !== BUCKET_ID);
+  const definition = {
+    ...(space.engine === 'vinyl' && { engine: 'vinyl' }),
+    ...(space.isSync && { is_sync: true }),
+    sharding_key: space.shardingKey ?? primary,
+    ...(func !== undefined && SHARDING_FUNCTION.test(func) && { sharding_func: func }),
+    ...withBuckets(fields, indexes),
+  };
+  return { definition, warnings: [...warnings].map((warning) => `${space.name}: ${warning}`) };
+}
+
+function withBuckets(
+  fields: readonly Field[],
+  indexes: readonly { readonly name: string }[],
+): object {
+  const has = (all: readonly { readonly name: string }[]): boolean =>
+    all.some(({ name }) => name === BUCKET_ID);
+  const format = fields.map(({ name, type, isNullable }) => ({
+    name,
+    type,
+    ...(isNullable && { is_nullable: true }),
+  }));
+  return {
+    format: has(format) ? format : [...format, { name: BUCKET_ID, type: 'unsigned' }],
+    indexes: has(indexes)
+      ? indexes
+      : [...indexes, { name: BUCKET_ID, parts: [BUCKET_ID], unique: false }],
+  };
+}
+
+/**
+ * Gives the position in the target for a position in a source row. Named fields go by name. The others follow the
+ * last of those in their order, and skip the target's bucket.
+ */
+export function mapFields(
+  space: SourceSpace,
+  target: readonly Field[],
+): (position: number) => number {
+  const targetBucket = target.findIndex(({ name }) => name === BUCKET_ID);
+  const sourceBucket = bucketFieldOf(space);
+  const positions = space.format.map(({ name }, at) => {
+    const found = at === sourceBucket ? targetBucket : findField(target, name);
+    if (found !== undefined) return found;
+    throw new CommandError(
+      `the field "${name}" of ${space.name} does not exist in this cluster's space. Add it with a migration.`,
+    );
+  });
+  if (new Set(positions).size < positions.length)
+    throw new CommandError(
+      `two fields of ${space.name} have the same name in this cluster's space`,
+    );
+  let next = Math.max(-1, ...positions.filter((at) => at !== targetBucket)) + 1;
+  return (position) => {
+    while (positions.length <= position) {
+      if (next === targetBucket) next++;
+      positions.push(positions.length === sourceBucket ? targetBucket : next++);
+    }
+    return positions[position] ?? 0;
+  };
+}

@@ -1,0 +1,97 @@
+/** `tonearm import --from` against real Tarantool processes. A Lua table stands in for Cartridge's topology. */
+import assert from 'node:assert/strict';
+import { type ChildProcess, spawn } from 'node:child_process';
+import { mkdtempSync } from 'node:fs';
+import path from 'node:path';
+import { createInterface } from 'node:readline';
+import { after, before, describe, it } from 'node:test';
+import { itemsOf } from '../../cli/src/transfer/pages.ts';
+import { freePorts } from '../../runtime/src/testing/free-ports.ts';
+import { Transfers } from '../support/transfer.ts';
+import { findConnector } from './connectors/install.ts';
+
+const SOURCE = path.join(import.meta.dirname, 'fixtures/import-source.lua');
+const fieldsOf = (row: Uint8Array): string[] =>
+  itemsOf(row, 0).map((item) => Buffer.from(item).toString('hex'));
+
+describe('a copy from Tarantool', { skip: findConnector('net.box') === undefined }, () => {
+  const servers: ChildProcess[] = [];
+  const sourceRows: string[] = [];
+  let transfers: Transfers;
+  let from: string[];
+
+  before(async () => {
+    transfers = await Transfers.start();
+    const ports = (await freePorts(2)).map(String);
+    from = [`admin:old:p@ss@127.0.0.1:${ports[0]}`];
+    for (const number of ['1', '2']) {
+      const cwd = mkdtempSync(path.join(transfers.folder, 'source-'));
+      const server = spawn('tarantool', [SOURCE, number, ...ports], {
+        cwd,
+        stdio: ['ignore', 'pipe', 'inherit'],
+      });
+      servers.push(server);
+      for await (const line of createInterface({ input: server.stdout })) {
+        if (line === 'ready') break;
+        sourceRows.push(line);
+      }
+    }
+  });
+  after(async () => {
+    for (const server of servers) server.kill('SIGKILL');
+    await transfers[Symbol.asyncDispose]();
+  });
+
+  it('changes nothing in a dry run, or without the right password', async () => {
+    assert.match(
+      await transfers.copy(from, ['bare'], { dryRun: true }),
+      /Would add to the schema:\nspaces:\n {2}bare:/,
+    );
+    assert.match(
+      await transfers.copy([from[0]!.replace('old', 'new')], []),
+      /Incorrect password|credentials are invalid/,
+    );
+    assert.match(
+      await transfers.copy([from[0]!.replace(/.*@/, '')], []),
+      /no spaces that this user may read/,
+    );
+    assert.match(
+      await transfers.copy(from, ['typo']),
+      /has no space "typo"; it has typed, bare, disk, account/,
+    );
+    assert.deepEqual(transfers.instance.context.schema.get(), { spaces: {} });
+  });
+
+  it('creates the spaces, and keeps every value and type', async () => {
+    const printed = await transfers.copy(from, ['typed', 'bare', 'disk'], { discovery: false });
+    assert.match(
+      printed,
+      /typed: 2,500 rows imported.\nbare: 100 rows imported.\ndisk: 100 rows imported.$/,
+    );
+    assert.match(printed, /path: name, collation: unicode_ci[^]*engine: vinyl/);
+    for (const name of ['typed', 'bare', 'disk']) {
+      const { bucketField } = await transfers.space(name);
+      const copied = (await transfers.rows(name)).map((row) =>
+        fieldsOf(row).toSpliced(bucketField, 1).join(),
+      );
+      const original = sourceRows
+        .filter((line) => line.startsWith(`${name} `))
+        .map((line) => fieldsOf(Buffer.from(line.slice(name.length + 1), 'hex')).join());
+      assert.deepEqual(copied.sort(), original.sort(), name);
+    }
+    assert.partialDeepStrictEqual(await transfers.instance.context.crud.get('bare', 'key 7'), {
+      field_1: 7,
+    });
+  });
+
+  it('takes each bucket of a Cartridge cluster from its owner', async () => {
+    const partial = await transfers.copy(from, ['account'], { discovery: false });
+    assert.match(partial, /have 15 buckets of account, and this cluster has 30/);
+    assert.equal(await transfers.copy(from, ['account']), 'account: 30 rows imported.');
+    assert.deepEqual(
+      await transfers.instance.context.space('account').select(),
+      Array.from({ length: 30 }, (_, at) => ({ id: at + 1, bucket_id: at + 1, owner: 'current' })),
+    );
+    assert.deepEqual((await transfers.space('account')).shardingKey, [2]);
+  });
+});
