@@ -360,14 +360,20 @@ spec:
                               pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                             tlsSecretName:
                               type: string
-                              description: A Secret with the keys ca.crt, tls.crt and tls.key.
+                              description: "For https: a Secret with the CA to trust in ca.crt, a client certificate in tls.crt and tls.key, or both."
                               minLength: 1
                               maxLength: 253
                               pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                         stateboard:
                           type: object
                           description: Tonearm's own small provider, for development.
-                          properties: {}
+                          properties:
+                            tlsSecretName:
+                              type: string
+                              description: "For https: a Secret with the CA to trust in ca.crt, a client certificate in tls.crt and tls.key, or both."
+                              minLength: 1
+                              maxLength: 253
+                              pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
                     fencing:
                       type: object
                       description: What keeps a replica set from having two leaders.
@@ -471,6 +477,65 @@ spec:
                       type: boolean
                       default: true
                       description: "Raft: whether sets of one or two instances behave as with mode Disabled instead."
+                tls:
+                  type: object
+                  x-kubernetes-validations:
+                    - rule: "!(has(self.secretName) && has(self.issuerRef))"
+                      message: give at most one of secretName and issuerRef
+                    - rule: self.enabled || self.clients != 'Required'
+                      message: clients can be Required only while TLS is enabled
+                  description: "TLS, with certificates from the operator's CA unless secretName or issuerRef is set. Left out: a new cluster gets the operator's default, and an existing one stays as it is."
+                  properties:
+                    enabled:
+                      type: boolean
+                      default: true
+                      description: Whether instances, the operator and the managed etcd use TLS and authenticate each other. A change needs no downtime.
+                    clients:
+                      type: string
+                      default: Optional
+                      description: Whether clients may still connect in plaintext.
+                      enum:
+                        - Optional
+                        - Required
+                    dnsNames:
+                      type: array
+                      description: More names for the certificate of the instances, such as that of a load balancer.
+                      maxItems: 32
+                      items:
+                        type: string
+                        minLength: 1
+                        maxLength: 253
+                        pattern: ^(\*\.)?[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                    secretName:
+                      type: string
+                      description: A Secret with ca.crt, tls.crt and tls.key to use as the certificate of the instances.
+                      minLength: 1
+                      maxLength: 253
+                      pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                    issuerRef:
+                      type: object
+                      description: A cert-manager issuer for the certificate of the instances.
+                      required:
+                        - name
+                      properties:
+                        name:
+                          type: string
+                          minLength: 1
+                          maxLength: 253
+                          pattern: ^[a-z0-9]([-a-z0-9.]*[a-z0-9])?$
+                          description: The name of the issuer.
+                        kind:
+                          type: string
+                          default: Issuer
+                          description: Issuer or ClusterIssuer.
+                          minLength: 1
+                          maxLength: 63
+                        group:
+                          type: string
+                          default: cert-manager.io
+                          description: The API group of the issuer.
+                          minLength: 1
+                          maxLength: 253
                 rollout:
                   type: object
                   description: Rolling updates, which follow any change to the pod settings.
@@ -1333,6 +1398,25 @@ spec:
                           type: string
                           maxLength: 1024
                           description: How the pod failed.
+                tls:
+                  type: object
+                  required:
+                    - mode
+                  description: The state of TLS.
+                  properties:
+                    mode:
+                      type: string
+                      enum:
+                        - off
+                        - accept
+                        - prefer
+                        - require
+                      description: "The step that the cluster is at: off, accept, prefer or require."
+                    notAfter:
+                      type: string
+                      maxLength: 40
+                      format: date-time
+                      description: When the certificate of the instances expires.
                 conditions:
                   type: array
                   maxItems: 32

@@ -20,6 +20,7 @@ export function addSchemaCommands(
       .description(description)
       .option('--url <url>', 'any instance; left out: a cluster that `tonearm up` runs here')
       .option('--cookie-file <file>', 'its cookie; left out: TONEARM_CLUSTER_COOKIE')
+      .option('--ca-file <file>', 'the CA to trust for an https:// URL; left out: TONEARM_CA_FILE')
       .option('--cluster <name>', 'which cluster, where `tonearm up` runs several')
       .addOption(stateOption());
   add('get', 'print the schema, or an example where there is none').action(

@@ -8,6 +8,7 @@ export function addTargetOptions(command: Command, stateOption: () => Option): C
       'any instance; left out: a cluster that `tonearm up` or `start` runs here',
     )
     .option('--cookie-file <file>', 'its cookie; left out: TONEARM_CLUSTER_COOKIE')
+    .option('--ca-file <file>', 'the CA to trust for an https:// URL; left out: TONEARM_CA_FILE')
     .option('--cluster <name>', 'which cluster, where `tonearm up` runs several')
     .addOption(outputOption())
     .addOption(stateOption());

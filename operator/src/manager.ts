@@ -16,6 +16,7 @@ import { ed25519KeyGenerator, OperatorTokens } from './adapters/operator-tokens.
 import { RequestLimiter } from './adapters/request-limiter.ts';
 import { SelfBindingClient } from './adapters/self-binding-client.ts';
 import { UndiciKubeTransport } from './adapters/undici-kube-transport.ts';
+import { X509Certificates } from './adapters/x509-certificates.ts';
 import { ClusterWatches } from './cluster-watches.ts';
 import { PlanApplier } from './controller/apply-plan.ts';
 import { BackupController } from './controller/backup-controller.ts';
@@ -26,6 +27,8 @@ import { NodeZones } from './controller/node-zones.ts';
 import { ClusterObserver } from './controller/observe-cluster.ts';
 import { loadOperatorKeys } from './controller/operator-keys.ts';
 import { RefusedActions } from './controller/refused-actions.ts';
+import { TlsObserver } from './controller/tls/observe-tls.ts';
+import { SigningKeys } from './controller/tls/signing-keys.ts';
 import { WorkQueue } from './controller/work-queue.ts';
 import type { DefaultStateProvider } from './core/snapshot.ts';
 import { type Kube, KubeError } from './ports/kube.ts';
@@ -162,7 +165,17 @@ class Operator {
     while (!this.#watches.hasSynced() && !signal.aborted) await this.#pause(SYNC_POLL_MS, signal);
     const admin = new HttpAdminApi(new OperatorTokens(keys.privateKey, clock));
     const etcd = new HttpEtcdAdmin();
-    const controller = this.#controller(admin, etcd, keys);
+    const signing = new SigningKeys(keys);
+    const controller = this.#controller(admin, etcd, signing);
+    const following = signing.follow(
+      {
+        load: () => this.#loadKeys(),
+        onChange: ({ privateKey }) => admin.signWith(new OperatorTokens(privateKey, clock)),
+        clock,
+        logger,
+      },
+      signal,
+    );
     for (const { metadata } of this.#watches.caches.clusters.list()) {
       this.#queue.add(`${metadata.namespace ?? 'default'}/${metadata.name}`, 'low');
     }
@@ -173,7 +186,7 @@ class Operator {
       ...Array.from({ length: settings.workers }, () => this.#work(clusters, signal)),
       ...Array.from({ length: BACKUP_WORKERS }, () => this.#work(backups, signal)),
     ];
-    await Promise.all([this.#recorder.run(signal), ...workers]);
+    await Promise.all([this.#recorder.run(signal), following, ...workers]);
     await admin.close();
     await etcd.close();
   }
@@ -189,7 +202,7 @@ class Operator {
     });
   }
 
-  #controller(admin: HttpAdminApi, etcd: HttpEtcdAdmin, keys: OperatorKeys): ClusterController {
+  #controller(admin: HttpAdminApi, etcd: HttpEtcdAdmin, keys: SigningKeys): ClusterController {
     const { clock, logger, settings, defaultStateProvider } = this.#options;
     const kube = this.#kube;
     const { caches } = this.#watches;
@@ -200,7 +213,10 @@ class Operator {
       namespace: settings.namespace,
       etcdImage: settings.etcdImage,
       defaultStateProvider: defaultStateProvider ?? providerOf(settings),
-      publicKey: keys.publicKey,
+      get publicKey() {
+        return keys.current.publicKey;
+      },
+      defaultTls: settings.defaultTls ?? false,
       platformAssignsUser: settings.openshift,
       guardsReplicaSets: settings.watchNamespaces.length === 0,
     };
@@ -218,6 +234,7 @@ class Operator {
         etcd,
         clock,
         operator,
+        tls: { observer: new TlsObserver(kube, new X509Certificates(clock)), registry: admin },
         nodeCordons: new NodeCordons({ kube, clock, logger }),
         nodeZones: settings.nodeZones ? new NodeZones({ kube, clock, logger }) : undefined,
       }),
@@ -271,12 +288,10 @@ class Operator {
 
   /** Nothing when the signal aborts first. */
   async #keys(signal: AbortSignal): Promise<OperatorKeys | undefined> {
-    const { keys, settings, logger } = this.#options;
-    if (keys !== undefined) return keys;
-    const secret = { namespace: settings.namespace, name: settings.keysSecretName };
+    const { logger } = this.#options;
     while (!signal.aborted) {
       try {
-        return await loadOperatorKeys(this.#kube, secret, ed25519KeyGenerator);
+        return await this.#loadKeys();
       } catch (error) {
         if (!(error instanceof KubeError)) throw error;
         logger.warn(describe(error), 'the keys of the operator cannot be read');
@@ -284,6 +299,12 @@ class Operator {
       }
     }
     return undefined;
+  }
+
+  async #loadKeys(): Promise<OperatorKeys> {
+    const { keys, settings } = this.#options;
+    const secret = { namespace: settings.namespace, name: settings.keysSecretName };
+    return keys ?? loadOperatorKeys(this.#kube, secret, ed25519KeyGenerator);
   }
 
   #client(
@@ -317,5 +338,7 @@ function kubeConfigOf({ kubeconfig }: Settings): KubeConfigSource {
 
 function providerOf({ defaultStateProvider, stateboardUrl }: Settings): DefaultStateProvider {
   if (defaultStateProvider === 'managed-etcd') return { kind: 'ManagedEtcd' };
-  return { kind: 'Stateboard', uri: new URL(stateboardUrl ?? '').host, password: '' };
+  const { protocol, host, hostname, port } = new URL(stateboardUrl ?? '');
+  if (protocol === 'http:') return { kind: 'Stateboard', uri: host, password: '' };
+  return { kind: 'Stateboard', uri: `${hostname}:${port || '443'}`, password: '', tls: true };
 }

@@ -36,6 +36,8 @@ const settingsSchema = z.strictObject({
   /** Of the stateboard, as instances reach it. */
   stateboardUrl: z.url({ protocol: /^https?$/ }).optional(),
   stateboardPasswordFile: z.string().min(1).optional(),
+  /** Whether a new Cluster without `spec.tls` gets TLS. */
+  defaultTls: z.stringbool().optional(),
   /** Whether zones of instances are read from their nodes, which takes a right in the whole cluster. */
   nodeZones: z.stringbool().default(false),
   /** Pods name no user or group ID, because OpenShift assigns them. */

@@ -6,6 +6,9 @@
 - apiGroups: [""]
   resources: [secrets]
   verbs: [get, create, patch]
+- apiGroups: [cert-manager.io]
+  resources: [certificates]
+  verbs: [get, create, patch]
 {{- end }}
 
 {{/* What the operator may do in every namespace that it watches. */}}

@@ -14,6 +14,7 @@ export interface AdminTarget {
 
 export interface CredentialOptions {
   readonly cookieFile?: string;
+  readonly caFile?: string;
 }
 
 const USAGE = 2;

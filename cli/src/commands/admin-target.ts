@@ -8,10 +8,12 @@ import type { ProjectOptions } from '../hosts/project.ts';
 import { namesApplication } from '../target-options.ts';
 import { type AdminTarget, authorizationOf, basicAuth } from './admin-credentials.ts';
 import { localServer, readLocal } from './local-api.ts';
+import { localScheme, trustCaFile } from './trust.ts';
 
 export interface TargetOptions extends ProjectOptions {
   readonly url?: string;
   readonly cookieFile?: string;
+  readonly caFile?: string;
   readonly cluster?: string;
   readonly state: string;
   /** Instances of `tonearm start` that must not serve the command. */
@@ -47,6 +49,7 @@ export async function findTarget(
   environment: NodeJS.ProcessEnv,
 ): Promise<AdminTarget> {
   if (options.url !== undefined) {
+    trustCaFile(options.caFile ?? environment['TONEARM_CA_FILE'] ?? '');
     return { url: checkedUrl(options.url), authorization: authorizationOf(options, environment) };
   }
   const server = namesApplication(options) ? undefined : localServer(options.state);
@@ -65,7 +68,9 @@ export async function findTarget(
   const { data } = secretSchema.parse(await readLocal(secret));
   const cookie = Buffer.from(data.cookie, 'base64').toString();
   const own = instances.filter((one) => one.cluster === cluster && one.namespace === namespace);
-  return { url: await firstThatAnswers(own, cluster), authorization: basicAuth(cookie) };
+  const scheme = await localScheme(secret.replace(/cookie$/, 'internal-tls'));
+  const url = (await firstThatAnswers(own, cluster)).replace('http', scheme);
+  return { url, authorization: basicAuth(cookie) };
 }
 
 function checkedUrl(text: string): string {

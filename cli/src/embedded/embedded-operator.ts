@@ -21,6 +21,8 @@ const SETTINGS = {
   // There is no second one to share the work with.
   TONEARM_LEADER_ELECTION: 'false',
   TONEARM_HTTP_PORT: '0',
+  // Everything is on loopback.
+  TONEARM_DEFAULT_TLS: 'false',
 };
 
 export function startEmbeddedOperator(options: EmbeddedOperatorOptions): EmbeddedOperator {

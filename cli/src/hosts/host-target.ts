@@ -10,6 +10,7 @@ import {
   type CredentialOptions,
 } from '../commands/admin-credentials.ts';
 import { sendOverSocket } from '../commands/send-over.ts';
+import { trustCaFile } from '../commands/trust.ts';
 import { namesApplication } from '../target-options.ts';
 import { type Application, instanceNamesOf, noInstances, openApplication } from './application.ts';
 import { HostProcess } from './host-process.ts';
@@ -91,14 +92,19 @@ export function targetOf(
   const { socket } = new HostProcess(application.project, application.name, name);
   const isInFile = application.file.instanceNames(application.name).includes(name);
   if (existsSync(socket) || !isInFile) return socketTarget(socket);
-  const { httpUri, clusterCookie, clusterCookieFile } = application.file.instance(
+  const { httpUri, clusterCookie, clusterCookieFile, tls } = application.file.instance(
     application.name,
     name,
   ).options;
   const [cookie = clusterCookie] = existsSync(clusterCookieFile)
     ? readCookieFile(clusterCookieFile)
     : [];
-  return { url: `http://${httpUri}`, authorization: authorizationOf(options, process.env, cookie) };
+  const isSecure = tls?.clients === 'required';
+  if (isSecure) trustCaFile(options.caFile ?? process.env['TONEARM_CA_FILE'] ?? '');
+  return {
+    url: `${isSecure ? 'https' : 'http'}://${httpUri}`,
+    authorization: authorizationOf(options, process.env, cookie),
+  };
 }
 
 function isSameInstance(

@@ -21,17 +21,20 @@ import {
   restorePlanSchema,
   restoreProgressSchema,
 } from '@tonearm/runtime/contract';
-import { Agent, request } from '@tonearm/runtime/http-client';
+import { request } from '@tonearm/runtime/http-client';
 import { z } from 'zod';
 import type { KnownRole } from '../core/snapshot.ts';
 import {
+  type AccessRegistry,
   type AdminApi,
   AdminApiError,
   type AdminTarget,
+  type InstanceAccess,
   type Promotion,
 } from '../ports/admin-api.ts';
 import type { BackupApi } from '../ports/backup-api.ts';
 import type { OperatorTokens } from './operator-tokens.ts';
+import { TlsAgents } from './tls-agents.ts';
 
 /** An instance that takes longer is as good as silent; statuses are asked of many. */
 const STATUS_TIMEOUT_MS = 2000;
@@ -57,19 +60,38 @@ interface Call<T> {
   readonly answer: z.ZodType<T>;
 }
 
-export class HttpAdminApi implements AdminApi, BackupApi {
-  readonly #tokens: OperatorTokens;
-  readonly #agent = new Agent({
-    connect: { timeout: CONNECT_TIMEOUT_MS },
-    keepAliveTimeout: KEEP_ALIVE_MS,
-  });
+interface Reply {
+  readonly status: number;
+  readonly text: string;
+}
+
+/** Edits of the signing key may follow each other faster than the kubelet passes them on. */
+const SIGNERS_KEPT = 3;
+/** What OpenSSL reports when a server responds in plaintext. */
+const NOT_TLS = /^ERR_SSL_(WRONG_VERSION_NUMBER|PACKET_LENGTH_TOO_LONG|TLS_GET_RECORD_HEADER)/;
+
+export class HttpAdminApi implements AdminApi, BackupApi, AccessRegistry {
+  /** The newest first. */
+  #signers: readonly OperatorTokens[];
+  readonly #agents = new TlsAgents(CONNECT_TIMEOUT_MS, KEEP_ALIVE_MS);
+  readonly #access = new Map<string, InstanceAccess>();
 
   constructor(tokens: OperatorTokens) {
-    this.#tokens = tokens;
+    this.#signers = [tokens];
+  }
+
+  /** An instance that does not know the new key yet is called with an earlier one. */
+  signWith(tokens: OperatorTokens): void {
+    this.#signers = [tokens, ...this.#signers].slice(0, SIGNERS_KEPT);
+  }
+
+  setAccess(cluster: string, access: InstanceAccess | undefined): void {
+    if (access === undefined) this.#access.delete(cluster);
+    else this.#access.set(cluster, access);
   }
 
   async close(): Promise<void> {
-    await this.#agent.destroy();
+    await this.#agents.close();
   }
 
   status(target: AdminTarget): Promise<InstanceStatus> {
@@ -195,16 +217,28 @@ export class HttpAdminApi implements AdminApi, BackupApi {
     );
   }
 
-  async #exchange<T>(
-    { address, ...audience }: AdminTarget,
-    call: Call<T>,
-  ): Promise<{ readonly status: number; readonly text: string }> {
+  async #exchange<T>(target: AdminTarget, call: Call<T>): Promise<Reply> {
+    let reply: Reply = { status: 401, text: '' };
     try {
-      const response = await request(`http://${address}${call.path}`, {
-        dispatcher: this.#agent,
+      for (const signer of this.#signers) {
+        reply = await this.#reach(target, call, signer.tokenFor(target));
+        if (reply.status !== 401) break;
+      }
+      return reply;
+    } catch (error) {
+      const reason = error instanceof Error ? error.message : String(error);
+      throw new AdminApiError('UNREACHABLE', `${target.address} does not answer: ${reason}`, error);
+    }
+  }
+
+  async #reach<T>(target: AdminTarget, call: Call<T>, token: string): Promise<Reply> {
+    const send = async (access: InstanceAccess | undefined): Promise<Reply> => {
+      const scheme = access === undefined ? 'http' : 'https';
+      const response = await request(`${scheme}://${target.address}${call.path}`, {
+        dispatcher: this.#agents.agentFor(access),
         method: call.method,
         headers: {
-          authorization: `Bearer ${this.#tokens.tokenFor(audience)}`,
+          authorization: `Bearer ${token}`,
           accept: 'application/json',
           ...(call.body === undefined ? {} : { 'content-type': 'application/json' }),
         },
@@ -212,10 +246,14 @@ export class HttpAdminApi implements AdminApi, BackupApi {
         signal: AbortSignal.timeout(call.timeoutMs),
       });
       return { status: response.statusCode, text: await response.body.text() };
-    } catch (error) {
-      const reason = error instanceof Error ? error.message : String(error);
-      throw new AdminApiError('UNREACHABLE', `${address} does not answer: ${reason}`, error);
-    }
+    };
+    const access = this.#access.get(target.cluster);
+    return send(access).catch((error: unknown) => {
+      const isPlaintext = NOT_TLS.test((error as NodeJS.ErrnoException).code ?? '');
+      if (isPlaintext && access?.mayFallBack === true && call.method === 'GET')
+        return send(undefined);
+      throw error;
+    });
   }
 }
 

@@ -1,11 +1,14 @@
 /** etcd's cluster and maintenance APIs through its JSON gateway, which omits zero values and sends integers as strings. */
-import { Agent, request } from '@tonearm/runtime/http-client';
+import { request } from '@tonearm/runtime/http-client';
 import { z } from 'zod';
 import type { EtcdCall, EtcdMember, EtcdStatus } from '../core/etcd/facts.ts';
+import type { TlsAccess } from '../ports/certificates.ts';
 import { type EtcdAdmin, EtcdError } from '../ports/etcd-admin.ts';
+import { TlsAgents } from './tls-agents.ts';
 
 const STATUS_TIMEOUT_MS = 2000;
 const CHANGE_TIMEOUT_MS = 10_000;
+const KEEP_ALIVE_MS = 4000;
 const MAINTENANCE_TIMEOUT_MS = 30_000;
 
 /** A database that stays large holds live data, and defragmenting it in a loop would only stall the member. */
@@ -42,17 +45,17 @@ const errorSchema = z.object({ message: z.string() });
 type Post = (path: string, body: object) => Promise<unknown>;
 
 export class HttpEtcdAdmin implements EtcdAdmin {
-  readonly #agent = new Agent({ connect: { timeout: STATUS_TIMEOUT_MS } });
+  readonly #agents = new TlsAgents(STATUS_TIMEOUT_MS, KEEP_ALIVE_MS);
   /** By endpoint, when it was last defragmented. */
   readonly #reclaimedMs = new Map<string, number>();
 
   async close(): Promise<void> {
-    await this.#agent.destroy();
+    await this.#agents.close();
   }
 
-  async status(endpoint: string): Promise<EtcdStatus | undefined> {
-    const signal = AbortSignal.timeout(STATUS_TIMEOUT_MS);
-    const reply = await this.#post(endpoint, 'maintenance/status', {}, signal).catch(ignore);
+  async status(endpoint: string, tls?: TlsAccess): Promise<EtcdStatus | undefined> {
+    const post = this.#poster(endpoint, tls, STATUS_TIMEOUT_MS);
+    const reply = await post('maintenance/status', {}).catch(ignore);
     const { data } = statusSchema.safeParse(reply);
     if (data === undefined) return undefined;
     const mayHaveQuorum = data.leader !== '0' && !data.isLearner;
@@ -63,15 +66,15 @@ export class HttpEtcdAdmin implements EtcdAdmin {
       revision: data.header.revision,
       sizeBytes: data.dbSize,
       isFull: data.errors.some((error) => error.includes('NOSPACE')),
-      members: mayHaveQuorum ? await this.#members(endpoint, signal).catch(ignore) : undefined,
+      members: mayHaveQuorum ? await this.#members(post).catch(ignore) : undefined,
     };
   }
 
-  async perform(call: EtcdCall): Promise<void> {
+  async perform(call: EtcdCall, tls?: TlsAccess): Promise<void> {
     const isSlow = call.kind === 'reclaim';
-    const signal = AbortSignal.timeout(isSlow ? MAINTENANCE_TIMEOUT_MS : CHANGE_TIMEOUT_MS);
+    const timeoutMs = isSlow ? MAINTENANCE_TIMEOUT_MS : CHANGE_TIMEOUT_MS;
     try {
-      await this.#perform(call, (path, body) => this.#post(call.endpoint, path, body, signal));
+      await this.#perform(call, this.#poster(call.endpoint, tls, timeoutMs));
     } catch (cause) {
       const reason = cause instanceof Error ? cause.message : String(cause);
       throw new EtcdError(reason, { cause });
@@ -82,6 +85,8 @@ export class HttpEtcdAdmin implements EtcdAdmin {
     switch (call.kind) {
       case 'add-learner':
         return post('cluster/member/add', { peerURLs: [call.peerUrl], isLearner: true });
+      case 'update-peer':
+        return post('cluster/member/update', { ID: call.memberId, peerURLs: [call.peerUrl] });
       case 'promote':
       case 'remove':
         return post(`cluster/member/${call.kind}`, { ID: call.memberId });
@@ -116,9 +121,9 @@ export class HttpEtcdAdmin implements EtcdAdmin {
   }
 
   /** The read proves a quorum and brings the member up to date: etcd 3.4 lists members from its local state. */
-  async #members(endpoint: string, signal: AbortSignal): Promise<readonly EtcdMember[]> {
-    await this.#post(endpoint, 'kv/range', { key: btoa('health') }, signal);
-    const reply = await this.#post(endpoint, 'cluster/member/list', {}, signal);
+  async #members(post: Post): Promise<readonly EtcdMember[]> {
+    await post('kv/range', { key: btoa('health') });
+    const reply = await post('cluster/member/list', {});
     return membersSchema.parse(reply).members.map(({ ID, name, peerURLs, isLearner }) => ({
       id: ID,
       name,
@@ -127,17 +132,21 @@ export class HttpEtcdAdmin implements EtcdAdmin {
     }));
   }
 
-  async #post(endpoint: string, path: string, body: object, signal: AbortSignal): Promise<unknown> {
-    const response = await request(`${endpoint}/v3/${path}`, {
-      dispatcher: this.#agent,
-      method: 'POST',
-      headers: { 'content-type': 'application/json' },
-      body: JSON.stringify(body),
-      signal,
-    });
-    const reply: unknown = await response.body.json();
-    if (response.statusCode < 300) return reply;
-    throw new Error(errorSchema.safeParse(reply).data?.message ?? `HTTP ${response.statusCode}`);
+  /** All its requests share one deadline. */
+  #poster(endpoint: string, tls: TlsAccess | undefined, timeoutMs: number): Post {
+    const signal = AbortSignal.timeout(timeoutMs);
+    return async (path, body) => {
+      const response = await request(`${endpoint}/v3/${path}`, {
+        dispatcher: this.#agents.agentFor(tls),
+        method: 'POST',
+        headers: { 'content-type': 'application/json' },
+        body: JSON.stringify(body),
+        signal,
+      });
+      const reply: unknown = await response.body.json();
+      if (response.statusCode < 300) return reply;
+      throw new Error(errorSchema.safeParse(reply).data?.message ?? `HTTP ${response.statusCode}`);
+    };
   }
 }
 

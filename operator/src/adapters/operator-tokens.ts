@@ -2,7 +2,13 @@
  * The operator's own tokens: JWTs signed with Ed25519, for one cluster each, valid for a minute. A stolen one opens one
  * cluster for so long; the private key never leaves the operator.
  */
-import { createPrivateKey, generateKeyPairSync, type KeyObject, sign } from 'node:crypto';
+import {
+  createPrivateKey,
+  createPublicKey,
+  generateKeyPairSync,
+  type KeyObject,
+  sign,
+} from 'node:crypto';
 import type { Clock } from '@tonearm/runtime/foundation';
 import type { AdminTarget } from '../ports/admin-api.ts';
 import type { KeyGenerator } from '../ports/operator-keys.ts';
@@ -18,6 +24,11 @@ export const ed25519KeyGenerator: KeyGenerator = {
       publicKey: publicKey.export({ type: 'spki', format: 'pem' }).toString(),
       privateKey: privateKey.export({ type: 'pkcs8', format: 'pem' }).toString(),
     };
+  },
+  pairOf(privateKey) {
+    const key = createPublicKey(createPrivateKey(privateKey));
+    if (key.asymmetricKeyType !== 'ed25519') throw new Error('it is not an Ed25519 key');
+    return { publicKey: key.export({ type: 'spki', format: 'pem' }).toString(), privateKey };
   },
 };
 

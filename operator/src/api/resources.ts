@@ -97,6 +97,12 @@ export const RESOURCES = {
     plural: 'networkpolicies',
     kind: 'NetworkPolicy',
   }),
+  certificates: namespaced({
+    group: 'cert-manager.io',
+    version: 'v1',
+    plural: 'certificates',
+    kind: 'Certificate',
+  }),
   roleBindings: namespaced({
     group: 'rbac.authorization.k8s.io',
     version: 'v1',

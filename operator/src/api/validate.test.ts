@@ -102,13 +102,13 @@ describe('validation of custom resources', () => {
 
   it('drops unknown fields and can tell them', () => {
     const object = clusterManifest({
-      tls: { enabled: true },
+      ssl: { enabled: true },
       config: { anything: { goes: 1 } },
       replicaSets: [{ name: 'storage', allRw: true }],
     });
-    assert.equal('tls' in parsedCluster(object).spec, false);
+    assert.equal('ssl' in parsedCluster(object).spec, false);
     assert.deepEqual(findUnknownFields(clusterSchema, object), [
-      'spec.tls',
+      'spec.ssl',
       'spec.replicaSets[0].allRw',
     ]);
   });

@@ -26,6 +26,8 @@ import type { ChangeDriver } from './change-driver.ts';
 import { type ClusterCaches, keyOfCluster } from './cluster-caches.ts';
 import type { RefusedActions } from './refused-actions.ts';
 import { encodeBase64 } from './secret-data.ts';
+import { etcdAccess } from './tls/access.ts';
+import { applyTls } from './tls/apply-tls.ts';
 
 export interface PlanApplierOptions {
   readonly kube: Kube;
@@ -150,6 +152,9 @@ export class PlanApplier {
         return this.#createCookie(snapshot.cluster, action);
       case 'publish-operator-key':
         return this.#publishKey(namespace, action);
+      case 'write-secret':
+      case 'request-certificate':
+        return applyTls(kube, snapshot.cluster, action);
       case 'scale': {
         const name = { namespace, name: action.replicaSet };
         return kube.scale(RESOURCES.replicaSets, name, action.replicas);
@@ -177,7 +182,7 @@ export class PlanApplier {
           { annotations: { [ANNOTATIONS.acceptDataLoss]: null } },
         );
       case 'etcd':
-        return this.#changeEtcd(namespace, action);
+        return this.#changeEtcd(snapshot, action);
       case 'event':
         this.#record(action, snapshot);
         return;
@@ -187,11 +192,12 @@ export class PlanApplier {
   }
 
   async #changeEtcd(
-    namespace: string,
+    snapshot: ClusterSnapshot,
     { call, deleteClaim, deletePod }: EtcdAction,
   ): Promise<void> {
     const { etcd, kube } = this.#options;
-    if (call !== undefined) await etcd.perform(call);
+    const namespace = namespaceOf(snapshot.cluster);
+    if (call !== undefined) await etcd.perform(call, etcdAccess(snapshot));
     for (const [resource, object] of [
       [RESOURCES.claims, deleteClaim],
       [RESOURCES.pods, deletePod],

@@ -17,6 +17,7 @@ import type { ChangeDriver } from './change-driver.ts';
 import { BY_CLUSTER, type ClusterCaches, parseKey } from './cluster-caches.ts';
 import type { ClusterObserver } from './observe-cluster.ts';
 import type { RefusedActions } from './refused-actions.ts';
+import { MountedSecrets } from './tls/mounted-secrets.ts';
 
 export interface ClusterControllerOptions {
   readonly kube: Kube;
@@ -40,9 +41,11 @@ const REFUSED_RETRY_MS = 2000;
 
 export class ClusterController {
   readonly #options: ClusterControllerOptions;
+  readonly #secrets: MountedSecrets;
 
   constructor(options: ClusterControllerOptions) {
     this.#options = options;
+    this.#secrets = new MountedSecrets(options.kube);
   }
 
   async reconcile(key: string, signal: AbortSignal): Promise<Reconciled> {
@@ -58,6 +61,7 @@ export class ClusterController {
       case 'gone':
         driver.forget(key);
         refused.forget(key);
+        this.#secrets.forget(key);
         await this.#reportMissing(key);
         return { kind: 'done' };
       case 'invalid':
@@ -80,6 +84,7 @@ export class ClusterController {
     signal: AbortSignal,
   ): Promise<Reconciled> {
     const { applier } = this.#options;
+    await this.#secrets.refresh(key, snapshot);
     const plan = planCluster(snapshot);
     this.#logTrace(key, plan);
     const isAccepted = await applier.apply(plan, snapshot, signal);

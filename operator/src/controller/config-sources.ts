@@ -24,9 +24,11 @@ export class ConfigSourceReader {
     const name = cookieSecretName(cluster.metadata.name);
     const secret = await this.#kube.get(RESOURCES.secrets, { name, namespace });
     if (secret === undefined) return undefined;
+    const { resourceVersion } = secret.metadata;
     return {
       hasCookie: (secret.data?.['cookie'] ?? '') !== '',
       operatorKeys: decodeBase64(secret.data?.['operator-keys']) ?? '',
+      ...(resourceVersion === undefined ? {} : { resourceVersion }),
     };
   }
 

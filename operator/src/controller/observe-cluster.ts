@@ -16,8 +16,9 @@ import { clusterUuidOf } from '../core/identity.ts';
 import { buildServices } from '../core/resources/build-services.ts';
 import { etcdName } from '../core/resources/names.ts';
 import type { ClusterSnapshot, OperatorFacts, Remembered } from '../core/snapshot.ts';
+import type { TlsFacts } from '../core/tls/facts.ts';
 import { wantedTemplated } from '../core/wanted-sets.ts';
-import type { AdminApi } from '../ports/admin-api.ts';
+import type { AccessRegistry, AdminApi } from '../ports/admin-api.ts';
 import type { BackupApi } from '../ports/backup-api.ts';
 import type { EtcdAdmin } from '../ports/etcd-admin.ts';
 import type { Kube } from '../ports/kube.ts';
@@ -30,6 +31,8 @@ import type { NodeZones } from './node-zones.ts';
 import { observeEtcd } from './observe-etcd.ts';
 import { InstanceObserver } from './observe-instances.ts';
 import { RestoreObserver } from './observe-restore.ts';
+import { etcdAccess, instanceAccess } from './tls/access.ts';
+import type { TlsObserver } from './tls/observe-tls.ts';
 import { readUserPasswords } from './user-passwords.ts';
 
 export interface ClusterObserverOptions {
@@ -40,6 +43,8 @@ export interface ClusterObserverOptions {
   readonly etcd: EtcdAdmin;
   readonly clock: Clock;
   readonly operator: OperatorFacts;
+  /** Left out: no cluster has TLS. */
+  readonly tls?: { readonly observer: TlsObserver; readonly registry: AccessRegistry };
   /** Left out: nodes are not asked. */
   readonly nodeZones?: NodeZones | undefined;
   readonly nodeCordons?: NodeCordons | undefined;
@@ -69,6 +74,7 @@ export class ClusterObserver {
   async observe(key: string, remembered: Remembered): Promise<Observed> {
     const found = await this.#cluster(key);
     if (found === undefined || found.metadata.deletionTimestamp !== undefined) {
+      this.#options.tls?.registry.setAccess(key, undefined);
       return { kind: 'gone' };
     }
     const parsed = clusterSchema.safeParse(found);
@@ -77,7 +83,12 @@ export class ClusterObserver {
       const reason = `${issue?.path.join('.') ?? ''}: ${issue?.message ?? ''}`;
       return { kind: 'invalid', cluster: found, reason };
     }
-    return { kind: 'snapshot', snapshot: await this.#snapshot(parsed.data, remembered) };
+    const snapshot = await this.#snapshot(parsed.data, remembered);
+    const offer = (await this.#options.tls?.observer.offer(snapshot)) ?? {};
+    return {
+      kind: 'snapshot',
+      snapshot: { ...snapshot, tls: { stored: snapshot.tls?.stored, offer } },
+    };
   }
 
   async #snapshot(cluster: Cluster, remembered: Remembered): Promise<ClusterSnapshot> {
@@ -89,9 +100,10 @@ export class ClusterObserver {
     const clusterUuid = clusterUuidOf({ cluster, claims });
     const objects = await this.#objects(cluster, key);
     const cookie = await this.#sources.readCookie(cluster, namespace);
+    const tls = await this.#storedTls(cluster, clusterUuid);
     const [view, etcdStatuses] = await Promise.all([
       this.#instances.observe(pods, clusterUuid),
-      observeEtcd(etcd, cluster, pods),
+      observeEtcd(etcd, cluster, pods, etcdAccess({ cluster, tls })),
     ]);
     const hasEtcd = objects.services.some(
       ({ metadata }) => metadata.name === etcdName(cluster.metadata.name),
@@ -99,7 +111,8 @@ export class ClusterObserver {
     const nodes = view.instances.map(({ node }) => node);
     return {
       nowMs: clock.wallMs(),
-      operator,
+      // A copy: its public key changes with a rotation.
+      operator: { ...operator },
       cluster,
       ...objects,
       networkPolicies: await readNetworkPolicies(kube, cluster, hasEtcd),
@@ -107,6 +120,7 @@ export class ClusterObserver {
       pods,
       claims,
       cookie,
+      tls,
       providerCredentials: await this.#sources.readCredentials(cluster, namespace),
       configSources: await this.#sources.readSections(cluster, namespace),
       userPasswords: await readUserPasswords(kube, cluster, namespace),
@@ -116,6 +130,14 @@ export class ClusterObserver {
       cordonedNodes: (await nodeCordons?.among(nodes)) ?? new Set<string>(),
       ...remembered,
     };
+  }
+
+  /** Read before the instances are asked, because it says how to reach them. */
+  async #storedTls(cluster: Cluster, clusterUuid: string): Promise<TlsFacts> {
+    const { observer, registry } = this.#options.tls ?? {};
+    const tls = { stored: await observer?.readStored(cluster, clusterUuid), offer: {} };
+    registry?.setAccess(keyOfCluster(cluster.metadata), instanceAccess({ cluster, tls }));
+    return tls;
   }
 
   async #cluster(key: string): Promise<Cluster | undefined> {

@@ -9,7 +9,7 @@ export async function loadOperatorKeys(
   secret: { readonly namespace: string; readonly name: string },
   generator: KeyGenerator,
 ): Promise<OperatorKeys> {
-  const found = await readKeys(kube, secret);
+  const found = await readKeys(kube, secret, generator);
   if (found !== undefined) return found;
   const made = generator.generate();
   try {
@@ -27,7 +27,7 @@ export async function loadOperatorKeys(
   } catch (error) {
     if (!(error instanceof KubeError) || error.status !== 409) throw error;
     // Another operator was faster: its keys are the ones.
-    const others = await readKeys(kube, secret);
+    const others = await readKeys(kube, secret, generator);
     if (others === undefined) throw error;
     return others;
   }
@@ -36,13 +36,17 @@ export async function loadOperatorKeys(
 async function readKeys(
   kube: Kube,
   name: { readonly namespace: string; readonly name: string },
+  generator: KeyGenerator,
 ): Promise<OperatorKeys | undefined> {
   const secret = await kube.get(RESOURCES.secrets, name);
   if (secret === undefined) return undefined;
-  const publicKey = decodeBase64(secret.data?.['public.pem']);
-  const privateKey = decodeBase64(secret.data?.['private.pem']);
-  if (publicKey !== undefined && privateKey !== undefined) return { publicKey, privateKey };
-  throw new Error(
-    `Secret ${name.namespace}/${name.name} lacks public.pem or private.pem: delete it to have it made anew`,
-  );
+  try {
+    // The public key is derived, so that a rotation is one edit.
+    return generator.pairOf(decodeBase64(secret.data?.['private.pem']) ?? '');
+  } catch (cause) {
+    throw new Error(
+      `Secret ${name.namespace}/${name.name} has no Ed25519 key in private.pem: correct it, or delete the Secret to get a new key`,
+      { cause },
+    );
+  }
 }

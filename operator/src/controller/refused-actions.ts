@@ -105,6 +105,9 @@ function explainRefusal(
     return { by: 'instance', message: `etcd has not accepted it yet: ${error.message}.` };
   }
   if (!(error instanceof KubeError)) return undefined;
+  if (action.kind === 'request-certificate' && error.status === 404) {
+    return { by: 'kubernetes', message: 'spec.tls.issuerRef needs cert-manager: install it.' };
+  }
   // The Eviction API rejects a pod that two budgets select with status 500.
   const isOverlap = action.kind === 'evict-pod' && error.message.includes('more than one Pod');
   if (!isRefusal(error) && !isOverlap) return undefined;
@@ -121,8 +124,10 @@ function isRefusal({ status, message }: KubeError): boolean {
 function nameObject(action: Action): string | undefined {
   switch (action.kind) {
     case 'apply':
+    case 'request-certificate':
       return `${action.intent.kind} ${action.intent.metadata.name}`;
     case 'create-cookie':
+    case 'write-secret':
     case 'publish-operator-key':
       return `Secret ${action.name}`;
     case 'evict-pod':

@@ -7,6 +7,7 @@ import { viewEtcd } from './etcd/view.ts';
 import { appointsLeaders } from './roles.ts';
 import { type ClusterSnapshot, statusOf } from './snapshot.ts';
 import { configuredEtcdSize, isManagedEtcd } from './state-provider.ts';
+import { lacksProviderFiles } from './tls/laggards.ts';
 import { readTopology, serversOf } from './topology.ts';
 import { type Verdict, wait } from './verdict.ts';
 
@@ -60,6 +61,12 @@ function blockProvider(
       message:
         'The state provider and its credentials can change only when every instance runs a runtime newer than 0.1.0. Update spec.image; the change follows.',
     };
+  }
+  if (lacksProviderFiles(snapshot)) {
+    return wait(
+      'UpdatingTls',
+      'The state provider changes when every instance has its certificates.',
+    );
   }
   if (viewEtcd(snapshot).slots.slice(0, size).every(isHealthyVoter)) return undefined;
   return wait(

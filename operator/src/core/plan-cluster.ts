@@ -53,6 +53,7 @@ import type { ClusterSnapshot } from './snapshot.ts';
 import { buildClusterStatus } from './status/build-cluster-status.ts';
 import { buildReplicaSetStatuses } from './status/build-replica-set-status.ts';
 import { explainReplicaSet, isReplicaSetMoving } from './status/replica-set-facts.ts';
+import { awaitTls, keepTls } from './tls/keep-tls.ts';
 import type { Action, Rule, Verdict } from './verdict.ts';
 import { memberSets } from './wanted-sets.ts';
 import { withholdRefused } from './withhold-refused.ts';
@@ -70,6 +71,7 @@ const rules: readonly Rule[] = [
 
   // Objects of Kubernetes.
   keepCookie,
+  keepTls,
   correctStorageClasses,
   keepStateProvider,
   keepNetworkPolicy,
@@ -87,6 +89,7 @@ const rules: readonly Rule[] = [
   leaveCordonedNodes,
 
   // The cluster config.
+  awaitTls,
   finishChange,
   awaitFirstInstances,
   restoreData,

@@ -21,12 +21,18 @@ import type {
 import type { Cluster } from '../api/v1alpha1/cluster.ts';
 import type { ReplicaSet } from '../api/v1alpha1/replica-set.ts';
 import type { EtcdStatus } from './etcd/facts.ts';
+import type { TlsFacts } from './tls/facts.ts';
 
 /** The provider of clusters that name none, and where the operator finds what it does not run itself. */
 export type DefaultStateProvider =
   | { readonly kind: 'ManagedEtcd' }
   | { readonly kind: 'Etcd'; readonly endpoints: readonly string[] }
-  | { readonly kind: 'Stateboard'; readonly uri: string; readonly password: string };
+  | {
+      readonly kind: 'Stateboard';
+      readonly uri: string;
+      readonly password: string;
+      readonly tls?: true;
+    };
 
 export interface OperatorFacts {
   /** Where the operator's own pods run. */
@@ -42,6 +48,8 @@ export interface OperatorFacts {
   readonly guardsReplicaSets: boolean;
   /** On OpenShift: pods name no user or group ID. */
   readonly platformAssignsUser?: boolean;
+  /** Whether a new cluster without `spec.tls` gets TLS. */
+  readonly defaultTls?: boolean;
 }
 
 /** What one pod of a replica set says of itself. */
@@ -106,6 +114,7 @@ export interface CookieSecret {
   readonly hasCookie: boolean;
   /** Concatenated PEM public keys; empty when there are none. */
   readonly operatorKeys: string;
+  readonly resourceVersion?: string | undefined;
 }
 
 /** A problem continues a sentence about the Secret. */
@@ -155,6 +164,7 @@ export interface ClusterSnapshot {
   readonly pods: readonly Pod[];
   readonly claims: readonly PersistentVolumeClaim[];
   readonly cookie: CookieSecret | undefined;
+  readonly tls?: TlsFacts;
   /** Present when the cluster names a Secret with credentials of its provider, and that exists. */
   readonly providerCredentials: ProviderCredentials | undefined;
   readonly configSources: readonly ConfigSource[];

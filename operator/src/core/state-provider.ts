@@ -11,6 +11,7 @@ import { oldPods } from './old-pods.ts';
 import { etcdEndpoints } from './resources/build-etcd.ts';
 import { etcdName, namespaceOf } from './resources/names.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
+import { tlsModeOf } from './tls/state.ts';
 import { readTopology } from './topology.ts';
 import type { Reason } from './verdict.ts';
 
@@ -66,7 +67,8 @@ export function isManagedEtcd(
   { cluster }: Pick<ClusterSnapshot, 'cluster'>,
   provider: StateProviderConfig | undefined,
 ): boolean {
-  return provider?.kind === 'etcd' && provider.endpoints[0] === etcdEndpoints(cluster, 1)[0];
+  const first = [...etcdEndpoints(cluster, 1), ...etcdEndpoints(cluster, 1, 'require')];
+  return provider?.kind === 'etcd' && first.includes(provider.endpoints[0] ?? '');
 }
 
 /** How many members of the managed etcd the cluster config names. */
@@ -103,7 +105,7 @@ function managedEtcd(snapshot: ClusterSnapshot, replicas: number): WantedProvide
     managedReplicas: replicas,
     config: {
       kind: 'etcd',
-      endpoints: [...etcdEndpoints(snapshot.cluster, replicas)],
+      endpoints: [...etcdEndpoints(snapshot.cluster, replicas, tlsModeOf(snapshot))],
       prefix: prefixOf(snapshot),
     },
   };
@@ -111,10 +113,10 @@ function managedEtcd(snapshot: ClusterSnapshot, replicas: number): WantedProvide
 
 function externalEtcd(snapshot: ClusterSnapshot, endpoints: readonly string[]): WantedProvider {
   const etcd = snapshot.cluster.spec.failover.stateProvider?.etcd;
-  if (etcd?.tlsSecretName !== undefined) {
+  if (etcd?.tlsSecretName !== undefined && endpoints.some((url) => url.startsWith('http:'))) {
     return unusable(
       'EtcdTlsUnsupported',
-      'spec.failover.stateProvider.etcd.tlsSecretName is not supported yet: use endpoints with http://, or etcd.managed.',
+      'spec.failover.stateProvider.etcd.tlsSecretName needs endpoints with https://.',
     );
   }
   const secret = etcd?.credentialsSecretName;
@@ -140,11 +142,11 @@ function stateboard(snapshot: ClusterSnapshot): WantedProvider {
       'This operator runs no stateboard; it is for development with "tonearm up". Use spec.failover.stateProvider.etcd.managed.',
     );
   }
-  const { uri, password } = offered;
+  const { kind: _, ...access } = offered;
   return {
     kind: 'usable',
     provider: 'Stateboard',
-    config: { kind: 'stateboard', uri, password, prefix: prefixOf(snapshot) },
+    config: { kind: 'stateboard', ...access, prefix: prefixOf(snapshot) },
   };
 }
 

@@ -113,7 +113,16 @@ export type Action =
       readonly addresses: readonly string[];
     }
   | EtcdAction
+  | TlsAction
   | ChangeAction;
+
+export type TlsAction =
+  | {
+      readonly kind: 'write-secret';
+      readonly name: string;
+      readonly files: Readonly<Record<string, string>>;
+    }
+  | { readonly kind: 'request-certificate'; readonly intent: Intent };
 
 export interface ChangeAction {
   readonly kind: 'change';

@@ -12,6 +12,8 @@ import type { Action, Verdict } from './verdict.ts';
 
 /** The same for what would be the same request. */
 export function identifyAction(action: Action): string {
+  // Each attempt has new keys.
+  if (action.kind === 'write-secret') return `secrets/${action.name}`;
   if (action.kind !== 'apply') return hashJson(toJson(action));
   return `${action.resource}/${action.intent.metadata.name}/${hashIntent(action.intent)}`;
 }

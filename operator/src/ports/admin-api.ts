@@ -11,6 +11,7 @@ import type {
   PrepareRequest,
 } from '@tonearm/runtime/contract';
 import type { KnownRole } from '../core/snapshot.ts';
+import type { TlsAccess } from './certificates.ts';
 
 export interface AdminTarget {
   /** `host:port` of the instance's HTTP server. */
@@ -19,6 +20,16 @@ export interface AdminTarget {
   readonly clusterUuid: string;
   /** `namespace/name`, also in the token: anyone who may create a PVC can give a Cluster another's UUID. */
   readonly cluster: string;
+}
+
+export interface InstanceAccess extends TlsAccess {
+  /** Until the bootstrap, an instance that speaks no TLS is asked in plaintext, to learn that its runtime has none. */
+  readonly mayFallBack: boolean;
+}
+
+/** Told by each reconcile how the instances of its cluster are reached; undefined means plain HTTP. */
+export interface AccessRegistry {
+  setAccess(cluster: string, access: InstanceAccess | undefined): void;
 }
 
 export interface Promotion {

@@ -1,11 +1,12 @@
 /** What the operator asks of an etcd that it runs. Every call has a deadline and is tried once. */
 import type { EtcdCall, EtcdStatus } from '../core/etcd/facts.ts';
+import type { TlsAccess } from './certificates.ts';
 
 export interface EtcdAdmin {
   /** Nothing when the member does not respond. */
-  status(endpoint: string): Promise<EtcdStatus | undefined>;
+  status(endpoint: string, tls?: TlsAccess): Promise<EtcdStatus | undefined>;
   /** Throws an EtcdError and nothing else. */
-  perform(call: EtcdCall): Promise<void>;
+  perform(call: EtcdCall, tls?: TlsAccess): Promise<void>;
 }
 
 export class EtcdError extends Error {

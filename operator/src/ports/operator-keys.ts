@@ -6,4 +6,6 @@ export interface OperatorKeys {
 
 export interface KeyGenerator {
   generate(): OperatorKeys;
+  /** Throws unless it is an Ed25519 key. */
+  pairOf(privateKey: string): OperatorKeys;
 }

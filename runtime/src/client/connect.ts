@@ -1,5 +1,9 @@
+import { X509Certificate } from 'node:crypto';
+import type { ConnectionOptions } from 'node:tls';
 import { systemClock } from '../foundation/clock.ts';
+import { ClusterError } from '../foundation/errors.ts';
 import { systemRandom } from '../foundation/random.ts';
+import { nodeTls } from '../net/adapters/node-tls.ts';
 import { TcpDialer } from '../net/adapters/tcp-dialer.ts';
 import { feature } from '../net/core/iproto/protocol.ts';
 import { readAddresses } from './addresses.ts';
@@ -25,6 +29,16 @@ export interface ConnectOptions {
    * row there. What it cannot reach goes by `addresses`. Default false.
    */
   readonly direct?: boolean | undefined;
+  /** Encrypts every connection, on the same port. `true` trusts the system's CAs. Default false. */
+  readonly tls?: boolean | ClientTls | undefined;
+}
+
+/** PEM, as for `tls.connect` of Node. */
+export interface ClientTls {
+  /** The CAs to trust instead of the system's. */
+  readonly ca?: string | Uint8Array | undefined;
+  /** The name that the server's certificate must have. Default: the host of the address. */
+  readonly servername?: string | undefined;
 }
 
 const TIMEOUT_MS_DEFAULT = 5000;
@@ -36,8 +50,9 @@ const TIMEOUT_MS_DEFAULT = 5000;
 export async function connect(options: ConnectOptions): Promise<Client> {
   const { addresses, user = 'admin', password } = options;
   const timeoutMs = readTimeoutMs(options.timeoutMs ?? TIMEOUT_MS_DEFAULT);
+  const tls = readTls(options.tls);
   const ways = {
-    dialer: new TcpDialer(),
+    dialer: new TcpDialer(() => tls),
     clock: systemClock,
     random: systemRandom,
     login: {
@@ -57,4 +72,18 @@ export async function connect(options: ConnectOptions): Promise<Client> {
   const calls = new Calls(entrances, systemClock, timeoutMs);
   const routes = options.direct === true ? new DirectRoutes(calls, ways) : undefined;
   return new Client(entrances, calls, routes);
+}
+
+function readTls(given: ConnectOptions['tls']): ConnectionOptions | undefined {
+  if (given === undefined || given === false) return undefined;
+  const { ca, servername } = given === true ? ({} as ClientTls) : given;
+  const trusted = ca === undefined ? undefined : Buffer.from(ca);
+  try {
+    if (trusted !== undefined) new X509Certificate(trusted);
+  } catch (cause) {
+    const message = 'The option "tls.ca" must be the content of a PEM certificate, not its path.';
+    throw new ClusterError('REQUEST_INVALID', { message, cause });
+  }
+  const secureContext = nodeTls().createSecureContext({ ca: trusted });
+  return servername === undefined ? { secureContext } : { secureContext, servername };
 }

@@ -5,4 +5,4 @@ export { type DefinedSpace, defineSpace } from '../roles/api/define-space.ts';
 export type { ConditionOf, KeyOf, NewRowOf, OperationOf, RowOf } from '../roles/api/row-types.ts';
 export type { CallOptions } from './calls.ts';
 export type { Client, ClientSpace, FunctionOptions } from './client.ts';
-export { type ConnectOptions, connect } from './connect.ts';
+export { type ClientTls, type ConnectOptions, connect } from './connect.ts';

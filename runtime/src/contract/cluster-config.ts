@@ -121,6 +121,8 @@ export const stateProviderSchema = z.discriminatedUnion('kind', [
     uri: hostPortSchema,
     prefix: z.string().startsWith('/'),
     password: z.string().default(''),
+    /** It is reached over HTTPS. Left out for plain HTTP, because version 0.1.0 rejects the field. */
+    tls: z.boolean().optional(),
   }),
 ]);
 export type StateProviderConfig = z.infer<typeof stateProviderSchema>;

@@ -19,6 +19,8 @@ export * from './reload.ts';
 export * from './repair.ts';
 export * from './role-aliases.ts';
 export * from './sharding.ts';
+export * from './tls.ts';
+export * from './tls-files.ts';
 export * from './two-phase.ts';
 export * from './users.ts';
 export { decodeText, loadYaml, loadYamlDocuments, YamlError } from './yaml.ts';

@@ -122,6 +122,10 @@ const extendedFields = {
   memory: z.object({ liveBytes: z.number().min(0), limitBytes: z.number().positive() }).optional(),
   /** The cookie file has changed, and not every instance has followed yet. */
   isRotatingCookie: z.boolean().optional(),
+  /** Absent without `tls_dir`. `revision` is that of the policy file in use. */
+  tls: z
+    .object({ mode: z.string(), revision: z.string(), notAfter: z.string().nullable() })
+    .optional(),
   /** What this instance's runtime can do. */
   capabilities: z.array(z.string()).optional(),
   /** The capabilities that every instance of the cluster has, as far as this one knows. */

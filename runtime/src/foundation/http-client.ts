@@ -32,6 +32,20 @@ export function request(
   return send.call(dispatcher, { ...options, origin, path: `${pathname}${search}` });
 }
 
+/** The `connect` of an agent whose options may differ for each connection, such as certificates that are renewed. */
+export function connectWith(
+  options: () => Undici.buildConnector.BuildOptions,
+): Undici.buildConnector.connector {
+  const build = load('undici/lib/core/connect.js') as typeof Undici.buildConnector;
+  return (target, callback) => {
+    try {
+      build(options())(target, callback);
+    } catch (error) {
+      callback(error as Error, null);
+    }
+  };
+}
+
 /** To reach a server through a proxy. */
 export function openProxyAgent(options: Undici.ProxyAgent.Options): Undici.Dispatcher {
   const { ProxyAgent } = load('undici') as typeof Undici;

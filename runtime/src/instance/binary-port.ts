@@ -8,6 +8,7 @@ import { ClusterError } from '../foundation/errors.ts';
 import type { Keyring } from '../foundation/keyring.ts';
 import type { Logger } from '../foundation/logger.ts';
 import type { Tracing } from '../metrics/tracing.ts';
+import type { InstanceTls } from '../net/adapters/instance-tls.ts';
 import type { InternalCalls } from '../net/internal-calls.ts';
 import type { RoleHost } from '../roles/role-host.ts';
 import { IprotoListener } from '../server/adapters/iproto-listener.ts';
@@ -22,6 +23,7 @@ import type { ReplicaSetServices } from './replica-set-services.ts';
 export interface BinaryPortOptions {
   readonly settings: InstanceOptions;
   readonly keyring: Keyring;
+  readonly tls: InstanceTls | undefined;
   readonly uuid: string;
   readonly replicaSet: ReplicaSetServices;
   readonly roles: RoleHost;
@@ -52,7 +54,13 @@ export function binaryPort(options: BinaryPortOptions): IprotoServer {
       clusterCookie: options.keyring,
       databaseUsers: options.databaseUsers,
     }),
-    listener: new IprotoListener({ host: settings.httpHost, port, logger }),
+    listener: new IprotoListener({
+      host: settings.httpHost,
+      port,
+      logger,
+      tls: options.tls,
+      tlsPort: settings.tls?.port,
+    }),
     instance: { uuid, replicaSetUuid: replicaSet.replicaSetUuid, id: 1 },
     logger,
     clock,

@@ -16,6 +16,7 @@ import type { RebalancerView } from '../contract/sharding.ts';
 import type { FailoverService } from '../failover/failover-service.ts';
 import type { Keyring } from '../foundation/keyring.ts';
 import type { ClusterCapabilities } from '../membership/cluster-capabilities.ts';
+import type { InstanceTls } from '../net/adapters/instance-tls.ts';
 import type { StorageService } from '../replication/storage-service.ts';
 import type { RoleHost } from '../roles/role-host.ts';
 import type { BucketService } from '../sharding/buckets/bucket-service.ts';
@@ -43,6 +44,7 @@ export interface DescribedInstance {
   readonly config: ConfigService;
   readonly roles: RoleHost;
   readonly keyring: Keyring;
+  readonly tls: Pick<InstanceTls, 'describe' | 'issues'> | undefined;
   readonly rotation: Pick<CookieRotation, 'isUnderWay' | 'issues'>;
   readonly replicaSet: DescribedReplicaSet | undefined;
   readonly membership: {
@@ -76,6 +78,7 @@ export async function describeInstance(instance: DescribedInstance): Promise<Ins
     ...describeMemory(replicaSet),
     rebalancers: replicaSet?.rebalancer.views() ?? [],
     membership,
+    ...(instance.tls && { tls: instance.tls.describe() }),
     isRotatingCookie: instance.rotation.isUnderWay,
     capabilities: [...capabilities],
     clusterCapabilities: [...instance.membership.capabilities.shared],
@@ -91,7 +94,7 @@ function describeMemory(
 }
 
 function issuesOf(
-  { options, keyring, config, roles, replicaSet, rotation }: DescribedInstance,
+  { options, keyring, config, roles, replicaSet, tls, rotation }: DescribedInstance,
   membership: readonly GossipView[],
 ): Issue[] {
   const storage = replicaSet?.storage.figures();
@@ -99,6 +102,7 @@ function issuesOf(
     ...config.issues(),
     ...roles.issues(),
     ...rotation.issues(),
+    ...(tls?.issues() ?? []),
     ...(replicaSet?.issues() ?? []),
     ...clusterIssues({ topology: topologyOf(config.active), membership, storage }),
     ...defaultCookieIssues(keyring.accepted, options.httpHost),

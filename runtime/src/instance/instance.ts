@@ -24,7 +24,7 @@ import {
   stateProviderOf,
   topologyOf,
 } from '../config/core/read-sections.ts';
-import type { ClusterConfig } from '../contract/cluster-config.ts';
+import type { ClusterConfig, StateProviderConfig } from '../contract/cluster-config.ts';
 import type { InstanceIdentity } from '../contract/identity.ts';
 import { statusFor } from '../contract/instance-status.ts';
 import { leaderEvent, watchRebalancer } from '../events/cluster-watch.ts';
@@ -43,6 +43,7 @@ import { metricsRoutes } from '../metrics/metrics-routes.ts';
 import { MetricsService } from '../metrics/metrics-service.ts';
 import { Tracing } from '../metrics/tracing.ts';
 import { HttpPeers } from '../net/adapters/http-peers.ts';
+import type { InstanceTls } from '../net/adapters/instance-tls.ts';
 import { TcpDialer } from '../net/adapters/tcp-dialer.ts';
 import { BinaryPeers } from '../net/connections/binary-peers.ts';
 import { InstanceLinks } from '../net/connections/instance-links.ts';
@@ -71,6 +72,7 @@ import { schemaRoutes } from '../server/http/schema-routes.ts';
 import { shardingRoutes } from '../server/http/sharding-routes.ts';
 import type { IprotoServer } from '../server/iproto/iproto-server.ts';
 import { createStateProvider } from '../state-provider/adapters/create-state-provider.ts';
+import type { StateProvider } from '../state-provider/state-provider.ts';
 import type { DirectoryLock } from '../storage/adapters/directory-lock.ts';
 import { LmdbRowDatabase } from '../storage/adapters/lmdb-row-database.ts';
 import type { NodeDisk } from '../storage/adapters/node-disk.ts';
@@ -124,6 +126,7 @@ export class Instance {
   readonly #identity: InstanceIdentity;
   readonly #keyring: ClusterKeyring;
   readonly #rotation: CookieRotation;
+  readonly #tls: InstanceTls | undefined;
   readonly #credentials: Credentials;
   readonly #auth: Auth;
   readonly #peers: HttpPeers;
@@ -151,6 +154,8 @@ export class Instance {
   #methods: InternalHandlers | undefined;
   #ending: Promise<void> | undefined;
   #routes: readonly RoleRoutes[] | undefined;
+  readonly #openProvider = (config: StateProviderConfig): StateProvider =>
+    createStateProvider(config, this.#settings.tls?.dir);
 
   /** Resolves when the instance answers on its HTTP port, whatever its state is. */
   static async start(options: InstanceStartOptions): Promise<Instance> {
@@ -168,9 +173,10 @@ export class Instance {
     this.#disk = opened.disk;
     this.#identity = opened.identity;
     this.#keyring = opened.keyring;
+    this.#tls = opened.tls;
     this.#logger = opened.logger;
     this.#membership = opened.membership;
-    this.#listener = new HttpListener(this.#logger);
+    this.#listener = new HttpListener(this.#logger, this.#tls);
     this.#tasks = new TaskRegistry(this.#logger, (_name, error) => this.#fatal(error));
     this.#credentials = new Credentials({
       cookie: this.#keyring,
@@ -181,11 +187,12 @@ export class Instance {
         uri: this.#settings.uri,
       },
     });
-    this.#peers = new HttpPeers({ authorization: () => this.#credentials.ownHeader });
+    const tls = () => this.#tls?.dialOptions;
+    this.#peers = new HttpPeers({ authorization: () => this.#credentials.ownHeader, tls });
     this.#membership.askWith(this.#peers);
     this.#rotation = this.#buildRotation();
     this.#links = new InstanceLinks({
-      dialer: new TcpDialer(),
+      dialer: new TcpDialer(tls),
       clock: systemClock,
       http: this.#peers,
       cookie: this.#keyring,
@@ -203,6 +210,7 @@ export class Instance {
       launcher,
       identity: this.#identity,
       provider: () => stateProviderOf(this.#config.active),
+      tlsDir: this.#settings.tls?.dir,
     });
     this.#metrics = this.#buildMetrics();
     this.#tracing = this.#settings.otelTracing
@@ -300,6 +308,9 @@ export class Instance {
     if (this.#settings.clusterCookieFile !== '') {
       this.#tasks.run('follow the cookie file', (signal) => this.#rotation.run(signal));
     }
+    this.#tasks.run('follow the TLS files', async (signal) => {
+      await this.#tls?.follow(this.#logger, () => this.#links.renew(), signal);
+    });
     await this.#events.open();
     let fault: string | undefined;
     try {
@@ -422,7 +433,7 @@ export class Instance {
           this.#held.report();
           return this.#lifecycle.committed(next);
         },
-        openProvider: createStateProvider,
+        openProvider: this.#openProvider,
         canChangeProvider: () => this.#membership.capabilities.has('provider-change'),
         canNestSections: () => this.#membership.capabilities.has('config-files'),
         amend: (patch, active) => this.#roles.amend(patch, active.sections),
@@ -466,8 +477,8 @@ export class Instance {
       backups: this.#backups,
       config: () => this.#config.active,
       configAge: this.#config,
-      openProvider: createStateProvider,
-      openRenewals: (provider) => new ThreadRenewals(provider),
+      openProvider: this.#openProvider,
+      openRenewals: (provider) => new ThreadRenewals(provider, this.#settings.tls?.dir),
       reporter: this.#held,
       onOpen: () => this.#openBinaryPort(replicaSet),
       onWritableChange: () => {
@@ -497,6 +508,7 @@ export class Instance {
     this.#binaryPort = binaryPort({
       settings: this.#settings,
       keyring: this.#keyring,
+      tls: this.#tls,
       uuid: this.#identity.uuid,
       replicaSet,
       roles: this.#roles,
@@ -542,6 +554,7 @@ export class Instance {
       membership: this.#membership,
       rotation: this.#rotation,
       keyring: this.#keyring,
+      tls: this.#tls,
     });
   }
 
@@ -561,7 +574,7 @@ export class Instance {
       membership: this.#membership.service,
       roles: { enabled, storesBuckets: (asked) => enabled(asked).includes(VSHARD_STORAGE) },
       isManaged: this.#settings.operatorKeysFile !== '',
-      openProvider: createStateProvider,
+      openProvider: this.#openProvider,
       report: () => this.#report(),
     });
   }
@@ -595,7 +608,7 @@ export class Instance {
       adminFunctionRoutes(new AdminFunctions(this.#roles)),
       this.#console.routes,
       backupRoutes(this.#backups),
-      internalRoutes(this.#internalCalls),
+      internalRoutes(this.#internalCalls, ({ socket }) => this.#tls?.mayBePeer(socket) !== false),
       schemaRoutes(this.#services),
       graphqlRoutes({
         admin,

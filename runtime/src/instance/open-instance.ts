@@ -2,10 +2,12 @@
 
 import { mkdirSync } from 'node:fs';
 import type { InstanceIdentity } from '../contract/identity.ts';
+import { systemClock } from '../foundation/clock.ts';
 import { ClusterKeyring } from '../foundation/keyring.ts';
 import type { Logger } from '../foundation/logger.ts';
 import { readBootId } from '../foundation/machine.ts';
 import { systemRandom } from '../foundation/random.ts';
+import { InstanceTls } from '../net/adapters/instance-tls.ts';
 import { type DirectoryLock, lockDirectory } from '../storage/adapters/directory-lock.ts';
 import { NodeDisk } from '../storage/adapters/node-disk.ts';
 import { finishArchiving } from './archive-data.ts';
@@ -19,6 +21,7 @@ export interface OpenedInstance {
   readonly disk: NodeDisk;
   readonly identity: InstanceIdentity;
   readonly keyring: ClusterKeyring;
+  readonly tls: InstanceTls | undefined;
   /** Names the instance in each line. */
   readonly logger: Logger;
   readonly membership: InstanceMembership;
@@ -28,6 +31,7 @@ export async function openInstance(
   settings: InstanceOptions,
   parentLogger: Logger,
 ): Promise<OpenedInstance> {
+  const tls = settings.tls && new InstanceTls(settings.tls, systemClock);
   // The config has passwords, and the rows are nobody else's business.
   mkdirSync(settings.workdir, { recursive: true, mode: 0o700 });
   const lock = await lockDirectory(settings.workdir);
@@ -46,5 +50,5 @@ export async function openInstance(
   for (const { message } of defaultCookieIssues(keyring.accepted, settings.httpHost))
     logger.warn({}, message);
   const membership = await InstanceMembership.open({ settings, identity, keyring, logger });
-  return { lock, disk, identity, keyring, logger, membership };
+  return { lock, disk, identity, keyring, tls, logger, membership };
 }

@@ -18,11 +18,13 @@ interface Answer {
 
 export class EtcdRecords implements Records {
   readonly #config: Extract<StateProviderConfig, { readonly kind: 'etcd' }>;
+  readonly #tlsDir: string | undefined;
   /** The endpoint that is asked, until it fails. */
   #at = 0;
   #token: Promise<string> | undefined;
 
-  constructor(config: Extract<StateProviderConfig, { readonly kind: 'etcd' }>) {
+  constructor(config: Extract<StateProviderConfig, { readonly kind: 'etcd' }>, tlsDir?: string) {
+    this.#tlsDir = tlsDir;
     this.#config = config;
   }
 
@@ -43,7 +45,8 @@ export class EtcdRecords implements Records {
   }
 
   /** What fails is tried at the next endpoint, the next time. */
-  async #ask(path: string, body: unknown, call: RecordsCall): Promise<Answer> {
+  async #ask(path: string, body: unknown, given: RecordsCall): Promise<Answer> {
+    const call = { ...given, tlsDir: this.#tlsDir };
     const at = this.#at;
     const { username, endpoints } = this.#config;
     const endpoint = endpoints[at % endpoints.length] ?? '';
@@ -61,7 +64,7 @@ export class EtcdRecords implements Records {
     }
   }
 
-  async #authenticate(endpoint: string, name: string, call: RecordsCall): Promise<string> {
+  async #authenticate(endpoint: string, name: string, call: PostOptions): Promise<string> {
     const { password = '' } = this.#config;
     const { token } = await post(endpoint, 'auth/authenticate', { name, password }, call);
     if (token === undefined) throw new Error(`${endpoint} gave no token`);

@@ -7,6 +7,7 @@ export interface HeldLeadershipOptions {
   readonly launcher: LauncherConnection | undefined;
   readonly identity: InstanceIdentity;
   readonly provider: () => StateProviderConfig | undefined;
+  readonly tlsDir?: string | undefined;
 }
 
 export class HeldLeadership {
@@ -30,9 +31,10 @@ export class HeldLeadership {
 
   /** Also before anything is held: the launcher tries whether it reaches the state provider. */
   report(): void {
-    const { launcher, identity, provider } = this.#options;
+    const { launcher, identity, provider, tlsDir } = this.#options;
     launcher?.report({
       provider: provider() ?? null,
+      ...(tlsDir === undefined ? {} : { tlsDir }),
       holder: identity.uuid,
       incarnation: identity.incarnation,
       leases: [...this.#leases],

@@ -4,6 +4,8 @@ import type { StateProviderConfig } from '../contract/cluster-config.ts';
 export interface Held {
   /** Null while there is none. */
   readonly provider: StateProviderConfig | null;
+  /** Where the certificates for the provider are. */
+  readonly tlsDir?: string;
   /** The process that the records may name. */
   readonly holder: string;
   readonly incarnation: number;

@@ -14,12 +14,12 @@
  */
 import { type ChildProcess, spawn } from 'node:child_process';
 import { constants } from 'node:os';
-import type { StateProviderConfig } from '../contract/cluster-config.ts';
 import { effectiveMemoryLimit, TIGHT_LIMIT_BYTES } from '../contract/memory-limit.ts';
 import { providerKeys } from '../contract/provider-keys.ts';
 import { systemClock } from '../foundation/clock.ts';
 import { type Held, readHeld } from './held.ts';
 import { openRecords } from './open-records.ts';
+import type { Records } from './records.ts';
 import { releaseHeld } from './release.ts';
 import { v8Arguments } from './v8-arguments.ts';
 
@@ -62,7 +62,7 @@ export async function launch(command: readonly string[]): Promise<number> {
     },
   });
   const died = new AbortController();
-  const lastReport = reportsOf(child, (provider) => void rehearse(provider, died.signal));
+  const lastReport = reportsOf(child, (records) => void rehearse(records, died.signal));
   const told: NodeJS.Signals[] = [];
   const forward = (signal: NodeJS.Signals): void => {
     told.push(signal);
@@ -87,14 +87,14 @@ export async function launch(command: readonly string[]): Promise<number> {
 /** Each one is whole: the last counts. */
 function reportsOf(
   child: ChildProcess,
-  onProvider: (provider: StateProviderConfig) => void,
+  onProvider: (records: Records) => void,
 ): () => Held | undefined {
   let last: Held | undefined;
   child.on('message', (message) => {
     const before = JSON.stringify(last?.provider);
     last = readHeld(message) ?? last;
     if (last?.provider != null && JSON.stringify(last.provider) !== before)
-      onProvider(last.provider);
+      onProvider(openRecords(last.provider, last.tlsDir));
   });
   return () => last;
 }
@@ -103,8 +103,7 @@ function reportsOf(
  * Reads a record as a release does. So it is known before a death that no release would get through; and the release is
  * not the first request of this process, which takes several times as long as any other.
  */
-async function rehearse(provider: StateProviderConfig, signal: AbortSignal): Promise<void> {
-  const records = openRecords(provider);
+async function rehearse(records: Records, signal: AbortSignal): Promise<void> {
   let failure: unknown;
   for (let attempt = 0; attempt < REHEARSALS; attempt++) {
     try {
@@ -142,7 +141,7 @@ async function release(held: Held, limitMs: number, signal: AbortSignal): Promis
     const why = error instanceof Error ? error.message : String(error);
     log('warn', { error: why }, 'what the dead process held is not released yet');
   };
-  const records = openRecords(provider);
+  const records = openRecords(provider, held.tlsDir);
   const options = { records, clock: systemClock, limitMs, signal, onFailure };
   const left = await releaseHeld(held, options);
   if (left.length === 0)

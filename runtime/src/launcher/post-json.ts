@@ -1,10 +1,13 @@
 /** One request with JSON, by what Node itself brings: the launcher loads no more than it needs. */
+
 import type { IncomingMessage } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { nodeHttp } from '../foundation/node-http.ts';
+import { readProviderTls } from '../state-provider/adapters/provider-tls.ts';
 
 export interface PostOptions {
   readonly headers?: Readonly<Record<string, string>>;
+  readonly tlsDir?: string | undefined;
   readonly timeoutMs: number;
   readonly signal?: AbortSignal;
 }
@@ -13,12 +16,12 @@ export interface PostOptions {
 export async function postJson(
   address: URL,
   body: unknown,
-  { headers, timeoutMs, signal }: PostOptions,
+  { headers, tlsDir, timeoutMs, signal }: PostOptions,
 ): Promise<unknown> {
   const late = AbortSignal.timeout(timeoutMs);
   const limit = signal === undefined ? late : AbortSignal.any([late, signal]);
   try {
-    const answer = await post(address, JSON.stringify(body), headers, limit);
+    const answer = await post(address, JSON.stringify(body), { headers, tlsDir }, limit);
     const content = await text(answer);
     if (answer.statusCode === 200) return JSON.parse(content) as unknown;
     throw new Error(`${address.origin} answered ${answer.statusCode}: ${content.slice(0, 500)}`);
@@ -31,13 +34,18 @@ export async function postJson(
 function post(
   address: URL,
   content: string,
-  given: PostOptions['headers'],
+  given: { readonly headers: PostOptions['headers']; readonly tlsDir: string | undefined },
   signal: AbortSignal,
 ): Promise<IncomingMessage> {
   const isSecure = address.protocol === 'https:';
   const { request } = isSecure ? process.getBuiltinModule('node:https') : nodeHttp;
-  const headers = { ...given, 'content-type': 'application/json' };
-  const options = { method: 'POST', headers, signal };
+  const headers = { ...given.headers, 'content-type': 'application/json' };
+  const options = {
+    method: 'POST',
+    headers,
+    signal,
+    ...readProviderTls(given.tlsDir, address.href),
+  };
   return new Promise((resolve, reject) => {
     request(address, options, resolve).on('error', reject).end(content);
   });

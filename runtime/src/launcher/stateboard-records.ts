@@ -10,8 +10,13 @@ interface Answer {
 
 export class StateboardRecords implements Records {
   readonly #config: Extract<StateProviderConfig, { readonly kind: 'stateboard' }>;
+  readonly #tlsDir: string | undefined;
 
-  constructor(config: Extract<StateProviderConfig, { readonly kind: 'stateboard' }>) {
+  constructor(
+    config: Extract<StateProviderConfig, { readonly kind: 'stateboard' }>,
+    tlsDir?: string,
+  ) {
+    this.#tlsDir = tlsDir;
     this.#config = config;
   }
 
@@ -29,10 +34,11 @@ export class StateboardRecords implements Records {
   }
 
   async #post(path: string, body: unknown, call: RecordsCall): Promise<Answer> {
-    const { uri, password } = this.#config;
+    const { uri, password, tls } = this.#config;
     const credentials = Buffer.from(`client:${password}`).toString('base64');
     const headers = { authorization: `Basic ${credentials}` };
-    const answer = await postJson(new URL(`http://${uri}/v1/${path}`), body, { ...call, headers });
+    const url = new URL(`${tls === true ? 'https' : 'http'}://${uri}/v1/${path}`);
+    const answer = await postJson(url, body, { ...call, headers, tlsDir: this.#tlsDir });
     return typeof answer === 'object' && answer !== null ? answer : {};
   }
 

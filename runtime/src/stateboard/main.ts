@@ -17,7 +17,7 @@ async function main(options: StateboardOptions): Promise<void> {
     setImmediate(() => process.exit(1));
   };
   const store = await StateboardStore.open({ workdir, onFailure });
-  const server = new StateboardServer({ store, password, logger });
+  const server = new StateboardServer({ store, password, logger, tlsDir: options.tlsDir });
   const port = await server.listen(options.host, options.port);
   process.title = `tonearm-stateboard ${options.host}:${port}`;
   if (pidFile !== undefined) writeFileSync(pidFile, `${process.pid}\n`);

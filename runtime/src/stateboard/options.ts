@@ -11,6 +11,7 @@ export interface StateboardOptions {
   readonly workdir: string;
   readonly password: string;
   readonly pidFile: string | undefined;
+  readonly tlsDir?: string;
 }
 
 export const HELP = `tonearm-stateboard: a small state provider for clusters without etcd. It keeps the leadership of any number
@@ -22,9 +23,11 @@ Usage: tonearm-stateboard --workdir FOLDER [options]
   --listen HOST:PORT     default localhost:4401                                   (TONEARM_STATEBOARD_LISTEN)
   --password-file FILE   clients must know the password in it                     (TONEARM_STATEBOARD_PASSWORD_FILE)
                          or the password itself                                   (TONEARM_STATEBOARD_PASSWORD)
+  --tls-dir FOLDER       serves HTTPS with its tls.crt and tls.key; with a        (TONEARM_STATEBOARD_TLS_DIR)
+                         ca.crt there, clients need a certificate of that CA
   --pid-file FILE        where it writes its process id while it listens          (TONEARM_STATEBOARD_PID_FILE)
   --config FILE          YAML with any of: workdir, listen, password,
-                         passwordFile, pidFile                                    (TONEARM_STATEBOARD_CONFIG)
+                         passwordFile, pidFile, tlsDir                            (TONEARM_STATEBOARD_CONFIG)
   --help                 shows this
 
 It is ready when it logs "the stateboard listens" and answers GET /health with 200.
@@ -41,6 +44,7 @@ const fileSchema = z.strictObject({
   password: z.string().optional(),
   passwordFile: z.string().optional(),
   pidFile: z.string().optional(),
+  tlsDir: z.string().optional(),
 });
 type FileOptions = z.infer<typeof fileSchema>;
 
@@ -57,6 +61,7 @@ export function readStateboardOptions(
       workdir: { type: 'string' },
       'password-file': { type: 'string' },
       'pid-file': { type: 'string' },
+      'tls-dir': { type: 'string' },
       config: { type: 'string' },
       help: { type: 'boolean', short: 'h' },
     },
@@ -74,7 +79,17 @@ export function readStateboardOptions(
     workdir: expandHome(workdir),
     password: readPassword(values['password-file'], env, file),
     pidFile: expandGiven(values['pid-file'] ?? env['TONEARM_STATEBOARD_PID_FILE'] ?? file.pidFile),
+    ...readTlsDir(values['tls-dir'], env, file),
   };
+}
+
+function readTlsDir(
+  argument: string | undefined,
+  env: Environment,
+  file: FileOptions,
+): Pick<StateboardOptions, 'tlsDir'> {
+  const given = argument ?? env['TONEARM_STATEBOARD_TLS_DIR'] ?? file.tlsDir ?? '';
+  return given === '' ? {} : { tlsDir: expandHome(given) };
 }
 
 function readFile(name: string | undefined): FileOptions {

@@ -2,6 +2,7 @@
  * The stateboard's HTTP server. Every call carries the password; a watch is an answer that never ends, one line of
  * JSON for each batch of changes.
  */
+
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -14,15 +15,19 @@ import {
   watchRequestSchema,
 } from '../state-provider/core/stateboard-messages.ts';
 import type { StateboardStore } from './store.ts';
+import { readStateboardTls } from './tls-files.ts';
 import { WatchAnswer } from './watch-answer.ts';
 
 export interface StateboardServerOptions {
   readonly store: StateboardStore;
   readonly password: string;
   readonly logger: Logger;
+  /** Left out: plain HTTP. */
+  readonly tlsDir?: string | undefined;
 }
 
 const LARGEST_BODY = 4_000_000;
+const TLS_POLL_MS = 1000;
 const SLOWEST_REQUEST_MS = 10_000;
 
 class Refusal extends Error {
@@ -45,9 +50,9 @@ export class StateboardServer {
     this.#store = options.store;
     this.#password = options.password;
     this.#logger = options.logger;
-    this.#server = nodeHttp.createServer(
-      (request, response) => void this.#handle(request, response),
-    );
+    this.#server =
+      options.tlsDir === undefined ? nodeHttp.createServer() : this.#createHttps(options.tlsDir);
+    this.#server.on('request', (request, response) => void this.#handle(request, response));
     this.#server.keepAliveTimeout = 30_000;
     // A client that sends its request by drops holds a part of it in memory.
     this.#server.headersTimeout = SLOWEST_REQUEST_MS;
@@ -70,6 +75,26 @@ export class StateboardServer {
       this.#server.close(() => resolve());
       this.#server.closeAllConnections();
     });
+  }
+
+  /** Follows the files, so that a renewed certificate needs no restart. */
+  #createHttps(dir: string): Server {
+    let files = readStateboardTls(dir);
+    const { createServer } = process.getBuiltinModule('node:https');
+    const server = createServer({ ...files, requestCert: files.ca !== undefined });
+    const timer = setInterval(() => {
+      try {
+        const next = readStateboardTls(dir);
+        if (JSON.stringify(next) === JSON.stringify(files)) return;
+        // A CA that is gone must not open the stateboard to the system's CAs.
+        const ca = next.ca ?? files.ca;
+        files = next;
+        server.setSecureContext({ ...next, ca });
+      } catch (error) {
+        this.#logger.warn({ error }, 'the previous TLS files stay in use');
+      }
+    }, TLS_POLL_MS).unref();
+    return server.once('close', () => clearInterval(timer));
   }
 
   async #handle(request: IncomingMessage, response: ServerResponse): Promise<void> {

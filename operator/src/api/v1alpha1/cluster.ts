@@ -21,6 +21,7 @@ import { networkPolicySchema } from './network-policy.ts';
 import { podTemplateSchema, serviceSchema } from './pod-settings.ts';
 import { rolloutSpecSchema, rolloutStatusSchema } from './rollout.ts';
 import { failoverSchema } from './state-provider.ts';
+import { tlsSpecSchema, tlsStatusSchema } from './tls.ts';
 import { usersSchema } from './users.ts';
 
 export const CLUSTER_NAME_LENGTH_MAX = 40;
@@ -213,6 +214,7 @@ export const clusterSpecSchema = z
       })
       .optional(),
     failover: failoverSchema,
+    tls: tlsSpecSchema.optional(),
     rollout: rolloutSpecSchema.optional(),
     config: configSchema.optional(),
     configFrom: z
@@ -296,6 +298,7 @@ export const clusterStatusSchema = z
       .optional()
       .describe('While buckets move between replica sets: how far that is.'),
     rollout: rolloutStatusSchema.optional(),
+    tls: tlsStatusSchema.optional(),
     conditions: conditionsSchema.optional(),
   })
   .describe('What is.');

@@ -15,6 +15,7 @@ export const CONDITION_TYPES = [
   'Paused',
   'SinglePointOfFailure',
   'WalArchived',
+  'Encrypted',
 ] as const;
 
 export const conditionSchema = z

@@ -7,6 +7,9 @@ import { podTemplateSchema } from './pod-settings.ts';
 
 const ENDPOINT = /^https?:\/\/[^/?#@\s]+\/?$/;
 
+const PROVIDER_TLS =
+  'For https: a Secret with the CA to trust in ca.crt, a client certificate in tls.crt and tls.key, or both.';
+
 const endpointSchema = withRules(z.string().min(1).max(256), [
   {
     rule: "self.matches('^https?://[^/?#@[:space:]]+/?$')",
@@ -63,9 +66,7 @@ const etcdSchema = withRules(
     credentialsSecretName: referenceSchema
       .optional()
       .describe('A Secret with the keys username and password.'),
-    tlsSecretName: referenceSchema
-      .optional()
-      .describe('A Secret with the keys ca.crt, tls.crt and tls.key.'),
+    tlsSecretName: referenceSchema.optional().describe(PROVIDER_TLS),
   }),
   [
     {
@@ -88,7 +89,9 @@ const stateProviderSchema = withRules(
     .object({
       etcd: etcdSchema.optional().describe('etcd, through its v3 API.'),
       stateboard: z
-        .object({})
+        .object({
+          tlsSecretName: referenceSchema.optional().describe(PROVIDER_TLS),
+        })
         .optional()
         .describe("Tonearm's own small provider, for development."),
     })

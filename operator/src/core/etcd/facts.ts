@@ -25,6 +25,7 @@ export interface EtcdStatus {
 /** One call that changes etcd, sent to the member at `endpoint`. */
 export type EtcdCall = { readonly endpoint: string } & (
   | { readonly kind: 'add-learner'; readonly peerUrl: string }
+  | { readonly kind: 'update-peer'; readonly memberId: string; readonly peerUrl: string }
   | { readonly kind: 'promote' | 'remove' | 'move-leader'; readonly memberId: string }
   /** Compacts the history of all members up to the revision, then defragments this one. */
   | { readonly kind: 'reclaim'; readonly revision: number }

@@ -5,6 +5,7 @@
  * A member joins as a learner and is promoted once it has caught up, so a pod that cannot start never costs the quorum.
  * A member that has lost its data is removed, gets an empty volume, and joins like a new one.
  */
+import type { TlsMode } from '@tonearm/runtime/contract';
 import type { PersistentVolumeClaim, Pod } from '../../api/kube-object.ts';
 import type { Cluster } from '../../api/v1alpha1/cluster.ts';
 import { etcdFlag, etcdPeerUrl } from '../resources/build-etcd.ts';
@@ -17,6 +18,9 @@ import { type EtcdSlot, type EtcdView, isTerminating, isVoter } from './view.ts'
 export interface MembersWish {
   readonly cluster: Cluster;
   readonly size: number;
+  readonly tlsMode?: TlsMode;
+  /** Healthy pods are not restarted now. */
+  readonly isHeld?: boolean;
 }
 
 /** The kubelet has restarted a container this often about half a minute after its first crash. */
@@ -30,12 +34,13 @@ export function planMembers(view: EtcdView, wish: MembersWish): Verdict | undefi
   if (failed !== undefined || endpoint === undefined) return failed;
   return (
     deleteLeftovers(view) ??
+    updatePeerUrl(view, wish, endpoint) ??
     removeSurplus(view, wish, endpoint) ??
     restartMisinformed(view) ??
     replaceBroken(view, endpoint) ??
     promoteLearner(view, endpoint) ??
     addLearner(view, wish, endpoint) ??
-    restartHealthyPod(view, endpoint)
+    (wish.isHeld === true ? undefined : restartHealthyPod(view, endpoint))
   );
 }
 
@@ -74,6 +79,21 @@ function deleteLeftovers({ slots, replicas }: EtcdView): Verdict | undefined {
   if (slot === undefined) return undefined;
   const message = `Deleting the PVC of former etcd member ${slot.name}.`;
   return etcdStep({ deleteClaim: toDelete(slot.claim) }, 'ShrinkingEtcd', message);
+}
+
+/** The TLS mode changes only when every member listens at both URLs. */
+function updatePeerUrl(
+  { slots }: EtcdView,
+  { cluster, tlsMode }: MembersWish,
+  endpoint: string,
+): Verdict | undefined {
+  for (const { member, ordinal, name } of slots) {
+    const peerUrl = etcdPeerUrl(cluster, ordinal, tlsMode);
+    if (member === undefined || member.peerUrl === peerUrl) continue;
+    const call: EtcdCall = { kind: 'update-peer', endpoint, memberId: member.id, peerUrl };
+    return etcdStep({ call }, 'UpdatingEtcd', `Moving etcd member ${name} to ${peerUrl}.`);
+  }
+  return undefined;
 }
 
 function removeSurplus(
@@ -164,7 +184,7 @@ function promoteLearner({ slots }: EtcdView, endpoint: string): Verdict | undefi
 
 function addLearner(
   { slots }: EtcdView,
-  { cluster, size }: MembersWish,
+  { cluster, size, tlsMode }: MembersWish,
   endpoint: string,
 ): Verdict | undefined {
   const slot = slots.slice(0, size).find(({ member }) => member === undefined);
@@ -175,7 +195,7 @@ function addLearner(
   const call: EtcdCall = {
     kind: 'add-learner',
     endpoint,
-    peerUrl: etcdPeerUrl(cluster, slot.ordinal),
+    peerUrl: etcdPeerUrl(cluster, slot.ordinal, tlsMode),
   };
   return etcdStep({ call }, joinReason(slot), `Adding etcd member ${slot.name} as a learner.`);
 }
@@ -209,10 +229,12 @@ function restartHealthyPod(view: EtcdView, endpoint: string): Verdict | undefine
 function outdated({ statefulSet, slots, replicas }: EtcdView): readonly EtcdSlot[] {
   if (statefulSet === undefined || slots.some(({ pod }) => isTerminating(pod))) return [];
   if (statefulSet.status?.observedGeneration !== statefulSet.metadata.generation) return [];
-  const wanted = statefulSet.spec.template.metadata.annotations?.[MEMORY.etcdSettings];
-  return slots
-    .slice(0, replicas)
-    .filter(({ pod }) => pod && pod.metadata.annotations?.[MEMORY.etcdSettings] !== wanted);
+  const wanted = statefulSet.spec.template.metadata.annotations;
+  const differs = ({ metadata }: Pod): boolean =>
+    [MEMORY.etcdSettings, MEMORY.etcdTls].some(
+      (key) => metadata.annotations?.[key] !== wanted?.[key],
+    );
+  return slots.slice(0, replicas).filter(({ pod }) => pod && differs(pod));
 }
 
 function restart({ name, pod }: EtcdSlot): Verdict {

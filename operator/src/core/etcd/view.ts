@@ -2,10 +2,11 @@
 import type { PersistentVolumeClaim, Pod, StatefulSet } from '../../api/kube-object.ts';
 import type { Cluster, ClusterStatus } from '../../api/v1alpha1/cluster.ts';
 import { clusterUuidOf } from '../identity.ts';
-import { etcdPeerUrl } from '../resources/build-etcd.ts';
+import { etcdFlag, etcdPeerUrl } from '../resources/build-etcd.ts';
 import {
   CLAIM_LABELS,
   claimName,
+  ETCD_MEMBERS_MAX,
   etcdName,
   MEMORY,
   ordinalOf,
@@ -45,8 +46,6 @@ export interface EtcdView {
   readonly quorum: string | undefined;
 }
 
-const MEMBERS_MAX = 5;
-
 export function viewEtcd(snapshot: ClusterSnapshot): EtcdView {
   const { cluster } = snapshot;
   const name = etcdName(cluster.metadata.name);
@@ -54,7 +53,7 @@ export function viewEtcd(snapshot: ClusterSnapshot): EtcdView {
   const isOurs = claimOf(found, cluster.metadata.name, cluster.metadata.uid) === 'ours';
   const statefulSet = isOurs ? found : undefined;
   const witness = chooseWitness(snapshot.etcdStatuses);
-  const slots = Array.from({ length: MEMBERS_MAX }, (_, ordinal) =>
+  const slots = Array.from({ length: ETCD_MEMBERS_MAX }, (_, ordinal) =>
     viewSlot(snapshot, ordinal, witness),
   );
   return {
@@ -84,7 +83,8 @@ function viewSlot(
   const name = podName(etcdName(cluster.metadata.name), ordinal);
   const pod = snapshot.pods.find(({ metadata }) => metadata.name === name);
   const status = snapshot.etcdStatuses.get(name);
-  const member = witness?.members?.find(({ peerUrl }) => peerUrl === etcdPeerUrl(cluster, ordinal));
+  const urls = [etcdPeerUrl(cluster, ordinal), etcdPeerUrl(cluster, ordinal, 'require')];
+  const member = witness?.members?.find(({ peerUrl }) => urls.includes(peerUrl));
   const isForeign = isStranger(status, member, witness);
   return {
     ordinal,
@@ -116,10 +116,11 @@ function isStranger(
 }
 
 /** By IP address: DNS caches would hide a new pod for up to half a minute. */
-export function etcdPodEndpoint({ status }: Pod): string | undefined {
+export function etcdPodEndpoint({ spec, status }: Pod): string | undefined {
   const address = status?.podIP;
   if (status?.phase !== 'Running' || address === undefined) return undefined;
-  return `http://${address.includes(':') ? `[${address}]` : address}:${PORTS.etcdClient}`;
+  const hasTls = etcdFlag(spec, 'listen-client-urls')?.includes('https:') === true;
+  return `${hasTls ? 'https' : 'http'}://${address.includes(':') ? `[${address}]` : address}:${PORTS.etcdClient}`;
 }
 
 export function isEtcdPod(cluster: Cluster, { metadata }: Pod): boolean {

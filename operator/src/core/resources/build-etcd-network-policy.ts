@@ -1,4 +1,4 @@
-/** The managed etcd has no authentication, so only the cluster's own pods and the operator may connect to it. */
+/** Only the cluster's own pods and the operator may connect to the managed etcd. Without TLS it has no other protection. */
 import type { Cluster } from '../../api/v1alpha1/cluster.ts';
 import type { Intent } from '../verdict.ts';
 import { etcdSelector } from './build-etcd.ts';
@@ -26,7 +26,10 @@ export function buildEtcdNetworkPolicy(cluster: Cluster, operatorNamespace: stri
       policyTypes: ['Ingress'],
       ingress: [
         { from: [instances, members, operator], ports: tcp(PORTS.etcdClient) },
-        { from: [members], ports: tcp(PORTS.etcdPeer) },
+        {
+          from: [members],
+          ports: [PORTS.etcdPeer, PORTS.etcdPeerTls].flatMap((port) => tcp(port)),
+        },
         // Only health and metrics are served here.
         { ports: tcp(PORTS.etcdMetrics) },
       ],

@@ -3,16 +3,33 @@
  * which its members find each other. `core/etcd/` decides which members there are.
  */
 import { hashJson } from '@tonearm/runtime/config';
+import { dialsTls, type TlsMode } from '@tonearm/runtime/contract';
 import type { PodSpec, StatefulSet } from '../../api/kube-object.ts';
 import { LABELS } from '../../api/names.ts';
 import type { Cluster } from '../../api/v1alpha1/cluster.ts';
 import { toJson } from '../config-draft.ts';
 import { ETCD_STORAGE_FLAGS } from '../etcd/plan-maintenance.ts';
+import {
+  ETCD_TLS_ENVIRONMENT,
+  type EtcdTls,
+  etcdListenFlags,
+  etcdTlsVolume,
+  peerUrl,
+} from '../tls/etcd-tls.ts';
 import type { Intent, Reason } from '../verdict.ts';
 import { checkPodTemplate } from './check-pod-template.ts';
 import { keptClaimTemplates } from './claim-templates.ts';
 import { clusterLabels, ownerlessLabels } from './labels.ts';
-import { CLAIM_LABELS, etcdName, MEMORY, namespaceOf, PORTS, podName } from './names.ts';
+import {
+  CLAIM_LABELS,
+  etcdName,
+  MEMORY,
+  namespaceOf,
+  PORTS,
+  podName,
+  TLS_MOUNT,
+  TLS_VOLUME,
+} from './names.ts';
 import { ownerReference } from './owner.ts';
 import { podSecurityContext, selectPeers, spreadAffinity } from './pod-defaults.ts';
 import { customizePodTemplate, type Overlay, type PodTemplate } from './pod-overlay.ts';
@@ -25,6 +42,7 @@ export interface EtcdWish {
   readonly joining?: readonly number[];
   readonly isRebuilding?: boolean;
   readonly image: string;
+  readonly tls?: EtcdTls | undefined;
   readonly platformAssignsUser?: boolean | undefined;
   /** The present one: what cannot change is taken over from it. */
   readonly found: StatefulSet | undefined;
@@ -38,14 +56,19 @@ const RESOURCES = {
 };
 const DATA_MOUNT = '/var/lib/etcd';
 
-export function etcdEndpoints(cluster: Cluster, replicas: number): readonly string[] {
+export function etcdEndpoints(
+  cluster: Cluster,
+  replicas: number,
+  mode?: TlsMode,
+): readonly string[] {
+  const scheme = dialsTls(mode) ? 'https' : 'http';
   return ordinals(replicas).map(
-    (ordinal) => `http://${memberHost(cluster, ordinal)}:${PORTS.etcdClient}`,
+    (ordinal) => `${scheme}://${memberHost(cluster, ordinal)}:${PORTS.etcdClient}`,
   );
 }
 
-export function etcdPeerUrl(cluster: Cluster, ordinal: number): string {
-  return `http://${memberHost(cluster, ordinal)}:${PORTS.etcdPeer}`;
+export function etcdPeerUrl(cluster: Cluster, ordinal: number, mode?: TlsMode): string {
+  return peerUrl(memberHost(cluster, ordinal), dialsTls(mode));
 }
 
 /** The value of a command-line flag of the etcd container. */
@@ -149,22 +172,47 @@ function overlaysOf({ spec }: Cluster): readonly Overlay[] {
 }
 
 function basePodTemplate(wish: EtcdWish): PodTemplate {
-  const { cluster } = wish;
+  const { cluster, tls } = wish;
   const labels = clusterLabels(cluster.metadata.name, 'etcd');
-  return { metadata: { labels, ...settingsAnnotation(cluster) }, spec: buildPodSpec(wish) };
+  const annotations = {
+    ...settingsAnnotation(cluster),
+    ...(tls && { [MEMORY.etcdTls]: tls.stamp }),
+  };
+  const metadata = Object.keys(annotations).length === 0 ? { labels } : { labels, annotations };
+  return {
+    metadata,
+    spec: tls === undefined ? buildPodSpec(wish) : withTls(cluster, buildPodSpec(wish)),
+  };
+}
+
+function withTls(cluster: Cluster, spec: PodSpec): PodSpec {
+  const port = { name: 'peer-tls', containerPort: PORTS.etcdPeerTls, protocol: 'TCP' } as const;
+  const mount = { name: TLS_VOLUME, mountPath: TLS_MOUNT, readOnly: true };
+  return {
+    ...spec,
+    containers: spec.containers.map(
+      ({ env = [], ports = [], volumeMounts = [], ...container }) => ({
+        ...container,
+        env: [...env, ...ETCD_TLS_ENVIRONMENT],
+        ports: [...ports, port],
+        volumeMounts: [...volumeMounts, mount],
+      }),
+    ),
+    volumes: [etcdTlsVolume(cluster)],
+  };
 }
 
 /** Fields of `managed` that change without a restart. */
 const LIVE_SETTINGS: readonly string[] = ['replicas', 'networkPolicy', 'volume'];
 
 /** Pods are restarted when this differs from theirs. A spec that sets nothing has none, like the pods of earlier versions. */
-function settingsAnnotation(cluster: Cluster): object {
+function settingsAnnotation(cluster: Cluster): Record<string, string> {
   const settings = Object.entries(cluster.spec.failover.stateProvider?.etcd?.managed ?? {}).filter(
     ([field]) => !LIVE_SETTINGS.includes(field),
   );
   if (settings.length === 0) return {};
   const hash = hashJson(toJson(Object.fromEntries(settings))).slice(0, 16);
-  return { annotations: { [MEMORY.etcdSettings]: hash } };
+  return { [MEMORY.etcdSettings]: hash };
 }
 
 function buildPodSpec(wish: EtcdWish): PodSpec {
@@ -211,19 +259,22 @@ function probe(path: string, timing: ProbeTiming): Record<string, unknown> {
   return { httpGet: { path, port: 'metrics' }, timeoutSeconds: 5, ...timing };
 }
 
-function buildArguments({ cluster, clusterUuid, replicas, joining }: EtcdWish): readonly string[] {
+function buildArguments({
+  cluster,
+  clusterUuid,
+  replicas,
+  joining,
+  tls,
+}: EtcdWish): readonly string[] {
   const own = `$(POD_NAME).${domain(cluster)}`;
   const members = (joining ?? ordinals(replicas)).map((ordinal) => {
     const member = podName(etcdName(cluster.metadata.name), ordinal);
-    return `${member}=${etcdPeerUrl(cluster, ordinal)}`;
+    return `${member}=${etcdPeerUrl(cluster, ordinal, tls?.mode)}`;
   });
   return [
     '--name=$(POD_NAME)',
     `--data-dir=${DATA_MOUNT}/data`,
-    `--listen-client-urls=http://0.0.0.0:${PORTS.etcdClient}`,
-    `--advertise-client-urls=http://${own}:${PORTS.etcdClient}`,
-    `--listen-peer-urls=http://0.0.0.0:${PORTS.etcdPeer}`,
-    `--initial-advertise-peer-urls=http://${own}:${PORTS.etcdPeer}`,
+    ...etcdListenFlags(tls?.mode ?? 'off', own),
     `--listen-metrics-urls=http://0.0.0.0:${PORTS.etcdMetrics}`,
     `--initial-cluster=${members.join(',')}`,
     `--initial-cluster-state=${joining === undefined ? 'new' : 'existing'}`,

@@ -8,8 +8,15 @@ import { ownerReference } from './owner.ts';
 
 const HTTP = { name: 'http', port: PORTS.http, targetPort: 'http', protocol: 'TCP' };
 const IPROTO = { name: 'iproto', port: PORTS.iproto, targetPort: 'iproto', protocol: 'TCP' };
+const IPROTO_TLS = {
+  name: 'iproto-tls',
+  port: PORTS.iprotoTls,
+  targetPort: 'iproto-tls',
+  protocol: 'TCP',
+};
 
-export function buildServices(cluster: Cluster): readonly Intent[] {
+export function buildServices(cluster: Cluster, hasTls = false): readonly Intent[] {
+  const ports = hasTls ? [HTTP, IPROTO, IPROTO_TLS] : [HTTP, IPROTO];
   const name = cluster.metadata.name;
   const instances = instanceSelector(name);
   return [
@@ -18,20 +25,24 @@ export function buildServices(cluster: Cluster): readonly Intent[] {
       // Instances find each other before they are ready: that is how they become it.
       publishNotReadyAddresses: true,
       selector: instances,
-      ports: [HTTP, IPROTO],
+      ports,
     }),
     build(cluster, adminServiceName(name), { selector: instances, ports: [HTTP] }),
-    ...cluster.spec.replicaSets.map((template) => buildTemplateService(cluster, template)),
+    ...cluster.spec.replicaSets.map((template) => buildTemplateService(cluster, template, ports)),
   ];
 }
 
-function buildTemplateService(cluster: Cluster, template: ReplicaSetTemplate): Intent {
+function buildTemplateService(
+  cluster: Cluster,
+  template: ReplicaSetTemplate,
+  ports: readonly object[],
+): Intent {
   const { name } = cluster.metadata;
   const { labels, annotations, ...settings } = template.service ?? {};
   const service = build(cluster, templateServiceName(name, template.name), {
     ...settings,
     selector: { ...instanceSelector(name), [LABELS.template]: template.name },
-    ports: [HTTP, IPROTO],
+    ports,
   });
   return {
     ...service,

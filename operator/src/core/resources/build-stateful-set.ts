@@ -20,7 +20,16 @@ import { checkPodTemplate } from './check-pod-template.ts';
 import { keptClaimTemplates } from './claim-templates.ts';
 import { clusterLabels, ownerlessLabels, replicaSetSelector } from './labels.ts';
 import { checkMemoryLimit, withMemoryLimit } from './memory-limit.ts';
-import { CLAIM_LABELS, cookieSecretName, DATA_VOLUME, namespaceOf, PORTS } from './names.ts';
+import {
+  CLAIM_LABELS,
+  cookieSecretName,
+  DATA_VOLUME,
+  namespaceOf,
+  PORTS,
+  TLS_MOUNT,
+  TLS_VOLUME,
+  tlsSecretName,
+} from './names.ts';
 import { ownerReference } from './owner.ts';
 import { podSecurityContext, selectPeers, spreadAffinity } from './pod-defaults.ts';
 import { customizePodTemplate, type Overlay, type PodTemplate } from './pod-overlay.ts';
@@ -31,6 +40,7 @@ export interface StatefulSetWish {
   readonly replicaSet: ReplicaSet;
   readonly replicaSetUuid: string;
   readonly replicas: number;
+  readonly mountsTls?: boolean;
   readonly platformAssignsUser?: boolean | undefined;
   /** The present one: what cannot change is taken over from it. */
   readonly found: StatefulSet | undefined;
@@ -138,6 +148,10 @@ function buildPodSpec(wish: StatefulSetWish): PodSpec {
     volumes: [
       { name: 'secrets', secret: { secretName: cookieSecretName(cluster.metadata.name) } },
       { name: 'tmp', emptyDir: {} },
+      ...withTls(wish, {
+        name: TLS_VOLUME,
+        secret: { secretName: tlsSecretName(cluster.metadata.name) },
+      }),
       ...(replicaSet.spec.volume === undefined ? [{ name: DATA_VOLUME, emptyDir: {} }] : []),
     ],
   };
@@ -163,12 +177,14 @@ function buildContainer(wish: StatefulSetWish): Container {
     ports: [
       { name: 'http', containerPort: PORTS.http, protocol: 'TCP' },
       { name: 'iproto', containerPort: PORTS.iproto, protocol: 'TCP' },
+      ...withTls(wish, { name: 'iproto-tls', containerPort: PORTS.iprotoTls, protocol: 'TCP' }),
     ],
     ...(resources === undefined ? {} : { resources }),
     volumeMounts: [
       { name: DATA_VOLUME, mountPath: WORKDIR_MOUNT },
       { name: 'secrets', mountPath: SECRETS_MOUNT, readOnly: true },
       { name: 'tmp', mountPath: '/tmp' },
+      ...withTls(wish, { name: TLS_VOLUME, mountPath: TLS_MOUNT, readOnly: true }),
     ],
     // An hour to recover: a large log takes its time, and killing the process would only start it over.
     startupProbe: probe('/health/startup', { periodSeconds: 2, failureThreshold: 1800 }),
@@ -181,6 +197,10 @@ function buildContainer(wish: StatefulSetWish): Container {
       capabilities: { drop: ['ALL'] },
     },
   };
+}
+
+function withTls<const T>({ mountsTls }: StatefulSetWish, entry: T): readonly T[] {
+  return mountsTls === true ? [entry] : [];
 }
 
 interface ProbeTiming {
@@ -208,6 +228,8 @@ function buildEnvironment(wish: StatefulSetWish): readonly EnvironmentVariable[]
     { name: 'TONEARM_WORKDIR', value: `${WORKDIR_MOUNT}/data` },
     { name: 'TONEARM_CLUSTER_COOKIE_FILE', value: `${SECRETS_MOUNT}/cookie` },
     { name: 'TONEARM_OPERATOR_KEYS_FILE', value: `${SECRETS_MOUNT}/operator-keys` },
+    ...withTls(wish, { name: 'TONEARM_TLS_DIR', value: TLS_MOUNT }),
+    ...withTls(wish, { name: 'TONEARM_TLS_PORT', value: String(PORTS.iprotoTls) }),
   ];
   const own = new Map((cluster.spec.env ?? []).map((variable) => [variable.name, variable]));
   for (const variable of replicaSet.spec.env ?? []) own.set(variable.name, variable);

@@ -7,12 +7,18 @@ import type { ObjectMeta } from '../../api/kube-object.ts';
 export const PORTS = {
   http: 8081,
   iproto: 3301,
+  iprotoTls: 3302,
   etcdClient: 2379,
   etcdPeer: 2380,
   etcdMetrics: 2381,
+  etcdPeerTls: 2382,
 };
 
 export const DATA_VOLUME = 'data';
+export const TLS_VOLUME = 'tonearm-tls';
+export const TLS_MOUNT = '/etc/tonearm-tls';
+
+export const ETCD_MEMBERS_MAX = 5;
 
 /** Beside the labels of `api/names.ts`: what is needed to find the claims of a cluster that is gone. */
 export const CLAIM_LABELS = {
@@ -37,6 +43,10 @@ export const MEMORY = {
   adoptedRevision: 'tonearm.dev/adopted-revision',
   /** On etcd pods: a hash of the settings from the spec that they were started with. */
   etcdSettings: 'tonearm.dev/etcd-settings',
+  /** On etcd pods: a hash of the TLS settings that they were started with. */
+  etcdTls: 'tonearm.dev/etcd-tls',
+  /** On pods: changes when a Secret that they mount has changed. */
+  secrets: 'tonearm.dev/secrets-version',
   /** On the etcd StatefulSet while its volumes are being replaced with empty ones. */
   etcdRebuild: 'tonearm.dev/etcd-rebuild',
 } as const;
@@ -51,6 +61,19 @@ export function templatedReplicaSetName(
 
 export function cookieSecretName(cluster: string): string {
   return `${cluster}-cookie`;
+}
+
+export function caSecretName(cluster: string): string {
+  return `${cluster}-internal-ca`;
+}
+
+export function tlsSecretName(cluster: string): string {
+  return `${cluster}-internal-tls`;
+}
+
+/** Of cert-manager's Certificate, and of its Secret. */
+export function certificateName(cluster: string): string {
+  return `${cluster}-certificate`;
 }
 
 export function etcdName(cluster: string): string {

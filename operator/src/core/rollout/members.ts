@@ -8,6 +8,7 @@ import { isInSync, leaderAmong } from '../in-sync.ts';
 import { ofReplicaSet } from '../lookup.ts';
 import { BROKEN_STATES, isPresent, type Seat, seatsOf } from '../seats.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { mountsTls } from '../tls/state.ts';
 import { memberSets, statefulSetOf } from '../wanted-sets.ts';
 import { type Revisions, readRevisions, revisionOfPod } from './revisions.ts';
 
@@ -55,7 +56,8 @@ function readSet(
   pods: readonly Pod[],
 ): RolloutSet {
   const statefulSet = statefulSetOf(snapshot, replicaSet);
-  const revisions = readRevisions({ cluster: snapshot.cluster, replicaSet }, statefulSet, pods);
+  const owners = { cluster: snapshot.cluster, replicaSet, mountsTls: mountsTls(snapshot) };
+  const revisions = readRevisions(owners, statefulSet, pods);
   const seats = seatsOf(snapshot, replicaSet).filter(
     ({ wanted, server }) => wanted || server !== undefined,
   );

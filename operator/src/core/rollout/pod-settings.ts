@@ -25,18 +25,21 @@ const podSettingsSchema = z.object({
   replicaSet: z.looseObject({}),
   /** The restart annotations, as the pod template carries them. */
   restarts: z.record(z.string(), z.string()),
+  /** The pods mount the cluster's certificates. */
+  tls: z.literal(true).optional(),
 });
 
 export type PodSettings = z.output<typeof podSettingsSchema>;
 
-interface Owners {
+export interface Owners {
   readonly cluster: Cluster;
   readonly replicaSet: ReplicaSet;
+  readonly mountsTls?: boolean;
 }
 
 /** A restart annotation that was removed keeps its last value, so removing it restarts nothing. */
 export function declaredSettings(
-  { cluster, replicaSet }: Owners,
+  { cluster, replicaSet, mountsTls }: Owners,
   found: StatefulSet | undefined,
 ): PodSettings {
   const applied = found?.spec.template.metadata.annotations;
@@ -56,6 +59,7 @@ export function declaredSettings(
     },
     replicaSet: pick(replicaSet.spec, REPLICA_SET_FIELDS),
     restarts: Object.fromEntries(restarts),
+    ...(mountsTls === true ? { tls: true } : {}),
   };
 }
 
@@ -70,6 +74,7 @@ export function withSettings({ cluster, replicaSet }: Owners, settings: PodSetti
       spec: withBackupClaims(clusterSpec, backupClaims as BackupClaims | undefined),
     },
     replicaSet: { ...replicaSet, spec: replicaSetSpec as ReplicaSet['spec'] },
+    mountsTls: settings.tls === true,
   };
 }
 
@@ -107,6 +112,7 @@ export function revisionOf(settings: PodSettings): string {
     cluster,
     replicaSet,
     restarts: settings.restarts,
+    ...(settings.tls === true ? { tls: true } : {}),
     env: Object.fromEntries(variables.map((one) => [one.name, one.valueFrom ?? one.value ?? ''])),
     imagePullSecrets: secrets.map(({ name }) => name).toSorted(),
     requests: inThousandths(requests),

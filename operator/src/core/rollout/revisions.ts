@@ -6,12 +6,11 @@
  *     stable     what all pods ran, healthy, when the last rollout ended; a rollback returns to it
  */
 import type { Pod, StatefulSet } from '../../api/kube-object.ts';
-import type { Cluster } from '../../api/v1alpha1/cluster.ts';
-import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { MEMORY } from '../resources/names.ts';
 import type { Intent } from '../verdict.ts';
 import {
   declaredSettings,
+  type Owners,
   type PodSettings,
   parseSettings,
   revisionOf,
@@ -37,7 +36,7 @@ export interface Revisions {
 }
 
 export function readRevisions(
-  owners: { readonly cluster: Cluster; readonly replicaSet: ReplicaSet },
+  owners: Owners,
   found: StatefulSet | undefined,
   pods: readonly Pod[],
 ): Revisions {

@@ -1,7 +1,7 @@
 /**
  * The Secret with the cluster's cookie and the operator's public keys.
  *
- * The cookie is made once and never replaced; a user may bring an own one. The Secret has no owner: data that outlives
+ * The operator creates the cookie once; a user may bring one, or edit it to rotate it. The Secret has no owner: data that outlives
  * the Cluster needs the cookie that it was made with. When it is lost while instances run, no other one is made: those
  * that run and those that start later would shut each other out.
  */
@@ -35,7 +35,7 @@ export function keepCookie(snapshot: ClusterSnapshot): readonly Verdict[] {
   }
   const keys = splitKeys(cookie.operatorKeys);
   const own = operator.publicKey.trim();
-  if (keys.includes(own)) return [];
+  if (keys.includes(own)) return keys.length > 1 ? retireKeys(snapshot, name) : [];
   const next = [own, ...keys].slice(0, KEYS_KEPT).map((key) => `${key}\n`);
   return [
     act(
@@ -43,6 +43,19 @@ export function keepCookie(snapshot: ClusterSnapshot): readonly Verdict[] {
       'PublishingKey',
       `The operator's public key is added to Secret ${name}.`,
     ),
+  ];
+}
+
+/** An instance that has not seen the change yet still accepts the previous key, which the operator falls back to. */
+function retireKeys({ instances, operator }: ClusterSnapshot, name: string): readonly Verdict[] {
+  if (!instances.some(({ answer }) => answer.kind === 'status')) return [];
+  const action: Action = {
+    kind: 'publish-operator-key',
+    name,
+    keys: `${operator.publicKey.trim()}\n`,
+  };
+  return [
+    act([action], 'PublishingKey', `The operator's previous key is removed from Secret ${name}.`),
   ];
 }
 

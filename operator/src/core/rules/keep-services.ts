@@ -5,12 +5,13 @@ import { buildServices } from '../resources/build-services.ts';
 import { templateServiceName } from '../resources/names.ts';
 import { isOurs } from '../resources/owner.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { tlsModeOf } from '../tls/state.ts';
 import type { Verdict } from '../verdict.ts';
 import { act } from '../verdict.ts';
 import { controllerOf } from '../wanted-sets.ts';
 
 export function keepServices(snapshot: ClusterSnapshot): readonly Verdict[] {
-  const intents = buildServices(snapshot.cluster);
+  const intents = buildServices(snapshot.cluster, tlsModeOf(snapshot) !== 'off');
   const actions = intents.flatMap((intent) => applyNeeded(snapshot, 'services', intent));
   const names = intents.map(({ metadata }) => metadata.name);
   const removals = snapshot.services

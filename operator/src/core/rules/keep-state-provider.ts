@@ -2,6 +2,7 @@
  * The managed etcd: created before the instances, which cannot bootstrap without it, then resized, repaired and
  * compacted. The StatefulSet follows etcd's member list, never the spec directly.
  */
+import { dialsTls } from '@tonearm/runtime/contract';
 import { applyNeeded } from '../apply-needed.ts';
 import { isNearQuota, planMaintenance } from '../etcd/plan-maintenance.ts';
 import { etcdStep, hasLostQuorumForGood, planMembers, toDelete } from '../etcd/plan-members.ts';
@@ -18,8 +19,11 @@ import {
 } from '../resources/build-etcd.ts';
 import { buildEtcdNetworkPolicy } from '../resources/build-etcd-network-policy.ts';
 import { etcdName } from '../resources/names.ts';
+import { planRollout } from '../rollout/plan-rollout.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { configuredEtcdSize, wantedProvider } from '../state-provider.ts';
+import { etcdTlsOf } from '../tls/etcd-tls.ts';
+import { tlsModeOf } from '../tls/state.ts';
 import { type Action, act, type Verdict, wait } from '../verdict.ts';
 import { keepPolicy } from './keep-network-policy.ts';
 
@@ -40,6 +44,7 @@ export function keepStateProvider(snapshot: ClusterSnapshot): readonly Verdict[]
     cluster,
     clusterUuid: clusterUuidOf(snapshot),
     image: chooseImage(snapshot, view),
+    tls: etcdTlsOf(snapshot),
     platformAssignsUser: snapshot.operator.platformAssignsUser,
     found: view.statefulSet,
     ...shape,
@@ -54,8 +59,15 @@ export function keepStateProvider(snapshot: ClusterSnapshot): readonly Verdict[]
   const applying = actions.length === 0 ? [] : [act(actions, 'ApplyingEtcd', message)];
   if (resizing.length > 0 || view.statefulSet === undefined) return applying;
   if (view.isRebuilding) return [...applying, clearVolumes(view)];
-  const step = planMembers(view, { cluster, size }) ?? awaitQuorum(view, size);
+  const wish = { cluster, size, tlsMode: tlsModeOf(snapshot), isHeld: awaitsInstances(snapshot) };
+  const step = planMembers(view, wish) ?? awaitQuorum(view, size);
   return [...applying, maintain(view), step].filter((verdict) => verdict !== undefined);
+}
+
+/** Turning TLS on or off restarts etcd and the instances. Those go first, because their switchovers need etcd. */
+function awaitsInstances(snapshot: ClusterSnapshot): boolean {
+  if (snapshot.tls?.stored === undefined || dialsTls(tlsModeOf(snapshot))) return false;
+  return planRollout(snapshot).status !== undefined;
 }
 
 function chooseShape(snapshot: ClusterSnapshot, view: EtcdView, size: number): Shape {

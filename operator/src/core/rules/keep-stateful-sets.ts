@@ -16,6 +16,7 @@ import { withSettings } from '../rollout/pod-settings.ts';
 import { awaitsAdoption, recordRevisions } from '../rollout/revisions.ts';
 import { type Seat, seatsOf } from '../seats.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { mountsTls } from '../tls/state.ts';
 import { isSettled, readTopology } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
 import { act, wait } from '../verdict.ts';
@@ -65,6 +66,7 @@ function keepStatefulSet(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): rea
     clusterUuid: clusterUuidOf(snapshot),
     replicaSetUuid: replicaSetUuidOf(snapshot, replicaSet),
     replicas,
+    mountsTls: mountsTls(snapshot),
     platformAssignsUser: snapshot.operator.platformAssignsUser,
     found,
   };

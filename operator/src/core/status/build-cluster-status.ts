@@ -13,6 +13,7 @@ import { planRollout } from '../rollout/plan-rollout.ts';
 import { balanceProgress } from '../rules/await-balance.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { wantedProvider } from '../state-provider.ts';
+import { encrypted, tlsStatus } from '../tls/report.ts';
 import { isSettled, readTopology } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
 import { managedSections } from '../wanted-sections.ts';
@@ -40,6 +41,7 @@ export function buildClusterStatus(
     replicaSets: sets,
     ...(rebalancing === undefined ? {} : { rebalancing }),
     ...(rollout === undefined ? {} : { rollout }),
+    ...tlsStatus(snapshot),
     conditions: buildConditions(factsOf(snapshot, verdicts), {
       before: before?.conditions,
       generation,
@@ -101,6 +103,7 @@ function factsOf(snapshot: ClusterSnapshot, verdicts: readonly Verdict[]): reado
     bootstrapped(snapshot),
     singlePointOfFailure(snapshot),
     ...archiveCondition(snapshot),
+    encrypted(snapshot),
   ];
 }
 

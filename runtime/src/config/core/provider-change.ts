@@ -37,5 +37,11 @@ export function isSameStore(
   if (a?.kind !== 'etcd' || b?.kind !== 'etcd') {
     return sameJson(a as Json | undefined, b as Json | undefined);
   }
-  return a.prefix === b.prefix && a.endpoints.some((endpoint) => b.endpoints.includes(endpoint));
+  const addresses = b.endpoints.map(withoutScheme);
+  return a.prefix === b.prefix && a.endpoints.some((one) => addresses.includes(withoutScheme(one)));
+}
+
+/** One port leads to one etcd, with TLS or without. */
+function withoutScheme(endpoint: string): string {
+  return endpoint.replace(/^https?:(?=.*:\d+\/?$)/, '');
 }

@@ -14,7 +14,7 @@ export function deleteCommand(config: StateProviderConfig, key: string): string 
     writes: [{ kind: 'delete', key: whole }],
   });
   // Without a password an empty one is asked for.
-  return `curl -u client ${quoted(`http://${config.uri}/v1/transact`)} -d ${quoted(body)}`;
+  return `curl -u client ${quoted(`${config.tls === true ? 'https' : 'http'}://${config.uri}/v1/transact`)} -d ${quoted(body)}`;
 }
 
 function quoted(text: string): string {

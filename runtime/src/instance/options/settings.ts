@@ -75,8 +75,17 @@ export function readSettings(sources: SettingsSources): Settings {
   const clusterUuid =
     options.clusterUuid || (clusterUuidIn(workdir) ?? uuidOfCookie(clusterCookie));
   const operatorKeysFile = expandHome(options.operatorKeysFile);
+  const tls = options.tls && { ...options.tls, dir: path.resolve(expandHome(options.tls.dir)) };
   return {
-    options: { ...options, workdir, operatorKeysFile, clusterCookie, otherCookies, clusterUuid },
+    options: {
+      ...options,
+      workdir,
+      operatorKeysFile,
+      tls,
+      clusterCookie,
+      otherCookies,
+      clusterUuid,
+    },
     application: new Map([...all].filter(([name]) => !isInstanceOption(name) && name !== LAUNCHER)),
     warnings,
   };

@@ -1,4 +1,5 @@
 /** Calls to other instances over HTTP: `POST /internal/<method>` with MessagePack both ways. */
+import type { ConnectionOptions } from 'node:tls';
 import { ClusterError } from '../../foundation/errors.ts';
 import { Agent, request } from '../../foundation/http-client.ts';
 import {
@@ -25,6 +26,8 @@ const NOT_SENT_CODES: ReadonlySet<string> = new Set([
 export interface HttpPeersOptions {
   readonly authorization: string | (() => string);
   readonly connectTimeoutMs?: number;
+  /** Asked for each call; undefined means plaintext. Another object makes new connections. */
+  readonly tls?: () => ConnectionOptions | undefined;
 }
 
 interface Call<Body> {
@@ -35,25 +38,17 @@ interface Call<Body> {
 }
 
 export class HttpPeers implements Peers {
-  readonly #agent: Agent;
+  readonly #options: HttpPeersOptions;
+  #agent: Agent;
+  #tls: ConnectionOptions | undefined;
   readonly #authorization: () => string;
   readonly #names = new NameCache();
 
   constructor(options: HttpPeersOptions) {
     const { authorization } = options;
     this.#authorization = typeof authorization === 'string' ? () => authorization : authorization;
-    this.#agent = new Agent({
-      connect: {
-        timeout: options.connectTimeoutMs ?? 1000,
-        lookup: this.#names.lookup,
-      },
-      keepAliveTimeout: 30_000,
-      // Whatever the peer offers: most calls go over links, once those are open.
-      keepAliveMaxTimeout: 30_000,
-      // Every call has a deadline of its own.
-      headersTimeout: 0,
-      bodyTimeout: 0,
-    });
+    this.#options = options;
+    this.#agent = this.#openAgent();
   }
 
   call(address: string, method: string, body: unknown, options: PeerCallOptions): Promise<unknown> {
@@ -80,12 +75,35 @@ export class HttpPeers implements Peers {
     await this.#agent.destroy();
   }
 
+  #openAgent(): Agent {
+    this.#tls = this.#options.tls?.();
+    const timeout = this.#options.connectTimeoutMs ?? 1000;
+    return new Agent({
+      connect: { ...(this.#tls as object | undefined), timeout, lookup: this.#names.lookup },
+      keepAliveTimeout: 30_000,
+      // Whatever the peer offers: most calls go over links, once those are open.
+      keepAliveMaxTimeout: 30_000,
+      // Every call has a deadline of its own.
+      headersTimeout: 0,
+      bodyTimeout: 0,
+    });
+  }
+
+  #origin(address: string): string {
+    if (this.#options.tls?.() !== this.#tls) {
+      // Calls under way end on their connections.
+      this.#agent.close().catch(() => undefined);
+      this.#agent = this.#openAgent();
+    }
+    return `${this.#tls === undefined ? 'http' : 'https'}://${address}`;
+  }
+
   async #send(
     call: Call<Uint8Array>,
     signal: AbortSignal,
   ): Promise<{ readonly status: number; readonly bytes: Uint8Array }> {
     try {
-      const response = await request(`http://${call.address}/internal/${call.method}`, {
+      const response = await request(`${this.#origin(call.address)}/internal/${call.method}`, {
         method: 'POST',
         dispatcher: this.#agent,
         headers: { authorization: call.authorization, 'content-type': INTERNAL_CONTENT_TYPE },

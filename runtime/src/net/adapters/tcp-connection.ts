@@ -18,14 +18,18 @@ export interface SocketInside {
 }
 
 export class TcpConnection implements ByteConnection {
-  readonly socket: Socket;
-  readonly #isLean: boolean;
+  socket: Socket;
+  #isLean: boolean;
+  readonly #mayBePeer: ((socket: Socket) => boolean) | undefined;
+  /** What broke it. */
+  #why: string | undefined;
   /** Undefined before the first write. */
   #fd: number | undefined;
   #session: ByteSession | undefined;
   #isWaking = false;
 
-  constructor(socket: Socket, isLean: boolean) {
+  constructor(socket: Socket, isLean: boolean, mayBePeer?: (socket: Socket) => boolean) {
+    this.#mayBePeer = mayBePeer;
     this.socket = socket;
     this.#isLean = isLean;
   }
@@ -34,18 +38,52 @@ export class TcpConnection implements ByteConnection {
     return `${this.socket.remoteAddress ?? ''}:${this.socket.remotePort ?? ''}`;
   }
 
+  get mayBePeer(): boolean {
+    return this.#mayBePeer?.(this.socket) ?? true;
+  }
+
   get unsentBytes(): number {
     return this.socket.writableLength;
   }
 
   start(session: ByteSession): void {
     this.#session = session;
-    let why: string | undefined;
-    this.socket.on('error', (error: NodeJS.ErrnoException) => {
-      why = error.code ?? error.message;
+    this.#watch();
+  }
+
+  /** Gives the session what the socket's stream reads. */
+  readStream(): void {
+    this.socket.on('data', (chunk: Buffer) => {
+      // A `Buffer` would share its memory with its slices.
+      const bytes = new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length);
+      this.#session?.received(bytes, 0, bytes.length);
     });
-    this.socket.on('drain', () => session.drained());
-    this.socket.on('close', () => session.closed(why));
+  }
+
+  /** The session goes on over the TLS socket that wraps the present one. */
+  continueOver(socket: Socket): void {
+    this.socket = socket;
+    this.#isLean = false;
+    this.#watch();
+    this.readStream();
+  }
+
+  /** Ends the session, and leaves the socket open for another. */
+  abandon(): void {
+    const session = this.#session;
+    this.#session = undefined;
+    session?.closed();
+  }
+
+  #watch(): void {
+    const { socket } = this;
+    socket.on('error', (error: NodeJS.ErrnoException) => {
+      this.#why ??= error.code ?? error.message;
+    });
+    socket.on('drain', () => this.#session?.drained());
+    socket.on('close', () => {
+      if (socket === this.socket) this.#session?.closed(this.#why);
+    });
   }
 
   send(bytes: Uint8Array, start: number, end: number): void {

@@ -1,7 +1,15 @@
-/** TCP for links to other instances: all of them read into one buffer. */
-import { connect } from 'node:net';
+/**
+ * TCP for links to other instances: all of them read into one buffer.
+ *
+ * The server speaks first, so TLS begins after its plaintext greeting, and the server then greets again.
+ */
+
+import { connect, isIP } from 'node:net';
+import type { ConnectionOptions } from 'node:tls';
 import type { ByteConnection, ByteDialer, ByteSession } from '../core/iproto/connection.ts';
+import { GREETING_SIZE } from '../core/iproto/greeting.ts';
 import { NameCache } from './name-cache.ts';
+import { nodeTls } from './node-tls.ts';
 import { TcpConnection } from './tcp-connection.ts';
 
 const READ_BUFFER = 256 * 1024;
@@ -11,10 +19,23 @@ const KEEP_ALIVE_MS = 5000;
 export class TcpDialer implements ByteDialer {
   readonly #names = new NameCache();
   readonly #buffer = new Uint8Array(READ_BUFFER);
+  readonly #tls: () => ConnectionOptions | undefined;
+
+  /** @param tls asked for each connection; undefined means plaintext */
+  constructor(tls: () => ConnectionOptions | undefined = () => undefined) {
+    this.#tls = tls;
+  }
 
   dial(address: string, session: ByteSession): ByteConnection {
     const colon = address.lastIndexOf(':');
     const host = address.slice(0, colon).replace(/^\[(.*)\]$/, '$1');
+    const tls = this.#tls();
+    let skipped = 0;
+    const secure = (): void => {
+      if (socket.destroyed) return;
+      const name = isIP(host) === 0 ? { servername: host } : {};
+      connection.continueOver(nodeTls().connect({ host, ...name, ...tls, socket }));
+    };
     const socket = connect({
       host,
       port: Number(address.slice(colon + 1)),
@@ -25,8 +46,11 @@ export class TcpDialer implements ByteDialer {
       onread: {
         buffer: this.#buffer,
         callback: (count) => {
-          session.received(this.#buffer, 0, count);
-          return true;
+          if (tls === undefined) session.received(this.#buffer, 0, count);
+          else skipped += count;
+          if (skipped < GREETING_SIZE) return true;
+          process.nextTick(secure);
+          return false;
         },
       },
     });

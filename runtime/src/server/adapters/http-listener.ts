@@ -2,11 +2,14 @@
  * The one HTTP server of an instance. Fastify refuses routes after it listens, so complete applications are swapped:
  * a new one takes all further requests, the old one is closed when its last request has been answered.
  */
+
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { FastifyInstance } from 'fastify';
 import type { Logger } from '../../foundation/logger.ts';
 import { nodeHttp } from '../../foundation/node-http.ts';
+import type { InstanceTls } from '../../net/adapters/instance-tls.ts';
 import { ClientConnections } from './client-connections.ts';
+import { DualPort } from './dual-port.ts';
 
 interface Served {
   readonly app: FastifyInstance;
@@ -24,14 +27,19 @@ export class HttpListener {
   readonly #logger: Logger;
   readonly #server: Server;
   readonly #clients = new ClientConnections();
+  readonly #dualPort: DualPort | undefined;
   #served: Served | undefined;
   #arrived: Arrived[] = [];
 
-  constructor(logger: Logger) {
+  constructor(logger: Logger, tls?: InstanceTls) {
     this.#logger = logger;
-    this.#server = nodeHttp.createServer((request, response) => this.#dispatch(request, response));
+    this.#server = nodeHttp.createServer((request, response) => {
+      if (this.#dualPort?.rejectsPlaintext(request, response) !== true)
+        this.#dispatch(request, response);
+    });
     this.#server.keepAliveTimeout = 65_000;
     this.#server.on('connection', (socket) => this.#clients.accepted(socket));
+    this.#dualPort = tls && new DualPort(this.#server, tls);
   }
 
   /** Resolves with the port; 0 asks for any. Rejects when the port is taken. */
@@ -70,6 +78,7 @@ export class HttpListener {
    */
   async close(graceMs: number): Promise<void> {
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
+    this.#dualPort?.close();
     this.#server.closeIdleConnections();
     const timer = setTimeout(() => this.#server.closeAllConnections(), graceMs);
     await closed;

@@ -5,9 +5,12 @@
  * private parts of `net` are used where they are as expected; otherwise, and when not wanted, the public way does the
  * same.
  */
+
 import { randomBytes } from 'node:crypto';
 import { createServer, type Server, Socket, type SocketConstructorOpts } from 'node:net';
 import type { Logger } from '../../foundation/logger.ts';
+import type { InstanceTls } from '../../net/adapters/instance-tls.ts';
+import { beginsTls } from '../../net/adapters/node-tls.ts';
 import { type SocketInside, TcpConnection } from '../../net/adapters/tcp-connection.ts';
 import type {
   ByteConnection,
@@ -22,7 +25,13 @@ export interface IprotoListenerOptions {
   readonly logger: Logger;
   /** Default true. */
   readonly lean?: boolean;
+  readonly tls?: InstanceTls | undefined;
+  /** A second port, where TLS begins before the greeting, as Tarantool's connectors expect. 0 opens none. */
+  readonly tlsPort?: number | undefined;
 }
+
+type Accept = (connection: ByteConnection) => ByteSession;
+type Receiver = Pick<ByteSession, 'received'>;
 
 const READ_BUFFER = 128 * 1024;
 const BACKLOG = 511;
@@ -31,19 +40,38 @@ export class IprotoListener implements ByteListener {
   readonly #options: IprotoListenerOptions;
   readonly #isLean: boolean;
   readonly #buffer = new Uint8Array(READ_BUFFER);
-  #server: Server | undefined;
+  readonly #servers: Server[] = [];
+  readonly #mayBePeer = (socket: Socket): boolean => this.#options.tls?.mayBePeer(socket) ?? true;
+  #secure: ((socket: Socket) => void) | undefined;
 
   constructor(options: IprotoListenerOptions) {
     this.#options = options;
     this.#isLean = (options.lean ?? true) && process.platform !== 'win32';
   }
 
-  async listen(accept: (connection: ByteConnection) => ByteSession): Promise<number> {
-    const { host, port, logger } = this.#options;
-    const server = createServer({ noDelay: true, pauseOnConnect: true }, (socket) => {
-      this.#open(socket, accept);
+  async listen(accept: Accept): Promise<number> {
+    const { port, tls, tlsPort = 0 } = this.#options;
+    this.#secure = tls?.acceptor((socket) => {
+      const connection = new TcpConnection(socket, false, this.#mayBePeer);
+      connection.start(accept(connection));
+      connection.readStream();
     });
-    this.#server = server;
+    if (this.#secure !== undefined && tlsPort !== 0) await this.#listenOn(tlsPort, this.#secure);
+    return this.#listenOn(port, (socket) => this.#open(socket, accept));
+  }
+
+  stop(): void {
+    for (const server of this.#servers) server.close();
+  }
+
+  randomBytes(size: number): Uint8Array {
+    return randomBytes(size);
+  }
+
+  async #listenOn(port: number, onSocket: (socket: Socket) => void): Promise<number> {
+    const { host, logger } = this.#options;
+    const server = createServer({ noDelay: true, pauseOnConnect: true }, onSocket);
+    this.#servers.push(server);
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject);
       server.listen({ host, port, backlog: BACKLOG }, () => {
@@ -56,37 +84,57 @@ export class IprotoListener implements ByteListener {
     return typeof address === 'object' && address !== null ? address.port : port;
   }
 
-  stop(): void {
-    this.#server?.close();
-  }
-
-  randomBytes(size: number): Uint8Array {
-    return randomBytes(size);
-  }
-
-  #open(socket: Socket, accept: (connection: ByteConnection) => ByteSession): void {
+  #open(socket: Socket, accept: Accept): void {
     const lean = this.#isLean ? this.#reopenLean(socket) : undefined;
-    const connection = new TcpConnection(lean?.socket ?? socket, lean !== undefined);
+    const connection = new TcpConnection(
+      lean?.socket ?? socket,
+      lean !== undefined,
+      this.#mayBePeer,
+    );
     const session = accept(connection);
     connection.start(session);
+    const receiver = this.#secure === undefined ? session : this.#sniff(connection, session);
     if (lean === undefined) {
       socket.on('data', (chunk) => {
         // A `Buffer` would share its memory with its slices.
         const bytes = new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length);
-        session.received(bytes, 0, bytes.length);
+        receiver.received(bytes, 0, bytes.length);
       });
-    } else lean.begin(session);
+    } else lean.begin(receiver);
     connection.socket.resume();
+  }
+
+  /** A client that answers the greeting with a TLS handshake gets a new session inside of it. */
+  #sniff(connection: TcpConnection, session: ByteSession): Receiver {
+    let isFirst = true;
+    return {
+      received: (bytes, start, end) => {
+        const isTls = isFirst && beginsTls(bytes, end);
+        isFirst = false;
+        if (isTls) this.#upgrade(connection, bytes.slice(start, end));
+        else if (this.#options.tls?.allowsPlaintext === true) session.received(bytes, start, end);
+        else connection.destroy();
+      },
+    };
+  }
+
+  #upgrade(connection: TcpConnection, hello: Uint8Array): void {
+    const { socket } = connection;
+    connection.abandon();
+    socket.removeAllListeners('data').pause().unshift(hello);
+    process.nextTick(() => {
+      if (!socket.destroyed) this.#secure?.(socket);
+    });
   }
 
   /** The same connection with a socket that reads into the shared buffer. */
   #reopenLean(
     accepted: Socket,
-  ): { readonly socket: Socket; begin(session: ByteSession): void } | undefined {
+  ): { readonly socket: Socket; begin(session: Receiver): void } | undefined {
     const inside = accepted as unknown as SocketInside;
     const handle = inside._handle;
     if (typeof handle?.fd !== 'number' || handle.fd < 0) return undefined;
-    let session: ByteSession | undefined;
+    let session: Receiver | undefined;
     const onread = {
       buffer: this.#buffer,
       callback: (count: number): boolean => {

@@ -1,12 +1,22 @@
 /** `POST /internal/<method>`: calls of peers. The answer is 200 with `{ ok, value | error }`, whatever the outcome. */
-import type { FastifyPluginAsync } from 'fastify';
+
+import type { FastifyPluginAsync, FastifyRequest } from 'fastify';
 import { needs } from '../../auth/route-rights.ts';
+import { ClusterError } from '../../foundation/errors.ts';
 import { INTERNAL_CONTENT_TYPE } from '../../net/core/internal-codec.ts';
 import type { InternalCalls } from '../../net/internal-calls.ts';
 import { ADMIN_BODY_BYTES_MAX } from './http-app.ts';
 
-export function internalRoutes(calls: InternalCalls): FastifyPluginAsync {
+export function internalRoutes(
+  calls: InternalCalls,
+  mayBePeer: (request: FastifyRequest) => boolean = () => true,
+): FastifyPluginAsync {
   return async (app) => {
+    app.addHook('onRequest', (request, _reply, done) => {
+      if (mayBePeer(request)) return done();
+      const message = 'Internal calls need TLS with the certificate of a peer.';
+      done(new ClusterError('UNAUTHORIZED', { message }));
+    });
     app.addContentTypeParser(
       INTERNAL_CONTENT_TYPE,
       { parseAs: 'buffer' },

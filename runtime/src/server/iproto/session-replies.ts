@@ -15,6 +15,7 @@ export interface SessionReplies extends LaneCaller {
   hasStack: boolean;
   /** Another instance has opened it. */
   isLink: boolean;
+  readonly mayBePeer: boolean;
   readonly salt: Uint8Array;
   readonly streams: Streams;
   logIn(user: SessionUser): void;

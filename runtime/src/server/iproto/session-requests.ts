@@ -164,7 +164,8 @@ export class SessionRequests implements Watcher {
     if (request.featuresAt >= 0) {
       const wanted = this.#value(request, request.featuresAt) as readonly Value[];
       this.#session.hasStack = wanted.includes(feature.ERROR_EXTENSION);
-      this.#session.isLink = this.#session.user.isPeer && wanted.includes(LINK_FEATURE);
+      this.#session.isLink =
+        this.#session.user.isPeer && this.#session.mayBePeer && wanted.includes(LINK_FEATURE);
       this.#context.identified(this.#session);
     }
     // The type of a reply is not that of its request.

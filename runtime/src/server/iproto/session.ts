@@ -75,6 +75,10 @@ export class IprotoSession implements ByteSession, SessionHandle, SessionReplies
     return this.#requests.isShutdownWatched;
   }
 
+  get mayBePeer(): boolean {
+    return this.#connection.mayBePeer !== false;
+  }
+
   logIn(user: SessionUser): void {
     this.user = user;
     this.isLink &&= user.isPeer;

@@ -18,20 +18,24 @@ import {
   type StateProvider,
 } from '../state-provider.ts';
 
-export function createStateProvider(config: StateProviderConfig): StateProvider {
-  return new LoadingStateProvider(open(config).finally(flushCompileCache));
+export function createStateProvider(config: StateProviderConfig, tlsDir?: string): StateProvider {
+  return new LoadingStateProvider(open(config, tlsDir).finally(flushCompileCache));
 }
 
-async function open(config: StateProviderConfig): Promise<StateProvider> {
+async function open(
+  config: StateProviderConfig,
+  tlsDir: string | undefined,
+): Promise<StateProvider> {
   if (config.kind === 'stateboard') {
     const { StateboardStateProvider } = await import('./stateboard/stateboard-state-provider.ts');
-    return new StateboardStateProvider(config);
+    return new StateboardStateProvider({ ...config, tlsDir });
   }
   const { EtcdStateProvider } = await import('./etcd/etcd-state-provider.ts');
   const { endpoints, prefix, username, password } = config;
   return new EtcdStateProvider({
     endpoints,
     prefix,
+    tlsDir,
     ...(username === undefined ? {} : { username }),
     ...(password === undefined ? {} : { password }),
   });

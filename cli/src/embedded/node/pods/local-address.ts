@@ -10,6 +10,7 @@ export const LOCAL_PORTS_ANNOTATION = 'tonearm.dev/local-ports';
 const PORT_VARIABLES: Readonly<Record<string, string>> = {
   http: 'TONEARM_HTTP_PORT',
   iproto: 'TONEARM_PORT',
+  'iproto-tls': 'TONEARM_TLS_PORT',
 };
 
 /** What an instance must be told otherwise than its manifest says. */

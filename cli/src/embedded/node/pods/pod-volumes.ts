@@ -2,7 +2,15 @@
  * Gives a pod its folders: one per claim, which stays for as long as the claim; and one for the pod, with Secrets,
  * ConfigMaps and scratch space, which goes with it. Secrets are readable by this user alone.
  */
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import path from 'node:path';
 import { CLAIMS, CONFIG_MAPS, type NodeApi, SECRETS } from '../node-api.ts';
 import type { Claim, KeyedData, Labels, Pod, Volume } from '../objects.ts';
@@ -121,5 +129,12 @@ function writeKeys(
     writeFileSync(`${file}.new`, content, { mode: 0o600 });
     renameSync(`${file}.new`, file);
   }
+  // As with a kubelet, the files of a deleted object stay.
+  const gone =
+    object &&
+    readdirSync(folder, { withFileTypes: true }).filter(
+      (one) => one.isFile() && object.data?.[one.name] === undefined,
+    );
+  for (const { name } of gone ?? []) rmSync(path.join(folder, name));
   return folder;
 }

@@ -6,6 +6,7 @@ import type { RenewalTarget } from '../lease-renewals.ts';
 export interface ThreadData {
   readonly target: RenewalTarget;
   readonly provider: StateProviderConfig;
+  readonly tlsDir: string | undefined;
   readonly memory: SharedArrayBuffer;
   /** The hold comes to the thread, and its news go to the main loop. */
   readonly port: MessagePort;

@@ -30,15 +30,17 @@ const RESOURCE_LIMITS = { maxOldGenerationSizeMb: 64, maxYoungGenerationSizeMb: 
 /** As this file: from sources or from what was compiled. */
 const THREAD_FILE = new URL(`./thread${path.extname(import.meta.url)}`, import.meta.url);
 
-export class ThreadRenewals implements LeaseRenewals {
-  readonly #provider: StateProviderConfig;
+type Access = Pick<ThreadData, 'provider' | 'tlsDir'>;
 
-  constructor(provider: StateProviderConfig) {
-    this.#provider = provider;
+export class ThreadRenewals implements LeaseRenewals {
+  readonly #access: Access;
+
+  constructor(provider: StateProviderConfig, tlsDir?: string) {
+    this.#access = { provider, tlsDir };
   }
 
   start(target: RenewalTarget): StartedRenewals {
-    return new RenewalsInThread(this.#provider, target);
+    return new RenewalsInThread(this.#access, target);
   }
 }
 
@@ -61,14 +63,14 @@ class RenewalsInThread extends PublishedRenewals {
   #seen = 0;
   #stopped: Promise<void> | undefined;
 
-  constructor(provider: StateProviderConfig, target: RenewalTarget) {
+  constructor(access: Access, target: RenewalTarget) {
     super();
     const { port1, port2 } = new MessageChannel();
     this.#port = port1;
     // Read in this order, moments of the thread are never later than they were.
     const clockStartMs = performance.now() - Number(process.hrtime.bigint()) / 1e6;
     const memory = this.#memory.buffer;
-    const workerData: ThreadData = { target, provider, memory, port: port2, clockStartMs };
+    const workerData: ThreadData = { target, ...access, memory, port: port2, clockStartMs };
     this.#worker = startSmall({ workerData, transferList: [port2], name: 'lease' });
     port1.on('message', (news: RenewalNews) => this.#receive(news));
     port1.unref();

@@ -7,7 +7,7 @@ import type { RenewalTask } from '../lease-renewals.ts';
 import { runRenewals } from '../renewal-loop.ts';
 import { type ThreadData, ThreadMemory } from './thread-data.ts';
 
-const { target, provider, memory, port, clockStartMs } = workerData as ThreadData;
+const { target, provider, tlsDir, memory, port, clockStartMs } = workerData as ThreadData;
 const shared = new ThreadMemory(memory);
 const clock: Clock = {
   monotonicMs: () => clockStartMs + Number(process.hrtime.bigint()) / 1e6,
@@ -17,7 +17,7 @@ const clock: Clock = {
 
 await runRenewals(
   {
-    provider: createStateProvider(provider),
+    provider: createStateProvider(provider, tlsDir),
     clock,
     random: systemRandom,
     target,

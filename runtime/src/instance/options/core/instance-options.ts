@@ -11,6 +11,7 @@ import {
   ROW_MEMORY_MIN_BYTES,
   rowMemoryFor,
 } from '../../../contract/memory-limit.ts';
+import { type TlsMode, tlsClientModes, tlsModes } from '../../../contract/tls.ts';
 import { castOption, OptionError, type OptionType } from './cast-option.ts';
 import { normalizeOptionName, type OptionValue } from './parse-options.ts';
 
@@ -74,6 +75,34 @@ export const optionDefinitions = {
     type: 'string',
     default: '',
     description: 'File of PEM public keys whose tokens the admin API accepts.',
+  },
+  tls_dir: {
+    type: 'string',
+    default: '',
+    description:
+      'Directory with `ca.crt`, `tls.crt` and `tls.key`, which turns [TLS](../guides/tls.md) on. Changed files are used without a restart.',
+  },
+  tls_mode: {
+    type: 'string',
+    default: 'require',
+    description: 'With `tls_dir`, how peers use TLS: `off`, `accept`, `prefer` or `require`.',
+  },
+  tls_clients: {
+    type: 'string',
+    default: 'optional',
+    description: 'With `tls_dir`, whether TLS is `optional` or `required` for clients.',
+  },
+  tls_peer_name: {
+    type: 'string',
+    default: '',
+    description:
+      "DNS name that the certificate of every peer must have. Without it, a server's certificate must name its host, and any client certificate of the CA is a peer's.",
+  },
+  tls_port: {
+    type: 'number',
+    default: 0,
+    description:
+      'With `tls_dir`, a second binary protocol port on which Tarantool connectors begin with TLS. 0 opens none.',
   },
   cluster_uuid: {
     type: 'string',
@@ -209,6 +238,8 @@ export interface InstanceOptions {
   readonly otherCookies: readonly string[];
   readonly clusterCookieFile: string;
   readonly operatorKeysFile: string;
+  /** Undefined without `tls_dir`. */
+  readonly tls: TlsOptions | undefined;
   readonly clusterUuid: string;
   readonly clusterName: string;
   readonly replicaSetUuid: string;
@@ -230,6 +261,15 @@ export interface InstanceOptions {
     readonly logBytes: number;
   };
   readonly logLevel: 'debug' | 'info' | 'warn' | 'error' | 'silent';
+}
+
+interface TlsOptions {
+  readonly dir: string;
+  readonly mode: TlsMode;
+  readonly clients: (typeof tlsClientModes)[number];
+  readonly peerName: string;
+  /** 0 for none. */
+  readonly port: number;
 }
 
 const COOKIE_BYTES_MAX = 256;
@@ -291,6 +331,7 @@ export function buildInstanceOptions(
     otherCookies: [],
     clusterCookieFile: read.text('cluster_cookie_file'),
     operatorKeysFile: read.text('operator_keys_file'),
+    tls: readTls(read),
     clusterUuid: readUuid('cluster_uuid', read.text('cluster_uuid')),
     clusterName: read.text('cluster_name'),
     replicaSetUuid: readUuid('replica_set_uuid', read.text('replica_set_uuid')),
@@ -371,6 +412,21 @@ function checkUri(uri: string): string {
   if (port < 1 || port > 65_535) fault('must have a port from 1 to 65535');
   if (uri.startsWith('0.0.0.0:')) fault('must name a host that peers can reach, not 0.0.0.0');
   return uri;
+}
+
+function readTls(read: Reader): TlsOptions | undefined {
+  const dir = read.text('tls_dir');
+  const clients = readOneOf('tls_clients', read.text('tls_clients'), tlsClientModes);
+  const mode = readOneOf('tls_mode', read.text('tls_mode'), tlsModes);
+  if (clients === 'required' && (dir === '' || mode !== 'require')) {
+    throw new OptionError(
+      'tls_clients',
+      'option "tls_clients" can be required only with "tls_dir" and the "tls_mode" require',
+    );
+  }
+  if (dir === '') return undefined;
+  const port = read.number('tls_port') === 0 ? 0 : readPort('tls_port', read.number('tls_port'));
+  return { dir, mode, clients, peerName: read.text('tls_peer_name'), port };
 }
 
 function readPort(name: OptionName, port: number): number {

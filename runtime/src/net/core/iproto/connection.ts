@@ -4,6 +4,8 @@
 export interface ByteConnection {
   /** For logs. */
   readonly peer: string;
+  /** False when it lacks the certificate that internal calls need. */
+  readonly mayBePeer?: boolean;
   /** Given to `send` and not taken by the peer's host yet. */
   readonly unsentBytes: number;
   /** The bytes may be changed as soon as this returns. */

@@ -197,7 +197,9 @@ export class HttpAuth {
         path: '/',
         httpOnly: true,
         sameSite: 'lax',
-        secure: /^https/i.test(String(request.headers['x-forwarded-proto'])),
+        secure:
+          request.protocol === 'https' ||
+          /^https/i.test(String(request.headers['x-forwarded-proto'])),
         maxAge: account === undefined ? 0 : sessionSeconds(),
       },
     );

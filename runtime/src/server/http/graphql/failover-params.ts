@@ -65,7 +65,15 @@ function providerOf(
   const kept = present?.kind === 'stateboard' ? present : undefined;
   if (kept === undefined && input.tarantool_params === undefined)
     throw invalid('tarantool_params', 'is required by the state provider "tarantool"');
-  return { kind: 'stateboard', prefix, ...kept, ...input.tarantool_params };
+  const { tls, ...board } = { prefix, ...kept, ...input.tarantool_params };
+  return { kind: 'stateboard', ...board, ...addressOf(board.uri, tls) };
+}
+
+/** A scheme in the URI says whether the stateboard is reached over TLS. */
+function addressOf(uri: string | undefined, hadTls: boolean | undefined): Record<string, Json> {
+  const [, scheme, address] = /^(https?):\/\/([^/]+)\/?$/.exec(uri ?? '') ?? [];
+  const isTls = scheme === undefined ? hadTls === true : scheme === 'https';
+  return { ...(address !== undefined && { uri: address }), ...(isTls && { tls: true }) };
 }
 
 function etcdOf(

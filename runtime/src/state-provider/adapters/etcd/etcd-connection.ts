@@ -7,10 +7,12 @@
  * While etcd elects a leader, members that live are silent too, and the next endpoint may be the dead one. So after a
  * silence calls go to the first of the others that tells its status, for which a member needs no leader (a user's token does).
  */
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3, type IOptions } from 'etcd3';
 import { endingWith } from '../../../foundation/ending-with.ts';
 import type { EtcdAnswer } from '../../core/etcd-members.ts';
+import { readProviderTls } from '../provider-tls.ts';
 import { bypassProxy } from './bypass-proxy.ts';
 import { explainEtcdError, isPermissionDenied, isSilence } from './etcd-errors.ts';
 
@@ -18,6 +20,8 @@ export interface EtcdEndpoints {
   readonly endpoints: readonly string[];
   readonly username?: string | undefined;
   readonly password?: string | undefined;
+  /** Only the one given to the constructor counts. */
+  readonly tlsDir?: string | undefined;
 }
 
 /** With one endpoint a single failure may be the network's; with several, the next one is tried at once. */
@@ -117,7 +121,7 @@ export class EtcdConnection {
     const { username, password } = this.#options;
     const at = options.endpoints.indexOf(this.#current?.endpoint ?? '');
     const isKept = at >= 0 && username === options.username && password === options.password;
-    this.#options = options;
+    this.#options = { ...options, tlsDir: this.#options.tlsDir };
     if (!isKept) this.#retire();
     this.#next = isKept ? at + 1 : Math.max(at, 0);
   }
@@ -193,6 +197,7 @@ export class EtcdConnection {
     bypassProxy(endpoint);
     return new Etcd3({
       hosts: [endpoint],
+      ...credentialsFor(endpoint, this.#options.tlsDir),
       ...(username === undefined ? {} : { auth: { username, password, callOptions } }),
       faultHandling: { host: () => sendOnce, global: sendOnce },
       // No keepalive: etcd ends a connection that pings more than once in 5 s. A call has its deadline instead, and a
@@ -204,6 +209,18 @@ export class EtcdConnection {
       },
     });
   }
+}
+
+function credentialsFor(
+  endpoint: string,
+  tlsDir: string | undefined,
+): Pick<IOptions, 'credentials'> {
+  const { ca, cert, key } = readProviderTls(tlsDir, endpoint);
+  const own =
+    cert !== undefined && key !== undefined ? { certChain: cert, privateKey: key } : undefined;
+  if (ca === undefined && own === undefined) return {};
+  // Without a root certificate gRPC trusts the system's, which the package's type does not tell.
+  return { credentials: { rootCertificate: ca as Buffer, ...own } };
 }
 
 type Status = Awaited<ReturnType<Etcd3['maintenance']['status']>>;

@@ -2,9 +2,10 @@
  * The state provider on a stateboard. A transaction is sent once: only a connection that was refused proves that
  * nothing happened. A watch that is silent for three heartbeats is lost.
  */
+
 import { randomUUID } from 'node:crypto';
 import type { z } from 'zod';
-import { Agent, type Dispatcher, request } from '../../../foundation/http-client.ts';
+import { Agent, connectWith, type Dispatcher, request } from '../../../foundation/http-client.ts';
 import {
   readAnswerSchema,
   transactAnswerSchema,
@@ -24,6 +25,7 @@ import {
   type ProviderOutcome,
 } from '../../state-provider.ts';
 import { EpochGuard } from '../epoch-guard.ts';
+import { readProviderTls } from '../provider-tls.ts';
 
 export interface StateboardStateProviderOptions {
   /** `host:port`. */
@@ -31,6 +33,8 @@ export interface StateboardStateProviderOptions {
   /** Every key begins with it. */
   readonly prefix: string;
   readonly password: string;
+  readonly tls?: boolean | undefined;
+  readonly tlsDir?: string | undefined;
 }
 
 const WRONG_PASSWORD =
@@ -43,7 +47,8 @@ export class StateboardStateProvider extends EpochGuard {
 }
 
 class StateboardClient implements ProviderStore {
-  readonly #agent = new Agent({ connect: { timeout: 5000 }, pipelining: 1, bodyTimeout: 0 });
+  readonly #agent: Agent;
+  readonly #origin: string;
   readonly #closing = new AbortController();
   readonly #uri: string;
   readonly #prefix: string;
@@ -51,6 +56,12 @@ class StateboardClient implements ProviderStore {
 
   constructor(options: StateboardStateProviderOptions) {
     this.#uri = options.uri;
+    this.#origin = `${options.tls === true ? 'https' : 'http'}://${options.uri}`;
+    const connect = connectWith(() => ({
+      timeout: 5000,
+      ...readProviderTls(options.tlsDir, this.#origin),
+    }));
+    this.#agent = new Agent({ connect, pipelining: 1, bodyTimeout: 0 });
     this.#prefix = options.prefix;
     const credentials = Buffer.from(`client:${options.password}`).toString('base64');
     this.#authorization = `Basic ${credentials}`;
@@ -163,7 +174,7 @@ class StateboardClient implements ProviderStore {
   }
 
   #send(call: string, body: unknown, signal: AbortSignal): Promise<Dispatcher.ResponseData> {
-    return request(`http://${this.#uri}/v1/${call}`, {
+    return request(`${this.#origin}/v1/${call}`, {
       method: 'POST',
       headers: { authorization: this.#authorization, 'content-type': 'application/json' },
       body: JSON.stringify(body),

@@ -1,0 +1,62 @@
+/** Connection pools by server name. A pool is replaced when its certificates change, and dropped when it is idle. */
+import type { ConnectionOptions } from 'node:tls';
+import { Agent } from '@tonearm/runtime/http-client';
+import type { TlsAccess } from '../ports/certificates.ts';
+
+interface Pool {
+  readonly agent: Agent;
+  readonly trust: string;
+  usedMs: number;
+}
+
+const IDLE_MS = 300_000;
+
+export class TlsAgents {
+  readonly #timeoutMs: number;
+  readonly #keepAliveMs: number;
+  readonly #pools = new Map<string, Pool>();
+
+  constructor(connectTimeoutMs: number, keepAliveMs: number) {
+    this.#timeoutMs = connectTimeoutMs;
+    this.#keepAliveMs = keepAliveMs;
+  }
+
+  /** Without `access`, for plain HTTP. */
+  agentFor(access: TlsAccess | undefined): Agent {
+    const { servername = '', ca = '', cert = '' } = access ?? {};
+    const known = this.#pools.get(servername);
+    const pool = known?.trust === ca + cert ? known : this.#open(access, ca + cert);
+    pool.usedMs = performance.now();
+    this.#pools.set(servername, pool);
+    return pool.agent;
+  }
+
+  async close(): Promise<void> {
+    await Promise.all([...this.#pools.values()].map(({ agent }) => agent.destroy()));
+  }
+
+  #open(access: TlsAccess | undefined, trust: string): Pool {
+    for (const [name, { agent, usedMs }] of this.#pools) {
+      if (name !== (access?.servername ?? '') && performance.now() - usedMs < IDLE_MS) continue;
+      this.#pools.delete(name);
+      // Requests under way end on their connections.
+      agent.close().catch(() => undefined);
+    }
+    const connect = { timeout: this.#timeoutMs, ...(access && connectOptions(access)) };
+    return { agent: new Agent({ connect, keepAliveTimeout: this.#keepAliveMs }), trust, usedMs: 0 };
+  }
+}
+
+/** Pods are dialed by address, and verified by the name of their cluster. */
+function connectOptions({
+  servername,
+  ca,
+  cert,
+  key,
+}: TlsAccess): Pick<ConnectionOptions, 'secureContext' | 'checkServerIdentity'> {
+  const tls = process.getBuiltinModule('node:tls');
+  return {
+    secureContext: tls.createSecureContext({ ca, cert, key }),
+    checkServerIdentity: (_host, peer) => tls.checkServerIdentity(servername, peer),
+  };
+}

@@ -1,0 +1,32 @@
+/** Writes the objects that hold a cluster's certificates. */
+import { FIELD_MANAGERS } from '../../api/names.ts';
+import { RESOURCES } from '../../api/resources.ts';
+import type { Cluster } from '../../api/v1alpha1/cluster.ts';
+import { withMemory } from '../../core/diff/needs-apply.ts';
+import { ownerlessLabels } from '../../core/resources/labels.ts';
+import { namespaceOf } from '../../core/resources/names.ts';
+import type { TlsAction } from '../../core/verdict.ts';
+import type { Kube } from '../../ports/kube.ts';
+import { encodeBase64 } from '../secret-data.ts';
+
+const OPTIONS = { fieldManager: FIELD_MANAGERS.spec, force: true };
+
+/** Secrets have no owner: the volumes that outlive a Cluster remember whether it used TLS. */
+export async function applyTls(kube: Kube, cluster: Cluster, action: TlsAction): Promise<void> {
+  if (action.kind === 'request-certificate') {
+    await kube.apply(RESOURCES.certificates, withMemory(action.intent), OPTIONS);
+    return;
+  }
+  const labels = ownerlessLabels(cluster.metadata.name, 'cluster');
+  const data = Object.entries(action.files).map(
+    ([key, text]) => [key, encodeBase64(text)] as const,
+  );
+  const secret = {
+    apiVersion: 'v1',
+    kind: 'Secret',
+    metadata: { name: action.name, namespace: namespaceOf(cluster), labels },
+    type: 'Opaque',
+    data: Object.fromEntries(data),
+  };
+  await kube.apply(RESOURCES.secrets, secret, OPTIONS);
+}

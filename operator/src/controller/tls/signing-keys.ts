@@ -1,0 +1,45 @@
+/** Follows the Secret with the operator's key pair: editing or deleting it rotates the key. */
+import type { Clock, Logger } from '@tonearm/runtime/foundation';
+import type { OperatorKeys } from '../../ports/operator-keys.ts';
+
+export interface SigningKeysOptions {
+  readonly load: () => Promise<OperatorKeys>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** Gets the new pair before `current` does. */
+  readonly onChange: (keys: OperatorKeys) => void;
+}
+
+const POLL_MS = 5000;
+
+export class SigningKeys {
+  #current: OperatorKeys;
+
+  constructor(first: OperatorKeys) {
+    this.#current = first;
+  }
+
+  get current(): OperatorKeys {
+    return this.#current;
+  }
+
+  /** Ends when the signal aborts. */
+  async follow(
+    { load, clock, logger, onChange }: SigningKeysOptions,
+    signal: AbortSignal,
+  ): Promise<void> {
+    while (!signal.aborted) {
+      try {
+        await clock.sleep(POLL_MS, signal);
+        const keys = await load();
+        if (keys.publicKey === this.#current.publicKey) continue;
+        onChange(keys);
+        this.#current = keys;
+        logger.info({}, 'the signing key has changed');
+      } catch (error) {
+        if (error === signal.reason || (error as Error).name === 'AbortError') return;
+        logger.warn({ error: (error as Error).message }, 'the previous signing key stays in use');
+      }
+    }
+  }
+}

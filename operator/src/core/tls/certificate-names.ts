@@ -1,0 +1,42 @@
+/** The DNS names in a cluster's certificates. */
+import type { Cluster } from '../../api/v1alpha1/cluster.ts';
+import {
+  adminServiceName,
+  ETCD_MEMBERS_MAX,
+  etcdName,
+  namespaceOf,
+  podName,
+  templateServiceName,
+} from '../resources/names.ts';
+
+/** Instances know each other by it, so a certificate that the same CA has issued to another cluster is useless here. */
+export function peerName(cluster: Cluster): string {
+  return `${cluster.metadata.name}.${namespaceOf(cluster)}.svc`;
+}
+
+export function instanceNames(cluster: Cluster): readonly string[] {
+  const { name } = cluster.metadata;
+  const namespace = namespaceOf(cluster);
+  const services = [
+    name,
+    `*.${name}`,
+    adminServiceName(name),
+    ...cluster.spec.replicaSets.map((template) => templateServiceName(name, template.name)),
+  ];
+  const domains = ['', `.${namespace}`, `.${namespace}.svc`, `.${namespace}.svc.cluster.local`];
+  const own = services.flatMap((service) => domains.map((domain) => `${service}${domain}`));
+  return [...new Set([peerName(cluster), ...own, ...(cluster.spec.tls?.dnsNames ?? [])])];
+}
+
+export function etcdServerName(cluster: Cluster): string {
+  return `${etcdName(cluster.metadata.name)}.${namespaceOf(cluster)}.svc`;
+}
+
+export function etcdNames(cluster: Cluster): readonly string[] {
+  const domain = etcdServerName(cluster);
+  const members = Array.from(
+    { length: ETCD_MEMBERS_MAX },
+    (_, ordinal) => `${podName(etcdName(cluster.metadata.name), ordinal)}.${domain}`,
+  );
+  return [...members, domain];
+}

@@ -1,0 +1,176 @@
+/** The rules that keep a cluster's CA and the Secret with its certificates, and move it from one TLS mode to the next. */
+import { isSameStore } from '@tonearm/runtime/config';
+import { TLS_FILES } from '@tonearm/runtime/contract';
+import { needsApply } from '../diff/needs-apply.ts';
+import { clusterUuidOf } from '../identity.ts';
+import { clusterLabels } from '../resources/labels.ts';
+import { caSecretName, certificateName, namespaceOf, tlsSecretName } from '../resources/names.ts';
+import { ownerReference } from '../resources/owner.ts';
+import { planRollout } from '../rollout/plan-rollout.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
+import { wantedProvider } from '../state-provider.ts';
+import { readTopology } from '../topology.ts';
+import { act, type Intent, type Verdict, wait } from '../verdict.ts';
+import { instanceNames } from './certificate-names.ts';
+import type { KeyPair, TlsFacts, TlsFiles } from './facts.ts';
+import { revisionOfFiles, writeTlsFiles } from './files.ts';
+import { findLaggard, outdatedInstance } from './laggards.ts';
+import { nextFiles } from './next-files.ts';
+import {
+  instanceWithoutTls,
+  isStarting,
+  isUntouched,
+  providerSecretName,
+  tlsModeOf,
+  wantsTls,
+} from './state.ts';
+
+export const CA_KEY_FILE = 'ca.key';
+
+export function keepTls(snapshot: ClusterSnapshot): readonly Verdict[] {
+  const { tls } = snapshot;
+  if (tls === undefined || !needsFiles(snapshot)) return [];
+  const { newCa, problem } = tls.offer;
+  const verdicts = [
+    ...keepCertificate(snapshot, tls),
+    ...(newCa === undefined ? keepFiles(snapshot, tls) : [storeCa(snapshot, newCa)]),
+  ];
+  if (problem?.kind === 'wait') verdicts.push(wait(problem.reason, problem.message));
+  else if (problem !== undefined) verdicts.push({ ...problem, kind: 'refuse' });
+  const [first] = verdicts;
+  // Pods are built from the stored files, and must not begin without them.
+  const isEssential =
+    isUntouched(snapshot) || (tls.stored === undefined && tlsModeOf(snapshot) !== 'off');
+  if (first === undefined || !isEssential) return verdicts;
+  return [...verdicts, halt(first)];
+}
+
+/** The first config has the etcd endpoints of one mode, and an instance that knows no TLS could not leave them. */
+export function awaitTls(snapshot: ClusterSnapshot): readonly Verdict[] {
+  const isLeaving = tlsModeOf(snapshot) !== 'off' && !wantsTls(snapshot);
+  const isStuck = tlsModeOf(snapshot) === 'require' && instanceWithoutTls(snapshot) !== undefined;
+  if (snapshot.config !== undefined || !isStarting(snapshot.cluster)) return [];
+  if (!isLeaving && !isStuck) return [];
+  return [
+    halt({
+      reason: 'UpdatingTls',
+      message: 'The bootstrap waits for a TLS mode that every instance supports.',
+    }),
+  ];
+}
+
+function halt({ reason, message }: Pick<Verdict, 'reason' | 'message'>): Verdict {
+  return { kind: 'stop', refused: false, reason, message };
+}
+
+function needsFiles(snapshot: ClusterSnapshot): boolean {
+  return (
+    snapshot.tls?.stored !== undefined ||
+    tlsModeOf(snapshot) !== 'off' ||
+    wantsTls(snapshot) ||
+    providerSecretName(snapshot.cluster) !== undefined
+  );
+}
+
+function storeCa({ cluster }: ClusterSnapshot, { cert, key }: KeyPair): Verdict {
+  const name = caSecretName(cluster.metadata.name);
+  const files = { [TLS_FILES.instance.ca]: cert, [CA_KEY_FILE]: key };
+  return act(
+    [{ kind: 'write-secret', name, files }],
+    'CreatingCa',
+    `Secret ${name} gets a new CA.`,
+  );
+}
+
+function keepFiles(snapshot: ClusterSnapshot, tls: TlsFacts): readonly Verdict[] {
+  const { cluster } = snapshot;
+  const wanted = wantedFiles(snapshot, tls);
+  if (wanted === undefined) return [];
+  const present = tls.stored ?? { ...wanted, mode: tlsModeOf(snapshot) };
+  const laggard = findLaggard(snapshot) ?? awaitedRollout(snapshot, wanted);
+  const isInUse = laggard === undefined && (tls.stored !== undefined || present.mode === 'off');
+  const next = isUntouched(snapshot) ? wanted : nextFiles(present, wanted, isInUse);
+  const isStored = (files: TlsFiles): boolean =>
+    tls.stored !== undefined &&
+    revisionOfFiles(cluster, files) === revisionOfFiles(cluster, tls.stored);
+  if (isStored(next)) return awaitLaggard(snapshot, isStored(wanted) ? undefined : laggard);
+  const name = tlsSecretName(cluster.metadata.name);
+  const action = { kind: 'write-secret', name, files: writeTlsFiles(cluster, next) } as const;
+  return [act([action], 'UpdatingTls', `Secret ${name} is updated; the TLS mode is ${next.mode}.`)];
+}
+
+function awaitLaggard(snapshot: ClusterSnapshot, blocker: string | undefined): readonly Verdict[] {
+  const old = instanceWithoutTls(snapshot);
+  if (old !== undefined && wantsTls(snapshot)) {
+    const message = `Instance ${old} runs runtime 0.1.0, which has no TLS: update spec.image, or set spec.tls.enabled to false.`;
+    return [{ kind: 'refuse', reason: 'TlsUnsupported', message }];
+  }
+  const laggard = blocker ?? outdatedInstance(snapshot);
+  if (laggard === undefined) return [];
+  const message = `The TLS mode is ${tlsModeOf(snapshot)}; the change of mode or certificates waits for ${laggard}.`;
+  return [wait('UpdatingTls', message)];
+}
+
+/** Until it has ended, a rollback could bring back pods without certificates. */
+function awaitedRollout(snapshot: ClusterSnapshot, wanted: TlsFiles): string | undefined {
+  const isBeginning = tlsModeOf(snapshot) === 'accept' && wanted.isEnabled;
+  const isRolling = isBeginning && planRollout(snapshot).status !== undefined;
+  return isRolling ? 'the rolling update' : undefined;
+}
+
+/** What cannot be had now stays as it is. Undefined when there is nothing to begin with. */
+function wantedFiles(snapshot: ClusterSnapshot, { stored, offer }: TlsFacts): TlsFiles | undefined {
+  const isEnabled = wantsTls(snapshot);
+  const { instance = stored?.instance, etcd = stored?.etcd, provider = stored?.provider } = offer;
+  const needsCertificates = isEnabled || tlsModeOf(snapshot) !== 'off';
+  if (needsCertificates && [instance, etcd].includes(undefined)) return undefined;
+  return {
+    clusterUuid: clusterUuidOf(snapshot),
+    isEnabled,
+    mode: isEnabled ? 'require' : 'off',
+    requiresClientTls: requiresClientTls(snapshot),
+    instance,
+    etcd,
+    provider: needsProviderFiles(snapshot) ? provider : undefined,
+  };
+}
+
+function requiresClientTls({ cluster }: ClusterSnapshot): boolean {
+  return cluster.spec.tls?.clients === 'Required';
+}
+
+/** They stay while the instances still use a provider that the spec has left. */
+function needsProviderFiles(snapshot: ClusterSnapshot): boolean {
+  if (providerSecretName(snapshot.cluster) !== undefined) return true;
+  const wanted = wantedProvider(snapshot);
+  const present = readTopology(snapshot.config).failover.state_provider;
+  return !isSameStore(present, wanted.kind === 'usable' ? wanted.config : undefined);
+}
+
+function keepCertificate({ cluster }: ClusterSnapshot, { offer }: TlsFacts): readonly Verdict[] {
+  const issuerRef = cluster.spec.tls?.enabled === true ? cluster.spec.tls.issuerRef : undefined;
+  if (issuerRef === undefined) return [];
+  const name = certificateName(cluster.metadata.name);
+  const labels = clusterLabels(cluster.metadata.name, 'cluster');
+  const intent: Intent = {
+    apiVersion: 'cert-manager.io/v1',
+    kind: 'Certificate',
+    metadata: {
+      name,
+      namespace: namespaceOf(cluster),
+      labels,
+      ownerReferences: [ownerReference(cluster)],
+    },
+    spec: {
+      secretName: name,
+      issuerRef,
+      commonName: cluster.metadata.name,
+      dnsNames: instanceNames(cluster),
+      usages: ['digital signature', 'server auth', 'client auth'],
+      privateKey: { algorithm: 'ECDSA', rotationPolicy: 'Always' },
+    },
+  };
+  if (!needsApply(intent, offer.certificate)) return [];
+  const message = `Certificate ${name} is requested from cert-manager.`;
+  return [act([{ kind: 'request-certificate', intent }], 'RequestingCertificate', message)];
+}

@@ -1,0 +1,49 @@
+/** Which TLS mode a cluster is in, and which it should be in. */
+import type { TlsMode } from '@tonearm/runtime/contract';
+import type { Cluster } from '../../api/v1alpha1/cluster.ts';
+import { TLS_VOLUME } from '../resources/names.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
+
+export function tlsModeOf({ tls, cluster }: Pick<ClusterSnapshot, 'tls' | 'cluster'>): TlsMode {
+  // The status remembers the mode for the case that the Secret is deleted.
+  return tls?.stored?.mode ?? cluster.status?.tls?.mode ?? 'off';
+}
+
+/** Whether instances mount the Secret. */
+export function mountsTls(snapshot: ClusterSnapshot): boolean {
+  return tlsModeOf(snapshot) !== 'off' || snapshot.tls?.stored?.provider !== undefined;
+}
+
+export function wantsTls(snapshot: ClusterSnapshot): boolean {
+  const { cluster, tls, operator } = snapshot;
+  if (cluster.spec.tls !== undefined) return cluster.spec.tls.enabled;
+  if (isUntouched(snapshot)) return operator.defaultTls === true;
+  const isRecorded = tls?.stored?.isEnabled ?? tlsModeOf(snapshot) !== 'off';
+  // An image with runtime 0.1.0 knows no TLS, and must still make a working cluster.
+  return isRecorded && !(isStarting(cluster) && instanceWithoutTls(snapshot) !== undefined);
+}
+
+/** Nothing runs and nothing is stored, so the cluster can begin in any mode. */
+export function isUntouched({ cluster, statefulSets, pods, claims }: ClusterSnapshot): boolean {
+  return isStarting(cluster) && statefulSets.length + pods.length + claims.length === 0;
+}
+
+export function isStarting({ status }: Cluster): boolean {
+  const conditions = status?.conditions ?? [];
+  return !conditions.some((one) => one.type === 'Bootstrapped' && one.status === 'True');
+}
+
+/** The name of a pod that has the certificates and whose runtime ignores them. */
+export function instanceWithoutTls({ instances, pods }: ClusterSnapshot): string | undefined {
+  return instances.find(({ podName, answer }) => {
+    if (answer.kind !== 'status' || answer.status.tls !== undefined) return false;
+    const pod = pods.find(({ metadata }) => metadata.name === podName);
+    return pod?.spec.volumes?.some(({ name }) => name === TLS_VOLUME) === true;
+  })?.podName;
+}
+
+/** The Secret with the certificates for a state provider that the operator does not run. */
+export function providerSecretName({ spec }: Cluster): string | undefined {
+  const named = spec.failover.stateProvider;
+  return (named?.etcd ?? named?.stateboard)?.tlsSecretName;
+}

@@ -1,0 +1,208 @@
+/**
+ * The certificates and the TLS mode of an instance. The folder is read every second, so both change without a restart;
+ * files that are unusable, as in the middle of a renewal, leave the previous ones in use.
+ */
+import { X509Certificate } from 'node:crypto';
+import { readFileSync, statSync } from 'node:fs';
+import type { Socket } from 'node:net';
+import path from 'node:path';
+import type { ConnectionOptions, SecureContext, Server, TLSSocket } from 'node:tls';
+import type { InstanceStatus, Issue } from '../../contract/instance-status.ts';
+import { dialsTls, type TlsMode, type TlsPolicy, tlsPolicySchema } from '../../contract/tls.ts';
+import { TLS_FILES, TLS_POLICY_FILE, type TlsBundle } from '../../contract/tls-files.ts';
+import { decodeText } from '../../contract/yaml.ts';
+import type { Clock } from '../../foundation/clock.ts';
+import type { Logger } from '../../foundation/logger.ts';
+import { nodeTls } from './node-tls.ts';
+
+export interface TlsSettings {
+  readonly dir: string;
+  readonly mode: TlsMode;
+  readonly clients: NonNullable<TlsPolicy['tls_clients']>;
+  /** Empty: a server's certificate must name its host, and any client that the CA has signed is a peer. */
+  readonly peerName: string;
+}
+
+interface Loaded extends Omit<TlsSettings, 'dir'> {
+  readonly revision: string;
+  /** Undefined in mode `off`. */
+  readonly identity: Identity | undefined;
+}
+
+interface Identity {
+  readonly bundle: TlsBundle;
+  readonly context: SecureContext;
+  readonly certificate: X509Certificate;
+  readonly dialOptions: ConnectionOptions;
+}
+
+type Texts = Readonly<Record<keyof TlsBundle | 'policy', string | undefined>>;
+
+const POLL_MS = 1000;
+const HANDSHAKE_MS = 10_000;
+/** Issuers renew with a third of the lifetime left. */
+const EXPIRY_WARNING_SHARE = 0.1;
+
+export class InstanceTls {
+  readonly #settings: TlsSettings;
+  readonly #clock: Clock;
+  readonly #servers = new Set<Server>();
+  #texts: string;
+  #loaded: Loaded;
+  #fault: string | undefined;
+
+  /** Throws an error that names the file. */
+  constructor(settings: TlsSettings, clock: Clock) {
+    this.#settings = settings;
+    this.#clock = clock;
+    const texts = readTexts(settings.dir);
+    this.#texts = JSON.stringify(texts);
+    this.#loaded = load(settings, texts);
+  }
+
+  /** For connections to peers; undefined while those are plaintext. The same object until the files change. */
+  get dialOptions(): ConnectionOptions | undefined {
+    return dialsTls(this.#loaded.mode) ? this.#loaded.identity?.dialOptions : undefined;
+  }
+
+  /** Before the mode `require`, peers may still call in plaintext. */
+  get allowsPlaintext(): boolean {
+    return this.#loaded.clients === 'optional' || this.#loaded.mode !== 'require';
+  }
+
+  /** Whether internal calls may come over this connection. They need the cookie too. */
+  mayBePeer(socket: Socket): boolean {
+    const { mode, peerName } = this.#loaded;
+    if (mode !== 'require') return true;
+    if ((socket as Partial<TLSSocket>).authorized !== true) return false;
+    const certificate = (socket as TLSSocket).getPeerX509Certificate();
+    if (certificate === undefined || peerName === '') return certificate !== undefined;
+    return certificate.checkHost(peerName, { wildcards: false, subject: 'never' }) !== undefined;
+  }
+
+  /** Returns a function that does the server's side of a handshake on an accepted socket. */
+  acceptor(onSecure: (socket: TLSSocket) => void): (socket: Socket) => void {
+    // Clients need no certificate: `mayBePeer` tells them from peers.
+    const options = { requestCert: true, rejectUnauthorized: false };
+    const server = nodeTls().createServer(
+      { ...this.#loaded.identity?.bundle, ...options, handshakeTimeout: HANDSHAKE_MS },
+      onSecure,
+    );
+    server.on('tlsClientError', (_error, socket) => socket.destroy());
+    this.#servers.add(server);
+    return (socket) => {
+      if (this.#loaded.identity === undefined) socket.destroy();
+      else server.emit('connection', socket);
+    };
+  }
+
+  describe(): NonNullable<InstanceStatus['tls']> {
+    const { mode, revision, identity } = this.#loaded;
+    const notAfter = identity?.certificate.validToDate.toISOString() ?? null;
+    return { mode, revision, notAfter };
+  }
+
+  issues(): readonly Issue[] {
+    const issue = (level: Issue['level'], message: string): Issue[] => [
+      { level, topic: 'security', message },
+    ];
+    const fault =
+      this.#fault === undefined
+        ? []
+        : issue('warning', `The previous TLS files stay in use: ${this.#fault}`);
+    if (this.#loaded.identity === undefined) return fault;
+    const { validFromDate: from, validToDate: to } = this.#loaded.identity.certificate;
+    const leftMs = to.getTime() - this.#clock.wallMs();
+    if (leftMs > EXPIRY_WARNING_SHARE * (to.getTime() - from.getTime())) return fault;
+    const message = `The TLS certificate is valid until ${to.toISOString()}: renew it.`;
+    return [...fault, ...issue(leftMs > 0 ? 'warning' : 'critical', message)];
+  }
+
+  async follow(logger: Logger, onChange: () => void, signal: AbortSignal): Promise<void> {
+    for (;;) {
+      await this.#clock.sleep(POLL_MS, signal);
+      if (!this.reload()) continue;
+      logger.info(this.describe(), 'the TLS files are reloaded');
+      onChange();
+    }
+  }
+
+  /** True when other files are in use now. */
+  reload(): boolean {
+    try {
+      const texts = readTexts(this.#settings.dir);
+      const joined = JSON.stringify(texts);
+      this.#fault = undefined;
+      if (joined === this.#texts) return false;
+      // The files are replaced one after the other.
+      if (JSON.stringify(readTexts(this.#settings.dir)) !== joined) return false;
+      this.#loaded = load(this.#settings, texts);
+      this.#texts = joined;
+    } catch (error) {
+      this.#fault = (error as Error).message;
+      return false;
+    }
+    const bundle = this.#loaded.identity?.bundle;
+    if (bundle !== undefined) for (const server of this.#servers) server.setSecureContext(bundle);
+    return true;
+  }
+}
+
+function readTexts(dir: string): Texts {
+  const read = (name: string): string | undefined => {
+    const file = path.join(dir, name);
+    if (statSync(file, { throwIfNoEntry: false }) === undefined) return undefined;
+    return naming(file, () => decodeText(readFileSync(file)));
+  };
+  const { ca, cert, key } = TLS_FILES.instance;
+  return { policy: read(TLS_POLICY_FILE), ca: read(ca), cert: read(cert), key: read(key) };
+}
+
+function load(settings: TlsSettings, texts: Texts): Loaded {
+  const policy = naming(path.join(settings.dir, TLS_POLICY_FILE), () => readPolicy(texts.policy));
+  const { tls_mode: mode = settings.mode, tls_peer_name: peerName = settings.peerName } = policy;
+  return {
+    mode,
+    peerName,
+    clients: policy.tls_clients ?? settings.clients,
+    revision: policy.revision ?? '',
+    identity: mode === 'off' ? undefined : loadIdentity(settings.dir, texts, peerName),
+  };
+}
+
+function readPolicy(text = '{}'): TlsPolicy {
+  const { data, error } = tlsPolicySchema.safeParse(JSON.parse(text));
+  if (data !== undefined) return data;
+  throw new Error(error.issues.map((one) => `${one.path.join('.')}: ${one.message}`).join('; '));
+}
+
+function loadIdentity(dir: string, texts: Texts, peerName: string): Identity {
+  const { createSecureContext, checkServerIdentity } = nodeTls();
+  const parse = <T>(part: keyof TlsBundle, read: (text: string) => T): T =>
+    naming(path.join(dir, TLS_FILES.instance[part]), () => {
+      const text = texts[part];
+      if (text === undefined) throw new Error('there is no such file');
+      return read(text);
+    });
+  parse('ca', (text) => new X509Certificate(text));
+  const certificate = parse('cert', (text) => {
+    const parsed = new X509Certificate(text);
+    if (peerName === '' || parsed.checkHost(peerName, { wildcards: false })) return parsed;
+    throw new Error(`it is not issued for the peer name ${peerName}`);
+  });
+  const bundle = { ca: texts.ca ?? '', cert: texts.cert ?? '', key: texts.key ?? '' };
+  const context = parse('key', () => createSecureContext(bundle));
+  const dialOptions: ConnectionOptions = {
+    secureContext: context,
+    checkServerIdentity: (host, peer) => checkServerIdentity(peerName || host, peer),
+  };
+  return { bundle, context, certificate, dialOptions };
+}
+
+function naming<T>(file: string, read: () => T): T {
+  try {
+    return read();
+  } catch (cause) {
+    throw new Error(`${file} cannot be used for TLS: ${(cause as Error).message}`, { cause });
+  }
+}

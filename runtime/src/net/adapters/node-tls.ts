@@ -1,0 +1,11 @@
+import type * as Tls from 'node:tls';
+
+/** Loaded at its first use: a process without TLS does not pay for it. */
+export function nodeTls(): typeof Tls {
+  return process.getBuiltinModule('node:tls');
+}
+
+/** Every TLS connection begins with a handshake record. No HTTP request and no IPROTO frame begins like one. */
+export function beginsTls(bytes: Uint8Array, length: number): boolean {
+  return bytes[0] === 0x16 && (length === 1 || bytes[1] === 0x03);
+}

@@ -1,0 +1,65 @@
+/** Serves HTTPS and plain HTTP on one port: the first byte of a connection tells which it is. */
+import type { IncomingMessage, Server, ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
+import { ClusterError, renderError } from '../../foundation/errors.ts';
+import type { InstanceTls } from '../../net/adapters/instance-tls.ts';
+import { beginsTls } from '../../net/adapters/node-tls.ts';
+
+/** As long as Node waits for the headers of a request. */
+const FIRST_BYTE_MS = 60_000;
+/** The kubelet and Prometheus send no credentials and get no rows. */
+const ALWAYS_PLAINTEXT = /^\/(health\/(startup|live|ready)|metrics)(\?|$)/;
+
+export class DualPort {
+  readonly #tls: InstanceTls;
+  /** Accepted, and not yet given to the HTTP server. */
+  readonly #undecided = new Set<Socket>();
+  #isClosed = false;
+
+  /** Steps between the server and those who listen for its connections, the server itself among them. */
+  constructor(server: Server, tls: InstanceTls) {
+    this.#tls = tls;
+    const listeners = server.listeners('connection') as ((socket: Socket) => void)[];
+    server.removeAllListeners('connection');
+    const serve = (socket: Socket): void => {
+      if (this.#isClosed) socket.destroy();
+      else for (const listener of listeners) listener.call(server, socket);
+    };
+    const secure = tls.acceptor(serve);
+    server.on('connection', (socket) => {
+      this.#peek(socket, (isTls) => (isTls ? secure(socket) : serve(socket)));
+    });
+  }
+
+  /** True when it has responded. */
+  rejectsPlaintext({ socket, url = '' }: IncomingMessage, response: ServerResponse): boolean {
+    if (this.#tls.allowsPlaintext || 'encrypted' in socket || ALWAYS_PLAINTEXT.test(url)) {
+      return false;
+    }
+    const error = new ClusterError('FORBIDDEN', {
+      message: 'This cluster requires TLS: use https:// with the same port.',
+    });
+    response.writeHead(error.status, { 'content-type': 'application/json', connection: 'close' });
+    response.end(JSON.stringify(renderError(error)));
+    return true;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const socket of this.#undecided) socket.destroy();
+  }
+
+  #peek(socket: Socket, decided: (isTls: boolean) => void): void {
+    const drop = (): void => void socket.destroy();
+    this.#undecided.add(socket);
+    socket.on('error', drop).once('end', drop).setTimeout(FIRST_BYTE_MS, drop);
+    socket.once('close', () => this.#undecided.delete(socket));
+    socket.once('data', (chunk: Buffer) => {
+      this.#undecided.delete(socket);
+      socket.off('end', drop).setTimeout(0, drop).pause().unshift(chunk);
+      const isTls = beginsTls(chunk, chunk.length);
+      decided(isTls);
+      if (!isTls) socket.resume();
+    });
+  }
+}

@@ -1,0 +1,29 @@
+/** What a client of the state provider trusts and presents. Read for each new connection, so it follows a renewal. */
+import { X509Certificate } from 'node:crypto';
+import { existsSync, readFileSync } from 'node:fs';
+import path from 'node:path';
+import { TLS_FILES, type TlsBundle } from '../../contract/tls-files.ts';
+
+/** Without `ca` the system's CAs are trusted; without `cert` and `key` nothing is presented. */
+export type ProviderTls = Partial<Record<keyof TlsBundle, Buffer>>;
+
+export function readProviderTls(tlsDir: string | undefined, url: string): ProviderTls {
+  if (tlsDir === undefined || tlsDir === '' || !url.startsWith('https:')) return {};
+  const managed = readBundle(tlsDir, TLS_FILES.etcd);
+  const { hostname } = new URL(url);
+  const isManaged =
+    managed.cert !== undefined &&
+    hostname !== 'localhost' &&
+    new X509Certificate(managed.cert).checkHost(hostname) !== undefined;
+  return isManaged ? managed : readBundle(tlsDir, TLS_FILES.provider);
+}
+
+function readBundle(dir: string, names: TlsBundle): ProviderTls {
+  const found: ProviderTls = {};
+  for (const part of ['ca', 'cert', 'key'] as const) {
+    const file = path.join(dir, names[part]);
+    const content = existsSync(file) ? readFileSync(file) : undefined;
+    if (content !== undefined && content.length > 0) found[part] = content;
+  }
+  return found;
+}
