@@ -4,7 +4,7 @@ import { parseArgs } from 'node:util';
 export const suiteNames = [
   ...(['storage', 'growth', 'replication', 'join', 'pauses', 'start', 'failover'] as const),
   ...(['rebalance', 'sharding', 'shards', 'admin'] as const),
-  ...(['footprint', 'release', 'fleet'] as const),
+  ...(['footprint', 'release', 'fleet', 'tls'] as const),
 ] as const;
 export type SuiteName = (typeof suiteNames)[number];
 
@@ -49,6 +49,7 @@ Suites
   failover      gaps, failed and lost writes after faults; what an idle cluster costs
   rebalance     how long a second replica set takes until it has its share of 1500 buckets, under load
   sharding      rows through a router, by crud.* and over HTTP, beside Tarantool without one
+  tls           crud.* with TLS between the instances, beside plaintext
   shards        memory and latency of a router in front of 1 to 40 replica sets
   admin         the cost of metrics; a topology query and a config commit on 20 instances; writes beside a large batch
   start         how long \`npm start\` takes until the first write
@@ -56,7 +57,7 @@ Suites
 Options
   --rounds=N       measure everything N times and show medians (5; start, rebalance: 3)
   --seconds=N      of each measurement, after a warm-up (1)
-  --rows=N         in the space before it is measured (1000000; replication, sharding, release: 100000; rebalance: 200000)
+  --rows=N         in the space before it is measured (1000000; replication, sharding, release, tls: 100000; rebalance: 200000)
   --sizes=N,N      growth: numbers of rows (100000,1000000,10000000); fleet: of replica sets (50,500)
   --targets=A,B    who is measured (tonearm,tarantool,redis; who is not installed is left out)
   --only=TEXT,…    storage, pauses, failover, admin, fleet: only what has one of the texts in its name
@@ -91,6 +92,7 @@ const ROWS: Readonly<Partial<Record<SuiteName, number>>> = {
   rebalance: 200_000,
   sharding: 100_000,
   release: 100_000,
+  tls: 100_000,
 };
 const ROWS_USUAL = 1_000_000;
 const ROUNDS: Readonly<Partial<Record<SuiteName, number>>> = { start: 3, rebalance: 3 };

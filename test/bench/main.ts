@@ -30,6 +30,7 @@ import { runSharding } from './sharding.ts';
 import { runShards } from './shards.ts';
 import { runStart } from './start.ts';
 import { runStorage } from './storage.ts';
+import { runTls } from './tls.ts';
 
 interface Described {
   readonly suite: string;
@@ -53,6 +54,7 @@ const suites = {
   replication: runReplication,
   join: runJoin,
   sharding: runSharding,
+  tls: runTls,
 } as const;
 
 const earlierSchema = z.object({

@@ -72,7 +72,7 @@ async function startTree(
   if (subject === undefined) throw new Error(`the instance of ${tree} did not start`);
   await subject.load(rows);
   const application = path.join(tree, 'examples/employees/main.ts');
-  const router = await Router.start(session, running, application);
+  const router = await Router.start(session, running, { application });
   const direct = (['get', 'select', 'insert'] as const).map((operation): [string, Measure] => [
     operation,
     async () => (await subject.measure({ operation, ...LOAD }, seconds)).cpuSecondsPerMillion,

@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process';
 import path from 'node:path';
 import { promisify } from 'node:util';
-import { LocalCluster } from '../support/local-cluster.ts';
+import { LocalCluster, type LocalClusterOptions } from '../support/local-cluster.ts';
 import { COOKIE } from '../support/local-instance.ts';
 import { startStateboard } from '../support/stateboard.ts';
 import { waitUntil } from '../support/wait-until.ts';
@@ -51,7 +51,7 @@ export class Router {
   static async start(
     session: Session,
     running: AsyncDisposableStack,
-    application?: string,
+    { application, environment }: Pick<LocalClusterOptions, 'application' | 'environment'> = {},
   ): Promise<Router> {
     const stateboard = running.adopt(await startStateboard(), (started) => started.stop());
     const starting = LocalCluster.start({
@@ -59,7 +59,7 @@ export class Router {
       storages: [1],
       bucketCount: BUCKETS,
       ...(application === undefined ? {} : { application }),
-      environment: { TONEARM_MEMTX_MEMORY: String(4 * 1024 ** 3) },
+      environment: { TONEARM_MEMTX_MEMORY: String(4 * 1024 ** 3), ...environment },
     });
     const cluster = running.adopt(await starting, (started) => started.stop());
     await cluster.settled(0);

@@ -28,6 +28,7 @@ export function writeTlsDir(dir: string, bundle: TlsBundle, stem?: string): stri
 
 export interface SecureRequest extends Partial<TlsBundle> {
   readonly method?: string;
+  readonly servername?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: string;
 }
@@ -58,5 +59,7 @@ export async function servesAsPeer(
   const url = `${address}/internal/no.such-method`;
   const call = { method: 'POST', headers, body: '0' };
   if (tls === undefined) return (await fetch(`http://${url}`, call)).status === 200;
-  return (await statusOverTls(`https://${url}`, { ...tls, ...call })) === 200;
+  return (
+    (await statusOverTls(`https://${url}`, { ...tls, ...call, servername: 'localhost' })) === 200
+  );
 }

@@ -1,6 +1,8 @@
 /** A real stateboard process on loopback, with its data in a temporary folder. */
 import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
+import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { StateProviderConfig } from '@tonearm/runtime/contract';
@@ -16,7 +18,10 @@ export interface Stateboard {
 }
 
 /** In a folder that stays, for a process that is killed. */
-export async function startStateboardIn(folder: string): Promise<{
+export async function startStateboardIn(
+  folder: string,
+  tlsDir?: string,
+): Promise<{
   readonly uri: string;
   readonly child: ChildProcess;
   readonly kill: (signal?: NodeJS.Signals) => Promise<void>;
@@ -26,11 +31,12 @@ export async function startStateboardIn(folder: string): Promise<{
   const child: ChildProcess = spawn(
     process.execPath,
     ['--conditions=source', main, '--listen', `127.0.0.1:${port}`, '--workdir', folder],
-    { stdio: 'ignore' },
+    { stdio: 'ignore', env: { ...process.env, TONEARM_STATEBOARD_TLS_DIR: tlsDir } },
   );
   endWithTheTest(child);
   await waitUntil('the stateboard answers', async () => {
-    await fetch(`http://127.0.0.1:${port}/`);
+    const socket = connect({ host: '127.0.0.1', port: port ?? 0 });
+    await once(socket, 'connect').finally(() => socket.destroy());
     return true;
   });
   const kill = async (signal: NodeJS.Signals = 'SIGKILL'): Promise<void> => {
