@@ -1,9 +1,10 @@
 /**
- * Long rounds of what `npm test` runs briefly: fresh seeds of every scenario of the simulation, every planted bug, and
- * real processes that are killed.
+ * Long rounds of what `npm test` runs briefly: fresh seeds of every scenario of the simulation, every planted bug, the
+ * fuzzers, and real processes that are killed.
  */
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
+import { fuzz, PARSERS } from './fuzz/fuzz.ts';
 import { type PlantedBug, plantedBugs, SEEDS_FOR_A_BUG } from './simulation/planted-bugs.ts';
 import { findBug } from './simulation/scenario.ts';
 import { scenarios } from './simulation/scenarios.ts';
@@ -15,6 +16,7 @@ import { findEtcd } from './support/etcd.ts';
 const USAGE = `npm run soak                       for an hour
 npm run soak -- --minutes=480      for a night
 npm run soak -- --sample           what CI runs: a few minutes
+npm run soak -- --fuzz             only a million inputs for each parser
 npm run soak -- --real=crash-write --seed=7   one kind of real rounds, with the faults of a seed
 
 Kinds of real rounds:
@@ -26,6 +28,7 @@ function readArguments() {
       options: {
         help: { type: 'boolean', default: false },
         sample: { type: 'boolean', default: false },
+        fuzz: { type: 'boolean', default: false },
         minutes: { type: 'string', default: '60' },
         real: { type: 'string' },
         seed: { type: 'string' },
@@ -48,6 +51,7 @@ if (values.help) {
 
 /** Of one cycle; a long soak runs cycles until its time is up. */
 const seconds = { scenario: 300, real: values.sample ? 25 : 300 };
+const FUZZ_INPUTS = 1_000_000;
 /** A sample is the same each time: what fails it is the change. New seeds are for the long rounds. */
 const firstSeed = values.sample ? 1 : Date.now() % 1_000_000_000;
 const pool = new SeedPool({ jobs: availableParallelism() });
@@ -119,6 +123,18 @@ async function soakReal(suite: RealSuite, etcdBinary: string | undefined): Promi
   if (violations.length > 0) print(`  again: npm run soak -- --real=${suite.name} --seed=${own}`);
 }
 
+async function soakParser(parser: string): Promise<void> {
+  const own = seed++;
+  try {
+    await fuzz(parser, own, FUZZ_INPUTS);
+    passed += 1;
+    print(`fuzz ${parser}: ${FUZZ_INPUTS} inputs of seed ${own}`);
+  } catch (error) {
+    failed += 1;
+    print(`FAILED ${error instanceof Error ? error.message : String(error)}`);
+  }
+}
+
 /** As many at once as there are processors. */
 async function runAll(jobs: readonly (() => Promise<void>)[]): Promise<void> {
   const left = [...jobs];
@@ -173,6 +189,8 @@ async function main(): Promise<void> {
     return;
   }
   const untilMs = performance.now() + Number(values.minutes) * 60_000;
+  await runAll(PARSERS.map((parser) => () => soakParser(parser)));
+  if (values.fuzz) return;
   await runSweep();
   do {
     await runSimulation();

@@ -162,7 +162,7 @@ export class MsgpackReader {
   }
 
   #binary(size: number): Uint8Array {
-    const start = this.#take(size);
+    const start = this.#take(this.#fitting(size));
     // Not `slice`: of a Buffer that would be a view.
     const copy = new Uint8Array(size);
     copy.set(this.#bytes.subarray(start, start + size));
@@ -171,13 +171,13 @@ export class MsgpackReader {
 
   #array(count: number): readonly Value[] {
     const items: Value[] = [];
-    for (let index = 0; index < count; index++) items.push(this.value());
+    for (let left = this.#fitting(count); left > 0; left--) items.push(this.value());
     return items;
   }
 
   #map(count: number): { readonly [key: string]: Value } {
     const map: Record<string, Value> = {};
-    for (let index = 0; index < count; index++) {
+    for (let left = this.#fitting(count); left > 0; left--) {
       const key = this.value();
       const name = typeof key === 'string' ? key : keyText(key);
       setKey(map, name, this.value());
@@ -187,10 +187,16 @@ export class MsgpackReader {
 
   #extension(size: number): Value {
     const type = (this.#uint8() << 24) >> 24;
-    const start = this.#take(size);
+    const start = this.#take(this.#fitting(size));
     const bytes = this.#bytes;
     const known = knownExtension(type, bytes, start, start + size);
     return known ?? new Extension(type, Uint8Array.from(bytes.subarray(start, start + size)));
+  }
+
+  /** A checksum does not prove that a file's lengths are true, and a false one must not allocate gigabytes. */
+  #fitting(count: number): number {
+    if (count <= this.#bytes.length - this.position) return count;
+    throw new RangeError(`a MessagePack value of length ${count} goes past the end of its data`);
   }
 
   #uint8(): number {

@@ -52,6 +52,8 @@ export function skipMany(bytes: Uint8Array, at: number, count: number): number {
       end += size;
     } else if (isContainer(first)) {
       left += within(bytes, end, first);
+      // Only in a file that was damaged before its checksum was computed.
+      if (left > bytes.length) return Number.POSITIVE_INFINITY;
       end += HEADER_SIZES[first] as number;
     } else {
       end += (HEADER_SIZES[first] as number) + contentLength(bytes, end, first);

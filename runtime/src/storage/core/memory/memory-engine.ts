@@ -4,7 +4,7 @@
 
 import type { Position } from '../../../contract/instance-status.ts';
 import { assert } from '../../../foundation/assert.ts';
-import { skip } from '../../../net/core/msgpack/skip.ts';
+import { isArrayAt, skip } from '../../../net/core/msgpack/skip.ts';
 import type { Batch } from '../../wal/core/log-format.ts';
 import type { Engine, ScanCursor, ScannedRows } from '../engine.ts';
 import { type Row, RowCodec, rowKinds } from '../rows.ts';
@@ -59,6 +59,7 @@ export class MemoryEngine extends MemoryRows implements Engine {
     let at = firstField(payload, 0);
     for (let left = fieldCount(payload, 0); left > 0; left--) {
       const end = skip(payload, at);
+      assert(end <= payload.length && isArrayAt(payload, at), 'a row is a whole array');
       this.#apply(payload, at, end);
       at = end;
     }
@@ -164,7 +165,7 @@ export class MemoryEngine extends MemoryRows implements Engine {
     const kindAt = firstField(payload, at);
     const kind = payload[kindAt];
     if (kind === rowKinds.replace) this.#applyReplace(payload, kindAt + 1, end);
-    else if (kind === rowKinds.delete) this.#applyDelete(payload, kindAt + 1);
+    else if (kind === rowKinds.delete) this.#applyDelete(payload, kindAt + 1, end);
     else {
       this.#applyOther(this.#codec.decodeRow(payload, at));
     }
@@ -174,6 +175,7 @@ export class MemoryEngine extends MemoryRows implements Engine {
     const space = this.#spaceOfRow(integerAt(payload, spaceAt));
     if (space === undefined || this.#isStored(space)) return;
     const at = skip(payload, spaceAt);
+    assert(at < end && isArrayAt(payload, at), 'a row has a tuple');
     const { arena } = this.memory;
     let handle: number;
     space.check.locate(payload, at);
@@ -187,10 +189,11 @@ export class MemoryEngine extends MemoryRows implements Engine {
     if (space.previous !== 0) arena.free(space.previous);
   }
 
-  #applyDelete(payload: Uint8Array, spaceAt: number): void {
+  #applyDelete(payload: Uint8Array, spaceAt: number, end: number): void {
     const space = this.#spaceOfRow(integerAt(payload, spaceAt));
     if (space === undefined || this.#isStored(space)) return;
     const keyAt = skip(payload, spaceAt);
+    assert(keyAt < end && isArrayAt(payload, keyAt), 'a row has a key');
     space.overlay?.changeKey(payload, keyAt, fieldCount(payload, keyAt));
     const handle = isEarlierKey(space, payload, keyAt)
       ? space.primary().findKey(keyOfPresentFormat(space, payload, keyAt), 0, NO_TWIN)

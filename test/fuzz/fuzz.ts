@@ -1,0 +1,41 @@
+/** Runs a fuzzer in its own process, where a crash, a hang or a runaway allocation ends only that. */
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import path from 'node:path';
+import { createInterface } from 'node:readline';
+import { text } from 'node:stream/consumers';
+import { killAtExit } from '../support/processes.ts';
+
+export const PARSERS = ['iproto', 'msgpack', 'gossip', 'wal', 'snapshot'] as const;
+
+const FLAGS = ['--conditions=source', '--max-old-space-size=128'];
+/** A thousand inputs take a fraction of a second. */
+const HANG_MS = 120_000;
+
+/** Rejects with the command that repeats the failure. `inputs` is a multiple of 1000. */
+export async function fuzz(parser: string, seed: number, inputs: number): Promise<void> {
+  const args = [
+    ...FLAGS,
+    path.join(import.meta.dirname, 'main.ts'),
+    parser,
+    `${seed}`,
+    `${inputs}`,
+  ];
+  const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'] });
+  killAtExit(child);
+  const watchdog = setTimeout(() => child.kill('SIGKILL'), HANG_MS);
+  let progress = '0 0';
+  createInterface(child.stdout).on('line', (line) => {
+    progress = line;
+    watchdog.refresh();
+  });
+  const [errors] = await Promise.all([text(child.stderr), once(child, 'close')]);
+  clearTimeout(watchdog);
+  const [done = 0, accepted = 0] = progress.split(' ').map(Number);
+  const ending = child.signalCode === 'SIGKILL' ? 'hung' : 'failed';
+  const failure = `${parser} ${ending} after ${done} inputs: node ${args.join(' ')}\n${errors}`;
+  assert.ok(child.exitCode === 0 && done === inputs, failure);
+  // Otherwise the inputs do not reach both sides of the parser.
+  assert.ok(accepted > inputs / 20 && accepted < inputs * 0.95, `${accepted} were accepted`);
+}
