@@ -104,12 +104,12 @@ describe('validation of custom resources', () => {
     const object = clusterManifest({
       ssl: { enabled: true },
       config: { anything: { goes: 1 } },
-      replicaSets: [{ name: 'storage', allRw: true }],
+      replicaSets: [{ name: 'storage', allRo: true }],
     });
     assert.equal('ssl' in parsedCluster(object).spec, false);
     assert.deepEqual(findUnknownFields(clusterSchema, object), [
       'spec.ssl',
-      'spec.replicaSets[0].allRw',
+      'spec.replicaSets[0].allRo',
     ]);
   });
 });

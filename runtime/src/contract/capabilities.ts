@@ -20,6 +20,8 @@ export const capabilities = [
   'database-users',
   /** Copies its replica set for a backup, and archives its WAL. */
   'backup',
+  /** Accepts `all_rw` in the topology, and forwards writes to its leader. */
+  'all-rw',
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

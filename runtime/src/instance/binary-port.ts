@@ -9,6 +9,7 @@ import type { Keyring } from '../foundation/keyring.ts';
 import type { Logger } from '../foundation/logger.ts';
 import type { Tracing } from '../metrics/tracing.ts';
 import type { InstanceTls } from '../net/adapters/instance-tls.ts';
+import type { Links } from '../net/connections/links.ts';
 import type { InternalCalls } from '../net/internal-calls.ts';
 import type { RoleHost } from '../roles/role-host.ts';
 import { IprotoListener } from '../server/adapters/iproto-listener.ts';
@@ -17,6 +18,7 @@ import { roleOf } from '../server/iproto/call-access.ts';
 import type { CallFunction } from '../server/iproto/iproto-context.ts';
 import { IprotoServer } from '../server/iproto/iproto-server.ts';
 import { usersOf } from '../server/iproto/iproto-users.ts';
+import type { WriteForwarder } from '../sharding/spaces/write-forwarder.ts';
 import type { InstanceOptions } from './options/core/instance-options.ts';
 import type { ReplicaSetServices } from './replica-set-services.ts';
 
@@ -29,6 +31,8 @@ export interface BinaryPortOptions {
   readonly roles: RoleHost;
   readonly internalCalls: InternalCalls;
   readonly lane: CallLane;
+  readonly forwarder: WriteForwarder;
+  readonly links: Links;
   readonly databaseUsers: DatabaseLogins;
   readonly tracing: Tracing | undefined;
   readonly clock: Clock;
@@ -44,10 +48,16 @@ export function binaryPort(options: BinaryPortOptions): IprotoServer {
     takesEncoded: (name) => roleOf(name) === CRUD_ROUTER,
     call: (name, args, caller) => {
       const ofSpace = parseBoxSpaceCall(name);
-      return ofSpace ? callBoxSpace(replicaSet.storage, ofSpace, args) : ofRole(name, args, caller);
+      return ofSpace
+        ? callBoxSpace(replicaSet.storage, ofSpace, args, options.forwarder)
+        : ofRole(name, args, caller);
     },
     callInternally: internalCalls.answer,
     lane,
+    leaderLink: () => {
+      const address = options.forwarder.target();
+      return address === undefined ? undefined : options.links.to(address);
+    },
     limits: { connections: settings.connectionsLimit },
     users: usersOf({
       ...settings,

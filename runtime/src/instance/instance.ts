@@ -71,6 +71,7 @@ import { rowRoutes } from '../server/http/row-routes.ts';
 import { schemaRoutes } from '../server/http/schema-routes.ts';
 import { shardingRoutes } from '../server/http/sharding-routes.ts';
 import type { IprotoServer } from '../server/iproto/iproto-server.ts';
+import { FORWARD_METHOD } from '../sharding/spaces/write-forwarder.ts';
 import { createStateProvider } from '../state-provider/adapters/create-state-provider.ts';
 import type { StateProvider } from '../state-provider/state-provider.ts';
 import type { DirectoryLock } from '../storage/adapters/directory-lock.ts';
@@ -514,6 +515,8 @@ export class Instance {
       roles: this.#roles,
       internalCalls: this.#internalCalls,
       lane: this.#services.lane,
+      forwarder: this.#services.forwarder,
+      links: this.#links.calls,
       databaseUsers: this.#auth.databaseLogins,
       tracing: this.#tracing,
       clock: systemClock,
@@ -532,6 +535,7 @@ export class Instance {
       ],
       [REPORT_METHOD, async () => withoutMembership(await this.#report())],
       ['rpc.call', this.#services.rpc.handle],
+      [FORWARD_METHOD, this.#services.forwarder.handle],
       ...this.#configAdmin.handlers(),
       ...this.#events.handlers(),
       ...this.#backups.backups.handlers(),

@@ -67,6 +67,7 @@ class Fixture {
         instance: { uuid: SET_A, name: 'a', replicaSetUuid: SET_A, options: new Map() },
         metrics: {} as RoleContext['metrics'],
         storage: this.storage,
+        forwarder: { space: (_name, local) => local },
         isWritable: () => this.storage.isWritable,
         router,
         crud: new CrudRouter({ ...common, router }),

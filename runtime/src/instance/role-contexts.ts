@@ -20,11 +20,13 @@ import {
   openSpace,
   type SpaceStorage,
 } from '../sharding/spaces/space-access.ts';
+import type { WriteForwarder } from '../sharding/spaces/write-forwarder.ts';
 
 export interface RoleContextOptions {
   readonly instance: RoleContext['instance'];
   readonly metrics: RoleContext['metrics'];
   readonly storage: SpaceStorage;
+  readonly forwarder: Pick<WriteForwarder, 'space'>;
   readonly isWritable: () => boolean;
   readonly router: RouterService;
   readonly crud: CrudRouter;
@@ -61,7 +63,7 @@ export function makeRoleContext(options: RoleContextOptions, scope: RoleScope): 
     signal: scope.signal,
     http: { register: scope.registerHttp },
     metrics: options.metrics,
-    space: (name) => openSpace(storage, name),
+    space: (name) => options.forwarder.space(name, openSpace(storage, name)),
     atomic: (work, options) => atomic(storage, work, options),
     createSpace: async (definition) => {
       warn(unknownSpaceKeys(definition));

@@ -30,6 +30,7 @@ import { ClusterSchema } from '../schema/ddl/cluster-schema.ts';
 import { migrationsOverview } from '../schema/migrations/migrations-overview.ts';
 import { crudRoutes } from '../server/http/crud-routes.ts';
 import { RouterService } from '../sharding/router/router-service.ts';
+import { WriteForwarder } from '../sharding/spaces/write-forwarder.ts';
 import type { OptionValue } from './options/core/parse-options.ts';
 import type { ReplicaSetServices } from './replica-set-services.ts';
 import { makeRoleContext } from './role-contexts.ts';
@@ -57,6 +58,7 @@ export class RoleServices {
   readonly host: RoleHost;
   readonly router: RouterService;
   readonly rpc: RpcService;
+  readonly forwarder: WriteForwarder;
   readonly crud: CrudRouter;
   readonly lane: FastLane;
   readonly schema: ClusterSchema;
@@ -130,6 +132,8 @@ export class RoleServices {
     const buckets = () => replicaSet()?.buckets;
     const crud = () => this.crud;
     const storage = () => this.#requireReplicaSet().buckets.storage;
+    const replicaSetUuid = () => replicaSet()?.replicaSetUuid;
+    this.forwarder = new WriteForwarder({ ...common, ownUuid: uuid, replicaSetUuid, storage });
     this.host = new RoleHost({
       roles: [
         // First: others find the spaces of the schema.
@@ -187,6 +191,7 @@ export class RoleServices {
         instance: { uuid, name, replicaSetUuid, options },
         metrics: this.#options.metrics.application.forRole(scope),
         storage: buckets.storage,
+        forwarder: this.forwarder,
         isWritable: () => storage.isWritable,
         router: this.router,
         crud: this.crud,

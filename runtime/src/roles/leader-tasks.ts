@@ -7,7 +7,7 @@ import type { Issue } from '../contract/instance-status.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
 import { WakeUp } from '../foundation/wake-up.ts';
-import type { RoleContext } from './api/role-context.ts';
+import type { RoleContext, Space } from './api/role-context.ts';
 import type { RoleTask } from './api/role-task.ts';
 
 export interface LeaderTasksOptions {
@@ -117,7 +117,7 @@ export class LeaderTasks {
     }
     try {
       await slot.task.run(
-        { ...context, signal },
+        { ...context, signal, space: (name) => fencedSpace(context, name) },
         {
           signal,
           sleep: (delayMs) => clock.sleep(delayMs, signal),
@@ -153,4 +153,16 @@ export class LeaderTasks {
     slot.failure = error instanceof Error ? error.message : String(error);
     logger.error({ role, task: slot.name, error }, 'a task of a role failed');
   }
+}
+
+/** Transactions are never forwarded, so the writes of a deposed leader's task fail even with `all_rw`. */
+function fencedSpace(context: RoleContext, name: string): Space {
+  return {
+    ...context.space(name),
+    insert: (row, options) => context.atomic((rows) => rows.insert(name, row), options),
+    replace: (row, options) => context.atomic((rows) => rows.replace(name, row), options),
+    update: (key, operations, options) =>
+      context.atomic((rows) => rows.update(name, key, operations), options),
+    delete: (key, options) => context.atomic((rows) => rows.delete(name, key), options),
+  };
 }

@@ -172,6 +172,10 @@ export const instancesShape = {
     .max(63)
     .optional()
     .describe('The zone of the instances, where the node tells none.'),
+  allRw: z
+    .boolean()
+    .optional()
+    .describe('Followers accept writes too, and forward them to the leader. Default false.'),
   failoverPriority: z
     .array(ordinalSchema)
     .max(REPLICAS_MAX)

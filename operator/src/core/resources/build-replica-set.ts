@@ -60,6 +60,7 @@ function optionalFields(template: ReplicaSetTemplate): Record<string, unknown> {
   const { zone, failoverPriority, instances, resources, env, podTemplate, volume } = template;
   const given = Object.entries({
     zone,
+    allRw: template.allRw,
     failoverPriority,
     instances,
     resources,

@@ -51,6 +51,14 @@ function serverAfter(snapshot: ClusterSnapshot): unknown {
   return { zone: server.zone, labels: server.labels };
 }
 
+function upgraded(snapshot: ClusterSnapshot): ClusterSnapshot {
+  return snapshot.instances.reduce(
+    (edited, { podName }) =>
+      editStatus(edited, podName, (status) => ({ ...status, capabilities: ['all-rw'] })),
+    snapshot,
+  );
+}
+
 function moved(snapshot: ClusterSnapshot): ClusterSnapshot {
   return editStatus(snapshot, POD, (status) => ({
     ...status,
@@ -76,6 +84,21 @@ describe('keepSetConfig', () => {
       snapshot: editSetSpec(settled, SET, { weight: 5 }),
       want: [
         `edit ChangingReplicaSet: ReplicaSet ${SET} gets roles app.roles.storage and weight 5.`,
+      ],
+    },
+    {
+      name: 'turns allRw on',
+      snapshot: upgraded(editSetSpec(settled, SET, { allRw: true })),
+      want: [`edit ChangingReplicaSet: ReplicaSet ${SET} accepts writes on every instance.`],
+    },
+    {
+      name: 'holds allRw back while an instance would reject it',
+      snapshot: editStatus(upgraded(editSetSpec(settled, SET, { allRw: true })), POD, (status) => ({
+        ...status,
+        capabilities: [],
+      })),
+      want: [
+        `complain AllRwUnsupported: ReplicaSet ${SET} sets allRw, but ${POD} runs a version without it. Upgrade spec.image.`,
       ],
     },
     {

@@ -9,7 +9,7 @@ import { placeOf } from '../place.ts';
 import { resolveRoles, storesBuckets, unknownRoles } from '../roles.ts';
 import { awaitImageForRoles } from '../rollout/new-roles.ts';
 import { isPresent, type Seat, seatsOf } from '../seats.ts';
-import type { ClusterSnapshot } from '../snapshot.ts';
+import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
 import { refuseStorageWithoutVolume } from '../storage-volumes.ts';
 import { readTopology } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
@@ -21,6 +21,7 @@ export function keepSetConfig(snapshot: ClusterSnapshot): readonly Verdict[] {
   if (snapshot.config === undefined) return [];
   return memberSets(snapshot).flatMap((replicaSet) => [
     ...keepSet(snapshot, replicaSet),
+    ...keepAllRw(snapshot, replicaSet),
     ...seatsOf(snapshot, replicaSet)
       .filter(isPresent)
       .flatMap((seat) => keepInstance(snapshot, replicaSet, seat)),
@@ -54,6 +55,32 @@ function keepSet(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly Ve
       ),
       reason: 'ChangingReplicaSet',
       message: `ReplicaSet ${replicaSet.metadata.name} gets ${tellSet(wanted)}.`,
+    },
+  ];
+}
+
+function keepAllRw(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly Verdict[] {
+  const uuid = replicaSetUuidOf(snapshot, replicaSet);
+  const present = readTopology(snapshot.config).replicasets[uuid];
+  const { allRw = false } = replicaSet.spec;
+  if (present === undefined || present.all_rw === allRw || isLeftAlone(snapshot, replicaSet))
+    return [];
+  const { name } = replicaSet.metadata;
+  // An older instance would reject the change, and with it every other edit of the same commit.
+  const old = snapshot.instances.find((instance) => {
+    const status = statusOf(instance);
+    return status !== undefined && status.capabilities?.includes('all-rw') !== true;
+  });
+  if (allRw && old !== undefined) {
+    const message = `ReplicaSet ${name} sets allRw, but ${old.podName} runs a version without it. Upgrade spec.image.`;
+    return [{ kind: 'complain', reason: 'AllRwUnsupported', message }];
+  }
+  return [
+    {
+      kind: 'edit',
+      edit: editTopology((topology) => editReplicaSet(topology, uuid, { all_rw: allRw })),
+      reason: 'ChangingReplicaSet',
+      message: `ReplicaSet ${name} accepts writes on ${allRw ? 'every instance' : 'its leader only'}.`,
     },
   ];
 }

@@ -10,6 +10,7 @@ import { encodeWith, MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import { EncodedValue } from '../../net/core/values/encoded-value.ts';
 import { storable, type Tuple } from '../../net/core/values/values.ts';
 import type { SpaceStorage } from '../../sharding/spaces/space-access.ts';
+import type { WriteForwarder } from '../../sharding/spaces/write-forwarder.ts';
 import type { IteratorType, Reader } from '../../storage/core/engine.ts';
 import { refuseOwnSpace } from '../../storage/core/spaces/own-spaces.ts';
 import { selectView, viewId, viewIndexId } from '../../storage/core/spaces/schema-views.ts';
@@ -60,11 +61,13 @@ export async function callBoxSpace(
   storage: Pick<SpaceStorage, 'read' | 'write'>,
   call: BoxSpaceCall,
   args: readonly unknown[],
+  forwarder?: Pick<WriteForwarder, 'forward'>,
 ): Promise<unknown> {
   const { space, index, method } = call;
   if (method === 'truncate' && index === undefined) {
     refuseOwnSpace(space);
-    return storage.write((transaction) => transaction.truncate(space));
+    const forwarded = forwarder?.forward(space, 'truncate', []);
+    return forwarded ?? storage.write((transaction) => transaction.truncate(space));
   }
   if (method !== 'select' && method !== 'count' && method !== 'len') {
     throw new ClusterError('ROLE_FUNCTION_UNKNOWN', {

@@ -62,6 +62,14 @@ export class DataRequests {
     }
   }
 
+  /** For a request that another instance executes: checks the grant, and returns the space's name. Undefined for a system space. */
+  admit(request: IprotoRequest, user: Grantee): string | undefined {
+    if (request.spaceAt < 0) this.#resolveNames(request);
+    if (request.space < FIRST_USER_SPACE) return undefined;
+    this.#requireGrant(request, user);
+    return this.#nameOf(request.space);
+  }
+
   #requireGrant({ type, space }: IprotoRequest, user: Grantee): void {
     if (!user.grants.hasAllSpaces) requireSpace(user, accessOfRequest(type), this.#nameOf(space));
   }

@@ -3,6 +3,7 @@
 import type { CallLane } from '../../crud/fast-path/call-lane.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import type { Logger } from '../../foundation/logger.ts';
+import type { Link } from '../../net/connections/link.ts';
 import type { ProtocolError } from '../../net/core/iproto/describe-error.ts';
 import type { IprotoStorage } from '../../storage/iproto-storage.ts';
 import type { DataRequests } from './data-requests.ts';
@@ -144,6 +145,8 @@ export interface IprotoContext {
   /** Undefined: no links are taken. */
   readonly callInternally: InternalCall | undefined;
   readonly lane: CallLane | undefined;
+  /** The connection to the leader, while writes are forwarded to it. */
+  readonly leaderLink: () => Link | undefined;
   readonly users: IprotoUsers;
   readonly logger: Logger;
   readonly clock: Clock;

@@ -42,6 +42,8 @@ export interface IprotoServerOptions {
   /** Left out: other instances open no links to it. */
   readonly callInternally?: InternalCall;
   readonly lane?: CallLane;
+  /** Left out: writes are never forwarded. */
+  readonly leaderLink?: IprotoContext['leaderLink'];
   readonly users: IprotoUsers;
   readonly listener: ByteListener;
   readonly instance: InstanceIdentity;
@@ -92,6 +94,7 @@ export class IprotoServer {
       takesEncoded: options.takesEncoded ?? (() => false),
       callInternally: options.callInternally,
       lane: options.lane,
+      leaderLink: options.leaderLink ?? (() => undefined),
       users,
       logger,
       clock,

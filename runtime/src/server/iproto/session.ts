@@ -25,6 +25,7 @@ import {
 import { frameLength, IprotoRequest, lengthSize } from '../../net/core/iproto/request.ts';
 import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import type { Value } from '../../net/core/values/values.ts';
+import { ForwardedRequests } from './forwarded-requests.ts';
 import type { IprotoContext, SessionHandle, SessionLimits } from './iproto-context.ts';
 import type { SessionUser } from './iproto-users.ts';
 import type { SessionReplies } from './session-replies.ts';
@@ -45,6 +46,7 @@ export class IprotoSession implements ByteSession, SessionHandle, SessionReplies
   readonly #context: IprotoContext;
   readonly #connection: ByteConnection;
   readonly #requests: SessionRequests;
+  readonly #forwarded: ForwardedRequests;
   readonly #request = new IprotoRequest();
   readonly #reply: ReplyWriter;
   readonly #held = new HeldReplyQueues();
@@ -65,6 +67,7 @@ export class IprotoSession implements ByteSession, SessionHandle, SessionReplies
     this.user = context.users.guest;
     this.streams = new Streams(context, this);
     this.#requests = new SessionRequests(context, this);
+    this.#forwarded = new ForwardedRequests(context, this);
   }
 
   get requestsInFlight(): number {
@@ -317,6 +320,7 @@ export class IprotoSession implements ByteSession, SessionHandle, SessionReplies
   }
 
   #executeData(request: IprotoRequest, start: number, end: number): void {
+    if (this.#forwarded.take(request, end)) return;
     const { data, storage } = this.#context;
     const isWrite = request.type !== requestType.SELECT;
     // Most writes wait, most reads do not: each is written where it will probably stay.
@@ -385,7 +389,7 @@ export class IprotoSession implements ByteSession, SessionHandle, SessionReplies
   }
 
   #pendingBytes(): number {
-    return this.#requests.callBytes + this.streams.queuedBytes;
+    return this.#requests.callBytes + this.#forwarded.pendingBytes + this.streams.queuedBytes;
   }
 
   #mustStall(): boolean {

@@ -33,6 +33,7 @@ const REPLICA_SET_FIELDS = [
   ['weight', 'spec.weight'],
   ['vshard_group', 'spec.vshardGroup'],
   ['locked', 'spec.locked'],
+  ['all_rw', 'spec.allRw'],
 ] as const;
 
 /** @param replicaSet the alias of the replica set; left out for a field of the Cluster */

@@ -33,6 +33,7 @@ export interface ReplicaSetEdit {
   readonly failover_priority?: readonly string[];
   readonly rebalancer?: boolean;
   readonly locked?: boolean;
+  readonly all_rw?: boolean;
   readonly joins: readonly Join[];
 }
 

@@ -47,7 +47,7 @@ export type InstancePatch = Partial<
 export type FailoverPatch = Readonly<Record<string, Json>>;
 
 export type ReplicaSetPatch = Partial<
-  Pick<ReplicaSetConfig, 'alias' | 'weight' | 'vshard_group' | 'locked' | 'rebalancer'>
+  Pick<ReplicaSetConfig, 'alias' | 'weight' | 'vshard_group' | 'locked' | 'rebalancer' | 'all_rw'>
 > & {
   readonly roles?: readonly string[];
   /** Those named come first, the others keep their order. */

@@ -137,7 +137,7 @@ const wrong: readonly {
   {
     name: 'a replica set in which all write',
     topology: topology({ replicasets: { [S]: replicaSet([C], { all_rw: true }) } }),
-    want: [`TVAL-04 ${T}.replicasets.${S}.all_rw`],
+    want: [],
   },
   {
     name: 'an instance of an unknown replica set',

@@ -7,7 +7,6 @@ import type { ConfigIssue, ValidationView } from './validation-view.ts';
 type Rule = (view: ValidationView) => readonly ConfigIssue[];
 
 const rules: readonly Rule[] = [
-  requireSingleWriter,
   requireReplicaSetOfServer,
   requireUniqueUris,
   requireServersOfReplicaSet,
@@ -19,18 +18,6 @@ const rules: readonly Rule[] = [
 
 export function validateTopology(view: ValidationView): readonly ConfigIssue[] {
   return rules.flatMap((rule) => rule(view));
-}
-
-function requireSingleWriter(view: ValidationView): readonly ConfigIssue[] {
-  return replicaSets(view)
-    .filter(([, replicaSet]) => replicaSet.all_rw)
-    .map(([uuid]) =>
-      issue(
-        'TVAL-04',
-        `replicasets.${uuid}.all_rw`,
-        'is not supported yet: one instance of a replica set takes writes. Leave it out, or false',
-      ),
-    );
 }
 
 function requireReplicaSetOfServer(view: ValidationView): readonly ConfigIssue[] {

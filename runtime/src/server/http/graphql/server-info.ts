@@ -52,7 +52,7 @@ export function serverInfo(
   const members = set.servers.toSorted((a, b) => (a.uuid < b.uuid ? -1 : 1));
   return {
     general: {
-      ...general(status, details),
+      ...general(status, details, forwardsWrites(set, server)),
       replicaset_uuid: set.uuid,
       election_mode: electionMode(view, set, server),
       synchro_queue_owner: members.findIndex((one) => one === set.leader) + 1,
@@ -98,8 +98,13 @@ export function serverInfo(
   };
 }
 
-function general(status: InstanceStatus, details: InstanceDetails): object {
-  const isWritable = status.replicaSet?.writable === true;
+function forwardsWrites({ config, leader }: ReplicaSetView, server: ServerView): boolean {
+  const hasWriter = leader?.report?.status.replicaSet?.writable === true;
+  return config.all_rw && hasWriter && server.config?.disabled === false;
+}
+
+function general(status: InstanceStatus, details: InstanceDetails, isForwarding: boolean): object {
+  const isWritable = isForwarding || status.replicaSet?.writable === true;
   const isLeader = status.replicaSet?.leader === status.uuid;
   const reason = isLeader ? 'no lease' : 'follower';
   return {

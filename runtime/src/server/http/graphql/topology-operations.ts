@@ -19,7 +19,6 @@ type ServerInput = Omit<ServerEdit, 'labels'> & Labelled;
 type JoinInput = Omit<JoinRequest, 'labels'> & Labelled;
 interface ReplicaSetInput extends Omit<ReplicaSetRequest, 'joins'> {
   readonly join_servers?: readonly JoinInput[];
-  readonly all_rw?: boolean;
 }
 interface TopologyInput {
   readonly servers?: readonly ServerInput[];
@@ -150,10 +149,10 @@ function orNull<T>(list: readonly T[]): readonly T[] | null {
 
 async function edit(request: Request, input: TopologyInput): Promise<Touched> {
   const { servers = [], replicasets = [], vshard_groups: groups = [] } = input;
-  const replicaSets = replicasets.map(({ join_servers: joins = [], all_rw: allRw, ...rest }) => {
-    if (allRw === true) throw unsupported('all_rw', 'a replica set has one writer');
-    return { ...rest, joins: joins.map(withLabelMap) };
-  });
+  const replicaSets = replicasets.map(({ join_servers: joins = [], ...rest }) => ({
+    ...rest,
+    joins: joins.map(withLabelMap),
+  }));
   const edits = { servers: servers.map(withLabelMap), replicaSets, groups };
   return request.cluster.editTopology(edits, request.commit);
 }

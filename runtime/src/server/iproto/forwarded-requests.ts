@@ -1,0 +1,109 @@
+/**
+ * `all_rw`: passes the row requests of one connection to the leader, and its replies back.
+ *
+ * While a write is under way, reads take the same connection, which keeps the order of the requests.
+ */
+import type { ErrorNumber } from '../../foundation/error-numbers.ts';
+import type { Link } from '../../net/connections/link.ts';
+import type { LinkReply } from '../../net/core/iproto/link-frames.ts';
+import { ERROR_FLAG, key, requestType } from '../../net/core/iproto/protocol.ts';
+import type { ReplyHead } from '../../net/core/iproto/reply.ts';
+import type { IprotoRequest } from '../../net/core/iproto/request.ts';
+import { decode, MsgpackReader } from '../../net/core/msgpack/decode.ts';
+import { pooledCopy } from '../../net/core/msgpack/pooled-copy.ts';
+import { skip } from '../../net/core/msgpack/skip.ts';
+import { EncodedValue, MapEntries } from '../../net/core/values/encoded-value.ts';
+import type { Value } from '../../net/core/values/values.ts';
+import { FORWARD_TIMEOUT_MS, lostWrite } from '../../sharding/spaces/write-forwarder.ts';
+import type { IprotoContext } from './iproto-context.ts';
+import type { SessionReplies } from './session-replies.ts';
+
+type Entry = readonly [key: number, value: EncodedValue];
+
+export class ForwardedRequests {
+  /** The size of the requests under way. */
+  pendingBytes = 0;
+  readonly #context: IprotoContext;
+  readonly #session: SessionReplies;
+
+  constructor(context: IprotoContext, session: SessionReplies) {
+    this.#context = context;
+    this.#session = session;
+  }
+
+  /** False if the request is to be executed here. `end` is that of its frame. Throws if the user may not make it. */
+  take(request: IprotoRequest, end: number): boolean {
+    const session = this.#session;
+    if (session.isLink || (request.type === requestType.SELECT && this.pendingBytes === 0))
+      return false;
+    const link = this.#context.leaderLink();
+    // A transaction needs the rows at hand, so it runs only on the leader.
+    if (link === undefined || session.streams.find(request.streamId)?.transaction !== undefined)
+      return false;
+    const space = this.#context.data.admit(request, session.user);
+    if (space === undefined) return false;
+    if (link.isFull) throw lostWrite(true, 'it does not read what it is sent');
+    this.#send(link, request, { space, size: end - request.frameAt });
+    return true;
+  }
+
+  #send(
+    link: Link,
+    request: IprotoRequest,
+    { space, size }: { space: string; size: number },
+  ): void {
+    const session = this.#session;
+    const { type, syncHigh, syncLow, streamId, bytes, frameAt } = request;
+    const head = { syncHigh, syncLow };
+    // By name: the grant was checked for it, and on the leader the number may belong to a newer space.
+    const given = entriesOf(bytes, skip(bytes, frameAt));
+    const others = given.filter(([name]) => name !== key.SPACE_ID && name !== key.SPACE_NAME);
+    const body = new MapEntries<Value>([[key.SPACE_NAME, space], ...others]);
+    const busy = streamId === 0 ? undefined : session.streams.occupy(streamId);
+    const end = (answer: () => void): void => {
+      this.pendingBytes -= size;
+      session.callEnded(() => {
+        answer();
+        if (busy !== undefined)
+          session.streams.release(busy, (frame) => session.executeLater(frame));
+      });
+    };
+    this.pendingBytes += size;
+    session.callBegan();
+    link.send(
+      {
+        type,
+        writeBody: (out) => out.value(body),
+        answered: (reply) => end(() => this.#relay(head, reply)),
+        lost: (loss, why) =>
+          end(() =>
+            session.refuse(head, lostWrite(loss !== 'unknown' || type === requestType.SELECT, why)),
+          ),
+      },
+      FORWARD_TIMEOUT_MS,
+    );
+  }
+
+  #relay(head: ReplyHead, { code, bytes, bodyAt }: LinkReply): void {
+    const body = entriesOf(bytes, bodyAt);
+    if (code === 0) return this.#session.body(head, body);
+    const [, text] = body.find(([name]) => name === key.ERROR_24) ?? [];
+    const message = text === undefined ? '' : (decode(text.bytes) as string);
+    this.#session.error(head, {
+      number: (code & ~ERROR_FLAG) as ErrorNumber,
+      message,
+      code: undefined,
+    });
+  }
+}
+
+/** Copies, because the bytes are lent. */
+function entriesOf(bytes: Uint8Array, at: number): readonly Entry[] {
+  const reader = new MsgpackReader(bytes, at);
+  return Array.from({ length: reader.mapHeader() }, () => {
+    const name = reader.value() as number;
+    const start = reader.position;
+    reader.position = skip(bytes, start);
+    return [name, new EncodedValue(pooledCopy(bytes, start, reader.position))];
+  });
+}

@@ -1,0 +1,108 @@
+/**
+ * `all_rw`: a follower sends writes to the leader of its replica set, so there is still one WAL.
+ *
+ * A forwarded write is never sent twice or forwarded again. An in-sync follower applies a row in the step in which it
+ * acknowledges it, so it has its own write by the time the leader responds.
+ */
+import { z } from 'zod';
+import type { Leaders } from '../../failover/ask-leader.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import { outcomeUnknown } from '../../net/core/execution-proof.ts';
+import { addressOf } from '../../net/core/instance-address.ts';
+import { storable } from '../../net/core/values/values.ts';
+import { type InternalHandler, PeerError } from '../../net/peers.ts';
+import type { Space } from '../../roles/api/role-context.ts';
+import { openSpace, type SpaceStorage } from './space-access.ts';
+
+export const FORWARD_METHOD = 'space.write';
+/** Longer than the leader waits for its followers. */
+export const FORWARD_TIMEOUT_MS = 12_000;
+
+export interface WriteForwarderOptions extends Leaders {
+  readonly ownUuid: string;
+  /** Undefined before the instance has joined. */
+  readonly replicaSetUuid: () => string | undefined;
+  readonly storage: () => SpaceStorage;
+}
+
+const writeSchema = z.object({
+  space: z.string(),
+  change: z.enum(['insert', 'replace', 'update', 'delete', 'truncate']),
+  args: z.array(z.unknown()),
+});
+type Write = z.infer<typeof writeSchema>;
+
+export class WriteForwarder {
+  readonly #options: WriteForwarderOptions;
+
+  constructor(options: WriteForwarderOptions) {
+    this.#options = options;
+  }
+
+  /** The address of the leader, if writes go there. Otherwise they succeed or fail here, as without `all_rw`. */
+  target(): string | undefined {
+    const { ownUuid, replicaSetUuid, leaderOf } = this.#options;
+    const set = replicaSetUuid() ?? '';
+    const topology = this.#options.topology();
+    if (topology.replicasets[set]?.all_rw !== true) return undefined;
+    const own = topology.servers[ownUuid];
+    const leader = leaderOf(set)?.uuid ?? ownUuid;
+    if (leader === ownUuid || typeof own !== 'object' || own.disabled) return undefined;
+    return addressOf(topology, leader);
+  }
+
+  /** `local` with writes that are forwarded when they have to be. */
+  space(name: string, local: Space): Space {
+    const forward = <T>(
+      change: Write['change'],
+      args: readonly unknown[],
+    ): Promise<T> | undefined => this.forward(name, change, args) as Promise<T> | undefined;
+    return {
+      ...local,
+      insert: (...args) => forward('insert', args) ?? local.insert(...args),
+      replace: (...args) => forward('replace', args) ?? local.replace(...args),
+      update: (...args) => forward('update', args) ?? local.update(...args),
+      delete: (...args) => forward('delete', args) ?? local.delete(...args),
+    };
+  }
+
+  /** Undefined if the write is not to be forwarded. */
+  forward(
+    space: string,
+    change: Write['change'],
+    args: readonly unknown[],
+  ): Promise<unknown> | undefined {
+    const address = this.target();
+    if (address === undefined) return undefined;
+    return this.#send(address, { space, change, args: args.filter((arg) => arg !== undefined) });
+  }
+
+  readonly handle: InternalHandler = async (body) => {
+    const { space, change, args } = writeSchema.parse(body);
+    const storage = this.#options.storage();
+    if (change === 'truncate') return storage.write((transaction) => transaction.truncate(space));
+    return Reflect.apply(openSpace(storage, space)[change], undefined, args) as unknown;
+  };
+
+  async #send(address: string, write: Write): Promise<unknown> {
+    // The codec between instances would accept values that a row cannot hold, and change them.
+    storable(write.args, write.space);
+    try {
+      const result = await this.#options.peers.call(address, FORWARD_METHOD, write, {
+        timeoutMs: FORWARD_TIMEOUT_MS,
+      });
+      return result ?? undefined;
+    } catch (error) {
+      throw error instanceof PeerError
+        ? lostWrite(error.kind === 'not-sent', error.message)
+        : error;
+    }
+  }
+}
+
+export function lostWrite(isUnsent: boolean, why: string): ClusterError {
+  if (!isUnsent) return outcomeUnknown(new Error(`the leader did not respond: ${why}`));
+  return new ClusterError('NO_LEADER', {
+    message: `Nothing was done, because the leader is unreachable: ${why}`,
+  });
+}
