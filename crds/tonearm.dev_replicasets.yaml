@@ -155,6 +155,9 @@ spec:
                   description: The zone of the instances, where the node tells none.
                   minLength: 1
                   maxLength: 63
+                allRw:
+                  type: boolean
+                  description: Followers accept writes too, and forward them to the leader. Default false.
                 failoverPriority:
                   type: array
                   description: Pod ordinals, the preferred leader first. Instances that are not listed follow.
