@@ -23,6 +23,8 @@ export default tseslint.config(
       '.tonearm/**',
       '.tools/**',
       'coverage/**',
+      // Linted as a project of its own, by the test that creates one.
+      'cli/template/**',
       '**/*.mjs',
       '**/*.cjs',
     ],

@@ -18,6 +18,7 @@ import { addConsoleCommands } from './console-commands.ts';
 import { addDatabaseUserCommands } from './database-user-commands.ts';
 import { addFailoverCommands } from './failover-commands.ts';
 import { addHostCommands, addSelection } from './host-commands.ts';
+import { addProjectCommands } from './project-commands.ts';
 import { addRebalanceCommands } from './rebalance-commands.ts';
 import { addRepairCommands } from './repair-commands.ts';
 import { addReplicaSetCommands } from './replicaset-commands.ts';
@@ -49,6 +50,7 @@ function buildProgram(): Command {
     .showHelpAfterError('Use --help to see what is possible.')
     .exitOverride()
     .addHelpText('after', EXAMPLES);
+  addProjectCommands(program, console, stateOption);
   program
     .command('up')
     .description(
@@ -66,6 +68,7 @@ function buildProgram(): Command {
     .option('--restore-time <time>', 'such as 2026-01-31T14:05:00Z; default: the latest point')
     .option('--restore-backup <id>', 'this backup; without --restore-time, as it was taken')
     .option('--restore-cluster <name>', 'the name or UUID of the source, if there are several')
+    .option('-w, --watch', 'reload roles when code is saved, and apply the manifest when it is')
     .addOption(stateOption())
     .action(async (options: UpOptions) => {
       requireUnix();
@@ -169,6 +172,8 @@ For the output of instances, see "tonearm logs".`;
 
 const EXAMPLES = `
 Examples:
+  tonearm create shop                     make a new project
+  tonearm up --watch                      run it, and reload roles when a file is saved
   tonearm up                              run the cluster of ./cluster.yaml, or the example
   tonearm up -f shop.yaml --app ./shop    run another application
   export KUBECONFIG="$(tonearm kubeconfig)"

@@ -21,6 +21,7 @@ export interface UpOptions extends RestoreOptions {
   readonly app?: string;
   readonly stateboard?: boolean;
   readonly etcd?: boolean;
+  readonly watch?: boolean;
 }
 
 /** `prepared` ends when instances may start. */
@@ -101,6 +102,7 @@ async function run(parts: Run): Promise<void> {
     examples: (address) =>
       Object.values(memory.images).some(isExample) ? exampleCommands(address) : [],
   });
+  let watcher: { close(): void } | undefined;
   try {
     progress.begin();
     for (const manifest of manifests) {
@@ -112,8 +114,10 @@ async function run(parts: Run): Promise<void> {
     for (const addition of parts.restoration?.additions ?? []) kubernetes.add(addition);
     if (parts.restoration !== undefined) console.line(`  ${parts.restoration.message}`);
     for (const reason of unknownImages(manifests, memory)) console.line(`  ${reason}`);
+    if (options.watch === true) watcher = await watch(parts, kubernetes);
     await ending.ended;
   } finally {
+    watcher?.close();
     progress.end();
     console.line();
     console.line('Stopping: the data stays. Ctrl-C again stops at once.');
@@ -121,6 +125,20 @@ async function run(parts: Run): Promise<void> {
   }
   if (failure !== undefined) throw failure;
   console.line('Stopped.');
+}
+
+async function watch(parts: Run, kubernetes: LocalKubernetes): Promise<{ close(): void }> {
+  const { watchApplications } = await import('../project/watch.ts');
+  return watchApplications({
+    kubernetes,
+    folders: [...new Set(Object.values(parts.memory.images))],
+    manifests: [...new Set(parts.manifests.map(({ file }) => file))],
+    stateRoot: parts.state.root,
+    console: parts.console,
+    applyFile: (file) => {
+      for (const manifest of readManifests(file)) applyManifest(kubernetes, manifest);
+    },
+  });
 }
 
 function applyManifest(kubernetes: LocalKubernetes, manifest: Manifest): void {

@@ -1,5 +1,6 @@
 /** How a stateboard is told what to do: arguments, else environment variables, else a file. */
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
+import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { z } from 'zod';
 import { decodeText, loadYaml, YamlError } from '../contract/yaml.ts';
@@ -28,6 +29,8 @@ Usage: tonearm-stateboard --workdir FOLDER [options]
   --pid-file FILE        where it writes its process id while it listens          (TONEARM_STATEBOARD_PID_FILE)
   --config FILE          YAML with any of: workdir, listen, password,
                          passwordFile, pidFile, tlsDir                            (TONEARM_STATEBOARD_CONFIG)
+  --section NAME         read only this section of --config, which may then be
+                         an instances.yml or a folder of such files
   --help                 shows this
 
 It is ready when it logs "the stateboard listens" and answers GET /health with 200.
@@ -63,11 +66,12 @@ export function readStateboardOptions(
       'pid-file': { type: 'string' },
       'tls-dir': { type: 'string' },
       config: { type: 'string' },
+      section: { type: 'string' },
       help: { type: 'boolean', short: 'h' },
     },
   });
   if (values.help === true) return 'help';
-  const file = readFile(values.config ?? env['TONEARM_STATEBOARD_CONFIG']);
+  const file = readFile(values.config ?? env['TONEARM_STATEBOARD_CONFIG'], values.section);
   const workdir = values.workdir ?? env['TONEARM_STATEBOARD_WORKDIR'] ?? file.workdir;
   if (workdir === undefined || workdir === '') {
     throw new Error('--workdir is required: the folder in which the stateboard keeps its data');
@@ -92,9 +96,27 @@ function readTlsDir(
   return given === '' ? {} : { tlsDir: expandHome(given) };
 }
 
-function readFile(name: string | undefined): FileOptions {
+function readFile(name: string | undefined, section: string | undefined): FileOptions {
+  if (name === undefined && section !== undefined) throw new Error('--section needs --config');
   if (name === undefined) return {};
-  const parsed = fileSchema.safeParse(readWith(loadYaml, name) ?? {});
+  if (section === undefined) return parseFile(name, readWith(loadYaml, name));
+  const folder = expandHome(name);
+  const files = statSync(folder).isDirectory()
+    ? readdirSync(folder).flatMap((one) => (/\.ya?ml$/.test(one) ? path.join(folder, one) : []))
+    : [name];
+  // Other sections are for instances, and may hold numbers that only they know how to read.
+  const [found, second] = files.flatMap((file) => {
+    const sections = readWith((bytes) => loadYaml(bytes, 'options'), file) ?? {};
+    const content = (sections as Record<string, unknown>)[section];
+    return content === undefined ? [] : [{ file, content }];
+  });
+  if (found === undefined) throw new Error(`${name} has no section "${section}"`);
+  if (second === undefined) return parseFile(`${found.file}: ${section}`, found.content);
+  throw new Error(`section "${section}" is in two files: ${found.file} and ${second.file}`);
+}
+
+function parseFile(name: string, content: unknown): FileOptions {
+  const parsed = fileSchema.safeParse(content ?? {});
   if (parsed.success) return parsed.data;
   const [issue] = parsed.error.issues;
   const field = issue?.path.join('.') ?? '';

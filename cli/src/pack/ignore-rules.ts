@@ -1,0 +1,38 @@
+/** The ignore files of a project. */
+import { existsSync, readFileSync } from 'node:fs';
+import path from 'node:path';
+import { decodeText, YamlError } from '@tonearm/runtime/contract';
+import ignore from 'ignore';
+import { CommandError } from '../command-error.ts';
+import { relative } from '../console.ts';
+
+/** Takes a relative path, with a slash at the end of a folder's. */
+export type Ignores = (file: string) => boolean;
+
+/** Of a file that people write, in any usual encoding and line ending. None if it does not exist. */
+export function readLines(file: string): string[] {
+  if (!existsSync(file)) return [];
+  try {
+    return decodeText(readFileSync(file)).split(/\r\n?|\n/);
+  } catch (error) {
+    throw error instanceof YamlError ? new CommandError(`${relative(file)} ${error.message}`, 2) : error;
+  }
+}
+
+export function gitRules(lines: readonly string[]): Ignores {
+  const rules = ignore({ ignorecase: false, allowRelativePaths: true }).add(lines);
+  return (file) => rules.ignores(file);
+}
+
+/** Unlike in git, an exception wins wherever it stands, and only a leading slash ties a pattern to the root. */
+export function cartridgeRules(lines: readonly string[]): Ignores {
+  const loose = lines.map((line) => line.replace(/^(!?)(?=[^!#/].*\/.)/, '$1**/'));
+  const isException = (line: string): boolean => line.startsWith('!');
+  return gitRules([...loose.filter((line) => !isException(line)), ...loose.filter(isException)]);
+}
+
+export function readPackRules(root: string): Ignores {
+  const own = gitRules(readLines(path.join(root, '.tonearmignore')));
+  const cartridge = cartridgeRules(readLines(path.join(root, '.cartridge.ignore')));
+  return (file) => own(file) || cartridge(file);
+}

@@ -1,0 +1,51 @@
+/** Builds an image from the project's Dockerfile, with the built application as its context. */
+import { appendFileSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { CommandError } from '../command-error.ts';
+import { isInstalled, runProgram } from '../project/run-program.ts';
+import { BUILT_IN_TEMPLATE, dnsName } from '../project/template.ts';
+import { BUNDLED_NODE, type Build } from './layout.ts';
+import type { PackOptions } from './pack-options.ts';
+
+const ENGINES = ['docker', 'podman', 'buildah'];
+
+export function findEngine({ engine }: PackOptions): string {
+  const wanted = engine === undefined ? ENGINES : [engine];
+  const found = wanted.find(isInstalled);
+  if (found !== undefined) return found;
+  throw new CommandError(`building an image needs ${wanted.join(' or ')} on the PATH`);
+}
+
+/** Changes the built folder, so it comes last. Resolves with the image's names. */
+export async function packImage(
+  build: Build,
+  root: string,
+  options: PackOptions,
+): Promise<readonly string[]> {
+  const { folder } = build;
+  const { platform, tag: tags = [`localhost/${dnsName(build.name)}:${build.version}`] } = options;
+  const remove = (name: string): void => rmSync(path.join(folder, name), { recursive: true, force: true });
+  remove(path.dirname(BUNDLED_NODE));
+  // Native modules must fit the image. Without these, the Dockerfile installs its own.
+  if (process.platform !== 'linux' || platform !== undefined) remove('node_modules');
+  appendFileSync(path.join(folder, '.dockerignore'), '\n!node_modules\n!node_modules/**\n');
+  const flags = [
+    `--file=${dockerfileOf(build, root)}`,
+    `--label=org.opencontainers.image.version=${build.version}`,
+    ...tags.map((tag) => `--tag=${tag}`),
+    ...(platform === undefined ? [] : [`--platform=${platform}`]),
+  ];
+  await runProgram(findEngine(options), ['build', ...flags, '.'], { cwd: folder, isShown: true });
+  return tags;
+}
+
+/** A copy outside the context, as the ignore file may have left the project's own out of it. */
+function dockerfileOf({ work, script }: Build, root: string): string {
+  const [own, copy] = [path.join(root, 'Dockerfile'), path.join(work, 'Dockerfile')];
+  const usual = readFileSync(path.join(BUILT_IN_TEMPLATE, 'Dockerfile'), 'utf8');
+  const text = existsSync(own)
+    ? readFileSync(own)
+    : usual.replace('"/app/main.ts"', () => JSON.stringify(`/app/${script}`));
+  writeFileSync(copy, text);
+  return copy;
+}

@@ -1,0 +1,28 @@
+/** Where a package puts its files, and what it is made from. */
+
+export const APPLICATIONS = '/usr/share/tonearm';
+export const UNITS = '/usr/lib/systemd/system';
+export const CONFIG = '/etc/tonearm/conf.d';
+/** Relative to the application's folder. */
+export const RUNTIME = 'node_modules/@tonearm/runtime/dist';
+export const BUNDLED_NODE = '.node/node';
+
+export interface Build {
+  readonly name: string;
+  readonly version: string;
+  /** A private temporary folder. */
+  readonly work: string;
+  /** Stands for `/` of the host. */
+  readonly tree: string;
+  /** The built application, inside `tree`. */
+  readonly folder: string;
+  /** The entry file, relative to `folder`. */
+  readonly script: string;
+  readonly hasNode: boolean;
+}
+
+/** The architecture as `uname -m` and rpm name it. */
+export function machine(): string {
+  const names: Readonly<Record<string, string>> = { x64: 'x86_64', arm64: 'aarch64', ppc64: 'ppc64le' };
+  return names[process.arch] ?? process.arch;
+}

@@ -1,0 +1,58 @@
+/** Recognizes secrets and local data, which no ignore file can bring back into a package. */
+import { existsSync, readFileSync, statSync } from 'node:fs';
+import path from 'node:path';
+import { CommandError } from '../command-error.ts';
+
+const SECRET_FOLDER = /^\.(git|ssh|aws|kube|gnupg|docker)$/;
+const SECRET_FILE = new RegExp(
+  `^(${[
+    String.raw`\.env(rc|\..*)?`,
+    String.raw`\.(git|git-credentials|npmrc|netrc|pgpass)`,
+    String.raw`.*\.(env|key|p12|pfx|jks|cookie|kubeconfig)`,
+    'id_(rsa|dsa|ecdsa|ed25519)',
+    String.raw`(cookie|passwords?|kubeconfig)(\.txt)?`,
+    String.raw`(secrets?|credentials)\.(ya?ml|json|txt)`,
+  ].join('|')})$`,
+  'i',
+);
+const LOCAL_FILE = /\.(log|pid|snap|xlog)$|^[^/]+\.(deb|rpm|tar\.gz)$/;
+/** A file that only an instance's folder has, and one that only the state of `tonearm up` has. */
+const DATA_MARKS = { 'instance.json': /"clusterUuid"/, 'api-secret': /^/ };
+const PRIVATE_KEY = /-----BEGIN [A-Z ]*PRIVATE KEY(?: BLOCK)?-----[^]{0,200}?[A-Za-z\d+/]{40}/;
+const SECRET_SETTING =
+  /^kind: *["']?Secret\b|\b(cluster[-_]cookie|stateboard_params|etcd2_params|client-key-data)["']? *:/m;
+const CODE = /\.[cm]?[jt]s$/;
+const SCANNED_BYTES_MAX = 16 * 1024 * 1024;
+
+export type Privacy = 'secret' | 'local data';
+
+export function privacyOfFolder(folder: string): Privacy | undefined {
+  if (SECRET_FOLDER.test(path.basename(folder))) return 'secret';
+  const isData = Object.entries(DATA_MARKS).some(([name, mark]) => {
+    const file = path.join(folder, name);
+    return existsSync(file) && mark.test(textOf(file));
+  });
+  return isData ? 'local data' : undefined;
+}
+
+/** `file` is relative to `root`. Throws for code that contains a key, as the application would not run without it. */
+export function privacyOfFile(root: string, file: string): Privacy | undefined {
+  if (SECRET_FILE.test(path.basename(file))) return 'secret';
+  if (LOCAL_FILE.test(file)) return 'local data';
+  const text = textOf(path.join(root, file));
+  if (/\.ya?ml$/.test(file) && SECRET_SETTING.test(text)) return 'secret';
+  const key = PRIVATE_KEY.exec(text);
+  if (key === null) return undefined;
+  if (!CODE.test(file)) return 'secret';
+  const line = text.slice(0, key.index).split('\n').length;
+  throw new CommandError(
+    `${file}:${line}: a private key must not be packed: read it at run time, or add the file to .tonearmignore`,
+  );
+}
+
+/** Without zero bytes, the ASCII of a UTF-16 file reads like any other. */
+function textOf(file: string): string {
+  const stats = statSync(file, { throwIfNoEntry: false });
+  if (stats?.isFile() !== true || stats.size > SCANNED_BYTES_MAX) return '';
+  return readFileSync(file, 'latin1').replaceAll('\0', '');
+}

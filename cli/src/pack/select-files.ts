@@ -1,0 +1,98 @@
+/** Chooses the files of a project that are built, and then those that are packed. */
+import { type Dirent, readdirSync, readlinkSync, rmSync } from 'node:fs';
+import path from 'node:path';
+import { CommandError } from '../command-error.ts';
+import { runProgram } from '../project/run-program.ts';
+import { gitRules, type Ignores, readLines } from './ignore-rules.ts';
+import { type Privacy, privacyOfFile, privacyOfFolder } from './private-files.ts';
+
+export interface LeftOut {
+  readonly path: string;
+  readonly reason: Privacy;
+}
+
+export interface Sources {
+  /** Relative to the project. */
+  readonly files: readonly string[];
+  readonly leftOut: readonly LeftOut[];
+}
+
+export interface Selection {
+  readonly root: string;
+  /** Absolute paths of settings and data for this machine. */
+  readonly local: readonly string[];
+  readonly ignores: Ignores;
+}
+
+/** Files that the ignore file names are included, because the build may need them. So is .npmrc. */
+export async function listSources({ root, local, ignores }: Selection): Promise<Sources> {
+  const byGit = await askGit(root);
+  const files: string[] = [];
+  const leftOut: LeftOut[] = [];
+  const visit = (folder: string, outer: Ignores): void => {
+    const isUnwanted = byGit ?? withGitignore(root, folder, outer);
+    for (const entry of readdirSync(path.join(root, folder), { withFileTypes: true })) {
+      const file = nameOf(folder, entry);
+      if (isUnwanted(file) || isNeverSource(entry)) continue;
+      const isLocal = local.includes(path.resolve(root, file));
+      const isForBuild = file === '.npmrc' || ignores(file);
+      const reason = isLocal ? 'local data' : isForBuild ? undefined : privacyOf(root, file);
+      if (reason !== undefined) leftOut.push({ path: file, reason });
+      else if (entry.isDirectory()) visit(file, isUnwanted);
+      else files.push(file);
+    }
+  };
+  visit('', () => false);
+  return { files, leftOut };
+}
+
+/** Removes from a built copy what is ignored or private, whatever made it. Dependencies stay whole. */
+export function pruneBuilt(root: string, ignores: Ignores, folder = ''): LeftOut[] {
+  return readdirSync(path.join(root, folder), { withFileTypes: true }).flatMap((entry) => {
+    const file = nameOf(folder, entry);
+    if (entry.name === 'node_modules' || file === 'package.json') return [];
+    const reason = ignores(file) ? 'ignored' : privacyOf(root, file);
+    if (reason !== undefined) {
+      rmSync(path.join(root, file), { recursive: true, force: true });
+      return reason === 'ignored' ? [] : [{ path: file, reason }];
+    }
+    if (entry.isSymbolicLink()) requireInside(root, file);
+    return entry.isDirectory() ? pruneBuilt(root, ignores, file) : [];
+  });
+}
+
+function nameOf(folder: string, entry: Dirent): string {
+  return `${folder}${entry.name}${entry.isDirectory() ? '/' : ''}`;
+}
+
+function privacyOf(root: string, file: string): Privacy | undefined {
+  return file.endsWith('/') ? privacyOfFolder(path.join(root, file)) : privacyOfFile(root, file);
+}
+
+function isNeverSource(entry: Dirent): boolean {
+  const isPlain = entry.isFile() || entry.isDirectory() || entry.isSymbolicLink();
+  return !isPlain || ['.git', 'node_modules', '.tonearm'].includes(entry.name);
+}
+
+function requireInside(root: string, link: string): void {
+  const target = readlinkSync(path.join(root, link));
+  const resolved = path.resolve(root, path.dirname(link), target);
+  if (!path.isAbsolute(target) && `${resolved}/`.startsWith(`${root}/`)) return;
+  throw new CommandError(
+    `${link} links to ${target}, which is not a relative path inside the project: copy the file, or add the link to .tonearmignore`,
+  );
+}
+
+/** Git also knows the user's own ignore files and those above the project. Undefined outside a repository. */
+async function askGit(cwd: string): Promise<Ignores | undefined> {
+  const flags = ['-z', '--others', '--ignored', '--exclude-standard', '--directory'];
+  const output = await runProgram('git', ['ls-files', ...flags], { cwd }).catch(() => './');
+  const ignored = new Set(output.split('\0'));
+  // A repository around the project may ignore all of it.
+  return ignored.has('./') ? undefined : (file) => ignored.has(file);
+}
+
+function withGitignore(root: string, folder: string, outer: Ignores): Ignores {
+  const own = gitRules(readLines(path.join(root, folder, '.gitignore')));
+  return (file) => outer(file) || own(file.slice(folder.length));
+}

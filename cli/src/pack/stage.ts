@@ -1,0 +1,86 @@
+/** Builds a copy of the project, as it will be installed. The project itself is not touched. */
+import {
+  chmodSync,
+  cpSync,
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
+import path from 'node:path';
+import { CommandError } from '../command-error.ts';
+import { ENTRY_FILES, entryFileOf } from '../embedded/node/pods/images.ts';
+import type { Project } from '../hosts/project.ts';
+import { build, findHook } from '../project/build.ts';
+import { readPackageFile } from '../project/package-file.ts';
+import { progress } from '../project/report.ts';
+import { RUNTIME } from './layout.ts';
+import { readPackRules } from './ignore-rules.ts';
+import { type LeftOut, listSources, pruneBuilt } from './select-files.ts';
+
+export interface Staged {
+  /** The entry file, relative to the application's folder. */
+  readonly script: string;
+  readonly leftOut: readonly LeftOut[];
+}
+
+export async function stage(project: Project, to: string, version: string): Promise<Staged> {
+  const { root, cfg, runDir, dataDir, logDir } = project;
+  for (const hook of ['pre-build', 'post-build'] as const) findHook(root, hook);
+  const ignores = readPackRules(root);
+  const local = [cfg, runDir, dataDir, logDir, path.join(root, 'tmp')];
+  const { files, leftOut } = await listSources({ root, local, ignores });
+  for (const file of files)
+    cpSync(path.join(root, file), path.join(to, file), { verbatimSymlinks: true });
+  bringTarballs(root, to);
+  await build(to, 'production');
+  const all = [...leftOut, ...pruneBuilt(to, ignores)];
+  for (const { path: file, reason } of all) progress(`Left out ${file} (${reason})`);
+  if (!existsSync(path.join(to, RUNTIME, 'launcher/bin.js')))
+    throw new CommandError('package.json: "dependencies" must have a built @tonearm/runtime');
+  const runtime = readPackageFile(path.join(to, RUNTIME, '..')).version ?? '';
+  writeFileSync(path.join(to, 'VERSION'), `${project.name}=${version}\nTONEARM=${runtime}\n`);
+  return { script: findScript(project, to), leftOut: all };
+}
+
+/** Root owns a package's files, so the instance's user must be able to read them whatever the umask was. */
+export function openUp(file: string): void {
+  const stats = lstatSync(file);
+  if (stats.isSymbolicLink()) return;
+  chmodSync(file, stats.isDirectory() || (stats.mode & 0o100) !== 0 ? 0o755 : 0o644);
+  if (stats.isDirectory()) for (const name of readdirSync(file)) openUp(path.join(file, name));
+}
+
+function findScript({ root, script }: Project, built: string): string {
+  const given = script === undefined ? undefined : path.relative(root, script);
+  const file = given === undefined ? entryFileOf(built) : path.join(built, given);
+  if (file?.startsWith(`${built}/`) === true && existsSync(file)) return path.relative(built, file);
+  throw new CommandError(`the package would have no entry file (${given ?? ENTRY_FILES.join(', ')})`);
+}
+
+/** A dependency such as `file:../x.tgz` would not be found from the copy. */
+function bringTarballs(root: string, copy: string): void {
+  const { dependencies, devDependencies } = readPackageFile(root);
+  for (const [name, spec] of Object.entries({ ...dependencies, ...devDependencies })) {
+    const source = path.resolve(root, spec.replace(/^file:/, ''));
+    if (!spec.startsWith('file:')) continue;
+    const isInside = source.startsWith(`${root}/`);
+    if (isInside && existsSync(path.join(copy, path.relative(root, source)))) continue;
+    if (statSync(source, { throwIfNoEntry: false })?.isFile() !== true) {
+      throw new CommandError(
+        `package.json: the dependency "${name}" (${spec}) must be a tarball, or a folder that is packed with the project: see "npm pack"`,
+      );
+    }
+    const vendored = `vendor/${path.basename(source)}`;
+    mkdirSync(path.join(copy, 'vendor'), { recursive: true });
+    cpSync(source, path.join(copy, vendored));
+    for (const file of ['package.json', 'package-lock.json'].map((one) => path.join(copy, one))) {
+      if (!existsSync(file)) continue;
+      const parts = readFileSync(file, 'utf8').split(JSON.stringify(spec));
+      writeFileSync(file, parts.join(JSON.stringify(`file:${vendored}`)));
+    }
+  }
+}

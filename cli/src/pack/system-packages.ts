@@ -1,0 +1,150 @@
+/** Writes a deb with dpkg-deb, and an rpm with rpmbuild. Each resolves with the file that it made. */
+import { mkdirSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { runProgram } from '../project/run-program.ts';
+import { dnsName } from '../project/template.ts';
+import { APPLICATIONS, type Build, CONFIG, machine, UNITS } from './layout.ts';
+import { openUp } from './stage.ts';
+import type { Dependency, SystemSettings } from './system-settings.ts';
+import { renderUnits } from './units.ts';
+import { systemVersion } from './version.ts';
+
+const DEB_ARCHITECTURES: Readonly<Record<string, string>> = { x64: 'amd64', ppc64: 'ppc64el' };
+const DEB_OPERATORS: Readonly<Record<string, string>> = { '<': '<<', '>': '>>' };
+const HOST_NODE: Dependency = { name: 'nodejs', limit: { operator: '>=', version: '24' } };
+
+export async function packDeb(build: Build, settings: SystemSettings): Promise<string> {
+  const { tree, work } = build;
+  const [name, version] = [dnsName(build.name), `${systemVersion(build.version)}-1`];
+  const architecture = DEB_ARCHITECTURES[process.arch] ?? process.arch;
+  addUnits(build, settings);
+  const depends = dependenciesOf(build, settings).map(({ name: one, limit }) =>
+    limit ? `${one} (${DEB_OPERATORS[limit.operator] ?? limit.operator} ${limit.version})` : one,
+  );
+  const [kibibytes = '0'] = (await runProgram('du', ['-sk', '.'], { cwd: tree })).split('\t');
+  const control = `Package: ${name}
+Version: ${version}
+Architecture: ${architecture}
+Maintainer: ${settings.maintainer}
+Installed-Size: ${kibibytes}
+Pre-Depends: passwd
+Depends: ${[...(build.hasNode ? ['libstdc++6'] : []), ...depends].join(', ')}
+Section: database
+Priority: optional
+Description: ${settings.description}
+`;
+  const folder = path.join(tree, 'DEBIAN');
+  mkdirSync(folder);
+  writeFileSync(path.join(folder, 'control'), control);
+  for (const [script, text] of Object.entries(scriptsOf(build, settings, 'remove')))
+    writeFileSync(path.join(folder, script), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
+  openUp(folder);
+  const file = path.join(work, `${name}_${version}_${architecture}.deb`);
+  const flags = ['--root-owner-group', '-Zgzip', '-z4'];
+  await runProgram('dpkg-deb', [...flags, '--build', tree, file], { cwd: work });
+  rmSync(folder, { recursive: true });
+  return file;
+}
+
+export async function packRpm(build: Build, settings: SystemSettings): Promise<string> {
+  const { name, tree, work } = build;
+  const units = addUnits(build, settings);
+  const scripts = scriptsOf(build, settings, '0');
+  const literal = (text: string): string => text.replaceAll('%', '%%');
+  const requires = dependenciesOf(build, settings).map(
+    ({ name: one, limit }) => `Requires: ${one}${limit ? ` ${limit.operator} ${limit.version}` : ''}\n`,
+  );
+  // The files are packed as they are: nothing is stripped, and no shebang is rewritten.
+  const spec = `%define __os_install_post %{nil}
+%define __arch_install_post %{nil}
+%define debug_package %{nil}
+%define _build_id_links none
+%define _binary_payload w4.gzdio
+Name: ${name}
+Version: ${systemVersion(build.version)}
+Release: 1
+Summary: ${literal(settings.description)}
+License: ${literal(settings.license)}
+AutoReqProv: no
+Requires(pre): /usr/sbin/useradd
+${requires.join('')}
+%description
+${name}, an application that runs on Tonearm.
+
+%install
+cp -al "$PACKED_TREE/." "%{buildroot}"
+
+%pre
+${literal(scripts.preinst)}
+
+%post
+${literal(scripts.postinst)}
+
+%preun
+${scripts.prerm}
+
+%postun
+${scripts.postrm}
+
+%files
+%defattr(-,root,root,-)
+%dir ${path.dirname(CONFIG)}
+%dir ${CONFIG}
+%dir ${APPLICATIONS}
+${APPLICATIONS}/${name}
+${units.map((unit) => `${UNITS}/${unit}`).join('\n')}
+`;
+  const top = path.join(work, 'rpm');
+  writeFileSync(path.join(work, 'package.spec'), spec);
+  const macros = ['_topdir', '_rpmdir', '_dbpath'].map((macro) => `--define=${macro} ${top}`);
+  await runProgram('rpmbuild', ['-bb', '--quiet', '--nodeps', ...macros, 'package.spec'], {
+    cwd: work,
+    env: { PACKED_TREE: tree },
+  });
+  const [file = ''] = readdirSync(path.join(top, machine()));
+  return path.join(top, machine(), file);
+}
+
+function dependenciesOf({ hasNode }: Build, { dependencies }: SystemSettings): readonly Dependency[] {
+  return hasNode ? dependencies : [HOST_NODE, ...dependencies];
+}
+
+function addUnits(build: Build, settings: SystemSettings): readonly string[] {
+  const units = renderUnits(build, settings);
+  for (const folder of [UNITS, CONFIG]) mkdirSync(path.join(build.tree, folder), { recursive: true });
+  for (const [unit, text] of Object.entries(units))
+    writeFileSync(path.join(build.tree, UNITS, unit), text);
+  openUp(build.tree);
+  return Object.keys(units);
+}
+
+/**
+ * An upgrade restarts nothing, so that instances can be restarted one at a time. A removal keeps the data.
+ * `removal` is the first argument of the scripts when the package is removed.
+ */
+function scriptsOf(
+  { name }: Build,
+  { preinst, postinst }: SystemSettings,
+  removal: string,
+): Readonly<Record<'preinst' | 'postinst' | 'prerm' | 'postrm', string>> {
+  const reload = 'if [ -d /run/systemd/system ]; then systemctl daemon-reload || true; fi';
+  return {
+    preinst: `set -e
+getent group tonearm >/dev/null || groupadd --system tonearm
+getent passwd tonearm >/dev/null ||
+  useradd --system --gid tonearm --no-create-home --home-dir /var/lib/tonearm --shell /usr/sbin/nologin tonearm
+${asCommand(preinst)}`,
+    postinst: `set -e\n${reload}\n${asCommand(postinst)}`,
+    prerm: `if [ "$1" = ${removal} ] && [ -d /run/systemd/system ]; then
+  systemctl stop '${name}@*.service' ${name}.service ${name}-stateboard.service || true
+fi`,
+    postrm: reload,
+  };
+}
+
+/** Runs the project's script with the shell of its first line. */
+function asCommand(script: string | undefined): string {
+  if (script === undefined) return '';
+  const shell = /^#! *(\/.+)/.exec(script)?.[1] ?? '/bin/sh';
+  return `${shell} -c '${script.replaceAll("'", String.raw`'\''`)}' script "$@"`;
+}

@@ -1,0 +1,104 @@
+/** The arguments of `tonearm create`, `build`, `reload` and `pack`. Their actions are imported when they run. */
+import { type Command, Option } from 'commander';
+import type { Console } from './console.ts';
+import type { PackOptions } from './pack/pack-options.ts';
+import type { CreateOptions } from './project/create.ts';
+import type { ReloadOptions } from './project/reload.ts';
+import type { OutputOptions } from './project/report.ts';
+import { addTargetOptions } from './target-options.ts';
+
+export function addProjectCommands(
+  program: Command,
+  console: Console,
+  stateOption: () => Option,
+): void {
+  // Otherwise the program would take `pack --version 1.0.0` for its own --version.
+  program.enablePositionalOptions(process.argv[2] === 'pack');
+  program
+    .command('create')
+    .description('make a new project with roles, tests and deployment files')
+    .argument('[path]', "the project's folder; with --name, the folder that it goes into")
+    .option('--name <name>', "the application's name; default: that of the folder")
+    .option('--from <dir>', 'a template of your own')
+    .option('--no-vendor', 'depend on Tonearm from the npm registry, not on copies in vendor/')
+    .addOption(outputOption())
+    .addHelpText('after', CREATE_EXAMPLES)
+    .action(async (path: string | undefined, options: CreateOptions) =>
+      (await import('./project/create.ts')).createProject(path, options, console),
+    );
+  program
+    .command('build')
+    .description('run the pre-build hook, install dependencies, and run the build script')
+    .argument('[path]', "the project's folder", '.')
+    .addOption(outputOption())
+    .addHelpText('after', '\nExample:\n  tonearm build ./shop')
+    .action(async (path: string, options: OutputOptions) =>
+      (await import('./project/build.ts')).buildProject(path, options, console),
+    );
+  addTargetOptions(program.command('reload'), stateOption)
+    .description('reload the code of roles without a restart')
+    .argument('[instances...]', 'their names; default: all enabled instances')
+    .addHelpText('after', '\nExamples:\n  tonearm reload\n  tonearm reload router')
+    .action(async (names: readonly string[], options: ReloadOptions) =>
+      (await import('./project/reload.ts')).reloadCluster(names, options, console),
+    );
+  addPackCommand(program, console);
+}
+
+function addPackCommand(program: Command, console: Console): void {
+  program
+    .command('pack')
+    .description('build an archive, a system package or an image of the application')
+    .argument('<type>', 'tgz, deb, rpm or docker; or several, separated by commas')
+    .argument('[path]', "the project's folder", '.')
+    .option('--version <version>', 'such as 1.2.0; default: from the last git tag')
+    .option('--suffix <text>', 'added to the version')
+    .option('--name <name>', "the application's name; default: from package.json")
+    .option('--out-dir <dir>', 'where packages are written', '.')
+    .option('--filename <name>', "the package's file name")
+    .option('--no-bundle-node', "tgz, deb, rpm: use the host's /usr/bin/node, not a copy of this one")
+    .option('--deps <list>', 'deb, rpm: system dependencies, such as "curl>=7.0,unzip"', collect)
+    .option('--deps-file <file>', 'deb, rpm: the same, one per line; default: package-deps.txt')
+    .option('--preinst <file>', 'deb, rpm: a script to run before installing; default: preinst.sh')
+    .option('--postinst <file>', 'deb, rpm: a script to run afterwards; default: postinst.sh')
+    .option('--unit-params-file <file>', 'deb, rpm: default: systemd-unit-params.yml')
+    .option('--unit-template <file>', 'deb, rpm: your own APP.service')
+    .option('--instantiated-unit-template <file>', 'deb, rpm: your own APP@.service')
+    .option('--stateboard-unit-template <file>', 'deb, rpm: your own APP-stateboard.service')
+    .option('--tag <image>', 'docker: may be repeated; default: localhost/APP:VERSION', collect)
+    .option('--platform <platform>', 'docker: such as linux/amd64; default: that of the engine')
+    .addOption(
+      new Option('--engine <program>', 'docker: default: the first that is installed').choices([
+        'docker',
+        'podman',
+        'buildah',
+      ]),
+    )
+    .addOption(outputOption())
+    .addHelpText('after', PACK_EXAMPLES)
+    .action(async (type: string, path: string, options: PackOptions) =>
+      (await import('./pack/pack.ts')).pack(type, path, options, console),
+    );
+}
+
+function outputOption(): Option {
+  return new Option('-o, --output <form>', 'the format of the result')
+    .choices(['table', 'json'])
+    .default('table');
+}
+
+function collect(value: string, known: readonly string[] = []): readonly string[] {
+  return [...known, value];
+}
+
+const CREATE_EXAMPLES = `
+Examples:
+  tonearm create shop
+  tonearm create --name shop ~/projects
+  tonearm create shop --from ./our-template`;
+
+const PACK_EXAMPLES = `
+Examples:
+  tonearm pack deb                          the version comes from the last git tag
+  tonearm pack deb,rpm --version 1.0.0      build once, and write both packages
+  tonearm pack docker --tag registry.example.com/shop:1.0.0`;

@@ -1,0 +1,83 @@
+/** `tonearm reload`: asks each instance of a cluster to load the application's code again. */
+import { reloadResultSchema } from '@tonearm/runtime/contract';
+import { z } from 'zod';
+import { CommandError } from '../command-error.ts';
+import { callAdmin } from '../commands/admin-client.ts';
+import { type AdminTarget, findTarget, type TargetOptions } from '../commands/admin-target.ts';
+import type { Console } from '../console.ts';
+import { type OutputOptions, printResult } from './report.ts';
+
+export type ReloadOptions = TargetOptions & OutputOptions;
+
+export interface NamedTarget extends AdminTarget {
+  readonly name: string;
+}
+
+export interface Reloaded {
+  readonly name: string;
+  readonly warnings: readonly string[];
+  readonly error?: string;
+}
+
+const serverSchema = z.object({ alias: z.string(), http_uri: z.string(), disabled: z.boolean() });
+const configSchema = z.object({
+  sections: z.object({
+    topology: z.object({ servers: z.record(z.string(), z.union([serverSchema, z.string()])) }),
+  }),
+});
+
+export async function reloadCluster(
+  names: readonly string[],
+  options: ReloadOptions,
+  console: Console,
+): Promise<void> {
+  const all = await instancesOf(await findTarget(options, process.env));
+  const unknown = names.find((name) => !all.some((one) => one.name === name));
+  if (unknown !== undefined) {
+    const known = all.map(({ name }) => name).join(', ');
+    throw new CommandError(`there is no instance "${unknown}"; the cluster has ${known}`, 2);
+  }
+  const chosen = all.filter(({ name }) => names.length === 0 || names.includes(name));
+  const instances = await Promise.all(chosen.map(reloadInstance));
+  printResult(console, options, { instances }, describeReload(instances));
+  if (instances.some(({ error }) => error !== undefined)) process.exitCode = 1;
+}
+
+async function instancesOf(target: AdminTarget): Promise<readonly NamedTarget[]> {
+  const call = { method: 'GET', path: '/admin/cluster-config', answer: configSchema } as const;
+  const { sections } = await callAdmin(target, call);
+  const { protocol } = new URL(target.url);
+  return Object.values(sections.topology.servers).flatMap((server) =>
+    typeof server === 'string' || server.disabled
+      ? []
+      : [{ ...target, name: server.alias, url: `${protocol}//${server.http_uri}` }],
+  );
+}
+
+export async function reloadInstance(target: NamedTarget): Promise<Reloaded> {
+  const { name } = target;
+  const call = { method: 'POST', path: '/admin/roles/reload', answer: reloadResultSchema } as const;
+  try {
+    return { name, warnings: (await callAdmin(target, call)).warnings };
+  } catch (error) {
+    return { name, warnings: [], error: (error as Error).message.replace(/ \(ROLE_FAILED\)$/, '') };
+  }
+}
+
+/** What several instances report alike is said once. */
+export function describeReload(instances: readonly Reloaded[]): string[] {
+  const namesWith = (wanted: string | undefined): string[] =>
+    instances.filter(({ error }) => error === wanted).map(({ name }) => name);
+  const { length } = namesWith(undefined);
+  const errors = new Set(instances.flatMap(({ error }) => error ?? []));
+  const warnings = new Set(instances.flatMap((one) => one.warnings));
+  return [
+    ...(length === 0 ? [] : [`Reloaded ${length} ${length === 1 ? 'instance' : 'instances'}.`]),
+    ...[...warnings].map((warning) => `Warning: ${warning}`),
+    ...[...errors].flatMap((error) => {
+      const names = namesWith(error);
+      const isAll = names.length === instances.length;
+      return [`Not reloaded${isAll ? '' : ` on ${names.join(', ')}`}:`, error];
+    }),
+  ];
+}

@@ -1,0 +1,62 @@
+/** Runs the programs that creating, building and packing need: git, npm, hooks and packaging tools. */
+import { spawn } from 'node:child_process';
+import { accessSync, constants } from 'node:fs';
+import path from 'node:path';
+import { CommandError } from '../command-error.ts';
+
+export interface ProgramOptions {
+  readonly cwd: string;
+  readonly env?: Readonly<Record<string, string>>;
+  /** Show its output as it comes, on standard error. Otherwise it is shown only if the program fails. */
+  readonly isShown?: boolean;
+}
+
+/** Resolves with its standard output. */
+export function runProgram(
+  program: string,
+  args: readonly string[],
+  { cwd, env, isShown = false }: ProgramOptions,
+): Promise<string> {
+  const child = spawn(program, args, {
+    cwd,
+    env: { ...childEnvironment(), ...env },
+    stdio: isShown ? ['ignore', 2, 2] : ['ignore', 'pipe', 'pipe'],
+  });
+  let [output, errors] = ['', ''];
+  child.stdout?.setEncoding('utf8').on('data', (text: string) => (output += text));
+  child.stderr?.setEncoding('utf8').on('data', (text: string) => (errors += text));
+  return new Promise((resolve, reject) => {
+    child.once('error', ({ code, message }: NodeJS.ErrnoException) => {
+      const notFound = path.isAbsolute(program)
+        ? 'the interpreter on its first line does not exist, or its lines end with CRLF'
+        : 'it is not on the PATH';
+      reject(new CommandError(`cannot run ${program}: ${code === 'ENOENT' ? notFound : message}`));
+    });
+    child.once('close', (code, signal) => {
+      const name = [path.basename(program), ...args.slice(0, 2)].join(' ');
+      const failure = `"${name}" failed with ${signal ?? `exit code ${code ?? 1}`}`;
+      if (code === 0) resolve(output);
+      else reject(new CommandError(`${failure}\n${output}${errors}`.trimEnd()));
+    });
+  });
+}
+
+export function isInstalled(program: string): boolean {
+  const folders = (process.env['PATH'] ?? '').split(path.delimiter);
+  return folders.some((folder) => isExecutable(path.join(folder, program)));
+}
+
+export function isExecutable(file: string): boolean {
+  try {
+    accessSync(file, constants.X_OK);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+/** A git hook or an npm script that runs `tonearm` sets variables that would point children at its own project. */
+function childEnvironment(): NodeJS.ProcessEnv {
+  const foreign = /^(GIT_(DIR|WORK_TREE|INDEX_FILE)|npm_config_(local_prefix|workspaces?))$/;
+  return Object.fromEntries(Object.entries(process.env).filter(([name]) => !foreign.test(name)));
+}

@@ -1,0 +1,91 @@
+/** Reports saved files. Node's recursive watch would also watch all of node_modules and the cluster's data. */
+import { type FSWatcher, lstatSync, readdirSync, watch } from 'node:fs';
+import path from 'node:path';
+
+export interface WatchOptions {
+  readonly folders: readonly string[];
+  /** Single files, which may be outside the folders. */
+  readonly files: readonly string[];
+  /** Folders that are not entered, such as the state directory. */
+  readonly excluded: readonly string[];
+  /** Calls do not overlap: what is saved during one is passed to the next. It must not reject. */
+  readonly onChange: (files: readonly string[]) => Promise<void>;
+  readonly onProblem: (problem: string) => void;
+}
+
+const SKIPPED = /^(\..*|node_modules)$/;
+/** An editor saves a file in several steps. */
+const SETTLE_MS = 30;
+
+export class SourceWatcher {
+  readonly #options: WatchOptions;
+  readonly #watchers = new Map<string, FSWatcher>();
+  readonly #changed = new Set<string>();
+  #timer: NodeJS.Timeout | undefined;
+  #work: Promise<void> = Promise.resolve();
+
+  constructor(options: WatchOptions) {
+    this.#options = options;
+    for (const folder of options.folders) this.#enter(folder, false);
+    for (const file of options.files) {
+      const [folder, wanted] = [path.dirname(file), path.basename(file)];
+      if (this.#watchers.has(folder)) continue;
+      this.#watch(file, folder, (name) => name === wanted);
+    }
+  }
+
+  close(): void {
+    clearTimeout(this.#timer);
+    this.#changed.clear();
+    for (const watcher of this.#watchers.values()) watcher.close();
+  }
+
+  /** The files of a folder that has just appeared count as saved. */
+  #enter(folder: string, isNew: boolean): void {
+    if (this.#options.excluded.includes(folder)) return;
+    try {
+      this.#watch(folder, folder, (name) => !SKIPPED.test(name));
+      for (const entry of readdirSync(folder, { withFileTypes: true })) {
+        if (SKIPPED.test(entry.name)) continue;
+        if (entry.isDirectory()) this.#enter(path.join(folder, entry.name), isNew);
+        else if (isNew) this.#changed.add(path.join(folder, entry.name));
+      }
+    } catch (error) {
+      const { code, message } = error as NodeJS.ErrnoException;
+      if (code !== 'ENOENT') this.#options.onProblem(`cannot watch ${folder}: ${message}`);
+    }
+  }
+
+  #watch(key: string, folder: string, isWanted: (name: string) => boolean): void {
+    // A folder that was deleted and made again needs a new watcher.
+    this.#watchers.get(key)?.close();
+    const watcher = watch(folder, (_event, name) => {
+      if (name !== null && isWanted(name)) this.#notice(path.join(folder, name));
+    });
+    watcher.on('error', () => watcher.close());
+    this.#watchers.set(key, watcher);
+  }
+
+  #notice(file: string): void {
+    if (isFolder(file)) this.#enter(file, true);
+    else this.#changed.add(file);
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => {
+      this.#work = this.#work.then(() => this.#flush());
+    }, SETTLE_MS);
+  }
+
+  async #flush(): Promise<void> {
+    const files = [...this.#changed];
+    this.#changed.clear();
+    if (files.length > 0) await this.#options.onChange(files);
+  }
+}
+
+function isFolder(file: string): boolean {
+  try {
+    return lstatSync(file).isDirectory();
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,81 @@
+/** Copies a project template, and fills in its placeholders. */
+import {
+  chmodSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import path from 'node:path';
+import { CommandError } from '../command-error.ts';
+
+export const BUILT_IN_TEMPLATE = path.resolve(import.meta.dirname, '../../template');
+
+export type Variables = Readonly<Record<string, string>>;
+
+const NAME = /^[A-Za-z][\w.-]{0,39}$/;
+const NOT_COPIED = new Set(['.git', 'node_modules', '.tonearm']);
+
+/** The name also names a Cluster, an image, a system package and systemd units. */
+export function requireValidName(name: string): void {
+  if (NAME.test(name)) return;
+  throw new CommandError(
+    `the name ${JSON.stringify(name)} must start with a letter, and have at most 40 letters, digits, "-", "_" and "."`,
+    2,
+  );
+}
+
+/** The name as Kubernetes, Docker and Debian accept it. */
+export function dnsName(name: string): string {
+  return name
+    .toLowerCase()
+    .replaceAll(/[^a-z0-9]+/g, '-')
+    .replace(/-$/, '');
+}
+
+/** All but `ClusterName` are those of cartridge-cli. */
+export function variablesOf(name: string, folder: string): Variables {
+  return {
+    Name: name,
+    NameToLower: name.toLowerCase(),
+    StateboardName: `${name}-stateboard`,
+    ClusterName: dnsName(name),
+    Path: folder,
+  };
+}
+
+/** Other uses of braces, such as Helm's and Ansible's, stay as they are. */
+export function fillIn(text: string, variables: Variables): string {
+  return text.replaceAll(/\{\{ *\.(\w+) *\}\}/g, (whole, name: string) =>
+    Object.hasOwn(variables, name) ? (variables[name] ?? whole) : whole,
+  );
+}
+
+export function copyTemplate(from: string, to: string, variables: Variables): void {
+  mkdirSync(to, { recursive: true });
+  for (const name of readdirSync(from).filter((one) => !NOT_COPIED.has(one))) {
+    const source = path.join(from, name);
+    // The suffix keeps npm and our own tools from acting on these files.
+    const plain = from === BUILT_IN_TEMPLATE ? name.replace(/\.template$/, '') : name;
+    const target = path.join(to, fillIn(plain, variables));
+    const stats = lstatSync(source);
+    if (stats.isDirectory()) copyTemplate(source, target, variables);
+    else if (stats.isSymbolicLink()) symlinkSync(readlinkSync(source), target);
+    else if (stats.isFile()) {
+      writeFileSync(target, fillInBytes(readFileSync(source), variables));
+      if ((stats.mode & 0o100) !== 0) chmodSync(target, 0o755);
+    }
+  }
+}
+
+/** Read as Latin-1, every byte outside a placeholder survives, whatever the file's encoding. */
+function fillInBytes(bytes: Buffer, variables: Variables): Buffer {
+  if (bytes.includes(0)) return bytes;
+  const encoded = Object.entries(variables).map(
+    ([name, value]) => [name, Buffer.from(value).toString('latin1')] as const,
+  );
+  return Buffer.from(fillIn(bytes.toString('latin1'), Object.fromEntries(encoded)), 'latin1');
+}

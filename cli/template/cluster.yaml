@@ -1,0 +1,20 @@
+# The cluster on Kubernetes, and under `tonearm up`.
+apiVersion: tonearm.dev/v1alpha1
+kind: Cluster
+metadata:
+  name: "{{ .ClusterName }}"
+spec:
+  # For Kubernetes, name the image that you pushed. `tonearm up` runs this folder instead.
+  image: localhost/{{ .ClusterName }}:0.1.0
+  replicaSets:
+    - name: router
+      count: 1
+      initialReplicas: 1
+      roles: [failover-coordinator, app.roles.api]
+    - name: storage
+      count: 2
+      initialReplicas: 2
+      roles: [app.roles.storage]
+      weight: 1
+      volume:
+        size: 1Gi
