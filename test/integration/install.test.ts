@@ -8,6 +8,7 @@ import { after, before, describe, it } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { TonearmUp } from '../support/tonearm-up.ts';
+import { describeJourney } from './journey/journey.ts';
 
 const root = path.resolve(import.meta.dirname, '../..');
 const PACKAGES = ['runtime', 'operator', 'cli'];
@@ -96,5 +97,16 @@ for (const [source, publish] of [
       assert.partialDeepStrictEqual(await read.json(), { id: 'first', text: 'Hello' });
       assert.equal(await up.stop(), 0);
     });
+
+    if (publish === packTarballs) describeJourney(path.join(folder, 'node_modules/.bin'));
+    else {
+      it('creates a project, with copies of the installed packages', async () => {
+        await run(folder, 'node_modules/.bin/tonearm', 'create', 'shop');
+        const vendor = path.join(folder, 'shop/vendor');
+        assert.equal(readdirSync(vendor).length, PACKAGES.length);
+        const files = await run(vendor, 'sh', '-c', 'tar -tf tonearm-cli-*.tgz');
+        assert.match(files, /^package\/dist\/bin\.js$/m);
+      });
+    }
   });
 }

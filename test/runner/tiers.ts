@@ -73,6 +73,8 @@ async function installServersAndConnectors(files: readonly string[]): Promise<vo
     const { hasPrometheus } = await import('../support/prometheus.ts');
     hasPrometheus();
   }
+  if (files.some((file) => file.endsWith('install.test.ts')))
+    (await import('../support/packaging-tools.ts')).installPackagingTools();
   if (!files.some((file) => file.includes('connectors'))) return;
   const { installConnectors } = await import('../integration/connectors/install.ts');
   installConnectors();

@@ -1,0 +1,67 @@
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { after, describe, it } from 'node:test';
+import type { Console } from '../console.ts';
+import { buildProject } from './build.ts';
+import { type CreateOptions, createProject } from './create.ts';
+
+const console: Console = { line: () => undefined, problem: () => undefined, bold: String, dim: String };
+
+describe('tonearm create', () => {
+  const root = mkdtempSync(path.join(tmpdir(), 'tonearm create-'));
+  after(() => rmSync(root, { recursive: true }));
+  const at = (file: string): string => path.join(root, file);
+  const read = (file: string): string => readFileSync(at(file), 'utf8');
+  const create = (folder: string, options: Partial<CreateOptions> = {}): Promise<void> =>
+    createProject(at(folder), { output: 'table', vendor: false, ...options }, console);
+
+  it('makes a tagged git repository, with names that Kubernetes accepts', async () => {
+    await create('projects', { name: 'My.Shop' });
+    const cwd = at('projects/My.Shop');
+    assert.equal(execFileSync('git', ['describe', '--tags', '--dirty'], { cwd, encoding: 'utf8' }), '0.1.0\n');
+    assert.match(read('projects/My.Shop/cluster.yaml'), /name: "my-shop"/);
+    assert.match(read('projects/My.Shop/instances.yml'), /^My\.Shop-stateboard:$/m);
+    assert.match(read('projects/My.Shop/package.json'), /"@tonearm\/runtime": "\^\d/);
+    assert.match(read('projects/My.Shop/.gitignore'), /^tmp\/$/m);
+    assert.deepEqual(readdirSync(at('projects')), ['My.Shop']);
+  });
+
+  it('fills in a template of the user, and leaves its other bytes alone', async () => {
+    mkdirSync(at('template/.git'), { recursive: true });
+    writeFileSync(at('template/.git/marker'), '');
+    writeFileSync(at('template/{{ .Name }}.sh'), '{{.StateboardName}} {{ .Values }} {{ x }}', { mode: 0o755 });
+    writeFileSync(at('template/latin.template'), Buffer.from('é {{ .Name }}\r\n', 'latin1'));
+    await create('own', { from: at('template') });
+    assert.equal(read('own/own.sh'), 'own-stateboard {{ .Values }} {{ x }}');
+    assert.equal(statSync(at('own/own.sh')).mode & 0o100, 0o100);
+    assert.equal(readFileSync(at('own/latin.template'), 'latin1'), 'é own\r\n');
+    assert.ok(!readdirSync(at('own/.git')).includes('marker'));
+  });
+
+  it('changes nothing when it fails', async () => {
+    mkdirSync(at('failures/broken'), { recursive: true });
+    writeFileSync(at('failures/broken/package.json'), '{\n"name": }');
+    await assert.rejects(create('failures/broken'), /already exists/);
+    await assert.rejects(create('failures/a b'), /must start with a letter/);
+    await assert.rejects(create('failures', { name: '../up' }), /must start with a letter/);
+    await assert.rejects(create('failures/a', { from: at('none') }), /is not a folder/);
+    await assert.rejects(create('failures/a', { from: at('failures') }), /must not contain/);
+    await assert.rejects(create('failures/a', { from: at('failures/broken') }), /package.json is not valid JSON/);
+    assert.deepEqual(readdirSync(at('failures')), ['broken']);
+  });
+
+  it('is followed by a build that stops at a hook that cannot run or fails', async () => {
+    const build = (): Promise<void> => buildProject(at('hooked'), { output: 'table' }, console);
+    await assert.rejects(build(), /package.json does not exist/);
+    await create('hooked');
+    writeFileSync(at('hooked/cartridge.pre-build'), '#!/bin/sh\n');
+    await assert.rejects(build(), /cartridge.pre-build is not executable/);
+    writeFileSync(at('hooked/tonearm.pre-build'), '#!/bin/sh\r\n', { mode: 0o755 });
+    await assert.rejects(build(), /CRLF/);
+    writeFileSync(at('hooked/tonearm.pre-build'), '#!/bin/sh\nexit 3\n');
+    await assert.rejects(build(), /"tonearm.pre-build" failed with exit code 3/);
+  });
+});

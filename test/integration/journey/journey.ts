@@ -1,0 +1,125 @@
+/** From `tonearm create` to a package that serves requests, with an installed command. The tests build on each other. */
+import assert from 'node:assert/strict';
+import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { after, describe, it } from 'node:test';
+import { freePorts } from '../../../runtime/src/testing/free-ports.ts';
+import { waitUntil } from '../../support/wait-until.ts';
+import { Tutorial } from './tutorial.ts';
+import { UnpackedDeb } from './unpacked-deb.ts';
+
+const PATIENCE_MS = 60_000;
+
+export function describeJourney(bin: string): void {
+  describe('the tutorial', () => {
+    const tutorial = new Tutorial(bin);
+    const { project, up } = tutorial;
+    const hello = async (): Promise<string> => (await fetch(`${tutorial.url}/hello`)).text();
+    const packed = (type: string): string =>
+      path.join(project, readdirSync(project).find((name) => name.endsWith(type)) ?? type);
+    after(() => tutorial.close());
+
+    it('creates a project whose tests pass', async () => {
+      await tutorial.follow('Create the project');
+      assert.equal(await tutorial.shell('git describe --tags'), '0.1.0\n');
+    });
+
+    it('serves an edited role with the rows intact, and without a restart', async () => {
+      await tutorial.follow('Run it');
+      await tutorial.follow('Change it while it runs');
+      assert.match(up.output, /roles\/api.ts changed.\n +Reloaded 5 instances/);
+    });
+
+    it('shows the file and line of a syntax error, while the old code serves', async () => {
+      const good = tutorial.read('roles/api.ts');
+      const said = await tutorial.save('roles/api.ts', `\nconst = ;\n${good}`);
+      assert.match(said, /Not reloaded:\n +roles\/api.ts:2: /);
+      assert.equal(await hello(), 'Welcome to the shop, world!');
+      assert.match(await tutorial.save('roles/api.ts', good), /Reloaded 5/);
+      assert.equal(await tutorial.shell('tonearm reload shop-router-1-0'), 'Reloaded 1 instance.\n');
+    });
+
+    it('applies a saved manifest', async () => {
+      const config = '  config: { app.roles.api: { who: Ada } }\n';
+      await tutorial.save('cluster.yaml', tutorial.read('cluster.yaml') + config);
+      await up.wait('the config', async () => (await hello()) === 'Welcome to the shop, Ada!');
+    });
+
+    it('adds a space to the running cluster', async () => {
+      await tutorial.follow('Add a space and two routes');
+      await up.said(/Stopped\./);
+    });
+
+    it('builds, lints and measures coverage', () => tutorial.follow('Test it'));
+
+    it('fails over and changes its config without the operator', async () => {
+      await tutorial.follow('Watch a failover');
+      assert.match(await tutorial.shell('tonearm failover status'), /^s-1 .*s1-replica/m);
+      await tutorial.follow('Change the cluster config');
+    });
+
+    it('packs the application with its hooks, and without secrets or local data', async () => {
+      writeFileSync(path.join(project, 'prod.env'), 'TOKEN=secret');
+      const hook = '#!/bin/sh\ntest ! -e node_modules/typescript && touch hooked made.key\n';
+      writeFileSync(path.join(project, 'tonearm.post-build'), hook, { mode: 0o755 });
+      await tutorial.follow('Pack it');
+      assert.deepEqual(tutorial.titlesLeft, []);
+
+      const listed = await tutorial.shell(`tar -tf ${packed('.tar.gz')} --exclude='shop/*/*'`);
+      const expected = `.dockerignore .gitignore .node/ .tonearm.yml .tonearmignore Dockerfile README.md VERSION hooked
+        main.ts metrics.yml node_modules/ package-lock.json package.json roles/ schema.ts tonearm.post-build
+        tsconfig.json vendor/`;
+      const names = listed.replaceAll('shop/', '').trim().split(/\s+/);
+      assert.deepEqual(names.toSorted(), expected.split(/\s+/));
+    });
+
+    it('makes an rpm that `rpm` reads', async () => {
+      const query = (flags: string): Promise<string> =>
+        tutorial.shell(`rpm --dbpath ${up.folder}/rpmdb -qp ${flags} ${packed('.rpm')}`);
+      assert.equal(await query("--qf '%{NAME} %{VERSION}-%{RELEASE}'"), 'shop 1.0.0-1');
+      assert.match(await query('-lv | grep service$'), /^-rw-r--r-- +1 root +root .*\/shop@\.service$/m);
+      assert.match(await query('--scripts'), /useradd --system/);
+    });
+
+    it('makes a deb whose units are valid, and whose ExecStart serves requests', async (test) => {
+      assert.equal(await tutorial.shell(`dpkg-deb --field ${packed('.deb')} Version`), '1.0.0-1\n');
+      const host = new UnpackedDeb(packed('.deb'), path.join(up.folder, 'host'));
+      test.after(() => host.stop());
+      const units = ['shop@one', 'shop', 'shop-stateboard'].map((name) => `${host.units}/${name}.service`);
+      assert.equal(await tutorial.shell(`systemd-analyze verify ${units.join(' ')} 2>&1`), '');
+
+      const [port = 0, http = 0, board = 0] = await freePorts(3);
+      const cfg = path.join(host.root, 'etc/tonearm/conf.d');
+      const sections = {
+        shop: { cluster_cookie: 'a-cookie', http_host: '127.0.0.1' },
+        'shop.one': { advertise_uri: `127.0.0.1:${port}`, http_port: http },
+        'shop-stateboard': { listen: `127.0.0.1:${board}`, password: 'a-password' },
+      };
+      writeFileSync(path.join(cfg, 'shop.yml'), JSON.stringify(sections));
+      host.start('shop-stateboard.service');
+      host.start('shop@.service', 'one');
+      tutorial.url = `http://127.0.0.1:${http}`;
+      for (const url of [`http://127.0.0.1:${board}/health`, `${tutorial.url}/health/startup`]) {
+        const isUp = async (): Promise<boolean> => (await fetch(url).catch(() => undefined))?.ok === true;
+        await waitUntil(url, isUp, PATIENCE_MS);
+      }
+      await tutorial.save('one.yml', 'one: { instances: [one], roles: [app.roles.api, app.roles.storage] }');
+      await tutorial.shell(`tonearm replicasets setup --bootstrap-vshard --file one.yml --cfg ${cfg}`);
+      assert.equal(await hello(), 'Welcome to the shop, world!');
+      const stored = await tutorial.shell(`curl -sS --json '{"sku":"a","price":1}' ${tutorial.url}/products`);
+      assert.equal(stored, '{"sku":"a","price":1}');
+      assert.deepEqual(await host.stop(), [0, 0]);
+    });
+
+    it('has test helpers that work under Vitest too', async () => {
+      mkdirSync(path.join(project, 'test/vitest'));
+      for (const file of ['unit/api', 'integration/failover']) {
+        const text = tutorial.read(`test/${file}.spec.ts`).replace("'node:test'", "'vitest'");
+        await tutorial.save(`test/vitest/${path.basename(file)}.test.ts`, text);
+      }
+      await tutorial.shell('npm install --no-save vitest@~5.1.2');
+      const run = `NO_COLOR=1 npx vitest run test/vitest --testTimeout=${PATIENCE_MS}`;
+      assert.match(await tutorial.shell(run), /Tests +2 passed/);
+    });
+  });
+}

@@ -1,0 +1,128 @@
+/** Follows docs/guides/tutorial.md as a reader does: runs its commands, makes its edits, and compares its outputs. */
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { promisify } from 'node:util';
+import { freePorts } from '../../../runtime/src/testing/free-ports.ts';
+import { TonearmUp } from '../../support/tonearm-up.ts';
+
+const PAGE = path.resolve(import.meta.dirname, '../../../docs/guides/tutorial.md');
+
+export class Tutorial {
+  readonly #sections = readFileSync(PAGE, 'utf8').split(/^## /m).slice(1);
+  readonly #bin: string;
+  /** Runs `tonearm up` for the project. Its folder is the empty one in which the reader begins. */
+  readonly up: TonearmUp;
+  readonly project: string;
+  /** Stands for the page's `http://127.0.0.1:8081`, which may be taken on this machine. */
+  url = '';
+  #cwd: string;
+  #output = '';
+  #file = '';
+
+  /** `bin` is the folder with the installed commands. */
+  constructor(bin: string) {
+    this.#bin = bin;
+    // TonearmUp appends `up --state DIR`, but the page uses the default state in the project.
+    this.up = new TonearmUp(['sh', '-c', 'cd shop && exec "$0" up --watch', `${bin}/tonearm`]);
+    this.#cwd = this.up.folder;
+    this.project = path.join(this.#cwd, 'shop');
+  }
+
+  get titlesLeft(): readonly string[] {
+    return this.#sections.map((section) => section.slice(0, section.indexOf('\n')));
+  }
+
+  /** Sections are followed in order. */
+  async follow(title: string): Promise<void> {
+    assert.equal(this.titlesLeft[0], title);
+    const blocks = this.#sections.shift()!.matchAll(/([^]*?)^```(\w+)\n([^]*?)^```/gm);
+    for (const [, prose = '', kind, text = ''] of blocks) {
+      const [, verb, file] = /(Edit|end of|Replace|Create) `([\w/.]+)`/.exec(prose) ?? [];
+      if (file !== undefined) this.#file = file;
+      if (kind === 'sh') await this.#runBlock(text);
+      else if (kind === 'text') this.#expect(text);
+      else await this.save(this.#file, this.#edited(kind === 'diff' ? 'Edit' : verb, text));
+    }
+  }
+
+  /** Under `up --watch`, resolves with what that prints about the file. */
+  async save(file: string, text: string): Promise<string> {
+    const { length } = this.up.output;
+    writeFileSync(path.join(this.project, file), text);
+    if (!this.up.output.includes('Watching') || this.up.output.includes('Stopping')) return '';
+    const said = (): string => this.up.output.slice(length);
+    await this.up.wait('a reload', () => /Reloaded|Not reloaded.*\n.|Applied/.test(said()));
+    return said();
+  }
+
+  read(file: string): string {
+    return readFileSync(path.join(this.project, file), 'utf8');
+  }
+
+  async shell(command: string): Promise<string> {
+    const inherited = Object.entries(process.env).filter(([name]) => !/^(NODE_TEST|npm_(?!config))/.test(name));
+    const env = {
+      ...Object.fromEntries(inherited),
+      PATH: [this.#bin, path.dirname(process.execPath), process.env['PATH']].join(path.delimiter),
+      npm_config_prefer_offline: 'true',
+      npm_config_audit: 'false',
+      no_proxy: `127.0.0.1,localhost,${process.env['no_proxy'] ?? ''}`,
+    };
+    try {
+      return (await promisify(execFile)('sh', ['-c', command], { cwd: this.#cwd, env })).stdout;
+    } catch (error) {
+      const { message, stdout } = error as Error & { readonly stdout: string };
+      throw new Error(`${message}${stdout}`, { cause: error });
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.up.stop();
+    if (existsSync(path.join(this.project, 'tmp'))) await this.shell('tonearm stop');
+    this.up.remove();
+  }
+
+  async #runBlock(text: string): Promise<void> {
+    this.#output = '';
+    for (const line of text.trim().split('\n')) {
+      if (line === 'tonearm start -d') await this.#useFreePorts();
+      if (line.startsWith('cd ')) this.#cwd = path.join(this.#cwd, line.slice('cd '.length));
+      else if (line === 'tonearm up --watch') await this.#startUp();
+      else {
+        const command = line.replace(/^curl /, 'curl --fail-with-body -sS ');
+        this.#output += await this.shell(command.replace('http://127.0.0.1:8081', this.url));
+      }
+    }
+  }
+
+  async #startUp(): Promise<void> {
+    this.up.start();
+    this.url = await this.up.address('shop-router');
+  }
+
+  async #useFreePorts(): Promise<void> {
+    const PORT = /\b(330\d|808\d|4401)$/gm;
+    const usual = this.read('instances.yml').match(PORT) ?? [];
+    const free = await freePorts(usual.length);
+    const moved = (port: string): string => String(free[usual.findIndex((one) => one === port)]);
+    for (const file of ['instances.yml', 'failover.yml'])
+      await this.save(file, this.read(file).replace(PORT, moved));
+    this.url = `http://127.0.0.1:${moved('8081')}`;
+  }
+
+  #expect(text: string): void {
+    for (const line of text.trim().split('\n'))
+      assert.ok(this.#output.includes(line), `expected ${line} in:\n${this.#output}`);
+  }
+
+  #edited(verb: string | undefined, block: string): string {
+    if (verb === 'end of') return `${this.read(this.#file)}\n${block}`;
+    if (verb !== 'Edit') return block;
+    const side = (dropped: RegExp): string => block.replace(dropped, '').replace(/^./gm, '');
+    const [before, after] = [side(/^\+.*\n/gm), side(/^-.*\n/gm)];
+    assert.ok(this.read(this.#file).includes(before), `${this.#file} has no ${before}`);
+    return this.read(this.#file).replace(before, () => after);
+  }
+}
