@@ -56,7 +56,10 @@ function addPackCommand(program: Command, console: Console): void {
     .option('--name <name>', "the application's name; default: from package.json")
     .option('--out-dir <dir>', 'where packages are written', '.')
     .option('--filename <name>', "the package's file name")
-    .option('--no-bundle-node', "tgz, deb, rpm: use the host's /usr/bin/node, not a copy of this one")
+    .option(
+      '--no-bundle-node',
+      "tgz, deb, rpm: use the host's /usr/bin/node, not a copy of this one",
+    )
     .option('--deps <list>', 'deb, rpm: system dependencies, such as "curl>=7.0,unzip"', collect)
     .option('--deps-file <file>', 'deb, rpm: the same, one per line; default: package-deps.txt')
     .option('--preinst <file>', 'deb, rpm: a script to run before installing; default: preinst.sh')

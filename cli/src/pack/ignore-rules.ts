@@ -15,7 +15,9 @@ export function readLines(file: string): string[] {
   try {
     return decodeText(readFileSync(file)).split(/\r\n?|\n/);
   } catch (error) {
-    throw error instanceof YamlError ? new CommandError(`${relative(file)} ${error.message}`, 2) : error;
+    throw error instanceof YamlError
+      ? new CommandError(`${relative(file)} ${error.message}`, 2)
+      : error;
   }
 }
 

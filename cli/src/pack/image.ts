@@ -24,7 +24,8 @@ export async function packImage(
 ): Promise<readonly string[]> {
   const { folder } = build;
   const { platform, tag: tags = [`localhost/${dnsName(build.name)}:${build.version}`] } = options;
-  const remove = (name: string): void => rmSync(path.join(folder, name), { recursive: true, force: true });
+  const remove = (name: string): void =>
+    rmSync(path.join(folder, name), { recursive: true, force: true });
   remove(path.dirname(BUNDLED_NODE));
   // Native modules must fit the image. Without these, the Dockerfile installs its own.
   if (process.platform !== 'linux' || platform !== undefined) remove('node_modules');

@@ -23,6 +23,10 @@ export interface Build {
 
 /** The architecture as `uname -m` and rpm name it. */
 export function machine(): string {
-  const names: Readonly<Record<string, string>> = { x64: 'x86_64', arm64: 'aarch64', ppc64: 'ppc64le' };
+  const names: Readonly<Record<string, string>> = {
+    x64: 'x86_64',
+    arm64: 'aarch64',
+    ppc64: 'ppc64le',
+  };
   return names[process.arch] ?? process.arch;
 }

@@ -49,7 +49,12 @@ describe('the files of a package', () => {
       'k8s/all.yaml': 'kind: Cluster\n---\nkind: Secret\n',
       'staging.yml': 'shop: { cluster_cookie: x }',
       'rows/instance.json': '{"clusterUuid":"x"}',
-      ...{ 'rows/wal/1': '', 'state/api-secret': '', 'state/objects.json': '', 'old_1_amd64.deb': '' },
+      ...{
+        'rows/wal/1': '',
+        'state/api-secret': '',
+        'state/objects.json': '',
+        'old_1_amd64.deb': '',
+      },
       'ca.pem': publicKey.export({ type: 'spki', format: 'pem' }),
       'cookie.ts': '',
     });
@@ -71,7 +76,10 @@ describe('the files of a package', () => {
     });
     assert.deepEqual(await list(root), ['.npmrc', '.tonearmignore', 'main.ts', 'test/a.ts']);
     assert.deepEqual(pruneBuilt(root, readPackRules(root)), [{ path: '.npmrc', reason: 'secret' }]);
-    assert.deepEqual(globSync(['**/*.*', '.*'], { cwd: root }).toSorted(), ['main.ts', 'node_modules/a/test/a.key']);
+    assert.deepEqual(globSync(['**/*.*', '.*'], { cwd: root }).toSorted(), [
+      'main.ts',
+      'node_modules/a/test/a.key',
+    ]);
   });
 
   it("follow Cartridge's rules in .cartridge.ignore", () => {

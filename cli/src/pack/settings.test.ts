@@ -19,7 +19,8 @@ describe('the settings of a package', () => {
 
   it('take the version from the last git tag that is one', async () => {
     const identity = ['-c', 'user.name=test', '-c', 'user.email=test@localhost'];
-    const git = (...args: readonly string[]) => execFileSync('git', [...identity, ...args], { cwd: root, stdio: 'pipe' });
+    const git = (...args: readonly string[]) =>
+      execFileSync('git', [...identity, ...args], { cwd: root, stdio: 'pipe' });
     const commit = () => git('commit', '--allow-empty', '--no-gpg-sign', '-m', 'test');
     git('init');
     commit();
@@ -35,7 +36,8 @@ describe('the settings of a package', () => {
     const given = (version: string): Promise<string> => findVersion(root, { ...options, version });
     assert.equal(await given('1.2.1-12-gabc123'), '1.2.1.12');
     assert.equal(systemVersion(await given('2.0.0-rc.1')), '2.0.0~rc.1');
-    for (const bad of ['1', 'latest', '1.0.0\nDepends: x', '']) await assert.rejects(given(bad), /--version must/);
+    for (const bad of ['1', 'latest', '1.0.0\nDepends: x', ''])
+      await assert.rejects(given(bad), /--version must/);
   });
 
   it('name known types', () => {
@@ -56,16 +58,35 @@ describe('the settings of a package', () => {
   });
 
   it('go into the units as text, or name their mistake', () => {
-    write('systemd-unit-params.yml', `fd-limit: 1024\ninstance-env:\n  wal-mode: fsync\n  MOTTO: '100% "on"'\n`);
-    const units = renderUnits({ name: 'shop', script: 'main.ts', hasNode: false }, readSystemSettings(root, options));
+    write(
+      'systemd-unit-params.yml',
+      `fd-limit: 1024\ninstance-env:\n  wal-mode: fsync\n  MOTTO: '100% "on"'\n`,
+    );
+    const units = renderUnits(
+      { name: 'shop', script: 'main.ts', hasNode: false },
+      readSystemSettings(root, options),
+    );
     const lines = units['shop@.service']?.split('\n') ?? [];
-    for (const line of ['LimitNOFILE=1024', 'Environment=TONEARM_WAL_MODE=fsync', String.raw`Environment="MOTTO=100%% \"on\""`])
+    for (const line of [
+      'LimitNOFILE=1024',
+      'Environment=TONEARM_WAL_MODE=fsync',
+      String.raw`Environment="MOTTO=100%% \"on\""`,
+    ])
       assert.ok(lines.includes(line), line);
-    assert.match(units['shop-stateboard.service'] ?? '', /^ExecStart=\/usr\/bin\/node .* --section shop-stateboard$/m);
+    assert.match(
+      units['shop-stateboard.service'] ?? '',
+      /^ExecStart=\/usr\/bin\/node .* --section shop-stateboard$/m,
+    );
 
     write('systemd-unit-params.yml', 'fd-limit: 1\nfd-limt: 2\n');
-    assert.throws(() => readSystemSettings(root, options), /params.yml:2: fd-limt: is not a known key/);
+    assert.throws(
+      () => readSystemSettings(root, options),
+      /params.yml:2: fd-limt: is not a known key/,
+    );
     write('systemd-unit-params.yml', 'instance-env:\n  a: "x\\nUser=root"\n');
-    assert.throws(() => readSystemSettings(root, options), /params.yml:2: instance-env.a: must be one line/);
+    assert.throws(
+      () => readSystemSettings(root, options),
+      /params.yml:2: instance-env.a: must be one line/,
+    );
   });
 });

@@ -17,8 +17,8 @@ import type { Project } from '../hosts/project.ts';
 import { build, findHook } from '../project/build.ts';
 import { readPackageFile } from '../project/package-file.ts';
 import { progress } from '../project/report.ts';
-import { RUNTIME } from './layout.ts';
 import { readPackRules } from './ignore-rules.ts';
+import { RUNTIME } from './layout.ts';
 import { type LeftOut, listSources, pruneBuilt } from './select-files.ts';
 
 export interface Staged {
@@ -58,7 +58,9 @@ function findScript({ root, script }: Project, built: string): string {
   const given = script === undefined ? undefined : path.relative(root, script);
   const file = given === undefined ? entryFileOf(built) : path.join(built, given);
   if (file?.startsWith(`${built}/`) === true && existsSync(file)) return path.relative(built, file);
-  throw new CommandError(`the package would have no entry file (${given ?? ENTRY_FILES.join(', ')})`);
+  throw new CommandError(
+    `the package would have no entry file (${given ?? ENTRY_FILES.join(', ')})`,
+  );
 }
 
 /** A dependency such as `file:../x.tgz` would not be found from the copy. */

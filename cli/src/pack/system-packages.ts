@@ -52,7 +52,8 @@ export async function packRpm(build: Build, settings: SystemSettings): Promise<s
   const scripts = scriptsOf(build, settings, '0');
   const literal = (text: string): string => text.replaceAll('%', '%%');
   const requires = dependenciesOf(build, settings).map(
-    ({ name: one, limit }) => `Requires: ${one}${limit ? ` ${limit.operator} ${limit.version}` : ''}\n`,
+    ({ name: one, limit }) =>
+      `Requires: ${one}${limit ? ` ${limit.operator} ${limit.version}` : ''}\n`,
   );
   // The files are packed as they are: nothing is stripped, and no shebang is rewritten.
   const spec = `%define __os_install_post %{nil}
@@ -105,13 +106,17 @@ ${units.map((unit) => `${UNITS}/${unit}`).join('\n')}
   return path.join(top, machine(), file);
 }
 
-function dependenciesOf({ hasNode }: Build, { dependencies }: SystemSettings): readonly Dependency[] {
+function dependenciesOf(
+  { hasNode }: Build,
+  { dependencies }: SystemSettings,
+): readonly Dependency[] {
   return hasNode ? dependencies : [HOST_NODE, ...dependencies];
 }
 
 function addUnits(build: Build, settings: SystemSettings): readonly string[] {
   const units = renderUnits(build, settings);
-  for (const folder of [UNITS, CONFIG]) mkdirSync(path.join(build.tree, folder), { recursive: true });
+  for (const folder of [UNITS, CONFIG])
+    mkdirSync(path.join(build.tree, folder), { recursive: true });
   for (const [unit, text] of Object.entries(units))
     writeFileSync(path.join(build.tree, UNITS, unit), text);
   openUp(build.tree);

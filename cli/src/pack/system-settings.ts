@@ -43,7 +43,8 @@ export interface SystemSettings {
 
 export function readSystemSettings(root: string, options: PackOptions): SystemSettings {
   const find = (given: string | undefined, usual?: string): string | undefined => {
-    if (given !== undefined && !existsSync(given)) throw new CommandError(`${given} does not exist`, 2);
+    if (given !== undefined && !existsSync(given))
+      throw new CommandError(`${given} does not exist`, 2);
     const file = given ?? (usual === undefined ? undefined : path.join(root, usual));
     return file !== undefined && existsSync(file) ? path.resolve(file) : undefined;
   };
@@ -61,7 +62,9 @@ export function readSystemSettings(root: string, options: PackOptions): SystemSe
     preinst: read(options.preinst, 'preinst.sh'),
     postinst: read(options.postinst, 'postinst.sh'),
     unitParams:
-      params === undefined ? unitParamsSchema.parse({}) : YamlFile.read(params).parse(unitParamsSchema),
+      params === undefined
+        ? unitParamsSchema.parse({})
+        : YamlFile.read(params).parse(unitParamsSchema),
     templates: {
       single: read(options.unitTemplate),
       instance: read(options.instantiatedUnitTemplate),
@@ -70,11 +73,15 @@ export function readSystemSettings(root: string, options: PackOptions): SystemSe
   };
 }
 
-function describePackage(root: string): Pick<SystemSettings, 'description' | 'maintainer' | 'license'> {
+function describePackage(
+  root: string,
+): Pick<SystemSettings, 'description' | 'maintainer' | 'license'> {
   const { description, author = '', license } = readPackageFile(root);
   const oneLine = (text = ''): string => text.replaceAll(/[\s\p{Cc}]+/gu, ' ').trim();
   const person =
-    typeof author === 'string' ? author : `${author.name} <${author.email ?? ''}>`.replace(' <>', '');
+    typeof author === 'string'
+      ? author
+      : `${author.name} <${author.email ?? ''}>`.replace(' <>', '');
   return {
     description: oneLine(description) || 'A Tonearm application',
     maintainer: oneLine(person) || 'unknown',

@@ -41,6 +41,9 @@ async function describe(cwd: string): Promise<string> {
   try {
     return (await runProgram('git', ['describe', '--tags', '--long', ...versions], { cwd })).trim();
   } catch {
-    throw new CommandError('git has no version tag here: run "git tag 0.1.0", or pass --version', 2);
+    throw new CommandError(
+      'git has no version tag here: run "git tag 0.1.0", or pass --version',
+      2,
+    );
   }
 }

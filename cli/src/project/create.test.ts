@@ -1,6 +1,14 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
@@ -8,7 +16,12 @@ import type { Console } from '../console.ts';
 import { buildProject } from './build.ts';
 import { type CreateOptions, createProject } from './create.ts';
 
-const console: Console = { line: () => undefined, problem: () => undefined, bold: String, dim: String };
+const console: Console = {
+  line: () => undefined,
+  problem: () => undefined,
+  bold: String,
+  dim: String,
+};
 
 describe('tonearm create', () => {
   const root = mkdtempSync(path.join(tmpdir(), 'tonearm create-'));
@@ -21,7 +34,10 @@ describe('tonearm create', () => {
   it('makes a tagged git repository, with names that Kubernetes accepts', async () => {
     await create('projects', { name: 'My.Shop' });
     const cwd = at('projects/My.Shop');
-    assert.equal(execFileSync('git', ['describe', '--tags', '--dirty'], { cwd, encoding: 'utf8' }), '0.1.0\n');
+    assert.equal(
+      execFileSync('git', ['describe', '--tags', '--dirty'], { cwd, encoding: 'utf8' }),
+      '0.1.0\n',
+    );
     assert.match(read('projects/My.Shop/cluster.yaml'), /name: "my-shop"/);
     assert.match(read('projects/My.Shop/instances.yml'), /^My\.Shop-stateboard:$/m);
     assert.match(read('projects/My.Shop/package.json'), /"@tonearm\/runtime": "\^\d/);
@@ -32,7 +48,9 @@ describe('tonearm create', () => {
   it('fills in a template of the user, and leaves its other bytes alone', async () => {
     mkdirSync(at('template/.git'), { recursive: true });
     writeFileSync(at('template/.git/marker'), '');
-    writeFileSync(at('template/{{ .Name }}.sh'), '{{.StateboardName}} {{ .Values }} {{ x }}', { mode: 0o755 });
+    writeFileSync(at('template/{{ .Name }}.sh'), '{{.StateboardName}} {{ .Values }} {{ x }}', {
+      mode: 0o755,
+    });
     writeFileSync(at('template/latin.template'), Buffer.from('é {{ .Name }}\r\n', 'latin1'));
     await create('own', { from: at('template') });
     assert.equal(read('own/own.sh'), 'own-stateboard {{ .Values }} {{ x }}');
@@ -49,7 +67,10 @@ describe('tonearm create', () => {
     await assert.rejects(create('failures', { name: '../up' }), /must start with a letter/);
     await assert.rejects(create('failures/a', { from: at('none') }), /is not a folder/);
     await assert.rejects(create('failures/a', { from: at('failures') }), /must not contain/);
-    await assert.rejects(create('failures/a', { from: at('failures/broken') }), /package.json is not valid JSON/);
+    await assert.rejects(
+      create('failures/a', { from: at('failures/broken') }),
+      /package.json is not valid JSON/,
+    );
     assert.deepEqual(readdirSync(at('failures')), ['broken']);
   });
 

@@ -1,5 +1,13 @@
 /** `tonearm create`: a new project from a template. */
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  statSync,
+} from 'node:fs';
 import path from 'node:path';
 import { CommandError } from '../command-error.ts';
 import { type Console, relative } from '../console.ts';

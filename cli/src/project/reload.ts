@@ -3,8 +3,11 @@ import { reloadResultSchema } from '@tonearm/runtime/contract';
 import { z } from 'zod';
 import { CommandError } from '../command-error.ts';
 import { callAdmin } from '../commands/admin-client.ts';
-import { type AdminTarget, findTarget, type TargetOptions } from '../commands/admin-target.ts';
+import type { AdminTarget } from '../commands/admin-credentials.ts';
+import { findTarget, type TargetOptions } from '../commands/admin-target.ts';
 import type { Console } from '../console.ts';
+import { openApplication } from '../hosts/application.ts';
+import { reachInstances } from '../hosts/host-target.ts';
 import { type OutputOptions, printResult } from './report.ts';
 
 export type ReloadOptions = TargetOptions & OutputOptions;
@@ -31,7 +34,7 @@ export async function reloadCluster(
   options: ReloadOptions,
   console: Console,
 ): Promise<void> {
-  const all = await instancesOf(await findTarget(options, process.env));
+  const all = await findInstances(options);
   const unknown = names.find((name) => !all.some((one) => one.name === name));
   if (unknown !== undefined) {
     const known = all.map(({ name }) => name).join(', ');
@@ -43,7 +46,13 @@ export async function reloadCluster(
   if (instances.some(({ error }) => error !== undefined)) process.exitCode = 1;
 }
 
-async function instancesOf(target: AdminTarget): Promise<readonly NamedTarget[]> {
+async function findInstances(options: ReloadOptions): Promise<readonly NamedTarget[]> {
+  const target = await findTarget(options, process.env);
+  if (target.send !== undefined) {
+    // A socket of `tonearm start` needs no credentials, so there are none for the other instances' ports.
+    const reached = await reachInstances(openApplication(options), options);
+    return reached.map((one) => ({ ...one.target, name: one.name }));
+  }
   const call = { method: 'GET', path: '/admin/cluster-config', answer: configSchema } as const;
   const { sections } = await callAdmin(target, call);
   const { protocol } = new URL(target.url);

@@ -41,6 +41,19 @@ describe('readStateboardOptions', () => {
     });
   });
 
+  it('reads its section of a folder of instance files', () => {
+    const cfg = mkdtempSync(path.join(folder, 'conf.d-'));
+    const write = (name: string, text: string): void => writeFileSync(path.join(cfg, name), text);
+    const read = () =>
+      readStateboardOptions(['--workdir=w', `--config=${cfg}`, '--section=board'], {});
+    write('a.yml', 'shop.router: { code: 007 }');
+    assert.throws(read, /has no section "board"/);
+    write('b.yml', 'board: { password: of-section }');
+    assert.partialDeepStrictEqual(read(), { password: 'of-section' });
+    write('c.yaml', 'board: {}');
+    assert.throws(read, /is in two files/);
+  });
+
   it('names what is wrong', () => {
     const config = file('wrong.yaml', 'workdir: 5\n');
     const wrong = (args: readonly string[]) => () => readStateboardOptions(args, {});

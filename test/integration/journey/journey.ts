@@ -36,7 +36,10 @@ export function describeJourney(bin: string): void {
       assert.match(said, /Not reloaded:\n +roles\/api.ts:2: /);
       assert.equal(await hello(), 'Welcome to the shop, world!');
       assert.match(await tutorial.save('roles/api.ts', good), /Reloaded 5/);
-      assert.equal(await tutorial.shell('tonearm reload shop-router-1-0'), 'Reloaded 1 instance.\n');
+      assert.equal(
+        await tutorial.shell('tonearm reload shop-router-1-0'),
+        'Reloaded 1 instance.\n',
+      );
     });
 
     it('applies a saved manifest', async () => {
@@ -55,6 +58,7 @@ export function describeJourney(bin: string): void {
     it('fails over and changes its config without the operator', async () => {
       await tutorial.follow('Watch a failover');
       assert.match(await tutorial.shell('tonearm failover status'), /^s-1 .*s1-replica/m);
+      assert.equal(await tutorial.shell('tonearm reload'), 'Reloaded 5 instances.\n');
       await tutorial.follow('Change the cluster config');
     });
 
@@ -77,7 +81,10 @@ export function describeJourney(bin: string): void {
       const query = (flags: string): Promise<string> =>
         tutorial.shell(`rpm --dbpath ${up.folder}/rpmdb -qp ${flags} ${packed('.rpm')}`);
       assert.equal(await query("--qf '%{NAME} %{VERSION}-%{RELEASE}'"), 'shop 1.0.0-1');
-      assert.match(await query('-lv | grep service$'), /^-rw-r--r-- +1 root +root .*\/shop@\.service$/m);
+      assert.match(
+        await query('-lv | grep service$'),
+        /^-rw-r--r-- +1 root +root .*\/shop@\.service$/m,
+      );
       assert.match(await query('--scripts'), /useradd --system/);
     });
 
@@ -85,7 +92,9 @@ export function describeJourney(bin: string): void {
       assert.equal(await tutorial.shell(`dpkg-deb --field ${packed('.deb')} Version`), '1.0.0-1\n');
       const host = new UnpackedDeb(packed('.deb'), path.join(up.folder, 'host'));
       test.after(() => host.stop());
-      const units = ['shop@one', 'shop', 'shop-stateboard'].map((name) => `${host.units}/${name}.service`);
+      const units = ['shop@one', 'shop', 'shop-stateboard'].map(
+        (name) => `${host.units}/${name}.service`,
+      );
       assert.equal(await tutorial.shell(`systemd-analyze verify ${units.join(' ')} 2>&1`), '');
 
       const [port = 0, http = 0, board = 0] = await freePorts(3);
@@ -100,13 +109,21 @@ export function describeJourney(bin: string): void {
       host.start('shop@.service', 'one');
       tutorial.url = `http://127.0.0.1:${http}`;
       for (const url of [`http://127.0.0.1:${board}/health`, `${tutorial.url}/health/startup`]) {
-        const isUp = async (): Promise<boolean> => (await fetch(url).catch(() => undefined))?.ok === true;
+        const isUp = async (): Promise<boolean> =>
+          (await fetch(url).catch(() => undefined))?.ok === true;
         await waitUntil(url, isUp, PATIENCE_MS);
       }
-      await tutorial.save('one.yml', 'one: { instances: [one], roles: [app.roles.api, app.roles.storage] }');
-      await tutorial.shell(`tonearm replicasets setup --bootstrap-vshard --file one.yml --cfg ${cfg}`);
+      await tutorial.save(
+        'one.yml',
+        'one: { instances: [one], roles: [app.roles.api, app.roles.storage] }',
+      );
+      await tutorial.shell(
+        `tonearm replicasets setup --bootstrap-vshard --file one.yml --cfg ${cfg}`,
+      );
       assert.equal(await hello(), 'Welcome to the shop, world!');
-      const stored = await tutorial.shell(`curl -sS --json '{"sku":"a","price":1}' ${tutorial.url}/products`);
+      const stored = await tutorial.shell(
+        `curl -sS --json '{"sku":"a","price":1}' ${tutorial.url}/products`,
+      );
       assert.equal(stored, '{"sku":"a","price":1}');
       assert.deepEqual(await host.stop(), [0, 0]);
     });

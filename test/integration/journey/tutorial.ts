@@ -62,7 +62,9 @@ export class Tutorial {
   }
 
   async shell(command: string): Promise<string> {
-    const inherited = Object.entries(process.env).filter(([name]) => !/^(NODE_TEST|npm_(?!config))/.test(name));
+    const inherited = Object.entries(process.env).filter(
+      ([name]) => !/^(NODE_TEST|npm_(?!config))/.test(name),
+    );
     const env = {
       ...Object.fromEntries(inherited),
       PATH: [this.#bin, path.dirname(process.execPath), process.env['PATH']].join(path.delimiter),

@@ -27,7 +27,9 @@ export class UnpackedDeb {
     const values = (key: string): string[] =>
       [...text.matchAll(new RegExp(`^${key}=(.*)$`, 'gm'))].map(([, value = '']) => value);
     const [program = '', ...args] = values('ExecStart')[0]!.split(' ');
-    const env = Object.fromEntries(values('Environment').map((one) => one.split('=') as [string, string]));
+    const env = Object.fromEntries(
+      values('Environment').map((one) => one.split('=') as [string, string]),
+    );
     const cwd = values('WorkingDirectory')[0];
     this.#children.push(spawn(program, args, { cwd, env, stdio: ['ignore', 'ignore', 'inherit'] }));
   }
