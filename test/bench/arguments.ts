@@ -5,6 +5,7 @@ export const suiteNames = [
   ...(['storage', 'growth', 'replication', 'join', 'pauses', 'start', 'failover'] as const),
   ...(['rebalance', 'sharding', 'shards', 'admin'] as const),
   ...(['footprint', 'release', 'fleet', 'tls'] as const),
+  'develop',
 ] as const;
 export type SuiteName = (typeof suiteNames)[number];
 
@@ -53,6 +54,7 @@ Suites
   shards        memory and latency of a router in front of 1 to 40 replica sets
   admin         the cost of metrics; a topology query and a config commit on 20 instances; writes beside a large batch
   start         how long \`npm start\` takes until the first write
+  develop       in a new project: tonearm --help, the start of a test cluster, and save to new response
 
 Options
   --rounds=N       measure everything N times and show medians (5; start, rebalance: 3)

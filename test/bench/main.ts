@@ -5,6 +5,7 @@ import { z } from 'zod';
 import { runAdmin } from './admin.ts';
 import { type BenchOptions, help, parseArguments } from './arguments.ts';
 import { compareRuns, type EarlierRatio, type SuiteResult } from './comparison.ts';
+import { renderWaits, runDevelop } from './develop.ts';
 import { type FailoverReport, runFailover } from './failover.ts';
 import { runFleet } from './fleet.ts';
 import { runFootprint } from './footprint.ts';
@@ -132,6 +133,13 @@ async function run(options: BenchOptions): Promise<void> {
   const earlier = options.compare === undefined ? undefined : readEarlier(options.compare);
   if (options.suite === 'start') {
     await runStart(options);
+    return;
+  }
+  if (options.suite === 'develop') {
+    const report = await withSession(options, 'develop', async () => ({
+      develop: await runDevelop(options),
+    }));
+    print(report, renderWaits(report.develop));
     return;
   }
   if (options.suite === 'pauses') {

@@ -17,6 +17,7 @@ import { unpackImages } from './box/node-disk.ts';
 import { endProcess, identify, type ProcessIdentity, waitUntil } from './box/processes.ts';
 import { claimRun } from './box/sweep-run.ts';
 import { buildImages } from './images/build-images.ts';
+import { buildPackedImage } from './images/packed-image.ts';
 import { planLanes } from './lanes.ts';
 
 interface Job {
@@ -100,6 +101,7 @@ function skip(missing: string): void {
 async function runInBoxes(binaries: string): Promise<void> {
   await ensureBinaries(binaries, report);
   await unpackImages(await buildImages(path.join(cacheFolder, 'images'), binaries, values.soak));
+  if (jobs.some(({ name }) => name === 'packed')) await buildPackedImage();
   report('images ready');
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
     process.once(signal, () => {

@@ -18,6 +18,7 @@ const lanes = [
   { name: 'operator', nodes: 1, pattern: /^employees-operator-killed/ },
   { name: 'upgrade', nodes: 1, pattern: /^soak\/upgrade/ },
   { name: 'lifecycle', nodes: 1, pattern: /^soak\/(idle|recreated)/ },
+  { name: 'packed', nodes: 1, pattern: /^soak\/packed/ },
   { name: 'scenarios', nodes: 3, pattern: /^soak\// },
   { name: 'platform', nodes: 1, pattern: /./ },
 ] as const;
