@@ -73,7 +73,8 @@ export interface FoundInstance extends Pick<Join, 'uuid' | 'alias' | 'uri' | 'ht
   readonly state: string;
 }
 
-const PROBE_ATTEMPTS = 4;
+const PROBE_ATTEMPTS = 10;
+const PROBE_PAUSE_MS = 200;
 const JOIN_WAIT_MS = 30_000;
 const JOIN_POLL_MS = 100;
 const RESTART_TIMEOUT_MS = 3000;
@@ -238,13 +239,17 @@ export class ClusterAdmin {
   }
 
   async #find(uri: string): Promise<FoundInstance | undefined> {
-    const { membership, report } = this.#options;
+    const { membership, report, clock } = this.#options;
     const { status: own } = await report();
     if (uri === own.uri)
       return { uuid: own.uuid, alias: own.name, uri, httpUri: own.httpUri, state: own.state };
     for (let attempt = 0; attempt < PROBE_ATTEMPTS; attempt++) {
       const answer = await membership.probe(uri);
-      if (answer.kind === 'failed') continue;
+      if (answer.kind === 'failed') {
+        // A ping is dropped at once while another probe is looking up the same host.
+        if (answer.why === 'ping was not sent') await clock.sleep(PROBE_PAUSE_MS);
+        continue;
+      }
       const { payload = {} } = membership.senders().find((one) => one.uri === answer.uri) ?? {};
       const { uuid, alias = '', state = '', http } = payload;
       if (uuid === undefined || http === undefined) {
