@@ -78,9 +78,12 @@
           diff: false
           changed_when: false
 
+        # Without --run-dir, the commands would look for instances that `tonearm start` runs in the project.
         - name: Apply them
           ansible.builtin.command:
-            cmd: npx --no tonearm {{ item }} --name {{ app }} --cfg {{ folder.path | quote }}/instances.yml
+            cmd: >-
+              npx --no tonearm {{ item }} --name {{ app }}
+              --cfg {{ folder.path | quote }}/instances.yml --run-dir {{ folder.path | quote }}
             chdir: "{{ playbook_dir }}/.."
           loop:
             - replicasets setup --bootstrap-vshard --file {{ folder.path | quote }}/replicasets.yml
