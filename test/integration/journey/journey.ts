@@ -82,7 +82,7 @@ export function describeJourney(bin: string): void {
         tutorial.shell(`rpm --dbpath ${up.folder}/rpmdb -qp ${flags} ${packed('.rpm')}`);
       assert.equal(await query("--qf '%{NAME} %{VERSION}-%{RELEASE}'"), 'shop 1.0.0-1');
       assert.match(
-        await query('-lv | grep service$'),
+        await query('-lv'),
         /^-rw-r--r-- +1 root +root .*\/shop@\.service$/m,
       );
       assert.match(await query('--scripts'), /useradd --system/);
