@@ -99,7 +99,8 @@ export class UdpDatagrams implements Datagrams {
       await new Promise<void>((resolve) => this.#waiting.push(resolve));
     this.#lookups += 1;
     try {
-      const hints = this.#family === 6 ? ADDRCONFIG | V4MAPPED : ADDRCONFIG;
+      // With ADDRCONFIG, a machine that is offline cannot even look up `localhost`.
+      const hints = this.#family === 6 ? ADDRCONFIG | V4MAPPED : 0;
       // IPv4 first: a peer with both kinds of address may be listening on that one only.
       const { address } = await lookup(
         host,
