@@ -31,6 +31,8 @@ const EXCEPTIONS: readonly (readonly [RegExp, Right])[] = [
   [/^POST \/admin\/roles\/reload$/, 'admin'],
   [/^POST \/admin\/rows\/(schema|routes|len|select)$/, 'read'],
   [/^POST \/admin\/functions\//, 'admin'],
+  [/^POST \/admin\/backups$/, 'admin'],
+  [/^POST \/admin\/restore(\/plan)?$/, 'cluster'],
   [/ \/admin\/(console\/|database-users)/, 'admin'],
   [/^POST \/(internal\/|admin\/twophase\/|admin\/expelled$)/, 'cluster'],
 ];
