@@ -3,7 +3,7 @@ import { parseArgs } from 'node:util';
 
 export const suiteNames = [
   ...(['storage', 'growth', 'replication', 'join', 'pauses', 'start', 'failover'] as const),
-  ...(['rebalance', 'sharding', 'shards', 'admin'] as const),
+  ...(['rebalance', 'sharding', 'shards', 'backup', 'admin'] as const),
   ...(['footprint', 'release', 'fleet', 'tls'] as const),
   'develop',
 ] as const;
@@ -17,7 +17,7 @@ export interface BenchOptions {
   readonly rounds: number;
   readonly seconds: number;
   readonly rows: number;
-  /** Of the suites `growth` and `fleet`. */
+  /** Of the suites `growth`, `backup` and `fleet`. */
   readonly sizes: readonly number[];
   readonly competitors: readonly Competitor[];
   /** Parts of the names of what is measured; empty: all. */
@@ -53,14 +53,15 @@ Suites
   tls           crud.* with TLS between the instances, beside plaintext
   shards        memory and latency of a router in front of 1 to 40 replica sets
   admin         the cost of metrics; a topology query and a config commit on 20 instances; writes beside a large batch
+  backup        time and memory of a backup, inserts meanwhile, and a restore beside a recovery
   start         how long \`npm start\` takes until the first write
   develop       in a new project: tonearm --help, the start of a test cluster, and save to new response
 
 Options
-  --rounds=N       measure everything N times and show medians (5; start, rebalance: 3)
+  --rounds=N       measure everything N times and show medians (5; start, rebalance, backup: 3)
   --seconds=N      of each measurement, after a warm-up (1)
   --rows=N         in the space before it is measured (1000000; replication, sharding, release, tls: 100000; rebalance: 200000)
-  --sizes=N,N      growth: numbers of rows (100000,1000000,10000000); fleet: of replica sets (50,500)
+  --sizes=N,N      growth, backup: numbers of rows (100000,1000000,10000000); fleet: of replica sets (50,500)
   --targets=A,B    who is measured (tonearm,tarantool,redis; who is not installed is left out)
   --only=TEXT,…    storage, pauses, failover, admin, fleet: only what has one of the texts in its name
   --output=FORMAT  table or json (table)
@@ -97,7 +98,7 @@ const ROWS: Readonly<Partial<Record<SuiteName, number>>> = {
   tls: 100_000,
 };
 const ROWS_USUAL = 1_000_000;
-const ROUNDS: Readonly<Partial<Record<SuiteName, number>>> = { start: 3, rebalance: 3 };
+const ROUNDS: Readonly<Partial<Record<SuiteName, number>>> = { start: 3, rebalance: 3, backup: 3 };
 const ROUNDS_USUAL = 5;
 
 class Refusal extends Error {}

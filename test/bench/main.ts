@@ -1,9 +1,11 @@
 /** `npm run bench`: see `--help`. Results go to stdout, what happens meanwhile to stderr. */
+
 import { readFileSync, writeFileSync } from 'node:fs';
 import { availableParallelism, cpus, release } from 'node:os';
 import { z } from 'zod';
 import { runAdmin } from './admin.ts';
 import { type BenchOptions, help, parseArguments } from './arguments.ts';
+import { runBackup } from './backup.ts';
 import { compareRuns, type EarlierRatio, type SuiteResult } from './comparison.ts';
 import { renderWaits, runDevelop } from './develop.ts';
 import { type FailoverReport, runFailover } from './failover.ts';
@@ -54,6 +56,7 @@ const suites = {
   growth: runGrowth,
   replication: runReplication,
   join: runJoin,
+  backup: runBackup,
   sharding: runSharding,
   tls: runTls,
 } as const;

@@ -5,11 +5,13 @@
  * `TONEARM_TEST_IMAGE_REGISTRY` name, or one made here for each lane. Such a cluster and its tests live in their own
  * network, mount and pid namespaces. When this process ends, in whatever way, the clusters are removed.
  */
+
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdirSync, openSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { parseArgs } from 'node:util';
+import { hasS3 } from '../support/s3.ts';
 import { binariesFolder, ensureBinaries } from './box/binaries.ts';
 import { cacheFolder, type Layout, layoutOf, record, recorded } from './box/layout.ts';
 import { missingNeeds } from './box/needs.ts';
@@ -100,6 +102,8 @@ function skip(missing: string): void {
 
 async function runInBoxes(binaries: string): Promise<void> {
   await ensureBinaries(binaries, report);
+  // The clusters have no network to install from.
+  if (values.soak) hasS3();
   await unpackImages(await buildImages(path.join(cacheFolder, 'images'), binaries, values.soak));
   if (jobs.some(({ name }) => name === 'packed')) await buildPackedImage();
   report('images ready');

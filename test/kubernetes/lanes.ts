@@ -17,6 +17,7 @@ const lanes = [
   { name: 'employees', nodes: 1, pattern: /^employees-(bootstrap|config|failover|scale)/ },
   { name: 'operator', nodes: 1, pattern: /^employees-operator-killed/ },
   { name: 'upgrade', nodes: 1, pattern: /^soak\/upgrade/ },
+  { name: 'backup', nodes: 1, pattern: /^soak\/backup/ },
   { name: 'lifecycle', nodes: 1, pattern: /^soak\/(idle|recreated)/ },
   { name: 'packed', nodes: 1, pattern: /^soak\/packed/ },
   { name: 'scenarios', nodes: 3, pattern: /^soak\// },

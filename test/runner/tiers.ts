@@ -35,7 +35,7 @@ const DEMANDING = new RegExp(
 );
 
 /** Suites that run `tonearm up`. They compete for its default ports, and start many processes at once. */
-const UP = /\/(up|up-[\w-]+|first-application|install|vshard-groups)\.test\.ts$/;
+const UP = /\/(up|up-[\w-]+|first-application|backup|install|vshard-groups)\.test\.ts$/;
 
 /** They start first, so that no long suite is left to run alone at the end. */
 const LONG = /\/(cluster|config-kills|failover-command|replaced-storages|rebalance[\w-]*)\.test/;
@@ -75,6 +75,10 @@ async function installServersAndConnectors(files: readonly string[]): Promise<vo
   }
   if (files.some((file) => file.endsWith('install.test.ts')))
     (await import('../support/packaging-tools.ts')).installPackagingTools();
+  if (files.some((file) => file.includes('backup'))) {
+    const { hasS3 } = await import('../support/s3.ts');
+    hasS3();
+  }
   if (!files.some((file) => file.includes('connectors'))) return;
   const { installConnectors } = await import('../integration/connectors/install.ts');
   installConnectors();

@@ -15,12 +15,12 @@ import { ClusterError } from '../foundation/errors.ts';
 import type { TaskRegistry } from '../foundation/task-registry.ts';
 import type { InternalHandler, InternalHandlers } from '../net/peers.ts';
 import type { Disk } from '../storage/disk.ts';
+import { applyRetention } from './apply-retention.ts';
 import { Archive } from './archive.ts';
 import { BackupRun, type Coordinator } from './backup-run.ts';
-import { findBackups, overviewOf } from './catalog.ts';
+import { overviewOf } from './catalog.ts';
 import { messageOf } from './core/failure.ts';
 import { isoTime, keys, type Manifest, manifestSchema, totalOf } from './core/layout.ts';
-import { planRetention } from './core/retention.ts';
 import { configuredBackup } from './core/saved-config.ts';
 import type { Stores } from './object-store.ts';
 
@@ -140,19 +140,10 @@ export class BackupService {
   async #retain(archive: Archive, retention: BackupRetention | undefined): Promise<void> {
     if (retention === undefined) return;
     const { clusterUuid, clock } = this.#options;
-    const found = await findBackups(archive, clusterUuid);
-    const running = (await this.#allJobs()).filter(({ state }) => state === 'running');
-    const data = await archive.list(keys.allData(clusterUuid));
-    const { manifests, others } = planRetention(retention, {
-      nowMs: clock.wallMs(),
-      manifests: found.flatMap(({ manifest }) => manifest ?? []),
-      unreadable: found.filter(({ damage }) => damage !== undefined).map(({ id }) => id),
-      data: data.filter((key) => !running.some(({ id }) => key.includes(`/${id}/`))),
-      wal: await archive.list(keys.allWal(clusterUuid)),
-      configs: await archive.list(keys.configs(clusterUuid)),
-    });
-    await archive.remove(manifests);
-    await archive.remove(others);
+    const running = (await this.#allJobs())
+      .filter(({ state }) => state === 'running')
+      .map(({ id }) => id);
+    await applyRetention(archive, retention, { clusterUuid, nowMs: clock.wallMs(), running });
   }
 
   async #find(id: string, location: BackupLocation | undefined): Promise<BackupJob | undefined> {

@@ -1,6 +1,5 @@
 /** What a destination holds: its backups, and how far the archived WAL carries each of them. */
 import type { BackupOverview, ListedBackup } from '../contract/backup.ts';
-import { BEFORE_ALL } from '../storage/wal/core/term-history.ts';
 import type { Archive } from './archive.ts';
 import { isDamage } from './core/failure.ts';
 import {
@@ -14,13 +13,13 @@ import {
   keys,
   type Manifest,
   manifestSchema,
-  type Part,
   type SavedConfig,
   savedConfigSchema,
   startOfBackup,
   totalOf,
 } from './core/layout.ts';
-import { type Chain, followChain, type SetArchive } from './core/wal-chain.ts';
+import type { SetArchive } from './core/wal-chain.ts';
+import { type WalSource, walSourceOf } from './core/wal-source.ts';
 
 export interface FoundBackup {
   readonly clusterUuid: string;
@@ -30,11 +29,8 @@ export interface FoundBackup {
   readonly damage: string | undefined;
 }
 
-export interface SetReach {
+export interface SetReach extends WalSource {
   readonly set: SavedConfig['sets'][number];
-  /** Undefined for a replica set that was added after the backup: its WAL is archived from the first row. */
-  readonly part: Part | undefined;
-  readonly chain: Chain;
 }
 
 export interface Reach {
@@ -108,17 +104,37 @@ export class History {
   }
 
   /** The replica sets of a config that have data. */
-  setsOf(manifest: Manifest, config: SavedConfig): readonly SetReach[] {
+  setsOf(manifest: Manifest, config: SavedConfig, atMs?: number): readonly SetReach[] {
     return config.sets.flatMap((set) => {
       const part = manifest.parts.find(({ uuid }) => uuid === set.uuid);
       const archived = this.#sets.get(set.uuid);
       if (part === undefined && archived === undefined && !set.isStorage) return [];
-      return [{ set, part, chain: followChain(archived ?? NOTHING, part?.end ?? BEFORE_ALL) }];
+      return [{ set, ...walSourceOf(set, manifest, archived ?? NOTHING, atMs) }];
     });
   }
 
-  /** Each config counts from its own time until the next one's, for as long as all of its replica sets are covered. */
   async reachOf(manifest: Manifest): Promise<Reach> {
+    const reach = await this.#coveredBy(manifest);
+    const head = this.#missingHead(manifest);
+    if (head !== undefined) return { ...reach, gap: `${this.#archive.nameOf(head)} is missing.` };
+    const config = configsOf([...this.#sets.values()].flatMap((set) => set.head?.config ?? []))
+      .filter(({ version }) => version > manifest.configVersion)
+      .find(({ version }) => !this.#configs.some((listed) => listed.version === version));
+    if (config === undefined || config.atMs > reach.untilMs) return reach;
+    const untilMs = Math.max(manifest.finishedMs, config.atMs - 1);
+    return { untilMs, gap: `${this.#archive.nameOf(config.key)} is missing.` };
+  }
+
+  /** Without it the range would end early, and "the latest point" would silently be an old one. */
+  #missingHead({ clusterUuid, parts }: Manifest): string | undefined {
+    if (this.#sets.size === 0) return undefined;
+    const uuids = [...parts.map(({ uuid }) => uuid), ...this.#sets.keys()];
+    const headless = uuids.find((uuid) => this.#sets.get(uuid)?.head === undefined);
+    return headless && keys.head(clusterUuid, headless);
+  }
+
+  /** Each config counts from its own time until the next one's, for as long as all of its replica sets are covered. */
+  async #coveredBy(manifest: Manifest): Promise<Reach> {
     const { finishedMs } = manifest;
     const later = this.#configsAfter(manifest);
     const configs = [{ key: manifest.config, atMs: finishedMs }, ...later];

@@ -20,7 +20,7 @@ import { isDamage, messageOf } from './core/failure.ts';
 import { backupOfKey, headSchema, keys, manifestSchema } from './core/layout.ts';
 import { Marks } from './core/marks.ts';
 import { type Configured, configuredBackup, saveConfig } from './core/saved-config.ts';
-import { followChain } from './core/wal-chain.ts';
+import { walSourceOf } from './core/wal-source.ts';
 import type { Stores } from './object-store.ts';
 import { hasData, uploadWal } from './upload-wal.ts';
 
@@ -47,7 +47,8 @@ export interface BackupFigures {
 interface Session {
   readonly key: string;
   cursor: { readonly position: Position; readonly last: string | null } | undefined;
-  configVersion: number;
+  /** The key of the last config that was archived. */
+  config: string | undefined;
   /** Wall time up to which everything is archived, or when the session began. */
   archivedMs: number;
   /** Monotonic. */
@@ -101,7 +102,7 @@ export class WalArchiver {
   /** Before this instance stops: there may be no next leader to archive the rest. */
   async flush(signal: AbortSignal): Promise<void> {
     if (this.#configured?.archive_wal !== true) return;
-    await within(this.#options.clock, FLUSH_MS, this.#round(signal));
+    await within(this.#options.clock, FLUSH_MS, this.round(signal));
   }
 
   issues(): readonly Issue[] {
@@ -141,13 +142,14 @@ export class WalArchiver {
 
   async #archive(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      await this.#round(signal);
+      await this.round(signal);
       const seconds = this.#configured?.archive_interval;
       await this.#toArchive.sleep(seconds === undefined ? IDLE_MS : 1000 * seconds, signal);
     }
   }
 
-  #round(signal: AbortSignal): Promise<void> {
+  /** Uploads what is new. Failures become an issue. */
+  round(signal: AbortSignal): Promise<void> {
     const { stores, logger } = this.#options;
     return this.#work.run(async () => {
       const configured = this.#configured;
@@ -175,7 +177,7 @@ export class WalArchiver {
     const key = JSON.stringify([destination, storage.promisedTerm]);
     if (this.#session?.key === key) return this.#session;
     this.#session = {
-      ...{ key, cursor: undefined, configVersion: 0, archivedMs: clock.wallMs() },
+      ...{ key, cursor: undefined, config: undefined, archivedMs: clock.wallMs() },
       ...{ surveyedMs: Number.NEGATIVE_INFINITY, lastBackupMs: undefined, followed: undefined },
       ...{ hasGap: false, failure: undefined },
     };
@@ -192,12 +194,14 @@ export class WalArchiver {
     const until = store.history.at(storage.copies.inSyncEnd);
     this.#marks.note(untilMs, until.sequence);
     const active = config();
-    if (active.meta.version !== session.configVersion) {
-      const { version, time } = active.meta;
-      const key = keys.config(clusterUuid, version, Date.parse(time) || untilMs);
-      await archive.write(key, saveConfig(active, storesBuckets));
-      session.configVersion = version;
-    }
+    const configKey = keys.config(
+      clusterUuid,
+      active.meta.version,
+      Date.parse(active.meta.time) || 0,
+    );
+    if (configKey !== session.config)
+      await archive.write(configKey, saveConfig(active, storesBuckets));
+    session.config = configKey;
     this.#skipLostRows(session, session.cursor.position);
     const { position: from, last: previous } = session.cursor;
     const prefix = keys.wal(clusterUuid, replicaSetUuid);
@@ -206,7 +210,11 @@ export class WalArchiver {
       session.cursor = { position: to, last: key };
     }
     if (this.#current() !== session) return;
-    await archive.write(keys.head(clusterUuid, replicaSetUuid), { ...session.cursor, untilMs });
+    await archive.write(keys.head(clusterUuid, replicaSetUuid), {
+      ...session.cursor,
+      untilMs,
+      config: configKey,
+    });
     session.archivedMs = untilMs;
   }
 
@@ -214,7 +222,10 @@ export class WalArchiver {
     const { clusterUuid, storage } = this.#options;
     const key = keys.head(clusterUuid, storage.replicaSetUuid);
     const found = await archive.find(key, headSchema).catch(ignoreDamage);
-    return { position: found?.header.position ?? BEFORE_ALL, last: found?.header.last ?? null };
+    if (found !== undefined) return { position: found.header.position, last: found.header.last };
+    // Before the first chunk: chunks without a head mean that it was lost.
+    await archive.write(key, { position: BEFORE_ALL, last: null, untilMs: 0 });
+    return { position: BEFORE_ALL, last: null };
   }
 
   /** The WAL after the cursor was trimmed, or a forced promotion has replaced archived rows. */
@@ -230,7 +241,7 @@ export class WalArchiver {
 
   /** Finds the newest backup, and whether the archive continues it. */
   async #survey(archive: Archive, session: Session): Promise<void> {
-    const { clock, clusterUuid, storage } = this.#options;
+    const { clock, clusterUuid, storage, config, storesBuckets } = this.#options;
     const isUrgent = session.hasGap || session.lastBackupMs === 0;
     if (!isUrgent && clock.monotonicMs() - session.surveyedMs < SURVEY_MS) return;
     const listed = await archive.list(keys.manifests(clusterUuid));
@@ -244,9 +255,10 @@ export class WalArchiver {
     session.lastBackupMs = found?.header.finishedMs ?? 0;
     session.hasGap = false;
     if (found === undefined) return;
-    const part = found.header.parts.find(({ uuid }) => uuid === storage.replicaSetUuid);
+    const { sets } = saveConfig(config(), storesBuckets);
+    const set = sets.find(({ uuid }) => uuid === storage.replicaSetUuid);
     const archived = await readSetArchive(archive, clusterUuid, storage.replicaSetUuid);
-    session.hasGap = followChain(archived, part?.end ?? BEFORE_ALL).isBroken;
+    session.hasGap = set !== undefined && walSourceOf(set, found.header, archived).chain.isBroken;
     session.followed = newest;
   }
 }

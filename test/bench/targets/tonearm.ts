@@ -77,9 +77,10 @@ export class Tonearm implements Target {
     for (const instance of this.#present) instance.start();
   }
 
-  async prepare(): Promise<void> {
+  /** `sections` are part of the first config. */
+  async prepare(sections: object = {}): Promise<void> {
     await Promise.all(this.#present.map((instance) => instance.unconfigured()));
-    await this.#configure();
+    await this.#configure(sections);
   }
 
   /** Resolves when they are in sync with the leader. */
@@ -125,7 +126,7 @@ export class Tonearm implements Target {
     return residentBytesOf(this.#leader.dataPid);
   }
 
-  async #configure(): Promise<void> {
+  async #configure(sections: object = {}): Promise<void> {
     const statuses = await Promise.all(this.#present.map((instance) => instance.status()));
     const uuids = statuses.map(({ uuid }) => uuid);
     const servers = this.#present.map(({ options }, index) => [
@@ -148,7 +149,7 @@ export class Tonearm implements Target {
           ? { mode: 'disabled' }
           : { mode: 'stateful', state_provider: provider },
     };
-    await this.#leader.request('PATCH', '/admin/config', { sections: { topology } });
+    await this.#leader.request('PATCH', '/admin/config', { sections: { ...sections, topology } });
     await this.#leader.comesTo('a leader with its followers', (status) => this.#isSettled(status));
   }
 

@@ -102,6 +102,8 @@ export const headSchema = z.object({
   /** No later row was acknowledged before this time. */
   untilMs: z.int(),
   last: z.string().nullable(),
+  /** The newest archived config, so that a missing one can be named. */
+  config: z.string().optional(),
 });
 export type Head = z.infer<typeof headSchema>;
 

@@ -3,7 +3,7 @@ import type { BackupRetention } from '../../contract/backup.ts';
 import { backupOfKey, chunksOf, configsOf, keys, type Manifest, startOfBackup } from './layout.ts';
 
 const DAY_MS = 86_400_000;
-/** For replica sets whose position at the oldest backup is unknown: far more than clocks differ. */
+/** A backup has every row that is this much older than itself: far more than clocks differ. */
 const SKEW_MS = 3_600_000;
 
 export interface RetentionFacts {
@@ -52,9 +52,11 @@ function keptCount(
 function unneededArchive(kept: readonly Manifest[], facts: RetentionFacts): readonly string[] {
   if (kept.length === 0) return [];
   const chunks = chunksOf(facts.wal).filter(({ key, to, atMs }) =>
-    kept.every(({ clusterUuid, parts, startedMs }) => {
+    kept.every(({ clusterUuid, parts, startedMs, finishedMs }) => {
       const part = parts.find(({ uuid }) => key.startsWith(keys.wal(clusterUuid, uuid)));
-      if (part === undefined) return atMs < startedMs - SKEW_MS;
+      if (atMs < startedMs - SKEW_MS) return true;
+      // A later chunk with such low rows may belong to a new WAL.
+      if (part === undefined || atMs > finishedMs) return false;
       return to.sequence <= part.end.sequence && to.term <= part.end.term;
     }),
   );

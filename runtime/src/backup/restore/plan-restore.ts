@@ -44,7 +44,11 @@ export async function planRestore(archive: Archive, target: RestoreTarget): Prom
   if (atMs > untilMs) throw invalid('time', `${range}, and not to ${isoTime(atMs)}.`);
   if (atMs === manifest.finishedMs) return planBackup(archive, manifest);
   const config = await history.configAt(manifest, atMs);
-  return planAt(archive, manifest, { config, atMs, sources: history.setsOf(manifest, config) });
+  return planAt(archive, manifest, {
+    config,
+    atMs,
+    sources: history.setsOf(manifest, config, atMs),
+  });
 }
 
 /** The backup as it was taken. Throws if a bucket would have no owner. */
