@@ -74,13 +74,15 @@ export class BackupController {
     const { caches, clock, random } = this.#options;
     const cluster = caches.clusters.get(parseKey(key));
     const id = backup.status?.id;
+    const pods = caches.pods.byIndex(BY_CLUSTER, key).filter(isInstance);
     if (id === undefined || cluster === undefined) {
-      const obstacle = obstacleOf(backup, cluster);
+      const obstacle = obstacleOf(backup, cluster, pods);
       if (obstacle !== undefined) return delayed(backup, obstacle);
       return { phase: 'Pending', id: backupIdOf(clock.wallMs(), random.uuid()) };
     }
-    const pods = caches.pods.byIndex(BY_CLUSTER, key).filter(isInstance).filter(isPodReady);
-    const pod = pods.find(({ metadata }) => metadata.deletionTimestamp === undefined);
+    const pod = pods
+      .filter(isPodReady)
+      .find(({ metadata }) => metadata.deletionTimestamp === undefined);
     if (pod === undefined) return delayed(backup, 'No instance is ready.');
     try {
       return await this.#follow(

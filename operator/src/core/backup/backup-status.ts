@@ -1,5 +1,7 @@
 /** The status of a Backup object. */
+
 import { BACKUP_SECTION, type BackupJob } from '@tonearm/runtime/contract';
+import type { Pod } from '../../api/kube-object.ts';
 import type { Backup, BackupStatus } from '../../api/v1alpha1/backup.ts';
 import type { Cluster } from '../../api/v1alpha1/cluster.ts';
 
@@ -10,16 +12,31 @@ export function isFinished({ status }: Backup): boolean {
 }
 
 /** Why the backup cannot start yet. */
-export function obstacleOf({ spec }: Backup, cluster: Cluster | undefined): string | undefined {
+export function obstacleOf(
+  { spec }: Backup,
+  cluster: Cluster | undefined,
+  pods: readonly Pod[],
+): string | undefined {
   const name = `Cluster ${spec.clusterName}`;
   if (cluster === undefined) return `${name} does not exist.`;
   if (cluster.spec.backup === undefined) return `${name} has no spec.backup.`;
   const { conditions = [], managedSections = [] } = cluster.status ?? {};
   const isReady = conditions.some(({ type, status }) => type === 'Ready' && status === 'True');
   if (!isReady) return `${name} is not ready.`;
+  const { claimName } = cluster.spec.backup.destination;
+  if (claimName !== undefined && !pods.every((pod) => mounts(pod, claimName))) {
+    return `Not every pod has mounted the PVC ${claimName} yet.`;
+  }
   return managedSections.includes(BACKUP_SECTION)
     ? undefined
     : `${name} has not applied spec.backup.`;
+}
+
+function mounts({ spec }: Pod, claimName: string): boolean {
+  const volumes = (spec.volumes ?? []) as readonly {
+    persistentVolumeClaim?: { claimName: string };
+  }[];
+  return volumes.some((volume) => volume.persistentVolumeClaim?.claimName === claimName);
 }
 
 /** The phase stays, and the next reconcile tries again. */
