@@ -30,7 +30,7 @@ async function open(t: TestContext) {
   const keys = (): string[] => Object.keys(readFolder(folder));
   return {
     ...{ folder, archive, newer, older, keys, range: recoverable[0]! },
-    async restore(target: RestoreTarget) {
+    restore: async (target: RestoreTarget) => {
       const plan = await planRestore(archive, target);
       await verifyPlan(archive, plan, undefined);
       return plan;

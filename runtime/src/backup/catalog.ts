@@ -190,14 +190,14 @@ export async function readSetArchive(
 export async function overviewOf(archive: Archive, clusterUuid?: string): Promise<BackupOverview> {
   const found = await findBackups(archive, clusterUuid);
   const recoverable: BackupOverview['recoverable'] = [];
-  const gaps = new Set<string>();
+  const gaps = new Set<string | undefined>();
   const manifests = found.flatMap(({ manifest }) => manifest ?? []).toReversed();
   for (const [cluster, own] of Map.groupBy(manifests, (manifest) => manifest.clusterUuid)) {
     try {
       const history = await History.open(archive, cluster);
       for (const manifest of own) {
         const { untilMs, gap } = await history.reachOf(manifest);
-        if (gap !== undefined) gaps.add(gap);
+        gaps.add(gap);
         extend(recoverable, manifest, untilMs);
       }
     } catch (error) {
@@ -205,7 +205,12 @@ export async function overviewOf(archive: Archive, clusterUuid?: string): Promis
       gaps.add(error.message);
     }
   }
-  return { destination: archive.name, backups: found.map(listed), recoverable, gaps: [...gaps] };
+  return {
+    destination: archive.name,
+    backups: found.map(listed),
+    recoverable,
+    gaps: [...gaps].flatMap((gap) => gap ?? []),
+  };
 }
 
 function extend(ranges: BackupOverview['recoverable'], manifest: Manifest, untilMs: number): void {

@@ -133,7 +133,8 @@ export class SetCopier {
     const snapshot = await storage.copies.snapshot(signal);
     if (snapshot === undefined) throw backupFailed('The schema or the leader has changed.');
     // The WAL after a snapshot is kept as long as the snapshot.
-    using _pin = store.snapshots.pin(snapshot.name);
+    using held = new DisposableStack();
+    held.use(store.snapshots.pin(snapshot.name));
     copy.state.totalBytes = snapshot.bytes;
     const uploaded = await this.#uploadSnapshot({ archive, prefix, snapshot }, copy.state);
     const { floor, runs, bucketSpace } = this.#readBuckets();

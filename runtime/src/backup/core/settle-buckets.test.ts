@@ -24,10 +24,10 @@ function simulate(random: SeededRandom): {
 } {
   const wals: Row[][] = SETS.map(() => []);
   let time = 0;
-  function* life(bucket: number): Generator<void, never> {
+  function* life(bucket: number): Generator<number, never> {
     let [owner, generation, writes] = [0, 1, 0];
-    const log = (set: number, status: BucketStatus, of: number, isWhole: boolean): void =>
-      void wals[set]!.push({
+    const log = (set: number, status: BucketStatus, of: number, isWhole: boolean): number =>
+      wals[set]!.push({
         time: ++time,
         bucket,
         status,

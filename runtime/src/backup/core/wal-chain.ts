@@ -20,6 +20,19 @@ export interface Chain {
 }
 
 export function followChain({ chunks, head }: SetArchive, from: Position): Chain {
+  const chain = linkChunks(chunks, from);
+  const last = chain.at(-1);
+  const end = last?.to ?? from;
+  const next = chunks.find(({ to }) => isAfter(to, end));
+  const isAtHead = head !== undefined && samePosition(head.position, end);
+  // Several chunks can share a time, so the last one's own millisecond is not covered.
+  const untilMs = Math.max((last?.atMs ?? 0) - 1, isAtHead ? head.untilMs : 0);
+  const isBroken = next !== undefined || (head !== undefined && isAfter(head.position, end));
+  return { chunks: chain, end, untilMs, isBroken, next };
+}
+
+/** At each step, the chunk that reaches furthest. */
+function linkChunks(chunks: readonly Chunk[], from: Position): readonly Chunk[] {
   const chain: Chunk[] = [];
   let end = from;
   let at = 0;
@@ -29,16 +42,10 @@ export function followChain({ chunks, head }: SetArchive, from: Position): Chain
       const chunk = chunks[at] as Chunk;
       if (continues(chunk, end) && isAfter(chunk.to, best?.to ?? end)) best = chunk;
     }
-    if (best === undefined) break;
+    if (best === undefined) return chain;
     chain.push(best);
     end = best.to;
   }
-  const next = chunks.find(({ to }) => isAfter(to, end));
-  const isAtHead = head !== undefined && samePosition(head.position, end);
-  // Several chunks can share a time, so the last one's own millisecond is not covered.
-  const untilMs = Math.max((chain.at(-1)?.atMs ?? 0) - 1, isAtHead ? head.untilMs : 0);
-  const isBroken = next !== undefined || (head !== undefined && isAfter(head.position, end));
-  return { chunks: chain, end, untilMs, isBroken, next };
 }
 
 /** A chunk has rows of one term, and a term's rows are the same in every WAL. */

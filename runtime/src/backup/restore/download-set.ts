@@ -48,15 +48,16 @@ async function writeSnapshot(download: Download, runs: readonly TermRun[]): Prom
   const { set, disk } = download;
   const files = new SnapshotFiles(disk);
   const writing = await files.begin({ term: 0, sequence: set.snapshotStart.sequence }, runs);
+  let buffer = new Uint8Array();
+  const write = ({ payload, rowCount }: Batch): void => {
+    const end = PAYLOAD_HEADROOM + payload.length;
+    if (buffer.length < end) buffer = new Uint8Array(2 * end);
+    buffer.set(payload, PAYLOAD_HEADROOM);
+    writing.block(buffer.subarray(PAYLOAD_HEADROOM, end), rowCount);
+  };
   try {
-    let buffer = new Uint8Array();
     for await (const { frames } of readAhead(download, set.snapshot, pieceHeaderSchema)) {
-      for (const { payload, rowCount } of frames) {
-        const end = PAYLOAD_HEADROOM + payload.length;
-        if (buffer.length < end) buffer = new Uint8Array(2 * end);
-        buffer.set(payload, PAYLOAD_HEADROOM);
-        writing.block(buffer.subarray(PAYLOAD_HEADROOM, end), rowCount);
-      }
+      frames.forEach(write);
     }
   } catch (error) {
     await files.abandon(writing);
