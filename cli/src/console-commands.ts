@@ -38,6 +38,7 @@ export function addConsoleCommands(
       '--cookie-file <file>',
       'the cookie; default: TONEARM_CLUSTER_COOKIE, or an API token in TONEARM_TOKEN',
     )
+    .option('--ca-file <file>', 'the CA to trust for an https:// URL; default: TONEARM_CA_FILE')
     .addHelpText('after', CONNECT_EXAMPLES)
     .action(async (address: string, options: ConnectOptions) => {
       const { connect } = await import('./repl/open-console.ts');

@@ -24,11 +24,11 @@ import { addRepairCommands } from './repair-commands.ts';
 import { addReplicaSetCommands } from './replicaset-commands.ts';
 import { runProgram } from './run-program.ts';
 import { addSchemaCommands } from './schema-commands.ts';
+import { STATE_DIRECTORY } from './target-options.ts';
 import { addTransferCommands } from './transfer-commands.ts';
 import { addUserCommands } from './user-commands.ts';
 
 // Each command brings its own imports: `tonearm kubeconfig` stands in prompts and scripts, and must be quick.
-const STATE_DIRECTORY = '.tonearm';
 
 const console = openConsole();
 

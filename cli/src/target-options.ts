@@ -1,5 +1,7 @@
 import { type Command, Option } from 'commander';
 
+export const STATE_DIRECTORY = '.tonearm';
+
 /** Options of every command that asks an instance of a cluster. */
 export function addTargetOptions(command: Command, stateOption: () => Option): Command {
   return command

@@ -54,9 +54,8 @@ export async function findTarget(
   }
   const server = namesApplication(options) ? undefined : localServer(options.state);
   if (server === undefined) {
-    const { findHostTarget } = await import('../hosts/host-target.ts');
-    const target = await findHostTarget(options);
-    if (target !== undefined) return target;
+    const { findHostTarget, meansApplication } = await import('../hosts/host-target.ts');
+    if (meansApplication(options)) return findHostTarget(options);
     throw new CommandError(
       `"tonearm up" does not run in ${options.state}: name an instance with --url http://HOST:8081, on Kubernetes behind "kubectl port-forward"`,
       USAGE,

@@ -9,7 +9,7 @@ import { type Console, renderTable } from '../console.ts';
 import { textAt } from '../embedded/api/json.ts';
 import { StateDirectory } from '../embedded/state-directory.ts';
 import type { SelectionOptions } from '../hosts/application.ts';
-import { hasApplication } from '../hosts/host-target.ts';
+import { meansApplication } from '../hosts/host-target.ts';
 import { printInstances } from '../hosts/lifecycle.ts';
 import { namesApplication } from '../target-options.ts';
 import { openMattersOf } from './cluster-stage.ts';
@@ -45,7 +45,7 @@ export async function printStatus(
     (options.stateboard ?? options.stateboardOnly) === true;
   const server = isOfHost ? undefined : localServer(options.state);
   if (server !== undefined) return printClusters(server, options, console);
-  if (isOfHost || hasApplication(options)) return printInstances(names, options, console);
+  if (isOfHost || meansApplication(options)) return printInstances(names, options, console);
   throw new CommandError(`nothing runs in ${path.resolve(options.state)}: start "tonearm up"`);
 }
 

@@ -23,6 +23,11 @@ export async function localScheme(secretUrl: string): Promise<'http' | 'https'> 
   const secret = secretSchema.safeParse(await readLocal(secretUrl).catch(() => undefined)).data;
   if (secret === undefined) return 'http';
   const read = (key: string): string => Buffer.from(secret.data[key] ?? '', 'base64').toString();
+  return schemeOf(read);
+}
+
+/** For a port on loopback. `read` returns a key of the Secret `CLUSTER-internal-tls`, or the empty string. */
+export function schemeOf(read: (key: string) => string): 'http' | 'https' {
   const policy = tlsPolicySchema.parse(JSON.parse(read(TLS_POLICY_FILE) || '{}'));
   if (policy.tls_clients !== 'required') return 'http';
   trust(read(TLS_FILES.instance.ca));

@@ -72,11 +72,17 @@ export function selectProcesses(
   if (isAll && known.length === 0) throw noInstances(application);
   const instances = isAll ? known : named.map((one) => resolveInstance(application, one, known));
   const hasStateboard =
-    names.includes(stateboard.id) || (options.stateboard ?? (isAll && project.hasStateboard));
+    names.includes(stateboard.id) || (options.stateboard ?? (isAll && usesStateboard(application)));
   return [
     ...(hasStateboard ? [stateboard] : []),
     ...[...new Set(instances)].map((one) => new HostProcess(project, name, one)),
   ];
+}
+
+/** `.tonearm.yml` also applies to a `--cfg` file that has no stateboard. */
+function usesStateboard({ name, project, file }: Application): boolean {
+  const { id, state } = new HostProcess(project, name);
+  return project.hasStateboard && (file.sections.has(id) || state !== 'not started');
 }
 
 export function noInstances(application: Application): CommandError {

@@ -54,15 +54,13 @@ export function checkInstances(
   return new Map(names.map((one) => [one, file.instance(name, one)]));
 }
 
-export function readStateboard({ name, file, project }: Application): StateboardSettings {
+export function readStateboard({ name, file }: Application): StateboardSettings {
   const title = `${name}-stateboard`;
   const section = file.sections.get(title);
   if (section !== undefined)
     return section.file.parse(z.looseObject({ [title]: stateboardSchema }))[
       title
     ] as StateboardSettings;
-  if (project.hasStateboard && project.settingsFile !== undefined)
-    throw project.settingsFile.mistake(['stateboard'], `${file.name} has no section ${title}`);
   return { listen: 'localhost:4401', password: '' };
 }
 

@@ -1,6 +1,7 @@
 /** Reaches the instances of `instances.yml`: through their sockets on this host, and otherwise over HTTP. */
 import { existsSync } from 'node:fs';
-import { type InstanceStatus, instanceStatusSchema } from '@tonearm/runtime/contract';
+import path from 'node:path';
+import { type InstanceStatus, instanceStatusSchema, TLS_FILES } from '@tonearm/runtime/contract';
 import { readCookieFile } from '@tonearm/runtime/host';
 import { CommandError } from '../command-error.ts';
 import { callAdmin } from '../commands/admin-client.ts';
@@ -11,7 +12,7 @@ import {
 } from '../commands/admin-credentials.ts';
 import { sendOverSocket } from '../commands/send-over.ts';
 import { trustCaFile } from '../commands/trust.ts';
-import { namesApplication } from '../target-options.ts';
+import { namesApplication, STATE_DIRECTORY } from '../target-options.ts';
 import { type Application, instanceNamesOf, noInstances, openApplication } from './application.ts';
 import { HostProcess } from './host-process.ts';
 import { type ProjectOptions, readProject } from './project.ts';
@@ -37,13 +38,31 @@ export function hasApplication(options: ProjectOptions): boolean {
   return namesApplication(options) || existsSync(readProject(options).cfg);
 }
 
-/** Undefined if there is no `instances.yml` here. */
+/** Whether a command is about `instances.yml`, given that `tonearm up` does not run. */
+export function meansApplication(
+  options: ProjectOptions & { readonly state: string; readonly cluster?: string },
+): boolean {
+  const namesUp = options.state !== STATE_DIRECTORY || options.cluster !== undefined;
+  return namesApplication(options) || (!namesUp && hasApplication(options));
+}
+
+/** Goes beyond this host only if the command names the application: the file may describe a production cluster. */
 export async function findHostTarget(
   options: ProjectOptions & CredentialOptions & { readonly avoid?: readonly string[] },
-): Promise<AdminTarget | undefined> {
-  if (!hasApplication(options)) return undefined;
+): Promise<AdminTarget> {
   const { avoid = [] } = options;
-  const usable = (await reachInstances(openApplication(options), options)).filter(
+  const application = openApplication(options);
+  const names = instanceNamesOf(application).filter(
+    (name) =>
+      namesApplication(options) ||
+      existsSync(new HostProcess(application.project, application.name, name).socket),
+  );
+  if (names.length === 0 && !namesApplication(options)) {
+    const advice =
+      'run "tonearm start -d" or "tonearm up", or name other instances with --url or --cfg';
+    throw new CommandError(`no instance of ${application.name} runs here: ${advice}`, 2);
+  }
+  const usable = (await reachInstances(application, options, names)).filter(
     ({ name, status }) => ![name, status.name, status.uuid].some((one) => avoid.includes(one)),
   );
   if (usable.length > 0) return preferJoined(usable).target;
@@ -66,14 +85,13 @@ export async function reachInstances(
   const own = reached.filter(({ name, status }) => isSameInstance(application, name, status));
   if (own.length > 0) return own;
   const errors = results.flatMap((one) => (one.status === 'rejected' ? (one.reason as Error) : []));
-  const rejection = errors.find(({ message }) => message.includes('UNAUTHORIZED'));
+  const cause = errors.find(({ message }) => !/ECONNREFUSED|ENOENT/.test(message));
   const who =
     names.length === 1
       ? `${names.join()} does not respond`
       : `no instance of ${application.name} responds`;
-  throw (
-    rejection ??
-    new CommandError(`${who}: run "tonearm start -d" or "tonearm up", or pass --url`, 2)
+  throw new CommandError(
+    `${who}: ${cause?.message ?? 'run "tonearm start -d", or see "tonearm status"'}`,
   );
 }
 
@@ -84,11 +102,7 @@ export function preferJoined(reached: readonly Reached[]): Reached {
   return reached.reduce((best, one) => (rank(one) > rank(best) ? one : best));
 }
 
-export function targetOf(
-  application: Application,
-  name: string,
-  options: CredentialOptions,
-): AdminTarget {
+function targetOf(application: Application, name: string, options: CredentialOptions): AdminTarget {
   const { socket } = new HostProcess(application.project, application.name, name);
   const isInFile = application.file.instanceNames(application.name).includes(name);
   if (existsSync(socket) || !isInFile) return socketTarget(socket);
@@ -99,12 +113,11 @@ export function targetOf(
   const [cookie = clusterCookie] = existsSync(clusterCookieFile)
     ? readCookieFile(clusterCookieFile)
     : [];
-  const isSecure = tls?.clients === 'required';
-  if (isSecure) trustCaFile(options.caFile ?? process.env['TONEARM_CA_FILE'] ?? '');
-  return {
-    url: `${isSecure ? 'https' : 'http'}://${httpUri}`,
-    authorization: authorizationOf(options, process.env, cookie),
-  };
+  const authorization = authorizationOf(options, process.env, cookie);
+  if (tls?.clients !== 'required') return { url: `http://${httpUri}`, authorization };
+  const own = path.join(tls.dir, TLS_FILES.instance.ca);
+  trustCaFile(options.caFile ?? process.env['TONEARM_CA_FILE'] ?? (existsSync(own) ? own : ''));
+  return { url: `https://${httpUri}`, authorization };
 }
 
 function isSameInstance(

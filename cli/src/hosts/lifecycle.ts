@@ -32,6 +32,12 @@ export async function stopInstances(
 ): Promise<void> {
   const processes = selectProcesses(openApplication(options, names), names, options);
   const running = processes.filter(({ pid }) => pid !== undefined);
+  for (const one of processes.filter((other) => !running.includes(other))) {
+    if ((await statusOf(socketTarget(one.socket))) !== undefined)
+      throw new CommandError(
+        `${one.id} was not started by "tonearm start": stop it with its service manager`,
+      );
+  }
   if (running.length > 0) notify(`Stopping ${running.map(({ id }) => id).join(', ')}`);
   const left = await stopAll(
     running,

@@ -132,6 +132,7 @@ function describeIssue(issue: z.core.$ZodRawIssue): string | undefined {
   if (issue.code === 'unrecognized_keys')
     return issue.inst instanceof z.ZodObject ? Object.keys(issue.inst.shape).join(', ') : '';
   if (issue.input === undefined) return 'is required';
+  if (issue.input === null) return 'has no value';
   if (issue.code === 'invalid_type')
     return `must be ${TYPES[issue.expected] ?? `a ${issue.expected}`}`;
   if (issue.code !== 'invalid_value') return undefined;

@@ -2,6 +2,7 @@
 import { createInterface } from 'node:readline';
 import { CommandError } from '../command-error.ts';
 import { type AdminTarget, basicAuth } from '../commands/admin-credentials.ts';
+import { schemeOf } from '../commands/trust.ts';
 import { type Cluster, type Pod, rankPods, type Scope } from './find-scope.ts';
 import type { Kubectl } from './kubectl.ts';
 
@@ -23,7 +24,9 @@ export async function readAccess(kubectl: Kubectl, { metadata }: Cluster): Promi
   const name = `${metadata.name}-cookie`;
   const [cookie = ''] = (await kubectl.secret(name))?.get('cookie')?.trim().split(/\s/) ?? [];
   if (cookie === '') throw new CommandError(`the Secret ${name} has no cookie yet`);
-  return { scheme: 'http', cookie };
+  // Someone who may read only the cookie can still reach a cluster that does not require TLS.
+  const tls = await kubectl.secret(`${metadata.name}-internal-tls`).catch(() => undefined);
+  return { scheme: schemeOf((key) => tls?.get(key) ?? ''), cookie };
 }
 
 /** Undefined on real Kubernetes, whose pods never have a loopback address. */

@@ -9,6 +9,7 @@ import { findTarget, type TargetOptions } from '../commands/admin-target.ts';
 import { callGraphql } from '../commands/graphql-client.ts';
 import { localServer } from '../commands/local-api.ts';
 import { readPassword } from '../commands/read-password.ts';
+import { trustCaFile } from '../commands/trust.ts';
 import type { Console } from '../console.ts';
 import { instanceNamesOf, openApplication, resolveInstance } from '../hosts/application.ts';
 import { HostProcess } from '../hosts/host-process.ts';
@@ -85,6 +86,7 @@ export async function targetAt(address: string, options: ConnectOptions): Promis
   );
   if (url === null)
     throw new CommandError('the address must be HOST:PORT, a URL or the path of a socket', USAGE);
+  trustCaFile(options.caFile ?? process.env['TONEARM_CA_FILE'] ?? '');
   const origin = `${url.protocol}//${httpAddressOf(url.host, options)}`;
   const user = options.username ?? decodeURIComponent(url.username);
   const password = await passwordOf(url, options);
