@@ -112,6 +112,16 @@ module.exports = {
       to: { path: '^(operator|cli)/' },
     },
     {
+      name: 'ui-bundles-only-the-yaml-loader',
+      severity: 'error',
+      from: { path: '^ui/src/' },
+      to: {
+        path: '^(runtime|operator|cli)/',
+        pathNot: '^runtime/src/contract/yaml\\.ts$',
+        dependencyTypesNot: ['type-only'],
+      },
+    },
+    {
       name: 'operator-knows-no-cli',
       severity: 'error',
       from: { path: '^operator/' },

@@ -25,12 +25,14 @@ export default tseslint.config(
       'coverage/**',
       // Linted as a project of its own, by the test that creates one.
       'cli/template/**',
+      'ui/src/api/operations.ts',
+      '**/fixtures/**/*.js',
       '**/*.mjs',
       '**/*.cjs',
     ],
   },
   {
-    files: ['**/*.ts'],
+    files: ['**/*.ts', '**/*.tsx'],
     extends: [...tseslint.configs.strictTypeChecked],
     languageOptions: {
       parserOptions: {

@@ -7,7 +7,7 @@ type Step = readonly [name: string, command: string, ...args: string[]];
 
 const root = path.resolve(import.meta.dirname, '..');
 const node = [process.execPath, '--conditions=source'] as const;
-const sources = ['runtime/src', 'operator/src', 'cli/src'];
+const sources = ['runtime/src', 'operator/src', 'cli/src', 'ui/src'];
 
 /** Longest first. They run side by side, so none may read what another writes. */
 const steps: Step[] = [
@@ -15,10 +15,12 @@ const steps: Step[] = [
   ['types (tsc)', 'tsc', '-b'],
   ['types of the tests (tsc)', 'tsc', '-p', 'test'],
   ['types of the scripts (tsc)', 'tsc', '-p', 'scripts'],
+  ['types of the Web UI (tsc)', 'tsc', '-p', 'ui'],
   ['imports (dependency-cruiser)', 'depcruise', '--config', '.dependency-cruiser.cjs', ...sources],
   ['dead code (knip)', 'knip'],
   ['formatting (biome)', 'biome', 'check', '.'],
   ['package exports', ...node, 'scripts/api-report.ts', '--check'],
+  ['generated GraphQL types', ...node, 'scripts/generate-graphql-types.ts', '--check'],
   ['generated CRDs', ...node, 'operator/src/api/generate-crds.ts', '--check'],
   ['generated reference pages', ...node, 'scripts/generate-reference.ts', '--check'],
 ];

@@ -1,5 +1,5 @@
 /**
- * npm's `prepare` script: compiles the packages when the repository is installed from a git URL or packed.
+ * npm's `prepare` script: compiles the packages and builds the Web UI when the repository is installed from a git URL or packed.
  * Node does not strip types under node_modules, so an installed copy needs JavaScript. A checkout runs from source.
  */
 import { spawnSync } from 'node:child_process';
@@ -19,6 +19,10 @@ if (global === 'true' && !existsSync(compiler)) {
 
 const isInCheckout = `${INIT_CWD}${path.sep}`.startsWith(`${root}${path.sep}`);
 if (!isInCheckout || command === 'pack' || global === 'true') {
-  const build = [compiler, '-b', 'cli', '--noCheck'];
-  process.exit(spawnSync(process.execPath, build, { cwd: root, stdio: 'inherit' }).status ?? 1);
+  // Vite needs Node 20.19. With an older one, an installation goes without the Web UI; a package never does.
+  const webUi = ['ui/build.mjs', ...(command === 'pack' ? [] : ['--optional'])];
+  for (const build of [[compiler, '-b', 'cli', '--noCheck'], webUi]) {
+    const { status } = spawnSync(process.execPath, build, { cwd: root, stdio: 'inherit' });
+    if (status !== 0) process.exit(status ?? 1);
+  }
 }

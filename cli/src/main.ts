@@ -26,6 +26,7 @@ import { runProgram } from './run-program.ts';
 import { addSchemaCommands } from './schema-commands.ts';
 import { STATE_DIRECTORY } from './target-options.ts';
 import { addTransferCommands } from './transfer-commands.ts';
+import { addUiCommands } from './ui-commands.ts';
 import { addUserCommands } from './user-commands.ts';
 
 // Each command brings its own imports: `tonearm kubeconfig` stands in prompts and scripts, and must be quick.
@@ -114,6 +115,7 @@ function buildProgram(): Command {
   addSchemaCommands(program, console, stateOption);
   addTransferCommands(program, console, stateOption);
   addConfigCommands(program, console, stateOption);
+  addUiCommands(program, console, stateOption);
   addUserCommands(program, console, stateOption);
   addBackupCommands(program, console, stateOption);
   addDatabaseUserCommands(program, console, stateOption);

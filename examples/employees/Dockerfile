@@ -4,7 +4,7 @@ FROM node:24-slim AS build
 WORKDIR /app
 COPY . .
 # No install script is needed: one would only download a second Node. Types are checked by `npm run check`.
-RUN npm install --no-save --no-audit --ignore-scripts && npx tsc -b examples/employees --noCheck
+RUN npm install --no-save --no-audit --ignore-scripts && npx tsc -b examples/employees --noCheck && node ui/build.mjs
 # What runs is installed anew, without the tools: npm prune keeps the other workspaces' packages.
 RUN rm -rf node_modules && npm install --no-save --no-audit --omit=dev --workspace=@tonearm/example-employees
 

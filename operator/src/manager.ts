@@ -27,6 +27,7 @@ import { NodeZones } from './controller/node-zones.ts';
 import { ClusterObserver } from './controller/observe-cluster.ts';
 import { loadOperatorKeys } from './controller/operator-keys.ts';
 import { RefusedActions } from './controller/refused-actions.ts';
+import { StatusPublisher } from './controller/status-publisher.ts';
 import { TlsObserver } from './controller/tls/observe-tls.ts';
 import { SigningKeys } from './controller/tls/signing-keys.ts';
 import { WorkQueue } from './controller/work-queue.ts';
@@ -226,6 +227,7 @@ class Operator {
     return new ClusterController({
       kube,
       caches,
+      publisher: new StatusPublisher((target, status) => admin.publishStatus(target, status)),
       observer: new ClusterObserver({
         kube,
         caches,

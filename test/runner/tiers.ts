@@ -19,7 +19,7 @@ export const defaultSlots = Math.min(8, availableParallelism());
 const FILES_IN_A_BATCH = 50;
 
 const SIMULATION = /^test\/simulation\/(simulation|main)\.test\.ts$/;
-const UNIT = /^(runtime|operator|cli|examples)\/|^test\/(?!local|contract|integration)/;
+const UNIT = /^(runtime|operator|cli|ui|examples)\/|^test\/(?!local|contract|integration)/;
 
 /** Suites that take two slots: they keep two cores busy, or assert what happens within a short lease. */
 const DEMANDING = new RegExp(
@@ -87,7 +87,7 @@ async function installServersAndConnectors(files: readonly string[]): Promise<vo
 export const tiers: Readonly<Record<string, Tier>> = {
   fast: {
     patterns: [
-      '{runtime,operator,cli}/src/**/*.test.ts',
+      '{runtime,operator,cli,ui}/src/**/*.test.ts',
       'examples/*/**/*.test.ts',
       'test/!(integration|kubernetes|containers|node_modules)/**/*.test.ts',
     ],

@@ -17,6 +17,7 @@ import {
   stageOf,
 } from './cluster-stage.ts';
 import { PodNotices } from './pod-notices.ts';
+import { announceWebUi } from './ui.ts';
 
 export interface ProgressParts {
   readonly kubernetes: LocalKubernetes;
@@ -97,6 +98,9 @@ export class ClusterProgress {
     if (!isComplete) return;
     this.#hasShownAddresses = true;
     this.#sayAddresses(addresses);
+    const { state, console } = this.#parts;
+    for (const cluster of clusters)
+      void announceWebUi({ state: state.root, cluster: keyOf(cluster) }, console);
   }
 
   #follow(cluster: KubernetesObject): void {

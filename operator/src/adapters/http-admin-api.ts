@@ -11,6 +11,7 @@ import {
   type FinishRequest,
   type InstanceStatus,
   instanceStatusSchema,
+  type OperatorStatus,
   type PrepareAnswer,
   type PrepareRequest,
   prepareAnswerSchema,
@@ -199,6 +200,10 @@ export class HttpAdminApi implements AdminApi, BackupApi, AccessRegistry {
       timeoutMs: STATUS_TIMEOUT_MS,
       answer: restoreProgressSchema,
     });
+  }
+
+  async publishStatus(target: AdminTarget, body: OperatorStatus): Promise<void> {
+    await this.#post(target, { path: '/admin/operator', body, answer: z.unknown() });
   }
 
   #post<T>(target: AdminTarget, call: Pick<Call<T>, 'path' | 'body' | 'answer'>): Promise<T> {

@@ -17,6 +17,7 @@ import type { ChangeDriver } from './change-driver.ts';
 import { BY_CLUSTER, type ClusterCaches, parseKey } from './cluster-caches.ts';
 import type { ClusterObserver } from './observe-cluster.ts';
 import type { RefusedActions } from './refused-actions.ts';
+import type { StatusPublisher } from './status-publisher.ts';
 import { MountedSecrets } from './tls/mounted-secrets.ts';
 
 export interface ClusterControllerOptions {
@@ -27,6 +28,7 @@ export interface ClusterControllerOptions {
   readonly driver: ChangeDriver;
   readonly recorder: EventRecorder;
   readonly refused: RefusedActions;
+  readonly publisher?: StatusPublisher;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -62,6 +64,7 @@ export class ClusterController {
         driver.forget(key);
         refused.forget(key);
         this.#secrets.forget(key);
+        this.#options.publisher?.forget(key);
         await this.#reportMissing(key);
         return { kind: 'done' };
       case 'invalid':
@@ -87,6 +90,11 @@ export class ClusterController {
     await this.#secrets.refresh(key, snapshot);
     const plan = planCluster(snapshot);
     this.#logTrace(key, plan);
+    void this.#options.publisher?.publish(
+      key,
+      snapshot,
+      plan.status ?? snapshot.cluster.status ?? {},
+    );
     const isAccepted = await applier.apply(plan, snapshot, signal);
     const afterMs = isAccepted ? plan.requeueAfterMs : REFUSED_RETRY_MS;
     // The statuses were written before any action, so the next round finds nothing new to tell.

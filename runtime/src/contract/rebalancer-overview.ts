@@ -31,6 +31,19 @@ export type BalancedGroup = z.infer<typeof balancedGroupSchema>;
 export const rebalancerOverviewSchema = z.object({ groups: z.array(balancedGroupSchema) });
 export type RebalancerOverview = z.infer<typeof rebalancerOverviewSchema>;
 
+/** `GET /admin/rebalancer/map`. A replica set whose leader did not respond is left out. */
+export const bucketMapSchema = z.object({
+  group: z.string(),
+  replicaSets: z.array(
+    z.object({
+      uuid: uuidSchema,
+      name: z.string(),
+      ranges: z.array(z.object({ first: z.int(), last: z.int() })),
+    }),
+  ),
+});
+export type BucketMap = z.infer<typeof bucketMapSchema>;
+
 export const previewRequestSchema = z.strictObject({
   group: z.string().default('default'),
   /** By name or UUID of the replica set; those left out keep theirs. */

@@ -70,6 +70,7 @@ import { type RoleRoutes, sameRoutes } from '../server/http/role-routes.ts';
 import { rowRoutes } from '../server/http/row-routes.ts';
 import { schemaRoutes } from '../server/http/schema-routes.ts';
 import { shardingRoutes } from '../server/http/sharding-routes.ts';
+import type { WebUiPage } from '../server/http/web-ui/application-pages.ts';
 import type { IprotoServer } from '../server/iproto/iproto-server.ts';
 import { FORWARD_METHOD } from '../sharding/spaces/write-forwarder.ts';
 import { createStateProvider } from '../state-provider/adapters/create-state-provider.ts';
@@ -95,6 +96,7 @@ import { ReplicaSetServices } from './replica-set-services.ts';
 import { reportInstance, withoutMembership } from './report-instance.ts';
 import { RoleServices } from './role-services.ts';
 import { RUNTIME_VERSION } from './runtime-version.ts';
+import { WebUiServices } from './web-ui-services.ts';
 
 export interface InstanceStartOptions {
   readonly settings: InstanceOptions;
@@ -105,6 +107,7 @@ export interface InstanceStartOptions {
   readonly authBackend?: AuthBackend | undefined;
   /** Absent unless roles may be reloaded. */
   readonly source?: ApplicationSource | undefined;
+  readonly webUiPages?: readonly WebUiPage[] | undefined;
   readonly logger: Logger;
   /** The instance has ended by itself: 0 after it was expelled, 1 after a failure. */
   readonly onEnd: (code: number) => void;
@@ -146,6 +149,7 @@ export class Instance {
   readonly #metrics: MetricsService;
   readonly #tracing: Tracing | undefined;
   readonly #services: RoleServices;
+  readonly #webUi: WebUiServices;
   readonly #roles: RoleHost;
   readonly #lifecycle: InstanceLifecycle;
   readonly #reload: RoleReload;
@@ -239,6 +243,14 @@ export class Instance {
       replicaSet: () => this.#replicaSet,
     });
     this.#roles = this.#services.host;
+    this.#webUi = new WebUiServices({
+      uuid: this.#identity.uuid,
+      settings: this.#settings,
+      pages: options.webUiPages,
+      peers: this.#peers,
+      services: this.#services,
+      metrics: this.#metrics,
+    });
     this.#lifecycle = this.#buildLifecycle();
     this.#reload = new RoleReload(options, this.#roles, this.#lifecycle);
     this.#config = this.#buildConfig();
@@ -312,6 +324,7 @@ export class Instance {
     this.#tasks.run('follow the TLS files', async (signal) => {
       await this.#tls?.follow(this.#logger, () => this.#links.renew(), signal);
     });
+    this.#tasks.run('activity', (signal) => this.#metrics.history.run(signal));
     await this.#events.open();
     let fault: string | undefined;
     try {
@@ -536,6 +549,7 @@ export class Instance {
       [REPORT_METHOD, async () => withoutMembership(await this.#report())],
       ['rpc.call', this.#services.rpc.handle],
       [FORWARD_METHOD, this.#services.forwarder.handle],
+      ...this.#webUi.handlers(this.#replicaSet?.storage),
       ...this.#configAdmin.handlers(),
       ...this.#events.handlers(),
       ...this.#backups.backups.handlers(),
@@ -614,12 +628,14 @@ export class Instance {
       backupRoutes(this.#backups),
       internalRoutes(this.#internalCalls, ({ socket }) => this.#tls?.mayBePeer(socket) !== false),
       schemaRoutes(this.#services),
+      ...this.#webUi.apiRoutes,
       graphqlRoutes({
         admin,
         auth: this.#auth,
         cluster: this.#buildClusterAdmin(),
         schema: this.#services.schema,
         roles: this.#roles,
+        hiddenPages: this.#settings.webUi.hiddenPages,
         logger: this.#logger,
       }),
       authRoutes(this.#auth),
@@ -633,7 +649,8 @@ export class Instance {
         auditLog: this.#events,
         open: [healthRoutes(() => this.#readiness()), metricsRoutes(this.#metrics, this.#tracing)],
         application: routes,
-        fallbacks: [cartridgeSessionRoutes(this.#auth)],
+        fallbacks: [cartridgeSessionRoutes(this.#auth), this.#webUi.pageRoutes],
+        adminPrefix: this.#settings.webUi.prefix,
         isRunning: (role) => this.#roles.isRunning(role),
         missing: () => this.#health().reason,
       }),

@@ -62,7 +62,7 @@ export class RoleServices {
   readonly crud: CrudRouter;
   readonly lane: FastLane;
   readonly schema: ClusterSchema;
-  readonly #leaders: Leaders;
+  readonly leaders: Leaders;
   readonly #laneTargets: LaneTargets;
   readonly #options: RoleServicesOptions;
 
@@ -76,7 +76,7 @@ export class RoleServices {
       topology: () => topologyOf(config()),
       leaderOf: (of: string) => replicaSet()?.failover.leaderOf(of),
     };
-    this.#leaders = common;
+    this.leaders = common;
     const groups = () => vshardGroupsOf(config());
     this.router = new RouterService({
       ...common,
@@ -165,7 +165,7 @@ export class RoleServices {
 
   /** A storage has the spaces itself, and storages without `crud-storage` cannot be asked for theirs. */
   async #remoteSpaces(group: string, cached: boolean): Promise<readonly CrudSpace[]> {
-    const isServed = Object.values(this.#leaders.topology().replicasets).some(
+    const isServed = Object.values(this.leaders.topology().replicasets).some(
       ({ vshard_group: of, roles }) =>
         of === group && this.host.enabled(roles).includes(CRUD_STORAGE),
     );
@@ -174,7 +174,7 @@ export class RoleServices {
   }
 
   migrations(): Promise<MigrationsOverview> {
-    return migrationsOverview(this.#leaders);
+    return migrationsOverview(this.leaders);
   }
 
   /** Of any replica set, perhaps. */

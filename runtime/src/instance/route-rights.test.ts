@@ -26,6 +26,8 @@ const EXCEPTIONS: readonly (readonly [RegExp, Right])[] = [
     /^POST \/crud\/(get|select|explain|count|min|max|len|schema|routes|storage_info|stats)$/,
     'read',
   ],
+  [/^POST \/admin\/spaces\/rows$/, 'read'],
+  [/^POST \/admin\/(operator|auth\/login-code)$/, 'cluster'],
   [/ \/admin\/auth\/(users|tokens)|^PATCH \/admin\/auth\/settings$/, 'admin'],
   [/^POST \/admin\/(reseed|rebalancer\/remake|repair\/.*)$/, 'admin'],
   [/^POST \/admin\/roles\/reload$/, 'admin'],

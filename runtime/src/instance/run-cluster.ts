@@ -10,6 +10,7 @@ import { shrinkHeap } from '../foundation/shrink-heap.ts';
 import type { Migration } from '../roles/api/define-migration.ts';
 import type { AnyRole } from '../roles/api/define-role.ts';
 import { keysOf, keyWarner, unknownKeys, unknownMigrationKeys } from '../roles/unknown-keys.ts';
+import type { WebUiPage } from '../server/http/web-ui/application-pages.ts';
 import { Instance } from './instance.ts';
 import { OptionError } from './options/core/cast-option.ts';
 import type { OptionValue } from './options/core/parse-options.ts';
@@ -30,6 +31,8 @@ export interface ClusterOptions {
   readonly options?: Readonly<Record<string, OptionValue>>;
   /** Checks the users of the admin API. Default: users are kept in the cluster config. */
   readonly authBackend?: AuthBackend;
+  /** Pages to add to the Web UI. */
+  readonly webUiPages?: readonly WebUiPage[];
 }
 
 const CLUSTER_KEYS = keysOf<ClusterOptions>({
@@ -38,6 +41,7 @@ const CLUSTER_KEYS = keysOf<ClusterOptions>({
   appName: 0,
   options: 0,
   authBackend: 0,
+  webUiPages: 0,
 });
 
 /** systemd and a terminal signal the launcher as well, which passes it on: that is one signal, a moment apart. */
@@ -88,6 +92,7 @@ export async function runCluster(options: ClusterOptions): Promise<void> {
     migrations: options.migrations ?? [],
     authBackend: options.authBackend,
     source: loader,
+    webUiPages: options.webUiPages,
     logger,
     onEnd: (code) => process.exit(code),
   });

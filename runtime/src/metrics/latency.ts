@@ -5,13 +5,15 @@
 import { RecentQuantile } from '../crud/core/recent-quantile.ts';
 import type { Labels, Sample } from './core/metric-family.ts';
 
-const BOUNDS = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
+export const LATENCY_BOUNDS = [
+  0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10,
+];
 
 export class Latency {
   lastSeconds = 0;
   #count = 0;
   #sum = 0;
-  readonly #buckets = BOUNDS.map((bound) => ({ bound, count: 0 }));
+  readonly #buckets = LATENCY_BOUNDS.map((bound) => ({ bound, count: 0 }));
   readonly #recent = new RecentQuantile({ error: 0.01, ages: 6, maxAgeMs: 60_000 });
 
   add(seconds: number, nowMs: number): void {
@@ -21,6 +23,12 @@ export class Latency {
     this.#recent.add(seconds, nowMs);
     const bucket = this.#buckets.find(({ bound }) => seconds <= bound);
     if (bucket !== undefined) bucket.count += 1;
+  }
+
+  /** The buckets are not cumulative. */
+  totals(): { count: number; seconds: number; buckets: number[] } {
+    const buckets = this.#buckets.map(({ count }) => count);
+    return { count: this.#count, seconds: this.#sum, buckets };
   }
 
   /** Quantiles cover the last minute, and are omitted if nothing was recorded in it. */

@@ -14,6 +14,7 @@ import { type AnyRole, defineRole } from '../roles/api/define-role.ts';
 import { keyWarner, unknownKeys } from '../roles/unknown-keys.ts';
 import type { BucketService } from '../sharding/buckets/bucket-service.ts';
 import type { Disk } from '../storage/disk.ts';
+import { ActivityHistory } from './activity-history.ts';
 import { promClient } from './adapters/libraries.ts';
 import { processStats, watchEventLoop } from './adapters/process-stats.ts';
 import { ApplicationMetrics } from './application-metrics.ts';
@@ -67,6 +68,7 @@ export class MetricsService {
   readonly roles: readonly AnyRole[];
   readonly application: ApplicationMetrics;
   readonly http: HttpLatencies;
+  readonly history: ActivityHistory;
   readonly #options: MetricsServiceOptions;
   readonly #loopLag = new Latency();
   /** By replica set UUID. */
@@ -78,6 +80,7 @@ export class MetricsService {
     this.#options = options;
     this.application = new ApplicationMetrics(options.clock, options.logger);
     this.http = new HttpLatencies(options.clock);
+    this.history = new ActivityHistory({ ...options, http: this.http });
     const isTaken = options.roles.some(
       ({ name, section }) => name === ROLE || section === METRICS_SECTION,
     );

@@ -9,6 +9,7 @@ import { silentLogger } from '../foundation/logger.ts';
 import type { Instance } from '../instance/instance.ts';
 import type { Migration } from '../roles/api/define-migration.ts';
 import type { AnyRole } from '../roles/api/define-role.ts';
+import type { WebUiPage } from '../server/http/web-ui/application-pages.ts';
 import { type Answer, COOKIE, sendAsAdmin } from './admin-request.ts';
 import { freePorts } from './free-ports.ts';
 
@@ -21,6 +22,7 @@ interface Application {
   readonly roles: readonly AnyRole[];
   readonly migrations?: readonly Migration[];
   readonly authBackend?: AuthBackend | undefined;
+  readonly webUiPages?: readonly WebUiPage[];
 }
 
 const REPLICA_SET = '00000000-0000-4000-8000-00000000a000';

@@ -215,12 +215,13 @@ async function nodeLayer(): Promise<LayerSource> {
   return programLayer('node', realpathSync(process.execPath));
 }
 
-/** A program, the libraries it is linked with, and those that the resolver of names opens by itself. */
+/** A program, the libraries it is linked with, and those that the resolver of names and native addons open. */
 async function programLayer(name: string, binary: string): Promise<LayerSource> {
   const linked = (await run('ldd', [binary])).match(/\/\S+/g) ?? [];
   const folders = [...new Set(linked.map((file) => path.dirname(file)))];
-  const opened = ['libnss_dns.so.2', 'libnss_files.so.2', 'libresolv.so.2'].flatMap((library) =>
-    folders.map((folder) => path.join(folder, library)).filter((file) => existsSync(file)),
+  const opened = ['libnss_dns.so.2', 'libnss_files.so.2', 'libresolv.so.2', 'librt.so.1'].flatMap(
+    (library) =>
+      folders.map((folder) => path.join(folder, library)).filter((file) => existsSync(file)),
   );
   const libraries = [...new Set([...linked, ...opened])];
   return {

@@ -85,7 +85,9 @@ export function auditRequests(scope: FastifyInstance, events: Pick<Events, 'audi
 function isAudited({ method, url, config }: RouteOptions): boolean {
   const right = declaredRight(config);
   const reads = method === 'GET' || method === 'HEAD' || right === 'read' || right === 'public';
-  return !reads && url.startsWith('/admin/') && !/^\/admin\/(twophase|rows)\//.test(url);
+  return (
+    !reads && url.startsWith('/admin/') && !/^\/admin\/(twophase\/|rows\/|operator$)/.test(url)
+  );
 }
 
 function detailsOf(body: ReadonlyMap<string, unknown>): ClusterEvent['details'] {

@@ -20,6 +20,7 @@ export interface GraphqlRoutesOptions {
   readonly cluster: ClusterAdmin;
   readonly schema: ClusterSchema;
   readonly roles: Pick<RoleHost, 'activeRoles'>;
+  readonly hiddenPages: readonly string[];
   readonly logger: Logger;
 }
 
@@ -60,6 +61,7 @@ export function graphqlRoutes(options: GraphqlRoutesOptions): FastifyPluginAsync
           cluster,
           schema,
           roles,
+          hiddenPages: options.hiddenPages,
         });
       },
     );

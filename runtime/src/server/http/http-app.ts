@@ -29,6 +29,8 @@ export interface HttpAppOptions {
   readonly application: readonly { readonly role: string; readonly plugin: FastifyPluginAsync }[];
   /** Registered after the roles, so that they can leave a path to a role that serves it. */
   readonly fallbacks?: readonly FastifyPluginAsync[];
+  /** If not empty, everything at `/admin` is served under this path too. */
+  readonly adminPrefix?: string;
   /** A role that stops, or has stopped, gets no request any more. */
   readonly isRunning?: (role: string) => boolean;
   /** Why routes may be missing now: the roles that bring them do not run yet. Empty when all are here. */
@@ -63,6 +65,7 @@ async function assemble(
     routerOptions: { ignoreTrailingSlash: true, maxParamLength: PARAMETER_LENGTH_MAX },
     frameworkErrors: (error, _request, reply) => void answerError(error, reply),
     ...compilers,
+    ...withPrefix(options.adminPrefix ?? ''),
   });
   let checksHeaders = false;
   app.addHook('onRoute', ({ schema }) => {
@@ -78,6 +81,16 @@ async function assemble(
     throw error;
   }
   return { app, checksHeaders };
+}
+
+function withPrefix(prefix: string): FastifyServerOptions {
+  if (prefix === '') return {};
+  return {
+    rewriteUrl: ({ url = '/' }) => {
+      const rest = url.slice(prefix.length);
+      return url.startsWith(prefix) && /^\/admin([/?]|$)/.test(rest) ? rest : url;
+    },
+  };
 }
 
 async function register(app: FastifyInstance, options: HttpAppOptions): Promise<void> {

@@ -40,6 +40,9 @@ export function shardingRoutes(apiFor: (caller: Identity) => ShardingApi): Fasti
     app.get('/admin/rebalancer', needs('read'), async (request) =>
       api(request).rebalancer.overview(),
     );
+    app.get('/admin/rebalancer/map', needs('read'), async (request) =>
+      api(request).rebalancer.map(parseBody(remakeSchema, request.query).group),
+    );
     app.post('/admin/rebalancer/plan', needs('read'), async (request) =>
       api(request).rebalancer.preview(parseBody(previewRequestSchema, request.body ?? {})),
     );

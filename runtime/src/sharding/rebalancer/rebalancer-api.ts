@@ -1,11 +1,13 @@
 /** What the admin API tells of rebalancing, and lets people do about it: through any instance. */
 import { z } from 'zod';
 import type { VshardGroup } from '../../contract/cluster-config.ts';
-import type {
-  BalancedGroup,
-  PreviewRequest,
-  RebalancePreview,
-  RebalancerOverview,
+import {
+  type BalancedGroup,
+  type BucketMap,
+  bucketMapSchema,
+  type PreviewRequest,
+  type RebalancePreview,
+  type RebalancerOverview,
 } from '../../contract/rebalancer-overview.ts';
 import type {
   BucketCopyRequest,
@@ -25,6 +27,7 @@ import { remakeLostBuckets } from './remake-buckets.ts';
 
 export interface RebalancerApi {
   overview(): Promise<RebalancerOverview>;
+  map(group: string): Promise<BucketMap>;
   preview(request: PreviewRequest): Promise<RebalancePreview>;
   /** Of one group or of all. It stands in the cluster config, so it outlives whoever balances them. */
   pause(isPaused: boolean, group: string | undefined): Promise<PausedGroups>;
@@ -77,6 +80,7 @@ export function rebalancerApi({ rebalancer, groups }: RebalancerApiOptions): Reb
     return own().survey;
   };
   return {
+    map: async (group) => mapOf(surveyOf(group), group),
     listDoubled: async (group) => listDoubled(surveyOf(group), group),
     exportCopy: async (request) => exportCopy(surveyOf(request.group), request),
     dropCopy: async (request) => dropCopy(surveyOf(request.group), request),
@@ -102,7 +106,7 @@ export function rebalancerApi({ rebalancer, groups }: RebalancerApiOptions): Reb
         observed.map(async (one) => ({
           ...one,
           weight: weights[one.uuid] ?? weights[one.name] ?? one.weight,
-          bytes: await ask(own(), one.uuid, 'rebalancer.bytes', z.number()),
+          bytes: await ask(own(), one.uuid, ['rebalancer.bytes'], z.number()),
         })),
       );
       return { group: name, ...previewRebalance(weighed, group) };
@@ -135,7 +139,7 @@ async function describeGroup(
     rebalancer.survey.ask(name),
     chosen === undefined
       ? undefined
-      : ask(rebalancer, chosen, 'rebalancer.view', z.array(rebalancerViewSchema)),
+      : ask(rebalancer, chosen, ['rebalancer.view'], z.array(rebalancerViewSchema)),
   ]);
   const found = observed.find(({ uuid }) => uuid === chosen);
   return {
@@ -148,15 +152,27 @@ async function describeGroup(
   };
 }
 
+async function mapOf(survey: GroupKeeper['survey'], group: string): Promise<BucketMap> {
+  const routes = bucketMapSchema.shape.replicaSets.element.pick({ ranges: true });
+  const found = await Promise.all(
+    (await survey.ask(group)).map(async ({ uuid, name, buckets }) => {
+      const owned =
+        buckets && (await ask({ survey }, uuid, ['bucket.routes', { version: null }], routes));
+      return owned === undefined ? [] : [{ uuid, name, ...owned }];
+    }),
+  );
+  return { group, replicaSets: found.flat() };
+}
+
 /** Undefined when its leader does not answer. */
 async function ask<T>(
-  { survey }: GroupKeeper,
+  { survey }: Pick<GroupKeeper, 'survey'>,
   replicaSetUuid: string,
-  method: string,
+  [method, body = {}]: readonly [method: string, body?: object],
   answer: z.ZodType<T>,
 ): Promise<T | undefined> {
   try {
-    return answer.parse(await survey.call(replicaSetUuid, method, {}));
+    return answer.parse(await survey.call(replicaSetUuid, method, body));
   } catch (error) {
     if (error instanceof PeerError || error instanceof ClusterError) return undefined;
     throw error;

@@ -190,6 +190,17 @@ export const optionDefinitions = {
     default: false,
     description: 'Let admins open the console over the HTTP port.',
   },
+  webui_prefix: {
+    type: 'string',
+    default: '',
+    description:
+      'A path such as `/db` under which `/admin` is served too, for an [ingress that does not strip it](../guides/web-ui.md#behind-an-ingress).',
+  },
+  webui_blacklist: {
+    type: 'string',
+    default: '',
+    description: '[Web UI pages to hide](../guides/web-ui.md#hide-pages), separated by commas.',
+  },
   otel_tracing: {
     type: 'boolean',
     default: false,
@@ -253,6 +264,7 @@ export interface InstanceOptions {
   readonly callroWrites: boolean;
   readonly consoleSocket: string;
   readonly consoleRemote: boolean;
+  readonly webUi: { readonly prefix: string; readonly hiddenPages: readonly string[] };
   readonly otelTracing: boolean;
   readonly rolesReloadAllowed: boolean;
   readonly snapshots: {
@@ -344,6 +356,10 @@ export function buildInstanceOptions(
     callroWrites: read.flag('callro_writes'),
     consoleSocket: read.text('console_sock'),
     consoleRemote: read.flag('console_remote'),
+    webUi: {
+      prefix: readPrefix(read.text('webui_prefix')),
+      hiddenPages: read.text('webui_blacklist').match(/[^,\s/][^,\s]*/g) ?? [],
+    },
     otelTracing: read.flag('otel_tracing'),
     rolesReloadAllowed: read.flag('roles_reload_allowed'),
     snapshots: {
@@ -427,6 +443,14 @@ function readTls(read: Reader): TlsOptions | undefined {
   if (dir === '') return undefined;
   const port = read.number('tls_port') === 0 ? 0 : readPort('tls_port', read.number('tls_port'));
   return { dir, mode, clients, peerName: read.text('tls_peer_name'), port };
+}
+
+function readPrefix(text: string): string {
+  const parts = text.split('/').filter((part) => part !== '');
+  if (parts.every((part) => /^[\w~-][\w.~-]*$/.test(part)))
+    return parts.map((part) => `/${part}`).join('');
+  const message = `option "webui_prefix" must be a path such as /db, not ${JSON.stringify(text)}`;
+  throw new OptionError('webui_prefix', message);
 }
 
 function readPort(name: OptionName, port: number): number {

@@ -17,7 +17,7 @@ import {
 import { ClusterError } from '../../../foundation/errors.ts';
 import { parseBody } from '../parse-body.ts';
 import { addDatabaseUserRoutes } from './database-user-routes.ts';
-import type { HttpAuth, Login } from './http-auth.ts';
+import type { HttpAuth } from './http-auth.ts';
 
 export interface Auth {
   readonly api: AuthApi;
@@ -30,7 +30,10 @@ interface Named {
   readonly Params: { readonly name: string };
 }
 
-export const loginSchema = z.object({ username: z.string(), password: z.string() });
+export const loginSchema = z.union([
+  z.object({ username: z.string(), password: z.string() }),
+  z.object({ code: z.string() }),
+]);
 const LOGIN_BYTES_MAX = 16 * 1024;
 
 export function authRoutes(auth: Auth): FastifyPluginAsync {
@@ -44,6 +47,7 @@ export function authRoutes(auth: Auth): FastifyPluginAsync {
     app.get('/admin/auth/session', needs('public'), async (request) =>
       describe(api, callerOf(request)),
     );
+    app.post('/admin/auth/login-code', needs('cluster'), async () => http.issueCode());
     app.post('/admin/auth/password', needs('read'), async (request, reply) => {
       const { currentPassword, password } = parseBody(passwordChangeSchema, request.body);
       const caller = callerOf(request);
@@ -138,7 +142,7 @@ function describe(api: AuthApi, caller: Identity): object {
 }
 
 /** From JSON, a form or the query string. As in Cartridge, a missing field is a failed login. */
-function loginOf(request: FastifyRequest): Login {
+function loginOf(request: FastifyRequest): z.infer<typeof loginSchema> {
   const text = typeof request.body === 'string' ? request.body : '';
   const fields = text.trimStart().startsWith('{')
     ? parseJson(text)

@@ -2,12 +2,19 @@
 
 import { Buffer } from 'node:buffer';
 import type { FastifyReply, FastifyRequest } from 'fastify';
-import { type Account, type Authenticator, identityOf } from '../../../auth/authenticator.ts';
+import {
+  type Account,
+  type Authenticator,
+  BUILT_IN_ADMIN,
+  identityOf,
+} from '../../../auth/authenticator.ts';
 import { refuseCrossOrigin } from '../../../auth/core/cross-origin.ts';
 import type { Grantee } from '../../../auth/core/grants.ts';
 import type { Identity } from '../../../auth/core/identity.ts';
 import type { DatabaseLogins } from '../../../auth/database-logins.ts';
+import type { LoginCodes } from '../../../auth/login-codes.ts';
 import { callerOf, checksGrants, type Identify } from '../../../auth/route-rights.ts';
+import type { LoginCode } from '../../../contract/web-ui.ts';
 import type { Events } from '../../../events/events.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import type { AuthPlugins } from './auth-plugins.ts';
@@ -17,6 +24,7 @@ export interface HttpAuthOptions {
   readonly clusterIdentity: (header: string | undefined) => Identity | undefined;
   readonly authenticator: Authenticator;
   readonly databaseUsers: DatabaseLogins;
+  readonly codes: LoginCodes;
   readonly sessionSeconds: () => number;
   readonly record: Events['record'];
 }
@@ -59,9 +67,18 @@ export class HttpAuth {
     return account;
   }
 
-  async login(request: FastifyRequest, reply: FastifyReply, login: Login): Promise<Identity> {
+  issueCode(): LoginCode {
+    return this.#options.codes.issue();
+  }
+
+  async login(
+    request: FastifyRequest,
+    reply: FastifyReply,
+    login: Login | { readonly code: string },
+  ): Promise<Identity> {
     refuseCrossOrigin(request);
-    const account = await this.checkPassword(request, reply, login);
+    const account =
+      'code' in login ? this.#byCode(login.code) : await this.checkPassword(request, reply, login);
     await this.#setSession(request, reply, account);
     const actor = account.user.username;
     const details = { address: addressOf(request) };
@@ -82,6 +99,12 @@ export class HttpAuth {
     const { name, via } = callerOf(request);
     if (via !== 'session') return;
     await this.#setSession(request, reply, await this.#options.authenticator.account(name));
+  }
+
+  #byCode(code: string): Account {
+    if (this.#options.codes.redeem(code)) return { user: BUILT_IN_ADMIN, version: '' };
+    const message = 'This link was already used or has expired. Run "tonearm ui" for a new one.';
+    throw new ClusterError('LOGIN_FAILED', { message });
   }
 
   async #identifyUser(request: FastifyRequest, reply: FastifyReply): Promise<Identity> {

@@ -17,6 +17,7 @@ export interface Request {
   /** Keeps the caller logged in after a change of their own password. */
   readonly refreshSession: () => Promise<void>;
   readonly schema: ClusterSchema;
+  readonly hiddenPages: readonly string[];
   /** Asks the instances once per request, and again after each mutation. */
   readonly scene: () => Promise<Scene>;
 }

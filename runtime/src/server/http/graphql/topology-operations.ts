@@ -67,7 +67,7 @@ export const topologyOperations: Operations = {
       })),
     ),
     managed_by_operator: read((_, { cluster }) => cluster.isManaged),
-    webui_blacklist: read(() => []),
+    webui_blacklist: read((_, { hiddenPages }) => hiddenPages),
     cluster_compression: read(() => ({ compression_info: [] })),
     issues: read(async (_, { cluster, scene }) => {
       const sharding = { ...cluster.roles, groups: cluster.layout.groups };

@@ -55,7 +55,7 @@ type Apicluster {
   known_roles: [Role!]!
   "Tonearm only. Whether an operator manages the cluster and rejects edits to what the manifest declares."
   managed_by_operator: Boolean!
-  "Pages to hide in the Web UI. Always empty."
+  "Pages that the Web UI hides."
   webui_blacklist: [String!]
   "Problems of the whole cluster, critical ones first."
   issues: [Issue!]

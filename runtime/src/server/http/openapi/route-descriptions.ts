@@ -1,6 +1,7 @@
 /** What each admin route does, takes and returns. Bodies are the schemas that validate them. */
 
 import { z } from 'zod';
+import { activitySchema } from '../../../contract/activity.ts';
 import {
   adminCallRequestSchema,
   adminCallResultSchema,
@@ -42,7 +43,9 @@ import { eventPageSchema } from '../../../contract/events.ts';
 import { failoverOverviewSchema } from '../../../contract/failover-overview.ts';
 import { instanceStatusSchema } from '../../../contract/instance-status.ts';
 import { migrationsOverviewSchema } from '../../../contract/migrations.ts';
+import { operatorStatusSchema } from '../../../contract/operator-status.ts';
 import {
+  bucketMapSchema,
   previewRequestSchema,
   rebalancePreviewSchema,
   rebalancerOverviewSchema,
@@ -55,6 +58,11 @@ import {
   repairedInstancesSchema,
   repairInstancesRequestSchema,
 } from '../../../contract/repair.ts';
+import {
+  rowsPageSchema,
+  rowsRequestSchema,
+  spacesOverviewSchema,
+} from '../../../contract/spaces.ts';
 import {
   changeStateSchema,
   finishRequestSchema,
@@ -73,6 +81,7 @@ import {
   userSchema,
 } from '../../../contract/users.ts';
 import { optionsWithoutEffect, rebalancerOptions } from '../../../contract/vshard-options.ts';
+import { loginCodeSchema, webUiSettingsSchema } from '../../../contract/web-ui.ts';
 import { pinRequestSchema, unpinRequestSchema } from '../../../sharding/rebalancer/pin-buckets.ts';
 import {
   expelledSchema,
@@ -162,6 +171,34 @@ export const routeDescriptions: Readonly<Record<string, readonly [string, Detail
   'POST /admin/roles/reload': ["Reload this instance's roles", { result: reloadResultSchema }],
   'POST /admin/snapshot': ['Take a snapshot of this instance'],
   'POST /admin/reseed': ["Replace this instance's data with its leader's", { body: reseedSchema }],
+
+  'GET /admin/activity': [
+    'Get the load of the last hour',
+    {
+      query: { since: 'Milliseconds since 1970.', instance: 'A UUID. Default: the whole cluster.' },
+      result: activitySchema,
+    },
+  ],
+  'GET /admin/rebalancer/map': [
+    'List the ranges of buckets that each replica set owns',
+    { query: { group: 'Default: default.' }, result: bucketMapSchema },
+  ],
+  'GET /admin/spaces': ['List spaces with their sizes', { result: spacesOverviewSchema }],
+  'POST /admin/spaces/rows': [
+    'Read a page of rows, with the query plan',
+    { body: rowsRequestSchema, result: rowsPageSchema },
+  ],
+  'GET /admin/operator': [
+    'Get the status that the operator last reported',
+    { result: z.object({ status: operatorStatusSchema.nullable() }) },
+  ],
+  'POST /admin/operator': ["Report the operator's status", { body: operatorStatusSchema }],
+  'GET /admin/ui/settings': ["Get the Web UI's settings", { result: webUiSettingsSchema }],
+  'GET /admin/ui/pages/:name': ["Get the module of an application's page"],
+  'POST /admin/auth/login-code': [
+    'Create a code that logs in once as admin',
+    { result: loginCodeSchema },
+  ],
 
   'GET /admin/cluster-config': [
     'Get the whole config',

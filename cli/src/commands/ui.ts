@@ -1,0 +1,39 @@
+/** Links that log the built-in admin in to the Web UI once. */
+import { loginCodeSchema } from '@tonearm/runtime/contract';
+import type { Console } from '../console.ts';
+import { callAdmin } from './admin-client.ts';
+import { findTarget, type TargetOptions } from './admin-target.ts';
+
+export interface UiOptions extends TargetOptions {
+  readonly output?: 'table' | 'json';
+}
+
+export async function printLoginLink(options: UiOptions, console: Console): Promise<void> {
+  const link = await loginLink(options);
+  console.line(options.output === 'json' ? JSON.stringify(link, null, 2) : link.url);
+}
+
+/** For `tonearm up`. Never rejects: the cluster runs without the link. */
+export async function announceWebUi(
+  options: TargetOptions & { readonly cluster: string },
+  console: Console,
+): Promise<void> {
+  const link = await loginLink(options).catch(() => undefined);
+  console.line(
+    link === undefined
+      ? `Run "tonearm ui" for a link to the Web UI of ${options.cluster}.`
+      : `Web UI of ${options.cluster} (logs you in once; "tonearm ui" prints another link):\n  ${link.url}`,
+  );
+}
+
+async function loginLink(options: TargetOptions): Promise<{ url: string; expiresAt: string }> {
+  const target = await findTarget(options, process.env);
+  const { code, expiresAt } = await callAdmin(target, {
+    method: 'POST',
+    path: '/admin/auth/login-code',
+    body: {},
+    answer: loginCodeSchema,
+  });
+  // A browser does not send the fragment, so the code stays out of access logs.
+  return { url: `${target.url}/admin#/login?code=${code}`, expiresAt };
+}

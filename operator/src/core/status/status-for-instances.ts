@@ -1,0 +1,35 @@
+/** The part of a Cluster's status that its instances show in the Web UI. */
+import type { OperatorStatus } from '@tonearm/runtime/contract';
+import { LABELS } from '../../api/names.ts';
+import type { ClusterStatus } from '../../api/v1alpha1/cluster.ts';
+import { namespaceOf } from '../resources/names.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
+import { isTemplated } from '../wanted-sets.ts';
+
+/** Leaves out what changes often and what instances know themselves. */
+export function statusForInstances(
+  snapshot: ClusterSnapshot,
+  { instances = 0, rollout, conditions = [] }: ClusterStatus,
+): OperatorStatus {
+  const { cluster, replicaSets } = snapshot;
+  const templates = replicaSets
+    .filter((set) => isTemplated(snapshot, set))
+    .flatMap(({ metadata }) => {
+      const name = metadata.labels?.[LABELS.template] ?? '';
+      const index = cluster.spec.replicaSets.findIndex((template) => template.name === name);
+      return index < 0 ? [] : [[metadata.name, { name, index }] as const];
+    });
+  return {
+    namespace: namespaceOf(cluster),
+    cluster: cluster.metadata.name,
+    instances,
+    templates: Object.fromEntries(templates),
+    rollout,
+    conditions: conditions.map(({ type, status, reason, message }) => ({
+      type,
+      status,
+      reason,
+      message,
+    })),
+  };
+}

@@ -1,0 +1,114 @@
+/** What a leader reports about its own spaces and rows. */
+import { z } from 'zod';
+import { explainPlan, type PlanExplanation } from '../../crud/core/explain-plan.ts';
+import { planSelect } from '../../crud/core/plan-select.ts';
+import { RowScan } from '../../crud/core/scan-rows.ts';
+import type { Clock } from '../../foundation/clock.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import type { InternalHandler, InternalHandlers } from '../../net/peers.ts';
+import type { StorageService } from '../../replication/storage-service.ts';
+import { DEFAULT_SHARDING_FUNCTION } from '../../sharding/core/sharding-functions.ts';
+import { readSharding } from '../../sharding/core/space-sharding.ts';
+import { parseConditions } from '../../storage/core/conditions.ts';
+import type { Reader } from '../../storage/core/engine.ts';
+import type { SpaceStats } from '../../storage/core/memory/engine-stats.ts';
+import { isOwnSpace } from '../../storage/core/spaces/own-spaces.ts';
+import type { SpaceDefinition } from '../../storage/core/spaces/space-definition.ts';
+
+export const SPACES_METHOD = 'admin.spaces';
+export const ROWS_METHOD = 'admin.rows';
+
+export interface LocalSpace {
+  readonly definition: SpaceDefinition;
+  readonly shardingKey: readonly string[] | null;
+  readonly rows: number | null;
+  /** Null for a disk space. */
+  readonly stats: SpaceStats | null;
+}
+
+export interface FoundRows {
+  /** Tuples in MessagePack, one after another. */
+  readonly rows: Uint8Array;
+  /** A tuple to continue after; null on the last page. */
+  readonly next: Uint8Array | null;
+  readonly plan: PlanExplanation;
+}
+
+type Storage = Pick<StorageService, 'read' | 'engineStats'>;
+
+const scanSchema = z.object({
+  space: z.string(),
+  conditions: z.unknown(),
+  after: z.instanceof(Uint8Array).nullable(),
+  limit: z.int().min(1),
+});
+
+const STEP_ROWS = 1000;
+/** A page ends after this long even if it is not full, and the next one continues the scan. */
+const SCAN_MS = 1000;
+const PAGE_BYTES_MAX = 4 * 1024 * 1024;
+
+export function localDataHandlers(storage: Storage, clock: Clock): InternalHandlers {
+  return new Map<string, InternalHandler>([
+    [SPACES_METHOD, () => listSpaces(storage)],
+    [ROWS_METHOD, (body) => scanRows(storage, clock, scanSchema.parse(body))],
+  ]);
+}
+
+function listSpaces(storage: Storage): Promise<readonly LocalSpace[]> {
+  const sizes = new Map(storage.engineStats().spaces.map((one) => [one.name, one]));
+  return storage.read((reader) =>
+    reader
+      .spaces()
+      .filter(({ name }) => !isOwnSpace(name))
+      .map((definition) => ({
+        definition,
+        shardingKey: readSharding(reader, definition)?.key ?? null,
+        rows: definition.indexes.length === 0 ? null : reader.count(definition.name),
+        stats: sizes.get(definition.name) ?? null,
+      })),
+  );
+}
+
+async function scanRows(
+  storage: Storage,
+  clock: Clock,
+  request: z.infer<typeof scanSchema>,
+): Promise<FoundRows> {
+  const definition = await storage.read((reader) => spaceOf(reader, request.space));
+  const query = { conditions: parseConditions(request.conditions), forceMapCall: true };
+  // With `forceMapCall` the planner looks at neither the sharding key nor the bucket count.
+  const plan = planSelect(
+    { definition, sharding: { key: [], func: DEFAULT_SHARDING_FUNCTION } },
+    query,
+    1,
+  );
+  const scan = new RowScan({
+    ...plan,
+    space: definition,
+    after: request.after ?? undefined,
+    rowsMax: request.limit,
+    bytesMax: PAGE_BYTES_MAX,
+  });
+  const endMs = clock.monotonicMs() + SCAN_MS;
+  do {
+    await storage.read((reader) => scan.step(reader, STEP_ROWS));
+    await clock.sleep(0);
+  } while (!scan.isOver && clock.monotonicMs() < endMs);
+  const reasons = [...plan.reasons.slice(0, 1), 'only the chosen replica set is read'];
+  return {
+    rows: scan.rows,
+    next: scan.isLast ? null : (scan.place ?? null),
+    plan: { ...explainPlan(definition, plan), reasons },
+  };
+}
+
+function spaceOf(reader: Reader, name: string): SpaceDefinition {
+  const definition = isOwnSpace(name) ? undefined : reader.space(name);
+  if (definition !== undefined) return definition;
+  throw noSuchSpace(name);
+}
+
+export function noSuchSpace(name: string): ClusterError {
+  return new ClusterError('NOT_FOUND', { field: 'space', message: `There is no space "${name}".` });
+}

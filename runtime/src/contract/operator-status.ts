@@ -1,0 +1,23 @@
+/** What the operator tells instances about their Cluster resource, for the Web UI. */
+import { z } from 'zod';
+
+export const operatorStatusSchema = z.object({
+  namespace: z.string(),
+  cluster: z.string(),
+  instances: z.int(),
+  /** By ReplicaSet name: the entry of `spec.replicaSets` that it comes from, if any. */
+  templates: z.record(z.string(), z.object({ name: z.string(), index: z.int() })),
+  rollout: z
+    .object({
+      revision: z.string(),
+      outdatedInstances: z.int(),
+      replicaSet: z.string().optional(),
+      waitingFor: z.object({ pod: z.string() }).optional(),
+      rolledBack: z.object({ message: z.string() }).optional(),
+    })
+    .optional(),
+  conditions: z.array(
+    z.object({ type: z.string(), status: z.string(), reason: z.string(), message: z.string() }),
+  ),
+});
+export type OperatorStatus = z.infer<typeof operatorStatusSchema>;

@@ -1,0 +1,74 @@
+/** `GET /admin/spaces` and `POST /admin/spaces/rows`: the application's spaces, and pages of their rows. */
+import { z } from 'zod';
+import { uuidSchema } from './cluster-config.ts';
+
+export const spaceOverviewSchema = z.object({
+  name: z.string(),
+  engine: z.enum(['memory', 'disk']),
+  /** Both are null unless the space is sharded. */
+  group: z.string().nullable(),
+  shardingKey: z.array(z.string()).nullable(),
+  /** Whether crud serves it, so that one query covers all of its replica sets. */
+  isRouted: z.boolean(),
+  fields: z.array(z.object({ name: z.string(), type: z.string(), isNullable: z.boolean() })),
+  indexes: z.array(
+    z.object({
+      name: z.string(),
+      type: z.enum(['tree', 'hash']),
+      unique: z.boolean(),
+      parts: z.array(z.string()),
+      bytes: z.number().nullable(),
+    }),
+  ),
+  /** As each leader counts. Sizes include indexes, and are null for a disk space. */
+  replicaSets: z.array(
+    z.object({
+      uuid: uuidSchema,
+      name: z.string(),
+      rows: z.number().nullable(),
+      bytes: z.number().nullable(),
+    }),
+  ),
+});
+export type SpaceOverview = z.infer<typeof spaceOverviewSchema>;
+
+export const spacesOverviewSchema = z.object({
+  spaces: z.array(spaceOverviewSchema),
+  /** Replica sets whose leader did not respond. */
+  missing: z.array(z.object({ name: z.string(), error: z.string() })),
+});
+export type SpacesOverview = z.infer<typeof spacesOverviewSchema>;
+
+export const rowsRequestSchema = z.strictObject({
+  space: z.string().min(1),
+  /** Reads only this replica set. Without it, crud reads all those of `group`. */
+  replicaSet: uuidSchema.optional(),
+  group: z.string().default('default'),
+  /** Operator, field or index, and the value as text, which is read according to the field's type. */
+  conditions: z
+    .array(z.tuple([z.string(), z.string(), z.union([z.string(), z.array(z.string()), z.null()])]))
+    .max(20)
+    .default([]),
+  /** `next` of the previous page. */
+  after: z.base64().optional(),
+  limit: z.int().min(1).max(200).default(25),
+  fullscan: z.boolean().default(false),
+});
+export type RowsRequest = z.input<typeof rowsRequestSchema>;
+
+export const rowsPageSchema = z.object({
+  fields: z.array(z.string()),
+  /** Every value is text, so that no digit is lost. Strings are in JSON quotes unless the field's type is `string` or `uuid`. */
+  rows: z.array(z.array(z.string().nullable())),
+  next: z.string().nullable(),
+  plan: z.object({
+    index: z.string(),
+    iterator: z.string(),
+    key: z.array(z.string()),
+    filters: z.array(z.string()),
+    order: z.array(z.string()),
+    bucketId: z.int().nullable(),
+    reasons: z.array(z.string()),
+  }),
+});
+export type RowsPage = z.infer<typeof rowsPageSchema>;

@@ -1,0 +1,60 @@
+/** Wires the Web UI, and the admin operations behind its Data and Activity pages. */
+import type { FastifyPluginAsync } from 'fastify';
+import { ClusterActivity } from '../admin/cluster/cluster-activity.ts';
+import { DataAdmin } from '../admin/data/data-admin.ts';
+import { localDataHandlers } from '../admin/data/local-data.ts';
+import { CRUD_STORAGE } from '../crud/router/storage-calls.ts';
+import { systemClock } from '../foundation/clock.ts';
+import type { MetricsService } from '../metrics/metrics-service.ts';
+import { type InternalHandlers, mergeHandlers, type Peers } from '../net/peers.ts';
+import type { StorageService } from '../replication/storage-service.ts';
+import { checkPages, type WebUiPage } from '../server/http/web-ui/application-pages.ts';
+import { dataRoutes } from '../server/http/web-ui/data-routes.ts';
+import { statusRoutes } from '../server/http/web-ui/status-routes.ts';
+import { webUiRoutes } from '../server/http/web-ui/web-ui-routes.ts';
+import type { InstanceOptions } from './options/core/instance-options.ts';
+import type { RoleServices } from './role-services.ts';
+
+interface Options {
+  readonly uuid: string;
+  readonly settings: InstanceOptions;
+  readonly pages: readonly WebUiPage[] | undefined;
+  readonly peers: Peers;
+  readonly services: RoleServices;
+  readonly metrics: MetricsService;
+}
+
+export class WebUiServices {
+  readonly apiRoutes: readonly FastifyPluginAsync[];
+  readonly pageRoutes: FastifyPluginAsync;
+  readonly #activity: ClusterActivity;
+
+  constructor({ uuid, settings, pages = [], peers, services, metrics }: Options) {
+    checkPages(pages);
+    const { leaders, crud, host } = services;
+    this.#activity = new ClusterActivity({
+      uuid,
+      peers,
+      topology: leaders.topology,
+      own: (sinceMs) => metrics.history.since(sinceMs),
+    });
+    const hasCrud = (roles: readonly string[]): boolean =>
+      host.enabled(roles).includes(CRUD_STORAGE);
+    this.apiRoutes = [
+      statusRoutes(this.#activity),
+      dataRoutes(new DataAdmin({ leaders, crud, hasCrud })),
+    ];
+    this.pageRoutes = webUiRoutes({
+      name: settings.clusterName || settings.appName,
+      instance: settings.instanceName,
+      hiddenPages: [...settings.webUi.hiddenPages],
+      prefix: settings.webUi.prefix,
+      pages,
+    });
+  }
+
+  handlers(storage: StorageService | undefined): InternalHandlers {
+    const local = storage === undefined ? [] : localDataHandlers(storage, systemClock);
+    return mergeHandlers(this.#activity.handlers(), local);
+  }
+}

@@ -1,0 +1,64 @@
+/** The last hour of this instance's load, in memory, so that the Web UI's charts open with a history. */
+import { ACTIVITY_POINTS_MAX, ACTIVITY_STEP_MS, type ActivityPoint } from '../contract/activity.ts';
+import type { Clock } from '../foundation/clock.ts';
+import { processStats } from './adapters/process-stats.ts';
+import { pointBetween, type Reading } from './core/activity-point.ts';
+import type { HttpLatencies } from './http-latencies.ts';
+import { LATENCY_BOUNDS } from './latency.ts';
+import type { MetricsServiceOptions } from './metrics-service.ts';
+
+interface Options extends Pick<MetricsServiceOptions, 'replicaSet' | 'binaryPort'> {
+  readonly clock: Clock;
+  readonly http: HttpLatencies;
+}
+
+export class ActivityHistory {
+  readonly #options: Options;
+  readonly #points: ActivityPoint[] = [];
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  since(timeMs: number): readonly ActivityPoint[] {
+    return this.#points.filter(({ time }) => time > timeMs);
+  }
+
+  /** Samples at multiples of the step, so that the points of all instances line up. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock } = this.#options;
+    let before = this.#read();
+    for (;;) {
+      const nowMs = clock.wallMs();
+      // A timer may fire early, and a very short interval would give a noisy rate.
+      const dueMs = Math.ceil((nowMs + 500) / ACTIVITY_STEP_MS) * ACTIVITY_STEP_MS;
+      await clock.sleep(dueMs - nowMs, signal);
+      const after = this.#read();
+      if (dueMs > (this.#points.at(-1)?.time ?? 0))
+        this.#points.push(pointBetween(before, after, dueMs, LATENCY_BOUNDS));
+      if (this.#points.length > ACTIVITY_POINTS_MAX) this.#points.shift();
+      before = after;
+    }
+  }
+
+  #read(): Reading {
+    const { clock, replicaSet, binaryPort } = this.#options;
+    const { requests = 0, errors = 0 } = binaryPort()?.counters ?? {};
+    const { memoryLiveBytes = 0, followers = [] } = replicaSet()?.storage.figures() ?? {};
+    const { cpuUserSeconds, cpuSystemSeconds, residentBytes } = processStats();
+    return {
+      atMs: clock.monotonicMs(),
+      binary: { requests, errors },
+      http: this.#options.http.all
+        .filter(({ labels }) => !/^\/admin(\/|$)/.test(String(labels['path'])))
+        .map(({ labels, latency }) => ({
+          ...latency.totals(),
+          isError: Number(labels['status']) >= 500,
+        })),
+      cpuSeconds: cpuUserSeconds + cpuSystemSeconds,
+      residentBytes,
+      rowBytes: memoryLiveBytes,
+      lagsMs: followers.map(({ lagMs }) => lagMs),
+    };
+  }
+}

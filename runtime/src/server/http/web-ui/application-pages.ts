@@ -1,0 +1,24 @@
+/** Pages that an application adds to the Web UI. */
+import { existsSync } from 'node:fs';
+import { builtInPages } from '../../../contract/web-ui.ts';
+
+export interface WebUiPage {
+  /** The page's address is `/admin#/<name>`. Lowercase letters, digits and `-`. */
+  readonly name: string;
+  /** Its entry in the menu. */
+  readonly title: string;
+  /** A JavaScript module for the browser that exports `mount(element, api)`, as in `new URL('./page.js', import.meta.url)`. */
+  readonly module: URL | string;
+}
+
+export function checkPages(pages: readonly WebUiPage[]): void {
+  const taken = new Set<string>([...builtInPages, 'login']);
+  for (const { name, module } of pages) {
+    const fault = (why: string): TypeError => new TypeError(`webUiPages: page "${name}" ${why}`);
+    if (!/^[a-z][a-z0-9-]*$/.test(name))
+      throw fault('must be named with lowercase letters, digits and "-"');
+    if (taken.has(name)) throw fault('has the name of another page');
+    if (!existsSync(module)) throw fault(`has no module at ${String(module)}`);
+    taken.add(name);
+  }
+}

@@ -1,0 +1,130 @@
+/** Serves the Web UI at `/admin`. Its files are read when they are requested, so an idle instance holds none. */
+import { randomBytes } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import path from 'node:path';
+import type { FastifyPluginAsync, FastifyReply, FastifyRequest } from 'fastify';
+import { needs } from '../../../auth/route-rights.ts';
+import type { WebUiSettings } from '../../../contract/web-ui.ts';
+import { ClusterError } from '../../../foundation/errors.ts';
+import type { WebUiPage } from './application-pages.ts';
+
+export interface WebUiOptions extends Omit<WebUiSettings, 'pages'> {
+  readonly pages: readonly WebUiPage[];
+  /** Empty, or a path without a trailing slash. */
+  readonly prefix: string;
+  /** Where the build is. Default: `dist/web` of this package. */
+  readonly folder?: string;
+}
+
+interface Named {
+  readonly Params: { readonly name: string };
+}
+
+/** The same from `src/` and from `dist/`. */
+const FOLDER = path.resolve(import.meta.dirname, '../../../../dist/web');
+const SCRIPT = 'text/javascript; charset=utf-8';
+const TYPES = new Map([
+  ['.js', SCRIPT],
+  ['.css', 'text/css; charset=utf-8'],
+  ['.svg', 'image/svg+xml'],
+]);
+const NOT_BUILT =
+  'This copy of Tonearm has no Web UI, because it was not built.\n' +
+  'In the repository, run "npm run build:ui" and reload this page. The admin API works without it.\n';
+
+/** Register it after the roles: an application that serves one of these paths keeps it. */
+export function webUiRoutes(options: WebUiOptions): FastifyPluginAsync {
+  const { pages, prefix, folder = FOLDER, ...settings } = options;
+  const shown = pages.filter(({ name }) => !settings.hiddenPages.includes(name));
+  const plugin: FastifyPluginAsync = async (app) => {
+    const isFree = (url: string): boolean =>
+      (app.findRoute({ method: 'GET', url }) as unknown) === null;
+    const paths = ['/admin', '/admin/ui/settings', '/admin/ui/x', '/admin/ui/pages/x'];
+    if (!paths.every(isFree)) return;
+    app.get('/admin', (request, reply) => sendPage(folder, request, reply));
+    app.get<Named>('/admin/ui/:name', (request, reply) => sendAsset(folder, request, reply));
+    app.get(
+      '/admin/ui/settings',
+      needs('read'),
+      async (): Promise<WebUiSettings> => ({
+        ...settings,
+        pages: shown.map(({ name, title }) => ({ name, title })),
+      }),
+    );
+    app.get<Named>('/admin/ui/pages/:name', needs('read'), async (request, reply) => {
+      const page = shown.find(({ name }) => name === request.params.name);
+      if (page === undefined) throw new ClusterError('NOT_FOUND');
+      const text = await readFile(page.module);
+      return reply.type(SCRIPT).header('cache-control', 'no-store').send(text);
+    });
+    // A hook rather than a route, so that everything except a browser still gets its 404.
+    app.addHook('onRequest', (request, reply, done) => {
+      const isRoot = request.url === '/' && request.is404 && request.method === 'GET';
+      if (isRoot && request.headers.accept?.includes('text/html') === true)
+        void reply.redirect(prefix === '' ? 'admin' : `${prefix}/admin`);
+      else done();
+    });
+  };
+  // Fastify would otherwise not run the hook for a request that has no route.
+  return Object.assign(plugin, { [Symbol.for('skip-override')]: true });
+}
+
+async function sendPage(
+  folder: string,
+  request: FastifyRequest,
+  reply: FastifyReply,
+): Promise<FastifyReply> {
+  const html = await readIfPresent(path.join(folder, 'index.html'));
+  void reply.headers({ 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' });
+  if (html === undefined) return reply.code(503).type('text/plain; charset=utf-8').send(NOT_BUILT);
+  // The editor adds a style element, which the nonce admits.
+  const nonce = randomBytes(16).toString('base64');
+  const policy = [
+    "default-src 'none'",
+    "script-src 'self'",
+    `style-src 'self' 'nonce-${nonce}'`,
+    "img-src 'self' data:",
+    "connect-src 'self'",
+    "base-uri 'none'",
+    "form-action 'none'",
+    "frame-ancestors 'none'",
+  ];
+  // Relative addresses work under whatever prefix a proxy adds.
+  const assets = /^[^?]*\/(\?|$)/.test(request.url) ? '"./ui/' : '"./admin/ui/';
+  return reply
+    .type('text/html; charset=utf-8')
+    .headers({ 'content-security-policy': policy.join('; '), 'referrer-policy': 'same-origin' })
+    .send(html.toString().replaceAll('"./ui/', assets).replace('%NONCE%', nonce));
+}
+
+async function sendAsset(
+  folder: string,
+  { params: { name }, headers }: FastifyRequest<Named>,
+  reply: FastifyReply,
+): Promise<FastifyReply> {
+  const type = /^[\w-]{1,100}\.\w+$/.test(name) ? TYPES.get(path.extname(name)) : undefined;
+  const isGzip = /\bgzip\b(?!;\s*q=0(\.0*)?\s*(,|$))/.test(headers['accept-encoding'] ?? '');
+  const file = path.join(folder, 'ui', isGzip ? `${name}.gz` : name);
+  const bytes = type === undefined ? undefined : await readIfPresent(file);
+  if (type === undefined || bytes === undefined)
+    throw new ClusterError('NOT_FOUND', { message: 'The Web UI has no such file.' });
+  return reply
+    .type(type)
+    .headers({
+      // The name holds a hash of the content.
+      'cache-control': 'public, max-age=31536000, immutable',
+      'x-content-type-options': 'nosniff',
+      vary: 'accept-encoding',
+      ...(isGzip ? { 'content-encoding': 'gzip' } : {}),
+    })
+    .send(bytes);
+}
+
+async function readIfPresent(file: string): Promise<Buffer | undefined> {
+  try {
+    return await readFile(file);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
+    throw error;
+  }
+}

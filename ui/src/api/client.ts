@@ -1,0 +1,94 @@
+/** Requests to the admin API of the instance that served the page. */
+import type { ErrorBody } from '@tonearm/runtime/contract';
+import { documents, type Operations } from './operations.ts';
+
+/** `…/admin/`, under whatever prefix a proxy adds. */
+export const ADMIN_URL = `${location.origin}${location.pathname.replace(/\/*$/, '/')}`;
+
+const READ_TIMEOUT_MS = 15_000;
+/** Longer than a promotion or a config change may take. */
+const WRITE_TIMEOUT_MS = 90_000;
+
+export class ApiError extends Error {
+  /** From the error catalogue, or `OFFLINE` if the instance did not respond. */
+  readonly code: string;
+  readonly field: string | undefined;
+
+  constructor({ code, message, field }: ErrorBody) {
+    super(message);
+    this.code = code;
+    this.field = field;
+  }
+}
+
+export function hasCode(error: unknown, code: string): boolean {
+  return error instanceof ApiError && error.code === code;
+}
+
+interface GraphqlBody {
+  readonly data?: unknown;
+  readonly errors?: readonly { message: string; extensions: Omit<ErrorBody, 'message'> }[];
+}
+
+export async function send(
+  method: string,
+  path: string,
+  body?: unknown,
+  timeoutMs = method === 'GET' ? READ_TIMEOUT_MS : WRITE_TIMEOUT_MS,
+): Promise<string> {
+  const isText = typeof body === 'string';
+  let response: Response;
+  let text: string;
+  try {
+    response = await fetch(new URL(path, ADMIN_URL), {
+      method,
+      cache: 'no-store',
+      signal: AbortSignal.timeout(timeoutMs),
+      ...(body !== undefined && {
+        headers: { 'content-type': isText ? 'application/yaml' : 'application/json' },
+        body: isText ? body : JSON.stringify(body),
+      }),
+    });
+    text = await response.text();
+  } catch {
+    throw new ApiError({ code: 'OFFLINE', message: 'The instance did not respond.' });
+  }
+  if (response.ok) return text;
+  throw failureOf(text, response.status);
+}
+
+function failureOf(text: string, status: number): ApiError {
+  try {
+    const body = JSON.parse(text) as GraphqlBody & Partial<ErrorBody>;
+    const [first] = body.errors ?? [];
+    if (first !== undefined) return new ApiError({ ...first.extensions, message: first.message });
+    if (body.code !== undefined) return new ApiError({ message: '', ...body, code: body.code });
+  } catch {
+    // A proxy's error page.
+  }
+  const message = `A proxy in front of the instance responded with status ${status}.`;
+  return new ApiError({ code: 'OFFLINE', message });
+}
+
+export async function request<Result = unknown>(
+  method: string,
+  path: string,
+  body?: unknown,
+): Promise<Result> {
+  return JSON.parse(await send(method, path, body)) as Result;
+}
+
+export async function rawGraphql(query: string, variables?: object): Promise<unknown> {
+  const timeoutMs = query.startsWith('query') ? READ_TIMEOUT_MS : WRITE_TIMEOUT_MS;
+  const text = await send('POST', 'api', { query, variables }, timeoutMs);
+  const { data, errors } = JSON.parse(text) as GraphqlBody;
+  if (errors !== undefined) throw failureOf(text, 200);
+  return data;
+}
+
+export async function graphql<Name extends keyof Operations>(
+  name: Name,
+  variables: Operations[Name]['variables'],
+): Promise<Operations[Name]['data']> {
+  return (await rawGraphql(documents[name], variables)) as Operations[Name]['data'];
+}

@@ -1,0 +1,87 @@
+/** The cache of responses, and the queries that several pages share. Polling stops while the tab is hidden. */
+import { QueryCache, QueryClient, type UseQueryResult, useQuery } from '@tanstack/react-query';
+import type { OperatorStatus, UserRole } from '@tonearm/runtime/contract';
+import { graphql, hasCode, request } from './client.ts';
+import type { OverviewQuery, ReplicaSetFragment } from './operations.ts';
+
+export const POLL_MS = 2000;
+
+export const queries: QueryClient = new QueryClient({
+  defaultOptions: { queries: { retry: false, networkMode: 'always' } },
+  queryCache: new QueryCache({
+    onError: (error, { queryKey }) => {
+      if (hasCode(error, 'UNAUTHORIZED') && queryKey[0] !== 'auth/session')
+        void queries.invalidateQueries({ queryKey: ['auth/session'] });
+    },
+  }),
+});
+
+export function useGet<Result>(
+  path: string,
+  everyMs: number | false = false,
+  enabled = true,
+): UseQueryResult<Result> {
+  const queryFn = (): Promise<Result> => request('GET', path);
+  return useQuery({ queryKey: [path], queryFn, refetchInterval: everyMs, enabled });
+}
+
+export interface Session {
+  readonly name: string;
+  readonly fullname?: string;
+  readonly role: UserRole | null;
+  readonly via: string;
+  readonly authEnabled: boolean;
+  readonly backend: Readonly<Record<'listUsers' | 'addUser' | 'editUser' | 'removeUser', boolean>>;
+}
+
+export function useSession(): UseQueryResult<Session> {
+  const queryFn = (): Promise<Session> => request('GET', 'auth/session');
+  return useQuery({ queryKey: ['auth/session'], queryFn, staleTime: 60_000 });
+}
+
+/** Only decides what to offer: the instance checks every request. */
+export function useRights(): { readonly canWrite: boolean; readonly isAdmin: boolean } {
+  const role = useSession().data?.role;
+  return { canWrite: role === 'editor' || role === 'admin', isAdmin: role === 'admin' };
+}
+
+export type Overview = NonNullable<OverviewQuery['cluster']> & {
+  readonly sets: readonly ReplicaSetFragment[];
+  readonly unconfigured: readonly { readonly uri: string; readonly alias: string | null }[];
+  /** Whether the instance that serves the page has a cluster config. */
+  readonly isConfigured: boolean;
+};
+
+async function fetchOverview(): Promise<Overview> {
+  const { cluster, replicasets, servers } = await graphql('Overview', {});
+  if (cluster === null) throw new Error('The response has no cluster.');
+  return {
+    ...cluster,
+    sets: (replicasets ?? []).filter((set) => set !== null),
+    unconfigured: (servers ?? []).flatMap((one) => (one?.status === 'unconfigured' ? [one] : [])),
+    isConfigured: typeof cluster.self?.uuid === 'string',
+  };
+}
+
+/** Each refresh asks every instance, so a large cluster is polled less often. */
+export function pollInterval(overview: Overview | undefined): number {
+  const instances = overview?.sets.reduce((sum, set) => sum + set.servers.length, 0) ?? 0;
+  return instances > 100 ? 5000 : POLL_MS;
+}
+
+/** Only the caller that passes `polls` keeps it fresh. */
+export function useOverview(polls = false): UseQueryResult<Overview> {
+  return useQuery({
+    queryKey: ['overview'],
+    queryFn: fetchOverview,
+    staleTime: POLL_MS,
+    refetchInterval: ({ state }) => polls && pollInterval(state.data),
+  });
+}
+
+/** Undefined without an operator, and until it has reported. */
+export function useOperator(overview: Overview): OperatorStatus | undefined {
+  const isManaged = overview.managed_by_operator;
+  const { data } = useGet<{ status: OperatorStatus | null }>('operator', POLL_MS, isManaged);
+  return data?.status ?? undefined;
+}

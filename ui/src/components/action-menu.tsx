@@ -1,0 +1,31 @@
+import { Menu, MenuButton, MenuItem, MenuProvider } from '@ariakit/react';
+import type { ReactNode } from 'react';
+import { Icon } from './icon.tsx';
+
+export interface Action {
+  readonly label: string;
+  readonly isDangerous?: boolean;
+  readonly run: () => void;
+}
+
+export function ActionMenu(props: {
+  label: string;
+  actions: readonly (Action | false)[];
+}): ReactNode {
+  const actions = props.actions.filter((action) => action !== false);
+  if (actions.length === 0) return null;
+  return (
+    <MenuProvider placement="bottom-end">
+      <MenuButton className="icon-button" aria-label={props.label}>
+        <Icon name="more" />
+      </MenuButton>
+      <Menu className="menu" gutter={4} portal unmountOnHide>
+        {actions.map(({ label, isDangerous, run }) => (
+          <MenuItem key={label} className={isDangerous ? 'dangerous' : undefined} onClick={run}>
+            {label}
+          </MenuItem>
+        ))}
+      </Menu>
+    </MenuProvider>
+  );
+}

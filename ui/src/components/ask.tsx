@@ -1,0 +1,29 @@
+/** Opens a dialog from an event handler. It outlives the row that opened it, which a refresh may remove. */
+import type { ReactNode } from 'react';
+import { createStore } from '../shell/store.ts';
+import { FormDialog, type FormDialogProps } from './dialog.tsx';
+
+type Question = Omit<FormDialogProps, 'onClose'>;
+
+const open = createStore<{ readonly question: Question; readonly id: number } | undefined>(
+  undefined,
+);
+let lastId = 0;
+
+export function ask(question: Question): void {
+  open.set({ question, id: ++lastId });
+}
+
+export function inform(title: string, children: ReactNode): void {
+  ask({ title, children, action: undefined, onSubmit: () => Promise.resolve() });
+}
+
+export function AskedDialog(): ReactNode {
+  const current = open.use();
+  if (current === undefined) return null;
+  const close = (): void => {
+    // Its action may have opened the next one.
+    if (open.get() === current) open.set(undefined);
+  };
+  return <FormDialog key={current.id} {...current.question} onClose={close} />;
+}

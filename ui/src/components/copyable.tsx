@@ -1,0 +1,30 @@
+import { type ReactNode, useRef, useState } from 'react';
+import { Icon } from './icon.tsx';
+
+/** A command or a secret with a copy button. */
+export function Copyable({ text }: { text: string }): ReactNode {
+  const code = useRef<HTMLElement>(null);
+  const [copied, setCopied] = useState('');
+  const copy = (): void => {
+    // Plain HTTP has no clipboard API, so the text is selected for Ctrl-C.
+    if (code.current !== null) getSelection()?.selectAllChildren(code.current);
+    if (isSecureContext)
+      navigator.clipboard.writeText(text).then(
+        () => setCopied(text),
+        () => undefined,
+      );
+  };
+  return (
+    <div className="copyable">
+      <code ref={code}>{text}</code>
+      <button
+        type="button"
+        className="icon-button"
+        aria-label={copied === text ? 'Copied' : 'Copy'}
+        onClick={copy}
+      >
+        <Icon name={copied === text ? 'check' : 'copy'} />
+      </button>
+    </div>
+  );
+}

@@ -1,0 +1,98 @@
+/** Modal dialogs. They trap the focus, close on Escape, and return the focus to where it was. */
+import { Dialog, DialogHeading } from '@ariakit/react';
+import { type ReactNode, useState } from 'react';
+import { queries } from '../api/queries.ts';
+import { messageOf } from '../format.ts';
+import { notify } from '../shell/toasts.tsx';
+import { type FormValues, formValues } from './fields.tsx';
+import { Icon } from './icon.tsx';
+import { Notice } from './states.tsx';
+
+interface ModalProps {
+  readonly title: string;
+  readonly shape?: 'wide' | 'drawer' | undefined;
+  readonly onClose: () => void;
+  readonly children?: ReactNode;
+}
+
+export function Modal({ title, shape, onClose, children }: ModalProps): ReactNode {
+  return (
+    <Dialog
+      open
+      onClose={onClose}
+      className={`dialog ${shape ?? ''}`}
+      backdrop={<div className="backdrop" />}
+      // A stray click must not discard a form.
+      hideOnInteractOutside={shape === 'drawer'}
+    >
+      <DialogHeading render={<h2 />}>{title}</DialogHeading>
+      {children}
+      <button
+        type="button"
+        className="icon-button dialog-close"
+        aria-label="Close"
+        onClick={onClose}
+      >
+        <Icon name="close" />
+      </button>
+    </Dialog>
+  );
+}
+
+export interface FormDialogProps extends ModalProps {
+  /** The label of the submit button. Without one, the dialog only informs. */
+  readonly action: string | undefined;
+  readonly isDangerous?: boolean;
+  readonly done?: string;
+  readonly onSubmit: (values: FormValues) => Promise<unknown>;
+}
+
+/** Stays open with the error and the user's input if `onSubmit` fails. */
+export function FormDialog(props: FormDialogProps): ReactNode {
+  const { action, isDangerous = false, done, onSubmit, children, ...modal } = props;
+  const [error, setError] = useState('');
+  const [isBusy, setBusy] = useState(false);
+
+  async function submit(values: FormValues): Promise<void> {
+    setBusy(true);
+    setError('');
+    try {
+      await onSubmit(values);
+      if (done !== undefined) notify(done);
+      modal.onClose();
+    } catch (failure) {
+      setError(messageOf(failure));
+    }
+    setBusy(false);
+    await queries.invalidateQueries();
+  }
+
+  return (
+    <Modal {...modal}>
+      <form
+        onSubmit={(event) => {
+          event.preventDefault();
+          event.stopPropagation();
+          if (!isBusy && action !== undefined) void submit(formValues(event.currentTarget));
+        }}
+      >
+        <div className="dialog-body">{children}</div>
+        {error && <Notice tone="bad">{error}</Notice>}
+        <div className="dialog-foot">
+          <button type="button" className="button" onClick={modal.onClose}>
+            {action === undefined ? 'Done' : 'Cancel'}
+          </button>
+          {action !== undefined && (
+            <button
+              type="submit"
+              className={`button ${isDangerous ? 'danger' : 'primary'}`}
+              aria-busy={isBusy}
+            >
+              {action}
+            </button>
+          )}
+        </div>
+      </form>
+    </Modal>
+  );
+}

@@ -1,0 +1,86 @@
+/** Labelled form controls. */
+import { type ComponentProps, type ReactNode, useId } from 'react';
+
+interface Labelled {
+  readonly label: string;
+  readonly hint?: ReactNode;
+}
+
+export interface FormValues {
+  readonly has: (name: string) => boolean;
+  readonly text: (name: string) => string;
+  /** Null if the field is absent or empty. */
+  readonly number: (name: string) => number | null;
+}
+
+export function formValues(form: HTMLFormElement): FormValues {
+  const data = new FormData(form);
+  const text = (name: string): string => {
+    const value = data.get(name);
+    return typeof value === 'string' ? value : '';
+  };
+  return {
+    text,
+    has: (name) => data.has(name),
+    number: (name) => (text(name) === '' ? null : Number(text(name))),
+  };
+}
+
+function Frame(
+  props: Labelled & { control: (ids: { id: string; 'aria-describedby': string }) => ReactNode },
+): ReactNode {
+  const id = useId();
+  return (
+    <div className="field">
+      <label htmlFor={id}>{props.label}</label>
+      {props.control({ id, 'aria-describedby': `${id}hint` })}
+      <small id={`${id}hint`}>{props.hint}</small>
+    </div>
+  );
+}
+
+export function Field({ label, hint, ...rest }: Labelled & ComponentProps<'input'>): ReactNode {
+  return (
+    <Frame
+      label={label}
+      hint={hint}
+      control={(ids) => <input autoComplete="off" spellCheck={false} {...ids} {...rest} />}
+    />
+  );
+}
+
+export function NumberField(props: Labelled & ComponentProps<'input'>): ReactNode {
+  return <Field type="number" min={0} step="any" {...props} />;
+}
+
+export function TextArea({
+  label,
+  hint,
+  ...rest
+}: Labelled & ComponentProps<'textarea'>): ReactNode {
+  return (
+    <Frame
+      label={label}
+      hint={hint}
+      control={(ids) => <textarea spellCheck={false} {...ids} {...rest} />}
+    />
+  );
+}
+
+export function Select({ label, hint, ...rest }: Labelled & ComponentProps<'select'>): ReactNode {
+  return <Frame label={label} hint={hint} control={(ids) => <select {...ids} {...rest} />} />;
+}
+
+/** A checkbox, or with `type="radio"` a radio button. */
+export function Choice({ label, hint, ...rest }: Labelled & ComponentProps<'input'>): ReactNode {
+  const id = useId();
+  return (
+    <label className="choice">
+      <input type="checkbox" aria-labelledby={id} aria-describedby={`${id}hint`} {...rest} />
+      <span>
+        <span id={id}>{label}</span>
+        <small id={`${id}hint`}>{hint}</small>
+      </span>
+    </label>
+  );
+}

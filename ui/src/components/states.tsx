@@ -1,0 +1,96 @@
+/** Loading, empty and error states. */
+import type { UseQueryResult } from '@tanstack/react-query';
+import { Component, type ReactNode } from 'react';
+import { hasCode } from '../api/client.ts';
+import { messageOf } from '../format.ts';
+import { Icon, type IconName } from './icon.tsx';
+
+export function Loading(): ReactNode {
+  return (
+    <div className="loading" role="status" aria-label="Loading">
+      <div />
+      <div />
+      <div />
+    </div>
+  );
+}
+
+export function Empty(props: { icon: IconName; title: string; children?: ReactNode }): ReactNode {
+  return (
+    <div className="empty">
+      <Icon name={props.icon} />
+      <strong>{props.title}</strong>
+      <div>{props.children}</div>
+    </div>
+  );
+}
+
+interface NoticeProps {
+  readonly tone: 'info' | 'good' | 'warn' | 'bad';
+  readonly title?: string;
+  readonly actions?: ReactNode;
+  readonly children?: ReactNode;
+}
+
+export function Notice({ tone, title, actions, children }: NoticeProps): ReactNode {
+  return (
+    <div className={`notice ${tone}`} role={tone === 'bad' ? 'alert' : 'status'}>
+      <Icon name={tone} />
+      <div className="notice-text">
+        {title !== undefined && <strong>{title}</strong>}
+        {children}
+      </div>
+      {actions && <div className="actions">{actions}</div>}
+    </div>
+  );
+}
+
+function Failure({ error, retry }: { error: unknown; retry: () => void }): ReactNode {
+  return (
+    <div role="alert">
+      <Empty
+        icon="bad"
+        title={hasCode(error, 'OFFLINE') ? 'Cannot reach the instance' : 'This could not be loaded'}
+      >
+        <p>{messageOf(error)}</p>
+        <button type="button" className="button" onClick={retry}>
+          Retry
+        </button>
+      </Empty>
+    </div>
+  );
+}
+
+/** Keeps showing the last data when a refresh fails. The shell reports a lost connection. */
+export function Loaded<Data>(props: {
+  query: UseQueryResult<Data>;
+  children: (data: Data) => ReactNode;
+}): ReactNode {
+  const { data, error, refetch } = props.query;
+  if (data === undefined)
+    return error === null ? <Loading /> : <Failure error={error} retry={() => void refetch()} />;
+  return (
+    <>
+      {error !== null && !hasCode(error, 'OFFLINE') && (
+        <Notice tone="warn" title="This could not be refreshed">
+          {error.message}
+        </Notice>
+      )}
+      {props.children(data)}
+    </>
+  );
+}
+
+/** Also catches a page whose code fails to load, as happens after an upgrade. */
+export class ErrorBoundary extends Component<{ children: ReactNode }, { error?: unknown }> {
+  override state: { error?: unknown } = {};
+
+  static getDerivedStateFromError(error: unknown): { error: unknown } {
+    return { error };
+  }
+
+  override render(): ReactNode {
+    if (this.state.error === undefined) return this.props.children;
+    return <Failure error={this.state.error} retry={() => location.reload()} />;
+  }
+}

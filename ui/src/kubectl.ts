@@ -1,0 +1,79 @@
+/** The commands that change what the operator owns. */
+import type { OperatorStatus } from '@tonearm/runtime/contract';
+
+/** Undefined until the operator has reported. */
+type Operator = Pick<OperatorStatus, 'namespace' | 'cluster' | 'templates'> | undefined;
+
+function quote(word: string): string {
+  return /^[\w./=-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
+}
+
+function kubectl(operator: Operator, ...words: readonly string[]): string {
+  const namespace = operator === undefined ? [] : ['-n', operator.namespace];
+  return ['kubectl', ...namespace, ...words].map(quote).join(' ');
+}
+
+function clusterOf(operator: Operator): string {
+  return operator === undefined ? 'tcl' : `tcl/${operator.cluster}`;
+}
+
+export function editCluster(operator: Operator): string {
+  return kubectl(operator, 'edit', clusterOf(operator));
+}
+
+/** @param origin `spec.config`, `ConfigMap NAME` or `Secret NAME` */
+export function editOrigin(operator: Operator, origin: string): string {
+  const [kind = '', name] = origin.split(' ');
+  return name === undefined
+    ? editCluster(operator)
+    : kubectl(operator, 'edit', `${kind.toLowerCase()}/${name}`);
+}
+
+export function patchCluster(operator: Operator, spec: object): string {
+  if (operator === undefined) return editCluster(operator);
+  return kubectl(
+    operator,
+    'patch',
+    clusterOf(operator),
+    '--type=merge',
+    '-p',
+    JSON.stringify({ spec }),
+  );
+}
+
+export function scale(operator: Operator, set: string, replicas: number): string {
+  return kubectl(operator, 'scale', `trs/${set}`, `--replicas=${replicas}`);
+}
+
+/** A set that comes from a template is changed there, except for `locked`. */
+export function patchSet(operator: Operator, set: string, field: string, value: unknown): string {
+  if (operator === undefined) return editCluster(operator);
+  const template = field === 'locked' ? undefined : operator.templates[set];
+  if (template === undefined)
+    return kubectl(
+      operator,
+      'patch',
+      `trs/${set}`,
+      '--type=merge',
+      '-p',
+      JSON.stringify({ spec: { [field]: value } }),
+    );
+  const patch = [{ op: 'add', path: `/spec/replicaSets/${template.index}/${field}`, value }];
+  return kubectl(
+    operator,
+    'patch',
+    clusterOf(operator),
+    '--type=json',
+    '-p',
+    JSON.stringify(patch),
+  );
+}
+
+/** The replica sets that share a template with `set`, and so its weight and roles, including itself. */
+export function siblingsOf(operator: Operator, set: string): readonly string[] {
+  const templates = operator?.templates ?? {};
+  const own = templates[set]?.name;
+  return own === undefined
+    ? [set]
+    : Object.keys(templates).filter((name) => templates[name]?.name === own);
+}

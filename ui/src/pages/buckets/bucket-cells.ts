@@ -1,0 +1,34 @@
+/** Divides a group's buckets into the cells of the map. */
+import type { BucketMap } from '@tonearm/runtime/contract';
+
+export interface Cell {
+  readonly first: number;
+  readonly last: number;
+  /** How many of its buckets each replica set owns, by UUID. */
+  readonly owners: ReadonlyMap<string, number>;
+}
+
+const CELLS_MAX = 300;
+
+export function cellsOf(bucketCount: number, sets: BucketMap['replicaSets']): readonly Cell[] {
+  const size = Math.ceil(bucketCount / CELLS_MAX);
+  const cells = Array.from({ length: Math.ceil(bucketCount / size) }, (_, at) => ({
+    first: at * size + 1,
+    last: Math.min(bucketCount, (at + 1) * size),
+    owners: new Map<string, number>(),
+  }));
+  for (const { uuid, ranges } of sets) {
+    for (const { first, last } of ranges) {
+      for (const cell of cells.slice(Math.floor((first - 1) / size), Math.ceil(last / size))) {
+        const shared = Math.min(last, cell.last) - Math.max(first, cell.first) + 1;
+        cell.owners.set(uuid, (cell.owners.get(uuid) ?? 0) + shared);
+      }
+    }
+  }
+  return cells;
+}
+
+/** Steps of the golden angle keep neighbours apart, however many replica sets there are. */
+export function colourOf(index: number): string {
+  return `oklch(${index % 2 === 0 ? 0.62 : 0.72} 0.14 ${(272 + 137.5 * index) % 360})`;
+}

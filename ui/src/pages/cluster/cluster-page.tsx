@@ -1,0 +1,66 @@
+import type { ReactNode } from 'react';
+import { type Overview, useOperator, useRights } from '../../api/queries.ts';
+import { Page } from '../../components/layout.tsx';
+import { Notice } from '../../components/states.tsx';
+import { setParams, useRoute } from '../../shell/route.ts';
+import { FailoverDialog } from './failover-dialog.tsx';
+import { InstanceDrawer } from './instance-drawer.tsx';
+import { Issues } from './issues.tsx';
+import { OperatorProgress } from './operator-progress.tsx';
+import { ConfigureDialog, EditSetDialog } from './replica-set-dialogs.tsx';
+import { ReplicaSets } from './replica-sets.tsx';
+import { askToProbe, Setup } from './setup.tsx';
+import { Summary } from './summary.tsx';
+
+export function ClusterPage({ overview }: { overview: Overview }): ReactNode {
+  const operator = useOperator(overview);
+  const { isAdmin } = useRights();
+  const { isConfigured, managed_by_operator: isManaged } = overview;
+  const actions = (
+    <>
+      {isAdmin && !isManaged && (
+        <button type="button" className="button" onClick={askToProbe}>
+          Probe instance
+        </button>
+      )}
+      {isConfigured && (
+        <button type="button" className="button" onClick={() => setParams({ dialog: 'failover' })}>
+          Failover settings
+        </button>
+      )}
+    </>
+  );
+  return (
+    <Page
+      title="Cluster"
+      subtitle={operator && `Managed by the operator as ${operator.namespace}/${operator.cluster}`}
+      actions={actions}
+    >
+      {overview.self?.error && (
+        <Notice tone="bad" title="This instance has failed">
+          {overview.self.error}
+        </Notice>
+      )}
+      {isConfigured && <Summary overview={overview} />}
+      {operator && <OperatorProgress operator={operator} />}
+      <Issues overview={overview} />
+      <Setup overview={overview} />
+      {isConfigured && <ReplicaSets overview={overview} />}
+      <Dialogs overview={overview} />
+    </Page>
+  );
+}
+
+/** These have an address, so that they can be linked to. */
+function Dialogs({ overview }: { overview: Overview }): ReactNode {
+  const { params } = useRoute();
+  const close = (): void =>
+    setParams({ dialog: null, instance: null, edit: null, configure: null });
+  const common = { overview, onClose: close };
+  const [instance, configure] = [params.get('instance'), params.get('configure')];
+  const edited = overview.sets.find(({ uuid }) => uuid === params.get('edit'));
+  if (params.get('dialog') === 'failover') return <FailoverDialog {...common} />;
+  if (instance !== null) return <InstanceDrawer {...common} uuid={instance} />;
+  if (configure !== null) return <ConfigureDialog {...common} uri={configure} />;
+  return edited && <EditSetDialog key={edited.uuid} {...common} set={edited} />;
+}

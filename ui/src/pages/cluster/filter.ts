@@ -1,0 +1,77 @@
+/** The filter of the Cluster page: words that must all match, such as `storage is:leader !zone:a`. */
+import type { InstanceFragment, ReplicaSetFragment } from '../../api/operations.ts';
+
+type Values = (
+  instance: InstanceFragment,
+  set: ReplicaSetFragment,
+) => readonly (string | null | undefined)[];
+
+const labels: Values = (one) =>
+  (one.labels ?? []).flatMap((label) =>
+    label ? [label.name, `${label.name}=${label.value}`, `${label.name}:${label.value}`] : [],
+  );
+
+const FIELDS = new Map<string, Values>([
+  ['alias', (one, set) => [one.alias, set.alias]],
+  ['uri', (one) => [one.uri]],
+  ['uuid', (one, set) => [one.uuid, set.uuid]],
+  ['role', (_, set) => set.roles ?? []],
+  ['zone', (one) => [one.zone]],
+  ['version', (one) => [one.boxinfo?.general.version]],
+  ['label', labels],
+  ['labels', labels],
+  ['status', (one) => [one.status, one.status === 'healthy' ? null : 'unhealthy']],
+  [
+    'is',
+    (one, set) => [
+      set.active_master.uuid === one.uuid ? 'leader' : 'follower',
+      one.disabled ? 'disabled' : null,
+    ],
+  ],
+]);
+
+/** UUIDs match only from their start, or short words would find them by accident. */
+function matchesText(word: string, one: InstanceFragment, set: ReplicaSetFragment): boolean {
+  const texts = [
+    one.alias,
+    one.uri,
+    one.zone,
+    set.alias,
+    ...(set.roles ?? []),
+    ...labels(one, set),
+  ];
+  const isUuid = word.length >= 6 && [one.uuid, set.uuid].some((uuid) => uuid.startsWith(word));
+  return isUuid || one.status === word || texts.some((text) => text?.toLowerCase().includes(word));
+}
+
+function testOf(token: string): (one: InstanceFragment, set: ReplicaSetFragment) => boolean {
+  if (token.startsWith('!')) {
+    const test = testOf(token.slice(1));
+    return (one, set) => token === '!' || !test(one, set);
+  }
+  const [, name = '', modifiers = '', wanted = ''] = /^(\w+)([!*]*:[!*]*)(.*)$/.exec(token) ?? [];
+  const values = FIELDS.get(name);
+  if (values === undefined) return (one, set) => matchesText(token, one, set);
+  const fits = (value: string): boolean =>
+    modifiers.includes('*') ? value.includes(wanted) : value === wanted;
+  return (one, set) =>
+    wanted === '' ||
+    values(one, set).some((value) => typeof value === 'string' && fits(value.toLowerCase())) !==
+      modifiers.includes('!');
+}
+
+export interface Match {
+  readonly set: ReplicaSetFragment;
+  readonly instances: readonly InstanceFragment[];
+}
+
+export function filterSets(sets: readonly ReplicaSetFragment[], filter: string): readonly Match[] {
+  const tests = (filter.toLowerCase().match(/\S+/g) ?? []).map(testOf);
+  return sets.flatMap((set) => {
+    const instances =
+      tests.length === 0
+        ? set.servers
+        : set.servers.filter((one) => tests.every((test) => test(one, set)));
+    return instances.length === 0 ? [] : [{ set, instances }];
+  });
+}

@@ -1,0 +1,133 @@
+/** The cluster's issues, and the repairs that it suggests. */
+import { type ReactNode, useState } from 'react';
+import { graphql } from '../../api/client.ts';
+import { type Overview, useRights } from '../../api/queries.ts';
+import { ask } from '../../components/ask.tsx';
+import { Badge, Card } from '../../components/layout.tsx';
+import { Notice } from '../../components/states.tsx';
+import { withParams } from '../../shell/route.ts';
+
+interface Repair {
+  readonly action: string;
+  readonly uuids: readonly string[];
+  readonly why: string;
+  readonly run: (uuids: string[]) => Promise<unknown>;
+}
+
+const SHOWN = 5;
+
+function repairsOf({ suggestions }: Overview): readonly Repair[] {
+  if (suggestions === null) return [];
+  const uuidsOf = (list: readonly { uuid: string }[] | null): string[] =>
+    (list ?? []).map(({ uuid }) => uuid);
+  const moved = suggestions.refine_uri ?? [];
+  const all: Repair[] = [
+    {
+      action: 'Disable',
+      uuids: uuidsOf(suggestions.disable_servers),
+      why: 'An instance that is down blocks config changes. Disabling it lets the cluster continue without it, until you enable it again.',
+      run: (uuids) =>
+        graphql('EditTopology', { servers: uuids.map((uuid) => ({ uuid, disabled: true })) }),
+    },
+    {
+      action: 'Reapply config',
+      uuids: uuidsOf(suggestions.force_apply),
+      why: 'The config is outdated or locked there, or a role failed to apply it.',
+      run: (uuids) => graphql('Reapply', { uuids }),
+    },
+    {
+      action: 'Restart replication',
+      uuids: uuidsOf(suggestions.restart_replication),
+      why: 'The follower is running, but has stopped fetching rows from its leader.',
+      run: (uuids) => graphql('RestartReplication', { uuids }),
+    },
+    {
+      action: 'Update address',
+      uuids: uuidsOf(moved),
+      why: `The address has changed: ${moved.map((one) => `${one.uri_old} is now ${one.uri_new}`).join(', ')}.`,
+      run: () =>
+        graphql('EditTopology', {
+          servers: moved.map(({ uuid, uri_new: uri }) => ({ uuid, uri })),
+        }),
+    },
+  ];
+  return all.filter(({ uuids }) => uuids.length > 0);
+}
+
+export function Issues({ overview }: { overview: Overview }): ReactNode {
+  const [isExpanded, setExpanded] = useState(false);
+  const issues = overview.issues ?? [];
+  const repairs = repairsOf(overview);
+  if (issues.length + repairs.length === 0) return null;
+  const names = new Map(
+    overview.sets.flatMap((set) => set.servers.map((one) => [one.uuid, one.alias ?? one.uri])),
+  );
+  const toggle = issues.length > SHOWN && (
+    <button type="button" className="button small" onClick={() => setExpanded(!isExpanded)}>
+      {isExpanded ? 'Show fewer' : `Show all ${issues.length}`}
+    </button>
+  );
+  return (
+    <Card title="Issues" actions={toggle}>
+      <ul className="issues">
+        {issues
+          .slice(0, isExpanded ? undefined : SHOWN)
+          .map(({ level, topic, message, instance_uuid: uuid }, at) => (
+            <li key={at}>
+              <Badge tone={level === 'critical' ? 'bad' : 'warn'}>{level}</Badge>
+              <span>{message}</span>
+              <span className="muted small">
+                {topic}
+                {uuid !== null && (
+                  <>
+                    {' · '}
+                    <a href={withParams({ instance: uuid })}>{names.get(uuid) ?? uuid}</a>
+                  </>
+                )}
+              </span>
+            </li>
+          ))}
+      </ul>
+      {repairs.length > 0 && (
+        <div className="card-body">
+          {repairs.map((repair) => (
+            <Suggestion
+              key={repair.action}
+              repair={repair}
+              names={repair.uuids.map((uuid) => names.get(uuid) ?? uuid)}
+            />
+          ))}
+        </div>
+      )}
+    </Card>
+  );
+}
+
+function Suggestion({ repair, names }: { repair: Repair; names: readonly string[] }): ReactNode {
+  const { canWrite } = useRights();
+  const { action, why, uuids, run } = repair;
+  const who = names.length > 3 ? `${names.length} instances` : names.join(', ');
+  const confirm = (): void =>
+    ask({
+      title: `${action}: ${who}?`,
+      action,
+      done: `${action}: done`,
+      onSubmit: () => run([...uuids]),
+      children: (
+        <>
+          <p>{why}</p>
+          <p className="muted">{names.join(', ')}</p>
+        </>
+      ),
+    });
+  const button = canWrite && (
+    <button type="button" className="button small" onClick={confirm}>
+      {action}…
+    </button>
+  );
+  return (
+    <Notice tone="info" title={`Suggested repair for ${who}`} actions={button}>
+      {why}
+    </Notice>
+  );
+}

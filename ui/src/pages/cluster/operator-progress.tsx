@@ -1,0 +1,49 @@
+/** The rolling update, and whatever else the operator is working on or cannot do. */
+import type { OperatorStatus } from '@tonearm/runtime/contract';
+import type { ReactNode } from 'react';
+import { Card, Progress } from '../../components/layout.tsx';
+import { Notice } from '../../components/states.tsx';
+
+export function OperatorProgress({ operator }: { operator: OperatorStatus }): ReactNode {
+  const { rollout, instances, conditions } = operator;
+  const open = conditions.filter(({ type, status }) =>
+    ['Degraded', 'Progressing'].includes(type) ? status === 'True' : status === 'False',
+  );
+  const messages = [...new Set(open.map(({ message }) => message))];
+  if (rollout === undefined) {
+    return (
+      messages.length > 0 && (
+        <Notice tone="info" title="The operator reports">
+          {messages.map((message) => (
+            <p key={message}>{message}</p>
+          ))}
+        </Notice>
+      )
+    );
+  }
+  const updated = Math.max(0, instances - rollout.outdatedInstances);
+  return (
+    <Card title="Rolling update" subtitle={`Revision ${rollout.revision}`}>
+      <div className="card-body">
+        <Progress label="Rolling update" value={updated} max={instances} />
+        <p>
+          <strong>
+            {updated} of {instances} instances are up to date.
+          </strong>
+          {rollout.replicaSet && ` Updating ${rollout.replicaSet}.`}
+          {rollout.waitingFor && ` Waiting for ${rollout.waitingFor.pod} to be ready and in sync.`}
+        </p>
+        {rollout.rolledBack && (
+          <Notice tone="bad" title="Rolled back">
+            {rollout.rolledBack.message}
+          </Notice>
+        )}
+        {messages.map((message) => (
+          <p key={message} className="muted">
+            {message}
+          </p>
+        ))}
+      </div>
+    </Card>
+  );
+}

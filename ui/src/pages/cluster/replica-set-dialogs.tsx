@@ -1,0 +1,284 @@
+/** Creating, joining and editing replica sets. */
+import { type ReactNode, useState } from 'react';
+import { graphql } from '../../api/client.ts';
+import type {
+  EditReplicasetInput,
+  InstanceFragment,
+  ReplicaSetFragment,
+} from '../../api/operations.ts';
+import { type Overview, useOperator, useRights } from '../../api/queries.ts';
+import { Copyable } from '../../components/copyable.tsx';
+import { FormDialog } from '../../components/dialog.tsx';
+import { Choice, Field, type FormValues, NumberField, Select } from '../../components/fields.tsx';
+import { Icon } from '../../components/icon.tsx';
+import { Notice } from '../../components/states.tsx';
+import { patchSet, scale, siblingsOf } from '../../kubectl.ts';
+
+interface DialogProps {
+  readonly overview: Overview;
+  readonly onClose: () => void;
+}
+
+/** Fields that are absent or disabled keep their values. */
+function settingsOf(
+  { text, number, has }: FormValues,
+  roles: readonly string[],
+): EditReplicasetInput {
+  if (!has('alias')) return {};
+  return {
+    alias: text('alias').trim(),
+    roles: [...roles],
+    weight: number('weight'),
+    vshard_group: text('group') || null,
+  };
+}
+
+export function ConfigureDialog({
+  overview,
+  uri,
+  onClose,
+}: DialogProps & { uri: string }): ReactNode {
+  const { isAdmin } = useRights();
+  const [target, setTarget] = useState('');
+  const [roles, setRoles] = useState<readonly string[]>([]);
+  const name = overview.unconfigured.find((one) => one.uri === uri)?.alias || uri;
+  const submit = (values: FormValues): Promise<unknown> => {
+    const join_servers = [{ uri, zone: values.text('zone').trim() || null }];
+    const set = target === '' ? settingsOf(values, roles) : { uuid: target };
+    return graphql('EditTopology', { replicasets: [{ ...set, join_servers }] });
+  };
+  const action = target === '' ? 'Create replica set' : 'Join replica set';
+  return (
+    <FormDialog
+      title={`Configure ${name}`}
+      action={isAdmin ? action : undefined}
+      done={`${name} has joined`}
+      onClose={onClose}
+      onSubmit={submit}
+    >
+      {overview.sets.length > 0 && (
+        <Select
+          label="Replica set"
+          value={target}
+          onChange={(event) => setTarget(event.target.value)}
+        >
+          <option value="">Create a new one</option>
+          {overview.sets.map(({ uuid, alias }) => (
+            <option key={uuid} value={uuid}>
+              Join {alias}
+            </option>
+          ))}
+        </Select>
+      )}
+      {target === '' && <Settings overview={overview} roles={roles} onRoles={setRoles} />}
+      <Field
+        label="Zone"
+        name="zone"
+        hint="Optional. Routers prefer followers in their own zone."
+      />
+    </FormDialog>
+  );
+}
+
+export function EditSetDialog({
+  overview,
+  set,
+  onClose,
+}: DialogProps & { set: ReplicaSetFragment }): ReactNode {
+  const { canWrite } = useRights();
+  const [roles, setRoles] = useState<readonly string[]>(set.roles ?? []);
+  const [order, setOrder] = useState<readonly InstanceFragment[]>();
+  const isManaged = overview.managed_by_operator;
+  const submit = (values: FormValues): Promise<unknown> => {
+    const changed = (name: string, before: boolean | null): boolean | null =>
+      values.has(name) === (before ?? false) ? null : values.has(name);
+    const edit = {
+      uuid: set.uuid,
+      ...settingsOf(values, roles),
+      failover_priority: order?.map(({ uuid }) => uuid) ?? null,
+      rebalancer: changed('rebalancer', set.rebalancer),
+      ...(!isManaged && {
+        locked: changed('locked', set.locked),
+        all_rw: changed('all_rw', set.all_rw),
+      }),
+    };
+    return graphql('EditTopology', { replicasets: [edit] });
+  };
+  return (
+    <FormDialog
+      title={`Edit ${set.alias}`}
+      action={canWrite ? 'Save' : undefined}
+      done={`${set.alias} was saved`}
+      onClose={onClose}
+      onSubmit={submit}
+    >
+      {isManaged && <OwnedByOperator overview={overview} set={set} />}
+      <fieldset disabled={isManaged || !canWrite}>
+        <Settings overview={overview} set={set} roles={roles} onRoles={setRoles} />
+        <Choice
+          name="all_rw"
+          label="All writable"
+          hint="Followers accept writes and forward them to the leader."
+          defaultChecked={set.all_rw}
+        />
+        {set.weight !== null && (
+          <Choice
+            name="locked"
+            label="Lock buckets"
+            hint="It neither sends nor receives buckets."
+            defaultChecked={set.locked}
+          />
+        )}
+      </fieldset>
+      <fieldset disabled={!canWrite}>
+        {set.weight !== null && (
+          <Choice
+            name="rebalancer"
+            label="Run the rebalancer here"
+            defaultChecked={set.rebalancer ?? false}
+          />
+        )}
+        {set.servers.length > 1 && <Priority order={order ?? set.servers} onChange={setOrder} />}
+      </fieldset>
+    </FormDialog>
+  );
+}
+
+function OwnedByOperator({
+  overview,
+  set,
+}: {
+  overview: Overview;
+  set: ReplicaSetFragment;
+}): ReactNode {
+  const operator = useOperator(overview);
+  const siblings = siblingsOf(operator, set.alias).filter((name) => name !== set.alias);
+  return (
+    <Notice tone="info" title="The operator owns the greyed-out fields">
+      Change them with kubectl.
+      {siblings.length > 0 &&
+        ` Roles and weight come from a template, which also applies to ${siblings.slice(0, 3).join(', ')}${siblings.length > 3 ? ' and others' : ''}.`}
+      <Copyable text={scale(operator, set.alias, set.servers.length)} />
+      <Copyable text={patchSet(operator, set.alias, 'roles', set.roles)} />
+      <Copyable text={patchSet(operator, set.alias, 'allRw', !set.all_rw)} />
+      {set.weight !== null && (
+        <>
+          <Copyable text={patchSet(operator, set.alias, 'weight', set.weight)} />
+          <Copyable text={patchSet(operator, set.alias, 'locked', !set.locked)} />
+        </>
+      )}
+    </Notice>
+  );
+}
+
+interface SettingsProps {
+  readonly overview: Overview;
+  readonly set?: ReplicaSetFragment;
+  readonly roles: readonly string[];
+  readonly onRoles: (roles: readonly string[]) => void;
+}
+
+function Settings({ overview, set, roles, onRoles }: SettingsProps): ReactNode {
+  const known = overview.known_roles;
+  const implied = new Set(
+    known.filter(({ name }) => roles.includes(name)).flatMap((role) => role.dependencies ?? []),
+  );
+  // A Set visits what is added while it is iterated.
+  for (const name of implied)
+    for (const next of known.find((role) => role.name === name)?.dependencies ?? [])
+      implied.add(next);
+  const isStorage = known.some((role) => role.implies_storage && roles.includes(role.name));
+  const isAll = known.every(({ name }) => roles.includes(name));
+  return (
+    <>
+      <Field label="Name" name="alias" defaultValue={set?.alias} required />
+      <fieldset className="group">
+        <legend>Roles</legend>
+        <button
+          type="button"
+          className="link"
+          onClick={() => onRoles(isAll ? [] : known.map(({ name }) => name))}
+        >
+          {isAll ? 'Select none' : 'Select all'}
+        </button>
+        <div className="two-columns">
+          {known.map(({ name, dependencies }) => (
+            <Choice
+              key={name}
+              label={name}
+              hint={dependencies?.length ? `with ${dependencies.join(', ')}` : undefined}
+              checked={roles.includes(name) || implied.has(name)}
+              disabled={implied.has(name)}
+              onChange={({ target }) =>
+                onRoles(target.checked ? [...roles, name] : roles.filter((role) => role !== name))
+              }
+            />
+          ))}
+        </div>
+      </fieldset>
+      {isStorage && <StorageSettings overview={overview} set={set} />}
+    </>
+  );
+}
+
+function StorageSettings({
+  overview,
+  set,
+}: {
+  overview: Overview;
+  set: ReplicaSetFragment | undefined;
+}): ReactNode {
+  const groups = overview.vshard_groups;
+  return (
+    <div className="two-columns">
+      <NumberField
+        label="Weight"
+        name="weight"
+        defaultValue={set?.weight ?? undefined}
+        placeholder={groups.some(({ bootstrapped }) => bootstrapped) ? '0' : '1'}
+        hint="Its share of the buckets. A change moves data."
+      />
+      {groups.length > 1 && (
+        <Select label="vshard group" name="group" defaultValue={set?.vshard_group ?? 'default'}>
+          {groups.map(({ name }) => (
+            <option key={name}>{name}</option>
+          ))}
+        </Select>
+      )}
+    </div>
+  );
+}
+
+function Priority(props: {
+  order: readonly InstanceFragment[];
+  onChange: (order: readonly InstanceFragment[]) => void;
+}): ReactNode {
+  const { order, onChange } = props;
+  return (
+    <fieldset className="group">
+      <legend>Failover priority</legend>
+      <ol className="priority">
+        {order.map((instance, at) => (
+          <li key={instance.uuid}>
+            <span>{instance.alias}</span>
+            {(['up', 'down'] as const).map((direction) => {
+              const to = direction === 'up' ? at - 1 : at + 1;
+              return (
+                <button
+                  key={direction}
+                  type="button"
+                  className="icon-button"
+                  aria-label={`Move ${instance.alias ?? ''} ${direction}`}
+                  disabled={order[to] === undefined}
+                  onClick={() => onChange(order.toSpliced(at, 1).toSpliced(to, 0, instance))}
+                >
+                  <Icon name={direction} />
+                </button>
+              );
+            })}
+          </li>
+        ))}
+      </ol>
+    </fieldset>
+  );
+}

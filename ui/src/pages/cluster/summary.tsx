@@ -1,0 +1,71 @@
+import type { ReactNode } from 'react';
+import type { Overview } from '../../api/queries.ts';
+import { Icon } from '../../components/icon.tsx';
+import { Stat } from '../../components/layout.tsx';
+import { bytes, count, NONE, sum } from '../../format.ts';
+import { isWritable, judgeHealth } from './health.ts';
+
+export function Summary({ overview }: { overview: Overview }): ReactNode {
+  const { tone, text, detail } = judgeHealth(overview);
+  const { sets } = overview;
+  const instances = sets.flatMap((set) => set.servers);
+  const healthy = instances.filter(({ status }) => status === 'healthy');
+  const versions = new Set(instances.flatMap(({ boxinfo }) => boxinfo?.general.version ?? []));
+  return (
+    <section className="card summary" aria-label="Health">
+      <div className={`verdict ${tone}`} role="status">
+        <Icon name={tone === 'neutral' ? 'info' : tone} />
+        <div>
+          <h2>{text}</h2>
+          <p>{detail}</p>
+        </div>
+      </div>
+      <dl className="stats">
+        <Stat
+          label="Instances up"
+          value={`${healthy.length} / ${instances.length}`}
+          note={`version ${[...versions].join(', ')}`}
+        />
+        <Stat
+          label="Replica sets"
+          value={sets.length}
+          note={`${sets.filter(isWritable).length} accept writes`}
+        />
+        <BucketStat overview={overview} />
+        <Stat
+          label="Memory for rows"
+          value={bytes(sum(instances.map(({ statistics }) => statistics?.arena_used)))}
+          note={`of ${bytes(sum(instances.map(({ statistics }) => statistics?.quota_size)))}`}
+        />
+        <Stat
+          label="Failover"
+          value={<span className="capitalize">{overview.failover_params.mode}</span>}
+          note={failoverNote(overview)}
+        />
+      </dl>
+    </section>
+  );
+}
+
+function failoverNote({ failover_paused: isPaused, failover_params: params }: Overview): string {
+  if (isPaused) return 'paused';
+  if (params.mode === 'disabled') return 'leaders do not move';
+  if (params.mode !== 'stateful') return 'automatic';
+  return params.state_provider === 'etcd2' ? 'with etcd' : 'with the stateboard';
+}
+
+function BucketStat({ overview }: { overview: Overview }): ReactNode {
+  const groups = overview.vshard_groups.filter(({ bootstrapped }) => bootstrapped);
+  if (groups.length === 0) return <Stat label="Buckets" value={NONE} note="not bootstrapped" />;
+  const total = sum(groups.map((group) => group.bucket_count));
+  const left = sum(groups.map(({ rebalancing }) => rebalancing?.left));
+  const missing = total - sum(overview.sets.map((set) => set.bucket_count));
+  const resting = missing > 0 ? `${count(missing)} unavailable` : 'all available';
+  return (
+    <Stat
+      label="Buckets"
+      value={count(total)}
+      note={left > 0 ? `${count(left)} to move` : resting}
+    />
+  );
+}

@@ -1,0 +1,38 @@
+/** The cluster's files with the user's drafts laid over them. */
+import type { ConfigFile } from '@tonearm/runtime/contract';
+import type { Draft } from './drafts.ts';
+
+export interface Entry {
+  readonly path: string;
+  /** Null if the user has deleted it. */
+  readonly content: string | null;
+  /** What the cluster has; null if it has no such file. */
+  readonly present: string | null;
+  readonly managedBy: string | null;
+  readonly isMasked: boolean;
+  /** `conflict`: somebody else has changed the file since the edit began. */
+  readonly change: 'new' | 'edited' | 'deleted' | 'conflict' | undefined;
+}
+
+function changeOf({ content, original }: Draft, present: string | null): Entry['change'] {
+  if (content === present) return undefined;
+  if (original !== present) return 'conflict';
+  if (content === null) return 'deleted';
+  return present === null ? 'new' : 'edited';
+}
+
+export function entriesOf(
+  files: readonly ConfigFile[],
+  drafts: readonly Draft[],
+): readonly Entry[] {
+  const entries = new Map<string, Entry>(
+    files.map((file) => [file.path, { ...file, present: file.content, change: undefined }]),
+  );
+  for (const draft of drafts) {
+    const { path, content } = draft;
+    const file = entries.get(path) ?? { path, present: null, managedBy: null, isMasked: false };
+    if (content !== null || file.present !== null)
+      entries.set(path, { ...file, content, change: changeOf(draft, file.present) });
+  }
+  return [...entries.values()].toSorted((a, b) => a.path.localeCompare(b.path, 'en'));
+}

@@ -1,0 +1,88 @@
+/** Applying drafts: a dry run on every instance, its diff, and then the change. */
+import type { ConfigFileSet, ConfigOutcome } from '@tonearm/runtime/contract';
+import { ApiError, request } from '../../api/client.ts';
+import { queries } from '../../api/queries.ts';
+import { ask } from '../../components/ask.tsx';
+import { Field } from '../../components/fields.tsx';
+import { Notice } from '../../components/states.tsx';
+import { setParams } from '../../shell/route.ts';
+import { createStore } from '../../shell/store.ts';
+import { Diffs } from './diff.tsx';
+import { drafts } from './drafts.ts';
+import { entriesOf } from './files.ts';
+import { type Problem, pathIn, problemOf } from './yaml-problems.ts';
+
+/** Why the cluster last rejected a file. It holds for as long as the content is the same. */
+export const rejection = createStore<
+  { path: string; content: string; problem: Problem } | undefined
+>(undefined);
+
+/** The base is read anew each time, so only a change to the same files is a conflict. */
+async function send(options: { dryRun?: boolean; message?: string }): Promise<ConfigOutcome> {
+  const present = await request<ConfigFileSet>('GET', 'config/files');
+  queries.setQueryData(['config/files'], present);
+  const changed = entriesOf(present.files, drafts.get()).filter(
+    ({ change }) => change !== undefined,
+  );
+  const conflict = changed.find(({ change }) => change === 'conflict');
+  if (conflict !== undefined) {
+    setParams({ file: conflict.path });
+    throw new Error(
+      `Somebody else has changed ${conflict.path}. Nothing was applied, and your text is kept.`,
+    );
+  }
+  const base = { version: present.version, checksum: present.checksum };
+  const files = changed.map(({ path, content }) => ({ path, content }));
+  return request('POST', 'config/files', { ...options, base, files });
+}
+
+/** Returns false if the error is about none of the drafts. */
+function showAtItsLine({ field, message }: ApiError): boolean {
+  // A longer name first: `a.b.yml` before `a.yml`.
+  for (const { path, content } of drafts.get().toSorted((a, b) => b.path.length - a.path.length)) {
+    const inside = pathIn(path, field);
+    if (inside === undefined || content === null) continue;
+    rejection.set({ path, content, problem: problemOf(content, message, inside) });
+    setParams({ file: path });
+    return true;
+  }
+  return false;
+}
+
+export async function review(): Promise<void> {
+  let outcome: ConfigOutcome;
+  try {
+    outcome = await send({ dryRun: true });
+  } catch (error) {
+    if (error instanceof ApiError && showAtItsLine(error))
+      throw new Error('The cluster rejected the change. Nothing was applied.');
+    throw error;
+  }
+  ask({
+    title: 'Apply these changes?',
+    shape: 'wide',
+    action: 'Apply',
+    done: 'The config was applied',
+    onSubmit: async ({ text }) => {
+      await send({ message: text('message') });
+      await queries.invalidateQueries({ queryKey: ['config/files'] });
+      drafts.set([]);
+    },
+    children: (
+      <>
+        <Diffs changes={outcome.changes} />
+        {outcome.unchecked.length > 0 && (
+          <Notice tone="warn">
+            These instances could not check the change: {outcome.unchecked.join(', ')}.
+          </Notice>
+        )}
+        <Field
+          label="Message"
+          name="message"
+          maxLength={1000}
+          hint="Optional. It appears in the history."
+        />
+      </>
+    ),
+  });
+}

@@ -1,0 +1,68 @@
+/** Uploads and downloads. */
+import type { ReactNode } from 'react';
+import { decodeText } from '../../../../runtime/src/contract/yaml.ts';
+import { send } from '../../api/client.ts';
+import { ask } from '../../components/ask.tsx';
+import { messageOf } from '../../format.ts';
+import { setParams } from '../../shell/route.ts';
+import { saveDraft } from './drafts.ts';
+import type { Entry } from './files.ts';
+
+const BYTES_MAX = 4 * 1024 * 1024;
+
+export function download(name: string, text: string): void {
+  const href = URL.createObjectURL(new Blob([text]));
+  Object.assign(document.createElement('a'), { href, download: name }).click();
+  setTimeout(() => URL.revokeObjectURL(href), 60_000);
+}
+
+export function pickFiles(multiple: boolean, use: (files: readonly File[]) => void): void {
+  const input = Object.assign(document.createElement('input'), { type: 'file', multiple });
+  input.addEventListener('change', () => use([...(input.files ?? [])]));
+  input.click();
+}
+
+async function read(file: File): Promise<string> {
+  if (file.size > BYTES_MAX) throw new Error(`${file.name} is too large for the cluster config.`);
+  try {
+    return decodeText(new Uint8Array(await file.arrayBuffer()));
+  } catch (error) {
+    throw new Error(`${file.name} ${messageOf(error)}`);
+  }
+}
+
+/** They become drafts, so their diff is reviewed like any other. */
+export async function uploadFiles(
+  files: readonly File[],
+  entries: readonly Entry[],
+): Promise<void> {
+  const all = await Promise.all(
+    files.map(async (file) => ({
+      path: file.name.replace(/\.yaml$/, '.yml'),
+      text: await read(file),
+    })),
+  );
+  for (const { path, text } of all) {
+    saveDraft(path, text, entries.find((entry) => entry.path === path)?.present ?? null);
+    setParams({ file: path }, true);
+  }
+}
+
+export async function askToReplaceAll([file]: readonly File[]): Promise<void> {
+  if (file === undefined) return;
+  const text = await read(file);
+  const warning: ReactNode = (
+    <p>
+      Each top-level key of {file.name} becomes a section. Sections that it leaves out are removed,
+      including the schema. You can roll back from the history.
+    </p>
+  );
+  ask({
+    title: 'Replace the whole config?',
+    action: 'Replace',
+    isDangerous: true,
+    done: `The config was replaced with ${file.name}`,
+    onSubmit: () => send('PUT', 'config', text),
+    children: warning,
+  });
+}

@@ -1,0 +1,110 @@
+/** Finds what is wrong with a YAML file, and where. The cluster's own loader reads it, so both agree. */
+import { type OutputUnit, type Schema, Validator } from '@cfworker/json-schema';
+import { isMap, isNode, isScalar, isSeq, parseDocument } from 'yaml';
+import { loadYaml } from '../../../../runtime/src/contract/yaml.ts';
+import { messageOf } from '../../format.ts';
+
+export interface Problem {
+  /** From 1. */
+  readonly line: number;
+  readonly message: string;
+}
+
+/** These only say that something below them is wrong. */
+const SUMMARIES = ['properties', 'items', 'prefixItems', 'additionalProperties', '$ref', 'allOf'];
+
+export function findProblems(
+  text: string,
+  schemas: readonly Schema[],
+  kind: 'json' | 'schema' = 'json',
+): readonly Problem[] {
+  let value: unknown;
+  try {
+    value = loadYaml(text, kind);
+  } catch (error) {
+    return [problemOf(text, `This ${messageOf(error)}`, [])];
+  }
+  if (value === undefined || value === null) return [];
+  return schemas
+    .flatMap((schema) => violations(schema, value))
+    .map(({ keyword, instanceLocation, error }) => {
+      const path = instanceLocation
+        .split('/')
+        .slice(1)
+        .map((part) => decodeURI(part).replaceAll('~1', '/').replaceAll('~0', '~'));
+      const reason = keyword === 'false' ? 'The role has no such setting.' : reword(error);
+      return {
+        line: lineOf(text, path),
+        message: path.length === 0 ? reason : `${path.join('.')}: ${reason}`,
+      };
+    })
+    .toSorted((a, b) => a.line - b.line);
+}
+
+function violations(schema: Schema, value: unknown): readonly OutputUnit[] {
+  let errors: readonly OutputUnit[];
+  try {
+    errors = new Validator(structuredClone(schema), '2020-12', false).validate(value).errors;
+  } catch {
+    // A schema that this validator cannot use. The dry run still checks the file.
+    return [];
+  }
+  // The validator also reports a known key with a bad value as an unknown key.
+  const isExplained = (at: string): boolean =>
+    errors.some(
+      ({ keyword, instanceLocation }) =>
+        keyword !== 'false' && `${instanceLocation}/`.startsWith(`${at}/`),
+    );
+  return errors.filter(
+    ({ keyword, keywordLocation, instanceLocation }) =>
+      !SUMMARIES.includes(keyword) &&
+      !/\/(anyOf|oneOf)\//.test(keywordLocation) &&
+      !(keyword === 'false' && isExplained(instanceLocation)),
+  );
+}
+
+function reword(error: string): string {
+  return error
+    .replace(
+      /^Instance type "(\w+)" is invalid\. Expected (.*)\.$/,
+      (_, found: string, wanted: string) =>
+        `Expected ${wanted.replaceAll('"', '')}, found ${found}.`,
+    )
+    .replace(/^Instance does not have required property/, 'Missing')
+    .replace(/^Instance/, 'The value');
+}
+
+/** Places a message at the line that it names, or else at `path`. */
+export function problemOf(text: string, message: string, path: readonly string[]): Problem {
+  const named = /\bat line (\d+)/.exec(message)?.[1];
+  return { line: named === undefined ? lineOf(text, path) : Number(named), message };
+}
+
+/** The path inside `file` that an error's `field` names; undefined if it names another file. */
+export function pathIn(file: string, field: string | undefined): readonly string[] | undefined {
+  const prefix = `sections.${file.replace(/\.yml$/, '')}`;
+  if (field === `sections.${file}` || field === prefix) return [];
+  if (!field?.startsWith(`${prefix}.`) && !field?.startsWith(`${prefix}[`)) return undefined;
+  return field.slice(prefix.length).match(/[^.[\]]+/g) ?? [];
+}
+
+/** Of the deepest part of the path that exists. */
+function lineOf(text: string, path: readonly string[]): number {
+  let node: unknown = parseDocument(text).contents;
+  let offset = isNode(node) ? (node.range?.[0] ?? 0) : 0;
+  for (const part of path) {
+    const { at, value } = childOf(node, part);
+    if (!isNode(at)) break;
+    offset = at.range?.[0] ?? offset;
+    node = value;
+  }
+  return text.slice(0, offset).split('\n').length;
+}
+
+function childOf(node: unknown, part: string): { at: unknown; value: unknown } {
+  if (isSeq(node)) return { at: node.items[Number(part)], value: node.items[Number(part)] };
+  const pair = isMap(node)
+    ? node.items.find(({ key }) => isScalar(key) && key.source === part)
+    : undefined;
+  return { at: pair?.key, value: pair?.value };
+}

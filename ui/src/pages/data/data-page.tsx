@@ -1,0 +1,164 @@
+import type { SpaceOverview, SpacesOverview } from '@tonearm/runtime/contract';
+import type { ReactNode } from 'react';
+import { useGet } from '../../api/queries.ts';
+import { Icon } from '../../components/icon.tsx';
+import { Card, Page, Stat, Table, Tabs, useChoice } from '../../components/layout.tsx';
+import { Empty, Loaded, Notice } from '../../components/states.tsx';
+import { bytes, compact, count, NONE, plural, sum } from '../../format.ts';
+import { href, useRoute } from '../../shell/route.ts';
+import { Migrations } from './migrations.tsx';
+import { Rows } from './rows.tsx';
+
+const TABS = ['spaces', 'migrations'] as const;
+const VIEWS = ['rows', 'structure'] as const;
+
+const rowsOf = (space: SpaceOverview): number => sum(space.replicaSets.map(({ rows }) => rows));
+
+export function DataPage(): ReactNode {
+  const tab = useChoice('tab', TABS);
+  return (
+    <Page title="Data">
+      <Tabs label="Views" param="tab" choices={TABS} />
+      {tab === 'spaces' ? <Spaces /> : <Migrations />}
+    </Page>
+  );
+}
+
+function Spaces(): ReactNode {
+  const query = useGet<SpacesOverview>('spaces', 10_000);
+  const { params } = useRoute();
+  return (
+    <Loaded query={query}>
+      {({ spaces, missing }) => {
+        const named = spaces.filter(({ name }) => name === params.get('space'));
+        const chosen =
+          named.find(({ group }) => group === (params.get('group') ?? 'default')) ??
+          named[0] ??
+          spaces[0];
+        return (
+          <>
+            {missing.length > 0 && (
+              <Notice tone="warn">
+                The counts leave out {missing.map(({ name }) => name).join(', ')}: no leader
+                responds there.
+              </Notice>
+            )}
+            {chosen === undefined ? (
+              <Empty icon="data" title="There are no spaces yet">
+                A role creates them, or{' '}
+                <a href={href('config', { file: 'schema.yml' })}>schema.yml</a> declares them.
+              </Empty>
+            ) : (
+              <div className="split">
+                <SpaceList spaces={spaces} chosen={chosen} />
+                <Space key={`${chosen.name} ${chosen.group ?? ''}`} space={chosen} />
+              </div>
+            )}
+          </>
+        );
+      }}
+    </Loaded>
+  );
+}
+
+function SpaceList({
+  spaces,
+  chosen,
+}: {
+  spaces: readonly SpaceOverview[];
+  chosen: SpaceOverview;
+}): ReactNode {
+  return (
+    <Card title={plural(spaces.length, 'space')}>
+      <nav className="tree" aria-label="Spaces">
+        {spaces.map((space) => {
+          const group = space.group === 'default' ? null : space.group;
+          return (
+            <a
+              key={`${space.name} ${space.group ?? ''}`}
+              href={href('data', { space: space.name, group })}
+              aria-current={space === chosen ? 'true' : undefined}
+            >
+              <Icon name="data" />
+              <span className="name">
+                {space.name} {group !== null && <span className="muted">{group}</span>}
+              </span>
+              <span className="muted small">{compact(rowsOf(space))}</span>
+            </a>
+          );
+        })}
+      </nav>
+    </Card>
+  );
+}
+
+function Space({ space }: { space: SpaceOverview }): ReactNode {
+  const view = useChoice('view', VIEWS);
+  const isOnDisk = space.engine === 'disk';
+  return (
+    <div className="page">
+      <Card title={space.name}>
+        <dl className="stats">
+          <Stat
+            label="Rows"
+            value={count(rowsOf(space))}
+            note={`in ${plural(space.replicaSets.length, 'replica set')}`}
+          />
+          <Stat
+            label="Size"
+            value={isOnDisk ? NONE : bytes(sum(space.replicaSets.map((set) => set.bytes)))}
+            note={isOnDisk ? 'on disk' : 'in memory, with indexes'}
+          />
+          <Stat label="Indexes" value={space.indexes.length} />
+          <Stat
+            label="Sharding"
+            value={space.group ?? 'Local'}
+            note={space.shardingKey && `by ${space.shardingKey.join(', ')}`}
+          />
+        </dl>
+      </Card>
+      <Tabs label="Views of the space" param="view" choices={VIEWS} />
+      {view === 'rows' ? <Rows space={space} /> : <Structure space={space} />}
+    </div>
+  );
+}
+
+function Structure({ space }: { space: SpaceOverview }): ReactNode {
+  return (
+    <>
+      <Card title="Indexes">
+        <Table label="Indexes" columns={['Name', 'Fields', 'Type', '>Size']}>
+          {space.indexes.map((index) => (
+            <tr key={index.name}>
+              <th scope="row">{index.name}</th>
+              <td>{index.parts.join(', ')}</td>
+              <td>{index.unique ? `${index.type}, unique` : index.type}</td>
+              <td className="number">{bytes(index.bytes)}</td>
+            </tr>
+          ))}
+        </Table>
+      </Card>
+      <Card title="Fields">
+        <Table label="Fields" columns={['Name', 'Type']}>
+          {space.fields.map(({ name, type, isNullable }) => (
+            <tr key={name}>
+              <th scope="row">{name}</th>
+              <td>{isNullable ? `${type}, nullable` : type}</td>
+            </tr>
+          ))}
+        </Table>
+      </Card>
+      <Card title="Distribution">
+        <Table label="Distribution" columns={['Replica set', '>Rows', '>Size']}>
+          {space.replicaSets.map((set) => (
+            <tr key={set.uuid}>
+              <th scope="row">{set.name}</th>
+              <td className="number">{count(set.rows)}</td>
+              <td className="number">{bytes(set.bytes)}</td>
+            </tr>
+          ))}
+        </Table>
+      </Card>
+    </>
+  );
+}

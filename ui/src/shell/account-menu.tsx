@@ -1,0 +1,98 @@
+import {
+  Menu,
+  MenuButton,
+  MenuItem,
+  MenuItemRadio,
+  MenuProvider,
+  MenuSeparator,
+} from '@ariakit/react';
+import { type ReactNode, useState } from 'react';
+import { request } from '../api/client.ts';
+import type { Session } from '../api/queries.ts';
+import { FormDialog } from '../components/dialog.tsx';
+import { Field } from '../components/fields.tsx';
+import { Icon } from '../components/icon.tsx';
+import { drafts } from '../pages/config/drafts.ts';
+import { href, navigate } from './route.ts';
+import { theme, themes } from './theme.ts';
+import { perform } from './toasts.tsx';
+
+async function logOut(): Promise<void> {
+  await request('POST', 'auth/logout', {});
+  drafts.set([]);
+  // Nothing that the user saw stays in memory.
+  location.reload();
+}
+
+export function AccountMenu({ session }: { session: Session }): ReactNode {
+  const [isChanging, setChanging] = useState(false);
+  const chosen = theme.use();
+  const name = session.fullname ?? session.name;
+  const isAnonymous = session.via === 'anonymous';
+  return (
+    <>
+      <MenuProvider placement="top-start">
+        <MenuButton className="account">
+          <span className="visually-hidden">Account: </span>
+          <span className="avatar" aria-hidden="true">
+            {Array.from(name)[0]}
+          </span>
+          <span className="label">
+            <strong>{name}</strong>
+            <span>{session.role === 'viewer' ? 'viewer · read-only' : session.role}</span>
+          </span>
+        </MenuButton>
+        <Menu className="menu" gutter={6} portal unmountOnHide>
+          {themes.map((one) => (
+            <MenuItemRadio
+              key={one}
+              name="theme"
+              value={one}
+              checked={one === chosen}
+              onChange={() => theme.set(one)}
+            >
+              <span className="capitalize">{one}</span> theme
+              {one === chosen && <Icon name="check" />}
+            </MenuItemRadio>
+          ))}
+          <MenuSeparator />
+          {!isAnonymous && session.name !== 'admin' && session.backend.editUser && (
+            <MenuItem onClick={() => setChanging(true)}>Change password…</MenuItem>
+          )}
+          <MenuItem onClick={() => (isAnonymous ? navigate(href('login')) : perform(logOut))}>
+            {isAnonymous ? 'Log in' : 'Log out'}
+          </MenuItem>
+        </Menu>
+      </MenuProvider>
+      {isChanging && (
+        <FormDialog
+          title="Change your password"
+          action="Change password"
+          done="Your password was changed"
+          onClose={() => setChanging(false)}
+          onSubmit={({ text }) =>
+            request('POST', 'auth/password', {
+              currentPassword: text('current'),
+              password: text('password'),
+            })
+          }
+        >
+          <Field
+            label="Current password"
+            name="current"
+            type="password"
+            autoComplete="current-password"
+            required
+          />
+          <Field
+            label="New password"
+            name="password"
+            type="password"
+            autoComplete="new-password"
+            required
+          />
+        </FormDialog>
+      )}
+    </>
+  );
+}

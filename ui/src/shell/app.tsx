@@ -1,0 +1,44 @@
+/** Shows the login page or the pages, depending on the session. */
+import { type ReactNode, useEffect, useLayoutEffect } from 'react';
+import { useSession } from '../api/queries.ts';
+import { AskedDialog } from '../components/ask.tsx';
+import { Loaded } from '../components/states.tsx';
+import { Login } from './login.tsx';
+import { useRoute } from './route.ts';
+import { Shell } from './shell.tsx';
+import { theme } from './theme.ts';
+import { Toasts } from './toasts.tsx';
+
+export function App(): ReactNode {
+  const session = useSession();
+  const { page } = useRoute();
+  const chosen = theme.use();
+  useLayoutEffect(() => {
+    document.documentElement.dataset['theme'] = chosen;
+  }, [chosen]);
+  useEffect(() => {
+    // "/" goes to the page's filter.
+    const onKey = (event: KeyboardEvent): void => {
+      const isTyping = (event.target as Element).closest(
+        'input, select, [contenteditable], [role=dialog]',
+      );
+      const filter = document.querySelector<HTMLElement>('main [type=search]');
+      if (event.key !== '/' || isTyping !== null || filter === null) return;
+      event.preventDefault();
+      filter.focus();
+    };
+    addEventListener('keydown', onKey);
+    return () => removeEventListener('keydown', onKey);
+  }, []);
+  return (
+    <>
+      <Loaded query={session}>
+        {(current) =>
+          current.role === null || page === 'login' ? <Login /> : <Shell session={current} />
+        }
+      </Loaded>
+      <AskedDialog />
+      <Toasts />
+    </>
+  );
+}

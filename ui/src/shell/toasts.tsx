@@ -1,0 +1,58 @@
+/** Outcomes of actions. A success disappears by itself, and an error stays until it is dismissed. */
+import type { ReactNode } from 'react';
+import { queries } from '../api/queries.ts';
+import { Icon } from '../components/icon.tsx';
+import { messageOf } from '../format.ts';
+import { createStore } from './store.ts';
+
+interface Toast {
+  readonly id: number;
+  readonly tone: 'good' | 'bad';
+  readonly text: string;
+}
+
+const toasts = createStore<readonly Toast[]>([]);
+let lastId = 0;
+
+function dismiss(id: number): void {
+  toasts.set(toasts.get().filter((toast) => toast.id !== id));
+}
+
+export function notify(text: string, tone: Toast['tone'] = 'good'): void {
+  const id = ++lastId;
+  toasts.set([...toasts.get().slice(-2), { id, tone, text }]);
+  if (tone === 'good') setTimeout(() => dismiss(id), 4000);
+}
+
+/** Runs an action that needs no dialog. */
+export function perform(work: () => Promise<unknown>, done?: string): void {
+  void work()
+    .then(
+      () => {
+        if (done !== undefined) notify(done);
+      },
+      (error: unknown) => notify(messageOf(error), 'bad'),
+    )
+    .then(() => queries.invalidateQueries());
+}
+
+export function Toasts(): ReactNode {
+  return (
+    <div className="toasts" role="status" aria-label="Notifications">
+      {toasts.use().map(({ id, tone, text }) => (
+        <div key={id} className={`toast ${tone}`}>
+          <Icon name={tone} />
+          <span>{text}</span>
+          <button
+            type="button"
+            className="icon-button"
+            aria-label="Dismiss"
+            onClick={() => dismiss(id)}
+          >
+            <Icon name="close" />
+          </button>
+        </div>
+      ))}
+    </div>
+  );
+}
