@@ -217,7 +217,7 @@ class Operator {
       get publicKey() {
         return keys.current.publicKey;
       },
-      defaultTls: settings.defaultTls ?? false,
+      defaultTls: settings.defaultTls ?? true,
       platformAssignsUser: settings.openshift,
       guardsReplicaSets: settings.watchNamespaces.length === 0,
     };

@@ -36,7 +36,7 @@ const settingsSchema = z.strictObject({
   /** Of the stateboard, as instances reach it. */
   stateboardUrl: z.url({ protocol: /^https?$/ }).optional(),
   stateboardPasswordFile: z.string().min(1).optional(),
-  /** Whether a new Cluster without `spec.tls` gets TLS. */
+  /** Whether a new Cluster without `spec.tls` gets TLS. Left out: it does. */
   defaultTls: z.stringbool().optional(),
   /** Whether zones of instances are read from their nodes, which takes a right in the whole cluster. */
   nodeZones: z.stringbool().default(false),

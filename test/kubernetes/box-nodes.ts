@@ -32,8 +32,8 @@ export interface BoxNodes {
   restartDaemons(name: string): Promise<void>;
   /** Tests reach Services through one node's kube-proxy, at first that of n1. Open connections break. */
   reachServicesThrough(name: string): Promise<void>;
-  /** Runs a command of this machine in the network namespace of a pod. */
-  runInPodNetwork(pod: PodReference, command: readonly string[]): Promise<void>;
+  /** Runs a command of this machine in the network namespace of a pod, and returns its output. */
+  runInPodNetwork(pod: PodReference, command: readonly string[]): Promise<string>;
   /** Loads an image archive into the node's containerd. */
   importImage(name: string, archive: string): Promise<void>;
   /** Kills the API server and starts it again. */
@@ -79,7 +79,7 @@ export function boxNodes(layout: Layout, get: Get): BoxNodes {
     runInPodNetwork: async (pod, command) => {
       const { node, id } = await locate(get, pod);
       const [first] = await processesOf(layout, node, id);
-      await runInNode(layout, node, ['nsenter', '--net', `--target=${first?.pid}`, ...command]);
+      return runInNode(layout, node, ['nsenter', '--net', `--target=${first?.pid}`, ...command]);
     },
     processes,
     signal: async (pod, signal, which = (_, index) => index === 0) => {

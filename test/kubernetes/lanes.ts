@@ -14,10 +14,11 @@ export interface Lane {
 /** Longest first. A file belongs to the first lane that matches it. */
 const lanes = [
   { name: 'production', nodes: 3, pattern: /^production/ },
-  { name: 'employees', nodes: 1, pattern: /^employees-(bootstrap|config|failover|scale)/ },
+  { name: 'employees', nodes: 1, pattern: /^employees-(bootstrap|config|failover|scale|tls)/ },
   { name: 'operator', nodes: 1, pattern: /^employees-operator-killed/ },
   { name: 'upgrade', nodes: 1, pattern: /^soak\/upgrade/ },
   { name: 'backup', nodes: 1, pattern: /^soak\/backup/ },
+  { name: 'tls', nodes: 1, pattern: /^soak\/tls/ },
   { name: 'lifecycle', nodes: 1, pattern: /^soak\/(idle|recreated)/ },
   { name: 'packed', nodes: 1, pattern: /^soak\/packed/ },
   { name: 'scenarios', nodes: 3, pattern: /^soak\// },

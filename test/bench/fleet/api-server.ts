@@ -99,6 +99,8 @@ export async function startApiServer(
   const environment = {
     KUBERNETES_SERVICE_HOST: '127.0.0.1',
     KUBERNETES_SERVICE_PORT: new URL(source.url).port,
+    // The simulated pods speak plain HTTP.
+    TONEARM_DEFAULT_TLS: 'false',
     TONEARM_SERVICE_ACCOUNT_DIRECTORY: accountOf('operator'),
     HOME: folder,
     KUBECONFIG: '',

@@ -18,6 +18,7 @@ const needs: readonly Need[] = [
   { package: 'busybox-static', isMet: () => isStaticBusybox() },
   { package: 'iproute2', isMet: () => onPath('ip') },
   { package: 'openssl', isMet: () => onPath('openssl') },
+  { package: 'tcpdump', isMet: () => onPath('tcpdump') },
   { package: 'util-linux', isMet: () => ['unshare', 'nsenter', 'setpriv', 'flock'].every(onPath) },
 ];
 
