@@ -5,6 +5,7 @@ import type { TlsBundle } from '@tonearm/runtime/contract';
 import { X509Certificates } from '../../adapters/x509-certificates.ts';
 import type { Secret } from '../../api/kube-object.ts';
 import { withMemory } from '../../core/diff/needs-apply.ts';
+import { clusterLabels } from '../../core/resources/labels.ts';
 import type { ClusterSnapshot } from '../../core/snapshot.ts';
 import type { TlsFiles } from '../../core/tls/facts.ts';
 import { splitCertificates } from '../../core/tls/files.ts';
@@ -29,6 +30,7 @@ class World {
   spec: Record<string, unknown>;
   isRunning = false;
   defaultTls = false;
+  claims: ClusterSnapshot['claims'] = [];
   readonly #kube = new MemoryKube();
   readonly #observer = new TlsObserver(this.#kube, this.certificates);
 
@@ -92,6 +94,7 @@ class World {
       ...blank,
       operator: { ...blank.operator, defaultTls: this.defaultTls },
       nowMs: this.nowMs,
+      claims: this.claims,
       pods: this.isRunning ? [pod] : [],
       tls: { stored, offer: {} },
     };
@@ -129,6 +132,17 @@ describe('the TLS Secret of a cluster', () => {
         isRunning ? [] : ['require'],
       );
     }
+  });
+
+  it('begins at accept over the volumes of an earlier etcd, and waits for that etcd', async () => {
+    const metadata = { name: 'data-employees-etcd-0', labels: clusterLabels('employees', 'etcd') };
+    const claims = [{ apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata, spec: {} }];
+    const world = Object.assign(new World({ failover: {} }), { defaultTls: true, claims });
+    assert.match(
+      tell(await world.settle()).join(),
+      /^wait UpdatingTls: .* etcd member employees-etcd-0\.$/,
+    );
+    assert.equal(world.files.mode, 'accept');
   });
 
   it('moves through every mode, stays when spec.tls is removed, and goes back', async () => {

@@ -18,6 +18,7 @@ import { findLaggard, outdatedInstance } from './laggards.ts';
 import { nextFiles } from './next-files.ts';
 import {
   instanceWithoutTls,
+  isNew,
   isStarting,
   isUntouched,
   providerSecretName,
@@ -40,7 +41,8 @@ export function keepTls(snapshot: ClusterSnapshot): readonly Verdict[] {
   const [first] = verdicts;
   // Pods are built from the stored files, and must not begin without them.
   const isEssential =
-    isUntouched(snapshot) || (tls.stored === undefined && tlsModeOf(snapshot) !== 'off');
+    isUntouched(snapshot) ||
+    (tls.stored === undefined && (isNew(snapshot) || tlsModeOf(snapshot) !== 'off'));
   if (first === undefined || !isEssential) return verdicts;
   return [...verdicts, halt(first)];
 }

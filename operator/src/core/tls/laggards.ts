@@ -58,7 +58,7 @@ function outdatedMember(snapshot: ClusterSnapshot): string | undefined {
   const { slots, replicas } = viewEtcd(snapshot);
   const tls = etcdTlsOf(snapshot);
   const found = slots
-    .slice(0, replicas)
+    .slice(0, Math.max(replicas, 1))
     .find(
       ({ pod, member, ordinal, isHealthy }) =>
         !isHealthy ||

@@ -1,5 +1,6 @@
 /** Which TLS mode a cluster is in, and which it should be in. */
 import type { TlsMode } from '@tonearm/runtime/contract';
+import { LABELS } from '../../api/names.ts';
 import type { Cluster } from '../../api/v1alpha1/cluster.ts';
 import { TLS_VOLUME } from '../resources/names.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
@@ -17,15 +18,22 @@ export function mountsTls(snapshot: ClusterSnapshot): boolean {
 export function wantsTls(snapshot: ClusterSnapshot): boolean {
   const { cluster, tls, operator } = snapshot;
   if (cluster.spec.tls !== undefined) return cluster.spec.tls.enabled;
-  if (isUntouched(snapshot)) return operator.defaultTls === true;
+  if (isNew(snapshot)) return operator.defaultTls === true;
   const isRecorded = tls?.stored?.isEnabled ?? tlsModeOf(snapshot) !== 'off';
   // An image with runtime 0.1.0 knows no TLS, and must still make a working cluster.
   return isRecorded && !(isStarting(cluster) && instanceWithoutTls(snapshot) !== undefined);
 }
 
-/** Nothing runs and nothing is stored, so the cluster can begin in any mode. */
-export function isUntouched({ cluster, statefulSets, pods, claims }: ClusterSnapshot): boolean {
-  return isStarting(cluster) && statefulSets.length + pods.length + claims.length === 0;
+/** Nothing runs, and no instance has left a volume. */
+export function isNew({ cluster, statefulSets, pods, claims }: ClusterSnapshot): boolean {
+  const hasData = claims.some(({ metadata }) => metadata.labels?.[LABELS.replicaSet] !== undefined);
+  return isStarting(cluster) && statefulSets.length + pods.length === 0 && !hasData;
+}
+
+/** It can begin in any mode. The volumes of an earlier etcd have the peer URLs of their own mode, which `accept` serves. */
+export function isUntouched(snapshot: ClusterSnapshot): boolean {
+  const components = snapshot.claims.map(({ metadata }) => metadata.labels?.[LABELS.component]);
+  return isNew(snapshot) && !components.includes('etcd');
 }
 
 export function isStarting({ status }: Cluster): boolean {
