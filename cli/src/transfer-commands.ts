@@ -49,7 +49,7 @@ export function addTransferCommands(
     .option('--encoding <name>', 'such as windows-1252; default: UTF-8, or UTF-16 with a BOM')
     .addOption(
       new Option('--from <uri>', 'Tarantool or Cartridge at [user@]host:port; can be repeated')
-        .argParser((uri, earlier: readonly string[] = []) => [...earlier, uri])
+        .argParser((uri, earlier: readonly string[] | undefined) => [...(earlier ?? []), uri])
         .conflicts(FILE_OPTIONS),
     )
     .option('--from-password-file <file>', 'its password; default: TONEARM_FROM_PASSWORD')

@@ -186,9 +186,10 @@ describe('the role API of an instance', () => {
 
 it('lets a call for reading write with callro_writes', async () => {
   const roles = [storage, api];
-  await using _one = await OneInstance.start(roles, [storage.name, api.name], {
+  await using one = await OneInstance.start(roles, [storage.name, api.name], {
     callro_writes: true,
   });
+  await one.comesTo('RolesConfigured');
   const reading = context.vshard.of(storage, 1, 'read');
   await reading.add('a');
   assert.equal(await reading.has('a'), true);

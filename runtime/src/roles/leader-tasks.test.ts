@@ -21,7 +21,7 @@ function world(definition: Omit<RoleDefinition, 'name'>) {
     host,
     apply: (isLeader: boolean, r = 100, asked = ['r']) =>
       host.apply({ sections: { r }, asked, isLeader }),
-    setWritable(value: boolean): void {
+    setWritable: (value: boolean): void => {
       isWritable = value;
       host.leadershipChanged();
     },

@@ -6,7 +6,7 @@ import { itemsOf } from '../pages.ts';
 import { countRows } from '../progress.ts';
 import { type Cell, guard } from './csv-records.ts';
 import type { RowWriter } from './file-format.ts';
-import { doubleOf, jsonOf, scalarOf } from './json-text.ts';
+import { doubleOf, jsonOf, type Scalar, scalarOf } from './json-text.ts';
 
 const NIL = 0xc0;
 
@@ -44,12 +44,15 @@ function cellOf(bytes: Uint8Array | undefined, { type }: Field): Cell | undefine
   if (bytes === undefined || bytes[0] === NIL) return null;
   if (isArrayAt(bytes, 0) || isMapAt(bytes, 0)) return jsonOf(bytes, type);
   const scalar = scalarOf(bytes);
-  if (type === 'any' || type === 'scalar')
-    return scalar?.type === 'string' && !isJson(scalar.text)
-      ? guard(scalar.text)
-      : jsonOf(bytes, type);
+  if (type === 'any' || type === 'scalar') return freeCellOf(bytes, scalar);
   if (scalar === undefined) return undefined;
   return scalar.type === 'literal' || scalar.type === 'decimal' ? scalar.text : guard(scalar.text);
+}
+
+/** In a field of any type, an import reads a cell as a string only if it is not JSON. */
+function freeCellOf(bytes: Uint8Array, scalar: Scalar | undefined): Cell {
+  const isPlain = scalar?.type === 'string' && !isJson(scalar.text);
+  return isPlain ? guard(scalar.text) : jsonOf(bytes, 'any');
 }
 
 function nearestOf(bytes: Uint8Array | undefined, field: Field | undefined): Cell {

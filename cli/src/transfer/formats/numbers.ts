@@ -47,13 +47,17 @@ export function detectMark(cells: readonly string[]): 'point' | 'comma' | undefi
   return proven.size === 1 ? [...proven][0] : undefined;
 }
 
+function isDoubtful(text: string, mark: DecimalMark): boolean {
+  if (mark === 'point' || mark === 'comma') return false;
+  return text.includes(',') || (mark === 'unsure' && AMBIGUOUS.test(text));
+}
+
 function normalize(given: string, mark: DecimalMark): string {
   if ((mark === 'plain' || mark === 'point') && PLAIN.test(given)) return given;
   const text = ascii(given);
-  const isKnown = mark === 'point' || mark === 'comma';
-  const isDoubtful =
-    !isKnown && (text.includes(',') || (mark === 'unsure' && AMBIGUOUS.test(text)));
-  const plain = isDoubtful ? undefined : plainText(text, mark === 'comma' ? mark : 'point');
+  const plain = isDoubtful(text, mark)
+    ? undefined
+    : plainText(text, mark === 'comma' ? mark : 'point');
   if (plain !== undefined) return plain;
   const isOtherNotation = (plainText(text, 'point') ?? plainText(text, 'comma')) !== undefined;
   throw new RowFault(

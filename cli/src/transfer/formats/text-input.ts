@@ -1,5 +1,7 @@
 /** Streams a file or stdin as text. A byte that does not fit the encoding is an error, never U+FFFD. */
 import { createReadStream, statSync } from 'node:fs';
+import { Readable } from 'node:stream';
+import { finished } from 'node:stream/promises';
 import { CommandError } from '../../command-error.ts';
 
 export interface TextInput {
@@ -25,7 +27,8 @@ export async function openText(file: string, encoding: string | undefined): Prom
   const name = file === '-' ? 'stdin' : file;
   const size = file === '-' ? undefined : sizeOf(file);
   // A file that can be read twice is checked first, so that a wrong encoding imports nothing.
-  if (size !== undefined) for await (const _ of decoded(name, createReadStream(file), encoding));
+  if (size !== undefined)
+    await finished(Readable.from(decoded(name, createReadStream(file), encoding)).resume());
   const stream = file === '-' ? undefined : createReadStream(file);
   const rest = decoded(name, stream ?? process.stdin, encoding);
   let sample = '';

@@ -43,8 +43,7 @@ export async function copySpaces(
   const chosen = chooseSpaces(source.instances, names);
   const missing = planMissing(chosen, present);
   const schema = missing.size === 0 ? null : await addSpaces(target, missing, dryRun);
-  if (schema !== null && options.output !== 'json')
-    console.line(`${dryRun ? 'Would add' : 'Added'} to the schema:\n${schema}`);
+  showSchema(schema, options, console);
   const copies = [];
   for (const [name, parts] of chosen) {
     if (dryRun && missing.has(name)) continue;
@@ -62,6 +61,11 @@ export async function copySpaces(
   }
   await source.requireSameBuckets();
   reportImport(loaded, options, console, { addedSchema: schema });
+}
+
+function showSchema(schema: string | null, options: CopyOptions, console: Console): void {
+  if (schema === null || options.output === 'json') return;
+  console.line(`${options.dryRun === true ? 'Would add' : 'Added'} to the schema:\n${schema}`);
 }
 
 function chooseSpaces(

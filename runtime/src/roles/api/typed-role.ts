@@ -10,7 +10,6 @@ export interface RoleTypes<Rpc = unknown, Service = unknown> {
 /** MessagePack has no `undefined`: a function that returns nothing gives null. */
 type Received<Result> = undefined extends Result ? NonNullable<Defined<Result>> | null : Result;
 
-// eslint-disable-next-line @typescript-eslint/no-invalid-void-type
 type Defined<Result> = Exclude<Result, void>;
 
 /** The `rpc` functions of a role, without their context parameter. */

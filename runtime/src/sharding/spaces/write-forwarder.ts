@@ -81,7 +81,11 @@ export class WriteForwarder {
     const { space, change, args } = writeSchema.parse(body);
     const storage = this.#options.storage();
     if (change === 'truncate') return storage.write((transaction) => transaction.truncate(space));
-    return Reflect.apply(openSpace(storage, space)[change], undefined, args) as unknown;
+    const rows = openSpace(storage, space) as Record<
+      typeof change,
+      (...given: never[]) => Promise<unknown>
+    >;
+    return rows[change](...(args as never[]));
   };
 
   async #send(address: string, write: Write): Promise<unknown> {
