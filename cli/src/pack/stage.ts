@@ -1,13 +1,16 @@
 /** Builds a copy of the project, as it will be installed. The project itself is not touched. */
 import {
   chmodSync,
-  cpSync,
+  copyFileSync,
   existsSync,
   lstatSync,
   mkdirSync,
   readdirSync,
   readFileSync,
+  readlinkSync,
+  realpathSync,
   statSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import path from 'node:path';
@@ -33,8 +36,7 @@ export async function stage(project: Project, to: string, version: string): Prom
   const ignores = readPackRules(root);
   const local = [cfg, runDir, dataDir, logDir, path.join(root, 'tmp')];
   const { files, leftOut } = await listSources({ root, local, ignores });
-  for (const file of files)
-    cpSync(path.join(root, file), path.join(to, file), { verbatimSymlinks: true });
+  for (const file of files) copy(path.join(root, file), path.join(to, file));
   bringTarballs(root, to);
   await build(to, 'production');
   const all = [...leftOut, ...pruneBuilt(to, ignores)];
@@ -54,6 +56,12 @@ export function openUp(file: string): void {
   if (stats.isDirectory()) for (const name of readdirSync(file)) openUp(path.join(file, name));
 }
 
+function copy(from: string, to: string): void {
+  mkdirSync(path.dirname(to), { recursive: true });
+  if (lstatSync(from).isSymbolicLink()) symlinkSync(readlinkSync(from), to);
+  else copyFileSync(from, to);
+}
+
 function findScript({ root, script }: Project, built: string): string {
   const given = script === undefined ? undefined : path.relative(root, script);
   const file = given === undefined ? entryFileOf(built) : path.join(built, given);
@@ -64,22 +72,21 @@ function findScript({ root, script }: Project, built: string): string {
 }
 
 /** A dependency such as `file:../x.tgz` would not be found from the copy. */
-function bringTarballs(root: string, copy: string): void {
+function bringTarballs(root: string, built: string): void {
   const { dependencies, devDependencies } = readPackageFile(root);
   for (const [name, spec] of Object.entries({ ...dependencies, ...devDependencies })) {
     const source = path.resolve(root, spec.replace(/^file:/, ''));
     if (!spec.startsWith('file:')) continue;
     const isInside = source.startsWith(`${root}/`);
-    if (isInside && existsSync(path.join(copy, path.relative(root, source)))) continue;
+    if (isInside && existsSync(path.join(built, path.relative(root, source)))) continue;
     if (statSync(source, { throwIfNoEntry: false })?.isFile() !== true) {
       throw new CommandError(
         `package.json: the dependency "${name}" (${spec}) must be a tarball, or a folder that is packed with the project: see "npm pack"`,
       );
     }
     const vendored = `vendor/${path.basename(source)}`;
-    mkdirSync(path.join(copy, 'vendor'), { recursive: true });
-    cpSync(source, path.join(copy, vendored));
-    for (const file of ['package.json', 'package-lock.json'].map((one) => path.join(copy, one))) {
+    copy(realpathSync(source), path.join(built, vendored));
+    for (const file of ['package.json', 'package-lock.json'].map((one) => path.join(built, one))) {
       if (!existsSync(file)) continue;
       const parts = readFileSync(file, 'utf8').split(JSON.stringify(spec));
       writeFileSync(file, parts.join(JSON.stringify(`file:${vendored}`)));

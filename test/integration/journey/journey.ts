@@ -1,6 +1,6 @@
 /** From `tonearm create` to a package that serves requests, with an installed command. The tests build on each other. */
 import assert from 'node:assert/strict';
-import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import { freePorts } from '../../../runtime/src/testing/free-ports.ts';
@@ -64,13 +64,14 @@ export function describeJourney(bin: string): void {
 
     it('packs the application with its hooks, and without secrets or local data', async () => {
       writeFileSync(path.join(project, 'prod.env'), 'TOKEN=secret');
+      symlinkSync('roles', path.join(project, 'linked'));
       const hook = '#!/bin/sh\ntest ! -e node_modules/typescript && touch hooked made.key\n';
       writeFileSync(path.join(project, 'tonearm.post-build'), hook, { mode: 0o755 });
       await tutorial.follow('Pack it');
       assert.deepEqual(tutorial.titlesLeft, []);
 
       const listed = await tutorial.shell(`tar -tf ${packed('.tar.gz')} --exclude='shop/*/*'`);
-      const expected = `.dockerignore .gitignore .node/ .tonearm.yml .tonearmignore Dockerfile README.md VERSION hooked
+      const expected = `.dockerignore .gitignore .node/ .tonearm.yml .tonearmignore Dockerfile README.md VERSION hooked linked
         main.ts metrics.yml node_modules/ package-lock.json package.json roles/ schema.ts tonearm.post-build
         tsconfig.json vendor/`;
       const names = listed.replaceAll('shop/', '').trim().split(/\s+/);
@@ -81,10 +82,7 @@ export function describeJourney(bin: string): void {
       const query = (flags: string): Promise<string> =>
         tutorial.shell(`rpm --dbpath ${up.folder}/rpmdb -qp ${flags} ${packed('.rpm')}`);
       assert.equal(await query("--qf '%{NAME} %{VERSION}-%{RELEASE}'"), 'shop 1.0.0-1');
-      assert.match(
-        await query('-lv'),
-        /^-rw-r--r-- +1 root +root .*\/shop@\.service$/m,
-      );
+      assert.match(await query('-lv'), /^-rw-r--r-- +1 root +root .*\/shop@\.service$/m);
       assert.match(await query('--scripts'), /useradd --system/);
     });
 

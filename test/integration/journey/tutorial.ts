@@ -73,7 +73,13 @@ export class Tutorial {
       no_proxy: `127.0.0.1,localhost,${process.env['no_proxy'] ?? ''}`,
     };
     try {
-      return (await promisify(execFile)('sh', ['-c', command], { cwd: this.#cwd, env, maxBuffer: 2 ** 26 })).stdout;
+      return (
+        await promisify(execFile)('sh', ['-c', command], {
+          cwd: this.#cwd,
+          env,
+          maxBuffer: 2 ** 26,
+        })
+      ).stdout;
     } catch (error) {
       const { message, stdout } = error as Error & { readonly stdout: string };
       throw new Error(`${message}${stdout}`, { cause: error });
