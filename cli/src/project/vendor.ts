@@ -15,23 +15,28 @@ const IS_SOURCE = import.meta.filename.endsWith('.ts');
 export async function pinTonearm(folder: string, isVendored: boolean): Promise<void> {
   if (!existsSync(path.join(folder, 'package.json'))) return;
   const content = readPackageFile(folder);
-  const { dependencies = {}, devDependencies = {} } = content;
-  const groupOf = (name: string) => (name in devDependencies ? devDependencies : dependencies);
-  const wanted = PACKAGES.filter((name) => /^[^:/]*$/.test(groupOf(name)[name] ?? ':'));
   const { version = '' } = readPackageFile(CLI);
-  if (isVendored && wanted.includes('@tonearm/cli')) {
-    // npm would look for the dependencies of the CLI in the registry.
-    const implied = PACKAGES.filter((name) => !(name in groupOf(name)));
-    for (const name of implied) groupOf('@tonearm/cli')[name] = version;
-    wanted.push(...implied);
+  const groups = [content.dependencies, content.devDependencies].filter((one) => one !== undefined);
+  if (isVendored) addImplied(groups, version);
+  const wanted = groups.flatMap((group) =>
+    PACKAGES.filter((name) => isRange(group[name])).map((name) => ({ group, name })),
+  );
+  for (const { group, name } of wanted) {
+    if (isVendored) group[name] = `file:vendor/${await pack(name, folder)}`;
+    else if (group[name] === '*') group[name] = `^${version}`;
   }
-  if (wanted.length === 0) return;
-  for (const name of wanted) {
-    const range = groupOf(name)[name] ?? '*';
-    const fromRegistry = range === '*' ? `^${version}` : range;
-    groupOf(name)[name] = isVendored ? `file:vendor/${await pack(name, folder)}` : fromRegistry;
-  }
-  writePackageFile(folder, content);
+  if (wanted.length > 0) writePackageFile(folder, content);
+}
+
+/** npm would look for the dependencies of the CLI in the registry. */
+function addImplied(groups: readonly Record<string, string>[], version: string): void {
+  const withCli = groups.find((group) => isRange(group['@tonearm/cli']));
+  if (withCli === undefined) return;
+  for (const name of PACKAGES) if (!groups.some((group) => name in group)) withCli[name] = version;
+}
+
+function isRange(spec: string | undefined): boolean {
+  return spec !== undefined && !/[:/]/.test(spec);
 }
 
 /** Resolves with the name of the tarball. */
