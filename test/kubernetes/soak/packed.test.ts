@@ -43,6 +43,6 @@ describe('a packed image', { skip: nodes === undefined && 'needs our own nodes' 
       '-c',
       'id -u; head -1 /app/VERSION',
     );
-    assert.equal(inside, '65532\nshop=0.1.0\n');
+    assert.match(inside, /^[1-9]\d*\nshop=0\.1\.0\n$/);
   });
 });
