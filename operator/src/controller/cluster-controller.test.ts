@@ -5,6 +5,7 @@ import { SimulatedClock } from '@tonearm/runtime/testing';
 import type { KubeObject } from '../api/kube-object.ts';
 import { type ClusterSnapshot, statusOf } from '../core/snapshot.ts';
 import { AdminApiError } from '../ports/admin-api.ts';
+import { KubeError } from '../ports/kube.ts';
 import { buildReplicaSetObject, OPERATOR_FACTS } from '../testing/cluster-objects.ts';
 import { GivenAdminApi, type GivenInstance } from '../testing/given-admin-api.ts';
 import { GivenCache, MemoryKube } from '../testing/memory-kube.ts';
@@ -104,6 +105,30 @@ describe('ClusterController', () => {
       ),
     );
     assert.deepEqual(events, ['employees-storage-2 Drained']);
+  });
+
+  it('stops creating objects in a namespace that is being deleted, until the Cluster is a new one', async () => {
+    const snapshot = { ...settledWorld().snapshot(), services: [] };
+    const clusters = [snapshot.cluster];
+    const { controller, kube } = open(snapshot, adminOf(snapshot), clusters);
+    const message =
+      'services "employees" is forbidden: unable to create new content in namespace data because it is being terminated';
+    kube.faults.set(
+      'Service/employees',
+      new KubeError({ status: 403, reason: 'Forbidden', message }),
+    );
+    const reconcile = async (): Promise<string> =>
+      (await controller.reconcile(KEY, new AbortController().signal)).kind;
+    assert.equal(await reconcile(), 'done');
+    assert.equal(kube.writes.at(-1)?.name, 'employees');
+    kube.writes.length = 0;
+    assert.equal(await reconcile(), 'done');
+    assert.equal(kube.writes.length, 0);
+
+    kube.faults.clear();
+    clusters[0] = { ...snapshot.cluster, metadata: { ...snapshot.cluster.metadata, uid: 'new' } };
+    assert.equal(await reconcile(), 'requeue');
+    assert.notEqual(kube.writes.length, 0);
   });
 
   it('answers a ReplicaSet that names no Cluster', async () => {

@@ -11,7 +11,7 @@ import type { ClusterSnapshot } from '../core/snapshot.ts';
 import { planDrainEvents, planEvents, planRolloutEvents } from '../core/status/plan-events.ts';
 import { reportMissingCluster } from '../core/status/report-missing-cluster.ts';
 import type { EventRecorder } from '../ports/events.ts';
-import type { Kube } from '../ports/kube.ts';
+import { isNamespaceTerminating, type Kube } from '../ports/kube.ts';
 import type { PlanApplier } from './apply-plan.ts';
 import type { ChangeDriver } from './change-driver.ts';
 import { BY_CLUSTER, type ClusterCaches, parseKey } from './cluster-caches.ts';
@@ -44,6 +44,8 @@ const REFUSED_RETRY_MS = 2000;
 export class ClusterController {
   readonly #options: ClusterControllerOptions;
   readonly #secrets: MountedSecrets;
+  /** The UIDs of Clusters whose namespace is being deleted, by key. */
+  readonly #terminating = new Map<string, string>();
 
   constructor(options: ClusterControllerOptions) {
     this.#options = options;
@@ -51,8 +53,23 @@ export class ClusterController {
   }
 
   async reconcile(key: string, signal: AbortSignal): Promise<Reconciled> {
-    const { observer, driver, refused } = this.#options;
+    const { caches, logger } = this.#options;
     await this.#releaseHeld(key);
+    const uid = caches.clusters.get(parseKey(key))?.metadata.uid;
+    if (uid !== undefined && this.#terminating.get(key) === uid) return { kind: 'done' };
+    this.#terminating.delete(key);
+    try {
+      return await this.#converge(key, signal);
+    } catch (error) {
+      if (uid === undefined || !isNamespaceTerminating(error, parseKey(key).namespace)) throw error;
+      this.#terminating.set(key, uid);
+      logger.info({ cluster: key }, 'the namespace is being deleted');
+      return { kind: 'done' };
+    }
+  }
+
+  async #converge(key: string, signal: AbortSignal): Promise<Reconciled> {
+    const { observer, driver, refused } = this.#options;
     const observed = await observer.observe(key, {
       lastChange: driver.lastChange(key),
       refusedWishes: driver.refusedWishes(key),

@@ -10,7 +10,8 @@ import type { Action } from '../core/verdict.ts';
 import { identifyAction } from '../core/withhold-refused.ts';
 import { AdminApiError } from '../ports/admin-api.ts';
 import { EtcdError } from '../ports/etcd-admin.ts';
-import { KubeError } from '../ports/kube.ts';
+import { isNamespaceTerminating, KubeError } from '../ports/kube.ts';
+import { parseKey } from './cluster-caches.ts';
 
 /** Invalid, forbidden by a policy or a quota, or not to be changed: repeating it at once would not help. */
 const REFUSED: readonly number[] = [400, 403, 422];
@@ -82,6 +83,7 @@ export class RefusedActions {
       else this.#remembered.set(key, others);
       return true;
     } catch (error) {
+      if (isNamespaceTerminating(error, parseKey(key).namespace)) throw error;
       const refusal = explainRefusal(action, error);
       if (refusal === undefined) throw error;
       this.#logger.warn({ cluster: key, action: action.kind, error: refusal.message }, 'refused');

@@ -153,3 +153,9 @@ export class KubeError extends Error {
     this.causes = details.causes ?? [];
   }
 }
+
+/** Kubernetes rejects new objects in a namespace from its deletion on, which cannot be undone. */
+export function isNamespaceTerminating(error: unknown, namespace: string): boolean {
+  const cause = `in namespace ${namespace} because it is being terminated`;
+  return error instanceof KubeError && error.status === 403 && error.message.includes(cause);
+}
