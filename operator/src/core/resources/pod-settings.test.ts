@@ -160,6 +160,10 @@ describe('podTemplate', () => {
       run(world, specWith({ podTemplate }));
       const expected = `PodTemplateInvalid spec.replicaSets[1].podTemplate${message}`;
       assert.equal(specValid(world).slice(0, expected.length), expected);
+      const progressing = world.cluster.status?.conditions?.find(
+        (one) => one.type === 'Progressing',
+      );
+      assert.equal(progressing?.status, 'False', progressing?.message);
       assert.deepEqual(podOf(world, STORAGE), before);
     });
   }

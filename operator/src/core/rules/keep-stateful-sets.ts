@@ -31,6 +31,14 @@ export function keepStatefulSets(snapshot: ClusterSnapshot): readonly Verdict[] 
     .flatMap((replicaSet) => keepStatefulSet(snapshot, replicaSet));
 }
 
+/** Whether the pod settings of the named set have a mistake, so that its StatefulSet stays as it is. */
+export function hasInvalidPods(snapshot: ClusterSnapshot, name: string | undefined): boolean {
+  return memberSets(snapshot)
+    .filter(({ metadata }) => metadata.name === name)
+    .flatMap((replicaSet) => keepStatefulSet(snapshot, replicaSet))
+    .some(({ kind }) => kind === 'refuse');
+}
+
 /**
  * `kubectl delete --cascade=foreground`, which some tools always use, takes the pods away before the buckets have gone:
  * they come back over their claims.
