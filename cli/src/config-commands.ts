@@ -32,6 +32,7 @@ export function addConfigCommands(
     );
   addChange('apply', 'commit files as a new version')
     .argument('[paths...]', 'files, stored under their names, or folders, with all that is in them')
+    .option('--dir <dir>', 'store the given files under their paths inside this folder')
     .option('--remove <path...>', 'files to remove from the config')
     .option('--prune', 'remove every file that is not given')
     .option('--base <version>', 'fail unless this is still the active version', integer)
@@ -81,6 +82,7 @@ Examples:
   tonearm config get --dir config               download the files
   tonearm config apply config --dry-run         validate the edited files and show the diff
   tonearm config apply config -m "raise limit"
+  tonearm config apply config/mail/welcome.txt --dir config
   tonearm config history
   tonearm config diff 6 7
   tonearm config rollback 6`;

@@ -96,6 +96,15 @@ describe('tonearm config and tonearm events', () => {
     );
   });
 
+  it('keeps the folder of a single file with --dir, and does not drop a known folder without it', async () => {
+    const file = path.join(folder, 'mail/welcome.txt');
+    await tonearm('config', 'apply', file, '--dir', folder);
+    assert.equal(await tonearm('config', 'get', 'mail/welcome.txt'), 'Hello\n');
+    const { exitCode, problems } = await runTonearm(cluster.router, ['config', 'apply', file]);
+    assert.equal(exitCode, 2);
+    assert.match(problems, /outside the config's folder mail\/: add "--dir \S*files"/);
+  });
+
   it('records a failover, and keeps the events of the dead leader', async () => {
     const leader = await cluster.settled(0);
     const successor = cluster.storages[0]!.find((instance) => instance !== leader)!;

@@ -18,9 +18,35 @@ const USAGE = 2;
 /** Hidden files such as `.git` and `.DS_Store`, and editors' backups. */
 const IGNORED = /^\.|~$/;
 
-/** A file is named by its base name, and the files in a folder by their path inside it. */
-export function readConfigFiles(paths: readonly string[]): LocalFile[] {
-  return paths.flatMap((given) => read(given, undefined));
+/** Files are named by their path inside `root`. Without one, a file has its base name and a folder is its own root. */
+export function readConfigFiles(paths: readonly string[], root?: string): LocalFile[] {
+  return paths.flatMap((given) =>
+    read(given, root === undefined ? undefined : nameInside(root, given)),
+  );
+}
+
+/** Rejects a path in a local copy of one of the config's folders: without a root, its files would lose that folder. */
+export function rejectLostFolders(paths: readonly string[], stored: readonly string[]): void {
+  const folders = stored
+    .flatMap((name) => name.split('/').map((_, depth, parts) => parts.slice(0, depth).join('/')))
+    .filter((folder) => folder !== '')
+    .toSorted((a, b) => b.length - a.length);
+  for (const given of paths) {
+    const local = path.resolve(statSync(given).isDirectory() ? given : path.dirname(given));
+    const folder = folders.find((one) => local.endsWith(`/${one}`));
+    if (folder === undefined) continue;
+    const root = path.relative('.', local.slice(0, -folder.length)) || '.';
+    throw new CommandError(
+      `${given} would be stored outside the config's folder ${folder}/: add "--dir ${root}" to keep the folder, or "--dir ${path.relative('.', local) || '.'}" to drop it`,
+      USAGE,
+    );
+  }
+}
+
+function nameInside(root: string, given: string): string | undefined {
+  const name = path.relative(root, given);
+  if (name.split('/')[0] === '..') throw new CommandError(`${given} is not inside ${root}`, USAGE);
+  return name === '' ? undefined : name;
 }
 
 function read(file: string, name: string | undefined): LocalFile[] {

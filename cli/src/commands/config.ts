@@ -14,7 +14,7 @@ import type { Console } from '../console.ts';
 import { callAdmin, withQuery } from './admin-client.ts';
 import { type AdminTarget, findTarget, type TargetOptions } from './admin-target.ts';
 import { columns, printable } from './columns.ts';
-import { readConfigFiles, writeConfigFiles } from './config-folder.ts';
+import { readConfigFiles, rejectLostFolders, writeConfigFiles } from './config-folder.ts';
 
 export interface OutputOptions extends TargetOptions {
   readonly output: 'table' | 'json';
@@ -32,6 +32,7 @@ export interface ChangeOptions extends OutputOptions {
 }
 
 export interface ApplyOptions extends ChangeOptions {
+  readonly dir?: string;
   readonly remove?: readonly string[];
   readonly prune?: boolean;
   readonly base?: number;
@@ -74,13 +75,20 @@ export async function applyConfig(
   options: ApplyOptions,
   console: Console,
 ): Promise<void> {
-  const { remove = [], prune, message, dryRun } = options;
-  const files = [...readConfigFiles(paths), ...remove.map((path) => ({ path, content: null }))];
+  const { dir, remove = [], prune, message, dryRun } = options;
+  const files = [
+    ...readConfigFiles(paths, dir),
+    ...remove.map((path) => ({ path, content: null })),
+  ];
   if (files.length === 0)
     throw new CommandError('there is no file to apply: name files, a folder, or --remove', USAGE);
   if (prune === true && paths.length === 0)
     throw new CommandError('--prune needs the files or the folder to keep', USAGE);
   const target = await findTarget(options, process.env);
+  if (dir === undefined) {
+    const stored = (await fetchFiles(target, {})).files.map((file) => file.path);
+    rejectLostFolders(paths, stored);
+  }
   const from =
     options.base === undefined ? undefined : await fetchFiles(target, { version: options.base });
   const base = from && { version: from.version, checksum: from.checksum };
