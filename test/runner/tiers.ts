@@ -79,6 +79,10 @@ async function installServersAndConnectors(files: readonly string[]): Promise<vo
     const { hasS3 } = await import('../support/s3.ts');
     hasS3();
   }
+  if (files.some((file) => file.includes('web-ui'))) {
+    const { prepareBrowser } = await import('../support/browser.ts');
+    prepareBrowser();
+  }
   if (!files.some((file) => file.includes('connectors'))) return;
   const { installConnectors } = await import('../integration/connectors/install.ts');
   installConnectors();

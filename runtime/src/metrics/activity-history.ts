@@ -1,13 +1,15 @@
 /** The last hour of this instance's load, in memory, so that the Web UI's charts open with a history. */
 import { ACTIVITY_POINTS_MAX, ACTIVITY_STEP_MS, type ActivityPoint } from '../contract/activity.ts';
 import type { Clock } from '../foundation/clock.ts';
+import type { StorageService } from '../replication/storage-service.ts';
 import { processStats } from './adapters/process-stats.ts';
 import { pointBetween, type Reading } from './core/activity-point.ts';
 import type { HttpLatencies } from './http-latencies.ts';
 import { LATENCY_BOUNDS } from './latency.ts';
-import type { MetricsServiceOptions } from './metrics-service.ts';
 
-interface Options extends Pick<MetricsServiceOptions, 'replicaSet' | 'binaryPort'> {
+interface Options {
+  readonly replicaSet: () => { readonly storage: StorageService } | undefined;
+  readonly binaryPort: () => { readonly counters: Reading['binary'] } | undefined;
   readonly clock: Clock;
   readonly http: HttpLatencies;
 }

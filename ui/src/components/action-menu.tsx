@@ -1,5 +1,5 @@
 import { Menu, MenuButton, MenuItem, MenuProvider } from '@ariakit/react';
-import type { ReactNode } from 'react';
+import { type ReactNode, useRef } from 'react';
 import { Icon } from './icon.tsx';
 
 export interface Action {
@@ -12,16 +12,25 @@ export function ActionMenu(props: {
   label: string;
   actions: readonly (Action | false)[];
 }): ReactNode {
+  const button = useRef<HTMLButtonElement>(null);
   const actions = props.actions.filter((action) => action !== false);
   if (actions.length === 0) return null;
   return (
     <MenuProvider placement="bottom-end">
-      <MenuButton className="icon-button" aria-label={props.label}>
+      <MenuButton ref={button} className="icon-button" aria-label={props.label}>
         <Icon name="more" />
       </MenuButton>
       <Menu className="menu" gutter={4} portal unmountOnHide>
         {actions.map(({ label, isDangerous, run }) => (
-          <MenuItem key={label} className={isDangerous ? 'dangerous' : undefined} onClick={run}>
+          <MenuItem
+            key={label}
+            className={isDangerous ? 'dangerous' : undefined}
+            onClick={() => {
+              // A dialog returns the focus to where it was, and this item is gone by then.
+              button.current?.focus();
+              run();
+            }}
+          >
             {label}
           </MenuItem>
         ))}

@@ -43,7 +43,7 @@ function drawMarks(plot: Plot, marks: readonly number[]): void {
   const { ctx, bbox } = plot;
   ctx.save();
   ctx.beginPath();
-  ctx.strokeStyle = '#c98a1b';
+  ctx.strokeStyle = '#c98a1b55';
   ctx.lineWidth = devicePixelRatio;
   ctx.setLineDash([4, 4]);
   for (const x of marks.map((time) => plot.valToPos(time, 'x', true))) {
@@ -90,6 +90,8 @@ function optionsOf({ format, series }: ChartKind, isDark: boolean): Omit<Plot.Op
           stroke: COLOURS[at] ?? 'gray',
           fill: `${COLOURS[at] ?? '#888888'}1f`,
           width: 1.5,
+          // A value between two gaps has no line.
+          points: { show: true, size: 2 },
           // Without the pointer, the legend shows the latest value.
           value: (plot, value: number | null, index, pointed) => {
             const shown = pointed === null ? plot.data[index]?.at(-1) : value;

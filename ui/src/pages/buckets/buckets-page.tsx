@@ -47,7 +47,13 @@ export function BucketsPage({ overview }: { overview: Overview }): ReactNode {
       )}
       <Loaded query={query}>
         {({ groups }) => {
-          const group = groups.find((one) => one.group === chosen);
+          const found = groups.find((one) => one.group === chosen);
+          const group = found && {
+            ...found,
+            replicaSets: found.replicaSets.toSorted((a, b) =>
+              a.name.localeCompare(b.name, 'en', { numeric: true }),
+            ),
+          };
           return group?.isBootstrapped ? (
             <>
               <Ownership group={group} />

@@ -65,6 +65,16 @@ function complete(context: CompletionContext, schemas: readonly Schema[]): Compl
   return { from: word?.from ?? context.pos, options };
 }
 
+/** Chromium would carry the colour of replaced text over in a style attribute, which the page's policy rejects. */
+const replaceWithoutStyle = EditorView.domEventHandlers({
+  beforeinput(event, view) {
+    const { selection, readOnly } = view.state;
+    if (event.inputType !== 'insertText' || selection.main.empty || readOnly) return false;
+    view.dispatch(view.state.replaceSelection(event.data ?? ''), { userEvent: 'input.type' });
+    return true;
+  },
+});
+
 export function Editor(props: Props): ReactNode {
   const { path, text, isReadOnly, problems } = props;
   const host = useRef<HTMLDivElement>(null);
@@ -83,7 +93,14 @@ export function Editor(props: Props): ReactNode {
         ),
         EditorView.contentAttributes.of({ 'aria-label': `Content of ${path}`, tabindex: '0' }),
         EditorState.readOnly.of(isReadOnly),
-        [look, lineNumbers(), lintGutter(), highlightSpecialChars(), history()],
+        [
+          look,
+          replaceWithoutStyle,
+          lineNumbers(),
+          lintGutter(),
+          highlightSpecialChars(),
+          history(),
+        ],
         keymap.of([...defaultKeymap, ...historyKeymap, ...searchKeymap]),
         path.endsWith('.yml') ? yaml() : [],
         autocompletion({
