@@ -63,12 +63,16 @@ export async function runAdmin(
       rows.length === 0
         ? ['No running role has admin functions.']
         : columns(['FUNCTION', 'ROLE', 'USAGE'], rows);
-    return print({ functions }, lines, options, console);
+    print({ functions }, lines, options, console);
+    return;
   }
   const offer = offers.get(name) ?? offers.get(name.replaceAll('-', '_'));
   if (offer === undefined)
     throw new CommandError(unknown('admin function', name, [...offers.keys()]), USAGE);
-  if (options.help === true) return print(offer.info, usageOf(offer.info), options, console);
+  if (options.help === true) {
+    print(offer.info, usageOf(offer.info), options, console);
+    return;
+  }
   const output: string[] = [];
   const onPrint = (line: string): void =>
     options.output === 'json' ? void output.push(line) : console.line(line);

@@ -99,10 +99,10 @@ export async function writeReport(
   if (bundle.missing.length > 0) bundle.files.set('missing.txt', `${bundle.missing.join('\n')}\n`);
   await pack(bundle, title, file);
   const missing = bundle.missing.map((one) => bundle.redactor.text(one));
-  if (options.output === 'json')
-    return console.line(
-      JSON.stringify({ file, files: [...bundle.files.keys()], missing }, undefined, 2),
-    );
+  if (options.output === 'json') {
+    console.line(JSON.stringify({ file, files: [...bundle.files.keys()], missing }, undefined, 2));
+    return;
+  }
   for (const one of missing) notify(`Not collected: ${one}`);
   console.line(
     `Wrote ${file} with ${bundle.files.size} files. Look through its logs before you share it: an application can log anything.`,

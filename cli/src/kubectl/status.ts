@@ -45,8 +45,10 @@ export async function printStatus(
     restarts: pod.status.containerStatuses.reduce((sum, one) => sum + one.restartCount, 0),
     node: pod.spec.nodeName ?? null,
   }));
-  if (options.output === 'json')
-    return console.line(JSON.stringify({ ...summary, pods, failover, problems }, undefined, 2));
+  if (options.output === 'json') {
+    console.line(JSON.stringify({ ...summary, pods, failover, problems }, undefined, 2));
+    return;
+  }
   const rows = pods.map((pod) => [
     pod.name,
     pod.replicaSet,

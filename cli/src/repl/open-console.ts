@@ -88,16 +88,17 @@ export async function targetAt(address: string, options: ConnectOptions): Promis
     throw new CommandError('the address must be HOST:PORT, a URL or the path of a socket', USAGE);
   trustCaFile(options.caFile ?? process.env['TONEARM_CA_FILE'] ?? '');
   const origin = `${url.protocol}//${httpAddressOf(url.host, options)}`;
+  return { url: origin, authorization: await authorizationAt(url, options) };
+}
+
+async function authorizationAt(url: URL, options: ConnectOptions): Promise<string> {
   const user = options.username ?? decodeURIComponent(url.username);
   const password = await passwordOf(url, options);
   if (password === undefined && ['', 'admin'].includes(user))
-    return { url: origin, authorization: authorizationOf(options, process.env) };
+    return authorizationOf(options, process.env);
   if (password === undefined)
     throw new CommandError(`give the password of ${user} with --password-file`, USAGE);
-  return {
-    url: origin,
-    authorization: `Basic ${Buffer.from(`${user || 'admin'}:${password}`).toString('base64')}`,
-  };
+  return `Basic ${Buffer.from(`${user || 'admin'}:${password}`).toString('base64')}`;
 }
 
 async function passwordOf(
