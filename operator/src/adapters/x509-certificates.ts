@@ -57,7 +57,7 @@ export class X509Certificates implements Certificates {
         notAfterMs: leaf.validToDate.getTime(),
       },
       notBeforeMs: leaf.validFromDate.getTime(),
-      subject: (leaf.subject as string | undefined) ?? '',
+      subject: leaf.subject,
       isCa: leaf.ca,
       isMutual: [SERVER_AUTH, CLIENT_AUTH].every((usage) => usages?.includes(usage) ?? true),
       dnsNames: leaf.subjectAltName?.match(/(?<=(?:^|, )DNS:)[^,]+/g) ?? [],

@@ -5,7 +5,7 @@ import type { Credential, KeyPair } from '../core/tls/facts.ts';
 export interface Inspected {
   readonly credential: Credential;
   readonly notBeforeMs: number;
-  readonly subject: string;
+  readonly subject: string | undefined;
   readonly isCa: boolean;
   /** It may be used by servers and by clients. */
   readonly isMutual: boolean;

@@ -137,7 +137,8 @@ describe('the TLS Secret of a cluster', () => {
   it('begins at accept over the volumes of an earlier etcd, and waits for that etcd', async () => {
     const metadata = { name: 'data-employees-etcd-0', labels: clusterLabels('employees', 'etcd') };
     const claims = [{ apiVersion: 'v1', kind: 'PersistentVolumeClaim', metadata, spec: {} }];
-    const world = Object.assign(new World({ failover: {} }), { defaultTls: true, claims });
+    const failover = { stateProvider: { etcd: { managed: {} } } };
+    const world = Object.assign(new World({ failover }), { defaultTls: true, claims });
     assert.match(
       tell(await world.settle()).join(),
       /^wait UpdatingTls: .* etcd member employees-etcd-0\.$/,
