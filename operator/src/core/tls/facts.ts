@@ -1,7 +1,6 @@
 /** What the operator has read about a cluster's certificates. All PEM is normalized, so equal text means equal content. */
 import type { TlsBundle, TlsMode } from '@tonearm/runtime/contract';
 import type { KubeObject } from '../../api/kube-object.ts';
-import type { Reason } from '../verdict.ts';
 
 export interface KeyPair {
   readonly cert: string;
@@ -28,6 +27,12 @@ export interface TlsFiles {
   readonly provider: Partial<TlsBundle> | undefined;
 }
 
+interface TlsProblem {
+  readonly kind: 'wait' | 'refuse';
+  readonly reason: string;
+  readonly message: string;
+}
+
 /** What the files should come to. A part is left out when it is not needed or cannot be had. */
 export interface TlsOffer {
   /** To be stored before anything is issued by it. */
@@ -35,7 +40,7 @@ export interface TlsOffer {
   readonly instance?: Credential | undefined;
   readonly etcd?: Credential | undefined;
   readonly provider?: Partial<TlsBundle> | undefined;
-  readonly problem?: (Reason & { readonly kind: 'wait' | 'refuse' }) | undefined;
+  readonly problem?: TlsProblem | undefined;
   /** cert-manager's object, as it is now. */
   readonly certificate?: KubeObject | undefined;
 }
