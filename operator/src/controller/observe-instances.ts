@@ -91,9 +91,7 @@ export class InstanceObserver {
     const [newest] = byAge;
     if (newest === undefined) return undefined;
     const has = statusOf(newest)?.config;
-    const cached = this.#configs.get(clusterUuid);
-    // Another Cluster may claim the same UUID.
-    const known = cached?.cluster === cluster ? cached.config : undefined;
+    const known = this.#cached({ cluster, clusterUuid });
     if (known?.meta.checksum === has?.checksum && known?.meta.version === has?.version) {
       return known;
     }
@@ -104,6 +102,12 @@ export class InstanceObserver {
       return config;
     }
     return undefined;
+  }
+
+  /** Another Cluster may claim the same UUID. */
+  #cached({ cluster, clusterUuid }: Audience): ClusterConfig | undefined {
+    const cached = this.#configs.get(clusterUuid);
+    return cached?.cluster === cluster ? cached.config : undefined;
   }
 
   /** During a rollout the images may differ in their roles; a role that any of them has is known. */
