@@ -1,4 +1,5 @@
 /** One instance's share of a backup: it uploads a snapshot, and later the WAL from there to the backup's cut. */
+
 import { z } from 'zod';
 import { backupIdSchema, backupLocationSchema } from '../contract/backup.ts';
 import { type Position, positionSchema } from '../contract/instance-status.ts';
@@ -7,6 +8,7 @@ import { ClusterError } from '../foundation/errors.ts';
 import type { TaskRegistry } from '../foundation/task-registry.ts';
 import type { InternalHandler, InternalHandlers } from '../net/peers.ts';
 import type { StorageService } from '../replication/storage-service.ts';
+import { isOwnSpace } from '../storage/core/spaces/own-spaces.ts';
 import type { Disk } from '../storage/disk.ts';
 import type { SnapshotInfo } from '../storage/snapshot/snapshot-files.ts';
 import { readSnapshot } from '../storage/snapshot/snapshot-reader.ts';
@@ -160,10 +162,16 @@ export class SetCopier {
       snapshotStart: snapshot.start,
       snapshotEnd: snapshot.end.sequence,
       floor: floor.sequence,
-      rows: uploaded.rows,
+      rows: Math.max(0, uploaded.rows - this.#systemRows()),
       ...{ buckets, bucketSpace, wal, end, bytes },
     };
     Object.assign(copy.state, { state: 'complete', part });
+  }
+
+  /** A snapshot also has a row for each space, and those of the runtime's own spaces. */
+  #systemRows(): number {
+    const spaces = this.#options.storage.copies.store.engine.catalog.inOrder();
+    return spaces.reduce((sum, { name, size }) => sum + 1 + (isOwnSpace(name) ? size : 0), 0);
   }
 
   #readBuckets(): { floor: Position; runs: ReturnType<typeof toRuns>; bucketSpace: number | null } {

@@ -1,7 +1,9 @@
 /** Uploads a range of an instance's WAL in chunks, for a backup and for the continuous archive. */
+
 import type { Position } from '../contract/instance-status.ts';
 import type { ReplicaStore } from '../replication/store/replica-store.ts';
 import { BUCKET_SPACE } from '../storage/core/buckets/bucket-row.ts';
+import { isOwnSpace } from '../storage/core/spaces/own-spaces.ts';
 import { lastSequence } from '../storage/wal/core/log-format.ts';
 import type { Archive } from './archive.ts';
 import { bucketChangesOf } from './core/bucket-changes.ts';
@@ -63,5 +65,5 @@ export function bucketSpaceOf(store: ReplicaStore): number | null {
 /** A router without spaces of the application has nothing to back up. */
 export function hasData(store: ReplicaStore): boolean {
   const spaces = store.engine.catalog.inOrder();
-  return spaces.some(({ name }) => name === BUCKET_SPACE || !name.startsWith('_'));
+  return spaces.some(({ name }) => name === BUCKET_SPACE || !isOwnSpace(name));
 }

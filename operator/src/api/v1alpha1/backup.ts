@@ -34,7 +34,7 @@ const backupStatusSchema = z
       .describe('Completed and Failed are final.'),
     id: z.string().max(32).optional().describe('The ID of the backup in the destination.'),
     percent: z.int().min(0).max(100).optional().describe('How much has been copied.'),
-    rows: count('Rows in the snapshots.'),
+    rows: count('About how many rows it has.'),
     bytes: count('The stored size.'),
     finishedAt: time('The point in time that the backup restores.'),
     message: z.string().max(4096).optional().describe('Why it is pending or has failed.'),
