@@ -38,6 +38,7 @@ export async function runBackup(session: Session): Promise<SuiteResult> {
     if (subject === undefined) continue;
     await subject.load(rows);
     samples.set(rows, await measure(session, { subject, target, rows }));
+    session.say(`${rows} rows: ${JSON.stringify(samples.get(rows))}`);
     await session.close(subject);
   }
   const [smallest] = samples;
@@ -62,7 +63,6 @@ async function measure(session: Session, loaded: Loaded): Promise<Figures> {
     during: [],
     without: [],
   };
-  await target.snapshot();
   for (let round = 0; round < rounds; round++) {
     const destination = { kind: 'directory', path: session.newFolder() } as const;
     // A new row, so that the backup has to write a snapshot.
