@@ -109,7 +109,7 @@ spec:
                   type: integer
                   format: int64
                   minimum: 0
-                  description: Rows in the snapshots.
+                  description: About how many rows it has.
                 bytes:
                   type: integer
                   format: int64
