@@ -7,7 +7,11 @@ import { type StartedRole, startRole } from '@tonearm/runtime/testing';
 import { findTarget } from '../../cli/src/commands/admin-target.ts';
 import type { Console } from '../../cli/src/console.ts';
 import { type ExportOptions, exportSpace } from '../../cli/src/transfer/export.ts';
-import { type CommonImportOptions, type ImportOptions, importFile } from '../../cli/src/transfer/import-file.ts';
+import {
+  type CommonImportOptions,
+  type ImportOptions,
+  importFile,
+} from '../../cli/src/transfer/import-file.ts';
 import { Crud, type RemoteSpace } from '../../cli/src/transfer/remote-space.ts';
 import { type CopyOptions, copySpaces } from '../../cli/src/transfer/tarantool/copy.ts';
 
