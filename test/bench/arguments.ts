@@ -130,13 +130,12 @@ function build(
     throw new Refusal(`one suite at a time, not ${positionals.join(' ')}`);
   const rounds = ROUNDS[suite] ?? ROUNDS_USUAL;
   const rows = ROWS[suite] ?? ROWS_USUAL;
-  const sizes = suite === 'fleet' ? '50,500' : '100000,1000000,10000000';
   return {
     suite,
     rounds: whole('--rounds', given('rounds') ?? String(rounds)),
     seconds: positive('--seconds', given('seconds') ?? '1'),
     rows: whole('--rows', given('rows') ?? String(rows)),
-    sizes: list(given('sizes') ?? sizes).map((size) => whole('--sizes', size)),
+    sizes: list(given('sizes') ?? usualSizes(suite)).map((size) => whole('--sizes', size)),
     competitors: list(given('targets') ?? competitors.join(',')).map((name) =>
       word('--targets', name, competitors),
     ),
@@ -148,6 +147,10 @@ function build(
     install: values['install'] === true,
     cold: values['cold'] === true,
   };
+}
+
+function usualSizes(suite: SuiteName): string {
+  return suite === 'fleet' ? '50,500' : '100000,1000000,10000000';
 }
 
 function list(given: string): readonly string[] {

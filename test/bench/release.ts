@@ -22,10 +22,11 @@ export async function runRelease(session: Session): Promise<SuiteResult> {
   const theirs = await startTree(session, await prepareRelease(), running);
   const comparisons = [];
   for (const [name, measure] of ours) {
-    const sides = [measure, theirs.get(name)].map((take) => ({ take, figures: [] as number[] }));
+    const sides = [measure, theirs.get(name) ?? []]
+      .flat()
+      .map((take) => ({ take, figures: [] as number[] }));
     for (let round = 0; round < session.options.rounds; round++) {
-      for (const { take, figures } of orderOfRound(sides, round))
-        if (take !== undefined) figures.push(await take());
+      for (const { take, figures } of orderOfRound(sides, round)) figures.push(await take());
       session.say(`${name}, round ${round + 1}`);
     }
     comparisons.push(

@@ -13,7 +13,7 @@ export function sendOverSocket(file: string): Send {
     using short = shortPathTo(path.dirname(file), path.basename(file));
     const socket = connect(path.join(short.folder, path.basename(file)));
     await once(socket, 'connect');
-    return exchange({ createConnection: () => socket }, route, init);
+    return await exchange({ createConnection: () => socket }, route, init);
   };
 }
 

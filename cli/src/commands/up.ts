@@ -79,7 +79,7 @@ interface Run {
 }
 
 async function run(parts: Run): Promise<void> {
-  const { options, state, memory, manifests, console } = parts;
+  const { options, state, memory, console } = parts;
   const ending = waitForEnd(console);
   let failure: CommandError | undefined;
   const kubernetes = await LocalKubernetes.start({
@@ -105,15 +105,7 @@ async function run(parts: Run): Promise<void> {
   let watcher: { close(): void } | undefined;
   try {
     progress.begin();
-    for (const manifest of manifests) {
-      const comparison = options.file === undefined ? kubernetes.compare(manifest) : 'absent';
-      if (comparison === 'absent') applyManifest(kubernetes, manifest);
-      else if (comparison === 'different') console.line(`  ${differs(manifest)}`);
-    }
-    // In the same tick as the manifests, so the operator never sees the Cluster without it.
-    for (const addition of parts.restoration?.additions ?? []) kubernetes.add(addition);
-    if (parts.restoration !== undefined) console.line(`  ${parts.restoration.message}`);
-    for (const reason of unknownImages(manifests, memory)) console.line(`  ${reason}`);
+    applyAtStart(parts, kubernetes);
     if (options.watch === true) watcher = await watch(parts, kubernetes);
     await ending.ended;
   } finally {
@@ -125,6 +117,19 @@ async function run(parts: Run): Promise<void> {
   }
   if (failure !== undefined) throw failure;
   console.line('Stopped.');
+}
+
+function applyAtStart(parts: Run, kubernetes: LocalKubernetes): void {
+  const { options, memory, manifests, console } = parts;
+  for (const manifest of manifests) {
+    const comparison = options.file === undefined ? kubernetes.compare(manifest) : 'absent';
+    if (comparison === 'absent') applyManifest(kubernetes, manifest);
+    else if (comparison === 'different') console.line(`  ${differs(manifest)}`);
+  }
+  // In the same tick as the manifests, so the operator never sees the Cluster without it.
+  for (const addition of parts.restoration?.additions ?? []) kubernetes.add(addition);
+  if (parts.restoration !== undefined) console.line(`  ${parts.restoration.message}`);
+  for (const reason of unknownImages(manifests, memory)) console.line(`  ${reason}`);
 }
 
 async function watch(parts: Run, kubernetes: LocalKubernetes): Promise<{ close(): void }> {

@@ -48,13 +48,8 @@ export async function repairTopology(
 ): Promise<void> {
   const { force = false, dryRun = false } = options;
   const folders = foldersOf(options);
-  // Files that root wrote could be unreadable for the instance.
-  const foreign = folders.find(({ workdir }) => statSync(workdir).uid !== process.getuid?.());
-  if (foreign !== undefined && !dryRun)
-    throw new CommandError(`run this as the owner of ${relative(foreign.workdir)}`);
   await using locks = new AsyncDisposableStack();
-  for (const one of dryRun ? [] : folders)
-    locks.adopt(await lockStopped(one), (lock) => lock?.release());
+  if (!dryRun) await lockForWriting(folders, locks);
   const { newest, copies } = await readCopies(folders);
   if (!force) requireAgreement(copies, newest);
   const next = repairConfig(newest, repair, { force, time: new Date().toISOString() });
@@ -74,6 +69,17 @@ export async function repairTopology(
     notify(
       `In the failover mode ${mode} this only sets the priority. Once the instances run, use "tonearm failover promote".`,
     );
+}
+
+async function lockForWriting(
+  folders: readonly HostProcess[],
+  locks: AsyncDisposableStack,
+): Promise<void> {
+  // Files that root wrote could be unreadable for the instance.
+  const foreign = folders.find(({ workdir }) => statSync(workdir).uid !== process.getuid?.());
+  if (foreign !== undefined)
+    throw new CommandError(`run this as the owner of ${relative(foreign.workdir)}`);
+  for (const one of folders) locks.adopt(await lockStopped(one), (lock) => lock?.release());
 }
 
 function foldersOf(options: OfflineOptions): readonly HostProcess[] {

@@ -57,7 +57,10 @@ export async function setUpReplicaSets(options: SetupOptions, console: Console):
   const planned = await apply(cluster, { sets, groups }, (keys, problem) =>
     file.mistake(keys, problem),
   );
-  const outcomes = planned.map(({ alias, result }) => ({ name: alias, result: result as string }));
+  const outcomes: { name: string; result: string }[] = planned.map(({ alias, result }) => ({
+    name: alias,
+    result,
+  }));
   if (options.bootstrapVshard === true) {
     notify('Bootstrapping vshard');
     const isNew = await bootstrapVshard(cluster.target);

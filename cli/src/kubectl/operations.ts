@@ -103,7 +103,7 @@ async function waitForRestart(kubectl: Kubectl, before: Scope, timeoutMs: number
   const endMs = performance.now() + (timeoutMs || Infinity);
   const old = new Set(before.pods.map(({ metadata }) => metadata.uid));
   let shown = '';
-  for (; performance.now() < endMs; await delay(POLL_MS)) {
+  while (performance.now() < endMs) {
     const { cluster, allPods } = await findScope(kubectl, before.cluster.metadata.name);
     const isBack = (name: string): boolean =>
       allPods.some(
@@ -117,6 +117,7 @@ async function waitForRestart(kubectl: Kubectl, before: Scope, timeoutMs: number
     const progress = `${count} of ${old.size} pods restarted. ${step?.message ?? ''}`.trim();
     if (progress !== shown) notify(progress);
     shown = progress;
+    await delay(POLL_MS);
   }
   throw new CommandError(`the restart is not finished, and goes on without this command: ${shown}`);
 }

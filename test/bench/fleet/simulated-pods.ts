@@ -63,7 +63,7 @@ export class SimulatedPods implements AsyncDisposable {
         .then((body) => response.end(JSON.stringify(cluster.answer(instance, url, body))))
         .catch(() => response.destroy());
     });
-    const annotations = { ...metadata?.annotations, [ANNOTATIONS.httpAddress]: address };
+    const annotations = { ...metadata.annotations, [ANNOTATIONS.httpAddress]: address };
     const data = { name: 'data', persistentVolumeClaim: { claimName: `data-${name}` } };
     const volumes = [...(spec.volumes ?? []).filter((one) => one.name !== 'data'), data];
     await this.#kube.create(RESOURCES.pods, {

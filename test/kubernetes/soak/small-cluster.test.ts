@@ -31,7 +31,7 @@ describe('the small example', { skip: nodes === undefined && 'needs our own node
     const { namespace } = employees;
     const [leader, follower] = [await employees.leaderOf(set), await employees.followerOf(set)];
     const leaderAddress = (await employees.pod(leader)).status.podIP ?? '';
-    const route = (verb: string): Promise<void> =>
+    const route = (verb: string): Promise<string> =>
       nodes!.runInPodNetwork({ namespace, pod: follower }, [
         'ip',
         'route',

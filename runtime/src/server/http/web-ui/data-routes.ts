@@ -90,7 +90,7 @@ function cellOf(value: Value, type: string | undefined): string | null {
   if (value === null) return null;
   const json = valueToJson(value, 'number');
   // JSON has no infinity and no NaN.
-  if (json === null) return String(plainValue(value) as number);
+  if (json === null) return String(Number(plainValue(value)));
   // Decimals, datetimes and binaries become strings in JSON, but only real strings need quotes.
   const isBare = BARE_TYPES.includes(type) || typeof plainValue(value) !== 'string';
   return typeof json === 'string' && isBare ? json : JSON.stringify(json);
