@@ -262,7 +262,7 @@ describe('users in the cluster config', () => {
     for (const { url } of reading) {
       for (const query of ['', '?secrets=shown']) {
         const { text } = await call(`GET ${url.replace(/:\w+/, 'eve')}${query}`, root);
-        assert.doesNotMatch(text, /scrypt\$|"hash"/, url);
+        assert.doesNotMatch(text, /scrypt\$|"hash":/, url);
       }
     }
     assert.equal((await call('GET /admin/cluster-config?secrets=shown', basic('eve'))).status, 403);

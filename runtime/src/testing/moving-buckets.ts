@@ -108,9 +108,9 @@ class ReplicaSet {
       roles: [defineRole({ name: 'app', rpc: { run: (context) => world.during(context) } })],
       clock: world.clock,
       logger: silentLogger,
-      makeContext: () => {
+      makeContext: ({ signal }) => {
         const space: RoleContext['space'] = (name) => openSpace(this.leader.buckets.storage, name);
-        return { space } as RoleContext;
+        return { space, signal } as RoleContext;
       },
     });
     this.leader = new Leader(this, world);
