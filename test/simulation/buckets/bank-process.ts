@@ -71,8 +71,9 @@ export class BankProcess implements MoreServices {
       roles: [bankRole({ clock, createBuckets: () => this.#buckets.createAssigned(assignment) })],
       clock,
       logger: silentLogger,
-      makeContext: () =>
+      makeContext: ({ signal }) =>
         ({
+          signal,
           space: (name) => openSpace(rows(), name),
           atomic: (work, options) => atomic(rows(), work, options),
           createSpace: (definition) => createSpace(rows(), definition),
