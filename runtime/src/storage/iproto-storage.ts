@@ -39,8 +39,11 @@ export interface DataRequest {
 
 /** Takes tuples of a result, in order. */
 export interface TupleSink {
-  /** The bytes are those of the storage: they must be copied before the call ends. */
-  tuple(bytes: Uint8Array, start: number, end: number): void;
+  /**
+   * The bytes are those of the storage: they must be copied before the call ends. `view` covers the same bytes, and is
+   * faster to copy from.
+   */
+  tuple(bytes: Uint8Array, start: number, end: number, view?: DataView): void;
 }
 
 /** Replies that wait for their rows to be acknowledged. */

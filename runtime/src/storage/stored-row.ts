@@ -18,5 +18,5 @@ export function findVisible(
 
 export function give({ memory: { arena } }: MemoryEngine, handle: number, sink: TupleSink): void {
   const start = arena.startOf(handle);
-  sink.tuple(arena.chunkOf(handle), start, start + arena.sizeOf(handle));
+  sink.tuple(arena.chunkOf(handle), start, start + arena.sizeOf(handle), arena.viewOf(handle));
 }

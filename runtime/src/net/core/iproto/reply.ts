@@ -59,11 +59,11 @@ export class ReplyWriter {
     out.length = length + 7;
   }
 
-  tuple(bytes: Uint8Array, start: number, end: number): void {
+  tuple(bytes: Uint8Array, start: number, end: number, view?: DataView): void {
     const out = this.#out;
     if (out.length - this.#start + end - start > this.#mostBytes) this.#refuse();
     this.#lastAt = out.length;
-    out.raw(bytes, start, end);
+    out.raw(bytes, start, end, view);
     this.#count += 1;
   }
 

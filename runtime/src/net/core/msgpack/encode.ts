@@ -18,6 +18,7 @@ const GROWN_CAPACITY_MIN = 512;
 /** Up to here a loop costs less than a call. */
 const SHORT_TEXT = 48;
 const SHORT_BYTES = 64;
+const SHORT_WORDS = 256;
 
 const encoder = new TextEncoder();
 
@@ -202,12 +203,14 @@ export class MsgpackWriter {
     this.length += 18;
   }
 
-  /** Bytes that are MessagePack already. */
-  raw(from: Uint8Array, start: number, end: number): void {
+  /** Bytes that are MessagePack already. With a view of them, they are copied four at a time. */
+  raw(from: Uint8Array, start: number, end: number, view?: DataView): void {
     const size = end - start;
     this.reserve(size);
     const { bytes, length } = this;
-    if (size <= SHORT_BYTES) {
+    if (view !== undefined && size >= 4 && size <= SHORT_WORDS) {
+      this.#copyWords(view, start, size);
+    } else if (size <= SHORT_BYTES) {
       for (let index = 0; index < size; index++)
         bytes[length + index] = from[start + index] as number;
     } else {
@@ -224,6 +227,16 @@ export class MsgpackWriter {
     larger.set(this.bytes.subarray(0, this.length));
     this.bytes = larger;
     this.#lazyView = undefined;
+  }
+
+  /** The last word overlaps the one before it. */
+  #copyWords(from: DataView, start: number, size: number): void {
+    const to = this.#view;
+    const { length } = this;
+    const last = size - 4;
+    for (let at = 0; at < last; at += 4)
+      to.setInt32(length + at, from.getInt32(start + at, true), true);
+    to.setInt32(length + last, from.getInt32(start + last, true), true);
   }
 
   get #view(): DataView {

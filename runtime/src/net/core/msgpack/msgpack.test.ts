@@ -234,3 +234,18 @@ describe('checkedEnd', () => {
 function plainly(_key: string, value: unknown): unknown {
   return typeof value === 'bigint' ? `${value}n` : value;
 }
+
+describe('encoded bytes that come with a view', () => {
+  it('are copied exactly, at every length and across a growth of the writer', () => {
+    const source = Uint8Array.from({ length: 310 }, (_, index) => index * 7);
+    const view = new DataView(source.buffer);
+    const writer = new MsgpackWriter();
+    const expected = [];
+    for (let size = 0; size <= 300; size++) {
+      const start = source.length - size - (size % 5);
+      writer.raw(source, start, start + size, view);
+      expected.push(...source.subarray(start, start + size));
+    }
+    assert.deepEqual([...writer.take()], expected);
+  });
+});

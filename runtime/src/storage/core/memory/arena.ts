@@ -35,11 +35,13 @@ const NONE = -1;
 /** Up to here a loop of bytes costs less than a call. */
 const SHORT = 192;
 const GROWTH = 4;
+const CACHE_LINE = 64;
 /** Reads whose result goes nowhere would be left out. */
 const prefetched = new Uint8Array(1);
 
 export class Arena {
   readonly chunks: Uint8Array[] = [];
+  readonly #views: DataView[] = [];
   readonly #budget: MemoryBudget;
   readonly #classUnits: readonly number[];
   /** Class of a size in units. */
@@ -101,6 +103,11 @@ export class Arena {
     return this.chunks[handle >>> CHUNK_UNIT_BITS] as Uint8Array;
   }
 
+  /** The chunk, for reading several bytes at a time. */
+  viewOf(handle: number): DataView {
+    return this.#views[handle >>> CHUNK_UNIT_BITS] as DataView;
+  }
+
   /** Where the tuple begins in its chunk. */
   startOf(handle: number): number {
     return ((handle & CHUNK_UNIT_MASK) << UNIT_BITS) + BLOCK_HEADER;
@@ -119,7 +126,11 @@ export class Arena {
     let seen = 0;
     for (let i = 0; i < count; i++) {
       const handle = handles[i] as number;
-      seen ^= this.chunkOf(handle)[this.startOf(handle)] as number;
+      const chunk = this.chunkOf(handle);
+      const at = this.startOf(handle) - BLOCK_HEADER;
+      // Blocks are not aligned with cache lines, so most tuples lie in two.
+      seen ^=
+        (chunk[at] as number) ^ (chunk[Math.min(at + CACHE_LINE, chunk.length) - 1] as number);
     }
     prefetched[0] = seen;
   }
@@ -263,6 +274,7 @@ export class Arena {
     );
     larger.set(before);
     this.chunks[0] = larger;
+    this.#views[0] = new DataView(larger.buffer);
     return this.#offerPages(before.length / PAGE_BYTES, larger.length / PAGE_BYTES);
   }
 
@@ -276,6 +288,7 @@ export class Arena {
     }
     const chunk = new Uint8Array(new SharedArrayBuffer(index === 0 ? PAGE_BYTES : CHUNK_BYTES));
     this.chunks.push(chunk);
+    this.#views.push(new DataView(chunk.buffer));
     const first = index * PAGES_PER_CHUNK;
     return this.#offerPages(first, first + chunk.length / PAGE_BYTES);
   }
