@@ -56,7 +56,7 @@ const rolesSchema = z.object({
 interface Call<T> {
   readonly method: 'GET' | 'POST';
   readonly path: string;
-  readonly body?: unknown;
+  readonly body?: object;
   readonly timeoutMs: number;
   readonly answer: z.ZodType<T>;
 }
@@ -76,6 +76,7 @@ export class HttpAdminApi implements AdminApi, BackupApi, AccessRegistry {
   #signers: readonly OperatorTokens[];
   readonly #agents = new TlsAgents(CONNECT_TIMEOUT_MS, KEEP_ALIVE_MS);
   readonly #access = new Map<string, InstanceAccess>();
+  readonly #encoded = new WeakMap<object, Uint8Array>();
 
   constructor(tokens: OperatorTokens) {
     this.#signers = [tokens];
@@ -222,6 +223,13 @@ export class HttpAdminApi implements AdminApi, BackupApi, AccessRegistry {
     );
   }
 
+  /** A config goes to every instance, and grows with their number. */
+  #encode(body: object): Uint8Array {
+    const bytes = this.#encoded.get(body) ?? Buffer.from(JSON.stringify(body));
+    this.#encoded.set(body, bytes);
+    return bytes;
+  }
+
   async #exchange<T>(target: AdminTarget, call: Call<T>): Promise<Reply> {
     let reply: Reply = { status: 401, text: '' };
     try {
@@ -247,7 +255,7 @@ export class HttpAdminApi implements AdminApi, BackupApi, AccessRegistry {
           accept: 'application/json',
           ...(call.body === undefined ? {} : { 'content-type': 'application/json' }),
         },
-        body: call.body === undefined ? null : JSON.stringify(call.body),
+        body: call.body === undefined ? null : this.#encode(call.body),
         signal: AbortSignal.timeout(call.timeoutMs),
       });
       return { status: response.statusCode, text: await response.body.text() };

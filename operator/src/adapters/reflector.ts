@@ -8,7 +8,7 @@ import type { Clock, Logger, Random } from '@tonearm/runtime/foundation';
 import type { KubeObject } from '../api/kube-object.ts';
 import type { Resource } from '../api/resources.ts';
 import { type Kube, KubeError, type WatchEvent } from '../ports/kube.ts';
-import type { ObjectStore } from './store.ts';
+import { type ObjectStore, withoutManagedFields } from './store.ts';
 
 export interface ReflectorOptions<T extends KubeObject> {
   readonly kube: Kube;
@@ -80,7 +80,7 @@ export class Reflector<T extends KubeObject> {
     let continueToken: string | undefined;
     for (;;) {
       const page = await kube.list(resource, { ...scope, limit: PAGE_SIZE, continueToken });
-      objects.push(...page.items);
+      objects.push(...page.items.map(withoutManagedFields));
       continueToken = page.continueToken;
       if (continueToken === undefined) {
         store.replace(objects, page.resourceVersion);

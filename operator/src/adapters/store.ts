@@ -160,7 +160,7 @@ function isNewer(version: string | undefined, than: string | undefined): boolean
 }
 
 /** They are about as large as the rest of the object, and nobody here reads them. */
-function withoutManagedFields<T extends KubeObject>(object: T): T {
+export function withoutManagedFields<T extends KubeObject>(object: T): T {
   if (!('managedFields' in object.metadata)) return object;
   const kept = Object.entries(object.metadata).filter(([field]) => field !== 'managedFields');
   const metadata = Object.fromEntries(kept) as unknown as T['metadata'];

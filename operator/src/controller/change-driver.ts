@@ -56,7 +56,7 @@ const COORDINATOR = 'operator';
 const PREPARE_MS = 10_000;
 /** How long one reconcile spends on a change; the next one goes on with it. */
 const BUDGET_MS = 20_000;
-/** Each holds a copy of the config while it is sent. */
+/** So that a request's timeout does not run while it waits for the network. */
 const PREPARES_AT_ONCE = 16;
 const QUESTIONS_AT_ONCE = 64;
 const RETRY_MS_MIN = 1000;
@@ -203,6 +203,7 @@ class ChangeRun {
   readonly #options: ChangeDriverOptions;
   readonly #wish: string;
   readonly #request: PrepareRequest;
+  readonly #patchOnly: PrepareRequest;
   readonly #targets: ReadonlyMap<string, AdminTarget>;
   readonly #events: TwoPhaseEvent[] = [];
   readonly #prepares = new Slots(PREPARES_AT_ONCE);
@@ -212,6 +213,7 @@ class ChangeRun {
     this.#options = options;
     this.#wish = request.action.wish;
     this.#request = prepare;
+    this.#patchOnly = { change: prepare.change, result: prepare.result, patch: prepare.patch };
     this.#targets = new Map(targetsOf(request, prepare));
   }
 
@@ -290,17 +292,11 @@ class ChangeRun {
     if (target === undefined) throw new AdminApiError('UNREACHABLE', 'it has no address');
     const { changeId } = this.#request.change;
     switch (message) {
-      case 'prepare': {
-        const { change, result, patch } = this.#request;
-        const answer = await admin.prepare(target, { change, result, patch });
-        return { kind: 'prepare-answered', from, answer };
+      case 'prepare':
+      case 'prepare-full': {
+        const request = message === 'prepare' ? this.#patchOnly : this.#request;
+        return { kind: 'prepare-answered', from, answer: await admin.prepare(target, request) };
       }
-      case 'prepare-full':
-        return {
-          kind: 'prepare-answered',
-          from,
-          answer: await admin.prepare(target, this.#request),
-        };
       case 'commit':
       case 'abort': {
         const request = { changeId, reason: 'the operator' };

@@ -5,6 +5,7 @@
 import type { Pod } from '../../api/kube-object.ts';
 import { LABELS } from '../../api/names.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
+import { ofReplicaSet } from '../lookup.ts';
 import { appointsLeaders, routesRequests, storesBuckets } from '../roles.ts';
 import type { ClusterSnapshot, KnownRole } from '../snapshot.ts';
 import { modeOf, wantedProvider } from '../state-provider.ts';
@@ -132,6 +133,5 @@ function majorityLoss(members: number): number {
 }
 
 function podsOf({ pods }: ClusterSnapshot, sets: readonly ReplicaSet[]): readonly Pod[] {
-  const names = new Set(sets.map(({ metadata }) => metadata.name));
-  return pods.filter(({ metadata }) => names.has(metadata.labels?.[LABELS.replicaSet] ?? ''));
+  return sets.flatMap(({ metadata }) => ofReplicaSet(pods, metadata.name));
 }
