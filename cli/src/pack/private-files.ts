@@ -6,21 +6,25 @@ import { CommandError } from '../command-error.ts';
 const SECRET_FOLDER = /^\.(git|ssh|aws|kube|gnupg|docker)$/;
 const SECRET_FILE = new RegExp(
   `^(${[
-    String.raw`\.env(rc|\..*)?`,
-    String.raw`\.(git|git-credentials|npmrc|netrc|pgpass)`,
+    String.raw`\.env(rc|[-_.~].*)?`,
+    String.raw`\.(git|git-credentials|npmrc|netrc|pgpass|vault[-_]pass.*)`,
     String.raw`.*\.(env|key|p12|pfx|jks|cookie|kubeconfig)`,
     'id_(rsa|dsa|ecdsa|ed25519)',
-    String.raw`(cookie|passwords?|kubeconfig)(\.txt)?`,
+    String.raw`((cluster[-_])?cookie|passwords?|kubeconfig)(\.txt)?`,
     String.raw`(secrets?|credentials)\.(ya?ml|json|txt)`,
   ].join('|')})$`,
   'i',
 );
-const LOCAL_FILE = /\.(log|pid|snap|xlog)$|^[^/]+\.(deb|rpm|tar\.gz)$/;
+const LOCAL_FILE = /\.(log|pid|snap|xlog|wal)$|^[^/]+\.(deb|rpm|tar\.gz)$/;
 /** A file that only an instance's folder has, and one that only the state of `tonearm up` has. */
 const DATA_MARKS = { 'instance.json': /"clusterUuid"/, 'api-secret': /^/ };
+/** How every object of a backup starts. */
+const BACKUP_MARK = 'TNRM-BAK';
 const PRIVATE_KEY = /-----BEGIN [A-Z ]*PRIVATE KEY(?: BLOCK)?-----[^]{0,200}?[A-Za-z\d+/]{40}/;
 const SECRET_SETTING =
-  /^kind: *["']?Secret\b|\b(cluster[-_]cookie|stateboard_params|etcd2_params|client-key-data)["']? *:/m;
+  /^kind: *["']?Secret\b|(^["']?[\w.-]+-stateboard|\b(cluster[-_]cookie|stateboard_params|etcd2_params|client-key-data|secret_access_key))["']? *:/m;
+/** Also a copy, such as `failover.yml.bak`. */
+const YAML = /\.ya?ml\b[^/]*$/i;
 const CODE = /\.[cm]?[jt]s$/;
 const SCANNED_BYTES_MAX = 16 * 1024 * 1024;
 
@@ -40,7 +44,8 @@ export function privacyOfFile(root: string, file: string): Privacy | undefined {
   if (SECRET_FILE.test(path.basename(file))) return 'secret';
   if (LOCAL_FILE.test(file)) return 'local data';
   const text = textOf(path.join(root, file));
-  if (/\.ya?ml$/.test(file) && SECRET_SETTING.test(text)) return 'secret';
+  if (text.startsWith(BACKUP_MARK)) return 'local data';
+  if (YAML.test(file) && !CODE.test(file) && SECRET_SETTING.test(text)) return 'secret';
   const key = PRIVATE_KEY.exec(text);
   if (key === null) return undefined;
   if (!CODE.test(file)) return 'secret';

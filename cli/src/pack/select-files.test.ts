@@ -61,6 +61,21 @@ describe('the files of a package', () => {
     assert.deepEqual(await list(root), ['.tonearmignore', 'ca.pem', 'cookie.ts']);
   });
 
+  it('have no backups, downloaded credentials or copies of secret files', async () => {
+    const root = project({
+      'backups/manifests/a/b': 'TNRM-BAK\0\0\0\x01',
+      'backups/wal/a/b/1.1-2.1-3.wal': '',
+      'config/tonearm.backup-credentials.yml': 'access_key_id: a\nsecret_access_key: b\n',
+      'failover.yml.bak': 'stateboard_params: { password: x }',
+      'instances.yml~': 'shop-stateboard:\n  password: x\n',
+      'STAGING.YML': 'shop: { cluster_cookie: x }',
+      ...{ '.env~': '', '.env-production': '', 'cluster-cookie': '', '.vault_pass': '' },
+      'config/limits.yml': 'rows: 1',
+      'load.yaml.ts': 'const options = { cluster_cookie: process.env.COOKIE };',
+    });
+    assert.deepEqual(await list(root), ['config/limits.yml', 'load.yaml.ts']);
+  });
+
   it('cannot have a key in their code, or a link that leaves the project', async () => {
     const root = project({ 'a.ts': `\nconst key = \`${KEY}\`;` });
     await assert.rejects(list(root), /a.ts:2: a private key/);
