@@ -93,10 +93,9 @@ export function noInstances(application: Application): CommandError {
 }
 
 function missingFile({ project, file }: Omit<Application, 'name'>): CommandError {
-  const { settingsFile } = project;
+  const settingsFile = project.settingsFiles.get('cfg');
   const problem = `${file.name} does not exist`;
-  if (settingsFile !== undefined && 'cfg' in (settingsFile.value as object))
-    return settingsFile.mistake(['cfg'], problem);
+  if (settingsFile !== undefined) return settingsFile.mistake(['cfg'], problem);
   return new CommandError(`${problem}: run this in the application's folder, or pass --cfg`, USAGE);
 }
 

@@ -141,6 +141,13 @@ describe('.cartridge.yml', () => {
     const { runDir, hasStateboard } = read(`\uFEFF${text.replaceAll('\n', '\r\n')}`);
     assert.deepEqual([runDir, hasStateboard], [path.join(folder, 'var/run'), true]);
   });
+
+  it('still counts beside .tonearm.yml, whose keys override its own', () => {
+    write('.tonearm.yml', 'stateboard: false\n');
+    const { runDir, hasStateboard } = read(text);
+    assert.deepEqual([runDir, hasStateboard], [path.join(folder, 'var/run'), false]);
+    assert.throws(() => read('rundir: x'), /.cartridge.yml:1: rundir/);
+  });
 });
 
 describe('replicasets.yml', () => {

@@ -27,10 +27,12 @@ export interface Project {
   readonly script: string | undefined;
   /** Whether commands that name no instance include the stateboard. */
   readonly hasStateboard: boolean;
-  readonly settingsFile: YamlFile | undefined;
+  /** The file that sets each key. */
+  readonly settingsFiles: ReadonlyMap<string, YamlFile>;
 }
 
-const SETTINGS_FILES = ['.tonearm.yml', '.cartridge.yml'];
+/** A later file overrides an earlier one. */
+const SETTINGS_FILES = ['.cartridge.yml', '.tonearm.yml'];
 
 const pathSchema = textSchema.pipe(z.string().min(1, 'must not be empty')).optional();
 const settingsSchema = z.strictObject({
@@ -41,15 +43,12 @@ const settingsSchema = z.strictObject({
   'log-dir': pathSchema,
   // The spelling of cartridge-cli 1.
   run_dir: pathSchema,
-  stateboard: flagSchema.default(false),
+  stateboard: flagSchema.optional(),
 });
+type Settings = z.output<typeof settingsSchema>;
 
 export function readProject(options: ProjectOptions, root = process.cwd()): Project {
-  const found = [root, homedir()]
-    .flatMap((folder) => SETTINGS_FILES.map((name) => path.join(folder, name)))
-    .find((file) => existsSync(file));
-  const settingsFile = found === undefined ? undefined : YamlFile.read(found);
-  const settings = settingsFile?.parse(settingsSchema) ?? settingsSchema.parse({});
+  const { settings, settingsFiles } = readSettings(root);
   const variables = parseEnvironment(process.env);
   const resolve = (...choices: readonly (string | undefined)[]): string =>
     path.resolve(root, expandHome(choices.find((one) => one !== undefined && one !== '') ?? ''));
@@ -64,9 +63,24 @@ export function readProject(options: ProjectOptions, root = process.cwd()): Proj
     logDir: resolve(options.logDir, variables.get('log_dir'), settings['log-dir'], 'tmp/log'),
     // A Lua entry point is left from Cartridge.
     script: script === undefined || script.endsWith('.lua') ? undefined : resolve(script),
-    hasStateboard: settings.stateboard,
-    settingsFile,
+    hasStateboard: settings.stateboard ?? false,
+    settingsFiles,
   };
+}
+
+/** Both files count, because a new project has a `.tonearm.yml` before Cartridge's file is copied into it. */
+function readSettings(root: string): { settings: Settings } & Pick<Project, 'settingsFiles'> {
+  const found = [root, homedir()]
+    .map((folder) => SETTINGS_FILES.map((name) => path.join(folder, name)).filter(existsSync))
+    .find((files) => files.length > 0);
+  const settings: Settings = {};
+  const settingsFiles = new Map<string, YamlFile>();
+  for (const file of (found ?? []).map((one) => YamlFile.read(one))) {
+    const own = file.parse(settingsSchema);
+    Object.assign(settings, own);
+    for (const key of Object.keys(own)) settingsFiles.set(key, file);
+  }
+  return { settings, settingsFiles };
 }
 
 function applicationNameIn(root: string): string {

@@ -144,14 +144,13 @@ function stateboardLaunch(one: HostProcess, { listen, password }: StateboardSett
 }
 
 function entryOf({ name, project }: Application): string {
-  const { root, script, settingsFile } = project;
+  const { root, script, settingsFiles } = project;
   const entry = script ?? entryFileOf(root) ?? entryFileOf(path.join(root, name));
   if (entry === undefined)
     throw new CommandError(`this folder has none of ${ENTRY_FILES.join(', ')}: pass --script`, 2);
   if (existsSync(entry)) return entry;
   const problem = `${relative(entry)} does not exist`;
-  const isInFile = settingsFile !== undefined && 'script' in (settingsFile.value as object);
-  throw isInFile ? settingsFile.mistake(['script'], problem) : new CommandError(problem, 2);
+  throw settingsFiles.get('script')?.mistake(['script'], problem) ?? new CommandError(problem, 2);
 }
 
 async function startOne(
