@@ -1,5 +1,5 @@
 /** Recognizes secrets and local data, which no ignore file can bring back into a package. */
-import { existsSync, readFileSync, statSync } from 'node:fs';
+import { closeSync, existsSync, openSync, readSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { CommandError } from '../command-error.ts';
 
@@ -15,9 +15,16 @@ const SECRET_FILE = new RegExp(
   ].join('|')})$`,
   'i',
 );
-const LOCAL_FILE = /\.(log|pid|snap|xlog|wal)$|^[^/]+\.(deb|rpm|tar\.gz)$/;
-/** A file that only an instance's folder has, and one that only the state of `tonearm up` has. */
-const DATA_MARKS = { 'instance.json': /"clusterUuid"/, 'api-secret': /^/ };
+const LOCAL_FILE = /\.(log|pid|snap|xlog|wal|rejected\.(csv|jsonl))$/;
+/** Any at the top, and elsewhere those that are named as `pack` names them. */
+const PACKAGE =
+  /^[^/]+\.(deb|rpm|tar\.gz)$|[-_]\d+\.\d+\.\d+[^/]*(-1_\w+\.deb|-1\.\w+\.rpm|\.(x86_64|aarch64)\.tar\.gz)$/;
+/** Files that mark the folder of an instance, of a stateboard and of `tonearm up`. */
+const DATA_MARKS = {
+  'instance.json': /"clusterUuid"/,
+  'state.json': /^\{"revision":\d+,"entries":\[/,
+  'api-secret': /^/,
+};
 /** How every object of a backup starts. */
 const BACKUP_MARK = 'TNRM-BAK';
 const PRIVATE_KEY = /-----BEGIN [A-Z ]*PRIVATE KEY(?: BLOCK)?-----[^]{0,200}?[A-Za-z\d+/]{40}/;
@@ -30,6 +37,10 @@ const SCANNED_BYTES_MAX = 16 * 1024 * 1024;
 
 export type Privacy = 'secret' | 'local data';
 
+export function hasSecretName(file: string): boolean {
+  return SECRET_FILE.test(path.basename(file));
+}
+
 export function privacyOfFolder(folder: string): Privacy | undefined {
   if (SECRET_FOLDER.test(path.basename(folder))) return 'secret';
   const isData = Object.entries(DATA_MARKS).some(([name, mark]) => {
@@ -41,8 +52,8 @@ export function privacyOfFolder(folder: string): Privacy | undefined {
 
 /** `file` is relative to `root`. Throws for code that contains a key, as the application would not run without it. */
 export function privacyOfFile(root: string, file: string): Privacy | undefined {
-  if (SECRET_FILE.test(path.basename(file))) return 'secret';
-  if (LOCAL_FILE.test(file)) return 'local data';
+  if (hasSecretName(file)) return 'secret';
+  if (LOCAL_FILE.test(file) || PACKAGE.test(file)) return 'local data';
   const text = textOf(path.join(root, file));
   if (text.startsWith(BACKUP_MARK)) return 'local data';
   if (YAML.test(file) && !CODE.test(file) && SECRET_SETTING.test(text)) return 'secret';
@@ -55,9 +66,15 @@ export function privacyOfFile(root: string, file: string): Privacy | undefined {
   );
 }
 
-/** Without zero bytes, the ASCII of a UTF-16 file reads like any other. */
+/** Of a large file, only the start. Without zero bytes, the ASCII of a UTF-16 file reads like any other. */
 function textOf(file: string): string {
   const stats = statSync(file, { throwIfNoEntry: false });
-  if (stats?.isFile() !== true || stats.size > SCANNED_BYTES_MAX) return '';
-  return readFileSync(file, 'latin1').replaceAll('\0', '');
+  if (stats?.isFile() !== true) return '';
+  const bytes = Buffer.alloc(Math.min(stats.size, SCANNED_BYTES_MAX));
+  const descriptor = openSync(file, 'r');
+  try {
+    return bytes.toString('latin1', 0, readSync(descriptor, bytes)).replaceAll('\0', '');
+  } finally {
+    closeSync(descriptor);
+  }
 }

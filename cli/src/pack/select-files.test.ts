@@ -1,7 +1,15 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { generateKeyPairSync } from 'node:crypto';
-import { globSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  globSync,
+  mkdirSync,
+  mkdtempSync,
+  realpathSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
@@ -12,7 +20,7 @@ const { privateKey, publicKey } = generateKeyPairSync('ed25519');
 const KEY = privateKey.export({ type: 'pkcs8', format: 'pem' }).toString();
 
 describe('the files of a package', () => {
-  const all = mkdtempSync(path.join(tmpdir(), 'tonearm-select-'));
+  const all = realpathSync(mkdtempSync(path.join(tmpdir(), 'tonearm-select-')));
   after(() => rmSync(all, { recursive: true }));
   const project = (files: Readonly<Record<string, string | Uint8Array>>): string => {
     const root = mkdtempSync(path.join(all, 'project-'));
@@ -74,6 +82,19 @@ describe('the files of a package', () => {
       'load.yaml.ts': 'const options = { cluster_cookie: process.env.COOKIE };',
     });
     assert.deepEqual(await list(root), ['config/limits.yml', 'load.yaml.ts']);
+  });
+
+  it('have no earlier packages, rejected rows, large backups or targets of private links', async () => {
+    const root = project({
+      '.gitignore': '.env\n',
+      ...{ 'out/a_1.0.0-1_amd64.deb': '', 'out/a-1.0.0.x86_64.tar.gz': '', 'a.rejected.csv': '' },
+      ...{ 'stages/live': 'TOKEN=x', 'stages/live.yml': '', 'assets/maps-1.0.0.tar.gz': '' },
+      'board/state.json': '{"revision":0,"entries":[]}',
+      large: 'TNRM-BAK'.padEnd(17 * 1024 * 1024),
+    });
+    symlinkSync('stages/live', path.join(root, '.env'));
+    symlinkSync('stages/live.yml', path.join(root, 'hosts.yml'));
+    assert.deepEqual(await list(root), ['.gitignore', 'assets/maps-1.0.0.tar.gz']);
   });
 
   it('cannot have a key in their code, or a link that leaves the project', async () => {

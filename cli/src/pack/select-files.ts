@@ -1,10 +1,10 @@
 /** Chooses the files of a project that are built, and then those that are packed. */
-import { type Dirent, readdirSync, readlinkSync, rmSync } from 'node:fs';
+import { type Dirent, existsSync, readdirSync, readlinkSync, realpathSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { CommandError } from '../command-error.ts';
 import { runProgram } from '../project/run-program.ts';
 import { gitRules, type Ignores, readLines } from './ignore-rules.ts';
-import { type Privacy, privacyOfFile, privacyOfFolder } from './private-files.ts';
+import { hasSecretName, type Privacy, privacyOfFile, privacyOfFolder } from './private-files.ts';
 
 export interface LeftOut {
   readonly path: string;
@@ -29,21 +29,33 @@ export async function listSources({ root, local, ignores }: Selection): Promise<
   const byGit = await askGit(root);
   const files: string[] = [];
   const leftOut: LeftOut[] = [];
+  const secrets: string[] = [];
+  const localTargets = [...local, ...targetsOf(local)];
+  const reasonOf = (file: string): Privacy | undefined => {
+    if (localTargets.includes(path.resolve(root, file))) return 'local data';
+    return file === '.npmrc' || ignores(file) ? undefined : privacyOf(root, file);
+  };
   const visit = (folder: string, outer: Ignores): void => {
     const isUnwanted = byGit ?? withGitignore(root, folder, outer);
     for (const entry of readdirSync(path.join(root, folder), { withFileTypes: true })) {
       const file = nameOf(folder, entry);
+      if (hasSecretName(file) && entry.isSymbolicLink()) secrets.push(path.join(root, file));
       if (isUnwanted(file) || isNeverSource(entry)) continue;
-      const isLocal = local.includes(path.resolve(root, file));
-      const isForBuild = file === '.npmrc' || ignores(file);
-      const reason = isLocal ? 'local data' : isForBuild ? undefined : privacyOf(root, file);
+      const reason = reasonOf(file);
       if (reason !== undefined) leftOut.push({ path: file, reason });
       else if (entry.isDirectory()) visit(file, isUnwanted);
       else files.push(file);
     }
   };
   visit('', () => false);
-  return { files, leftOut };
+  // What `.env` links to is as secret as `.env`.
+  const targets = new Set(targetsOf(secrets).map((target) => path.relative(root, target)));
+  for (const file of files) if (targets.has(file)) leftOut.push({ path: file, reason: 'secret' });
+  return { files: files.filter((file) => !targets.has(file)), leftOut };
+}
+
+function targetsOf(links: readonly string[]): string[] {
+  return links.filter(existsSync).map((link) => realpathSync(link));
 }
 
 /** Removes from a built copy what is ignored or private, whatever made it. Dependencies stay whole. */
