@@ -120,7 +120,8 @@ function httpAddressOf(address: string, options: TargetOptions): string {
 function socketOfInstance(given: string, options: TargetOptions): string {
   const application = openApplication(options, [given]);
   const name = resolveInstance(application, given, instanceNamesOf(application));
-  const { id, socket } = new HostProcess(application.project, application.name, name);
+  const { id, socket, state } = new HostProcess(application.project, application.name, name);
+  if (state === 'stopped') throw new CommandError(`${id} has stopped: see "tonearm logs ${name}"`);
   if (existsSync(socket)) return socket;
   throw new CommandError(`${id} does not run here: there is no socket ${socket}`);
 }

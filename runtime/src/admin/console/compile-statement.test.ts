@@ -25,6 +25,7 @@ describe('a console session', () => {
     [['crud.missing?.().deeper'], ''],
     [['(await import("node:path")).basename("a/b")'], "'b'"],
     [['[1, 2].map(async () => { throw new Error("unseen") }).length'], '2'],
+    [['new Promise((_, reject) => reject(new Error("unseen"))); new Map([[1, 2]]).size'], '1'],
     [['await Promise.reject(new RangeError("seen"))'], 'RangeError: seen'],
     [['if (true) {'], 'incomplete'],
     [['{ a: 1, b: 2,'], 'incomplete'],

@@ -109,7 +109,7 @@ function guardEdits(node: AnyNode, key: string): Edit[] {
 
 function wrapperOf(node: AnyNode, key: string): string | undefined {
   // In the middle of a chain a wrapper would defeat `?.`, and the end of the chain is wrapped anyway.
-  if (node.type === 'CallExpression' || node.type === 'ImportExpression')
+  if (['CallExpression', 'ImportExpression', 'NewExpression'].includes(node.type))
     return key === 'object' || key === 'callee' ? undefined : HANDLE;
   const isCallback = node.type === 'ArrowFunctionExpression' || node.type === 'FunctionExpression';
   return isCallback && node.async && key === 'arguments' ? GUARD : undefined;
