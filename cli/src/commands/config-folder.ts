@@ -8,10 +8,13 @@ import {
   YamlError,
 } from '@tonearm/runtime/contract';
 import { CommandError } from '../command-error.ts';
+import { keysOf, lineOf } from '../hosts/yaml-lines.ts';
 
 interface LocalFile {
   readonly path: string;
   readonly content: string;
+  /** Where it is on this machine. */
+  readonly source: string;
 }
 
 const USAGE = 2;
@@ -43,6 +46,21 @@ export function rejectLostFolders(paths: readonly string[], stored: readonly str
   }
 }
 
+/** Puts the file and line before a rejection that names a field of one of the files. */
+export function placeRejection(error: unknown, files: readonly LocalFile[]): unknown {
+  if (!(error instanceof CommandError)) return error;
+  // The section `a.b` also looks like a key of the section `a`.
+  for (const file of files.toSorted((a, b) => b.path.length - a.path.length)) {
+    const start = `sections.${file.path.replace(/\.ya?ml$/, '')}`;
+    const [, rest = ''] = error.message.split(start);
+    const field = /^([.[].*?)?: /.exec(rest);
+    if (field === null) continue;
+    const line = lineOf(file.content, keysOf(field[1] ?? ''));
+    return new CommandError(`${file.source}:${line}: ${error.message}`);
+  }
+  return error;
+}
+
 function nameInside(root: string, given: string): string | undefined {
   const name = path.relative(root, given);
   if (name.split('/')[0] === '..') throw new CommandError(`${given} is not inside ${root}`, USAGE);
@@ -52,7 +70,8 @@ function nameInside(root: string, given: string): string | undefined {
 function read(file: string, name: string | undefined): LocalFile[] {
   try {
     if (!statSync(file).isDirectory()) {
-      return [{ path: name ?? path.basename(file), content: decodeText(readFileSync(file)) }];
+      const content = decodeText(readFileSync(file));
+      return [{ path: name ?? path.basename(file), content, source: file }];
     }
     return readdirSync(file)
       .filter((entry) => !IGNORED.test(entry))

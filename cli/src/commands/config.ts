@@ -14,7 +14,12 @@ import type { Console } from '../console.ts';
 import { callAdmin, withQuery } from './admin-client.ts';
 import { type AdminTarget, findTarget, type TargetOptions } from './admin-target.ts';
 import { columns, printable } from './columns.ts';
-import { readConfigFiles, rejectLostFolders, writeConfigFiles } from './config-folder.ts';
+import {
+  placeRejection,
+  readConfigFiles,
+  rejectLostFolders,
+  writeConfigFiles,
+} from './config-folder.ts';
 
 export interface OutputOptions extends TargetOptions {
   readonly output: 'table' | 'json';
@@ -76,8 +81,9 @@ export async function applyConfig(
   console: Console,
 ): Promise<void> {
   const { dir, remove = [], prune, message, dryRun } = options;
+  const local = readConfigFiles(paths, dir);
   const files = [
-    ...readConfigFiles(paths, dir),
+    ...local.map(({ path, content }) => ({ path, content })),
     ...remove.map((path) => ({ path, content: null })),
   ];
   if (files.length === 0)
@@ -98,6 +104,8 @@ export async function applyConfig(
     path: FILES,
     body,
     answer: configOutcomeSchema,
+  }).catch((error: unknown) => {
+    throw placeRejection(error, local);
   });
   print(outcome, options, console, () => describeOutcome(outcome));
 }

@@ -136,7 +136,7 @@ describe('tonearm up --state with a folder that has other files', () => {
     folder.write('refused.yaml', REFUSED);
     folder.write('.tonearm/tonearm.pid', '');
     const { output } = await folder.run('up', '-f', 'refused.yaml');
-    assert.match(output, /refused.yaml was refused: /);
+    assert.match(output, /refused.yaml was refused: line 4: .*metadata.name/);
   });
 });
 

@@ -6,7 +6,7 @@ import { CommandError } from '../command-error.ts';
 import { type Console, relative } from '../console.ts';
 import { textAt } from '../embedded/api/json.ts';
 import { LocalKubernetes } from '../embedded/local-kubernetes.ts';
-import { imagesOf, type Manifest, readManifests } from '../embedded/manifests.ts';
+import { imagesOf, lineOfRejection, type Manifest, readManifests } from '../embedded/manifests.ts';
 import { ApplicationImages } from '../embedded/node/pods/images.ts';
 import { StateDirectory, type StateMemory } from '../embedded/state-directory.ts';
 import { findEtcd } from '../embedded/state-provider-process.ts';
@@ -151,7 +151,9 @@ function applyManifest(kubernetes: LocalKubernetes, manifest: Manifest): void {
     kubernetes.apply(manifest);
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
-    throw new CommandError(`${manifest.file} was refused: ${reason}`);
+    const line = lineOfRejection(manifest, reason);
+    const place = line === undefined ? '' : `line ${line}: `;
+    throw new CommandError(`${manifest.file} was refused: ${place}${reason}`);
   }
 }
 

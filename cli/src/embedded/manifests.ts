@@ -1,7 +1,8 @@
 /** Reads the manifests that `tonearm up` applies, and finds the application behind their images. */
 import { existsSync, readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
-import { loadYamlDocuments, YamlError } from '@tonearm/runtime/contract';
+import { decodeText, loadYamlDocuments, YamlError } from '@tonearm/runtime/contract';
+import { keysOf, lineOf } from '../hosts/yaml-lines.ts';
 import { isObject, type JsonObject, textAt } from './api/json.ts';
 import { ENTRY_FILES, entryFileOf } from './node/pods/images.ts';
 
@@ -24,6 +25,20 @@ export function readManifests(file: string): Manifest[] {
   );
   if (manifests.length === 0) throw new Error(`${file} has no manifest`);
   return manifests;
+}
+
+/** The line of the first field that a rejection names. Undefined if it names none. */
+export function lineOfRejection(
+  { file, kind, name }: Manifest,
+  reason: string,
+): number | undefined {
+  const field = /[ [.]((?:spec|metadata)(?:\.[\w-]+|\[\d+\])*): /.exec(reason)?.[1];
+  if (field === undefined || !existsSync(file)) return undefined;
+  return lineOf(
+    decodeText(readFileSync(file)),
+    keysOf(field),
+    (one) => one.get('kind') === kind && one.getIn(['metadata', 'name']) === name,
+  );
 }
 
 function readDocuments(file: string): unknown[] {

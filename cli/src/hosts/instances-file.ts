@@ -13,7 +13,8 @@ import {
 import { z } from 'zod';
 import { CommandError } from '../command-error.ts';
 import { relative } from '../console.ts';
-import { type KeyPath, YamlFile } from './yaml-file.ts';
+import { YamlFile } from './yaml-file.ts';
+import type { KeyPath } from './yaml-lines.ts';
 
 export interface Section {
   readonly file: YamlFile;

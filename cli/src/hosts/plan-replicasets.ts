@@ -3,7 +3,8 @@ import { resolveRole } from '@tonearm/runtime/contract';
 import { didYouMean } from '@tonearm/runtime/host';
 import { z } from 'zod';
 import type { ReplicaSet, ReplicaSetEdit, Topology } from './topology.ts';
-import { flagSchema, type KeyPath, numberSchema, textSchema } from './yaml-file.ts';
+import { flagSchema, numberSchema, textSchema } from './yaml-file.ts';
+import type { KeyPath } from './yaml-lines.ts';
 
 const wantedSchema = z.strictObject({
   /** In failover priority. */

@@ -2,13 +2,11 @@
 import { readFileSync } from 'node:fs';
 import { decodeText, loadYaml, YamlError } from '@tonearm/runtime/contract';
 import { didYouMean, WrittenScalar } from '@tonearm/runtime/host';
-import { isAlias, isMap, isNode, isScalar, isSeq, LineCounter, parseAllDocuments } from 'yaml';
 import { z } from 'zod';
 import { CommandError } from '../command-error.ts';
 import { printable } from '../commands/columns.ts';
 import { relative } from '../console.ts';
-
-export type KeyPath = readonly PropertyKey[];
+import { type KeyPath, lineOf } from './yaml-lines.ts';
 
 const USAGE = 2;
 const BYTES_MAX = 1024 * 1024;
@@ -54,7 +52,7 @@ export class YamlFile {
     const key = keys
       .map((one, at) => (typeof one === 'number' ? `[${one}]` : (at > 0 ? '.' : '') + String(one)))
       .join('');
-    const place = `${this.name}:${this.#lineOf(keys)}`;
+    const place = `${this.name}:${lineOf(this.#text(), keys)}`;
     return printable(key === '' ? `${place}: ${problem}` : `${place}: ${key}: ${problem}`);
   }
 
@@ -70,23 +68,6 @@ export class YamlFile {
       // Another encoding is harmless in a comment, and has the same lines.
       return new TextDecoder().decode(this.#bytes).replaceAll(/\r\n?/g, '\n');
     }
-  }
-
-  /** Of a missing key, the line of the map that lacks it. */
-  #lineOf(keys: KeyPath): number {
-    const lineCounter = new LineCounter();
-    const documents = parseAllDocuments(this.#text(), { lineCounter, uniqueKeys: false });
-    const document = documents.find(({ contents }) => isMap(contents) || isSeq(contents));
-    if (document === undefined) return 1;
-    let node: unknown = document.contents;
-    let offset = document.contents?.range[0] ?? 0;
-    for (const key of keys) {
-      const child = childOf(isAlias(node) ? node.resolve(document) : node, key);
-      if (!isNode(child?.start)) break;
-      offset = child.start.range?.[0] ?? offset;
-      node = child.value;
-    }
-    return lineCounter.linePos(offset).line;
   }
 
   #syntaxError({ message }: YamlError): CommandError {
@@ -139,13 +120,6 @@ function describeIssue(issue: z.core.$ZodRawIssue): string | undefined {
   const words = issue.values.map(String);
   const hint = typeof issue.input === 'string' ? didYouMean(issue.input, words) : '';
   return `must be one of ${words.join(', ')}${hint}`;
-}
-
-function childOf(node: unknown, key: PropertyKey): { start: unknown; value: unknown } | undefined {
-  if (isSeq(node)) return { start: node.items[Number(key)], value: node.items[Number(key)] };
-  if (!isMap(node)) return undefined;
-  const pair = node.items.find((one) => isScalar(one.key) && one.key.source === String(key));
-  return pair && { start: pair.key, value: pair.value };
 }
 
 function readBytes(file: string): Uint8Array {
