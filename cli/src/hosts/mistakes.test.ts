@@ -179,6 +179,20 @@ s-1:
     uri: `${name}:1`,
     uuid: name === 'down' ? undefined : name,
   }));
+  const plan = (content: string) => {
+    const file = YamlFile.read(write('replicasets.yml', content));
+    const facts = { topology, instances, groups: ['default'], newUuid: () => 'new' };
+    return planReplicaSets(file.parse(replicaSetsSchema), {
+      ...facts,
+      mistake: file.mistake.bind(file),
+    });
+  };
+
+  it('may list the roles that always run', () => {
+    const listed = '[metrics, vshard-router, cartridge.roles.ddl-manager]';
+    assert.deepEqual(plan(text.replace('[vshard-router]', listed)), plan(text));
+  });
+
   each(
     text,
     [
@@ -206,14 +220,7 @@ s-1:
       ['default', 'hot', /replicasets.yml:11: s-1.vshard_group: there is no vshard group "hot"/],
       [text, '', /replicasets.yml:1: describes no replica set/],
     ],
-    (content) => {
-      const file = YamlFile.read(write('replicasets.yml', content));
-      const facts = { topology, instances, groups: ['default'], newUuid: () => 'new' };
-      return planReplicaSets(file.parse(replicaSetsSchema), {
-        ...facts,
-        mistake: file.mistake.bind(file),
-      });
-    },
+    plan,
   );
 });
 

@@ -66,6 +66,14 @@ export function findRole(name: string, { cluster }: Topology): string | undefine
   return names.find((one) => cluster.known_roles.some((role) => role.name === one));
 }
 
+/** Cartridge's files list these roles. Here they run everywhere, and the cluster does not offer them. */
+export function alwaysRuns(name: string, topology: Topology): boolean {
+  return (
+    findRole(name, topology) === undefined &&
+    ['metrics', 'ddl-manager'].includes(resolveRole(name, []))
+  );
+}
+
 export function withDependencies(
   roles: readonly string[],
   topology: Topology,
@@ -107,7 +115,8 @@ function rolesOf(
 ): readonly string[] {
   if (wanted.roles == null) return present?.roles ?? [];
   const known = facts.topology.cluster.known_roles.map(({ name }) => name);
-  const roles = wanted.roles.map((name, at) => {
+  const roles = wanted.roles.flatMap((name, at) => {
+    if (alwaysRuns(name, facts.topology)) return [];
     const role = present?.roles.includes(name) === true ? name : findRole(name, facts.topology);
     if (role !== undefined) return role;
     throw facts.mistake([alias, 'roles', at], unknown('role', name, known));

@@ -6,7 +6,7 @@ import { findTarget } from '../commands/admin-target.ts';
 import { columns } from '../commands/columns.ts';
 import type { Console } from '../console.ts';
 import { printOutcomes } from './lifecycle.ts';
-import { findRole, unknown, withDependencies } from './plan-replicasets.ts';
+import { alwaysRuns, findRole, unknown, withDependencies } from './plan-replicasets.ts';
 import type { ReplicaSetsOptions } from './replicasets-setup.ts';
 import {
   bootstrapVshard,
@@ -32,9 +32,12 @@ type Editor = (
 const USAGE = 2;
 
 const editors = {
-  'add-roles': (names, set, topology) => ({
-    roles: [...new Set([...set.roles, ...names.map((name) => requireRole(name, topology))])],
-  }),
+  'add-roles': (names, set, topology) => {
+    const added = names.filter((name) => !alwaysRuns(name, topology));
+    return {
+      roles: [...new Set([...set.roles, ...added.map((name) => requireRole(name, topology))])],
+    };
+  },
   'remove-roles': (names, set, topology) => {
     const removed = names.map((name) =>
       set.roles.includes(name) ? name : requireRole(name, topology),
@@ -187,6 +190,7 @@ function rowsOf(set: ReplicaSet): readonly (readonly string[])[] {
 function requireRole(name: string, topology: Topology): string {
   const role = findRole(name, topology);
   if (role !== undefined) return role;
+  if (alwaysRuns(name, topology)) throw new CommandError(`role ${name} always runs`, USAGE);
   throw new CommandError(
     unknown(
       'role',
