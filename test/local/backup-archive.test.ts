@@ -85,6 +85,20 @@ describe('a damaged backup', () => {
   });
 });
 
+describe('a destination with files of other programs', () => {
+  it('is listed, verified and restored like a clean one', async (t) => {
+    const { folder, archive, keys, restore } = await open(t);
+    const [overview, latest] = [await overviewOf(archive), await restore({})];
+    for (const key of keys()) {
+      for (let at = path.dirname(key); at !== '.'; at = path.dirname(at))
+        writeFileSync(path.join(folder, at, '.DS_Store'), 'Finder');
+    }
+    assert.deepEqual(await overviewOf(archive), overview);
+    assert.deepEqual((await verifyArchive(archive)).problems, []);
+    assert.deepEqual(await restore({}), latest);
+  });
+});
+
 describe('retention', () => {
   for (const [policy, days] of [
     [{ count: 1 }, 0],

@@ -1,5 +1,6 @@
 /** What a destination holds: its backups, and how far the archived WAL carries each of them. */
 import type { BackupOverview, ListedBackup } from '../contract/backup.ts';
+import { uuidSchema } from '../contract/cluster-config.ts';
 import type { Archive } from './archive.ts';
 import { isDamage } from './core/failure.ts';
 import {
@@ -78,13 +79,11 @@ export class History {
   readonly #read = new Map<string, SavedConfig>();
 
   static async open(archive: Archive, cluster: string): Promise<History> {
-    const uuids = new Set(
-      (await archive.list(keys.allWal(cluster))).map((key) => key.split('/')[2]),
-    );
+    const names = (await archive.list(keys.allWal(cluster))).map((key) => key.split('/')[2]);
+    // File managers and S3 tools leave entries of their own.
+    const uuids = [...new Set(names)].flatMap((name) => uuidSchema.safeParse(name).data ?? []);
     const sets = new Map<string, SetArchive>();
-    for (const uuid of uuids) {
-      if (uuid !== undefined) sets.set(uuid, await readSetArchive(archive, cluster, uuid));
-    }
+    for (const uuid of uuids) sets.set(uuid, await readSetArchive(archive, cluster, uuid));
     return new History(archive, sets, configsOf(await archive.list(keys.configs(cluster))));
   }
 
