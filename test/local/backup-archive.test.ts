@@ -1,6 +1,6 @@
 /** Damage and retention, on the directory that a real cluster wrote. */
 import assert from 'node:assert/strict';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
@@ -14,6 +14,7 @@ import {
   verifyPlan,
 } from '@tonearm/runtime/data';
 import { applyRetention } from '../../runtime/src/backup/apply-retention.ts';
+import { keys as keysOf } from '../../runtime/src/backup/core/layout.ts';
 import { readFolder, unpack } from '../support/packed-folder.ts';
 
 const DAY_MS = 86_400_000;
@@ -96,6 +97,20 @@ describe('a destination with files of other programs', () => {
     assert.deepEqual(await overviewOf(archive), overview);
     assert.deepEqual((await verifyArchive(archive)).problems, []);
     assert.deepEqual(await restore({}), latest);
+  });
+});
+
+describe('a replica set that was added after WAL archiving was turned off', () => {
+  it('does not keep the newest backup from being restored', async (t) => {
+    const { folder, archive, newer, restore } = await open(t);
+    const { clusterUuid } = newer;
+    const wal = path.join(folder, keysOf.allWal(clusterUuid));
+    const [archived] = readdirSync(wal);
+    rmSync(wal, { recursive: true });
+    const head = { position: { term: 0, sequence: 0 }, last: null, untilMs: 1 };
+    await archive.write(keysOf.head(clusterUuid, archived!), head);
+    assert.deepEqual((await verifyArchive(archive)).problems, []);
+    assert.deepEqual(await restore({}), await restore({ backup: newer.id }));
   });
 });
 

@@ -125,9 +125,10 @@ export class History {
   }
 
   /** Without it the range would end early, and "the latest point" would silently be an old one. */
-  #missingHead({ clusterUuid, parts }: Manifest): string | undefined {
-    if (this.#sets.size === 0) return undefined;
-    const uuids = [...parts.map(({ uuid }) => uuid), ...this.#sets.keys()];
+  #missingHead({ clusterUuid, parts, finishedMs }: Manifest): string | undefined {
+    // If archiving ended before the backup, a replica set that was added since has no archive.
+    const goesOn = [...this.#sets.values()].some(({ head }) => (head?.untilMs ?? 0) > finishedMs);
+    const uuids = [...(goesOn ? parts.map(({ uuid }) => uuid) : []), ...this.#sets.keys()];
     const headless = uuids.find((uuid) => this.#sets.get(uuid)?.head === undefined);
     return headless && keys.head(clusterUuid, headless);
   }
