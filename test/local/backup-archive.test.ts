@@ -14,7 +14,7 @@ import {
   verifyPlan,
 } from '@tonearm/runtime/data';
 import { applyRetention } from '../../runtime/src/backup/apply-retention.ts';
-import { keys as keysOf } from '../../runtime/src/backup/core/layout.ts';
+import { keys as keysOf, manifestSchema } from '../../runtime/src/backup/core/layout.ts';
 import { readFolder, unpack } from '../support/packed-folder.ts';
 
 const DAY_MS = 86_400_000;
@@ -111,6 +111,30 @@ describe('a replica set that was added after WAL archiving was turned off', () =
     await archive.write(keysOf.head(clusterUuid, archived!), head);
     assert.deepEqual((await verifyArchive(archive)).problems, []);
     assert.deepEqual(await restore({}), await restore({ backup: newer.id }));
+  });
+});
+
+describe('a destination with two clusters of one name', () => {
+  it('continues the first with the second, but asks which one if both ran at once', async (t) => {
+    const { archive, newer, older, range, restore } = await open(t);
+    const { header } = await archive.read(
+      keysOf.manifest(newer.clusterUuid, newer.id),
+      manifestSchema,
+    );
+    const [clusterUuid, id] = [
+      '00000000-0000-4000-8000-000000000001',
+      `${newer.id.slice(0, -8)}00000000`,
+    ];
+    const backUpOther = (finishedMs: number) =>
+      archive.write(keysOf.manifest(clusterUuid, id), { ...header, clusterUuid, id, finishedMs });
+    await backUpOther(Date.parse(range.to) + DAY_MS);
+    assert.equal((await restore({})).clusterUuid, clusterUuid);
+    assert.equal((await restore({ time: range.to })).backup, newer.id);
+    for (const finishedMs of [Date.parse(range.to) - 1, Date.parse(older.finishedAt!) + 1]) {
+      await backUpOther(finishedMs);
+      await assert.rejects(restore({}), /two clusters named shop that ran at the same time/);
+      assert.equal((await restore({ cluster: newer.clusterUuid })).backup, newer.id);
+    }
   });
 });
 

@@ -19,6 +19,7 @@ import {
   savedConfigSchema,
 } from '../core/layout.ts';
 import { type SetHistory, settleBuckets } from '../core/settle-buckets.ts';
+import { requireOneCluster } from './require-one-cluster.ts';
 
 interface CutSet extends SetHistory {
   readonly restored: Omit<RestoredSet, 'until' | 'buckets' | 'wal'>;
@@ -32,7 +33,7 @@ interface Source extends Pick<SetReach, 'set' | 'part'> {
 
 export async function planRestore(archive: Archive, target: RestoreTarget): Promise<RestorePlan> {
   const wantedMs = target.time === undefined ? undefined : Date.parse(target.time);
-  const manifest = chooseBackup(archive, await findBackups(archive), target, wantedMs);
+  const manifest = await chooseBackup(archive, await findBackups(archive), target, wantedMs);
   if (target.backup !== undefined && wantedMs === undefined) return planBackup(archive, manifest);
   const history = await History.open(archive, manifest.clusterUuid);
   const { untilMs, gap } = await history.reachOf(manifest);
@@ -138,18 +139,25 @@ async function readChanges(
   return { changes, bucketSpace };
 }
 
-function chooseBackup(
+async function chooseBackup(
   archive: Archive,
   all: readonly FoundBackup[],
   target: RestoreTarget,
   wantedMs = Number.POSITIVE_INFINITY,
-): Manifest {
+): Promise<Manifest> {
   const { backup } = target;
   const own =
     backup === undefined ? ofCluster(archive, all, target) : all.filter(({ id }) => id === backup);
   const finished = own.filter(({ manifest, damage }) => (manifest ?? damage) !== undefined);
-  const chosen = finished.find((found) => timeOf(found) <= wantedMs);
-  if (chosen?.manifest !== undefined) return chosen.manifest;
+  const earlier = finished.filter((found) => timeOf(found) <= wantedMs);
+  const [chosen] = earlier;
+  if (chosen?.manifest !== undefined) {
+    await requireOneCluster(
+      archive,
+      earlier.flatMap(({ manifest }) => manifest ?? []),
+    );
+    return chosen.manifest;
+  }
   if (chosen !== undefined) throw backupDamaged(`${chosen.damage} Name another backup.`);
   const oldest = finished.at(-1);
   if (oldest !== undefined) {
