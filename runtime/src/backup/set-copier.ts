@@ -8,6 +8,7 @@ import { ClusterError } from '../foundation/errors.ts';
 import type { TaskRegistry } from '../foundation/task-registry.ts';
 import type { InternalHandler, InternalHandlers } from '../net/peers.ts';
 import type { StorageService } from '../replication/storage-service.ts';
+import { giveWay } from '../replication/store/give-way.ts';
 import { isOwnSpace } from '../storage/core/spaces/own-spaces.ts';
 import type { Disk } from '../storage/disk.ts';
 import type { SnapshotInfo } from '../storage/snapshot/snapshot-files.ts';
@@ -65,6 +66,8 @@ const ABANDONED_MS = 60_000;
 const POLL_MS = 20;
 const CATCH_UP_MS = 30_000;
 const CUT_MS = 4000;
+/** After each object: under constant writes, the upload is at most 20 MiB of rows a second. */
+const PAUSE = { quietMs: 4, maxMs: 200 };
 
 export class SetCopier {
   readonly #options: SetCopierOptions;
@@ -132,13 +135,14 @@ export class SetCopier {
     const { id, attempt, location } = copy.request;
     const archive = await Archive.open(stores, location, signal);
     const prefix = `${keys.data(clusterUuid, id)}${storage.replicaSetUuid}-${attempt.slice(0, 8)}/`;
-    const snapshot = await storage.copies.snapshot(signal);
+    const snapshot = await storage.copies.snapshotForBackup(signal);
     if (snapshot === undefined) throw backupFailed('The schema or the leader has changed.');
     // The WAL after a snapshot is kept as long as the snapshot.
     using held = new DisposableStack();
     held.use(store.snapshots.pin(snapshot.name));
     copy.state.totalBytes = snapshot.bytes;
-    const uploaded = await this.#uploadSnapshot({ archive, prefix, snapshot }, copy.state);
+    const pause = (): Promise<void> => giveWay({ store, clock, signal }, PAUSE);
+    const uploaded = await this.#uploadSnapshot({ archive, prefix, snapshot }, copy.state, pause);
     const { floor, runs, bucketSpace } = this.#readBuckets();
     const buckets = `${prefix}buckets`;
     let bytes = uploaded.bytes + (await archive.write(buckets, { runs }));
@@ -154,6 +158,7 @@ export class SetCopier {
     for await (const chunk of uploadWal({ archive, store, prefix, ...range })) {
       wal.push(chunk.key);
       bytes += chunk.bytes;
+      if (chunk.to.sequence < end.sequence) await pause();
     }
     const part: Part = {
       uuid: storage.replicaSetUuid,
@@ -185,6 +190,7 @@ export class SetCopier {
   async #uploadSnapshot(
     { archive, prefix, snapshot }: { archive: Archive; prefix: string; snapshot: SnapshotInfo },
     state: CopyState,
+    pause: () => Promise<void>,
   ): Promise<{ keys: string[]; bytes: number; rows: number }> {
     const uploaded = { keys: [] as string[], bytes: 0 };
     let frames: Batch[] = [];
@@ -202,7 +208,7 @@ export class SetCopier {
         frames.push({ term: 0, firstSequence: 0, rowCount, payload });
         size += payload.length;
       },
-      afterBlock: () => (size >= OBJECT_BYTES ? flush() : undefined),
+      afterBlock: () => (size >= OBJECT_BYTES ? flush().then(pause) : undefined),
     });
     if (reading.kind === 'faulty') {
       throw backupFailed(`The snapshot ${snapshot.name} is damaged: ${reading.fault.reason}.`);

@@ -127,6 +127,10 @@ export class StorageCopies {
     return this.#snapshots.take('it was asked for', signal);
   }
 
+  snapshotForBackup(signal: AbortSignal): Promise<SnapshotInfo | undefined> {
+    return this.#snapshots.takeForBackup(signal);
+  }
+
   /** After the answer `join`: takes the leader's snapshot in the place of all rows; false when it did not come to that. */
   async join(request: PullRequest, fetchPiece: FetchPiece): Promise<boolean> {
     const joined = await this.#download(fetchPiece);

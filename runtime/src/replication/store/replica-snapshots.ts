@@ -65,6 +65,8 @@ export class ReplicaSnapshots {
   /** What went wrong last, and when it is tried again. */
   #failure: { readonly message: string; readonly atMs: number } | undefined;
   #taking: Promise<SnapshotInfo | undefined> | undefined;
+  /** Only a backup waits for the one that is being taken. */
+  #isForBackup = false;
 
   constructor(options: ReplicaSnapshotsOptions) {
     this.#options = options;
@@ -74,6 +76,7 @@ export class ReplicaSnapshots {
 
   /** One is taken now, unless that is so already, or has just failed. */
   request(reason: string): void {
+    this.#isForBackup = false;
     if (this.#taking !== undefined) return;
     this.#wanted ??= reason;
     this.#wakeUp.wake();
@@ -95,11 +98,15 @@ export class ReplicaSnapshots {
 
   /** Resolves to one that has all that is written now; undefined when rows were taken back meanwhile. */
   async take(reason: string, signal: AbortSignal): Promise<SnapshotInfo | undefined> {
-    const { store } = this.#options;
+    this.#isForBackup = false;
     await this.#taking;
-    const { newest } = store.snapshots;
-    if (newest !== undefined && newest.start.sequence === store.end.sequence) return newest;
-    return this.#take(reason, signal);
+    return this.#current() ?? this.#take(reason, signal);
+  }
+
+  /** The same, but slowly while there are writes, unless something else comes to wait for it. */
+  async takeForBackup(signal: AbortSignal): Promise<SnapshotInfo | undefined> {
+    await this.#taking;
+    return this.#current() ?? this.#take('a backup', signal, true);
   }
 
   /** Takes what is due, until the signal aborts. */
@@ -113,6 +120,11 @@ export class ReplicaSnapshots {
       if (reason !== undefined) await this.#try(reason, signal);
       await this.#clear();
     }
+  }
+
+  #current(): SnapshotInfo | undefined {
+    const { snapshots, end } = this.#options.store;
+    return snapshots.newest?.start.sequence === end.sequence ? snapshots.newest : undefined;
   }
 
   #due(): string | undefined {
@@ -143,7 +155,12 @@ export class ReplicaSnapshots {
     }
   }
 
-  #take(reason: string, signal: AbortSignal): Promise<SnapshotInfo | undefined> {
+  #take(
+    reason: string,
+    signal: AbortSignal,
+    isForBackup = false,
+  ): Promise<SnapshotInfo | undefined> {
+    if (this.#taking === undefined) this.#isForBackup = isForBackup;
     this.#taking ??= this.#takeOne(reason, signal).finally(() => {
       this.#taking = undefined;
     });
@@ -155,7 +172,8 @@ export class ReplicaSnapshots {
     const { writtenBytes } = store.log;
     const beganMs = clock.monotonicMs();
     this.#wanted = undefined;
-    const taken = await takeSnapshot({ store, clock, acknowledged, limits, signal });
+    const mayGiveWay = (): boolean => this.#isForBackup;
+    const taken = await takeSnapshot({ store, clock, acknowledged, limits, signal, mayGiveWay });
     this.#lastMs = beganMs;
     this.#failure = undefined;
     if (taken === undefined) return undefined;

@@ -10,6 +10,7 @@ import type { Position } from '../../contract/instance-status.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import type { ScanCursor } from '../../storage/core/engine.ts';
 import type { SnapshotInfo, SnapshotWriting } from '../../storage/snapshot/snapshot-files.ts';
+import { giveWay } from './give-way.ts';
 import type { ReplicaStore } from './replica-store.ts';
 
 export interface TakeSnapshotOptions {
@@ -19,6 +20,8 @@ export interface TakeSnapshotOptions {
   readonly acknowledged: () => number;
   readonly limits: SnapshotTakeLimits;
   readonly signal: AbortSignal;
+  /** True while only a backup waits for the snapshot, so that writes come first. */
+  readonly mayGiveWay?: () => boolean;
 }
 
 export interface SnapshotTakeLimits {
@@ -31,6 +34,8 @@ export interface SnapshotTakeLimits {
 
 const SYNC_BYTES = 8 * 1024 * 1024;
 const SETTLE_MS = 50;
+/** A snapshot that gives way pauses up to this many times as long as it has worked. */
+const PAUSE_FACTOR = 12;
 
 /** Undefined when rows were taken back meanwhile, or the schema changed, so that it would be of no use. */
 export async function takeSnapshot(
@@ -73,29 +78,42 @@ export async function takeSnapshot(
 async function writeRows(
   writing: SnapshotWriting,
   start: Position,
-  { store, clock, limits, signal }: TakeSnapshotOptions,
+  options: TakeSnapshotOptions,
   isVoid: () => boolean,
 ): Promise<Position | undefined> {
+  const { store, clock, limits, signal } = options;
   let end = start;
   let cursor: ScanCursor | undefined;
   let synced = 0;
   for (;;) {
     const beganMs = clock.monotonicMs();
+    let rows = 0;
     do {
       const { payload, rowCount, next } = store.engine.scan(cursor, limits.snapshotBlockBytes);
       writing.block(payload, rowCount);
+      rows += rowCount;
       cursor = next;
     } while (cursor !== undefined && clock.monotonicMs() - beganMs < limits.snapshotSliceMs);
     end = store.applied;
     if (cursor === undefined) return end;
+    const readMs = clock.monotonicMs() - beganMs;
     if (writing.bytes - synced >= SYNC_BYTES) {
       // Bit by bit, so that the last one does not take long.
       await writing.sync();
       synced = writing.bytes;
     }
-    // As long as it has worked: others get half of the time.
-    const workedMs = clock.monotonicMs() - beganMs;
-    await clock.sleep(Math.max(workedMs, limits.snapshotPauseMs), signal);
+    if (options.mayGiveWay?.() === true) {
+      // The scan also reads rows that are appended meanwhile: it ends only if it is faster than the writes.
+      await giveWay(options, {
+        quietMs: readMs / 2,
+        maxMs: PAUSE_FACTOR * readMs,
+        maxRows: rows / 2,
+      });
+    } else {
+      // As long as it has worked: others get half of the time.
+      const workedMs = clock.monotonicMs() - beganMs;
+      await clock.sleep(Math.max(workedMs, limits.snapshotPauseMs), signal);
+    }
     if (isVoid()) return undefined;
   }
 }
