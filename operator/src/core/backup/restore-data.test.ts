@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { RestoredSet, RestorePlan, RestoreProgress } from '@tonearm/runtime/contract';
+import { usersSchema } from '../../api/v1alpha1/users.ts';
 import { buildCluster } from '../../testing/cluster-objects.ts';
 import { blankWorld, settledWorld } from '../../testing/snapshots.ts';
 import { planCluster } from '../plan-cluster.ts';
@@ -10,6 +11,11 @@ const source = { destination: { kind: 'directory', path: '/backups' } } as const
 const { bootstrap } = buildCluster({
   bootstrap: { mode: 'Restore', restore: { source: { directory: '/backups' } } },
 }).spec;
+
+const users = usersSchema.parse([{ name: 'app', passwordSecret: { name: 'app' } }]);
+const grants = { read: [], write: [], execute: [] };
+const reports = { name: 'reports', hash: 'saved', id: 'one', source: 'api', grants };
+const acl = { format: 1, users: [{ username: 'ann' }], tokens: [{ name: 'ci' }] };
 
 function restoring(snapshot: ClusterSnapshot): ClusterSnapshot {
   return {
@@ -35,7 +41,7 @@ function plan(states: readonly RestoreProgress['state'][], { sets = 2, buckets =
       clusterUuid: '',
       backup: 'b',
       time: 't',
-      sections: { kept: 1 },
+      sections: { kept: 1, users_acl: { ...acl, database_users: [reports] } },
     },
     groups: { default: { bucket_count: buckets, bootstrapped: true, assignment: [] } },
     sets: Array.from(
@@ -55,7 +61,12 @@ function plan(states: readonly RestoreProgress['state'][], { sets = 2, buckets =
     instanceUuid: statusOf(storages[at]!)!.uuid,
   }));
   const restore = { kind: 'planned', plan: saved, source, progress, mayRetry: false } as const;
-  const { actions, status } = planCluster({ ...snapshot, restore });
+  const { actions, status } = planCluster({
+    ...snapshot,
+    restore,
+    cluster: { ...snapshot.cluster, spec: { ...snapshot.cluster.spec, users } },
+    userPasswords: new Map([['app', { hash: 'new' }]]),
+  });
   const ready = status?.conditions?.find(({ type }) => type === 'Ready');
   return { actions, ready: `${ready?.reason}: ${ready?.message}` };
 }
@@ -79,6 +90,15 @@ describe('bootstrap mode Restore', () => {
       JSON.stringify(change.sections['vshard_groups']),
       /\[{"replicaset_uuid":"expelled","first":1,"last":100}]/,
     );
+  });
+
+  it("adds the manifest's users to those of the backup", () => {
+    const [change] = plan(['complete', 'complete', 'complete', 'complete']).actions;
+    assert.ok(change?.kind === 'change');
+    assert.partialDeepStrictEqual(change.sections['users_acl'], {
+      ...acl,
+      database_users: [reports, { name: 'app', hash: 'new' }],
+    });
   });
 
   it('starts nothing, and says why, if a download fails or the manifest does not fit', () => {

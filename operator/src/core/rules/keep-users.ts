@@ -9,6 +9,7 @@ import {
   withGrace,
   withPasswordHash,
 } from '@tonearm/runtime/config';
+import type { Json } from '@tonearm/runtime/contract';
 import { z } from 'zod';
 import type { DeclaredUser } from '../../api/v1alpha1/users.ts';
 import { toJson } from '../config-draft.ts';
@@ -26,7 +27,7 @@ const TIME_STEP_MS_MAX = 60_000;
 
 export function keepUsers(snapshot: ClusterSnapshot): readonly Verdict[] {
   const declared = snapshot.cluster.spec.users ?? [];
-  const section = snapshot.config?.sections['users_acl'] ?? {};
+  const section = storedSection(snapshot);
   const { data: acl } = aclSchema.safeParse(sameJson(section, {}) ? EMPTY_ACL : section);
   if (acl === undefined) {
     const message = 'spec.users: the config section users_acl has an unknown format. Remove it.';
@@ -56,6 +57,12 @@ export function keepUsers(snapshot: ClusterSnapshot): readonly Verdict[] {
       message: `Database user ${changed.join(', ')} is changed.`,
     },
   ];
+}
+
+/** The first config of a restored cluster has the users of its backup. */
+function storedSection({ config, restore }: ClusterSnapshot): Json {
+  const restored = restore?.kind === 'planned' ? restore.plan : undefined;
+  return (config ?? restored)?.sections['users_acl'] ?? {};
 }
 
 /** A user of the admin API with the same name is taken over. */
