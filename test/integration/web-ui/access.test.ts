@@ -187,6 +187,23 @@ describe('access to the Web UI', { skip: !prepareBrowser() && 'needs chromium' }
     admin.assertNoFaults(/status of 400.*config\/files/);
   });
 
+  step('scrolls to the end of a long diff', async () => {
+    await admin.press('Discard…');
+    await admin.submit('Discard');
+    await admin.go('config?file=limits.yml');
+    await admin.field('Content of limits.yml').fill(`rows: 1\n${'# more\n'.repeat(80)}`);
+    await admin.press(/^Review and apply/);
+    await admin.sees('+# more', admin.dialog);
+    const hidden = await admin.dialog
+      .locator('.diff')
+      .evaluate(
+        (diff: { scrollHeight: number; clientHeight: number }) =>
+          diff.scrollHeight - diff.clientHeight,
+      );
+    assert.equal(hidden, 0);
+    await admin.submit('Cancel');
+  });
+
   step('runs under a policy that blocks inline scripts', async () => {
     const policy =
       (await fetch(`${instance.url}/admin`)).headers.get('content-security-policy') ?? '';
