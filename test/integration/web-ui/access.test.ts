@@ -228,6 +228,7 @@ describe('access to the Web UI', { skip: !prepareBrowser() && 'needs chromium' }
         .evaluateAll((all: { ariaLabel: string | null; textContent: string }[]) =>
           all.map((one) => one.ariaLabel ?? one.textContent),
         );
+    await viewer.field('Content of limits.yml').press('Control+a');
     await viewer.field('Content of limits.yml').pressSequentially('typed');
     assert.doesNotMatch(await viewer.field('Content of limits.yml').innerText(), /typed/);
     assert.deepEqual(await buttons(), ['Upload or download', 'Actions for limits.yml']);

@@ -69,8 +69,9 @@ function complete(context: CompletionContext, schemas: readonly Schema[]): Compl
 const replaceWithoutStyle = EditorView.domEventHandlers({
   beforeinput(event, view) {
     const { selection, readOnly } = view.state;
-    if (event.inputType !== 'insertText' || selection.main.empty || readOnly) return false;
-    view.dispatch(view.state.replaceSelection(event.data ?? ''), { userEvent: 'input.type' });
+    if (event.inputType !== 'insertText' || selection.main.empty) return false;
+    if (!readOnly)
+      view.dispatch(view.state.replaceSelection(event.data ?? ''), { userEvent: 'input.type' });
     return true;
   },
 });
