@@ -1,7 +1,7 @@
 /** The cluster's issues, and the repairs that it suggests. */
 import { type ReactNode, useState } from 'react';
 import { graphql } from '../../api/client.ts';
-import { type Overview, useRights } from '../../api/queries.ts';
+import { type Overview, useOperator, useRights } from '../../api/queries.ts';
 import { ask } from '../../components/ask.tsx';
 import { Badge, Card } from '../../components/layout.tsx';
 import { Notice } from '../../components/states.tsx';
@@ -16,15 +16,20 @@ interface Repair {
 
 const SHOWN = 5;
 
-function repairsOf({ suggestions }: Overview): readonly Repair[] {
+/** @param updating the replica set whose instances the operator is restarting */
+function repairsOf(
+  { suggestions, sets }: Overview,
+  updating: string | undefined,
+): readonly Repair[] {
   if (suggestions === null) return [];
   const uuidsOf = (list: readonly { uuid: string }[] | null): string[] =>
     (list ?? []).map(({ uuid }) => uuid);
   const moved = suggestions.refine_uri ?? [];
+  const restarting = uuidsOf(sets.find(({ alias }) => alias === updating)?.servers ?? null);
   const all: Repair[] = [
     {
       action: 'Disable',
-      uuids: uuidsOf(suggestions.disable_servers),
+      uuids: uuidsOf(suggestions.disable_servers).filter((uuid) => !restarting.includes(uuid)),
       why: 'An instance that is down blocks config changes. Disabling it lets the cluster continue without it, until you enable it again.',
       run: (uuids) =>
         graphql('EditTopology', { servers: uuids.map((uuid) => ({ uuid, disabled: true })) }),
@@ -57,7 +62,7 @@ function repairsOf({ suggestions }: Overview): readonly Repair[] {
 export function Issues({ overview }: { overview: Overview }): ReactNode {
   const [isExpanded, setExpanded] = useState(false);
   const issues = overview.issues ?? [];
-  const repairs = repairsOf(overview);
+  const repairs = repairsOf(overview, useOperator(overview)?.rollout?.replicaSet);
   if (issues.length + repairs.length === 0) return null;
   const names = new Map(
     overview.sets.flatMap((set) => set.servers.map((one) => [one.uuid, one.alias ?? one.uri])),
