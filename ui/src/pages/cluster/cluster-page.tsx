@@ -42,7 +42,7 @@ export function ClusterPage({ overview }: { overview: Overview }): ReactNode {
         </Notice>
       )}
       {isConfigured && <Summary overview={overview} />}
-      {operator && <OperatorProgress operator={operator} />}
+      {operator && <OperatorProgress operator={operator} overview={overview} />}
       <Issues overview={overview} />
       <Setup overview={overview} />
       {isConfigured && <ReplicaSets overview={overview} />}

@@ -1,14 +1,27 @@
 /** The rolling update, and whatever else the operator is working on or cannot do. */
 import type { OperatorStatus } from '@tonearm/runtime/contract';
 import type { ReactNode } from 'react';
+import type { Overview } from '../../api/queries.ts';
 import { Card, Progress } from '../../components/layout.tsx';
 import { Notice } from '../../components/states.tsx';
 
-export function OperatorProgress({ operator }: { operator: OperatorStatus }): ReactNode {
+export function OperatorProgress({
+  operator,
+  overview,
+}: {
+  operator: OperatorStatus;
+  overview: Overview;
+}): ReactNode {
   const { rollout, instances, conditions } = operator;
-  const open = conditions.filter(({ type, status }) =>
-    ['Degraded', 'Progressing'].includes(type) ? status === 'True' : status === 'False',
+  // As under `tonearm up`, where no traffic leaves the machine.
+  const isLoopback = overview.sets.every(({ servers }) =>
+    servers.every(({ uri }) => uri.startsWith('127.0.0.1:')),
   );
+  const open = conditions
+    .filter(({ reason }) => !(isLoopback && reason === 'TlsDisabled'))
+    .filter(({ type, status }) =>
+      ['Degraded', 'Progressing'].includes(type) ? status === 'True' : status === 'False',
+    );
   const messages = [...new Set(open.map(({ message }) => message))];
   if (rollout === undefined) {
     return (
