@@ -158,12 +158,17 @@ function OwnedByOperator({
       Change them with kubectl.
       {siblings.length > 0 &&
         ` Roles and weight come from a template, which also applies to ${siblings.slice(0, 3).join(', ')}${siblings.length > 3 ? ' and others' : ''}.`}
+      <p>Number of instances:</p>
       <Copyable text={scale(operator, set.alias, set.servers.length)} />
+      <p>Roles:</p>
       <Copyable text={patchSet(operator, set.alias, 'roles', set.roles)} />
+      <p>Turn “All writable” {set.all_rw ? 'off' : 'on'}:</p>
       <Copyable text={patchSet(operator, set.alias, 'allRw', !set.all_rw)} />
       {set.weight !== null && (
         <>
+          <p>Weight:</p>
           <Copyable text={patchSet(operator, set.alias, 'weight', set.weight)} />
+          <p>{set.locked ? 'Unlock' : 'Lock'} the buckets:</p>
           <Copyable text={patchSet(operator, set.alias, 'locked', !set.locked)} />
         </>
       )}
