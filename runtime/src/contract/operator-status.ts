@@ -7,6 +7,8 @@ export const operatorStatusSchema = z.object({
   instances: z.int(),
   /** By ReplicaSet name: the entry of `spec.replicaSets` that it comes from, if any. */
   templates: z.record(z.string(), z.object({ name: z.string(), index: z.int() })),
+  /** The ReplicaSets that declare a failover priority. */
+  prioritized: z.array(z.string()).optional(),
   rollout: z
     .object({
       revision: z.string(),

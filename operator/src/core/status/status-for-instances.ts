@@ -24,6 +24,9 @@ export function statusForInstances(
     cluster: cluster.metadata.name,
     instances,
     templates: Object.fromEntries(templates),
+    prioritized: replicaSets
+      .filter(({ spec }) => (spec.failoverPriority ?? []).length > 0)
+      .map(({ metadata }) => metadata.name),
     rollout,
     conditions: conditions.map(({ type, status, reason, message }) => ({
       type,

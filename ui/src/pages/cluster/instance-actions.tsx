@@ -12,6 +12,7 @@ import { ask, inform } from '../../components/ask.tsx';
 import { Copyable } from '../../components/copyable.tsx';
 import { Choice, Field, TextArea } from '../../components/fields.tsx';
 import { editCluster, scale } from '../../kubectl.ts';
+import { setParams } from '../../shell/route.ts';
 import { perform } from '../../shell/toasts.tsx';
 import { isWritable } from './health.ts';
 
@@ -30,6 +31,21 @@ function operator(): OperatorStatus | undefined {
   return queries.getQueryData<{ status: OperatorStatus | null }>(['operator'])?.status ?? undefined;
 }
 
+/** The operator lists the flags that the manifest sets in a label. */
+function unlessDeclared({ labels }: InstanceFragment, flag: string, action: Action): Action {
+  const declared = labels?.find((label) => label?.name === 'tonearm.dev/declared')?.value;
+  if (!isManaged() || declared?.split(',').includes(flag) !== true) return action;
+  const explanation = (
+    <>
+      <p>
+        The manifest sets <code>{flag}</code> under <code>instances</code>. Change it there:
+      </p>
+      <Copyable text={editCluster(operator())} />
+    </>
+  );
+  return { ...action, run: () => inform('The operator owns this setting', explanation) };
+}
+
 export function instanceActions(
   instance: InstanceFragment,
   set: ReplicaSetFragment,
@@ -40,26 +56,44 @@ export function instanceActions(
   const actions: (Action | false)[] = [
     !leads && { label: 'Promote to leader…', run: () => askToPromote(instance, set, name) },
     { label: 'Edit zone and labels…', run: () => askToEdit(instance, name) },
-    {
+    unlessDeclared(instance, 'electable', {
       label: electable ? 'Make electable' : 'Make non-electable',
       run: () =>
         perform(
           () => edit(instance, { electable }),
           `${name} ${electable ? 'may' : 'may no longer'} become leader`,
         ),
-    },
-    instance.disabled
-      ? {
-          label: 'Enable',
-          run: () => perform(() => edit(instance, { disabled: false }), `${name} is enabled`),
-        }
-      : { label: 'Disable…', run: () => askToDisable(instance, name) },
+    }),
+    unlessDeclared(
+      instance,
+      'disabled',
+      instance.disabled
+        ? {
+            label: 'Enable',
+            run: () => perform(() => edit(instance, { disabled: false }), `${name} is enabled`),
+          }
+        : { label: 'Disable…', run: () => askToDisable(instance, name) },
+    ),
     { label: 'Expel…', isDangerous: true, run: () => askToExpel(instance, set, name) },
   ];
   return actions.filter((action) => action !== false);
 }
 
 function askToPromote(instance: InstanceFragment, set: ReplicaSetFragment, name: string): void {
+  const mode = queries.getQueryData<Overview>(['overview'])?.failover_params.mode;
+  if (mode === 'disabled' || mode === 'eventual') {
+    ask({
+      title: 'The failover priority decides who leads',
+      action: 'Edit the priority',
+      onSubmit: async () => setParams({ edit: set.uuid }),
+      children: (
+        <p>
+          In failover mode {mode}, move {name} to the top of the priority of {set.alias}.
+        </p>
+      ),
+    });
+    return;
+  }
   ask({
     title: `Promote ${name}?`,
     action: 'Promote',

@@ -104,6 +104,20 @@ export function EditSetDialog({
     };
     return graphql('EditTopology', { replicasets: [edit] });
   };
+  const leadership = (
+    <fieldset disabled={!canWrite}>
+      {set.weight !== null && (
+        <Choice
+          name="rebalancer"
+          label="Run the rebalancer here"
+          defaultChecked={set.rebalancer ?? false}
+        />
+      )}
+      {set.servers.length > 1 && (
+        <Priority {...{ overview, set }} order={order ?? set.servers} onChange={setOrder} />
+      )}
+    </fieldset>
+  );
   return (
     <FormDialog
       title={`Edit ${set.alias}`}
@@ -112,6 +126,7 @@ export function EditSetDialog({
       onClose={onClose}
       onSubmit={submit}
     >
+      {isManaged && leadership}
       {isManaged && <OwnedByOperator overview={overview} set={set} />}
       <fieldset disabled={isManaged || !canWrite}>
         <Settings overview={overview} set={set} roles={roles} onRoles={setRoles} />
@@ -130,16 +145,7 @@ export function EditSetDialog({
           />
         )}
       </fieldset>
-      <fieldset disabled={!canWrite}>
-        {set.weight !== null && (
-          <Choice
-            name="rebalancer"
-            label="Run the rebalancer here"
-            defaultChecked={set.rebalancer ?? false}
-          />
-        )}
-        {set.servers.length > 1 && <Priority order={order ?? set.servers} onChange={setOrder} />}
-      </fieldset>
+      {!isManaged && leadership}
     </FormDialog>
   );
 }
@@ -153,15 +159,20 @@ function OwnedByOperator({
 }): ReactNode {
   const operator = useOperator(overview);
   const siblings = siblingsOf(operator, set.alias).filter((name) => name !== set.alias);
+  // A manifest leaves out the roles that others depend on.
+  const implied = overview.known_roles
+    .filter(({ name }) => set.roles?.includes(name))
+    .flatMap(({ dependencies }) => dependencies ?? []);
+  const roles = set.roles?.filter((name) => !implied.includes(name));
   return (
     <Notice tone="info" title="The operator owns the greyed-out fields">
       Change them with kubectl.
       {siblings.length > 0 &&
-        ` Roles and weight come from a template, which also applies to ${siblings.slice(0, 3).join(', ')}${siblings.length > 3 ? ' and others' : ''}.`}
+        ` Roles, weight and “All writable” come from a template, which also applies to ${siblings.slice(0, 3).join(', ')}${siblings.length > 3 ? ' and others' : ''}.`}
       <p>Number of instances:</p>
       <Copyable text={scale(operator, set.alias, set.servers.length)} />
       <p>Roles:</p>
-      <Copyable text={patchSet(operator, set.alias, 'roles', set.roles)} />
+      <Copyable text={patchSet(operator, set.alias, 'roles', roles)} />
       <p>Turn “All writable” {set.all_rw ? 'off' : 'on'}:</p>
       <Copyable text={patchSet(operator, set.alias, 'allRw', !set.all_rw)} />
       {set.weight !== null && (
@@ -255,10 +266,15 @@ function StorageSettings({
 }
 
 function Priority(props: {
+  overview: Overview;
+  set: ReplicaSetFragment;
   order: readonly InstanceFragment[];
   onChange: (order: readonly InstanceFragment[]) => void;
 }): ReactNode {
-  const { order, onChange } = props;
+  const { overview, set, order, onChange } = props;
+  const operator = useOperator(overview);
+  const isOwned = operator?.prioritized?.includes(set.alias) === true;
+  const ordinals = order.map(({ alias }) => Number(alias?.split('-').at(-1)));
   return (
     <fieldset className="group">
       <legend>Failover priority</legend>
@@ -274,7 +290,7 @@ function Priority(props: {
                   type="button"
                   className="icon-button"
                   aria-label={`Move ${instance.alias ?? ''} ${direction}`}
-                  disabled={order[to] === undefined}
+                  disabled={isOwned || order[to] === undefined}
                   onClick={() => onChange(order.toSpliced(at, 1).toSpliced(to, 0, instance))}
                 >
                   <Icon name={direction} />
@@ -284,6 +300,12 @@ function Priority(props: {
           </li>
         ))}
       </ol>
+      {isOwned && (
+        <>
+          <small>The manifest declares it, as a list of pod ordinals:</small>
+          <Copyable text={patchSet(operator, set.alias, 'failoverPriority', ordinals)} />
+        </>
+      )}
     </fieldset>
   );
 }
