@@ -1,9 +1,9 @@
 /** Modal dialogs. They trap the focus, close on Escape, and return the focus to where it was. */
 import { Dialog, DialogHeading } from '@ariakit/react';
-import { type ReactNode, useState } from 'react';
+import { type ReactNode, useEffect, useState } from 'react';
 import { queries } from '../api/queries.ts';
 import { messageOf } from '../format.ts';
-import { notify } from '../shell/toasts.tsx';
+import { dismissErrors, notify } from '../shell/toasts.tsx';
 import { type FormValues, formValues } from './fields.tsx';
 import { Icon } from './icon.tsx';
 import { Notice } from './states.tsx';
@@ -16,6 +16,8 @@ interface ModalProps {
 }
 
 export function Modal({ title, shape, onClose, children }: ModalProps): ReactNode {
+  // They would cover its buttons, and cannot be dismissed while it is open.
+  useEffect(dismissErrors, []);
   return (
     <Dialog
       open
@@ -47,11 +49,15 @@ export interface FormDialogProps extends ModalProps {
   readonly onSubmit: (values: FormValues) => Promise<unknown>;
 }
 
+/** The body takes the focus, so it opens at its top and the arrow keys scroll it. */
+const READABLE = { tabIndex: 0, role: 'group', 'aria-label': 'Details' };
+
 /** Stays open with the error and the user's input if `onSubmit` fails. */
 export function FormDialog(props: FormDialogProps): ReactNode {
   const { action, isDangerous = false, done, onSubmit, children, ...modal } = props;
   const [error, setError] = useState('');
   const [isBusy, setBusy] = useState(false);
+  const isForReading = action === undefined || modal.shape === 'wide';
 
   async function submit(values: FormValues): Promise<void> {
     setBusy(true);
@@ -76,7 +82,9 @@ export function FormDialog(props: FormDialogProps): ReactNode {
           if (!isBusy && action !== undefined) void submit(formValues(event.currentTarget));
         }}
       >
-        <div className="dialog-body">{children}</div>
+        <div className="dialog-body" {...(isForReading && READABLE)}>
+          {children}
+        </div>
         {error && <Notice tone="bad">{error}</Notice>}
         <div className="dialog-foot">
           <button type="button" className="button" onClick={modal.onClose}>

@@ -1,4 +1,4 @@
-/** Outcomes of actions. A success disappears by itself, and an error stays until it is dismissed. */
+/** Outcomes of actions. A success disappears by itself, and an error stays until it is dismissed or a dialog opens. */
 import type { ReactNode } from 'react';
 import { queries } from '../api/queries.ts';
 import { Icon } from '../components/icon.tsx';
@@ -16,6 +16,10 @@ let lastId = 0;
 
 function dismiss(id: number): void {
   toasts.set(toasts.get().filter((toast) => toast.id !== id));
+}
+
+export function dismissErrors(): void {
+  toasts.set(toasts.get().filter(({ tone }) => tone !== 'bad'));
 }
 
 export function notify(text: string, tone: Toast['tone'] = 'good'): void {
