@@ -1,5 +1,5 @@
 import type { BackupJob, BackupOverview, ListedBackup } from '@tonearm/runtime/contract';
-import { type ReactNode, useState } from 'react';
+import { type ReactNode, useEffect, useState } from 'react';
 import { request } from '../api/client.ts';
 import { type Overview, POLL_MS, useGet, useOperator, useRights } from '../api/queries.ts';
 import { ask } from '../components/ask.tsx';
@@ -17,6 +17,11 @@ export function BackupsPage({ overview }: { overview: Overview }): ReactNode {
   const [started, setStarted] = useState('');
   const job = useGet<BackupJob>(`backups/${started}`, POLL_MS, started !== '').data;
   const query = useGet<BackupOverview>('backups', job?.state === 'running' ? POLL_MS : LIST_MS);
+  const { refetch } = query;
+  const hasEnded = job !== undefined && job.state !== 'running';
+  useEffect(() => {
+    if (hasEnded) void refetch();
+  }, [hasEnded, started, refetch]);
   const { isAdmin } = useRights();
   const destination = query.data?.destination;
   const start = (): void =>
@@ -98,7 +103,11 @@ function Stored({ backups, recoverable, gaps }: BackupOverview): ReactNode {
       ))}
       <Card
         title="Recoverable range"
-        subtitle="A new cluster can be restored to any time within a range."
+        subtitle={
+          recoverable.length === 0
+            ? 'There is none until a backup is complete.'
+            : 'A new cluster can be restored to any time within a range.'
+        }
       >
         <Table label="Recoverable ranges" columns={['From', 'To', '>Length', 'Cluster']}>
           {recoverable.toReversed().map(({ clusterUuid, from, to }) => (
