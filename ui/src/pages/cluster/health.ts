@@ -63,9 +63,13 @@ export function judgeHealth({ sets, issues }: Facts): Verdict & { readonly detai
       text: 'Needs attention',
       detail: `Every replica set accepts writes. See ${plural(issues.length, 'warning')} below.`,
     };
+  const off = sets.flatMap(({ servers }) => servers).filter(({ disabled }) => disabled).length;
   return {
     tone: 'good',
     text: 'Healthy',
-    detail: 'Every replica set accepts writes, and there are no issues.',
+    detail:
+      off > 0
+        ? `Every replica set accepts writes, with ${plural(off, 'instance')} disabled.`
+        : 'Every replica set accepts writes, and there are no issues.',
   };
 }

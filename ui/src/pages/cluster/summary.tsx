@@ -1,12 +1,15 @@
 import type { ReactNode } from 'react';
-import type { Overview } from '../../api/queries.ts';
+import { type Overview, useOverview } from '../../api/queries.ts';
 import { Icon } from '../../components/icon.tsx';
 import { Stat } from '../../components/layout.tsx';
 import { bytes, count, NONE, sum } from '../../format.ts';
 import { isWritable, judgeHealth } from './health.ts';
 
 export function Summary({ overview }: { overview: Overview }): ReactNode {
-  const { tone, text, detail } = judgeHealth(overview);
+  const known = judgeHealth(overview);
+  const { tone, text, detail } = useOverview().isRefetchError
+    ? ({ tone: 'neutral', text: 'Unknown', detail: `Last known state: ${known.text}.` } as const)
+    : known;
   const { sets } = overview;
   const instances = sets.flatMap((set) => set.servers);
   const healthy = instances.filter(({ status }) => status === 'healthy');
