@@ -26,10 +26,12 @@ function repairsOf(
     (list ?? []).map(({ uuid }) => uuid);
   const moved = suggestions.refine_uri ?? [];
   const restarting = uuidsOf(sets.find(({ alias }) => alias === updating)?.servers ?? null);
+  const unexpected: typeof uuidsOf = (list) =>
+    uuidsOf(list).filter((uuid) => !restarting.includes(uuid));
   const all: Repair[] = [
     {
       action: 'Disable',
-      uuids: uuidsOf(suggestions.disable_servers).filter((uuid) => !restarting.includes(uuid)),
+      uuids: unexpected(suggestions.disable_servers),
       why: 'An instance that is down blocks config changes. Disabling it lets the cluster continue without it, until you enable it again.',
       run: (uuids) =>
         graphql('EditTopology', { servers: uuids.map((uuid) => ({ uuid, disabled: true })) }),
@@ -42,7 +44,7 @@ function repairsOf(
     },
     {
       action: 'Restart replication',
-      uuids: uuidsOf(suggestions.restart_replication),
+      uuids: unexpected(suggestions.restart_replication),
       why: 'The follower is running, but has stopped fetching rows from its leader.',
       run: (uuids) => graphql('RestartReplication', { uuids }),
     },

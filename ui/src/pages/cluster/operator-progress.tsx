@@ -4,6 +4,7 @@ import type { ReactNode } from 'react';
 import type { Overview } from '../../api/queries.ts';
 import { Card, Progress } from '../../components/layout.tsx';
 import { Notice } from '../../components/states.tsx';
+import { sum } from '../../format.ts';
 
 export function OperatorProgress({
   operator,
@@ -12,7 +13,7 @@ export function OperatorProgress({
   operator: OperatorStatus;
   overview: Overview;
 }): ReactNode {
-  const { rollout, instances, conditions } = operator;
+  const { rollout, conditions } = operator;
   // As under `tonearm up`, where no traffic leaves the machine.
   const isLoopback = overview.sets.every(({ servers }) =>
     servers.every(({ uri }) => uri.startsWith('127.0.0.1:')),
@@ -34,6 +35,11 @@ export function OperatorProgress({
       )
     );
   }
+  // The operator counts pods, and one of them is missing while it is replaced.
+  const instances = Math.max(
+    operator.instances,
+    sum(overview.sets.map(({ servers }) => servers.length)),
+  );
   const updated = Math.max(0, instances - rollout.outdatedInstances);
   return (
     <Card title="Rolling update" subtitle={`Revision ${rollout.revision}`}>
@@ -44,7 +50,6 @@ export function OperatorProgress({
             {updated} of {instances} instances are up to date.
           </strong>
           {rollout.replicaSet && ` Updating ${rollout.replicaSet}.`}
-          {rollout.waitingFor && ` Waiting for ${rollout.waitingFor.pod} to be ready and in sync.`}
         </p>
         {rollout.rolledBack && (
           <Notice tone="bad" title="Rolled back">
