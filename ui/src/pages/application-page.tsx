@@ -1,10 +1,10 @@
 /** Hosts a page that the application supplies as a module. */
 import { useQuery } from '@tanstack/react-query';
-import { type ReactNode, useEffect, useRef } from 'react';
+import { type ReactNode, useEffect, useRef, useState } from 'react';
 import { ADMIN_URL, rawGraphql, request } from '../api/client.ts';
 import { useSession } from '../api/queries.ts';
 import { Page } from '../components/layout.tsx';
-import { Loaded } from '../components/states.tsx';
+import { Loaded, Notice } from '../components/states.tsx';
 import { messageOf } from '../format.ts';
 import { notify } from '../shell/toasts.tsx';
 
@@ -30,16 +30,26 @@ export function ApplicationPage({ name, title }: { name: string; title: string }
 function Mounted({ mount }: { mount: Mount }): ReactNode {
   const host = useRef<HTMLDivElement>(null);
   const { name, role } = useSession().data ?? {};
+  const [failure, setFailure] = useState('');
   useEffect(() => {
     const element = document.createElement('div');
     host.current?.append(element);
     const left = new AbortController();
     const api = { request, graphql: rawGraphql, notify, user: { name, role }, signal: left.signal };
-    Promise.resolve(mount(element, api)).catch((error: unknown) => notify(messageOf(error), 'bad'));
+    Promise.resolve(mount(element, api)).catch((error: unknown) => setFailure(messageOf(error)));
     return () => {
       left.abort();
       element.remove();
     };
   }, [mount, name, role]);
-  return <div ref={host} />;
+  return (
+    <>
+      {failure && (
+        <Notice tone="bad" title="This page has failed">
+          {failure}
+        </Notice>
+      )}
+      <div ref={host} />
+    </>
+  );
 }
