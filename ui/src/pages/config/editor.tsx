@@ -68,9 +68,17 @@ function complete(context: CompletionContext, schemas: readonly Schema[]): Compl
 /** Chromium would carry the colour of replaced text over in a style attribute, which the page's policy rejects. */
 const replaceWithoutStyle = EditorView.domEventHandlers({
   beforeinput(event, view) {
-    const { selection, readOnly } = view.state;
-    if (event.inputType !== 'insertText' || selection.main.empty) return false;
-    if (!readOnly)
+    if (event.inputType !== 'insertText') return false;
+    const selected = getSelection();
+    // The editor learns of a selection that the browser made a moment later.
+    if (view.state.selection.main.empty && selected?.isCollapsed === false) {
+      const range = selected.getRangeAt(0);
+      const anchor = view.posAtDOM(range.startContainer, range.startOffset);
+      const head = view.posAtDOM(range.endContainer, range.endOffset);
+      view.dispatch({ selection: { anchor, head } });
+    }
+    if (view.state.selection.main.empty) return false;
+    if (!view.state.readOnly)
       view.dispatch(view.state.replaceSelection(event.data ?? ''), { userEvent: 'input.type' });
     return true;
   },
