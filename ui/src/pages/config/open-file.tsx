@@ -72,6 +72,7 @@ export function OpenFile({ entry, entries, roles, overview }: Props): ReactNode 
   const problems = useProblems(entry, schemas);
   const isEditable = canWrite && managedBy === null;
   const subtitle =
+    isEditable &&
     readers.length > 0 &&
     `Checked against the schema of ${readers.map(({ role }) => role).join(', ')}. Ctrl-Space suggests keys.`;
   return (
