@@ -187,7 +187,7 @@ describe('access to the Web UI', { skip: !prepareBrowser() && 'needs chromium' }
     admin.assertNoFaults(/status of 400.*config\/files/);
   });
 
-  step('scrolls to the end of a long diff', async () => {
+  step('opens a long diff at its top, and cuts none of it off', async () => {
     await admin.press('Discard…');
     await admin.submit('Discard');
     await admin.go('config?file=limits.yml');
@@ -201,6 +201,8 @@ describe('access to the Web UI', { skip: !prepareBrowser() && 'needs chromium' }
           diff.scrollHeight - diff.clientHeight,
       );
     assert.equal(hidden, 0);
+    await admin.dialog.locator(':focus').waitFor();
+    assert.equal(await admin.page.evaluate('document.querySelector(".dialog-body").scrollTop'), 0);
     await admin.submit('Cancel');
   });
 
@@ -353,6 +355,7 @@ describe('access to the Web UI', { skip: !prepareBrowser() && 'needs chromium' }
     await admin.sees('Instances up');
     await instance.stop();
     await admin.sees('Connection lost');
+    await admin.sees('Last known state');
     await admin.sees('Instances up');
     await admin.audit('offline');
     await instance.run();

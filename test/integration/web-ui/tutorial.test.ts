@@ -123,6 +123,18 @@ describe('the tutorial in the Web UI', { skip: !prepareBrowser() && 'needs chrom
       assert.equal(await hire(`e${String(id).padStart(2, '0')}`, 1000 * id), 201);
   });
 
+  step('leads from Promote to the priority, and makes a replica set all writable', async () => {
+    await tab.choose('Actions for s2-replica', 'Promote to leader…');
+    await tab.submit('Edit the priority');
+    await tab.field('All writable').check();
+    await tab.submit('Save');
+    await tab.sees('all writable', tab.field('Replica set s-2'));
+    await tab.press('Edit s-2');
+    await tab.field('All writable').uncheck();
+    await tab.submit('Save');
+    await tab.field('Replica set s-2').getByText('all writable').waitFor({ state: 'detached' });
+  });
+
   step('turns on stateful failover', async () => {
     await tab.press('Failover settings');
     await tab.field('Stateful').check();
@@ -227,7 +239,6 @@ describe('the tutorial in the Web UI', { skip: !prepareBrowser() && 'needs chrom
     await tab.press(/^Review and apply/);
     await tab.sees('The cluster rejected the change');
     tab.assertNoFaults(/status of 400.*config\/files/);
-    await tab.page.getByRole('button', { name: 'Dismiss' }).last().click();
 
     await editor().press('Control+a');
     await editor().press('Backspace');
@@ -236,6 +247,7 @@ describe('the tutorial in the Web UI', { skip: !prepareBrowser() && 'needs chrom
     await editor().pressSequentially('70000');
     await tab.press(/^Review and apply/);
     await tab.sees('+maxSalary: 70000', tab.dialog);
+    await tab.page.getByText('The cluster rejected the change').waitFor({ state: 'detached' });
     await tab.fill('Message', 'cap salaries');
     await tab.audit('review');
     await tab.submit('Apply');
