@@ -261,6 +261,8 @@ export class HttpAdminApi implements AdminApi, BackupApi, AccessRegistry {
       return { status: response.statusCode, text: await response.body.text() };
     };
     const access = this.#access.get(target.cluster);
+    if (access === undefined && target.needsTls === true)
+      throw new Error("the operator has not read the cluster's certificates yet");
     return send(access).catch((error: unknown) => {
       const isPlaintext = NOT_TLS.test((error as NodeJS.ErrnoException).code ?? '');
       if (isPlaintext && access?.mayFallBack === true && call.method === 'GET')

@@ -1,11 +1,12 @@
 /** Reconciles Backup and ScheduledBackup objects. The instances do the work: a backup goes on while the operator is down. */
 import { sameJson } from '@tonearm/runtime/config';
-import { backupIdOf } from '@tonearm/runtime/contract';
+import { backupIdOf, dialsTls } from '@tonearm/runtime/contract';
 import type { Clock, Random } from '@tonearm/runtime/foundation';
 import type { KubeObject } from '../api/kube-object.ts';
 import { API_GROUP_VERSION, FIELD_MANAGERS, LABELS } from '../api/names.ts';
 import { RESOURCES, type Resource } from '../api/resources.ts';
 import type { Backup, BackupStatus, ScheduledBackup } from '../api/v1alpha1/backup.ts';
+import type { Cluster } from '../api/v1alpha1/cluster.ts';
 import { delayed, isFinished, obstacleOf, statusOfJob } from '../core/backup/backup-status.ts';
 import { planSchedule } from '../core/backup/plan-schedule.ts';
 import { toJson } from '../core/config-draft.ts';
@@ -85,10 +86,7 @@ export class BackupController {
       .find(({ metadata }) => metadata.deletionTimestamp === undefined);
     if (pod === undefined) return delayed(backup, 'No instance is ready.');
     try {
-      return await this.#follow(
-        { address: addressOf(pod), cluster: key, clusterUuid: cluster.status?.uuid ?? '' },
-        id,
-      );
+      return await this.#follow({ address: addressOf(pod), cluster: key, ...trustOf(cluster) }, id);
     } catch (error) {
       if (!(error instanceof AdminApiError)) throw error;
       if (error.code === 'BACKUP_FAILED') return { phase: 'Failed', id, message: error.message };
@@ -182,6 +180,10 @@ export class BackupController {
 
 export function keysOfBackup({ metadata, spec }: Backup | ScheduledBackup): readonly string[] {
   return [keyOfCluster({ namespace: metadata.namespace, name: spec.clusterName })];
+}
+
+function trustOf({ status }: Cluster): Pick<AdminTarget, 'clusterUuid' | 'needsTls'> {
+  return { clusterUuid: status?.uuid ?? '', needsTls: dialsTls(status?.tls?.mode) };
 }
 
 /** One that has begun stays first. */

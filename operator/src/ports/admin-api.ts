@@ -20,6 +20,8 @@ export interface AdminTarget {
   readonly clusterUuid: string;
   /** `namespace/name`, also in the token: anyone who may create a PVC can give a Cluster another's UUID. */
   readonly cluster: string;
+  /** For calls outside a reconcile of the cluster, which may come before its certificates have been read. */
+  readonly needsTls?: boolean;
 }
 
 export interface InstanceAccess extends TlsAccess {

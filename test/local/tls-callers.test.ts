@@ -1,0 +1,36 @@
+/** How the operator and the kubectl plugin call a cluster that uses TLS. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { createServer as createPlainServer, type Server } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { describe, it, type TestContext } from 'node:test';
+import { systemClock } from '@tonearm/runtime/foundation';
+import { HttpAdminApi } from '../../operator/src/adapters/http-admin-api.ts';
+import {
+  ed25519KeyGenerator,
+  OperatorTokens,
+} from '../../operator/src/adapters/operator-tokens.ts';
+
+async function listen(test: TestContext, server: Server): Promise<string> {
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  test.after(() => server.close().closeAllConnections());
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+describe('an operator that has just started', () => {
+  it('sends no token in plaintext to a cluster whose certificates it has not read', async (test) => {
+    let requests = 0;
+    const server = createPlainServer((_request, response) => {
+      requests += 1;
+      response.writeHead(404).end();
+    });
+    const target = { address: await listen(test, server), cluster: 'a/b', clusterUuid: 'c' };
+    const { privateKey } = ed25519KeyGenerator.generate();
+    const api = new HttpAdminApi(new OperatorTokens(privateKey, systemClock));
+    test.after(() => api.close());
+    await assert.rejects(api.backup({ ...target, needsTls: true }, 'x'), { code: 'UNREACHABLE' });
+    assert.equal(requests, 0);
+    await assert.rejects(api.backup({ ...target, needsTls: false }, 'x'));
+    assert.equal(requests, 1);
+  });
+});
