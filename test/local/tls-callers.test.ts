@@ -2,14 +2,17 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer as createPlainServer, type Server } from 'node:http';
+import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { describe, it, type TestContext } from 'node:test';
 import { systemClock } from '@tonearm/runtime/foundation';
+import { sendOverTls } from '../../cli/src/commands/send-over.ts';
 import { HttpAdminApi } from '../../operator/src/adapters/http-admin-api.ts';
 import {
   ed25519KeyGenerator,
   OperatorTokens,
 } from '../../operator/src/adapters/operator-tokens.ts';
+import { createCa, issue } from '../support/certificates.ts';
 
 async function listen(test: TestContext, server: Server): Promise<string> {
   await once(server.listen(0, '127.0.0.1'), 'listening');
@@ -32,5 +35,24 @@ describe('an operator that has just started', () => {
     assert.equal(requests, 0);
     await assert.rejects(api.backup({ ...target, needsTls: false }, 'x'));
     assert.equal(requests, 1);
+  });
+});
+
+describe('a forwarded port', () => {
+  it("is verified by the cluster's name and CA, and passes session cookies on", async (test) => {
+    const servername = 'shop.default.svc';
+    const { ca, cert, key } = await issue(await createCa(), servername);
+    const server = createServer({ cert, key }, (_request, response) => {
+      response.writeHead(200, { 'set-cookie': ['lsid=1', 'other=2'] }).end('ok');
+    });
+    const address = await listen(test, server);
+    const response = await sendOverTls(address, { ca, servername })('/', {});
+    assert.equal(await response.text(), 'ok');
+    assert.deepEqual(response.headers.getSetCookie(), ['lsid=1', 'other=2']);
+    await assert.rejects(sendOverTls(address, { ca, servername: 'other.default.svc' })('/', {}), {
+      code: 'ERR_TLS_CERT_ALTNAME_INVALID',
+    });
+    const { cert: foreign } = await createCa();
+    await assert.rejects(sendOverTls(address, { ca: foreign, servername })('/', {}));
   });
 });

@@ -5,6 +5,7 @@ import { connect } from 'node:net';
 import path from 'node:path';
 import { type Duplex, Readable } from 'node:stream';
 import { shortPathTo } from '@tonearm/runtime/host';
+import type { RequiredTls } from './trust.ts';
 
 export type Send = (route: string, init: RequestInit) => Promise<Response>;
 
@@ -15,6 +16,14 @@ export function sendOverSocket(file: string): Send {
     await once(socket, 'connect');
     return await exchange({ createConnection: () => socket }, route, init);
   };
+}
+
+/** For a forwarded port: the certificate is checked for `servername`, because it need not name the address. */
+export function sendOverTls(address: string, trust: RequiredTls): Send {
+  const { hostname: host, port } = new URL(`tls://${address}`);
+  const createConnection = (): Duplex =>
+    process.getBuiltinModule('node:tls').connect({ host, port: Number(port), ...trust });
+  return (route, init) => exchange({ createConnection }, route, init);
 }
 
 /** For connections that are slow to open: requests take turns on one, which is replaced when it breaks. */
@@ -51,8 +60,12 @@ async function exchange(
   sent.on('error', () => undefined);
   const status = response.statusCode ?? 500;
   const stream = status === 204 ? null : (Readable.toWeb(response) as ReadableStream);
+  const cookies = (response.headers['set-cookie'] ?? []).map((one): [string, string] => [
+    'set-cookie',
+    one,
+  ]);
   return new Response(stream, {
     status,
-    headers: { 'content-type': response.headers['content-type'] ?? '' },
+    headers: [['content-type', response.headers['content-type'] ?? ''], ...cookies],
   });
 }

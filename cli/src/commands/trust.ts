@@ -28,10 +28,23 @@ export async function localScheme(secretUrl: string): Promise<'http' | 'https'> 
 
 /** For a port on loopback. `read` returns a key of the Secret `CLUSTER-internal-tls`, or the empty string. */
 export function schemeOf(read: (key: string) => string): 'http' | 'https' {
-  const policy = tlsPolicySchema.parse(JSON.parse(read(TLS_POLICY_FILE) || '{}'));
-  if (policy.tls_clients !== 'required') return 'http';
-  trust(read(TLS_FILES.instance.ca));
+  const required = requiredTls(read);
+  if (required === undefined) return 'http';
+  trust(required.ca);
   return 'https';
+}
+
+export interface RequiredTls {
+  readonly ca: string;
+  /** The one name that every certificate of the cluster has, whoever issued it. */
+  readonly servername: string;
+}
+
+/** Undefined if the cluster accepts plaintext from clients. */
+export function requiredTls(read: (key: string) => string): RequiredTls | undefined {
+  const policy = tlsPolicySchema.parse(JSON.parse(read(TLS_POLICY_FILE) || '{}'));
+  if (policy.tls_clients !== 'required') return undefined;
+  return { ca: read(TLS_FILES.instance.ca), servername: policy.tls_peer_name ?? '' };
 }
 
 function trust(pem: string): void {

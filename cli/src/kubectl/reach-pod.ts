@@ -1,13 +1,15 @@
 /** Reaches the admin API of a pod: through a port forward, or directly under `tonearm up`. */
 import { createInterface } from 'node:readline';
 import { CommandError } from '../command-error.ts';
+import { send } from '../commands/admin-client.ts';
 import { type AdminTarget, basicAuth } from '../commands/admin-credentials.ts';
-import { schemeOf } from '../commands/trust.ts';
+import { sendOverTls } from '../commands/send-over.ts';
+import { type RequiredTls, requiredTls } from '../commands/trust.ts';
 import { type Cluster, type Pod, rankPods, type Scope } from './find-scope.ts';
 import type { Kubectl } from './kubectl.ts';
 
 export interface Access {
-  readonly scheme: 'http' | 'https';
+  readonly tls: RequiredTls | undefined;
   readonly cookie: string;
 }
 
@@ -26,7 +28,7 @@ export async function readAccess(kubectl: Kubectl, { metadata }: Cluster): Promi
   if (cookie === '') throw new CommandError(`the Secret ${name} has no cookie yet`);
   // Someone who may read only the cookie can still reach a cluster that does not require TLS.
   const tls = await kubectl.secret(`${metadata.name}-internal-tls`).catch(() => undefined);
-  return { scheme: schemeOf((key) => tls?.get(key) ?? ''), cookie };
+  return { tls: requiredTls((key) => tls?.get(key) ?? ''), cookie };
 }
 
 /** Undefined on real Kubernetes, whose pods never have a loopback address. */
@@ -39,12 +41,13 @@ export function localAddressOf({ metadata, status }: Pod): string | undefined {
 export async function reachPod(
   kubectl: Kubectl,
   pod: Pod,
-  { scheme, cookie }: Access,
+  { tls, cookie }: Access,
   port = 0,
 ): Promise<ReachedPod> {
   const targetAt = (address: string): AdminTarget => ({
-    url: `${scheme}://${address}`,
+    url: `${tls === undefined ? 'http' : 'https'}://${address}`,
     authorization: basicAuth(cookie),
+    ...(tls && { send: sendOverTls(address, tls) }),
   });
   const local = localAddressOf(pod);
   if (local !== undefined)
@@ -84,7 +87,7 @@ export async function reachScope(
     let reached: ReachedPod | undefined;
     try {
       reached = await reachPod(kubectl, pod, known, port);
-      const response = await fetch(`${reached.target.url}/health/live`, {
+      const response = await send(reached.target, '/health/live', {
         signal: AbortSignal.timeout(PROBE_TIMEOUT_MS),
       });
       await response.arrayBuffer();
