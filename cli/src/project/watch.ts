@@ -2,6 +2,7 @@
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { basicAuth } from '../commands/admin-credentials.ts';
+import { schemeOf } from '../commands/trust.ts';
 import { type Console, relative } from '../console.ts';
 import { textAt } from '../embedded/api/json.ts';
 import type { LocalKubernetes } from '../embedded/local-kubernetes.ts';
@@ -77,6 +78,11 @@ function instancesOf({ store }: LocalKubernetes): readonly NamedTarget[] {
     const secret = store.find(resource('secrets'), { namespace, name: `${cluster ?? ''}-cookie` });
     if (address === undefined || secret === undefined) return [];
     const cookies = Buffer.from(textAt(secret, 'data', 'cookie'), 'base64').toString();
-    return [{ name, url: `http://${address}`, authorization: basicAuth(cookies) }];
+    const tls = store.find(resource('secrets'), {
+      namespace,
+      name: `${cluster ?? ''}-internal-tls`,
+    });
+    const scheme = schemeOf((key) => Buffer.from(textAt(tls, 'data', key), 'base64').toString());
+    return [{ name, url: `${scheme}://${address}`, authorization: basicAuth(cookies) }];
   });
 }
