@@ -4,6 +4,7 @@
  * A stage is told once. What is in the way is told only when it stays: a start passes by many obstacles in no time.
  */
 import { type Console, relative, renderTable } from '../console.ts';
+import { textAt } from '../embedded/api/json.ts';
 import type { KubernetesObject } from '../embedded/api/kubernetes-object.ts';
 import type { LocalKubernetes } from '../embedded/local-kubernetes.ts';
 import type { StateDirectory } from '../embedded/state-directory.ts';
@@ -161,13 +162,13 @@ export class ClusterProgress {
     const { console, state, examples } = this.#parts;
     const open = addresses.filter(({ port }) => port === 'http');
     const rows = [
-      ...open.map(({ service, address }) => [service, `http://${address}`]),
+      ...open.map(({ service, scheme, address }) => [service, `${scheme}://${address}`]),
       ['kubectl', `export KUBECONFIG="${relative(state.kubeconfigFile)}"`],
       ['logs', relative(state.logs)],
     ];
     console.line();
     for (const line of renderTable(rows)) console.line(`  ${line}`);
-    const lines = examples(open[0]?.address ?? '');
+    const lines = open[0]?.scheme === 'https' ? [] : examples(open[0]?.address ?? '');
     if (lines.length > 0) {
       console.line();
       for (const line of lines) console.line(`  ${line}`);
@@ -177,13 +178,16 @@ export class ClusterProgress {
   }
 
   #addresses(): Address[] {
+    const requiringTls = this.#list(CLUSTERS).filter(requiresTls).map(keyOf);
     const addresses = this.#list(SERVICES).flatMap((service) => {
       const text = service.metadata.annotations?.[LOCAL_ADDRESS] ?? '';
       const cluster = service.metadata.labels?.[CLUSTER_LABEL] ?? '';
+      const key = keyOf({ metadata: { ...service.metadata, name: cluster } });
+      const scheme = requiringTls.includes(key) ? 'https' : 'http';
       const pairs = text.split(',').filter((pair) => pair !== '');
       return pairs.map((pair) => {
         const [port = '', address = ''] = pair.split('=');
-        return { cluster, service: service.metadata.name, port, address };
+        return { cluster, service: service.metadata.name, port, scheme, address };
       });
     });
     // By port: the first template has the first one.
@@ -212,6 +216,7 @@ interface Address {
   readonly cluster: string;
   readonly service: string;
   readonly port: string;
+  readonly scheme: string;
   readonly address: string;
 }
 
@@ -223,7 +228,12 @@ function isNews(stage: ClusterStage, told: ClusterStage): boolean {
   return told.kind === 'refused' || ORDER.indexOf(stage.kind) > ORDER.indexOf(told.kind);
 }
 
-function keyOf({ metadata }: KubernetesObject): string {
+function requiresTls(cluster: KubernetesObject): boolean {
+  const hasTls = !['', 'off'].includes(textAt(cluster, 'status', 'tls', 'mode'));
+  return hasTls && textAt(cluster, 'spec', 'tls', 'clients') === 'Required';
+}
+
+function keyOf({ metadata }: Pick<KubernetesObject, 'metadata'>): string {
   return `${metadata.namespace ?? ''}/${metadata.name}`;
 }
 
