@@ -1,6 +1,5 @@
 /** The parsers of what arrives over the network. */
 import assert from 'node:assert/strict';
-import fc from 'fast-check';
 import { keyringOf } from '../../runtime/src/foundation/keyring.ts';
 import { nodeGossipCipher } from '../../runtime/src/membership/adapters/node-gossip-cipher.ts';
 import {
@@ -22,7 +21,6 @@ import { decodeAs, exactField } from '../../runtime/src/net/core/msgpack/decode-
 import { decodeRemembering } from '../../runtime/src/net/core/msgpack/decode-remembering.ts';
 import { encode } from '../../runtime/src/net/core/msgpack/encode.ts';
 import { checkedEnd, skip } from '../../runtime/src/net/core/msgpack/skip.ts';
-import { anyMsgpack } from '../../runtime/src/testing/arbitrary-msgpack.ts';
 import {
   ERROR,
   framed,
@@ -34,7 +32,10 @@ import { mutate } from '../../runtime/src/testing/mutate.ts';
 import type { Target } from './target.ts';
 
 /** What `checkedEnd` accepts, every reader reads to the same end, and the exact one writes back unchanged. */
-export const msgpack: Target = (random) => {
+export const msgpack: Target = async (random) => {
+  // These take a second to load, which the other parsers need not pay.
+  const { default: fc } = await import('fast-check');
+  const { anyMsgpack } = await import('../../runtime/src/testing/arbitrary-msgpack.ts');
   const corpus = fc.sample(anyMsgpack, { seed: random.integer(2 ** 31), numRuns: 500 });
   return () => {
     const bytes = mutate(random.pick(corpus), random);
