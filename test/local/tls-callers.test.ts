@@ -1,4 +1,4 @@
-/** How the operator and the kubectl plugin call a cluster that uses TLS. */
+/** How the operator and the CLI call a cluster that uses TLS. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { createServer as createPlainServer, type Server } from 'node:http';
@@ -6,7 +6,8 @@ import { createServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { describe, it, type TestContext } from 'node:test';
 import { systemClock } from '@tonearm/runtime/foundation';
-import { sendOverTls } from '../../cli/src/commands/send-over.ts';
+import { send } from '../../cli/src/commands/admin-client.ts';
+import { loopbackTarget } from '../../cli/src/commands/trust.ts';
 import { HttpAdminApi } from '../../operator/src/adapters/http-admin-api.ts';
 import {
   ed25519KeyGenerator,
@@ -46,13 +47,17 @@ describe('a forwarded port', () => {
       response.writeHead(200, { 'set-cookie': ['lsid=1', 'other=2'] }).end('ok');
     });
     const address = await listen(test, server);
-    const response = await sendOverTls(address, { ca, servername })('/', {});
+    const get = (tls: { ca: string; servername: string }): Promise<Response> =>
+      send(loopbackTarget(address, 'cookie', tls), '/', {});
+    const response = await get({ ca, servername });
     assert.equal(await response.text(), 'ok');
     assert.deepEqual(response.headers.getSetCookie(), ['lsid=1', 'other=2']);
-    await assert.rejects(sendOverTls(address, { ca, servername: 'other.default.svc' })('/', {}), {
-      code: 'ERR_TLS_CERT_ALTNAME_INVALID',
-    });
+    await assert.rejects(get({ ca, servername: 'other.default.svc' }), /does not match/);
     const { cert: foreign } = await createCa();
-    await assert.rejects(sendOverTls(address, { ca: foreign, servername })('/', {}));
+    await assert.rejects(get({ ca: foreign, servername }), /is not trusted/);
+    await assert.rejects(
+      send({ url: `https://${address}`, authorization: '' }, '/', {}),
+      /--ca-file/,
+    );
   });
 });

@@ -3,6 +3,7 @@ import { errorBodySchema } from '@tonearm/runtime/contract';
 import type { z } from 'zod';
 import { CommandError } from '../command-error.ts';
 import type { AdminTarget } from './admin-credentials.ts';
+import { sendOverTls } from './send-over.ts';
 
 export interface AdminCall<T extends z.ZodType> {
   readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
@@ -17,6 +18,8 @@ export interface AdminCall<T extends z.ZodType> {
 
 /** Longer than any promotion may take. */
 const TIMEOUT_MS = 60_000;
+
+const UNKNOWN_CA = /SELF_SIGNED_CERT|^UNABLE_TO_(VERIFY_LEAF|GET_ISSUER)|^CERT_SIGNATURE_FAILURE$/;
 
 /** Beyond what the message says by itself. */
 const HELP: Readonly<Record<string, string>> = {
@@ -91,16 +94,22 @@ export async function send(
   path: string,
   init: RequestInit,
 ): Promise<Response> {
-  const { url } = target;
+  const { url, tls } = target;
   try {
+    if (tls !== undefined) return await sendOverTls(new URL(url).host, tls)(path, init);
     return await (target.send?.(path, init) ?? fetch(`${url}${path}`, init));
   } catch (error) {
-    const { message, cause } = error as Error;
-    const why = cause instanceof Error && cause.message !== '' ? cause.message : message;
-    throw new CommandError(
-      `no instance answers at ${url} (${why}): any instance of the cluster will do`,
-    );
+    throw new CommandError(describeFailure(url, error as Error));
   }
+}
+
+function describeFailure(url: string, error: Error): string {
+  const { cause } = error;
+  const { message, code = '' }: NodeJS.ErrnoException =
+    cause instanceof Error && cause.message !== '' ? cause : error;
+  if (UNKNOWN_CA.test(code))
+    return `the certificate of ${url} is not trusted (${message}): give the cluster's CA with --ca-file, or in TONEARM_CA_FILE`;
+  return `no instance answers at ${url} (${message}): any instance of the cluster will do`;
 }
 
 export function refusal(address: string, status: number, said: unknown): CommandError {

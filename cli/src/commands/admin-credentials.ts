@@ -1,7 +1,7 @@
 /** How a command reaches an instance and proves who it is. */
 import { readFileSync } from 'node:fs';
 import { CommandError } from '../command-error.ts';
-import type { Send } from './send-over.ts';
+import type { RequiredTls, Send } from './send-over.ts';
 
 export interface AdminTarget {
   /** Without a slash at its end. */
@@ -10,6 +10,8 @@ export interface AdminTarget {
   readonly authorization: string;
   /** Replaces `fetch`; `url` then only names the instance in messages. */
   readonly send?: Send;
+  /** Verifies the certificate in place of the system's CAs and the host of `url`. */
+  readonly tls?: RequiredTls;
 }
 
 export interface CredentialOptions {

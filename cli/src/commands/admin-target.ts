@@ -6,9 +6,9 @@ import { z } from 'zod';
 import { CommandError } from '../command-error.ts';
 import type { ProjectOptions } from '../hosts/project.ts';
 import { namesApplication } from '../target-options.ts';
-import { type AdminTarget, authorizationOf, basicAuth } from './admin-credentials.ts';
+import { type AdminTarget, authorizationOf } from './admin-credentials.ts';
 import { localServer, readLocal } from './local-api.ts';
-import { localScheme, trustCaFile } from './trust.ts';
+import { loopbackTarget, readRequiredTls, trustCaFile } from './trust.ts';
 
 export interface TargetOptions extends ProjectOptions {
   readonly url?: string;
@@ -67,9 +67,8 @@ export async function findTarget(
   const { data } = secretSchema.parse(await readLocal(secret));
   const cookie = Buffer.from(data.cookie, 'base64').toString();
   const own = instances.filter((one) => one.cluster === cluster && one.namespace === namespace);
-  const scheme = await localScheme(secret.replace(/cookie$/, 'internal-tls'));
-  const url = (await firstThatAnswers(own, cluster)).replace('http', scheme);
-  return { url, authorization: basicAuth(cookie) };
+  const tls = await readRequiredTls(secret.replace(/cookie$/, 'internal-tls'));
+  return loopbackTarget(await firstThatAnswers(own, cluster), cookie, tls);
 }
 
 function checkedUrl(text: string): string {
@@ -118,7 +117,7 @@ async function firstThatAnswers(
   for (const { address } of instances) {
     const signal = AbortSignal.timeout(PROBE_TIMEOUT_MS);
     const answer = await fetch(`http://${address}/health/live`, { signal }).catch(() => undefined);
-    if (answer?.ok === true) return `http://${address}`;
+    if (answer?.ok === true) return address;
   }
   throw new CommandError(`no instance of ${cluster} answers: look at "tonearm status"`);
 }

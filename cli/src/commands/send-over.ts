@@ -5,9 +5,14 @@ import { connect } from 'node:net';
 import path from 'node:path';
 import { type Duplex, Readable } from 'node:stream';
 import { shortPathTo } from '@tonearm/runtime/host';
-import type { RequiredTls } from './trust.ts';
 
 export type Send = (route: string, init: RequestInit) => Promise<Response>;
+
+export interface RequiredTls {
+  readonly ca: string;
+  /** The one name that every certificate of the cluster has, whoever issued it. */
+  readonly servername: string;
+}
 
 export function sendOverSocket(file: string): Send {
   return async (route, init) => {

@@ -3,7 +3,9 @@ import { readFileSync } from 'node:fs';
 import { decodeText, TLS_FILES, TLS_POLICY_FILE, tlsPolicySchema } from '@tonearm/runtime/contract';
 import { z } from 'zod';
 import { CommandError } from '../command-error.ts';
+import { type AdminTarget, basicAuth } from './admin-credentials.ts';
 import { readLocal } from './local-api.ts';
+import type { RequiredTls } from './send-over.ts';
 
 const USAGE = 2;
 const secretSchema = z.object({ data: z.record(z.string(), z.string()) });
@@ -18,29 +20,19 @@ export function trustCaFile(file: string): void {
   }
 }
 
-/** A cluster of `tonearm up` is on loopback, so it is called over HTTPS only if it requires that. */
-export async function localScheme(secretUrl: string): Promise<'http' | 'https'> {
+/** For a pod's port on loopback, which is called over HTTPS only if the cluster requires that. */
+export function loopbackTarget(address: string, cookie: string, tls?: RequiredTls): AdminTarget {
+  const authorization = basicAuth(cookie);
+  if (tls === undefined) return { url: `http://${address}`, authorization };
+  return { url: `https://${address}`, authorization, tls };
+}
+
+export async function readRequiredTls(secretUrl: string): Promise<RequiredTls | undefined> {
   const secret = secretSchema.safeParse(await readLocal(secretUrl).catch(() => undefined)).data;
-  if (secret === undefined) return 'http';
-  const read = (key: string): string => Buffer.from(secret.data[key] ?? '', 'base64').toString();
-  return schemeOf(read);
+  return requiredTls((key) => Buffer.from(secret?.data[key] ?? '', 'base64').toString());
 }
 
-/** For a port on loopback. `read` returns a key of the Secret `CLUSTER-internal-tls`, or the empty string. */
-export function schemeOf(read: (key: string) => string): 'http' | 'https' {
-  const required = requiredTls(read);
-  if (required === undefined) return 'http';
-  trust(required.ca);
-  return 'https';
-}
-
-export interface RequiredTls {
-  readonly ca: string;
-  /** The one name that every certificate of the cluster has, whoever issued it. */
-  readonly servername: string;
-}
-
-/** Undefined if the cluster accepts plaintext from clients. */
+/** Undefined if clients may use plaintext. `read` returns a key of the Secret `CLUSTER-internal-tls`, or the empty string. */
 export function requiredTls(read: (key: string) => string): RequiredTls | undefined {
   const policy = tlsPolicySchema.parse(JSON.parse(read(TLS_POLICY_FILE) || '{}'));
   if (policy.tls_clients !== 'required') return undefined;

@@ -2,9 +2,9 @@
 import { createInterface } from 'node:readline';
 import { CommandError } from '../command-error.ts';
 import { send } from '../commands/admin-client.ts';
-import { type AdminTarget, basicAuth } from '../commands/admin-credentials.ts';
-import { sendOverTls } from '../commands/send-over.ts';
-import { type RequiredTls, requiredTls } from '../commands/trust.ts';
+import type { AdminTarget } from '../commands/admin-credentials.ts';
+import type { RequiredTls } from '../commands/send-over.ts';
+import { loopbackTarget, requiredTls } from '../commands/trust.ts';
 import { type Cluster, type Pod, rankPods, type Scope } from './find-scope.ts';
 import type { Kubectl } from './kubectl.ts';
 
@@ -44,11 +44,7 @@ export async function reachPod(
   { tls, cookie }: Access,
   port = 0,
 ): Promise<ReachedPod> {
-  const targetAt = (address: string): AdminTarget => ({
-    url: `${tls === undefined ? 'http' : 'https'}://${address}`,
-    authorization: basicAuth(cookie),
-    ...(tls && { send: sendOverTls(address, tls) }),
-  });
+  const targetAt = (address: string): AdminTarget => loopbackTarget(address, cookie, tls);
   const local = localAddressOf(pod);
   if (local !== undefined)
     return {

@@ -1,8 +1,7 @@
 /** `tonearm up --watch`: reloads roles when code is saved, and applies a manifest when it is. */
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { basicAuth } from '../commands/admin-credentials.ts';
-import { schemeOf } from '../commands/trust.ts';
+import { loopbackTarget, requiredTls } from '../commands/trust.ts';
 import { type Console, relative } from '../console.ts';
 import { textAt } from '../embedded/api/json.ts';
 import type { LocalKubernetes } from '../embedded/local-kubernetes.ts';
@@ -82,7 +81,9 @@ function instancesOf({ store }: LocalKubernetes): readonly NamedTarget[] {
       namespace,
       name: `${cluster ?? ''}-internal-tls`,
     });
-    const scheme = schemeOf((key) => Buffer.from(textAt(tls, 'data', key), 'base64').toString());
-    return [{ name, url: `${scheme}://${address}`, authorization: basicAuth(cookies) }];
+    const required = requiredTls((key) =>
+      Buffer.from(textAt(tls, 'data', key), 'base64').toString(),
+    );
+    return [{ name, ...loopbackTarget(address, cookies, required) }];
   });
 }
