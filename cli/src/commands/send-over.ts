@@ -9,7 +9,8 @@ import { shortPathTo } from '@tonearm/runtime/host';
 export type Send = (route: string, init: RequestInit) => Promise<Response>;
 
 export interface RequiredTls {
-  readonly ca: string;
+  /** Left out: the CAs that the process trusts. */
+  readonly ca?: string;
   /** The one name that every certificate of the cluster has, whoever issued it. */
   readonly servername: string;
 }

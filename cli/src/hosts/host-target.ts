@@ -117,7 +117,8 @@ function targetOf(application: Application, name: string, options: CredentialOpt
   if (tls?.clients !== 'required') return { url: `http://${httpUri}`, authorization };
   const own = path.join(tls.dir, TLS_FILES.instance.ca);
   trustCaFile(options.caFile ?? process.env['TONEARM_CA_FILE'] ?? (existsSync(own) ? own : ''));
-  return { url: `https://${httpUri}`, authorization };
+  const named = tls.peerName === '' ? {} : { tls: { servername: tls.peerName } };
+  return { url: `https://${httpUri}`, authorization, ...named };
 }
 
 function isSameInstance(
