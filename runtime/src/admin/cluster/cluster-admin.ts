@@ -112,9 +112,14 @@ export class ClusterAdmin {
   async probe(uri: string): Promise<FoundInstance> {
     const found = await this.#find(uri);
     if (found !== undefined) return found;
+    const uuid = this.#options.config.active?.meta.clusterUuid;
+    const ifRotated =
+      uuid === undefined || this.isManaged
+        ? ''
+        : ` If the cookie has ever been changed, start the instance with the option cluster_uuid: ${uuid} and an empty workdir.`;
     throw new ClusterError('PEER_UNREACHABLE', {
       field: 'uri',
-      message: `Probe "${uri}" failed: no response. Give the instance's advertise_uri as host:port, and check that it runs with this cluster's cookie and that UDP reaches it.`,
+      message: `Probe "${uri}" failed: no response. Give the instance's advertise_uri as host:port, and check that it runs with this cluster's cookie and that UDP reaches it.${ifRotated}`,
     });
   }
 

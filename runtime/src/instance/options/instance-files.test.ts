@@ -60,6 +60,16 @@ describe('instances.yml', () => {
     assert.deepEqual([options.clusterCookie, options.clusterUuid], ['00123', uuid]);
   });
 
+  it('keeps the UUID of its data after a cookie rotation, and takes it from the option without data', () => {
+    createData('old', 'first');
+    writeFileSync('cookie', 'second');
+    const uuid = uuidOfCookie('first');
+    for (const own of ['workdir: old', `workdir: new, cluster_uuid: ${uuid}`]) {
+      const { options } = read(`shop: {cluster_cookie_file: cookie, ${own}}`);
+      assert.deepEqual([options.clusterCookie, options.clusterUuid], ['second', uuid]);
+    }
+  });
+
   for (const cookie of ['00123', '1e5', '0x1F', '1.50', 'True', '12345678901234567891']) {
     it(`asks for quotes around the cookie ${cookie}`, () => {
       assert.throws(() => read(`shop: {cluster_cookie: ${cookie}}`), /put the value in quotes/);
