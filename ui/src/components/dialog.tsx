@@ -3,7 +3,7 @@ import { Dialog, DialogHeading } from '@ariakit/react';
 import { type ReactNode, useEffect, useState } from 'react';
 import { queries } from '../api/queries.ts';
 import { messageOf } from '../format.ts';
-import { dismissErrors, notify } from '../shell/toasts.tsx';
+import { dismissAll, notify } from '../shell/toasts.tsx';
 import { type FormValues, formValues } from './fields.tsx';
 import { Icon } from './icon.tsx';
 import { Notice } from './states.tsx';
@@ -16,8 +16,8 @@ interface ModalProps {
 }
 
 export function Modal({ title, shape, onClose, children }: ModalProps): ReactNode {
-  // They would cover its buttons, and cannot be dismissed while it is open.
-  useEffect(dismissErrors, []);
+  // Notifications would cover its buttons, and cannot be dismissed while it is open.
+  useEffect(dismissAll, []);
   return (
     <Dialog
       open

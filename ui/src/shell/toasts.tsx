@@ -18,8 +18,8 @@ function dismiss(id: number): void {
   toasts.set(toasts.get().filter((toast) => toast.id !== id));
 }
 
-export function dismissErrors(): void {
-  toasts.set(toasts.get().filter(({ tone }) => tone !== 'bad'));
+export function dismissAll(): void {
+  toasts.set([]);
 }
 
 export function notify(text: string, tone: Toast['tone'] = 'good'): void {
