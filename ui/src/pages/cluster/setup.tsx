@@ -115,7 +115,10 @@ function Steps(): ReactNode {
 
 function Unconfigured({ overview }: { overview: Overview }): ReactNode {
   const { isAdmin } = useRights();
-  const { unconfigured, self, isConfigured } = overview;
+  const { self, isConfigured } = overview;
+  const unconfigured = overview.unconfigured.toSorted((a, b) =>
+    (a.alias || a.uri).localeCompare(b.alias || b.uri, 'en', { numeric: true }),
+  );
   return (
     <Card title={plural(unconfigured.length, 'unconfigured instance')}>
       <Table label="Unconfigured instances" columns={['Instance', 'Address', '_Actions']}>
