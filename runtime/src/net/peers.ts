@@ -12,6 +12,8 @@ export interface Peers {
 export interface PeerCallOptions {
   readonly timeoutMs: number;
   readonly signal?: AbortSignal;
+  /** Sent before `call` returns, rather than with the other calls of this tick. */
+  readonly isUrgent?: boolean;
 }
 
 export class PeerError extends Error {

@@ -196,7 +196,9 @@ export class ReplicationService {
   #ask(from: Asked['from'], request: PullRequest, signal: AbortSignal): Asked {
     const { logger } = this.#options;
     const { leader, address } = from;
-    const answer = this.#pull(address, request, { timeoutMs: this.#limits.timeoutMs, signal })
+    // The request acknowledges the last rows, so the leader should have it while they are applied here.
+    const options = { timeoutMs: this.#limits.timeoutMs, signal, isUrgent: true };
+    const answer = this.#pull(address, request, options)
       .then((body) => pullAnswerSchema.parse(body))
       .catch((error: unknown) => {
         if (signal.aborted) return undefined;

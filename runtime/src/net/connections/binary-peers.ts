@@ -36,7 +36,7 @@ export class BinaryPeers implements Peers {
     address: string,
     method: string,
     body: unknown,
-    { timeoutMs, signal }: PeerCallOptions,
+    { timeoutMs, signal, isUrgent }: PeerCallOptions,
   ): Promise<unknown> {
     return new Promise((resolve, reject) => {
       const sent = this.#keepsEncodings() ? keepEncodings(body) : body;
@@ -47,6 +47,7 @@ export class BinaryPeers implements Peers {
       else {
         link.send(call, timeoutMs);
         if (signal !== undefined) call.endWith(signal, () => link.giveUp(call, 'it was given up'));
+        if (isUrgent === true) link.wake();
       }
     });
   }

@@ -65,6 +65,20 @@ describe('a link', () => {
     await clock.advance(10);
     assert.equal(server.connections, 1, 'a link that has gone makes no room');
   });
+
+  it('writes an urgent call before it returns, and others at the end of the tick', async (t) => {
+    const { clock, network, links, ask } = await start();
+    const dial = t.mock.method(network, 'dial');
+    const first = ask('quick');
+    for (let step = 0; step < 20; step++) await clock.advance(1);
+    await first;
+    const { mock } = t.mock.method(dial.mock.calls[0]?.result ?? assert.fail(), 'send');
+    const calls = [ask('quick')];
+    assert.equal(mock.callCount(), 0);
+    calls.push(new BinaryPeers(links).call('a', 'quick', {}, { timeoutMs: 500, isUrgent: true }));
+    assert.equal(mock.callCount(), 1);
+    assert.deepEqual(await Promise.all(calls), ['answered', 'answered']);
+  });
 });
 
 describe('a link to an instance that stops', () => {
