@@ -36,6 +36,7 @@ export interface StatusCondition {
   readonly status: string;
   readonly reason?: string | undefined;
   readonly message?: string | undefined;
+  readonly lastTransitionTime?: string | undefined;
 }
 
 export interface ResourceRequirements {

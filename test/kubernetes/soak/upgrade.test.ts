@@ -88,9 +88,9 @@ describe('a cluster of the last release', {
       },
       { mayFail: true },
     );
-    // Such a router closes its port before the Service has stopped sending connections to it.
+    // Such a router and its address are gone before the Service has stopped sending connections to it.
     const isDropped = (line: string): boolean =>
-      line > routersFrom && /^\S+ 0 .*(ECONNRESET|ECONNREFUSED|socket hang up|EPIPE)/.test(line);
+      line > routersFrom && /^\S+ 0 .*(ECONNRESET|no connection|socket hang up|EPIPE)/.test(line);
     assert.deepEqual(
       failed.filter((line) => !isDropped(line)),
       [],

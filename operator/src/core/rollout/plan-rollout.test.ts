@@ -96,6 +96,25 @@ describe('a rolling update', () => {
     }
   });
 
+  it('stops a router of 0.1.0 only once the Service has had time to use the others', () => {
+    const world = running().declare({ image: NEW });
+    while (world.steps.at(-1) !== 'promote router-1-1') world.reconcile();
+    const evicts = (readyAgoMs: number, capabilities?: string[]): boolean => {
+      const snapshot = editStatus(world.snapshot(), 'employees-router-1-0', (status) => ({
+        ...status,
+        capabilities,
+      }));
+      const lastTransitionTime = new Date(snapshot.nowMs - readyAgoMs).toISOString();
+      const conditions = [{ type: 'Ready', status: 'True', lastTransitionTime }];
+      const pods = snapshot.pods.map((pod) => ({ ...pod, status: { ...pod.status, conditions } }));
+      return planCluster({ ...snapshot, pods }).actions.some(({ kind }) => kind === 'evict-pod');
+    };
+    assert.deepEqual(
+      [evicts(1000, undefined), evicts(6000, undefined), evicts(1000, [])],
+      [false, true, true],
+    );
+  });
+
   it('waits while a drain has taken the other member', () => {
     const world = running().declare({ image: NEW });
     while (world.steps.length < 2) world.reconcile();

@@ -19,6 +19,7 @@ import { act, type Verdict, wait } from '../verdict.ts';
 import { type Member, type RolloutSet, readSets } from './members.ts';
 import { shortHash } from './pod-settings.ts';
 import { isObserved, type Revision, type RevisionRecord } from './revisions.ts';
+import { newestEndpoint } from './service-delay.ts';
 
 const PROGRESS_DEADLINE_SECONDS = 600;
 
@@ -321,7 +322,7 @@ function updateSet(snapshot: ClusterSnapshot, set: Target, revision: string): St
   const follower = set.outdated.findLast(({ seat }) => seat !== leader);
   const member = follower ?? set.outdated[0];
   if (member === undefined || leader === undefined) return step(awaitTemplate(set));
-  if (follower !== undefined) return step(restart(follower));
+  if (follower !== undefined) return step(restart(snapshot, set, follower));
   const approvalDue = awaitSupervisor(snapshot, set, revision);
   if (approvalDue !== undefined) return step(approvalDue);
   const seats = members.map(({ seat }) => seat);
@@ -331,7 +332,7 @@ function updateSet(snapshot: ClusterSnapshot, set: Target, revision: string): St
     return step(switchOver(snapshot, { leader, successor }, { reason: 'SwitchingOver', message }));
   }
   const isOnlyCopy = holdsOnlyCopy(set, member);
-  return isOnlyCopy ? keepOnlyCopy(set, leader.name) : step(restart(member));
+  return isOnlyCopy ? keepOnlyCopy(set, leader.name) : step(restart(snapshot, set, member));
 }
 
 function awaitSupervisor(
@@ -355,7 +356,11 @@ function awaitSupervisor(
 }
 
 /** By eviction, so that the PodDisruptionBudget keeps a node drain and the rollout from taking one member each. */
-function restart({ seat, pod }: Member): Verdict {
+function restart(snapshot: ClusterSnapshot, { isStorage }: Target, member: Member): Verdict {
+  const { seat, pod } = member;
+  const newest = isStorage ? undefined : newestEndpoint(snapshot, member);
+  if (newest !== undefined)
+    return wait('RollingUpdate', `The rolling update waits for Services to use pod ${newest}.`);
   const action = { kind: 'evict-pod', name: seat.name, uid: pod?.metadata.uid ?? '' } as const;
   return act(
     [action],
