@@ -13,7 +13,7 @@ npm test -- --only=crud,failover   files whose path contains one of the texts (-
 npm test -- --jobs=1               one worker process at a time (default here: ${defaultSlots})
 npm test -- --verbose              list every test, not only every file
 npm test -- --tier=NAME            one of ${Object.keys(tiers).join(', ')}
-npm run test:integration -- --soak also the long suites in test/integration/soak/, which CI leaves out
+npm run test:integration -- --soak also test/integration/soak/ and the variants that CI leaves out
 `;
 const root = path.resolve(import.meta.dirname, '..');
 
@@ -68,6 +68,7 @@ if (files.length === 0 || unmatched.length > 0) {
   process.exit(1);
 }
 
+if (values.soak) process.env['TONEARM_SOAK'] = 'true';
 shareCompileCache(process.env);
 await tier.prepare?.(files);
 const jobs = tier.plan(files);

@@ -15,31 +15,34 @@ const NAMESPACES = ['--mount', '--pid', '--fork', '--kill-child', '--mount-proc'
 const OFFLINE = ['--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh'];
 const BASE = 'docker.io/library/node:24-slim';
 
-describe('the Dockerfiles', () => {
-  const folder = mkdtempSync(path.join(os.tmpdir(), 'tonearm-buildah-'));
+/** Only a build may reach the network. Mounts and processes end with the command. */
+function buildahIn(folder: string): (...args: readonly string[]) => Promise<string> {
   const storage = ['--root', path.join(folder, 'root'), '--runroot', path.join(folder, 'run')];
-  /** Only a build may reach the network. Mounts and processes end with the command. */
-  const buildah = async (...args: readonly string[]): Promise<string> =>
-    run(
-      'unshare',
-      [...NAMESPACES, ...(args[0] === 'build' ? [] : OFFLINE), 'buildah', ...storage, ...args],
-      {
-        cwd: repository,
-        env: { BUILDAH_ISOLATION: 'chroot' },
-        deadlineMs: 15 * 60_000,
-      },
-    );
+  const options = {
+    cwd: repository,
+    env: { BUILDAH_ISOLATION: 'chroot' },
+    deadlineMs: 15 * 60_000,
+  };
+  return (...args) => {
+    const namespaces = [...NAMESPACES, ...(args[0] === 'build' ? [] : OFFLINE)];
+    return run('unshare', [...namespaces, 'buildah', ...storage, ...args], options);
+  };
+}
+
+describe('the Dockerfiles', { concurrency: 2 }, () => {
+  const folder = mkdtempSync(path.join(os.tmpdir(), 'tonearm-buildah-'));
+  const archive = path.join(folder, 'base.tar');
 
   before(async () => {
     const { store, images } = await buildNodeBaseImage(path.join(folder, 'images'), BASE);
     const [, ...args] = store.dockerArchiveCommand(images, path.join(folder, 'index'));
-    const archive = path.join(folder, 'base.tar');
     await run('tar', args.with(args.indexOf('-'), archive));
-    await buildah('pull', '--quiet', `docker-archive:${archive}`);
   });
   after(() => rmSync(folder, { recursive: true, force: true }));
 
   const build = async (file: string): Promise<Built> => {
+    const buildah = buildahIn(mkdtempSync(path.join(folder, 's')));
+    await buildah('pull', '--quiet', `docker-archive:${archive}`);
     const tag = `localhost/${path.dirname(file)}`;
     await buildah(
       'build',

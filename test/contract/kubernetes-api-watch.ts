@@ -1,6 +1,7 @@
 /** Watching: nothing is missed, nothing comes twice, and a watch from too long ago is refused. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { at, type ContractContext, MERGE } from './kubernetes-api-context.ts';
 import { configMap, widget } from './kubernetes-api-widgets.ts';
 import type { Json } from './kubernetes-connection.ts';
@@ -59,6 +60,10 @@ export function describeWatch(api: ContractContext): void {
       const name = api.newName();
       await api.ok('POST', api.configMaps(), configMap(name, { step: '1' }));
       const path = watchPath(api.configMaps(), { fieldSelector: `metadata.name=${name}` });
+      // Before etcd 3.4.31, such a watch may start only after the next write to its resource.
+      const nudge = sleep(1000).then(() =>
+        api.ok('POST', api.configMaps(), configMap(api.newName(), {})),
+      );
       const events: Json[] = [];
       for await (const event of api.watch(path)) {
         events.push(event);
@@ -66,6 +71,7 @@ export function describeWatch(api: ContractContext): void {
           await api.ok('PATCH', api.configMaps(name), { data: { step: '2' } }, MERGE);
         } else break;
       }
+      await nudge;
       assert.deepEqual(events.map(briefly), [
         ['ADDED', name, '1'],
         ['MODIFIED', name, '2'],
@@ -152,7 +158,9 @@ export function describeWatch(api: ContractContext): void {
     });
 
     it('sends no bookmark that was not asked for', async () => {
+      const created = await api.ok('POST', api.widgets(), widget(api.newName()));
       const path = watchPath(api.widgets(), {
+        resourceVersion: String(at(created, 'metadata', 'resourceVersion')),
         fieldSelector: 'metadata.name=nothing-has-this-name',
         timeoutSeconds: '2',
       });

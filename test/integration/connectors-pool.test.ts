@@ -11,6 +11,7 @@ import { setUuid } from '../support/first-config.ts';
 import type { LocalInstance } from '../support/local-instance.ts';
 import { endWithTheTest } from '../support/processes.ts';
 import { ReplicaSet } from '../support/replica-set.ts';
+import { sampleOf } from '../support/soak.ts';
 import { waitUntil } from '../support/wait-until.ts';
 import { type Connector, findPool, poolNames } from './connectors/install.ts';
 
@@ -129,7 +130,7 @@ async function rowsAreThere(set: ReplicaSet, pool: Pool): Promise<void> {
   assert.deepEqual(lost, []);
 }
 
-for (const name of poolNames) {
+for (const name of sampleOf(poolNames)) {
   describe(`a pool of the connector ${name}`, () => {
     it('writes on the leader and reads from followers, whoever they are', async (test) => {
       const connector = findPool(name);

@@ -4,10 +4,11 @@ import { readLog } from '../soak/row-checker.ts';
 import type { Loads } from '../soak/row-writers.ts';
 import type { LocalInstance } from '../support/local-instance.ts';
 import { reasonAgainstMounting } from '../support/small-disk.ts';
+import { sampleOf } from '../support/soak.ts';
 import { waitUntil } from '../support/wait-until.ts';
 import { SmallDiskSet } from './small-disk-set.ts';
 
-for (const mode of ['write', 'fsync']) {
+for (const mode of sampleOf(['write', 'fsync'])) {
   describe(`a full disk in mode ${mode}`, { skip: reasonAgainstMounting() }, () => {
     const running = new AsyncDisposableStack();
     let full: SmallDiskSet;

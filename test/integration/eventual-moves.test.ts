@@ -4,6 +4,7 @@ import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { rebalancerOverviewSchema } from '@tonearm/runtime/contract';
 import { LocalCluster } from '../support/local-cluster.ts';
+import { sampleOf } from '../support/soak.ts';
 import { waitUntil } from '../support/wait-until.ts';
 
 const BUCKETS = 1200;
@@ -39,10 +40,10 @@ describe('buckets that move in mode eventual', () => {
   }
 
   // The second replica set takes buckets, and gives them back.
-  for (const [side, weight] of [
+  for (const [side, weight] of sampleOf([
     ['destination', 1],
     ['source', 0],
-  ] as const) {
+  ] as const)) {
     it(`keep their rows and one owner when a follower of the ${side} that was frozen takes over`, async () => {
       const leader = await cluster.settled(1);
       const follower = cluster.storages[1]?.find((one) => one !== leader) ?? assert.fail();

@@ -7,6 +7,7 @@ import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
+import { sampleOf } from '../support/soak.ts';
 import { TonearmUp } from '../support/tonearm-up.ts';
 import { describeJourney } from './journey/journey.ts';
 
@@ -37,10 +38,10 @@ async function commitWorkingTree(folder: string): Promise<readonly string[]> {
   return [`git+${pathToFileURL(folder).href}`];
 }
 
-for (const [source, publish] of [
+for (const [source, publish] of sampleOf([
   ['packed tarballs', packTarballs],
   ['a git URL', commitWorkingTree],
-] as const) {
+] as const)) {
   describe(`an installation from ${source}`, () => {
     const published = mkdtempSync(path.join(tmpdir(), 'tonearm-published-'));
     const up = new TonearmUp(['node_modules/.bin/tonearm']);

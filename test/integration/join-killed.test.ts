@@ -10,6 +10,7 @@ import { ROWS } from '../soak/crash-rounds.ts';
 import { type Loads, RowWriters } from '../soak/row-writers.ts';
 import type { LocalInstance } from '../support/local-instance.ts';
 import { ReplicaSet } from '../support/replica-set.ts';
+import { sampleOf } from '../support/soak.ts';
 import { waitUntil } from '../support/wait-until.ts';
 
 interface Snapshot {
@@ -20,7 +21,7 @@ interface Snapshot {
 
 const dataOf = (instance: LocalInstance): string => path.join(instance.workdir, 'data');
 
-for (const engine of ['memory', 'disk']) {
+for (const engine of sampleOf(['disk', 'memory'])) {
   describe(`an instance that was killed while it joined, with rows of engine ${engine}`, () => {
     const running = new AsyncDisposableStack();
     let set: ReplicaSet;

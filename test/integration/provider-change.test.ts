@@ -9,6 +9,7 @@ import { ROWS } from '../soak/crash-rounds.ts';
 import { type Loads, RowWriters } from '../soak/row-writers.ts';
 import { type EtcdCluster, findEtcd, startEtcdCluster } from '../support/etcd.ts';
 import { ReplicaSet } from '../support/replica-set.ts';
+import { isSoak } from '../support/soak.ts';
 import { startStateboard } from '../support/stateboard.ts';
 import { waitUntil } from '../support/wait-until.ts';
 
@@ -133,9 +134,9 @@ describe('a running cluster', { skip }, () => {
     await underWrites(() => change({ state_provider: etcdAt(etcd.endpoints) }));
   });
 
-  it('goes from every failover mode to every other', async () => {
+  it('goes through every failover mode; in a soak, from each to every other', async () => {
     const [s, r, e, d] = ['stateful', 'raft', 'eventual', 'disabled'];
-    for (const mode of [r, e, d, s, e, r, d, e, s, d, r, s]) {
+    for (const mode of [r, e, d, s, ...(isSoak ? [e, r, d, e, s, d, r, s] : [])]) {
       await underWrites(() => change({ mode })).catch((cause: unknown) => {
         throw new Error(`on the change to ${mode}`, { cause });
       });

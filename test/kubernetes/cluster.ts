@@ -41,9 +41,6 @@ export interface Kubernetes {
   ): Promise<void>;
 }
 
-/** Whether to run the repeated rounds and long waits that CI leaves to `npm run soak -- --kubernetes`. */
-export const isSoak = process.env['TONEARM_SOAK'] === 'true';
-
 /** Connects to the cluster that this process was started beside. */
 export function withKubernetes(): Kubernetes {
   const kubeconfig = process.env['KUBECONFIG'];

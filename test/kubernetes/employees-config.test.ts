@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import type { ConditionType } from '@tonearm/operator/api';
+import { sampleOf } from '../support/soak.ts';
 import { withKubernetes } from './cluster.ts';
 import { Employees, employee } from './fixtures/employees.ts';
 
@@ -119,7 +120,7 @@ describe('the config of a cluster on Kubernetes', () => {
     });
   }
 
-  for (const { config, says } of refusedLater) {
+  for (const { config, says } of sampleOf(refusedLater)) {
     it(`is refused with a condition, and not changed: ${JSON.stringify(config)}`, async () => {
       const before = await employees.statuses();
       await replaceConfig(config);

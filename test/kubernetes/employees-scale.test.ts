@@ -1,6 +1,7 @@
 /** Proves that replica sets grow and shrink, come and go, while they are written to and no row is lost. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
+import { onlyInSoak } from '../support/soak.ts';
 import { withKubernetes } from './cluster.ts';
 import { Writer } from './fixtures/employee-writer.ts';
 import { Employees } from './fixtures/employees.ts';
@@ -105,7 +106,7 @@ describe('the size of a cluster on Kubernetes', () => {
     await employees.patch({ replicaSets });
   };
 
-  it('gives all buckets to one replica set', async () => {
+  it('gives all buckets to one replica set', onlyInSoak, async () => {
     await setStorages({ count: 1 });
     await kubernetes.waitUntil('the other to tell how many are left', async () =>
       (await employees.replicaSets()).some(({ status }) => (status?.draining?.left ?? 0) > 0),
@@ -134,7 +135,7 @@ describe('the size of a cluster on Kubernetes', () => {
     await writer.goesOn(kubernetes);
   });
 
-  it('shares the buckets by weight, also when that is changed', async () => {
+  it('shares the buckets by weight, also when that is changed', onlyInSoak, async () => {
     const { replicaSets } = (await employees.cluster())!.spec;
     const storage = replicaSets.find(({ name }) => name === 'storage');
     const large = { ...storage, name: 'large', count: 1, initialReplicas: 1, weight: 1 };
@@ -146,7 +147,7 @@ describe('the size of a cluster on Kubernetes', () => {
     assert.deepEqual(await shares(), { 1: 1500, 2: 1500 });
   });
 
-  it('changes its mind about a replica set that is being drained', async () => {
+  it('changes its mind about a replica set that is being drained', onlyInSoak, async () => {
     const uidOfSecond = async (): Promise<string> =>
       employees.kubectl('get', 'trs/employees-storage-2', '-o', 'jsonpath={.metadata.uid}');
     const before = await uidOfSecond();

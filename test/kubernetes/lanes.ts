@@ -15,12 +15,13 @@ export interface Lane {
 const lanes = [
   { name: 'production', nodes: 3, pattern: /^production/ },
   { name: 'employees', nodes: 1, pattern: /^employees-(bootstrap|config|failover|scale|tls)/ },
-  { name: 'operator', nodes: 1, pattern: /^employees-operator-killed/ },
+  { name: 'operator', nodes: 1, pattern: /^soak\/operator-killed/ },
   { name: 'upgrade', nodes: 1, pattern: /^soak\/upgrade/ },
   { name: 'backup', nodes: 1, pattern: /^soak\/backup/ },
   { name: 'tls', nodes: 1, pattern: /^soak\/tls/ },
   { name: 'lifecycle', nodes: 1, pattern: /^soak\/(idle|recreated)/ },
   { name: 'packed', nodes: 1, pattern: /^soak\/packed/ },
+  { name: 'harness', nodes: 1, pattern: /^soak\/harness/ },
   { name: 'scenarios', nodes: 3, pattern: /^soak\// },
   { name: 'platform', nodes: 1, pattern: /./ },
 ] as const;

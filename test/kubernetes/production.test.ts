@@ -4,7 +4,8 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
-import { isSoak, withKubernetes } from './cluster.ts';
+import { isSoak, onlyInSoak } from '../support/soak.ts';
+import { withKubernetes } from './cluster.ts';
 import { Employees, productionManifest, replicaSetOf } from './fixtures/employees.ts';
 import { operatorNode } from './fixtures/operator.ts';
 import { watchPods } from './fixtures/pod-watch.ts';
@@ -16,7 +17,6 @@ const kubernetes = withKubernetes();
 const { nodes } = kubernetes;
 const nodeNames = ['n1', 'n2', 'n3'];
 const storages = ['employees-storage-1', 'employees-storage-2'];
-const onlyInSoak = { skip: !isSoak && 'runs in a soak' };
 
 describe('the production example', { skip: nodes === undefined && 'needs our own nodes' }, () => {
   let employees: Employees;

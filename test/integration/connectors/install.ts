@@ -42,7 +42,7 @@ export function findConnector(name: ConnectorName): Connector | undefined {
   return connector;
 }
 
-export const poolNames = ['pypi', 'go'] as const;
+export const poolNames = ['go', 'pypi'] as const;
 
 /** A program that works over a pool. */
 export function findPool(name: (typeof poolNames)[number]): Connector | undefined {

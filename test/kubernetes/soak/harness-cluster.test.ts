@@ -4,10 +4,10 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { withKubernetes } from './cluster.ts';
-import { askCounter, counterObjects, counterPort, waitForCounter } from './fixtures/counter.ts';
-import type { Pod } from './objects.ts';
-import { forward } from './reach.ts';
+import { withKubernetes } from '../cluster.ts';
+import { askCounter, counterObjects, counterPort, waitForCounter } from '../fixtures/counter.ts';
+import type { Pod } from '../objects.ts';
+import { forward } from '../reach.ts';
 
 const kubernetes = withKubernetes();
 const outsideOnly = kubernetes.nodes === undefined ? 'pods are not routable from here' : false;

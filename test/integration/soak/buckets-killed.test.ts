@@ -1,10 +1,10 @@
 /** Buckets move under writes, and the leader of either side is killed in the middle: real processes, a real etcd. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
-import { EmployeeWriter } from '../support/employee-writer.ts';
-import { findEtcd, type RealEtcd, startEtcd } from '../support/etcd.ts';
-import { LocalCluster } from '../support/local-cluster.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { EmployeeWriter } from '../../support/employee-writer.ts';
+import { findEtcd, type RealEtcd, startEtcd } from '../../support/etcd.ts';
+import { LocalCluster } from '../../support/local-cluster.ts';
+import { waitUntil } from '../../support/wait-until.ts';
 
 const binary = findEtcd();
 const absent =

@@ -4,10 +4,10 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
-import { isSoak, withKubernetes } from './cluster.ts';
-import { Writer } from './fixtures/employee-writer.ts';
-import { Employees } from './fixtures/employees.ts';
-import { operatorNamespace, operatorPod } from './fixtures/operator.ts';
+import { withKubernetes } from '../cluster.ts';
+import { Writer } from '../fixtures/employee-writer.ts';
+import { Employees } from '../fixtures/employees.ts';
+import { operatorNamespace, operatorPod } from '../fixtures/operator.ts';
 
 const kubernetes = withKubernetes();
 const nodes = kubernetes.nodes;
@@ -54,8 +54,6 @@ describe('an operator killed in the middle', {
     ['its process is killed', killProcess],
     ['its pod is deleted', deletePod],
   ] as const;
-  /** CI kills the operator in one way for each scenario, a soak in both. */
-  const waysFor = (inCi: Kill) => ways.filter(([, kill]) => isSoak || kill === inCi);
 
   /** Begins the change, and kills the operator while some instances hold its lock and one cannot. */
   const killDuring = async (begin: () => Promise<void>, kill: Kill): Promise<void> => {
@@ -78,7 +76,7 @@ describe('an operator killed in the middle', {
     await employees.settled();
   };
 
-  for (const [how, kill] of waysFor(deletePod)) {
+  for (const [how, kill] of ways) {
     it(`ends a change of the config when ${how}`, async () => {
       const [before] = await employees.configVersions();
       await killDuring(async () => employees.patch({ config: { during: { how } } }), kill);
@@ -111,7 +109,7 @@ describe('an operator killed in the middle', {
     assert.deepEqual(await writer.lost(kubernetes), []);
   });
 
-  for (const [how, kill] of waysFor(killProcess)) {
+  for (const [how, kill] of ways) {
     it(`bootstraps once when ${how} again and again`, async () => {
       const [namespace, remove] = await kubernetes.makeNamespace('killed');
       const fresh = new Employees(kubernetes, namespace);
