@@ -32,6 +32,8 @@ const COOKIE = 'bench-cookie';
 const SET_UUID = '00000000-0000-4000-8000-00000000b001';
 const CLUSTER_UUID = '00000000-0000-4000-8000-0000000000bb';
 const PATIENCE_MS = 60_000;
+/** The commit of a first config returns once a restored instance has loaded its rows. */
+const REQUEST_MS = 300_000;
 /** As Tarantool has it in the same measurement. */
 const MEMORY_PER_ROW_BYTES = 1024;
 const MEMORY_BYTES_MIN = 1024 ** 3;
@@ -244,7 +246,7 @@ class TonearmInstance {
   async request(method: string, url: string, body?: unknown): Promise<unknown> {
     this.#running.assertRunning();
     const address = { httpPort: this.options.httpPort, cookie: COOKIE };
-    const answer = await adminRequest(address, { method, url, body });
+    const answer = await adminRequest(address, { method, url, body, timeoutMs: REQUEST_MS });
     if (answer.status >= 300)
       throw new Error(
         `${method} ${url} was refused by ${this.options.name}: ${JSON.stringify(answer.body)}`,
