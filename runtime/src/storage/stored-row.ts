@@ -18,5 +18,15 @@ export function findVisible(
 
 export function give({ memory: { arena } }: MemoryEngine, handle: number, sink: TupleSink): void {
   const start = arena.startOf(handle);
+  sink.tuple(arena.chunkOf(handle), start, start + arena.sizeOf(handle));
+}
+
+/** For the rows of a range, where copying is a large part of the work. */
+export function giveOfMany(
+  { memory: { arena } }: MemoryEngine,
+  handle: number,
+  sink: TupleSink,
+): void {
+  const start = arena.startOf(handle);
   sink.tuple(arena.chunkOf(handle), start, start + arena.sizeOf(handle), arena.viewOf(handle));
 }
