@@ -20,6 +20,8 @@ const subsystems = [
   'crud',
   'schema',
   'functions',
+  'jobs',
+  'streams',
   'backup',
   'built-in-roles',
   'admin',

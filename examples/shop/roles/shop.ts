@@ -2,6 +2,7 @@
 import { AppError, defineRole, mutation, query, queryAll } from '@tonearm/runtime/role';
 import { z } from 'zod';
 import { customers, orders, wallets } from './spaces.ts';
+import { credit, refund, transfer } from './transfers.ts';
 
 const shopConfig = z.object({ prices: z.record(z.string(), z.int().positive()) });
 
@@ -90,5 +91,6 @@ export const shop = defineRole({
   name: 'app.roles.shop',
   config: shopConfig,
   spaces: [customers, wallets, orders],
-  functions: { register, deposit, checkout, account, listOrders, report },
+  functions: { register, deposit, checkout, transfer, account, listOrders, report },
+  jobs: [credit, refund],
 });

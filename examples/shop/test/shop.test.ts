@@ -50,6 +50,21 @@ describe('the shop', () => {
     assert.equal((await role.functions.account({ customer_id })).balance, 550);
   });
 
+  it('moves money to another customer', async () => {
+    const [from, to] = [await customerWith('fay', 1000), await customerWith('gus', 100)];
+    await role.functions.transfer({ from, to, amount: 300 });
+    await role.runDueJobs();
+    assert.equal((await role.functions.account({ customer_id: from })).balance, 700);
+    assert.equal((await role.functions.account({ customer_id: to })).balance, 400);
+  });
+
+  it('refunds a transfer to a customer who does not exist', async () => {
+    const from = await customerWith('hal', 1000);
+    assert.equal((await role.functions.transfer({ from, to: 'nobody', amount: 300 })).balance, 700);
+    await role.runDueJobs();
+    assert.equal((await role.functions.account({ customer_id: from })).balance, 1000);
+  });
+
   it('lists orders page by page, newest first', async () => {
     const customer_id = await customerWith('dee', 5000);
     for (let count = 0; count < 5; count++)

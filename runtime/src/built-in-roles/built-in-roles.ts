@@ -6,11 +6,21 @@ import { CRUD_STORAGE } from '../crud/router/storage-calls.ts';
 import { crudStorageFunctions } from '../crud/storage/storage-functions.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { FunctionStorage } from '../functions/function-storage.ts';
-import { type AnyRole, defineRole } from '../roles/api/define-role.ts';
+import { type AnyRole, defineRole, type RoleIssue } from '../roles/api/define-role.ts';
 import type { RoleTask } from '../roles/api/role-task.ts';
 import type { BucketService } from '../sharding/buckets/bucket-service.ts';
 import type { SpaceStorage } from '../sharding/spaces/space-access.ts';
 import { CRUD_ROUTER } from './crud-router.ts';
+
+/** The jobs and streams of a storage. */
+export interface StorageWork {
+  readonly tasks: Readonly<Record<string, RoleTask>>;
+  /** Runs on a leader before it serves calls. `signal` aborts when the role stops. */
+  prepare(signal: AbortSignal): Promise<void>;
+  stop(): Promise<void>;
+  issues(): readonly RoleIssue[];
+  readonly hasJobs: boolean;
+}
 
 export interface BuiltInRolesOptions {
   readonly groups: () => VshardGroups;
@@ -25,6 +35,7 @@ export interface BuiltInRolesOptions {
    * Stores the receipts of mutations (recorded outcomes that keep a retry from running twice), and deletes old ones.
    */
   readonly functions?: Pick<FunctionStorage, 'prepare' | 'sweep' | 'sweepIntervalMs'>;
+  readonly work?: StorageWork;
 }
 
 export const VSHARD_STORAGE = 'vshard-storage';
@@ -36,15 +47,19 @@ export function builtInRoles(options: BuiltInRolesOptions): readonly AnyRole[] {
     /** Stores buckets. The leader creates the buckets that the config assigns to its replica set. */
     defineRole({
       name: VSHARD_STORAGE,
-      async applyConfig(_context, _config, { isLeader }) {
+      async applyConfig({ signal }, _config, { isLeader }) {
         const assigned = Object.values(options.groups()).flatMap(({ assignment, remade = [] }) => [
           ...assignment,
           ...remade,
         ]);
-        if (isLeader) await options.buckets()?.createAssigned(assigned);
-        if (isLeader) await options.functions?.prepare();
+        if (!isLeader) return;
+        await options.buckets()?.createAssigned(assigned);
+        await options.work?.prepare(signal);
+        await options.functions?.prepare(options.work?.hasJobs);
       },
-      tasks: receiptTasks(options.functions),
+      stop: () => options.work?.stop(),
+      getIssues: () => options.work?.issues() ?? [],
+      tasks: { ...receiptTasks(options.functions), ...options.work?.tasks },
     }),
     /**
      * Serves the crud requests of routers. Its dependency on `CRUD_ROUTER` makes every such storage a router too, so

@@ -33,6 +33,8 @@ export const capabilities = [
    * response also says which buckets the rows were read from.
    */
   'covered-ranges',
+  /** Runs jobs, and captures changes for streams. */
+  'jobs-and-streams',
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

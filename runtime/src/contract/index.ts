@@ -11,6 +11,7 @@ export * from './events.ts';
 export * from './failover-overview.ts';
 export * from './identity.ts';
 export * from './instance-status.ts';
+export * from './jobs.ts';
 export * from './json.ts';
 export * from './memory-limit.ts';
 export * from './migrations.ts';

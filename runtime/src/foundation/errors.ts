@@ -216,6 +216,11 @@ const catalog = {
     message: 'The receipts of mutations have reached their memory limit.',
     hint: 'Nothing was applied. Retry later, raise `receipt_memory`, or lower `idempotency_key_ttl`.',
   },
+  STREAM_FULL: {
+    status: 503,
+    message: 'The backlog of a change stream has reached its limit.',
+    hint: 'Nothing was applied. Run or resume the consumer of the stream, raise its `backlogBytes`, or drop it.',
+  },
   ANSWER_NOT_SENT: {
     status: 500,
     message: 'The result of the function is too large or cannot be encoded.',

@@ -80,9 +80,9 @@ export class FunctionRouter {
     return functions !== undefined && Object.hasOwn(functions, name) ? functions[name] : undefined;
   }
 
-  /** Resolves with the result in MessagePack. */
-  async call(call: FunctionCall): Promise<Uint8Array> {
-    const definition = this.find(call.role, call.name) ?? this.#unknown(call);
+  /** Resolves with the result in MessagePack. `defined` is for a function of the runtime, which no role lists. */
+  async call(call: FunctionCall, defined?: AnyFunction): Promise<Uint8Array> {
+    const definition = defined ?? this.find(call.role, call.name) ?? this.#unknown(call);
     if (definition.kind === 'mutation') return openOutcome(await this.#mutate(call, definition));
     if (definition.kind === 'queryAll') return this.#queryAll(call, definition);
     const { router } = this.#options;
@@ -157,11 +157,12 @@ export class FunctionRouter {
   }
 
   #routeOf({ role, name, options }: FunctionCall, { kind }: AnyFunction): Route {
-    const { timeoutMs, group = this.#groupOf(role) } = readCallOptions(options, kind);
+    const { timeoutMs, group = this.groupOf(role) } = readCallOptions(options, kind);
     return { role, fn: storageName(kind, name), timeoutMs, group };
   }
 
-  #groupOf(role: string): string {
+  /** Returns the one vshard group whose replica sets run a role, and throws if there is not exactly one. */
+  groupOf(role: string): string {
     const topology = this.#options.topology();
     const known = this.#groups.get(topology) ?? new Map<string, readonly string[]>();
     this.#groups.set(topology, known);

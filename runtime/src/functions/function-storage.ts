@@ -12,6 +12,7 @@ import type { AnyFunction, FunctionContext } from '../roles/api/define-function.
 import type { RoleDefinition, RoleFunction } from '../roles/api/define-role.ts';
 import type { RoleContext } from '../roles/api/role-context.ts';
 import type { BucketStorage } from '../sharding/buckets/bucket-storage.ts';
+import { isStreamSpace } from '../storage/core/capture/stream-spaces.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
 import { isTooLate } from './core/attempt-times.ts';
 import { callKeyOf, isSameKey, showKey } from './core/call-key.ts';
@@ -27,7 +28,7 @@ import {
   queryRequestSchema,
   storageName,
 } from './core/messages.ts';
-import { openTransaction } from './local-space.ts';
+import { addJobs, openTransaction, type TransactionJobs } from './local-space.ts';
 import { type ReceiptLimits, type ReceiptSlot, Receipts } from './receipts.ts';
 
 export interface FunctionStorageOptions {
@@ -36,9 +37,11 @@ export interface FunctionStorageOptions {
   readonly roles: () => Iterable<RoleDefinition>;
   readonly clock: Clock;
   readonly limits: ReceiptLimits;
+  /** Serves `tx.enqueue` and `tx.cancel`. */
+  readonly jobs?: () => TransactionJobs;
 }
 
-interface Target {
+export interface Target {
   /** The function's full name, `<role>.<function>`. */
   readonly fn: string;
   readonly definition: AnyFunction;
@@ -63,14 +66,14 @@ const OF_THE_STORAGE: ReadonlySet<ErrorCode> = new Set([
 ]);
 
 export class FunctionStorage {
+  readonly receipts: Receipts;
   readonly #options: FunctionStorageOptions;
-  readonly #receipts: Receipts;
   readonly #entries = new WeakMap<RoleDefinition, ReadonlyMap<string, RoleFunction>>();
   #hasReceipts = false;
 
   constructor(options: FunctionStorageOptions) {
     this.#options = options;
-    this.#receipts = new Receipts(options.limits, options.clock);
+    this.receipts = new Receipts(options.limits, options.clock);
   }
 
   /** Returns the handler that the role host runs for `name`, which is a result of `storageName`. */
@@ -82,8 +85,9 @@ export class FunctionStorage {
   /**
    * Creates the spaces for receipts (the recorded outcomes of mutations) on a leader, before it serves calls or
    * receives buckets. A storage that does not run a mutation's role needs them too, because a bucket can move there.
+   * Jobs use receipts as well.
    */
-  async prepare(): Promise<void> {
+  async prepare(hasJobs = false): Promise<void> {
     const isNeeded = [...this.#options.roles()].some(({ functions = {} }) =>
       Object.values(functions).some(({ kind }) => kind === 'mutation'),
     );
@@ -91,7 +95,7 @@ export class FunctionStorage {
     this.#hasReceipts = await storage.read((reader) => Receipts.exist(reader), {
       consistency: 'local',
     });
-    if (!isNeeded || this.#hasReceipts) return;
+    if (!(isNeeded || hasJobs) || this.#hasReceipts) return;
     await storage.write((transaction) => Receipts.create(transaction));
     this.#hasReceipts = true;
   }
@@ -105,7 +109,7 @@ export class FunctionStorage {
   }
 
   async sweep(signal: AbortSignal): Promise<void> {
-    if (this.#hasReceipts) await this.#receipts.sweep(this.#options.storage(), signal);
+    if (this.#hasReceipts) await this.receipts.sweep(this.#options.storage(), signal);
   }
 
   #entriesOf({
@@ -124,14 +128,22 @@ export class FunctionStorage {
 
   #serve(target: Target, given: unknown): Promise<unknown> {
     const { kind } = target.definition;
-    if (kind === 'mutation') return this.#mutate(target, mutationRequestSchema.parse(given));
+    if (kind === 'mutation') {
+      const mutation = mutationRequestSchema.parse(given);
+      return this.commitOnce(target, mutation, (engine) => this.runIn(target, mutation, engine));
+    }
     const request = (kind === 'query' ? queryRequestSchema : queryAllRequestSchema).parse(given);
-    return this.#options.storage().read((reader) => this.#run(target, request, reader));
+    return this.#options.storage().read((reader) => this.runIn(target, request, reader));
   }
 
-  async #mutate(target: Target, request: MutationRequest): Promise<Outcome> {
-    const slot = this.#receipts.slotOf(target.fn, request);
-    const work: Work = (transaction) => [true, this.#run(target, request, transaction)];
+  /** Commits `run`, which returns an encoded result, unless an earlier attempt of the request has an outcome. */
+  async commitOnce(
+    target: Pick<Target, 'fn' | 'context'>,
+    request: MutationRequest,
+    run: (transaction: MemoryTransaction) => Uint8Array,
+  ): Promise<Outcome> {
+    const slot = this.receipts.slotOf(target.fn, request);
+    const work: Work = (transaction) => [true, run(transaction)];
     try {
       try {
         return await this.#once(slot, request, work);
@@ -162,7 +174,7 @@ export class FunctionStorage {
     work: Work,
     mayUseReserve = false,
   ): Promise<Outcome> {
-    const receipts = this.#receipts;
+    const receipts = this.receipts;
     const attempt = (transaction: MemoryTransaction): Outcome => {
       const earlier = receipts.find(transaction, slot);
       if (earlier === 'reused')
@@ -185,7 +197,7 @@ export class FunctionStorage {
    * Runs the function and encodes its result. Encoding happens inside the transaction, so that a result that cannot be
    * sent rolls the writes back.
    */
-  #run(
+  runIn(
     target: Target,
     request: QueryAllRequest | QueryRequest,
     engine: MemoryTransaction,
@@ -193,9 +205,13 @@ export class FunctionStorage {
     const { fn, definition } = target;
     const input = readInput(definition.input, request.input);
     const keyed =
-      'key' in request ? { fn, key: request.key, bucketId: request.bucketId } : undefined;
+      'key' in request
+        ? { fn, key: request.key, bucketId: request.bucketId, user: request.user }
+        : undefined;
     if (keyed !== undefined) requireSameKey(target, input, keyed.key);
     const tx = openTransaction(engine, { fn, keyed, mayWrite: definition.kind === 'mutation' });
+    const jobs = definition.kind === 'mutation' ? this.#options.jobs?.() : undefined;
+    if (jobs !== undefined && keyed !== undefined) addJobs(tx, jobs, engine, keyed);
     const result = definition.run(tx, input, this.#contextOf(target, request.user));
     refuseThenable(result);
     // The partial result of a `queryAll` is not validated, because its output schema describes the merged result.
@@ -212,11 +228,17 @@ export class FunctionStorage {
   }
 }
 
-/** Wraps `work` so that it throws `refusal` unless it reduces the total size of the rows. */
+/**
+ * Wraps `work` so that it throws `refusal` unless it reduces the total size of the rows. The change events that its
+ * deletes produce do not count.
+ */
 function ifShrinking(work: Work, refusal: ClusterError): Work {
   return (transaction) => {
     const rowBytes = (): number =>
-      transaction.spaces().reduce((sum, { name }) => sum + transaction.bytesOf(name, 0), 0);
+      transaction
+        .spaces()
+        .filter(({ name }) => !isStreamSpace(name))
+        .reduce((sum, { name }) => sum + transaction.bytesOf(name, 0), 0);
     const before = rowBytes();
     const outcome = work(transaction);
     if (rowBytes() >= before) throw refusal;
@@ -238,11 +260,14 @@ function requireSameKey(
   });
 }
 
-function isOfTheStorage(error: unknown): boolean {
+export function isOfTheStorage(error: unknown): boolean {
   return error instanceof ClusterError && (OF_THE_STORAGE.has(error.code) || mayPassOnRetry(error));
 }
 
-function asRoleError({ fn, context }: Target, error: unknown): ClusterError {
+function asRoleError(
+  { fn, context }: Pick<Target, 'fn' | 'context'>,
+  error: unknown,
+): ClusterError {
   if (error instanceof ClusterError) return error;
   context.logger.warn({ fn, error }, 'a function of a role failed');
   const message = error instanceof Error ? error.message : String(error);

@@ -3,6 +3,7 @@ import { ClusterError } from '../foundation/errors.ts';
 import { exactItem } from '../net/core/values/remembered.ts';
 import type { Tuple } from '../net/core/values/values.ts';
 import { type DefinedSpace, isDeclaredSpace } from '../roles/api/define-space.ts';
+import type { AnyJob } from '../roles/api/defined-job.ts';
 import {
   listingOf,
   type Page,
@@ -14,6 +15,7 @@ import { checkUpdatedRow, rowToWrite } from '../roles/api/space-validator.ts';
 import type { OrderOptions, ScanOptions, Transaction } from '../roles/api/transaction.ts';
 import { parseConditions } from '../storage/core/conditions.ts';
 import type { Transaction as EngineTransaction, UpdateOperation } from '../storage/core/engine.ts';
+import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
 import { showKey } from './core/call-key.ts';
 import { type KeyedCall, KeyScope } from './key-scope.ts';
 import { LocalScan } from './local-scan.ts';
@@ -26,6 +28,27 @@ export interface RunningCall {
   /** The call's sharding key and bucket. It is undefined for a query over all keys. */
   readonly keyed: KeyedCall | undefined;
   readonly mayWrite: boolean;
+}
+
+/** Stores what a mutation enqueues and cancels. */
+export interface TransactionJobs {
+  enqueue(
+    engine: MemoryTransaction,
+    call: KeyedCall & { readonly user: string },
+    given: readonly [job: AnyJob, input: unknown, options: object | undefined],
+  ): string;
+  cancel(engine: MemoryTransaction, call: KeyedCall, id: unknown): boolean;
+}
+
+/** Adds `enqueue` and `cancel` to the transaction of a mutation. */
+export function addJobs(
+  tx: Transaction,
+  jobs: TransactionJobs,
+  engine: MemoryTransaction,
+  call: KeyedCall & { readonly user: string },
+): void {
+  tx.enqueue = (job, ...[input, options]) => jobs.enqueue(engine, call, [job, input, options]);
+  tx.cancel = (id) => jobs.cancel(engine, call, id);
 }
 
 export function openTransaction(engine: EngineTransaction, call: RunningCall): Transaction {

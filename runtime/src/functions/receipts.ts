@@ -83,6 +83,11 @@ export interface ReceiptSlot {
   readonly requestHash: Uint8Array | null;
 }
 
+/** The receipt of a mutation job. The prefix keeps it apart from those of calls. */
+export function jobReceiptSlot(bucketId: number, jobId: string, expires: number): ReceiptSlot {
+  return { space: CALL_RECEIPTS, key: [bucketId, `job:${jobId}`], expires, requestHash: null };
+}
+
 export class Receipts {
   readonly #limits: ReceiptLimits;
   readonly #clock: Clock;

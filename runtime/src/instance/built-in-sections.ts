@@ -18,6 +18,7 @@ import {
   RESTORED_SETS_SECTION,
   SOURCES_SECTION,
 } from '../contract/cluster-config.ts';
+import { PAUSED_SECTION, pausedSectionSchema } from '../contract/jobs.ts';
 import { jsonSchema } from '../contract/json.ts';
 import { setRestoreRecordsOf } from '../contract/replica-set-restore.ts';
 import { checkSectionChange, METRICS_SECTION } from '../metrics/core/metrics-section.ts';
@@ -39,6 +40,7 @@ const RULES: readonly SectionRule[] = [
     SOURCES_SECTION,
     z.record(z.string(), z.object({ checksum: z.string(), text: z.string() })),
   ),
+  schemaRule(PAUSED_SECTION, pausedSectionSchema),
   schemaRule(RESTORED_SECTION, z.object({ id: z.string() })),
   schemaRule(
     RESTORED_SETS_SECTION,

@@ -39,7 +39,7 @@ import { watchMembers, watchState } from '../events/failure-watch.ts';
 import { watchRebalancer } from '../events/rebalancer-watch.ts';
 import { RunRecord } from '../events/run-record.ts';
 import { ThreadRenewals } from '../failover/lease/adapters/thread-renewals.ts';
-import { systemClock } from '../foundation/clock.ts';
+import { type Clock, systemClock } from '../foundation/clock.ts';
 import type { ClusterKeyring } from '../foundation/keyring.ts';
 import type { Logger } from '../foundation/logger.ts';
 import { readBootId } from '../foundation/machine.ts';
@@ -90,6 +90,7 @@ import { describeHealth, type Health, healthRoutes } from './health-routes.ts';
 import { InstanceConsole } from './instance-console.ts';
 import { InstanceLifecycle } from './instance-lifecycle.ts';
 import type { InstanceMembership } from './instance-membership.ts';
+import type { JobServices } from './job-services.ts';
 import { type OpenedInstance, openInstance } from './open-instance.ts';
 import { readCookieFile } from './options/cookie-file.ts';
 import type { InstanceOptions } from './options/core/instance-options.ts';
@@ -111,6 +112,8 @@ export interface InstanceStartOptions {
   /** Loads the application's code again, for a hot reload. Absent unless the option `roles_reload_allowed` is on. */
   readonly source?: ApplicationSource | undefined;
   readonly webUiPages?: readonly WebUiPage[] | undefined;
+  /** The clock of functions, jobs and streams, which the test helpers move forward. Default: the system's. */
+  readonly applicationClock?: Clock;
   readonly logger: Logger;
   /** Called with an exit code when the instance ends on its own: 0 after it was expelled, and 1 after a failure. */
   readonly onEnd: (code: number) => void;
@@ -258,6 +261,8 @@ export class Instance {
       options: options.application ?? new Map(),
       roles: options.roles,
       receipts: this.#settings.receipts,
+      applicationClock: options.applicationClock ?? systemClock,
+      supportsJobs: () => this.#membership.capabilities.has('jobs-and-streams'),
       allowsCallroWrites: this.#settings.callroWrites,
       hasCoveredRanges: () => this.#membership.capabilities.has('covered-ranges'),
       logger: this.#logger,
@@ -314,6 +319,10 @@ export class Instance {
       operations: this.#operations,
       status: () => this.#status(),
     });
+  }
+
+  get work(): JobServices {
+    return this.#services.work;
   }
 
   /** Drains clients, hands leadership over, stops the roles and closes the data files. */
@@ -423,6 +432,7 @@ export class Instance {
       binaryPort: () => this.#binaryPort,
       crud: () => this.#services.crud.stats.published(),
       failedLogins: () => this.#failedLogins.totals,
+      work: () => this.work.figures(),
     });
   }
 
@@ -562,6 +572,7 @@ export class Instance {
       onWritableChange: () => {
         this.#roles.leadershipChanged();
         this.#lifecycle.leadershipChanged();
+        this.work.wake();
         const start = replicaSet.isWritable ? replicaSet.failover.termStart() : undefined;
         if (start === undefined) return;
         const topology = topologyOf(this.#config.active);
@@ -616,6 +627,7 @@ export class Instance {
       serve(rpcMethods.call, this.#services.rpc.handle),
       serve(spaceMethods.write, this.#services.forwarder.handle),
       ...this.#webUi.handlers(this.#replicaSet?.storage),
+      ...this.work.handlers(),
       ...this.#configAdmin.handlers(),
       ...this.#events.handlers(),
       ...this.#backups.backups.handlers(),
@@ -690,6 +702,7 @@ export class Instance {
       schema: this.#services.schema,
       migrations: () => this.#services.migrations(),
       data: this.#webUi.data,
+      jobs: this.work.admin,
       activity: this.#webUi.activity,
       backups,
       restore,

@@ -9,6 +9,7 @@ import { crudMethods } from '../crud/peer-methods.ts';
 import { eventMethods } from '../events/peer-methods.ts';
 import { coordinatorMethods, leadershipMethods, raftMethods } from '../failover/peer-methods.ts';
 import { Agent, request } from '../foundation/http-client.ts';
+import { jobMethods } from '../jobs/peer-methods.ts';
 import { instanceMethods } from '../membership/peer-methods.ts';
 import {
   decodeInternal,
@@ -20,6 +21,7 @@ import { replicationMethods } from '../replication/peer-methods.ts';
 import { rpcMethods } from '../roles/peer-methods.ts';
 import { schemaMethods } from '../schema/peer-methods.ts';
 import { bucketMethods, rebalancerMethods, spaceMethods } from '../sharding/peer-methods.ts';
+import { streamMethods } from '../streams/peer-methods.ts';
 import { COOKIE, OneInstance } from '../testing/one-instance.ts';
 
 /** Instances of 0.2.0 call these methods during a rollout, so none of them may be renamed or removed. */
@@ -52,6 +54,8 @@ const tables: readonly PeerMethods[] = [
   leadershipMethods,
   raftMethods,
   instanceMethods,
+  jobMethods,
+  streamMethods,
   replicationMethods,
   rpcMethods,
   schemaMethods,

@@ -44,6 +44,7 @@ export interface RoleContextOptions {
   readonly router: RouterService;
   readonly crud: CrudRouter;
   readonly functions: Pick<FunctionRouter, 'call'>;
+  readonly jobs: RoleContext['jobs'];
   readonly schema: ClusterSchema;
   readonly config: () => ClusterConfig | undefined;
   readonly patchConfig: (patch: ConfigPatch, message: string) => Promise<unknown>;
@@ -94,6 +95,7 @@ export function makeRoleContext(options: RoleContextOptions, scope: RoleScope): 
         const call = { role, name, input, options: given, user: `role:${scope.role}` };
         return decode(await traced(options.functions.call(call)));
       }),
+    jobs: options.jobs,
     rpc: {
       call: rpcCall,
       of: (role, call) => roleClient(role, (fn, args) => rpcCall(role.name, fn, args, call)),

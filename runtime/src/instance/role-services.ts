@@ -16,7 +16,7 @@ import { FastPathTargets } from '../crud/fast-path/fast-path-targets.ts';
 import { CrudRouter } from '../crud/router/crud-router.ts';
 import { CRUD_STORAGE } from '../crud/router/storage-calls.ts';
 import type { Leaders } from '../failover/ask-leader.ts';
-import { systemClock } from '../foundation/clock.ts';
+import { type Clock, systemClock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
 import { systemRandom } from '../foundation/random.ts';
 import { FunctionRouter } from '../functions/function-router.ts';
@@ -37,6 +37,7 @@ import { functionRoutes } from '../server/http/function-routes.ts';
 import type { BucketCall } from '../sharding/buckets/bucket-call.ts';
 import { RouterService } from '../sharding/router/router-service.ts';
 import { WriteForwarder } from '../sharding/spaces/write-forwarder.ts';
+import { JobServices } from './job-services.ts';
 import type { OptionValue } from './options/core/parse-options.ts';
 import type { ReplicaSetServices } from './replica-set-services.ts';
 import { makeRoleContext } from './role-contexts.ts';
@@ -48,6 +49,10 @@ export interface RoleServicesOptions {
   readonly roles: readonly AnyRole[];
   readonly allowsCallroWrites: boolean;
   readonly receipts: ReceiptLimits;
+  /** The clock of functions, jobs and streams. */
+  readonly applicationClock: Clock;
+  /** Whether every instance has a runtime with jobs and streams. */
+  readonly supportsJobs: () => boolean;
   readonly logger: Logger;
   readonly peers: Peers;
   readonly links: PeerConnectionPool;
@@ -69,6 +74,7 @@ export class RoleServices {
   readonly forwarder: WriteForwarder;
   readonly crud: CrudRouter;
   readonly functions: FunctionRouter;
+  readonly work: JobServices;
   readonly fastPath: CrudFastPath;
   readonly schema: ClusterSchema;
   readonly leaders: Leaders;
@@ -154,15 +160,29 @@ export class RoleServices {
       callHere: (call) => this.#callHere(call),
       roles: () => this.host,
       topology: common.topology,
-      clock: systemClock,
+      clock: options.applicationClock,
       random: systemRandom,
     });
     const functions = new FunctionStorage({
       storage: () => this.#requireReplicaSet().storage,
       roles: () => this.host.definitions.values(),
-      clock: systemClock,
+      clock: options.applicationClock,
       limits: options.receipts,
+      jobs: () => this.work.jobs.storage,
     });
+    const work = new JobServices({
+      clock: options.applicationClock,
+      logger,
+      config,
+      roles: () => this.host,
+      replicaSet: () => this.#requireReplicaSet(),
+      router: this.router,
+      callHere: (call) => this.#callHere(call),
+      functionRouter: this.functions,
+      functionStorage: functions,
+      isSupported: options.supportsJobs,
+    });
+    this.work = work;
     this.host = new RoleHost({
       roles: [
         // The DDL manager role comes first, so that the spaces in the schema exist before the other roles start.
@@ -175,7 +195,15 @@ export class RoleServices {
           shardedSpaces: (group, cached) => this.#remoteSpaces(group, cached),
           config,
         }),
-        ...builtInRoles({ groups, buckets, storage, checksBucket, functions, clock: systemClock }),
+        ...builtInRoles({
+          groups,
+          buckets,
+          storage,
+          checksBucket,
+          functions,
+          work,
+          clock: systemClock,
+        }),
         crudRouter({ crud, routes: crudRoutes({ crud }) }),
         ...options.metrics.roles,
         ...roles,
@@ -189,10 +217,12 @@ export class RoleServices {
       isWritable: () => replicaSet()?.isWritable === true,
       clock: systemClock,
       logger,
-      entryOf: (role, name) => functions.entryOf(role, name),
+      entryOf: (role, name) => functions.entryOf(role, name) ?? work.entryOf(role, name),
+      checkRoles: (all) => JobServices.check(all),
       applySpaces: async (isLeader) => replicaSet()?.schema.declared.apply(isLeader),
       onApplied: () => {
         buckets()?.leadershipChanged();
+        work.wake();
         void replicaSet()?.uniqueIndexes.check();
       },
       makeContext: (scope) => this.#makeContext(scope),
@@ -261,6 +291,7 @@ export class RoleServices {
         router: this.router,
         crud: this.crud,
         functions: this.functions,
+        jobs: this.work.jobRouter.forUser(`role:${scope.role}`),
         schema: this.schema,
         config: () => config().active,
         patchConfig: (patch, message) => config().patch(patch, { author: scope.role, message }),

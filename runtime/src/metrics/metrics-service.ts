@@ -52,6 +52,7 @@ export interface MetricsServiceOptions {
   readonly binaryPort: () => Snapshot['binaryPort'];
   readonly crud: () => Snapshot['crud'];
   readonly failedLogins: () => Snapshot['failedLogins'];
+  readonly work?: () => Promise<Pick<Snapshot, 'jobs' | 'streams'>>;
 }
 
 export interface Exported {
@@ -175,6 +176,7 @@ export class MetricsService {
     const { replicasets } = topology;
     const changesOf = (uuid: string): number => this.#leaders.get(uuid)?.changes ?? 0;
     return {
+      ...(await options.work?.()),
       nowMs: options.clock.monotonicMs(),
       status,
       topology,

@@ -122,6 +122,7 @@ export class StorageService {
   readonly #tasks: TaskRegistry;
   readonly #synchronous = new SynchronousSpaces();
   readonly #listeners = new Set<(isWritable: boolean) => void>();
+  #commitWatcher: ((spaces: Iterable<number>) => void) | undefined;
   #leader: LeaderTerm | undefined;
   /** The highest term that any instance is known to have promised. A leader of a lower term stops writing. */
   #seenTerm = 0;
@@ -140,7 +141,13 @@ export class StorageService {
     };
     this.#store = new ReplicaStore({
       ...options,
-      createEngine: () => new MemoryEngine({ ...options, store: options.rowDatabase }),
+      createEngine: () =>
+        new MemoryEngine({
+          ...options,
+          store: options.rowDatabase,
+          wallMs: () => options.clock.wallMs(),
+        }),
+      onCommitted: (spaces) => this.#commitWatcher?.(spaces),
       defer: options.defer ?? afterTick,
       limits: this.#limits,
       onAppended: (end) => this.#leader?.appended(end.sequence),
@@ -240,6 +247,11 @@ export class StorageService {
   onWritableChange(listener: (isWritable: boolean) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
+  }
+
+  /** Sets the one function that learns the space ids of each commit, before the commit is acknowledged. It must not write. */
+  watchCommits(watcher: ((spaces: Iterable<number>) => void) | undefined): void {
+    this.#commitWatcher = watcher;
   }
 
   report(): StorageReport {

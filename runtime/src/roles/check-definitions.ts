@@ -4,6 +4,7 @@ import type { AdminFunction } from './api/admin-function.ts';
 import type { RoleDefinition } from './api/define-role.ts';
 import { faultOfDeclaration } from './core/admin-arguments.ts';
 import { checkFunctions } from './role-functions.ts';
+import { checkJobsAndStreams } from './role-jobs.ts';
 import { checkSpaces } from './role-spaces.ts';
 
 export function describeAdminFunction(
@@ -27,6 +28,7 @@ export function describeAdminFunction(
 /** Validates the roles' definitions, and throws a `TypeError` for the first mistake. */
 export function checkDefinitions(roles: readonly RoleDefinition[]): void {
   checkSpaces(roles);
+  checkJobsAndStreams(roles);
   const owners = new Map<string, string>();
   for (const role of roles) {
     checkFunctions(role);

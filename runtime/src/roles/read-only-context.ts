@@ -64,6 +64,7 @@ export function readOnlyContexts(base: RoleContext, guard: WriteGuard): Restrict
         ...guarded(client, mutations, (name) => guard(`call the mutation ${name}`)),
       };
     },
+    jobs: guarded(base.jobs, ['enqueue', 'cancel'], (name) => guard(`${name} a job`)),
     vshard: readOnlyVshard(base.vshard, () => guard('make a writing call')),
     crud: withSpaces({
       ...base.crud,

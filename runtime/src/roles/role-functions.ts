@@ -3,7 +3,10 @@ import { didYouMean } from '../foundation/suggest.ts';
 import type { AnyFunction, FunctionKind } from './api/define-function.ts';
 import type { RoleDefinition } from './api/define-role.ts';
 
-type Declaring = Pick<RoleDefinition, 'name' | 'functions' | 'rpc' | 'dependencies'>;
+type Declaring = Pick<
+  RoleDefinition,
+  'name' | 'functions' | 'rpc' | 'dependencies' | 'jobs' | 'streams'
+>;
 
 const REQUIRED: Readonly<Record<FunctionKind, readonly ('by' | 'run' | 'merge')[]>> = {
   mutation: ['by', 'run'],
@@ -12,14 +15,17 @@ const REQUIRED: Readonly<Record<FunctionKind, readonly ('by' | 'run' | 'merge')[
 };
 
 /**
- * Returns a role's dependencies. A role with mutations or queries implicitly depends on `vshard-storage`, because they
- * run where the buckets are stored.
+ * Returns a role's dependencies. A role with mutations, queries, jobs or streams implicitly depends on
+ * `vshard-storage`, because they run where the buckets are stored.
  */
 export function dependenciesOf({
   dependencies = [],
   functions = {},
+  jobs = [],
+  streams = [],
 }: Declaring): readonly string[] {
-  const isImplied = Object.keys(functions).length > 0 && !dependencies.includes('vshard-storage');
+  const count = Object.keys(functions).length + jobs.length + streams.length;
+  const isImplied = count > 0 && !dependencies.includes('vshard-storage');
   return isImplied ? [...dependencies, 'vshard-storage'] : dependencies;
 }
 

@@ -59,6 +59,8 @@ export interface RoleHostOptions {
   readonly makeContext: (scope: RoleScope) => RoleContext;
   /** Looks up a function whose name is not among the role's `rpc` functions. */
   readonly entryOf?: (role: RoleDefinition, name: string) => RoleFunction | undefined;
+  /** Throws a `TypeError` for a mistake in the roles that the host cannot find by itself. */
+  readonly checkRoles?: (roles: readonly RoleDefinition[]) => void;
   /** Runs before a role with `spaces` is started or applied. If it rejects, the role fails. */
   readonly applySpaces?: (isLeader: boolean) => Promise<void>;
   /** Called after all roles have been applied, when `appliedAsLeader` may have changed. */
@@ -154,6 +156,7 @@ export class RoleHost {
     this.#callbacks = new RoleCallbacks(options.clock, options.logger);
     const roles = options.roles as readonly RoleDefinition[];
     checkDefinitions(roles);
+    options.checkRoles?.(roles);
     keyWarner(options.logger)(roles.flatMap(unknownRoleKeys));
     this.#declarations = roles.map((role) => ({
       name: role.name,
@@ -220,6 +223,17 @@ export class RoleHost {
 
   isRunning(role: string): boolean {
     return this.#running.has(role);
+  }
+
+  /** Whether the newest config enables the role here, even if it has not started. */
+  isEnabled(role: string): boolean {
+    return this.#wanted.includes(role);
+  }
+
+  /** Returns undefined unless the role is running and not about to stop. */
+  contextOf(role: string): RoleContext | undefined {
+    const running = this.#running.get(role);
+    return running?.abort.signal.aborted === false ? running.context : undefined;
   }
 
   enabled(asked: readonly string[]): readonly string[] {

@@ -12,6 +12,7 @@ import type { AnyRole } from '../roles/api/define-role.ts';
 import type { WebUiPage } from '../server/http/web-ui/application-pages.ts';
 import { type Answer, COOKIE, sendAsAdmin } from './admin-request.ts';
 import { freePorts } from './free-ports.ts';
+import { ShiftedClock } from './job-helpers.ts';
 
 export { type Answer, COOKIE };
 
@@ -50,6 +51,7 @@ export class OneInstance implements AsyncDisposable {
   #stopping: Promise<void> | undefined;
   /** The exit codes with which the instance has shut itself down. */
   readonly ended: number[] = [];
+  readonly clock = new ShiftedClock();
 
   private constructor(application: Application, ports: readonly number[], options: Options) {
     this.#application = application;
@@ -102,6 +104,11 @@ export class OneInstance implements AsyncDisposable {
     return `http://127.0.0.1:${this.#httpPort}`;
   }
 
+  get work(): Instance['work'] {
+    if (this.#instance === undefined) throw new Error('the instance is not running');
+    return this.#instance.work;
+  }
+
   get workdir(): string {
     return path.join(this.#folder, 'data');
   }
@@ -128,6 +135,7 @@ export class OneInstance implements AsyncDisposable {
       settings: options,
       application,
       ...this.#application,
+      applicationClock: this.clock,
       logger: mistakesOnly,
       onEnd: (code) => this.ended.push(code),
     });

@@ -1,6 +1,7 @@
 import type { AuthBackend } from '../auth/auth-backend.ts';
 import type { Migration } from '../roles/api/define-migration.ts';
 import type { AnyRole } from '../roles/api/define-role.ts';
+import { type JobHelpers, jobHelpers } from './job-helpers.ts';
 import { type Answer, COOKIE, OneInstance } from './one-instance.ts';
 
 export interface StartInstanceOptions {
@@ -15,7 +16,7 @@ export interface StartInstanceOptions {
   readonly authBackend?: AuthBackend;
 }
 
-export interface StartedInstance extends AsyncDisposable {
+export interface StartedInstance extends JobHelpers, AsyncDisposable {
   /** The base URL of the instance's HTTP server. */
   readonly url: string;
   /** The instance's binary protocol address. Pass it to `connect` together with `password`. */
@@ -48,6 +49,7 @@ export async function startInstance({
   );
   const stop = (): Promise<void> => one[Symbol.asyncDispose]();
   return {
+    ...jobHelpers(() => one.work, one.clock),
     url: one.url,
     addresses: `127.0.0.1:${one.port}`,
     password: COOKIE,

@@ -19,6 +19,7 @@ import type { AdminApi } from '../admin-service.ts';
 import type { ClusterActivity } from '../cluster/cluster-activity.ts';
 import type { ClusterAdmin } from '../cluster/cluster-admin.ts';
 import type { DataAdmin } from '../data/data-admin.ts';
+import type { JobAdmin } from '../data/job-admin.ts';
 
 export interface AdminServices {
   /** The admin API, acting on behalf of the caller. */
@@ -30,6 +31,7 @@ export interface AdminServices {
   readonly schema: ClusterSchema;
   readonly migrations: () => Promise<MigrationsOverview>;
   readonly data: DataAdmin;
+  readonly jobs: JobAdmin;
   readonly activity: ClusterActivity;
   readonly backups: BackupService;
   readonly restore: RestoreService;

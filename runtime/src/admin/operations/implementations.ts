@@ -7,6 +7,7 @@ import { dataImplementations } from './data.ts';
 import { failoverImplementations } from './failover.ts';
 import type { Implementations } from './implementation.ts';
 import { instanceImplementations } from './instance.ts';
+import { jobImplementations } from './jobs.ts';
 import { monitoringImplementations } from './monitoring.ts';
 import { shardingImplementations } from './sharding.ts';
 import { topologyImplementations } from './topology.ts';
@@ -18,6 +19,7 @@ export const implementations: Implementations<AdminOperations> = {
   ...dataImplementations,
   ...failoverImplementations,
   ...instanceImplementations,
+  ...jobImplementations,
   ...monitoringImplementations,
   ...shardingImplementations,
   ...topologyImplementations,

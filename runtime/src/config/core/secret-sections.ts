@@ -4,6 +4,7 @@
  */
 import { BACKUP_CREDENTIALS_SECTION, RESTORED_SECTION } from '../../contract/backup.ts';
 import { ORIGINS_SECTION, type Sections, SOURCES_SECTION } from '../../contract/cluster-config.ts';
+import { PAUSED_SECTION } from '../../contract/jobs.ts';
 import type { Json } from '../../contract/json.ts';
 import type { ConfigPatch } from '../../contract/two-phase.ts';
 
@@ -38,10 +39,10 @@ export function originsOf(sections: Sections): ReadonlyMap<string, string> {
 
 /**
  * Returns the names of the sections that survive when a user uploads a whole config that lacks them. They are the
- * sections that the operator manages, and the record of a restore from backup.
+ * sections that the operator manages, the record of a restore from backup, and the record of paused jobs and streams.
  */
 export function keptWhenOmitted(sections: Sections): ReadonlySet<string> {
-  return new Set([...originsOf(sections).keys(), RESTORED_SECTION]);
+  return new Set([...originsOf(sections).keys(), RESTORED_SECTION, PAUSED_SECTION]);
 }
 
 /** Returns the names of the sections that come from a Secret in any of the configs, or hold backup credentials. */

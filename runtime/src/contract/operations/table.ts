@@ -11,6 +11,7 @@ import { dataOperations } from './data.ts';
 import type { ArgumentsOf, Declaration, OutputOf } from './declaration.ts';
 import { failoverOperations } from './failover.ts';
 import { instanceOperations } from './instance.ts';
+import { jobOperations } from './jobs.ts';
 import { monitoringOperations } from './monitoring.ts';
 import { shardingOperations } from './sharding.ts';
 import { topologyOperations } from './topology.ts';
@@ -21,6 +22,7 @@ export type AdminOperations = typeof instanceOperations &
   typeof failoverOperations &
   typeof shardingOperations &
   typeof dataOperations &
+  typeof jobOperations &
   typeof backupOperations &
   typeof monitoringOperations &
   typeof authOperations &
@@ -33,6 +35,7 @@ export const adminOperations: AdminOperations = {
   ...failoverOperations,
   ...shardingOperations,
   ...dataOperations,
+  ...jobOperations,
   ...backupOperations,
   ...monitoringOperations,
   ...authOperations,

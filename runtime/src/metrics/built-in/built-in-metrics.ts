@@ -5,6 +5,7 @@
 import { backupMetrics } from './backup-metrics.ts';
 import { clusterMetrics } from './cluster-metrics.ts';
 import type { BuiltInMetric } from './definition.ts';
+import { jobMetrics } from './job-metrics.ts';
 import { processMetrics } from './process-metrics.ts';
 import { requestMetrics } from './request-metrics.ts';
 import { storageMetrics } from './storage-metrics.ts';
@@ -13,6 +14,7 @@ export const builtInMetrics: readonly BuiltInMetric[] = [
   ...clusterMetrics,
   ...storageMetrics,
   ...backupMetrics,
+  ...jobMetrics,
   ...requestMetrics,
   ...processMetrics,
 ];

@@ -5,11 +5,13 @@ import type { BackupFigures } from '../../backup/wal-archiving.ts';
 import type { Topology } from '../../contract/cluster-config.ts';
 import type { InstanceStatus } from '../../contract/instance-status.ts';
 import type { CrudFigures } from '../../crud/router/crud-stats.ts';
+import type { JobFigures } from '../../jobs/job-service.ts';
 import type { StorageFigures } from '../../replication/storage-figures.ts';
 import type { IprotoServer } from '../../server/iproto/iproto-server.ts';
 import type { SentBuckets } from '../../sharding/buckets/bucket-sender.ts';
 import type { EngineStats } from '../../storage/core/memory/engine-stats.ts';
 import type { DiskSpace } from '../../storage/disk.ts';
+import type { StreamFigures } from '../../streams/stream-service.ts';
 import type { ProcessStats } from '../adapters/process-stats.ts';
 import type { Sample } from '../core/metric-family.ts';
 import type { Group } from '../core/metrics-section.ts';
@@ -33,6 +35,8 @@ export interface Snapshot {
   readonly storage: StorageFigures | undefined;
   readonly engine: EngineStats | undefined;
   readonly backup?: BackupFigures | undefined;
+  readonly jobs?: JobFigures;
+  readonly streams?: readonly StreamFigures[];
   readonly sent: Readonly<SentBuckets> | undefined;
   readonly binaryPort:
     | Pick<IprotoServer, 'counters' | 'connections' | 'requestsInFlight'>

@@ -22,6 +22,7 @@ const groups = [
   'http',
   'sharding',
   'crud',
+  'jobs',
 ] as const;
 export type Group = (typeof groups)[number];
 

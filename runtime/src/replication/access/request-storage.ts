@@ -207,8 +207,7 @@ export class RequestStorage implements IprotoStorage {
     const before = engine.rows.count;
     const handle = this.#findOne(space, request);
     if (handle === 0) return this.#read(space);
-    space.requireWritable();
-    space.sharding?.requireWritableRow(handle);
+    engine.requireRemovable(space, handle);
     give(engine, handle, sink);
     engine.remove(space, handle);
     return this.#wrote(engine, space, before);

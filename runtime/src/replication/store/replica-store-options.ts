@@ -30,5 +30,7 @@ export interface ReplicaStoreOptions {
   readonly defer: (flush: () => void) => void;
   /** Called after rows that this instance wrote as leader have been appended to the WAL. */
   readonly onAppended: (end: Position) => void;
+  /** Called with the ids of the spaces that a commit of this leader has read or written. */
+  readonly onCommitted?: (spaces: Iterable<number>) => void;
   readonly fatal: (error: unknown) => void;
 }

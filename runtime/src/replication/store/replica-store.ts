@@ -192,9 +192,19 @@ export class ReplicaStore {
   committed(rowCount: number, spaces: Iterable<number>, term: number): number {
     this.#pendingTerm = term;
     this.#applied += rowCount;
-    this.newest.note(spaces, this.#applied, this.#engine.schemaVersion);
+    this.#note(spaces);
+    const { written } = this.#engine.capture;
+    if (written.size > 0) {
+      this.#note(written);
+      written.clear();
+    }
     this.#flushLater();
     return this.#applied;
+  }
+
+  #note(spaces: Iterable<number>): void {
+    this.newest.note(spaces, this.#applied, this.#engine.schemaVersion);
+    this.#options.onCommitted?.(spaces);
   }
 
   /** Resolves when everything written before the call is in the WAL. */

@@ -20,7 +20,7 @@ export interface FunctionContext {
 }
 
 /** What a function may return: any value but a promise, because a transaction cannot wait. */
-type Synchronous =
+export type Synchronous =
   | ShardingKeyPart
   | null
   | undefined

@@ -14,6 +14,8 @@ import type { Sections } from '../../contract/cluster-config.ts';
 import type { AdminFunction } from './admin-function.ts';
 import type { AnyFunctions } from './define-function.ts';
 import type { DeclaredSpace } from './define-space.ts';
+import type { AnyStream } from './define-stream.ts';
+import type { AnyJob } from './defined-job.ts';
 import type { RoleWithFunctions } from './function-client.ts';
 import type { RoleContext } from './role-context.ts';
 import type { RoleGraphql } from './role-graphql.ts';
@@ -80,6 +82,10 @@ export interface RoleDefinition<
    * implicitly depends on `vshard-storage`.
    */
   readonly functions?: AnyFunctions;
+  /** Jobs, from `job`, `mutationJob` and `externalJob`. They imply `vshard-storage`. */
+  readonly jobs?: readonly AnyJob[];
+  /** Change streams, from `stream`. They imply `vshard-storage`. */
+  readonly streams?: readonly AnyStream[];
   /**
    * Called once, when the role starts on this instance. If it rejects, the role does not run and the instance stays in
    * `OperationError` until a retry succeeds. `stop` is not called after a failed `init`, so release resources when

@@ -26,6 +26,7 @@ export {
   queryAll,
   type ShardingKey,
 } from './define-function.ts';
+export { externalJob, type JobAttempt, type JobInfo, job, mutationJob } from './define-job.ts';
 export {
   type ChangeRow,
   type ChangeRowsOptions,
@@ -51,6 +52,8 @@ export {
   type IndexDeclaration,
   type InferredSpace,
 } from './define-space.ts';
+export { type AnyStream, type ChangeEvent, isChangeOf, stream } from './define-stream.ts';
+export type { AnyJob, DefinedJob, EnqueueOptions, Jobs } from './defined-job.ts';
 export type {
   FunctionClient,
   MutationCallOptions,

@@ -8,6 +8,7 @@ import type { IteratorType, UpdateOperation } from '../../storage/core/engine.ts
 import type { FieldType } from '../../storage/core/spaces/field-types.ts';
 import type { AdminClient } from './admin-client.ts';
 import type { Crud } from './crud.ts';
+import type { Jobs } from './defined-job.ts';
 import type { FunctionClient, RoleWithFunctions } from './function-client.ts';
 import type { Metrics } from './metrics.ts';
 import type { RoleHttp } from './role-http.ts';
@@ -173,6 +174,8 @@ export interface RoleContext<Config = unknown> {
   once(key: string, fn: () => Promise<void>): Promise<void>;
   /** Returns a typed client for a role's mutations and queries. Each call goes to the storage that owns its key. */
   readonly call: <Functions>(role: RoleWithFunctions<Functions>) => FunctionClient<Functions>;
+  /** Enqueues and cancels jobs outside a mutation. */
+  readonly jobs: Jobs;
   readonly rpc: {
     /**
      * Calls a role's function on an instance that runs the role. Arguments and results travel as MessagePack, so

@@ -12,7 +12,7 @@ import { atomic, createSpace, openSpace, type SpaceStorage } from '../spaces/spa
 const ACT = Symbol('act');
 const BASE = Symbol('base');
 
-type Reaching = 'admin' | 'call' | 'rpc' | 'vshard' | 'crud' | 'schema' | 'services';
+type Reaching = 'admin' | 'call' | 'jobs' | 'rpc' | 'vshard' | 'crud' | 'schema' | 'services';
 
 interface Acting {
   /** Records one side effect, and returns the underlying `RoleContext` through which the caller performs it. */
@@ -40,6 +40,7 @@ const BUCKET_CODES: ReadonlySet<ErrorCode> = new Set(['WRONG_BUCKET', 'BUCKET_MO
 const REACHING: Record<Reaching, PropertyDescriptor> = {
   admin: counted('admin'),
   call: counted('call'),
+  jobs: counted('jobs'),
   rpc: counted('rpc'),
   vshard: {
     enumerable: true,

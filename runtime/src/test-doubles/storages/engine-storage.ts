@@ -34,7 +34,15 @@ export class EngineStorage implements BucketStorage {
 
   /** Applies the WAL rows that `leader` has produced since the last call, and removes them from the leader's buffer. */
   follow(leader: EngineStorage): void {
-    this.#engine.apply(leader.#engine.rows.take().payload);
+    this.replay(leader.takeWal());
+  }
+
+  takeWal(): Uint8Array {
+    return this.#engine.rows.take().payload;
+  }
+
+  replay(payload: Uint8Array): void {
+    this.#engine.apply(payload);
   }
 
   async write<T>(work: (transaction: MemoryTransaction) => T): Promise<T> {

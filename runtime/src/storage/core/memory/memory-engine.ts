@@ -63,6 +63,7 @@ export class MemoryEngine extends MemoryRows implements Engine {
 
   apply(payload: Uint8Array): void {
     assert(!this.isOpen, 'rows are applied between transactions');
+    this.capture.forget();
     let at = firstField(payload, 0);
     for (let left = fieldCount(payload, 0); left > 0; left--) {
       const end = skip(payload, at);

@@ -11,6 +11,7 @@ import { decode } from '../../../net/core/msgpack/decode.ts';
 import { MsgpackWriter } from '../../../net/core/msgpack/encode.ts';
 import { skip } from '../../../net/core/msgpack/skip.ts';
 import { compareTwins, compareValues, type Value } from '../../../net/core/values/values.ts';
+import { ChangeCapture } from '../capture/change-capture.ts';
 import { DiskRows, type DiskRowsLimits } from '../disk/disk-rows.ts';
 import type { OrderedStore } from '../disk/ordered-store.ts';
 import type { SpaceOverlay } from '../disk/space-overlay.ts';
@@ -47,6 +48,7 @@ interface OpenChanges {
 
 const insertNew = { isInsert: true, isNew: true, isMoving: false } as const;
 const replaceNew = { isInsert: false, isNew: true, isMoving: false } as const;
+const unchecked = { isInsert: false, isNew: false, isMoving: false } as const;
 const insertMoving = { isInsert: true, isNew: true, isMoving: true } as const;
 
 /** The encoding buffer that transactions share is replaced once it exceeds this size, to release its memory. */
@@ -68,12 +70,15 @@ export interface MemoryRowsOptions {
    * treat them as one key, so while this returns false, the engine refuses to store both. Default: always true.
    */
   readonly separatesUuids?: (() => boolean) | undefined;
+  /** Returns the time of a captured change. Default: 0. */
+  readonly wallMs?: (() => number) | undefined;
 }
 
 export class MemoryRows {
   readonly rows = new RowWriter();
   readonly catalog: Catalog;
   readonly memory: SpaceMemory;
+  readonly capture: ChangeCapture;
   /** The rows of disk spaces. It is undefined if the engine was created without a `store` for them. */
   readonly disk: DiskRows | undefined;
   /** Increases with every change of a space, an index or the sharding metadata. */
@@ -99,6 +104,7 @@ export class MemoryRows {
     this.#discarded = new DiscardedTuples(arena);
     const catalog = new Catalog(buckets);
     this.catalog = catalog;
+    this.capture = new ChangeCapture(this, options.wallMs ?? (() => 0));
     const { store } = options;
     const space = (id: number): MemorySpace | undefined => catalog.findId(id);
     const spaces = (): readonly MemorySpace[] => catalog.inOrder();
@@ -126,6 +132,7 @@ export class MemoryRows {
   beginChanges(): void {
     assert(this.#open === undefined, 'one transaction at a time');
     this.disk?.relieve();
+    this.capture.beginTransaction();
     this.#open = { mark: this.rows.mark(), done: [] };
   }
 
@@ -148,8 +155,11 @@ export class MemoryRows {
   /** Inserts a tuple that has already passed `space.check`, and returns its handle. */
   insert(space: MemorySpace, bytes: Uint8Array, at: number, end: number): number {
     if (space.overlay !== undefined) this.#warm(space.overlay, bytes, at);
+    const streams = this.capture.streamsOf(space);
+    if (streams !== undefined) this.capture.requireRoom(streams, space, end - at);
     const handle = space.put(bytes, at, end, insertNew);
     this.rows.replace(space, bytes, at, end);
+    if (streams !== undefined) this.capture.changed(streams, space, 0, handle);
     this.#changed(space, 0, handle);
     return handle;
   }
@@ -159,8 +169,11 @@ export class MemoryRows {
     if (space.overlay !== undefined) this.#warm(space.overlay, bytes, at);
     const twin = space.primary().findTwin(bytes, space.check.positions);
     if (twin !== 0) return this.#replaceTwin(space, twin, { bytes, start: at, end });
+    const streams = this.capture.streamsOf(space);
+    if (streams !== undefined) this.capture.requireRoom(streams, space, end - at);
     const handle = space.put(bytes, at, end, replaceNew);
     this.rows.replace(space, bytes, at, end);
+    if (streams !== undefined) this.capture.changed(streams, space, space.previous, handle);
     this.#changed(space, space.previous, handle);
     return handle;
   }
@@ -212,16 +225,33 @@ export class MemoryRows {
     this.#changed(space, 0, handle);
   }
 
-  /** Deletes a tuple. Outside a transaction, its memory is freed before this returns. */
-  remove(space: MemorySpace, handle: number): void {
+  /** Stores a tuple that the engine has made itself, whatever the memory budget says. */
+  storeUnchecked(space: MemorySpace, { bytes, length }: MsgpackWriter): void {
+    space.check.locate(bytes, 0);
+    const handle = space.put(bytes, 0, length, unchecked);
+    this.rows.replace(space, bytes, 0, length);
+    this.#changed(space, space.previous, handle);
+  }
+
+  /** Throws what `remove` would throw. */
+  requireRemovable(space: MemorySpace, handle: number): void {
     space.requireWritable();
     space.sharding?.requireWritableRow(handle);
+    const streams = this.capture.streamsOf(space);
+    if (streams !== undefined) this.capture.requireRoom(streams, space, 0);
+  }
+
+  /** Deletes a tuple. Outside a transaction, its memory is freed before this returns. */
+  remove(space: MemorySpace, handle: number): void {
+    this.requireRemovable(space, handle);
+    const streams = this.capture.streamsOf(space);
+    if (streams !== undefined) this.capture.changed(streams, space, handle, 0);
     this.collect(space, handle);
   }
 
   /**
-   * Deletes a tuple without checking that its space and bucket are writable. The garbage collector needs this to delete
-   * the rows of a bucket that has moved away.
+   * Deletes a tuple without checking that its space and bucket are writable, and without capturing a change event. The
+   * garbage collector needs this to delete the rows of a bucket that has moved away.
    */
   collect(space: MemorySpace, handle: number): void {
     const key = this.primaryKeyOf(space, handle);
@@ -364,6 +394,7 @@ export class MemoryRows {
 
   #changed(space: MemorySpace, from: number, to: number): void {
     if (space.saysSharding) this.schemaVersion += 1;
+    if (space === this.capture.definitions) this.capture.forget();
     space.overlay?.change(to === 0 ? from : to);
     if (this.#open !== undefined) this.#open.done.push({ space, from, to });
     else if (from !== 0) this.memory.arena.free(from);
@@ -375,6 +406,7 @@ export class MemoryRows {
       return;
     }
     const { space, from, to } = change;
+    if (space === this.capture.definitions) this.capture.forget();
     space.overlay?.unchange(to === 0 ? from : to);
     if (to !== 0) {
       space.remove(to);

@@ -66,7 +66,8 @@ export class MemorySchema {
   }
 
   dropSpace(space: MemorySpace): void {
-    const { catalog } = this.#engine;
+    const { catalog, capture } = this.#engine;
+    capture.leaving(space);
     catalog.remove(space);
     this.#engine.changedSchema(
       { kind: 'drop-space', space: space.id },
@@ -91,7 +92,9 @@ export class MemorySchema {
 
   renameSpace(space: MemorySpace, name: string): void {
     if (this.#engine.catalog.find(name) !== undefined) refuseExisting(`Space "${name}"`);
+    this.#engine.capture.leaving(space);
     this.#alter(space, { name, format: space.definition.format });
+    this.#engine.capture.arrived(space);
   }
 
   #alter(space: MemorySpace, change: Pick<SpaceDefinition, 'name' | 'format'>): SpaceDefinition {
@@ -109,7 +112,8 @@ export class MemorySchema {
   truncate(space: MemorySpace): void {
     space.requireWritable();
     space.sharding?.requireNoMoves();
-    const { catalog } = this.#engine;
+    const { catalog, capture } = this.#engine;
+    capture.emptying(space);
     const empty = this.#engine.newSpace(space.definition, { before: space });
     catalog.add(empty);
     const undo = (): void => {

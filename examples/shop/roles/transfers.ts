@@ -1,0 +1,43 @@
+/**
+ * A transfer between two customers. No transaction spans two customers, so the debit enqueues the credit. Each step takes
+ * effect exactly once, and the money is always in one wallet or in one job.
+ */
+import { AppError, mutation, mutationJob } from '@tonearm/runtime/role';
+import { z } from 'zod';
+import { wallets } from './spaces.ts';
+
+const payment = z.strictObject({
+  from: z.string().min(1),
+  to: z.string().min(1),
+  amount: z.int().positive(),
+});
+
+export const refund = mutationJob({
+  name: 'refund',
+  input: payment,
+  by: ({ from }) => from,
+  run: (tx, { from, amount }) => tx(wallets).update(from, [['+', 'balance', amount]]),
+});
+
+export const credit = mutationJob({
+  name: 'credit',
+  input: payment,
+  by: ({ to }) => to,
+  run(tx, input) {
+    if (tx(wallets).get(input.to) === undefined) tx.enqueue(refund, input);
+    else tx(wallets).update(input.to, [['+', 'balance', input.amount]]);
+  },
+});
+
+export const transfer = mutation({
+  input: payment,
+  by: ({ from }) => from,
+  run(tx, input) {
+    const { from, amount } = input;
+    const { balance } = tx(wallets).getOrThrow(from);
+    if (balance < amount)
+      throw new AppError('INSUFFICIENT_FUNDS', { status: 409, details: { balance, amount } });
+    tx.enqueue(credit, input);
+    return tx(wallets).update(from, [['-', 'balance', amount]]);
+  },
+});

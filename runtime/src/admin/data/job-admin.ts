@@ -1,0 +1,202 @@
+/** What the admin API shows of jobs and streams, and how it changes them. */
+import type { Sections } from '../../contract/cluster-config.ts';
+import {
+  type ChangedJobs,
+  type JobPage,
+  type JobState,
+  type JobsOverview,
+  jobStates,
+  PAUSED_SECTION,
+  type StreamsOverview,
+} from '../../contract/jobs.ts';
+import type { Json } from '../../contract/json.ts';
+import { valueToJson } from '../../crud/json/crud-json-values.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import { didYouMean } from '../../foundation/suggest.ts';
+import { type Job, jobId, type QueuePlace, readJobId } from '../../jobs/core/job-row.ts';
+import { type JobAction, listRequestSchema } from '../../jobs/core/messages.ts';
+import { pausedBy, type Work, withoutPause, withPause } from '../../jobs/core/paused.ts';
+import type { JobRouter } from '../../jobs/job-router.ts';
+import type { Declarations } from '../../jobs/work-host.ts';
+import { decode } from '../../net/core/msgpack/decode.ts';
+import type { AnyStream } from '../../roles/api/define-stream.ts';
+import type { AnyJob } from '../../roles/api/defined-job.ts';
+import type { StreamRouter } from '../../streams/stream-router.ts';
+
+export interface JobAdminOptions {
+  readonly jobs: JobRouter;
+  readonly streams: StreamRouter;
+  readonly declared: {
+    readonly jobs: Declarations<AnyJob>;
+    readonly streams: Declarations<AnyStream>;
+  };
+  readonly sections: () => Sections;
+}
+
+interface Selection {
+  readonly id?: string | undefined;
+  readonly name?: string | undefined;
+  readonly state?: JobState | undefined;
+  readonly after?: string | undefined;
+}
+
+const CHANGED_AT_ONCE = 1000;
+
+export class JobAdmin {
+  readonly #options: JobAdminOptions;
+
+  constructor(options: JobAdminOptions) {
+    this.#options = options;
+  }
+
+  async jobs(): Promise<JobsOverview> {
+    const { jobs, declared, sections } = this.#options;
+    const parts = await jobs.counts();
+    const described = namesOf(declared.jobs, parts).map((name) => {
+      const own = parts.filter((part) => part.name === name);
+      const { role, definition } = declared.jobs.all.get(name) ?? {};
+      const counts = jobStates.map((state) => [state, sum(own, (part) => part.counts[state])]);
+      return {
+        name,
+        kind: definition?.kind ?? null,
+        role: role?.name ?? null,
+        cron: definition?.cron ?? null,
+        pausedBy: pausedBy(sections(), 'jobs', name),
+        counts: Object.fromEntries(counts) as Record<JobState, number>,
+        oldestReadyMs: Math.max(0, ...own.map((part) => part.oldestReadyMs)),
+      };
+    });
+    return { pausedBy: pausedBy(sections(), 'jobs'), jobs: described };
+  }
+
+  async list(
+    name: string,
+    { state, first, after }: { state: JobState; first: number; after?: string | undefined },
+  ): Promise<JobPage> {
+    const { jobs, next } = await this.#options.jobs.list({
+      name,
+      state,
+      first,
+      after: readPlace(after),
+    });
+    return { jobs: jobs.map((job) => describeJob(job, state)), next: next?.join('_') ?? null };
+  }
+
+  /** Applies the action to one job, or to a page of the jobs of a name. */
+  async change({ id, name, state, after }: Selection, action: JobAction): Promise<ChangedJobs> {
+    const { jobs } = this.#options;
+    if (id !== undefined && name === undefined) return this.#changeOne(id, action);
+    if (id !== undefined || name === undefined) throw invalid('id', 'Give either id or name.');
+    if (state === undefined) throw invalid('state', 'Give the state of the jobs with their name.');
+    const page = await jobs.list({ name, state, first: CHANGED_AT_ONCE, after: readPlace(after) });
+    const results = await Promise.allSettled(page.jobs.map((job) => jobs.act(job, action)));
+    const changed = results.filter(
+      (result) => 'value' in result && ['changed', 'removed'].includes(result.value.outcome),
+    ).length;
+    const failed = results.find((result) => result.status === 'rejected');
+    if (failed !== undefined) {
+      const message = `${changed} of ${results.length} jobs were changed. ${String(failed.reason)}`;
+      throw new ClusterError('PARTLY_DONE', { message, cause: failed.reason });
+    }
+    return { changed, skipped: results.length - changed, next: page.next?.join('_') ?? null };
+  }
+
+  async streams(): Promise<StreamsOverview> {
+    const { streams, declared, sections } = this.#options;
+    const parts = await streams.figures();
+    const described = namesOf(declared.streams, parts).map((name) => {
+      const own = parts.filter((part) => part.name === name);
+      const found = declared.streams.all.get(name);
+      return {
+        name,
+        consumer: found === undefined ? null : consumerOf(found.definition),
+        role: found?.role.name ?? null,
+        spaces: [...(own[0]?.spaces ?? found?.definition.spaces.map((space) => space.name) ?? [])],
+        pausedBy: pausedBy(sections(), 'streams', name),
+        replicaSets: own.length,
+        events: sum(own, (part) => part.events),
+        bytes: sum(own, (part) => part.bytes),
+        fullness: Math.max(0, ...own.map((part) => part.bytes / part.limitBytes)),
+        oldestEventMs: Math.max(0, ...own.map((part) => part.oldestEventMs)),
+        copyingBuckets: sum(own, (part) => part.copyingBuckets),
+        error: own.find((part) => part.error !== null)?.error ?? null,
+      };
+    });
+    return { pausedBy: pausedBy(sections(), 'streams'), streams: described };
+  }
+
+  async dropStream(name: string): Promise<void> {
+    if (await this.#options.streams.drop(name)) return;
+    throw new ClusterError('NOT_FOUND', { message: `No replica set has a stream "${name}".` });
+  }
+
+  /** Returns the config patch that pauses or resumes. A misspelt name would pause nothing, so it is an error. */
+  async pausing(work: Work, isPaused: boolean, name: string | undefined): Promise<Sections> {
+    const { sections } = this.#options;
+    if (name !== undefined && pausedBy(sections(), work, name) !== 'name')
+      await this.#requireKnown(work, name);
+    const section = (isPaused ? withPause : withoutPause)(sections(), work, name);
+    return { [PAUSED_SECTION]: section as Json };
+  }
+
+  async #requireKnown(work: Work, name: string): Promise<void> {
+    if (this.#options.declared[work].all.has(name)) return;
+    const all = work === 'jobs' ? (await this.jobs()).jobs : (await this.streams()).streams;
+    const names = all.map((one) => one.name);
+    if (names.includes(name)) return;
+    const message = `None of the ${work} has the name "${name}"${didYouMean(name, names)}`;
+    throw new ClusterError('NOT_FOUND', { field: 'name', message });
+  }
+
+  async #changeOne(id: string, action: JobAction): Promise<ChangedJobs> {
+    const { outcome, job } = await this.#options.jobs.act(readJobId(id), action);
+    if (job === null || job.state === 'done')
+      throw new ClusterError('NOT_FOUND', {
+        message: `There is no job "${id}". It may have ended.`,
+      });
+    if (outcome !== 'refused') return { changed: 1, skipped: 0, next: null };
+    const message =
+      action.kind === 'cancel'
+        ? `An attempt of job "${id}" has started, and may yet take effect. Wait for its outcome, or set force.`
+        : `Job "${id}" is ${job.state}. Only a dead or delayed job can be retried.`;
+    throw new ClusterError('STATE_FORBIDS', { message });
+  }
+}
+
+function namesOf(
+  declared: { readonly all: ReadonlyMap<string, unknown> },
+  stored: readonly { readonly name: string }[],
+): string[] {
+  return [...new Set([...declared.all.keys(), ...stored.map(({ name }) => name)])].toSorted();
+}
+
+function consumerOf({ run }: AnyStream): 'handler' | 'external' {
+  return run === undefined ? 'external' : 'handler';
+}
+
+function describeJob(job: Job, state: JobState): JobPage['jobs'][number] {
+  const { name, user, priority, attempt, failures, error } = job;
+  return {
+    ...{ id: jobId(job), name, state, user, priority, attempt, failures, error },
+    key: valueToJson(job.key) as Json,
+    input: valueToJson(decode(job.input)) as Json,
+    enqueuedAt: new Date(job.enqueuedAt).toISOString(),
+    dueAt: new Date(job.dueAt).toISOString(),
+  };
+}
+
+function readPlace(text: string | undefined): QueuePlace | null {
+  if (text === undefined) return null;
+  const place = listRequestSchema.shape.after.safeParse(text.split('_').map(Number)).data;
+  if (place == null)
+    throw invalid('after', 'after must be the value of next in an earlier response.');
+  return place;
+}
+
+function sum<T>(items: readonly T[], of: (item: T) => number): number {
+  return items.reduce((total, item) => total + of(item), 0);
+}
+
+function invalid(field: string, message: string): ClusterError {
+  return new ClusterError('REQUEST_INVALID', { field, message });
+}

@@ -1,0 +1,89 @@
+/** Operations on jobs and change streams. */
+import { z } from 'zod';
+import {
+  changedJobsSchema,
+  jobPageSchema,
+  jobStates,
+  jobsOverviewSchema,
+  streamsOverviewSchema,
+  workNameSchema,
+} from '../jobs.ts';
+import { type Declarations, nothing } from './declaration.ts';
+
+const selection = {
+  id: z.string().optional().describe('One job.'),
+  name: workNameSchema.optional().describe('Up to 1000 jobs of this name.'),
+  after: z.string().optional().describe('The value of `next` in the previous response.'),
+};
+
+const pausing = {
+  right: 'write',
+  input: z.strictObject({ name: workNameSchema.optional().describe('Default: all.') }).prefault({}),
+  output: nothing,
+  audit: ['name'],
+} as const;
+
+export const jobOperations = {
+  getJobs: {
+    summary: 'Count the jobs of each name by state',
+    route: 'GET /admin/jobs',
+    right: 'read',
+    output: jobsOverviewSchema,
+  },
+  listJobs: {
+    summary: 'List the jobs of one name in one state',
+    route: 'GET /admin/jobs/:name',
+    right: 'read',
+    input: z.strictObject({
+      state: z.enum(jobStates).default('dead').describe('Default: dead.'),
+      first: z.coerce.number().int().min(1).max(1000).default(100).describe('Default: 100.'),
+      after: selection.after,
+    }),
+    output: jobPageSchema,
+  },
+  retryJobs: {
+    summary: 'Run a dead or delayed job now, or the dead jobs of a name',
+    route: 'POST /admin/jobs/retry',
+    right: 'write',
+    input: z.strictObject(selection),
+    output: changedJobsSchema,
+    audit: ['id', 'name'],
+  },
+  cancelJobs: {
+    summary: 'Delete a job, or the jobs of a name in one state',
+    route: 'POST /admin/jobs/cancel',
+    right: 'write',
+    input: z.strictObject({
+      ...selection,
+      state: z.enum(jobStates).optional().describe('Required with `name`.'),
+      force: z.boolean().default(false).describe('Also deletes a job that may yet take effect.'),
+    }),
+    output: changedJobsSchema,
+    audit: ['id', 'name', 'state', 'force'],
+  },
+  pauseJobs: { summary: 'Stop starting jobs', route: 'POST /admin/jobs/pause', ...pausing },
+  resumeJobs: { summary: 'Start jobs again', route: 'POST /admin/jobs/resume', ...pausing },
+  getStreams: {
+    summary: 'Get the backlog of each change stream',
+    route: 'GET /admin/streams',
+    right: 'read',
+    output: streamsOverviewSchema,
+  },
+  pauseStreams: {
+    summary: 'Stop delivering events',
+    route: 'POST /admin/streams/pause',
+    ...pausing,
+  },
+  resumeStreams: {
+    summary: 'Deliver events again',
+    route: 'POST /admin/streams/resume',
+    ...pausing,
+  },
+  dropStream: {
+    summary: 'Delete a stream with its backlog; one that the code defines starts again',
+    route: 'DELETE /admin/streams/:name',
+    right: 'admin',
+    output: nothing,
+    audit: [],
+  },
+} as const satisfies Declarations;

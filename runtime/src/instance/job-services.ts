@@ -1,0 +1,181 @@
+/** Wires jobs and change streams into an instance. */
+import { JobAdmin } from '../admin/data/job-admin.ts';
+import type { StorageWork } from '../built-in-roles/built-in-roles.ts';
+import { topologyOf, vshardGroupsOf } from '../config/core/read-sections.ts';
+import type { ClusterConfig, Sections } from '../contract/cluster-config.ts';
+import type { Clock } from '../foundation/clock.ts';
+import type { Logger } from '../foundation/logger.ts';
+import { systemRandom } from '../foundation/random.ts';
+import type { FunctionRouter } from '../functions/function-router.ts';
+import type { FunctionStorage } from '../functions/function-storage.ts';
+import { nextCronTime } from '../jobs/adapters/cron.ts';
+import { JOB_SPACE } from '../jobs/core/job-row.ts';
+import { STORAGE_ROLE } from '../jobs/core/messages.ts';
+import { JobCalls, type JobCallsOptions } from '../jobs/job-calls.ts';
+import { JobCatalog } from '../jobs/job-catalog.ts';
+import { JobRouter, type Storages } from '../jobs/job-router.ts';
+import { checkSchedules } from '../jobs/job-schedules.ts';
+import { type JobFigures, JobService } from '../jobs/job-service.ts';
+import type { WorkHost } from '../jobs/work-host.ts';
+import { type InternalHandlers, mergeHandlers } from '../net/peers.ts';
+import type { StorageService } from '../replication/storage-service.ts';
+import type { RoleDefinition, RoleFunction, RoleIssue } from '../roles/api/define-role.ts';
+import type { RoleHost } from '../roles/role-host.ts';
+import type { RouterService } from '../sharding/router/router-service.ts';
+import { BUCKET_SPACE } from '../storage/core/buckets/bucket-row.ts';
+import { cursorName, logName } from '../storage/core/capture/stream-spaces.ts';
+import { StreamRouter } from '../streams/stream-router.ts';
+import { type StreamFigures, StreamService } from '../streams/stream-service.ts';
+
+export interface JobServicesOptions {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly roles: () => RoleHost;
+  readonly config: () => ClusterConfig | undefined;
+  /** Throws until the instance has joined a replica set. */
+  readonly replicaSet: () => { readonly replicaSetUuid: string; readonly storage: StorageService };
+  readonly router: RouterService;
+  readonly callHere: JobCallsOptions['callHere'];
+  readonly functionRouter: FunctionRouter;
+  readonly functionStorage: FunctionStorage;
+  readonly isSupported: () => boolean;
+}
+
+const NO_SECTIONS: Sections = {};
+
+export class JobServices implements StorageWork {
+  readonly jobs: JobService;
+  readonly streams: StreamService;
+  readonly jobRouter: JobRouter;
+  readonly streamRouter: StreamRouter;
+  readonly admin: JobAdmin;
+  readonly #options: JobServicesOptions;
+  /** The signal of the role `vshard-storage`. It is aborted while that role has not been applied. */
+  #signal = AbortSignal.abort();
+
+  constructor(options: JobServicesOptions) {
+    this.#options = options;
+    const { clock, logger, roles, config, replicaSet, router, callHere, isSupported } = options;
+    const host: WorkHost = {
+      ...{ clock, logger, roles, isSupported, random: systemRandom },
+      sections: () => config()?.sections ?? NO_SECTIONS,
+      storage: () => replicaSet().storage,
+      group: () =>
+        topologyOf(config()).replicasets[replicaSet().replicaSetUuid]?.vshard_group ?? 'default',
+      signal: () => this.#signal,
+    };
+    const groupOf = (role: string): string => options.functionRouter.groupOf(role);
+    const catalog = new JobCatalog(roles, { groupOf, bucketCount: (of) => router.bucketCount(of) });
+    const calls = new JobCalls({ clock, callHere, call: (call) => router.call(call) });
+    const functions = options.functionStorage;
+    this.jobs = new JobService({ host, catalog, calls, functions, nextCronTime });
+    this.streams = new StreamService(host, () => this.#watchCommits());
+    const storages = this.#storages();
+    this.jobRouter = new JobRouter({
+      ...{ ...storages, catalog, calls, random: systemRandom },
+      functions: options.functionRouter,
+    });
+    const declared = { jobs: catalog, streams: this.streams.storage.catalog };
+    this.streamRouter = new StreamRouter({ ...storages, groupOf, catalog: declared.streams });
+    const routers = { jobs: this.jobRouter, streams: this.streamRouter };
+    this.admin = new JobAdmin({ ...routers, declared, sections: host.sections });
+  }
+
+  static check(roles: readonly RoleDefinition[]): void {
+    checkSchedules(roles, nextCronTime);
+  }
+
+  readonly tasks: StorageWork['tasks'] = {
+    'run jobs': { run: (_context, { signal }) => this.jobs.runner.run(signal) },
+    'deliver streams': { run: (_context, { signal }) => this.streams.consumers.run(signal) },
+  };
+
+  async prepare(signal: AbortSignal): Promise<void> {
+    this.#signal = signal;
+    await this.jobs.storage.prepare();
+    await this.streams.prepare();
+  }
+
+  get hasJobs(): boolean {
+    return this.jobs.storage.isUsed;
+  }
+
+  stop(): Promise<void> {
+    return this.jobs.runner.ended();
+  }
+
+  issues(): readonly RoleIssue[] {
+    return [...this.jobs.issues(), ...this.streams.issues()];
+  }
+
+  entryOf(role: RoleDefinition, name: string): RoleFunction | undefined {
+    return this.jobs.entryOf(role, name) ?? this.streams.entryOf(role, name);
+  }
+
+  handlers(): InternalHandlers {
+    return mergeHandlers(this.jobs.handlers(), this.streams.handlers());
+  }
+
+  async figures(): Promise<{ jobs: JobFigures; streams: readonly StreamFigures[] }> {
+    return { jobs: await this.jobs.figures(), streams: await this.streams.figures() };
+  }
+
+  /** Must be called when the roles, the config or the leadership may have changed. */
+  wake(): void {
+    this.jobs.storage.changes.notify();
+    this.streams.storage.changes.notify();
+  }
+
+  /** Whether no job or stream handler is running or due. */
+  get isIdle(): boolean {
+    return this.jobs.runner.isIdle && this.streams.consumers.isIdle;
+  }
+
+  /** When a job or a retry is next due, on the wall clock. */
+  get nextAt(): number {
+    return Math.min(this.jobs.runner.nextAt, this.streams.consumers.nextAt);
+  }
+
+  #storages(): Storages {
+    const { clock, router, config, roles } = this.#options;
+    return {
+      clock,
+      router,
+      groups: () =>
+        Object.entries(vshardGroupsOf(config())).flatMap(([name, group]) =>
+          group.bootstrapped ? [name] : [],
+        ),
+      storagesOf: (group) =>
+        Object.entries(topologyOf(config()).replicasets).flatMap(([uuid, set]) =>
+          set.vshard_group === group && roles().enabled(set.roles).includes(STORAGE_ROLE)
+            ? [uuid]
+            : [],
+        ),
+    };
+  }
+
+  /** A commit wakes what waits for its spaces. Without jobs and streams, nothing listens. */
+  async #watchCommits(): Promise<void> {
+    const { storage } = this.#options.replicaSet();
+    const { jobs, streams } = this;
+    const ofStreams = streams.storage.stored.flatMap(({ name }) => [
+      logName(name),
+      cursorName(name),
+    ]);
+    if (!jobs.storage.isUsed && ofStreams.length === 0) {
+      storage.watchCommits(undefined);
+      return;
+    }
+    const definitions = await storage.read((reader) => reader.spaces(), { consistency: 'local' });
+    const idsOf = (names: readonly string[]): ReadonlySet<number> =>
+      new Set(definitions.filter(({ name }) => names.includes(name)).map(({ id }) => id));
+    const jobIds = idsOf([BUCKET_SPACE, JOB_SPACE]);
+    const streamIds = idsOf([BUCKET_SPACE, ...ofStreams]);
+    storage.watchCommits((spaces) => {
+      for (const id of spaces) {
+        if (jobIds.has(id)) jobs.storage.changes.notify();
+        if (streamIds.has(id)) streams.storage.changes.notify();
+      }
+    });
+  }
+}

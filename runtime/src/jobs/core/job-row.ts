@@ -1,0 +1,211 @@
+/** A job as the system space `_job` stores it, and its ID. */
+import type { JobState } from '../../contract/jobs.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import type { CallKey } from '../../functions/core/call-key.ts';
+import type { Tuple } from '../../net/core/values/values.ts';
+import { BUCKET_ID } from '../../storage/core/buckets/sharding-metadata.ts';
+import { showValue } from '../../storage/core/spaces/show-value.ts';
+import type { FieldOptions, IndexOptions } from '../../storage/core/spaces/space-definition.ts';
+
+export const JOB_SPACE = '_job';
+export const QUEUE_INDEX = 'queue';
+export const TIMER_INDEX = 'timer';
+export const ORDER_INDEX = 'order';
+
+/** Where a mutation job runs. It is fixed at enqueue, so that every attempt looks for the receipt in the same bucket. */
+export type JobTarget = readonly [group: string, bucketId: number, key: CallKey];
+
+/** What happens at the last allowed failure. `moveTo` makes it a new job of another name, without a limit. */
+export type Exhaustion = 'bury' | 'delete' | { readonly moveTo: string };
+
+export interface Job {
+  readonly bucketId: number;
+  /** Orders the jobs of a bucket. It can be used again once the bucket's later jobs are gone. */
+  readonly number: number;
+  /** Makes the ID unique, also across restores. */
+  readonly tag: string;
+  readonly name: string;
+  /** A mutation job is `done` until its target has been told that the receipt may expire. */
+  readonly state: JobState | 'done';
+  readonly priority: number;
+  /** When the job first became due, in microseconds. It orders the jobs of one priority. */
+  readonly turn: number;
+  /** The jobs of a bucket with equal values run one at a time. */
+  readonly order: Uint8Array | null;
+  readonly key: CallKey;
+  /** As the caller gave it, in MessagePack. */
+  readonly input: Uint8Array;
+  readonly user: string;
+  readonly enqueuedAt: number;
+  readonly dueAt: number;
+  readonly expiresAt: number | null;
+  /** The number of claims so far. */
+  readonly attempt: number;
+  readonly failures: number;
+  readonly failuresMax: number | null;
+  readonly whenExhausted: Exhaustion;
+  readonly leaseMs: number;
+  readonly leaseUntil: number;
+  readonly error: string | null;
+  readonly target: JobTarget | null;
+  /** True if an attempt of a mutation job may have taken effect, or may still arrive. */
+  readonly isInDoubt: boolean;
+}
+
+const format: readonly FieldOptions[] = [
+  { name: BUCKET_ID, type: 'unsigned' },
+  { name: 'number', type: 'unsigned' },
+  { name: 'name', type: 'string' },
+  { name: 'state', type: 'string' },
+  { name: 'priority', type: 'integer' },
+  { name: 'turn', type: 'unsigned' },
+  { name: 'wake_at', type: 'unsigned', isNullable: true },
+  { name: 'order', type: 'varbinary', isNullable: true },
+  { name: 'tag', type: 'string' },
+  { name: 'key', type: 'array' },
+  { name: 'input', type: 'varbinary' },
+  { name: 'user', type: 'string' },
+  { name: 'enqueued_at', type: 'unsigned' },
+  { name: 'due_at', type: 'unsigned' },
+  { name: 'expires_at', type: 'unsigned', isNullable: true },
+  { name: 'attempt', type: 'unsigned' },
+  { name: 'failures', type: 'unsigned' },
+  { name: 'failures_max', type: 'unsigned', isNullable: true },
+  { name: 'when_exhausted', type: 'any' },
+  { name: 'lease_ms', type: 'unsigned' },
+  { name: 'lease_until', type: 'unsigned' },
+  { name: 'error', type: 'string', isNullable: true },
+  { name: 'target', type: 'array', isNullable: true },
+  { name: 'is_in_doubt', type: 'boolean' },
+];
+
+const indexes: readonly IndexOptions[] = [
+  { name: BUCKET_ID, parts: [BUCKET_ID, 'number'] },
+  { name: QUEUE_INDEX, unique: false, parts: ['name', 'state', 'priority', 'turn'] },
+  { name: TIMER_INDEX, unique: false, parts: [{ field: 'wake_at', excludeNull: true }] },
+  {
+    name: ORDER_INDEX,
+    unique: false,
+    parts: [BUCKET_ID, { field: 'order', excludeNull: true }, 'number'],
+  },
+];
+
+export const jobSpace = { name: JOB_SPACE, format, indexes };
+
+/** When the job's state changes without a request, or null if it never does. */
+export function wakeAtOf({ state, dueAt, expiresAt, leaseUntil }: Job): number | null {
+  if (state === 'running') return leaseUntil;
+  if (state === 'delayed' || state === 'done') return Math.min(dueAt, expiresAt ?? dueAt);
+  return expiresAt;
+}
+
+export function jobTuple(job: Job): Tuple {
+  return [
+    job.bucketId,
+    job.number,
+    job.name,
+    job.state,
+    job.priority,
+    job.turn,
+    wakeAtOf(job),
+    job.order,
+    job.tag,
+    job.key,
+    job.input,
+    job.user,
+    job.enqueuedAt,
+    job.dueAt,
+    job.expiresAt,
+    job.attempt,
+    job.failures,
+    job.failuresMax,
+    job.whenExhausted,
+    job.leaseMs,
+    job.leaseUntil,
+    job.error,
+    job.target,
+    job.isInDoubt,
+  ];
+}
+
+export function jobOf(tuple: Tuple): Job {
+  return {
+    bucketId: tuple[0],
+    number: tuple[1],
+    name: tuple[2],
+    state: tuple[3],
+    priority: tuple[4],
+    turn: tuple[5],
+    order: tuple[7],
+    tag: tuple[8],
+    key: tuple[9],
+    input: tuple[10],
+    user: tuple[11],
+    enqueuedAt: tuple[12],
+    dueAt: tuple[13],
+    expiresAt: tuple[14],
+    attempt: tuple[15],
+    failures: tuple[16],
+    failuresMax: tuple[17],
+    whenExhausted: tuple[18],
+    leaseMs: tuple[19],
+    leaseUntil: tuple[20],
+    error: tuple[21],
+    target: tuple[22],
+    isInDoubt: tuple[23],
+  } as unknown as Job;
+}
+
+/** A job's place among those of its name and state. */
+export type QueuePlace = readonly [
+  priority: number,
+  turn: number,
+  bucketId: number,
+  number: number,
+];
+
+export function placeOf({ priority, turn, bucketId, number }: Job): QueuePlace {
+  return [priority, turn, bucketId, number];
+}
+
+/** Returns a tuple that the queue index sorts at `place`, to continue a scan after it. */
+export function tupleAt(name: string, state: string, place: QueuePlace): Tuple {
+  const [priority, turn, bucketId, number] = place;
+  const indexed = [bucketId, number, name, state, priority, turn, null, null];
+  const payload = ['', [], new Uint8Array(), ''];
+  return [...indexed, ...payload, 0, 0, null, 0, 0, null, 'bury', 0, 0, null, null, false];
+}
+
+/** Without `tag` it names whichever job has the number now, and then `name` should be given. */
+export interface JobRef {
+  readonly bucketId: number;
+  readonly number: number;
+  readonly tag?: string | undefined;
+  readonly name?: string | undefined;
+}
+
+const DEFAULT_GROUP = 'default';
+
+/** A tag ends with the vshard group, so that an ID alone is enough to find its job. */
+export function tagOf(unique: string, group: string): string {
+  return group === DEFAULT_GROUP ? unique : `${unique}@${group}`;
+}
+
+export function groupOfTag(tag: string): string {
+  return tag.includes('@') ? tag.slice(tag.indexOf('@') + 1) : DEFAULT_GROUP;
+}
+
+export function jobId({ bucketId, number, tag }: Job): string {
+  return `${bucketId}-${number}-${tag}`;
+}
+
+export function readJobId(id: unknown): JobRef & { readonly tag: string } {
+  const parts =
+    typeof id === 'string' ? /^([1-9]\d{0,6})-(\d{1,15})-(\w+(?:@.+)?)$/.exec(id) : null;
+  if (parts?.[3] !== undefined)
+    return { bucketId: Number(parts[1]), number: Number(parts[2]), tag: parts[3] };
+  throw new ClusterError('REQUEST_INVALID', {
+    field: 'id',
+    message: `${showValue(id)} is not the ID of a job.`,
+  });
+}

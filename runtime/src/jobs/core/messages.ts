@@ -1,0 +1,120 @@
+/** What routers and runners send to the storage that has a job. */
+import { z } from 'zod';
+import { jobStates, workNameSchema } from '../../contract/jobs.ts';
+import type { Job } from './job-row.ts';
+
+export const INPUT_BYTES_MAX = 256 * 1024;
+/** A hundred years, which keeps a time in microseconds below 2^53. */
+export const DURATION_MS_MAX = 100 * 365 * 86_400_000;
+
+/** The role that serves the calls below, and their names. Clients cannot call a name that has a dot. */
+export const STORAGE_ROLE = 'vshard-storage';
+export const PUT = 'jobs.put';
+export const ACT = 'jobs.act';
+export const FORGET = 'jobs.forget';
+export const COUNT = 'jobs.count';
+export const LIST = 'jobs.list';
+/** The job's own role serves this one. */
+export const DELIVER = 'jobs.deliver';
+
+const bytes = z.custom<Uint8Array>((value) => value instanceof Uint8Array);
+const key = z.array(z.union([z.string(), z.number(), z.bigint(), z.boolean()])).readonly();
+const duration = z.int().min(0).max(DURATION_MS_MAX);
+const bucketId = z.int().min(1);
+
+/** It has no absolute times unless the caller gave one, so a repeat with an idempotency key is the same request. */
+export const newJobSchema = z.object({
+  name: workNameSchema,
+  key,
+  input: bytes.refine(({ length }) => length <= INPUT_BYTES_MAX, {
+    message: `must take at most ${INPUT_BYTES_MAX} bytes`,
+  }),
+  priority: z.int(),
+  delayMs: duration,
+  at: z.int().min(0).nullable(),
+  ttlMs: duration.nullable(),
+  /** The name of the order that the job shares with others of its key. */
+  order: z.string().nullable(),
+  failuresMax: z.int().min(1).nullable(),
+  whenExhausted: z.union([z.enum(['bury', 'delete']), z.object({ moveTo: workNameSchema })]),
+  leaseMs: duration,
+  target: z.tuple([z.string(), bucketId, key]).readonly().nullable(),
+});
+export type NewJob = z.infer<typeof newJobSchema>;
+
+/** With `attempt`, an action applies only while that attempt is running. Without it, it applies to any attempt or none. */
+const fenced = { attempt: z.int().nullish() };
+const error = z.string().nullish();
+
+const actionSchema = z.discriminatedUnion('kind', [
+  z.object({ kind: z.literal('finish'), ...fenced }),
+  /** Counts a failure. Without `delayMs`, the backoff of the job's definition applies. */
+  z.object({
+    kind: z.literal('fail'),
+    ...fenced,
+    error,
+    isFinal: z.boolean().nullish(),
+    delayMs: duration.nullish(),
+  }),
+  /** Gives the job back without counting a failure. */
+  z.object({ kind: z.literal('release'), ...fenced, error, delayMs: duration.nullish() }),
+  /** Renews the lease. `extendMs` instead adds to the lease, its length and the time to live. */
+  z.object({ kind: z.literal('touch'), ...fenced, extendMs: duration.nullish() }),
+  z.object({ kind: z.literal('bury'), ...fenced, error }),
+  z.object({ kind: z.literal('retry') }),
+  z.object({ kind: z.literal('cancel'), force: z.boolean().nullish() }),
+  z.object({ kind: z.literal('peek') }),
+  /** Deletes a mutation job that is done. */
+  z.object({ kind: z.literal('settle') }),
+]);
+export type JobAction = z.infer<typeof actionSchema>;
+
+export const actRequestSchema = z.object({
+  bucketId,
+  number: z.int().min(0),
+  tag: z.string().nullable(),
+  name: z.string().nullable(),
+  action: actionSchema,
+});
+export type ActRequest = z.infer<typeof actRequestSchema>;
+
+export interface ActResult {
+  /** `refused` means that the job's state or attempt number does not allow the action. */
+  readonly outcome: 'changed' | 'removed' | 'refused' | 'missing';
+  /** The job afterwards, or as it last was if it is removed. It is null if it is missing. */
+  readonly job: Job | null;
+}
+
+export const deliverySchema = z.object({
+  name: z.string(),
+  id: z.string(),
+  attempt: z.int(),
+  enqueuedAt: z.number(),
+  /** The end of the attempt's lease. It was fixed by the claim, so a frozen sender cannot make it later. */
+  deadline: z.number(),
+  bucketId,
+  key,
+  input: bytes,
+  user: z.string(),
+});
+export type Delivery = z.infer<typeof deliverySchema>;
+
+/** Null for a success. A failure is returned only when no attempt up to that one can take effect any more. */
+export type DeliveryFailure = { readonly error: string; readonly isFinal: boolean } | null;
+
+export const forgetRequestSchema = deliverySchema.pick({
+  id: true,
+  bucketId: true,
+  deadline: true,
+});
+
+export const listRequestSchema = z.object({
+  name: z.string(),
+  state: z.enum(jobStates),
+  first: z.int().min(1),
+  after: z
+    .tuple([z.int(), z.int().min(0), z.int().min(0), z.int().min(0)])
+    .readonly()
+    .nullable(),
+});
+export type ListRequest = z.infer<typeof listRequestSchema>;

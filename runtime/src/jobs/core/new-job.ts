@@ -1,0 +1,88 @@
+/** Validates what an application enqueues, and fills in the defaults of a job's definition. */
+import { z } from 'zod';
+import { parseBody } from '../../contract/parse-body.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import { didYouMean } from '../../foundation/suggest.ts';
+import { type CallKey, callKeyOf } from '../../functions/core/call-key.ts';
+import { encodeValue, readInput } from '../../functions/core/function-values.ts';
+import type { JobTarget } from './job-row.ts';
+import { DURATION_MS_MAX, INPUT_BYTES_MAX, type NewJob } from './messages.ts';
+
+/** The part of a job's definition that decides what is stored. */
+export interface JobTerms {
+  readonly kind: string;
+  readonly name: string;
+  readonly input?: z.ZodType;
+  readonly by?: (input: unknown) => unknown;
+  readonly ordered?: boolean | string;
+  readonly attempts?: number;
+  readonly leaseMs?: number;
+}
+
+/** A runner renews this lease while its handler runs. It is also how long a job waits after its leader has died. */
+export const RUNNER_LEASE_MS = 10_000;
+const WORKER_LEASE_MS = 30_000;
+const ATTEMPTS = 10;
+/** The start of the year 2200. */
+const TIME_MAX = 7_258_118_400_000;
+
+const duration = z.number().min(0).max(DURATION_MS_MAX).transform(Math.ceil);
+const optionsSchema = z.object({
+  delayMs: duration.optional(),
+  at: z.number().min(0).max(TIME_MAX).transform(Math.ceil).optional(),
+  priority: z.int().optional(),
+  ttlMs: duration.pipe(z.number().min(1)).optional(),
+});
+const OPTIONS = Object.keys(optionsSchema.shape);
+
+export interface CheckedInput {
+  readonly bytes: Uint8Array;
+  /** What `by` returns, if the job has it. */
+  readonly key: CallKey | undefined;
+}
+
+export function checkInput({ name, input: schema, by }: JobTerms, given: unknown): CheckedInput {
+  const bytes = encodeValue(given, 'input', true);
+  if (bytes.length > INPUT_BYTES_MAX) {
+    const problem = `The input of job "${name}" takes ${bytes.length} bytes, and the limit is ${INPUT_BYTES_MAX}. Store the data in a space, and enqueue its key.`;
+    throw invalid('input', problem);
+  }
+  const input = readInput(schema, bytes);
+  return { bytes, key: by && callKeyOf(by(input), `job "${name}"`) };
+}
+
+export function newJob(
+  job: JobTerms,
+  place: { readonly input: Uint8Array; readonly key: CallKey; readonly target: JobTarget | null },
+  options: object | undefined,
+): NewJob {
+  const { name, ordered = false, attempts = ATTEMPTS, leaseMs = WORKER_LEASE_MS } = job;
+  const order = ordered === true ? `job ${name}` : ordered;
+  return {
+    name,
+    ...place,
+    ...readOptions(job, options ?? {}),
+    order: order === false ? null : order,
+    failuresMax: attempts,
+    whenExhausted: 'bury',
+    leaseMs: job.kind === 'external' ? leaseMs : RUNNER_LEASE_MS,
+  };
+}
+
+function readOptions(
+  { kind }: JobTerms,
+  given: object,
+): Pick<NewJob, 'delayMs' | 'at' | 'priority' | 'ttlMs'> {
+  const other = Object.keys(given).find((name) => !OPTIONS.includes(name));
+  if (other !== undefined)
+    throw invalid(other, `${other} is not an option of enqueue${didYouMean(other, OPTIONS)}`);
+  const { delayMs, at = null, priority = 0, ttlMs = null } = parseBody(optionsSchema, given);
+  if (delayMs !== undefined && at !== null) throw invalid('at', 'Give at or delayMs, not both.');
+  if (ttlMs !== null && kind === 'mutation')
+    throw invalid('ttlMs', 'A mutation job cannot have ttlMs, because it must take effect once.');
+  return { delayMs: delayMs ?? 0, at, priority, ttlMs };
+}
+
+function invalid(field: string, message: string): ClusterError {
+  return new ClusterError('REQUEST_INVALID', { field, message });
+}

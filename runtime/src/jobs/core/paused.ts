@@ -1,0 +1,70 @@
+/** Decides whether jobs or streams are paused. A restored cluster is, because a clone would otherwise repeat their effects. */
+import { z } from 'zod';
+import { RESTORED_SECTION } from '../../contract/backup.ts';
+import type { Sections } from '../../contract/cluster-config.ts';
+import {
+  PAUSED_SECTION,
+  type PausedBy,
+  type PausedSection,
+  pausedSectionSchema,
+} from '../../contract/jobs.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+
+export type Work = keyof PausedSection;
+
+interface Pauses {
+  readonly section: PausedSection;
+  readonly restore: string | undefined;
+}
+
+const restoredSchema = z.object({ id: z.string() });
+const known = new WeakMap<Sections, Pauses>();
+
+function pausesOf(sections: Sections): Pauses {
+  let pauses = known.get(sections);
+  if (pauses === undefined) {
+    const section = pausedSectionSchema.safeParse(sections[PAUSED_SECTION] ?? {}).data;
+    const restore = restoredSchema.safeParse(sections[RESTORED_SECTION]).data?.id;
+    pauses = { section: section ?? pausedSectionSchema.parse({}), restore };
+    known.set(sections, pauses);
+  }
+  return pauses;
+}
+
+/** The ID of the restore that created this cluster, if any. */
+export function restoreOf(sections: Sections): string | undefined {
+  return pausesOf(sections).restore;
+}
+
+/** Without `name`, it says whether all of them are paused. */
+export function pausedBy(sections: Sections, work: Work, name?: string): PausedBy {
+  const { section, restore } = pausesOf(sections);
+  const { all, names, resumed_restore: resumed } = section[work];
+  if (restore !== undefined && restore !== resumed) return 'restore';
+  if (all) return 'all';
+  return name !== undefined && names.includes(name) ? 'name' : null;
+}
+
+export function withPause(sections: Sections, work: Work, name?: string): PausedSection {
+  const { section } = pausesOf(sections);
+  const before = section[work];
+  const change =
+    name === undefined ? { all: true } : { names: [...new Set([...before.names, name])] };
+  return { ...section, [work]: { ...before, ...change } };
+}
+
+/** Resuming all leaves the pauses of single names in place. */
+export function withoutPause(sections: Sections, work: Work, name?: string): PausedSection {
+  const { section, restore } = pausesOf(sections);
+  const before = section[work];
+  if (name === undefined) {
+    const resumed = restore === undefined ? {} : { resumed_restore: restore };
+    return { ...section, [work]: { ...before, all: false, ...resumed } };
+  }
+  if (pausedBy(sections, work) !== null) {
+    throw new ClusterError('STATE_FORBIDS', {
+      message: `All ${work} are paused, so "${name}" cannot be resumed alone. Pause the names that must wait, and then resume all.`,
+    });
+  }
+  return { ...section, [work]: { ...before, names: before.names.filter((one) => one !== name) } };
+}

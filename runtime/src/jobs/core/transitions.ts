@@ -1,0 +1,146 @@
+/**
+ * The states of a job.
+ *
+ *     blocked ──▶ delayed ──▶ ready ──▶ running ──▶ (deleted), or done ──▶ (deleted) for a mutation job
+ *                    ▲          ▲          │
+ *                    └──────────┴──────────┤ a failure, a release, or the end of the lease
+ *                               └── dead ◀─┘ the last allowed failure
+ *
+ * A mutation job is in doubt from its claim until its target reports an outcome. It neither dies nor can be cancelled in
+ * that time, so a dead or cancelled mutation job has had no effect.
+ */
+import { AppError } from '../../foundation/app-error.ts';
+import type { Job } from './job-row.ts';
+import { DURATION_MS_MAX, type JobAction } from './messages.ts';
+
+/** Null deletes the job. */
+export type Next = Job | null;
+
+const ERROR_LENGTH_MAX = 1000;
+const BACKOFF_FIRST_MS = 1000;
+const BACKOFF_MAX_MS = 3_600_000;
+const JITTER = 0.2;
+const TOO_MANY_REQUESTS = 429;
+/** How long the settlement of a job that is done may take before it is started again. */
+const SETTLE_MS = 10_000;
+
+export function scheduled(job: Job, dueAt: number, now: number): Job {
+  return { ...job, dueAt, state: dueAt > now ? 'delayed' : 'ready' };
+}
+
+export function claimed(job: Job, now: number): Job {
+  const isMutation = job.target !== null;
+  // The last lease of a mutation job must end last, because it decides how long the receipt is kept.
+  const leaseUntil = Math.max(now + job.leaseMs, isMutation ? job.leaseUntil : 0);
+  return { ...job, state: 'running', attempt: job.attempt + 1, leaseUntil, isInDoubt: isMutation };
+}
+
+/** What becomes of a job at its `wakeAtOf`. */
+export function woken(job: Job, now: number): Next {
+  if (job.state === 'done') return { ...job, dueAt: now + SETTLE_MS };
+  if (job.expiresAt !== null && job.expiresAt <= now) return null;
+  if (job.state !== 'running' || job.isInDoubt) return { ...job, state: 'ready' };
+  const error = `The lease of attempt ${job.attempt} expired. Its process may have died.`;
+  return failed({ ...job, error }, false, now, now);
+}
+
+/** Returns undefined if the job's state or attempt number does not allow the action. */
+export function acted(
+  job: Job,
+  action: JobAction,
+  now: number,
+  backoffMs: (failures: number) => number,
+): Next | undefined {
+  if (job.state === 'done') return action.kind === 'settle' ? null : undefined;
+  switch (action.kind) {
+    case 'peek':
+      return job;
+    case 'settle':
+      return undefined;
+    case 'retry':
+      return retried(job, now);
+    case 'cancel':
+      return action.force === true || (job.state !== 'running' && !job.isInDoubt)
+        ? null
+        : undefined;
+    default:
+      return mayReport(job, action.attempt) ? reported(job, action, now, backoffMs) : undefined;
+  }
+}
+
+type Report = Exclude<JobAction, { readonly kind: 'peek' | 'settle' | 'retry' | 'cancel' }>;
+
+function mayReport(job: Job, attempt: number | null | undefined): boolean {
+  if (attempt != null) return job.state === 'running' && job.attempt === attempt;
+  return job.target === null && job.state !== 'blocked';
+}
+
+function reported(
+  job: Job,
+  report: Report,
+  now: number,
+  backoffMs: (failures: number) => number,
+): Next {
+  if (report.kind === 'finish') return finished(job, now);
+  if (report.kind === 'touch') return touched(job, report.extendMs, now);
+  const error = report.error?.slice(0, ERROR_LENGTH_MAX).toWellFormed() ?? job.error;
+  if (report.kind === 'bury') return { ...job, error, state: 'dead' };
+  if (report.kind === 'release')
+    return scheduled({ ...job, error }, now + (report.delayMs ?? 0), now);
+  const dueAt = now + (report.delayMs ?? backoffMs(job.failures + 1));
+  return failed({ ...job, error }, report.isFinal === true, dueAt, now);
+}
+
+function finished(job: Job, now: number): Next {
+  if (job.target === null) return null;
+  return { ...job, state: 'done', order: null, input: new Uint8Array(), dueAt: now };
+}
+
+function touched(job: Job, extendMs: number | null | undefined, now: number): Job {
+  if (extendMs == null) return { ...job, leaseUntil: now + job.leaseMs };
+  const later = (time: number): number => Math.min(time + extendMs, now + DURATION_MS_MAX);
+  return {
+    ...job,
+    leaseMs: Math.min(job.leaseMs + extendMs, DURATION_MS_MAX),
+    leaseUntil: later(job.leaseUntil),
+    expiresAt: job.expiresAt === null ? null : later(job.expiresAt),
+  };
+}
+
+function failed(before: Job, isFinal: boolean, dueAt: number, now: number): Next {
+  const job = { ...before, failures: before.failures + 1, isInDoubt: false };
+  const { failures, failuresMax, whenExhausted } = job;
+  if (!isFinal && (failuresMax === null || failures < failuresMax))
+    return scheduled(job, dueAt, now);
+  if (whenExhausted === 'bury') return { ...job, state: 'dead' };
+  if (whenExhausted === 'delete') return null;
+  const moved = { ...job, name: whenExhausted.moveTo, failures: 0, failuresMax: null };
+  return scheduled({ ...moved, order: null, whenExhausted: 'bury' }, now, now);
+}
+
+function retried(job: Job, now: number): Job | undefined {
+  if (job.state === 'dead') return scheduled({ ...job, failures: 0 }, now, now);
+  return job.state === 'delayed' ? scheduled(job, now, now) : undefined;
+}
+
+/** The delay after a number of failures. `fraction` is random, and shortens it so that jobs that failed together spread out. */
+export function backoffOf(
+  { firstMs = BACKOFF_FIRST_MS, maxMs = BACKOFF_MAX_MS }: { firstMs?: number; maxMs?: number },
+  failures: number,
+  fraction: number,
+): number {
+  const delayMs = Math.min(firstMs * 2 ** Math.min(failures - 1, 40), maxMs);
+  return Math.ceil(delayMs * (1 - JITTER * fraction));
+}
+
+/** An application's own rejection would only be repeated, so it ends the job's attempts. */
+export function failureOf(thrown: unknown): { readonly error: string; readonly isFinal: boolean } {
+  const message = thrown instanceof Error ? thrown.message : String(thrown);
+  const error = message.slice(0, ERROR_LENGTH_MAX).toWellFormed();
+  if (!(thrown instanceof AppError)) return { error, isFinal: false };
+  const { code, status } = thrown as AppError;
+  return {
+    error: error === code ? error : `${code}: ${error}`,
+    isFinal: status < 500 && status !== TOO_MANY_REQUESTS,
+  };
+}

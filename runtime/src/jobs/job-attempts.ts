@@ -1,0 +1,165 @@
+/**
+ * Carries out one claimed attempt.
+ *
+ * An attempt holds neither its bucket nor this instance's leadership. It goes on through a transfer or a switchover, and
+ * renews its lease with whichever leader has the job by then.
+ */
+import { scrubError } from '../config/core/secret-sections.ts';
+import { readInput } from '../functions/core/function-values.ts';
+import type { JobAttempt } from '../roles/api/define-job.ts';
+import type { AnyJob } from '../roles/api/defined-job.ts';
+import type { RoleContext } from '../roles/api/role-context.ts';
+import { type Job, jobId } from './core/job-row.ts';
+import {
+  DELIVER,
+  type Delivery,
+  type DeliveryFailure,
+  FORGET,
+  type JobAction,
+  STORAGE_ROLE,
+} from './core/messages.ts';
+import { RUNNER_LEASE_MS } from './core/new-job.ts';
+import { backoffOf, failureOf } from './core/transitions.ts';
+import type { JobCalls, Patience } from './job-calls.ts';
+import type { WorkHost } from './work-host.ts';
+
+/** What to tell the job's storage. Undefined leaves the job to the end of its lease. */
+export type Report = JobAction | undefined;
+
+const TIMEOUT_MS = 60_000;
+const RENEW_MS = RUNNER_LEASE_MS / 4;
+/** A delivery gives up early enough for its report to arrive within the lease. */
+const DELIVERY_MS = RUNNER_LEASE_MS / 2;
+const REDELIVERY = { firstMs: 100, maxMs: 5000 };
+/** How long a handler has to end after its role has stopped. */
+const STOP_MS = 500;
+
+export class JobAttempts {
+  readonly #host: WorkHost;
+  readonly #calls: JobCalls;
+
+  constructor(host: WorkHost, calls: JobCalls) {
+    this.#host = host;
+    this.#calls = calls;
+  }
+
+  async handle(job: Job, definition: AnyJob, context: RoleContext): Promise<Report> {
+    const ended = new AbortController();
+    const abort = new AbortController();
+    let giveUp = (): void => undefined;
+    const stopped = new Promise<undefined>((resolve) => {
+      giveUp = () => resolve(undefined);
+    });
+    const stop = (): void => {
+      abort.abort(context.signal.reason);
+      this.#host.clock.sleep(STOP_MS, ended.signal).then(giveUp, giveUp);
+    };
+    if (context.signal.aborted) return { kind: 'release', attempt: job.attempt };
+    context.signal.addEventListener('abort', stop, { once: true });
+    try {
+      return await Promise.race([
+        this.#run(job, definition, context, abort.signal),
+        this.#keepLease(job, definition, abort, ended.signal),
+        stopped,
+      ]);
+    } finally {
+      ended.abort('the attempt has ended');
+      context.signal.removeEventListener('abort', stop);
+    }
+  }
+
+  /** Sends a mutation job to the storage that owns its key. */
+  async deliver(job: Job, role: string): Promise<Report> {
+    const { name, attempt, enqueuedAt, leaseUntil: deadline, input, user, target } = job;
+    if (target === null) return undefined;
+    const [group, bucketId, key] = target;
+    const ofJob = { name, id: jobId(job), attempt, enqueuedAt, deadline };
+    const delivery: Delivery = { ...ofJob, bucketId, key, input, user };
+    try {
+      const address = { group, bucketId, role, fn: DELIVER };
+      const { reply } = await this.#calls.send(address, delivery, this.#patience(DELIVERY_MS));
+      const failure = reply as DeliveryFailure;
+      return failure === null ? { kind: 'finish', attempt } : { kind: 'fail', attempt, ...failure };
+    } catch (thrown) {
+      if (this.#host.signal().aborted) return undefined;
+      const delayMs = backoffOf(REDELIVERY, attempt - job.failures, this.#host.random.fraction());
+      return { kind: 'release', attempt, delayMs, error: failureOf(thrown).error };
+    }
+  }
+
+  /** A report that is lost only makes the job run again when its lease ends. */
+  async report(job: Job, report: Report): Promise<void> {
+    if (report === undefined) return;
+    try {
+      await this.#calls.act(job, report, this.#patience(RUNNER_LEASE_MS));
+    } catch (error) {
+      this.#host.logger.debug({ job: job.name, id: jobId(job), error }, 'a job was not reported');
+    }
+  }
+
+  /** Lets the receipt of a mutation job that is done expire, and then deletes the job. After a failure, its timer repeats this. */
+  async settle(job: Job): Promise<void> {
+    if (job.target === null) return;
+    const [group, bucketId] = job.target;
+    const request = { id: jobId(job), bucketId, deadline: job.leaseUntil };
+    try {
+      const address = { group, bucketId, role: STORAGE_ROLE, fn: FORGET };
+      await this.#calls.send(address, request, this.#patience(DELIVERY_MS));
+    } catch (error) {
+      this.#host.logger.debug({ job: job.name, id: request.id, error }, 'a job was not settled');
+      return;
+    }
+    await this.report(job, { kind: 'settle' });
+  }
+
+  async #run(
+    job: Job,
+    definition: AnyJob,
+    context: RoleContext,
+    signal: AbortSignal,
+  ): Promise<Report> {
+    const { name, attempt, enqueuedAt } = job;
+    const info: JobAttempt = { id: jobId(job), attempt, enqueuedAt, signal };
+    try {
+      const input = readInput(definition.input, job.input);
+      await definition.run?.(context as never, input, info as never);
+      return { kind: 'finish', attempt };
+    } catch (thrown) {
+      if (context.signal.aborted) return { kind: 'release', attempt };
+      const { isFinal } = failureOf(thrown);
+      const error = scrubError(thrown, this.#host.sections());
+      context.logger.warn({ job: name, id: info.id, attempt, error }, 'a job failed');
+      return { kind: 'fail', attempt, error: failureOf(error).error, isFinal };
+    }
+  }
+
+  /** Resolves, and aborts the handler, when the attempt has timed out or lost its lease. */
+  async #keepLease(
+    job: Job,
+    { timeoutMs = TIMEOUT_MS }: AnyJob,
+    abort: AbortController,
+    ended: AbortSignal,
+  ): Promise<Report> {
+    const { clock } = this.#host;
+    const { attempt } = job;
+    const deadlineMs = clock.monotonicMs() + timeoutMs;
+    for (;;) {
+      await clock.sleep(Math.min(RENEW_MS, deadlineMs - clock.monotonicMs()), ended);
+      if (clock.monotonicMs() >= deadlineMs) break;
+      // The renewal gives up before the lease ends, so the handler is aborted before another attempt can start.
+      const patience = { timeoutMs: RUNNER_LEASE_MS / 2, signal: ended };
+      const renewal = this.#calls.act(job, { kind: 'touch', attempt }, patience);
+      if ((await renewal.catch(() => undefined))?.outcome === 'changed') continue;
+      ended.throwIfAborted();
+      abort.abort(new Error('the attempt has lost its lease'));
+      return undefined;
+    }
+    const error = `The attempt timed out after ${timeoutMs} ms.`;
+    abort.abort(new Error(error));
+    return { kind: 'fail', attempt, error };
+  }
+
+  #patience(timeoutMs: number): Patience {
+    return { timeoutMs, signal: this.#host.signal() };
+  }
+}

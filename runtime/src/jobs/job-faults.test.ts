@@ -1,0 +1,299 @@
+/** Jobs through lost and late calls, leader deaths and bucket moves, on a simulated clock. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { z } from 'zod';
+import { AppError } from '../foundation/app-error.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import { mutation } from '../roles/api/define-function.ts';
+import { job, mutationJob } from '../roles/api/define-job.ts';
+import { defineRole } from '../roles/api/define-role.ts';
+import { defineSpace } from '../roles/api/define-space.ts';
+import { bucketIdStrCrc32 } from '../sharding/core/bucket-id.ts';
+import { BUCKETS, JobWorld } from '../test-doubles/storages/job-world.ts';
+import { JOB_SPACE, type Job, jobOf } from './core/job-row.ts';
+import { DELIVER } from './core/messages.ts';
+
+const wallets = defineSpace({
+  name: 'wallet',
+  fields: { id: 'string', balance: 'integer' },
+  primaryKey: ['id'],
+  shardingKey: ['id'],
+});
+const payment = z.object({ from: z.string(), to: z.string(), amount: z.int() });
+const entry = z.object({ key: z.string(), number: z.int(), rollsBack: z.boolean() });
+const HOUR_MS = 3_600_000;
+
+interface Hooks {
+  readonly beforeCredit?: () => void;
+  readonly handle?: (input: z.infer<typeof entry>, signal: AbortSignal) => unknown;
+}
+
+function bankWith({ beforeCredit, handle }: Hooks = {}) {
+  const credit = mutationJob({
+    name: 'credit',
+    input: payment,
+    by: ({ to }) => to,
+    attempts: 1000,
+    backoff: { firstMs: 50, maxMs: 50 },
+    run(tx, { to, amount }) {
+      tx(wallets).upsert({ id: to, balance: amount }, [['+', 'balance', amount]]);
+      beforeCredit?.();
+    },
+  });
+  const post = job({
+    name: 'post',
+    input: entry,
+    ordered: true,
+    attempts: 1000,
+    timeoutMs: 2 * HOUR_MS,
+    backoff: { firstMs: 50, maxMs: 50 },
+    run: (_context, input, { signal }) => handle?.(input, signal),
+  });
+  const transfer = mutation({
+    input: payment,
+    by: ({ from }) => from,
+    run(tx, input) {
+      tx(wallets).upsert({ id: input.from, balance: -input.amount }, [
+        ['-', 'balance', input.amount],
+      ]);
+      return tx.enqueue(credit, input);
+    },
+  });
+  const record = mutation({
+    input: entry,
+    by: ({ key }) => key,
+    run(tx, input) {
+      tx.enqueue(post, input);
+      if (input.rollsBack) throw new AppError('ROLLED_BACK');
+    },
+  });
+  const cancel = mutation({
+    input: z.object({ key: z.string(), id: z.string() }),
+    by: ({ key }) => key,
+    run: (tx, { id }) => tx.cancel(id),
+  });
+  const functions = { transfer, record, cancel };
+  return defineRole({ name: 'bank', spaces: [wallets], jobs: [credit, post], functions });
+}
+
+const jobsOf = async (world: JobWorld): Promise<Job[]> =>
+  (await world.select(JOB_SPACE)).map((tuple) => jobOf(tuple as never));
+const balances = async (world: JobWorld): Promise<object> =>
+  Object.fromEntries(
+    (await world.select('wallet')).map(([, id, balance]) => [id, balance]),
+  ) as object;
+const ONE = { from: 'ada', to: 'bob', amount: 5 };
+const FIRST = { key: 'ada', number: 1, rollsBack: false };
+
+/** Loses some requests and replies, and delivers some requests again much later. */
+function disturb(world: JobWorld): void {
+  const { random, clock } = world;
+  world.network = async (_call, deliver) => {
+    const draw = random.fraction();
+    await clock.sleep(random.fraction() * 20);
+    if (draw < 0.1)
+      void clock
+        .sleep(random.fraction() * 90_000)
+        .then(deliver)
+        .catch(() => undefined);
+    if (draw < 0.05) throw new ClusterError('OUTCOME_UNKNOWN');
+    const reply = await deliver();
+    if (draw > 0.9) throw new ClusterError('OUTCOME_UNKNOWN');
+    return reply;
+  };
+}
+
+async function sweepReceipts(world: JobWorld): Promise<void> {
+  const sweeps = world.sets.map(({ leader }) => leader.functions.sweep(leader.context.signal));
+  await world.clock.advance(1);
+  await Promise.all(sweeps);
+}
+
+/** Runs `step` 150 times among failovers and moves, and then until all jobs have ended. */
+async function withFaults(world: JobWorld, step: (count: number) => Promise<void>): Promise<void> {
+  const { random, clock } = world;
+  disturb(world);
+  for (let count = 0; count < 150; count++) {
+    await step(count);
+    await clock.advance(random.fraction() * 30);
+    const draw = random.fraction();
+    if (draw < 0.06) await world.sets[draw < 0.03 ? 0 : 1].failOver();
+    if (draw > 0.85)
+      await world.move(1 + Math.floor(random.fraction() * BUCKETS), () => clock.advance(15));
+  }
+  for (let round = 0; round < 20; round++) {
+    await clock.advance(10_000);
+    await sweepReceipts(world);
+  }
+  assert.deepEqual(await jobsOf(world), []);
+}
+
+describe('a mutation job', () => {
+  for (const seed of [1, 2, 3]) {
+    it(`takes effect once through failures, failovers and moves (seed ${seed})`, async () => {
+      const beforeCredit = (): void => assert.ok(world.random.fraction() > 0.2);
+      using world: JobWorld = await new JobWorld(bankWith({ beforeCredit }), { seed }).start();
+      const expected: Record<string, number> = {};
+      const someone = (): string => `c${Math.floor(world.random.fraction() * 12)}`;
+      await withFaults(world, async (amount) => {
+        const [from, to] = [someone(), someone()];
+        await world.mutate('transfer', { from, to, amount: amount + 1 });
+        expected[from] = (expected[from] ?? 0) - amount - 1;
+        expected[to] = (expected[to] ?? 0) + amount + 1;
+      });
+      assert.deepEqual(await balances(world), expected);
+      assert.deepEqual(await world.select('_receipt'), []);
+    });
+  }
+
+  it('keeps its receipt, and cannot be cancelled, for as long as its own storage lacks the outcome', async () => {
+    using world = await new JobWorld(bankWith()).start();
+    world.network = async ({ fn }, deliver) => {
+      const reply = await deliver();
+      if (fn === DELIVER) throw new ClusterError('OUTCOME_UNKNOWN');
+      return reply;
+    };
+    const id = await world.mutate('transfer', ONE);
+    await world.clock.advance(1);
+    world.sections = { 'tonearm.paused': { jobs: { all: true } } };
+    await world.clock.advance(24 * HOUR_MS);
+    await sweepReceipts(world);
+    assert.partialDeepStrictEqual(await jobsOf(world), [{ state: 'ready', failures: 0 }]);
+    assert.equal(await world.mutate('cancel', { key: 'ada', id }), false);
+    world.network = (_call, deliver) => deliver();
+    world.sections = {};
+    world.wake();
+    await world.clock.advance(1);
+    assert.deepEqual([await balances(world), await jobsOf(world)], [{ ada: -5, bob: 5 }, []]);
+  });
+
+  it('has no effect after it has died, even if an attempt arrives again', async () => {
+    let isRejected = true;
+    const beforeCredit = (): void => {
+      if (isRejected) throw new AppError('CLOSED');
+    };
+    using world = await new JobWorld(bankWith({ beforeCredit })).start();
+    const sent: (() => Promise<unknown>)[] = [];
+    world.network = ({ fn }, deliver) => {
+      if (fn === DELIVER) sent.push(deliver);
+      return deliver();
+    };
+    await world.mutate('transfer', ONE);
+    await world.clock.advance(1);
+    assert.partialDeepStrictEqual(await jobsOf(world), [{ state: 'dead', error: 'CLOSED' }]);
+    isRejected = false;
+    assert.deepEqual(await sent[0]!(), { error: 'CLOSED', isFinal: true });
+    await world.clock.advance(HOUR_MS);
+    await sweepReceipts(world);
+    await assert.rejects(sent[0]!(), { code: 'REQUEST_EXPIRED' });
+    assert.deepEqual(await balances(world), { ada: -5 });
+  });
+
+  it('is kept while the code does not know its name', async () => {
+    const bank = bankWith();
+    using world = await new JobWorld(bank).start();
+    world.sections = { 'tonearm.paused': { jobs: { all: true } } };
+    await world.mutate('transfer', ONE);
+    for (const set of world.sets) await set.failOver({ ...bank, jobs: [] });
+    world.sections = {};
+    world.wake();
+    await world.clock.advance(HOUR_MS);
+    assert.partialDeepStrictEqual(await jobsOf(world), [{ state: 'ready', attempt: 0 }]);
+    for (const set of world.sets) await set.failOver(bank);
+    await world.clock.advance(10_000);
+    assert.deepEqual(await balances(world), { ada: -5, bob: 5 });
+  });
+});
+
+describe('a handler', () => {
+  for (const seed of [1, 2, 3]) {
+    it(`gets every committed job and no other, in the order of its key (seed ${seed})`, async () => {
+      const seen: Record<string, number[]> = {};
+      const handle: Hooks['handle'] = async ({ key, number }, signal) => {
+        await world.clock.sleep(world.random.fraction() * 40, signal);
+        assert.ok(world.random.fraction() > 0.2);
+        seen[key] ??= [];
+        if (seen[key].at(-1) !== number) seen[key].push(number);
+      };
+      using world: JobWorld = await new JobWorld(bankWith({ handle }), { seed }).start();
+      const committed: Record<string, number[]> = {};
+      await withFaults(world, async (number) => {
+        const input = { key: `c${number % 7}`, number, rollsBack: number % 10 === 0 };
+        const recorded = world.mutate('record', input);
+        if (input.rollsBack) return assert.rejects(recorded, { code: 'ROLLED_BACK' });
+        await recorded;
+        committed[input.key] = [...(committed[input.key] ?? []), number];
+      });
+      assert.deepEqual(seen, committed);
+    });
+  }
+
+  it('keeps its lease for an hour while its bucket moves, and reports to the new owner', async () => {
+    let starts = 0;
+    const handle: Hooks['handle'] = (_input, signal) => {
+      starts += 1;
+      return world.clock.sleep(HOUR_MS, signal);
+    };
+    using world: JobWorld = await new JobWorld(bankWith({ handle })).start();
+    await world.mutate('record', FIRST);
+    await world.clock.advance(0);
+    assert.equal(starts, 1);
+    await world.move(bucketIdStrCrc32('ada', BUCKETS));
+    await world.clock.advance(HOUR_MS + 1);
+    assert.deepEqual([starts, await jobsOf(world)], [1, []]);
+  });
+
+  it('is aborted before the next attempt starts if it cannot renew its lease', async () => {
+    const signals: AbortSignal[] = [];
+    const overlaps: boolean[] = [];
+    const handle: Hooks['handle'] = (_input, signal) => {
+      overlaps.push(signals.some(({ aborted }) => !aborted));
+      signals.push(signal);
+      return world.clock.sleep(HOUR_MS, signal);
+    };
+    using world: JobWorld = await new JobWorld(bankWith({ handle })).start();
+    world.network = () => Promise.reject(new ClusterError('NO_LEADER'));
+    await world.mutate('record', FIRST);
+    await world.clock.advance(15_000);
+    assert.deepEqual(overlaps, [false, false]);
+  });
+
+  it('starts nothing until every instance has the capability, and does not stop if one is unheard of later', async () => {
+    const numbers: number[] = [];
+    using world = new JobWorld(bankWith({ handle: ({ number }) => numbers.push(number) }));
+    world.isSupported = false;
+    await world.start();
+    await world.mutate('record', FIRST);
+    await world.clock.advance(5000);
+    assert.equal(numbers.length, 0);
+    assert.match(world.sets[0].leader.jobs.issues()[0]?.message ?? '', /until every instance/);
+    world.isSupported = true;
+    await world.clock.advance(1000);
+    world.isSupported = false;
+    for (const set of world.sets) await set.failOver();
+    await world.mutate('record', { ...FIRST, number: 2 });
+    await world.clock.advance(1);
+    assert.deepEqual(numbers, [1, 2]);
+  });
+});
+
+describe('a recurring job', () => {
+  it('runs once for each time in the cluster, through failovers and moves', async () => {
+    const hours: number[] = [];
+    const hourly = job({
+      name: 'hourly',
+      cron: '0 * * * *',
+      run: () => hours.push(world.clock.wallMs() / HOUR_MS),
+    });
+    using world: JobWorld = await new JobWorld(
+      defineRole({ name: 'clock', jobs: [hourly] }),
+    ).start();
+    const first = Math.ceil(world.clock.wallMs() / HOUR_MS);
+    for (let hour = 0; hour < 4; hour++) {
+      await world.clock.advance(HOUR_MS);
+      await world.move(bucketIdStrCrc32('hourly', BUCKETS));
+      for (const set of world.sets) await set.failOver();
+    }
+    assert.deepEqual(hours, [first, first + 1, first + 2, first + 3]);
+  });
+});

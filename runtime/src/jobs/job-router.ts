@@ -1,0 +1,157 @@
+/** Reaches the jobs of the whole cluster from any instance: for roles, for workers outside the cluster, and for the admin API. */
+import type { Clock } from '../foundation/clock.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import type { Random } from '../foundation/random.ts';
+import type { FunctionRouter } from '../functions/function-router.ts';
+import { decode } from '../net/core/msgpack/decode.ts';
+import type { AnyFunction } from '../roles/api/define-function.ts';
+import type { AnyJob, Jobs, OutsideEnqueueOptions } from '../roles/api/defined-job.ts';
+import type { MutationCallOptions } from '../roles/api/function-client.ts';
+import type { RouterService } from '../sharding/router/router-service.ts';
+import { type Job, placeOf, type QueuePlace, readJobId } from './core/job-row.ts';
+import {
+  COUNT,
+  LIST,
+  type ListRequest,
+  type NewJob,
+  newJobSchema,
+  PUT,
+  STORAGE_ROLE,
+} from './core/messages.ts';
+import { checkInput, newJob } from './core/new-job.ts';
+import type { JobCalls } from './job-calls.ts';
+import type { JobCatalog } from './job-catalog.ts';
+import type { JobCounts, JobTable } from './job-table.ts';
+import { HELD_MS, LeaderSearch, type Search } from './leader-search.ts';
+import { jobMethods } from './peer-methods.ts';
+
+/** How jobs and streams reach the storages. */
+export interface Storages {
+  readonly clock: Clock;
+  readonly router: Pick<RouterService, 'ask' | 'whole'>;
+  /** The vshard groups that have buckets. */
+  readonly groups: () => readonly string[];
+  readonly storagesOf: (group: string) => readonly string[];
+}
+
+export interface JobRouterOptions extends Storages {
+  readonly random: Random;
+  readonly catalog: JobCatalog;
+  readonly calls: JobCalls;
+  readonly functions: Pick<FunctionRouter, 'call'>;
+}
+
+const READ_TIMEOUT_MS = 10_000;
+/** A held request may take this much longer than it waits. */
+export const ASK_SLACK_MS = 2000;
+
+/** The router's side of the mutation that stores a job. `JobService` serves it. */
+const putFunction: AnyFunction = {
+  kind: 'mutation',
+  input: newJobSchema,
+  by: (job) => (job as NewJob).key,
+  run: () => undefined,
+};
+
+/** Runs a read on every storage that has buckets, and sees each bucket once. */
+export async function readStorages<T>(
+  { router, groups }: Storages,
+  fn: string,
+  args: readonly unknown[],
+): Promise<T[]> {
+  const call = { role: STORAGE_ROLE, fn, args, timeoutMs: READ_TIMEOUT_MS };
+  const answers = await Promise.all(groups().map((group) => router.whole.read({ ...call, group })));
+  return answers.flatMap((answer) => [...answer.values()] as T[]);
+}
+
+export class JobRouter {
+  /** Finishes, fails, releases, touches, buries, retries, cancels or reads one job. */
+  readonly act: JobCalls['act'];
+  readonly #options: JobRouterOptions;
+  readonly #search: LeaderSearch;
+
+  constructor(options: JobRouterOptions) {
+    this.#options = options;
+    const { router, calls } = options;
+    this.act = calls.act.bind(calls);
+    this.#search = new LeaderSearch({
+      ...options,
+      wait: (set, name, waitMs) =>
+        router.ask(set, jobMethods.wait, { name, waitMs }, HELD_MS + ASK_SLACK_MS),
+    });
+  }
+
+  /** The `jobs` of a role's context. */
+  forUser(user: string): Jobs {
+    return {
+      enqueue: async (job, ...[input, options]) => this.enqueue(job, input, { ...options, user }),
+      cancel: async (id) =>
+        (await this.act(readJobId(id), { kind: 'cancel' })).outcome === 'removed',
+    };
+  }
+
+  async enqueue(
+    job: Pick<AnyJob, 'name' | 'kind'>,
+    input: unknown,
+    given: OutsideEnqueueOptions & { readonly user: string },
+  ): Promise<string> {
+    const { catalog, random } = this.#options;
+    const { user, idempotencyKey, timeoutMs, group: chosen, ...options } = given;
+    const declared = catalog.require(job);
+    const { role, definition } = declared;
+    const { bytes, key: own } = checkInput(definition, input);
+    if (own === undefined && (definition.ordered ?? false) !== false) {
+      const message = `Job "${definition.name}" is ordered by key, so it needs "by" to be enqueued outside a mutation.`;
+      throw new ClusterError('ROLE_FAILED', { message });
+    }
+    const group = chosen ?? catalog.placement.groupOf(role.name);
+    // A repeat must reach the bucket that has the receipt of the first call.
+    const key = own ?? [typeof idempotencyKey === 'string' ? idempotencyKey : random.uuid()];
+    const target = catalog.targetOf(declared, own, group);
+    const wanted = newJob(definition, { input: bytes, key, target }, options);
+    return this.put(wanted, { user, idempotencyKey, timeoutMs, group });
+  }
+
+  /** Stores a job in the bucket of its key, whether or not the code defines its name. Resolves with its ID. */
+  async put(
+    job: NewJob,
+    { user, ...options }: MutationCallOptions & { readonly user: string; readonly group: string },
+  ): Promise<string> {
+    const call = { role: STORAGE_ROLE, name: PUT, input: job, user, options };
+    return decode(await this.#options.functions.call(call, putFunction)) as string;
+  }
+
+  /** Claims up to `count` jobs of one replica set for a worker. If the reply is lost, they wait for the end of their lease. */
+  async take(search: Search & { readonly count: number }): Promise<readonly Job[]> {
+    const { name, count } = search;
+    const found = await this.#search.find(search, async (set) => {
+      const jobs = await this.#options.router.ask(set, jobMethods.claim, { name, count });
+      return jobs.length > 0 ? jobs : undefined;
+    });
+    return found ?? [];
+  }
+
+  /** Has one item for each name and replica set. */
+  async counts(): Promise<readonly JobCounts[]> {
+    return (await readStorages<readonly JobCounts[]>(this.#options, COUNT, [])).flat();
+  }
+
+  async list(request: ListRequest): Promise<{ jobs: readonly Job[]; next: QueuePlace | null }> {
+    const parts = await readStorages<ReturnType<JobTable['list']>>(this.#options, LIST, [request]);
+    const all = parts.flatMap(({ jobs }) => jobs).toSorted(compareJobs);
+    // The page must end where a replica set's part was cut off, or the next page would skip the rest of that part.
+    const ends = parts.flatMap(({ jobs, hasMore }) =>
+      hasMore ? jobs.slice(-1).map((last) => all.indexOf(last) + 1) : [],
+    );
+    const jobs = all.slice(0, Math.min(request.first, ...ends));
+    const last = jobs.at(-1);
+    const hasMore = ends.length > 0 || jobs.length < all.length;
+    return { jobs, next: hasMore && last !== undefined ? placeOf(last) : null };
+  }
+}
+
+function compareJobs(a: Job, b: Job): number {
+  return (
+    a.priority - b.priority || a.turn - b.turn || a.bucketId - b.bucketId || a.number - b.number
+  );
+}

@@ -1,0 +1,96 @@
+/**
+ * Enqueues recurring jobs.
+ *
+ * A schedule is a row in the bucket of the job's name, so one leader of the vshard group acts on it. The next time is
+ * stored in the transaction that enqueues the job. Times that pass while the cluster is down, or while the previous job is
+ * still pending, are merged into one.
+ */
+import type { RoleDefinition } from '../roles/api/define-role.ts';
+import type { AnyJob } from '../roles/api/defined-job.ts';
+import type { SpaceDefinition } from '../roles/api/space-definition.ts';
+import { BUCKET_ID } from '../storage/core/buckets/sharding-metadata.ts';
+import type { Transaction } from '../storage/core/engine.ts';
+import { readJobId } from './core/job-row.ts';
+import { checkInput } from './core/new-job.ts';
+import type { JobTable } from './job-table.ts';
+
+export type NextCronTime = (cron: string, timeZone: string, afterMs: number) => number | undefined;
+
+export const scheduleSpace: SpaceDefinition = {
+  name: '_job_schedule',
+  format: [
+    { name: BUCKET_ID, type: 'unsigned' },
+    { name: 'name', type: 'string' },
+    { name: 'expression', type: 'string' },
+    { name: 'next_at', type: 'unsigned' },
+    { name: 'last_job', type: 'string', isNullable: true },
+  ],
+  indexes: [{ name: BUCKET_ID, parts: [BUCKET_ID, 'name'] }],
+};
+
+type ScheduleRow = readonly [
+  bucketId: number,
+  name: string,
+  expression: string,
+  nextAt: number,
+  lastJob: string | null,
+];
+
+const TIME_ZONE = 'UTC';
+/** Any fixed time will do for checking an expression. */
+const CHECKED_FROM = 1_700_000_000_000;
+
+export interface Schedule {
+  readonly job: AnyJob;
+  readonly bucketId: number;
+  readonly nextTime: NextCronTime;
+  /** Enqueues the job, and returns its ID. */
+  readonly enqueue: () => string;
+}
+
+/** Enqueues the job if its time has come, and returns when to look again. */
+export function advanceSchedule(rows: Transaction, table: JobTable, schedule: Schedule): number {
+  const { job, bucketId, nextTime, enqueue } = schedule;
+  const { name, cron = '', timeZone = TIME_ZONE } = job;
+  const expression = `${cron} ${timeZone}`;
+  const stored = rows.get(scheduleSpace.name, [bucketId, name]) as ScheduleRow | undefined;
+  let lastJob = stored?.[4] ?? null;
+  if (stored?.[2] === expression) {
+    if (stored[3] > table.now) return stored[3];
+    // The end of the pending job wakes the runner.
+    if (isPending(table, lastJob)) return Number.POSITIVE_INFINITY;
+    lastJob = enqueue();
+  }
+  const nextAt = nextTime(cron, timeZone, table.now) ?? Number.MAX_SAFE_INTEGER;
+  rows.replace(scheduleSpace.name, [bucketId, name, expression, nextAt, lastJob]);
+  return nextAt;
+}
+
+function isPending(table: JobTable, id: string | null): boolean {
+  const state = id === null ? undefined : table.get(readJobId(id))?.state;
+  return state !== undefined && state !== 'dead' && state !== 'done';
+}
+
+/** Throws a `TypeError` for the first invalid cron expression, time zone, or key of a recurring job. */
+export function checkSchedules(roles: readonly RoleDefinition[], nextTime: NextCronTime): void {
+  for (const role of roles) {
+    for (const job of role.jobs ?? []) {
+      const fault = faultOf(job, nextTime);
+      if (fault !== undefined)
+        throw new TypeError(`role "${role.name}", job "${job.name}": ${fault}`);
+    }
+  }
+}
+
+function faultOf(job: AnyJob, nextTime: NextCronTime): string | undefined {
+  const { cron, timeZone = TIME_ZONE } = job;
+  if (cron === undefined) return undefined;
+  try {
+    checkInput(job, undefined);
+    return nextTime(cron, timeZone, CHECKED_FROM) === undefined
+      ? '"cron" never matches'
+      : undefined;
+  } catch (error) {
+    return `its schedule is invalid: ${(error as Error).message}`;
+  }
+}

@@ -1,0 +1,135 @@
+/**
+ * Jobs on one instance: their storage, their runner, and the calls that other instances make for them.
+ *
+ * A job exists if and only if the transaction that enqueued it has committed. A handler runs at least once, and a mutation
+ * job takes effect exactly once. `docs/internals/decisions/0023-jobs-and-streams.md` has the reasons.
+ */
+import { readInput } from '../functions/core/function-values.ts';
+import { mutationRequestSchema, storageName } from '../functions/core/messages.ts';
+import type { FunctionStorage } from '../functions/function-storage.ts';
+import { encode } from '../net/core/msgpack/encode.ts';
+import { serve } from '../net/peer-method.ts';
+import type { InternalHandlers } from '../net/peers.ts';
+import type { RoleDefinition, RoleFunction, RoleIssue } from '../roles/api/define-role.ts';
+import type { RoleContext } from '../roles/api/role-context.ts';
+import { jobId } from './core/job-row.ts';
+import {
+  ACT,
+  actRequestSchema,
+  COUNT,
+  DELIVER,
+  deliverySchema,
+  FORGET,
+  forgetRequestSchema,
+  LIST,
+  listRequestSchema,
+  type NewJob,
+  newJobSchema,
+  PUT,
+  STORAGE_ROLE,
+} from './core/messages.ts';
+import { pausedBy } from './core/paused.ts';
+import { JobAttempts } from './job-attempts.ts';
+import type { JobCalls } from './job-calls.ts';
+import type { JobCatalog } from './job-catalog.ts';
+import { JobRunner } from './job-runner.ts';
+import type { NextCronTime } from './job-schedules.ts';
+import { type AttemptOutcome, JobStorage } from './job-storage.ts';
+import type { JobCounts } from './job-table.ts';
+import { JobTargets } from './job-target.ts';
+import { jobMethods } from './peer-methods.ts';
+import type { WorkHost } from './work-host.ts';
+
+export interface JobServiceOptions {
+  readonly host: WorkHost;
+  readonly catalog: JobCatalog;
+  readonly calls: JobCalls;
+  readonly functions: Pick<FunctionStorage, 'receipts' | 'runIn' | 'commitOnce'>;
+  readonly nextCronTime: NextCronTime;
+}
+
+export interface JobFigures {
+  /** The jobs that are defined or stored. It is empty unless this instance leads. */
+  readonly stored: readonly (JobCounts & { readonly isPaused: boolean })[];
+  readonly attempts: ReadonlyMap<string, Readonly<Record<AttemptOutcome, number>>>;
+}
+
+const NO_JOBS = { delayed: 0, ready: 0, blocked: 0, running: 0, dead: 0 } as const;
+
+export class JobService {
+  readonly storage: JobStorage;
+  readonly runner: JobRunner;
+  readonly #options: JobServiceOptions;
+  readonly #entries: ReadonlyMap<string, RoleFunction>;
+  readonly #deliver: RoleFunction;
+
+  constructor(options: JobServiceOptions) {
+    this.#options = options;
+    const { host, catalog, calls, functions, nextCronTime } = options;
+    const storage = new JobStorage(host, catalog);
+    const targets = new JobTargets(host, catalog, functions);
+    const attempts = new JobAttempts(host, calls);
+    this.storage = storage;
+    this.runner = new JobRunner({ host, catalog, storage, attempts, nextCronTime });
+    this.#deliver = (context, given: unknown) =>
+      targets.deliver(context, deliverySchema.parse(given));
+    this.#entries = new Map<string, RoleFunction>([
+      [storageName('mutation', PUT), (context, given: unknown) => this.#put(context, given)],
+      [ACT, (_context, given: unknown) => storage.act(actRequestSchema.parse(given))],
+      [FORGET, (_context, given: unknown) => targets.forget(forgetRequestSchema.parse(given))],
+      [LIST, (_context, given: unknown) => storage.list(listRequestSchema.parse(given))],
+      [COUNT, () => storage.counts()],
+    ]);
+  }
+
+  /** What the role host runs for a call by bucket. */
+  entryOf(role: RoleDefinition, name: string): RoleFunction | undefined {
+    if (name === DELIVER) return this.#deliver;
+    return role.name === STORAGE_ROLE ? this.#entries.get(name) : undefined;
+  }
+
+  handlers(): InternalHandlers {
+    return new Map([
+      serve(jobMethods.claim, async ({ name, count }) => this.storage.claim(name, count)),
+      serve(jobMethods.wait, async ({ name, waitMs }) => this.storage.wait(name, waitMs)),
+    ]);
+  }
+
+  issues(): readonly RoleIssue[] {
+    const { host } = this.#options;
+    if (!this.storage.isUsed || !host.storage().isWritable) return [];
+    const messages: string[] = [];
+    if (pausedBy(host.sections(), 'jobs') === 'restore')
+      messages.push(
+        'Jobs are paused, because the cluster was restored from a backup. If it replaces the original, resume them with POST /admin/jobs/resume.',
+      );
+    if (this.runner.awaitsUpgrade)
+      messages.push(
+        'Jobs are stored but do not start until every instance has a runtime with jobs.',
+      );
+    return messages.map((message) => ({ topic: 'jobs', message }));
+  }
+
+  async figures(): Promise<JobFigures> {
+    const { host, catalog } = this.#options;
+    const { attempts, isUsed } = this.storage;
+    if (!isUsed || !host.storage().isWritable) return { stored: [], attempts };
+    const found = await this.storage.counts({ consistency: 'local' });
+    const empty = [...catalog.all.keys()]
+      .filter((name) => !found.some((one) => one.name === name))
+      .map((name) => ({ name, counts: NO_JOBS, oldestReadyMs: 0 }));
+    const stored = [...found, ...empty].map((one) => ({
+      ...one,
+      isPaused: this.storage.isPaused(one.name),
+    }));
+    return { stored, attempts };
+  }
+
+  #put(context: RoleContext, given: unknown): Promise<unknown> {
+    const request = mutationRequestSchema.parse(given);
+    return this.#options.functions.commitOnce({ fn: PUT, context }, request, (rows) => {
+      const job = readInput(newJobSchema, request.input) as NewJob;
+      return encode(jobId(this.storage.add(rows, job, request)));
+    });
+  }
+}

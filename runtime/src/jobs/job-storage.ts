@@ -1,0 +1,227 @@
+/**
+ * The jobs that this replica set stores.
+ *
+ * A job is a row of a sharded system space, written in the transaction that enqueues it. Replication, bucket transfers and
+ * backups therefore carry it like any other row. A claim gives it a lease and an attempt number, and is acknowledged before
+ * anyone acts on it. Reports name the bucket and that number, so they find a new owner, and a stale one is refused.
+ */
+import { ClusterError } from '../foundation/errors.ts';
+import { isSameKey, showKey } from '../functions/core/call-key.ts';
+import type { KeyedCall } from '../functions/key-scope.ts';
+import type { TransactionJobs } from '../functions/local-space.ts';
+import type { AnyJob } from '../roles/api/defined-job.ts';
+import { createSpaceIn } from '../sharding/spaces/space-access.ts';
+import type { Reader, Transaction } from '../storage/core/engine.ts';
+import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
+import { JOB_SPACE, type Job, jobId, jobSpace, readJobId, tagOf } from './core/job-row.ts';
+import type { ActRequest, ActResult, ListRequest, NewJob } from './core/messages.ts';
+import { checkInput, newJob } from './core/new-job.ts';
+import { pausedBy } from './core/paused.ts';
+import { acted, backoffOf } from './core/transitions.ts';
+import type { JobCatalog } from './job-catalog.ts';
+import { scheduleSpace } from './job-schedules.ts';
+import { type JobCounts, JobTable } from './job-table.ts';
+import { Notifier } from './notifier.ts';
+import { requireLeading, type WorkHost } from './work-host.ts';
+
+/** `postponed` is an attempt that was given back without an outcome. */
+export type AttemptOutcome = 'succeeded' | 'failed' | 'postponed';
+
+const OUTCOMES: Partial<Record<ActRequest['action']['kind'], AttemptOutcome>> = {
+  finish: 'succeeded',
+  fail: 'failed',
+  bury: 'failed',
+  release: 'postponed',
+};
+
+export class JobStorage implements TransactionJobs {
+  readonly changes: Notifier;
+  /** The attempts that have ended on this instance since it started, by job name. */
+  readonly attempts = new Map<string, Record<AttemptOutcome, number>>();
+  /** Whether this replica set had the space for jobs when this instance last prepared to lead. */
+  isUsed = false;
+  readonly #host: WorkHost;
+  readonly #catalog: JobCatalog;
+  readonly #tagPrefix: string;
+  #tagCount = 0;
+  #turn = 0;
+
+  constructor(host: WorkHost, catalog: JobCatalog) {
+    this.#host = host;
+    this.#catalog = catalog;
+    this.changes = new Notifier(host.clock);
+    this.#tagPrefix = host.random.uuid().replaceAll('-', '').slice(-14);
+  }
+
+  /** Runs on a leader before it serves calls or receives buckets. */
+  async prepare(): Promise<void> {
+    const storage = this.#host.storage();
+    const exists = await storage.read(hasJobs, { consistency: 'local' });
+    const isNeeded = this.#catalog.isNeeded;
+    if (isNeeded && !exists) await storage.write((rows) => createSpaceIn(rows, jobSpace));
+    this.isUsed = exists || isNeeded;
+  }
+
+  /**
+   * Returns whether jobs may start. They wait until every instance has the capability, because an older leader cannot take
+   * the report of an attempt. The space for schedules records that moment, so an instance that is down later stops nothing.
+   */
+  open(rows: Transaction): boolean {
+    if (isOpen(rows)) return true;
+    if (this.#host.isSupported()) createSpaceIn(rows, scheduleSpace);
+    return isOpen(rows);
+  }
+
+  isPaused(name: string): boolean {
+    return pausedBy(this.#host.sections(), 'jobs', name) !== null;
+  }
+
+  table(rows: Transaction): JobTable {
+    const { storage, clock } = this.#host;
+    return new JobTable(rows, storage().buckets, Math.floor(clock.wallMs()));
+  }
+
+  /** Runs a transaction that may use the memory reserve, because finishing jobs is a way out of a full memory. */
+  write<T>(work: (table: JobTable, rows: MemoryTransaction) => T): Promise<T> {
+    return this.#host
+      .storage()
+      .write((rows) => rows.withReserve(() => work(this.table(rows), rows)));
+  }
+
+  add(rows: Transaction, given: NewJob, from: { bucketId: number; user: string }): Job {
+    if (!hasJobs(rows)) {
+      const message = `Job "${given.name}" cannot be stored, because the code on this storage has no jobs.`;
+      throw new ClusterError('SCHEMA_MISSING', { message });
+    }
+    const table = this.table(rows);
+    this.#turn = Math.max(this.#turn + 1, table.now * 1000);
+    const tag = tagOf(this.#tagPrefix + (this.#tagCount++).toString(36), this.#host.group());
+    return table.add(given, { bucketId: from.bucketId, user: from.user, tag, turn: this.#turn });
+  }
+
+  enqueue(
+    rows: Transaction,
+    { fn, key, bucketId, user }: KeyedCall & { readonly user: string },
+    [job, input, options]: readonly [AnyJob, unknown, object | undefined],
+  ): string {
+    const { role, definition } = this.#catalog.require(job);
+    const { bytes, key: own } = checkInput(definition, input);
+    const isHere = this.#host.roles().isEnabled(role.name);
+    if (definition.kind !== 'mutation') {
+      if (!isHere) throw notHere(definition.name, role.name);
+      if (own !== undefined && !isSameKey(own, key))
+        throw wrongKey(
+          { fn, key },
+          `enqueues job "${definition.name}" for the key ${showKey(own)}`,
+        );
+    }
+    const group = isHere ? this.#host.group() : undefined;
+    const target = this.#catalog.targetOf({ role, definition }, own, group);
+    const wanted = newJob(definition, { input: bytes, key, target }, options);
+    return jobId(this.add(rows, wanted, { bucketId, user }));
+  }
+
+  cancel(rows: MemoryTransaction, call: KeyedCall, id: unknown): boolean {
+    const ref = readJobId(id);
+    const table = this.table(rows);
+    const job = hasJobs(rows) && ref.bucketId === call.bucketId ? table.get(ref) : undefined;
+    if (ref.bucketId !== call.bucketId || (job !== undefined && !isSameKey(job.key, call.key)))
+      throw wrongKey(call, 'cancels a job that another key has enqueued');
+    if (job === undefined || acted(job, { kind: 'cancel' }, table.now, () => 0) !== null)
+      return false;
+    // Unblocking the next job must not fail after this one is deleted, because the mutation could catch that and commit.
+    rows.withReserve(() => table.change(job, null));
+    return true;
+  }
+
+  async act({ bucketId, number, tag, name, action }: ActRequest): Promise<ActResult> {
+    const result = await this.write((table, rows): ActResult => {
+      const ref = { bucketId, number, tag: tag ?? undefined, name: name ?? undefined };
+      const job = hasJobs(rows) ? table.get(ref) : undefined;
+      if (job === undefined) return { outcome: 'missing', job: null };
+      const next = acted(job, action, table.now, (failures) => this.#backoffMs(job, failures));
+      if (next === undefined) return { outcome: 'refused', job };
+      if (next !== job) table.change(job, next);
+      return { outcome: next === null ? 'removed' : 'changed', job: next ?? job };
+    });
+    const outcome = OUTCOMES[action.kind];
+    if (outcome !== undefined && result.job !== null && result.outcome !== 'refused')
+      this.count(result.job.name, outcome);
+    return result;
+  }
+
+  count(name: string, outcome: AttemptOutcome): void {
+    const counts = this.attempts.get(name) ?? { succeeded: 0, failed: 0, postponed: 0 };
+    counts[outcome] += 1;
+    this.attempts.set(name, counts);
+  }
+
+  /** Claims jobs for a worker outside the cluster. */
+  async claim(name: string, count: number): Promise<readonly Job[]> {
+    this.#requireExternal(name);
+    return this.write((table, rows) =>
+      this.#mayStart(rows, name) ? table.claim(name, count, false) : [],
+    );
+  }
+
+  /** Resolves with true as soon as `claim` would find a job. */
+  wait(name: string, waitMs: number): Promise<boolean> {
+    const hasReady = (rows: MemoryTransaction): boolean =>
+      this.#mayStart(rows, name) && this.table(rows).ready(name, false).next().done !== true;
+    const isMet = async (): Promise<boolean> => {
+      this.#requireExternal(name);
+      return this.#host.storage().read(hasReady, { consistency: 'local' });
+    };
+    return this.changes.until(isMet, waitMs, this.#host.signal());
+  }
+
+  list(request: ListRequest): Promise<ReturnType<JobTable['list']>> {
+    const none = { jobs: [], hasMore: false };
+    return this.#host
+      .storage()
+      .read((rows) => (hasJobs(rows) ? this.table(rows).list(request) : none));
+  }
+
+  counts(options?: { readonly consistency: 'local' }): Promise<readonly JobCounts[]> {
+    return this.#host
+      .storage()
+      .read((rows) => (hasJobs(rows) ? this.table(rows).counts() : []), options);
+  }
+
+  #mayStart(rows: Reader, name: string): boolean {
+    return isOpen(rows) && !this.isPaused(name);
+  }
+
+  #requireExternal(name: string): void {
+    requireLeading(this.#host);
+    const kind = this.#catalog.all.get(name)?.definition.kind ?? 'external';
+    if (kind === 'external') return;
+    const message = `Job "${name}" runs inside the cluster. Workers can take only jobs from externalJob().`;
+    throw new ClusterError('REQUEST_INVALID', { field: 'name', message });
+  }
+
+  #backoffMs({ name }: Job, failures: number): number {
+    const backoff = this.#catalog.all.get(name)?.definition.backoff ?? {};
+    return backoffOf(backoff, failures, this.#host.random.fraction());
+  }
+}
+
+function hasJobs(reader: Reader): boolean {
+  return reader.space(JOB_SPACE) !== undefined;
+}
+
+function isOpen(reader: Reader): boolean {
+  return reader.space(scheduleSpace.name) !== undefined;
+}
+
+function notHere(job: string, role: string): ClusterError {
+  return new ClusterError('ROLE_FAILED', {
+    message: `Job "${job}" would never run, because its role "${role}" is not enabled on the replica set that enqueues it.`,
+  });
+}
+
+function wrongKey({ fn, key }: Pick<KeyedCall, 'fn' | 'key'>, what: string): ClusterError {
+  return new ClusterError('WRONG_SHARDING_KEY', {
+    message: `${fn} was called for the sharding key ${showKey(key)}, but ${what}. Only a mutation job can reach another key.`,
+  });
+}

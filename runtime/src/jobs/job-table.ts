@@ -1,0 +1,213 @@
+/** The rows of `_job` within one transaction. Every change passes through here, which keeps the order of each key intact. */
+import { type JobState, jobStates } from '../contract/jobs.ts';
+import { encode } from '../net/core/msgpack/encode.ts';
+import type { Tuple } from '../net/core/values/values.ts';
+import type { SelectOptions, Transaction } from '../storage/core/engine.ts';
+import type { BucketTable } from '../storage/core/memory/bucket-table.ts';
+import {
+  JOB_SPACE,
+  type Job,
+  type JobRef,
+  jobOf,
+  jobTuple,
+  ORDER_INDEX,
+  QUEUE_INDEX,
+  TIMER_INDEX,
+  tupleAt,
+  wakeAtOf,
+} from './core/job-row.ts';
+import type { ListRequest, NewJob } from './core/messages.ts';
+import { claimed, type Next, scheduled, woken } from './core/transitions.ts';
+
+/** A transaction rewrites about this much at most, so that other requests can run between two of them. */
+const BATCH_ROWS = 500;
+const BATCH_BYTES = 1024 * 1024;
+const PAGE_ROWS_MAX = 64;
+
+export interface JobCounts {
+  readonly name: string;
+  readonly counts: Record<JobState, number>;
+  readonly oldestReadyMs: number;
+}
+
+export interface JobOrigin {
+  readonly bucketId: number;
+  readonly user: string;
+  readonly tag: string;
+  /** The time in microseconds, later than that of any job before. */
+  readonly turn: number;
+}
+
+export class JobTable {
+  readonly now: number;
+  readonly #rows: Transaction;
+  readonly #buckets: BucketTable;
+
+  constructor(rows: Transaction, buckets: BucketTable, now: number) {
+    this.#rows = rows;
+    this.#buckets = buckets;
+    this.now = now;
+  }
+
+  get({ bucketId, number, tag, name }: JobRef): Job | undefined {
+    const tuple = this.#rows.get(JOB_SPACE, [bucketId, number]);
+    const job = tuple && jobOf(tuple);
+    return job?.tag === (tag ?? job?.tag) && job?.name === (name ?? job?.name) ? job : undefined;
+  }
+
+  add(given: NewJob, { bucketId, user, tag, turn }: JobOrigin): Job {
+    const { now } = this;
+    const dueAt = Math.max(now, given.at ?? now + given.delayMs);
+    const order = given.order === null ? null : encode([given.order, given.key]);
+    const waiting = dueAt > now ? 'delayed' : 'ready';
+    const job: Job = {
+      bucketId,
+      number: Number(this.#rows.max(JOB_SPACE, [bucketId])?.[1] ?? 0) + 1,
+      tag,
+      name: given.name,
+      state: this.#firstInOrder(bucketId, order) === undefined ? waiting : 'blocked',
+      priority: given.priority,
+      turn: Math.max(turn, dueAt * 1000),
+      order,
+      key: given.key,
+      input: given.input,
+      user,
+      enqueuedAt: now,
+      dueAt,
+      expiresAt: given.ttlMs === null ? null : dueAt + given.ttlMs,
+      attempt: 0,
+      failures: 0,
+      failuresMax: given.failuresMax,
+      whenExhausted: given.whenExhausted,
+      leaseMs: given.leaseMs,
+      leaseUntil: 0,
+      error: null,
+      target: given.target,
+      isInDoubt: false,
+    };
+    this.#rows.insert(JOB_SPACE, jobTuple(job));
+    return job;
+  }
+
+  /** Stores the next state of a job. If the job leaves its order, the one behind it is unblocked. */
+  change(job: Job, next: Next): void {
+    if (next === null) this.#rows.delete(JOB_SPACE, [job.bucketId, job.number]);
+    else this.#rows.replace(JOB_SPACE, jobTuple(next));
+    if (next?.order != null) return;
+    const behind = this.#firstInOrder(job.bucketId, job.order);
+    if (behind?.state === 'blocked')
+      this.#rows.replace(JOB_SPACE, jobTuple(scheduled(behind, behind.dueAt, this.now)));
+  }
+
+  /** The jobs of a name that can be claimed, in the order of their turns. */
+  *ready(name: string, isMutation: boolean): Generator<Job, void> {
+    for (const job of this.#writable([name, 'ready'], { index: QUEUE_INDEX })) {
+      const hasExpired = job.expiresAt !== null && job.expiresAt <= this.now;
+      // A job that was stored as another kind stays, because running it as this kind would break its guarantee.
+      if (!hasExpired && (job.target !== null) === isMutation) yield job;
+    }
+  }
+
+  claim(name: string, count: number, isMutation: boolean): Job[] {
+    const jobs: Job[] = [];
+    let bytes = 0;
+    for (const job of count > 0 ? this.ready(name, isMutation) : []) {
+      const next = claimed(job, this.now);
+      this.change(job, next);
+      bytes += job.input.length;
+      if (jobs.push(next) >= Math.min(count, BATCH_ROWS) || bytes >= BATCH_BYTES) break;
+    }
+    return jobs;
+  }
+
+  /** Changes a batch of the jobs whose time has come, and returns them as they were. */
+  wake(): Job[] {
+    const due: Job[] = [];
+    let bytes = 0;
+    for (const job of this.#timers()) {
+      if ((wakeAtOf(job) ?? 0) > this.now) break;
+      bytes += job.input.length;
+      if (due.push(job) >= BATCH_ROWS || bytes >= BATCH_BYTES) break;
+    }
+    for (const found of due) {
+      // Deleting an earlier job of the batch may have unblocked this one.
+      const job = found.state === 'blocked' ? (this.get(found) ?? found) : found;
+      this.change(job, woken(job, this.now));
+    }
+    return due;
+  }
+
+  get nextWakeAt(): number {
+    const [first] = this.#timers();
+    return (first && wakeAtOf(first)) ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** Returns up to `first` jobs. `hasMore` is also true if fewer were returned because of their size. */
+  list({ name, state, first, after }: ListRequest): { jobs: Job[]; hasMore: boolean } {
+    const jobs: Job[] = [];
+    let bytes = 0;
+    const start = after === null ? {} : { after: tupleAt(name, state, after) };
+    for (const job of this.#scan([name, state], { index: QUEUE_INDEX, ...start })) {
+      if (jobs.length >= first || bytes >= BATCH_BYTES) return { jobs, hasMore: true };
+      jobs.push(job);
+      bytes += job.input.length;
+    }
+    return { jobs, hasMore: false };
+  }
+
+  counts(): JobCounts[] {
+    const all: JobCounts[] = [];
+    for (let job = this.#after([]); job !== undefined; job = this.#after([job.name])) {
+      const { name } = job;
+      const counts = jobStates.map(
+        (state) =>
+          [state, this.#rows.count(JOB_SPACE, [name, state], { index: QUEUE_INDEX })] as const,
+      );
+      const oldestReadyMs = this.#oldestReadyMs(name);
+      all.push({ name, counts: Object.fromEntries(counts) as JobCounts['counts'], oldestReadyMs });
+    }
+    return all;
+  }
+
+  /** The oldest job is the first of one of the priorities. */
+  #oldestReadyMs(name: string): number {
+    let oldestMs = 0;
+    let job = this.#after([name, 'ready'], 'GE');
+    while (job?.name === name && job.state === 'ready') {
+      oldestMs = Math.max(oldestMs, this.now - Math.floor(job.turn / 1000));
+      job = this.#after([name, 'ready', job.priority]);
+    }
+    return oldestMs;
+  }
+
+  #after(key: readonly unknown[], iterator: 'GT' | 'GE' = 'GT'): Job | undefined {
+    const [tuple] = this.#rows.select(JOB_SPACE, key, { index: QUEUE_INDEX, iterator, limit: 1 });
+    return tuple && jobOf(tuple);
+  }
+
+  #firstInOrder(bucketId: number, order: Uint8Array | null): Job | undefined {
+    const tuple = order && this.#rows.min(JOB_SPACE, [bucketId, order], ORDER_INDEX);
+    return tuple == null ? undefined : jobOf(tuple);
+  }
+
+  #timers(): Generator<Job, void> {
+    return this.#writable([], { index: TIMER_INDEX });
+  }
+
+  /** The jobs of a bucket that is being sent are left to its next owner. */
+  *#writable(key: readonly unknown[], options: SelectOptions): Generator<Job, void> {
+    for (const job of this.#scan(key, options))
+      if (this.#buckets.isWritable(job.bucketId)) yield job;
+  }
+
+  *#scan(key: readonly unknown[], options: SelectOptions): Generator<Job, void> {
+    let after: readonly unknown[] | undefined = options.after;
+    for (let limit = 1; ; limit = Math.min(4 * limit, PAGE_ROWS_MAX)) {
+      const range = { ...options, limit, ...(after && { after }) };
+      const page: readonly Tuple[] = this.#rows.select(JOB_SPACE, key, range);
+      for (const tuple of page) yield jobOf(tuple);
+      if (page.length < limit) return;
+      after = page.at(-1);
+    }
+  }
+}

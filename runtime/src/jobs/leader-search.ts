@@ -1,0 +1,132 @@
+/**
+ * Finds work for a consumer outside the cluster, on whichever replica set has some.
+ *
+ * The leaders are asked in turn. If none has any, each gets one request that it holds until it has, and that all waiting
+ * consumers of the name share. A held request takes nothing, so no work goes to a consumer that has left.
+ */
+import type { Clock } from '../foundation/clock.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import { within } from '../foundation/within.ts';
+
+export interface LeaderSearchOptions {
+  readonly clock: Clock;
+  /** The replica sets of a vshard group that store buckets or may soon. */
+  readonly storagesOf: (group: string) => readonly string[];
+  /** Resolves when the leader has work of that name, or after `waitMs`. */
+  readonly wait: (replicaSetUuid: string, name: string, waitMs: number) => Promise<unknown>;
+}
+
+export interface Search {
+  readonly group: string;
+  readonly name: string;
+  /** How long to wait if there is no work. */
+  readonly waitMs: number;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** A held request is renewed this often, which also finds a new leader behind a frozen one. */
+export const HELD_MS = 5000;
+const FAILED_PAUSE_MS = 100;
+
+export class LeaderSearch {
+  readonly #options: LeaderSearchOptions;
+  /** These promises never reject. */
+  readonly #held = new Map<string, Promise<void>>();
+  /** The replica sets whose last request failed. They are skipped until they respond, so that they delay nobody. */
+  readonly #failing = new Map<string, unknown>();
+  #turn = 0;
+
+  constructor(options: LeaderSearchOptions) {
+    this.#options = options;
+  }
+
+  /** Resolves with undefined if there was no work in time. Rejects if no replica set could be asked by then. */
+  async find<T>(
+    { group, name, waitMs, signal }: Search,
+    take: (replicaSetUuid: string) => Promise<T | undefined>,
+  ): Promise<T | undefined> {
+    const { clock, storagesOf } = this.#options;
+    const deadlineMs = clock.monotonicMs() + waitMs;
+    for (;;) {
+      signal?.throwIfAborted();
+      const sets = storagesOf(group);
+      const found = await this.#takeAny(sets, name, take);
+      if (found !== undefined) return found;
+      const leftMs = deadlineMs - clock.monotonicMs();
+      if (leftMs <= 0) {
+        this.#requireReached(group, sets);
+        return undefined;
+      }
+      const held = sets.map((set) => this.#hold(set, name, HELD_MS));
+      await this.#waitFor(held, Math.min(leftMs, HELD_MS), signal);
+    }
+  }
+
+  async #waitFor(
+    held: Promise<void>[],
+    waitMs: number,
+    signal: AbortSignal | undefined,
+  ): Promise<void> {
+    let wake = (): void => undefined;
+    const aborted = new Promise<void>((resolve) => {
+      wake = resolve;
+    });
+    if (signal?.aborted === true) return;
+    signal?.addEventListener('abort', wake, { once: true });
+    await within(this.#options.clock, waitMs, Promise.race([...held, aborted]));
+    signal?.removeEventListener('abort', wake);
+  }
+
+  async #takeAny<T>(
+    sets: readonly string[],
+    name: string,
+    take: (replicaSetUuid: string) => Promise<T | undefined>,
+  ): Promise<T | undefined> {
+    const first = this.#turn++ % Math.max(1, sets.length);
+    const usable = sets.some((set) => !this.#failing.has(set));
+    for (const set of [...sets.slice(first), ...sets.slice(0, first)]) {
+      if (usable && this.#failing.has(set)) {
+        void this.#hold(set, name, 0);
+        continue;
+      }
+      try {
+        const found = await take(set);
+        this.#failing.delete(set);
+        if (found !== undefined) return found;
+      } catch (error) {
+        if (error instanceof ClusterError && error.code === 'REQUEST_INVALID') throw error;
+        this.#failing.set(set, error);
+      }
+    }
+    return undefined;
+  }
+
+  #hold(set: string, name: string, waitMs: number): Promise<void> {
+    const key = `${set} ${name}`;
+    const held =
+      this.#held.get(key) ?? this.#ask(set, name, waitMs).then(() => void this.#held.delete(key));
+    this.#held.set(key, held);
+    return held;
+  }
+
+  async #ask(set: string, name: string, waitMs: number): Promise<void> {
+    const { clock, wait } = this.#options;
+    const wasFailing = this.#failing.has(set);
+    try {
+      // A leader that says it has work, but fails to hand it over, must not be asked in a tight loop.
+      if (wasFailing) await clock.sleep(FAILED_PAUSE_MS);
+      await wait(set, name, wasFailing ? 0 : waitMs);
+      this.#failing.delete(set);
+    } catch (error) {
+      this.#failing.set(set, error);
+    }
+  }
+
+  #requireReached(group: string, sets: readonly string[]): void {
+    if (sets.some((set) => !this.#failing.has(set))) return;
+    const cause = this.#failing.get(sets[0] ?? '');
+    const reason = cause instanceof Error ? ` ${cause.message}` : '';
+    const message = `No storage of the vshard group "${group}" could be asked.${reason}`;
+    throw new ClusterError('NO_LEADER', { message, cause });
+  }
+}

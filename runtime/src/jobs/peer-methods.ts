@@ -1,0 +1,19 @@
+/** The calls with which a router finds jobs for a worker. They name no bucket, and so do not delay bucket transfers. */
+import { z } from 'zod';
+import { type PeerMethods, unchecked } from '../net/peer-method.ts';
+import type { Job } from './core/job-row.ts';
+
+export const waitRequestSchema = z.object({
+  name: z.string(),
+  waitMs: z.number().min(0).max(60_000),
+});
+
+export const jobMethods = {
+  claim: {
+    name: 'jobs.claim',
+    input: z.object({ name: z.string(), count: z.int().min(1) }),
+    output: unchecked<readonly Job[]>(),
+  },
+  /** Responds with true as soon as a job could be claimed. */
+  wait: { name: 'jobs.wait', input: waitRequestSchema, output: z.boolean() },
+} as const satisfies PeerMethods;

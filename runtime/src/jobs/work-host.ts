@@ -1,0 +1,66 @@
+/** What jobs and streams need from the instance that they run on. */
+import type { Sections } from '../contract/cluster-config.ts';
+import type { Clock } from '../foundation/clock.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import type { Logger } from '../foundation/logger.ts';
+import type { Random } from '../foundation/random.ts';
+import type { RoleDefinition } from '../roles/api/define-role.ts';
+import type { RoleHost } from '../roles/role-host.ts';
+import type { BucketStorage } from '../sharding/buckets/bucket-storage.ts';
+
+export interface WorkHost {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly roles: () => Pick<
+    RoleHost,
+    'definitions' | 'isEnabled' | 'contextOf' | 'appliedAsLeader'
+  >;
+  readonly sections: () => Sections;
+  /** The storage of the replica set that the instance has joined. */
+  readonly storage: () => BucketStorage;
+  /** The vshard group of that replica set. */
+  readonly group: () => string;
+  /** Whether every instance of the cluster has a runtime with jobs and streams. */
+  readonly isSupported: () => boolean;
+  /** Aborts when the instance stops storing buckets or shuts down. */
+  readonly signal: () => AbortSignal;
+}
+
+export interface Declared<T> {
+  readonly role: RoleDefinition;
+  readonly definition: T;
+}
+
+/** Finds the jobs or the streams of the running code by name. A reload replaces them. */
+export class Declarations<T extends { readonly name: string }> {
+  readonly #roles: WorkHost['roles'];
+  readonly #listOf: (role: RoleDefinition) => readonly T[] | undefined;
+  readonly #known = new WeakMap<object, ReadonlyMap<string, Declared<T>>>();
+
+  constructor(
+    roles: WorkHost['roles'],
+    listOf: (role: RoleDefinition) => readonly T[] | undefined,
+  ) {
+    this.#roles = roles;
+    this.#listOf = listOf;
+  }
+
+  get all(): ReadonlyMap<string, Declared<T>> {
+    const { definitions } = this.#roles();
+    let all = this.#known.get(definitions);
+    if (all === undefined) {
+      const declared = [...definitions.values()].flatMap((role) =>
+        (this.#listOf(role) ?? []).map((definition) => ({ role, definition })),
+      );
+      all = new Map(declared.map((one) => [one.definition.name, one]));
+      this.#known.set(definitions, all);
+    }
+    return all;
+  }
+}
+
+/** Throws unless this instance leads and has applied its roles. */
+export function requireLeading({ storage, roles }: WorkHost): void {
+  if (!roles().appliedAsLeader || !storage().isWritable) throw new ClusterError('NO_LEADER');
+}

@@ -1,0 +1,99 @@
+/** Defines the `jobs` of a role (`docs/reference/jobs.md`). */
+import type { z } from 'zod';
+import type { FunctionContext, ShardingKey, Synchronous } from './define-function.ts';
+import type { AnyJob, Backoff, DefinedJob } from './defined-job.ts';
+import type { RoleContext } from './role-context.ts';
+import type { Transaction } from './transaction.ts';
+
+export interface JobInfo {
+  /** The same for every attempt. Give it to other systems as an idempotency key. */
+  readonly id: string;
+  /** Starts at 1. */
+  readonly attempt: number;
+  /** In milliseconds since 1970. */
+  readonly enqueuedAt: number;
+}
+
+/** The third parameter of a handler. */
+export interface JobAttempt extends JobInfo {
+  /** Aborts when the attempt times out, loses its lease, or its role stops. The handler must end then. */
+  readonly signal: AbortSignal;
+}
+
+interface CommonOptions<Schema> {
+  /** The name under which the jobs are stored. It must be unique in the application. */
+  readonly name: string;
+  /** The input is validated with it when the job is enqueued, and parsed when it runs. Default: no input. */
+  readonly input?: Schema;
+  /**
+   * Runs the jobs that one sharding key has enqueued one at a time, in that order. Jobs of different names that give the
+   * same string share one order. Default: false.
+   */
+  readonly ordered?: boolean | string;
+  /** The number of failed attempts after which the job is dead. Default: 10. */
+  readonly attempts?: number;
+  readonly backoff?: Backoff;
+  /** Enqueues the job, without an input, at the times of this cron expression. */
+  readonly cron?: string;
+  /** The IANA time zone of `cron`. Default: UTC. */
+  readonly timeZone?: string;
+}
+
+interface WithKey<Schema extends z.ZodType> {
+  /** Returns the sharding key that the job belongs to. An ordered job needs it to be enqueued outside a mutation. */
+  readonly by?: (input: z.output<Schema>) => ShardingKey;
+}
+
+export interface JobOptions<Schema extends z.ZodType>
+  extends CommonOptions<Schema>,
+    WithKey<Schema> {
+  /** How many of these jobs the leader of each replica set runs at once. Default: 16. */
+  readonly concurrency?: number;
+  /** An attempt that takes longer has failed. Default: 60000. */
+  readonly timeoutMs?: number;
+  readonly run: (context: RoleContext, input: z.output<Schema>, attempt: JobAttempt) => unknown;
+}
+
+export interface MutationJobOptions<Schema extends z.ZodType> extends CommonOptions<Schema> {
+  /** Returns the sharding key whose rows the job changes. It may differ from the key that enqueues the job. */
+  readonly by: (input: z.output<Schema>) => ShardingKey;
+  /** How many of these jobs the leader of each replica set sends at once. Default: 256. */
+  readonly concurrency?: number;
+  readonly run: (
+    tx: Transaction,
+    input: z.output<Schema>,
+    context: FunctionContext & { readonly job: JobInfo },
+  ) => Synchronous;
+}
+
+export interface ExternalJobOptions<Schema extends z.ZodType>
+  extends CommonOptions<Schema>,
+    WithKey<Schema> {
+  /** An attempt has failed if its worker neither reports nor renews it for this long. Default: 30000. */
+  readonly leaseMs?: number;
+}
+
+/** Defines a job whose handler may call other systems. It runs at least once. */
+export function job<Schema extends z.ZodType = z.ZodVoid>(
+  options: JobOptions<Schema>,
+): DefinedJob<z.input<Schema>> {
+  return defined('handler', options);
+}
+
+/** Defines a job that is one transaction on a sharding key. It takes effect exactly once. */
+export function mutationJob<Schema extends z.ZodType = z.ZodVoid>(
+  options: MutationJobOptions<Schema>,
+): DefinedJob<z.input<Schema>> {
+  return defined('mutation', options);
+}
+
+/** Defines a job that waits for a worker outside the cluster. */
+export function externalJob<Schema extends z.ZodType = z.ZodVoid>(
+  options: ExternalJobOptions<Schema>,
+): DefinedJob<z.input<Schema>> {
+  return defined('external', options);
+}
+
+function defined(kind: AnyJob['kind'], options: object): AnyJob {
+  return { ...(options as Omit<AnyJob, 'kind'>), kind };
+}

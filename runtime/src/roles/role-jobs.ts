@@ -1,0 +1,119 @@
+/** Validates the `jobs` and `streams` that roles declare, because Node runs TypeScript without checking types. */
+import { z } from 'zod';
+import { brokenRule } from '../contract/broken-rule.ts';
+import { type JobKind, workNameSchema } from '../contract/jobs.ts';
+import { didYouMean } from '../foundation/suggest.ts';
+import { BUCKET_ID } from '../storage/core/buckets/sharding-metadata.ts';
+import type { RoleDefinition } from './api/define-role.ts';
+import type { AnyStream } from './api/define-stream.ts';
+import type { AnyJob } from './api/defined-job.ts';
+
+type Declaring = Pick<RoleDefinition, 'name' | 'jobs' | 'streams'>;
+
+const DAY_MS = 86_400_000;
+const callback = z.custom((value) => typeof value === 'function', 'must be a function');
+const duration = z.int().min(1).max(DAY_MS).optional();
+const concurrency = z.int().min(1).max(10_000).optional();
+const delay = z
+  .int()
+  .min(0)
+  .max(30 * DAY_MS)
+  .optional();
+
+const common = {
+  kind: z.string(),
+  name: workNameSchema,
+  input: z
+    .custom((value) => typeof (value as Partial<z.ZodType> | null)?.safeParse === 'function', {
+      message: 'must be a zod schema',
+    })
+    .optional(),
+  by: callback.optional(),
+  ordered: z.union([z.boolean(), workNameSchema]).optional(),
+  attempts: z.int().min(1).optional(),
+  backoff: z.strictObject({ firstMs: delay, maxMs: delay }).optional(),
+  cron: z.string().optional(),
+  timeZone: z.string().optional(),
+};
+
+const jobShapes: Readonly<Record<JobKind, z.ZodRawShape>> = {
+  handler: { ...common, run: callback, concurrency, timeoutMs: duration },
+  mutation: { ...common, run: callback, by: callback, concurrency },
+  external: { ...common, leaseMs: duration },
+};
+
+const streamShape: z.ZodRawShape = {
+  name: workNameSchema,
+  spaces: z.array(z.object({ name: z.string(), indexes: z.array(z.unknown()) })).min(1),
+  from: z.enum(['beginning', 'now']).optional(),
+  backlogBytes: z.int().min(1024).optional(),
+  whenFull: z.enum(['reject', 'recopy']).optional(),
+  batchSize: z.int().min(1).max(10_000).optional(),
+  timeoutMs: duration,
+  run: callback.optional(),
+};
+
+/** Throws a `TypeError` for the first mistake. */
+export function checkJobsAndStreams(roles: readonly Declaring[]): void {
+  checkAll(roles, 'job', ({ jobs }) => jobs, faultOfJob);
+  checkAll(roles, 'stream', ({ streams }) => streams, faultOfStream);
+}
+
+function checkAll<T extends { readonly name: string }>(
+  roles: readonly Declaring[],
+  what: string,
+  listOf: (role: Declaring) => readonly T[] | undefined,
+  faultOf: (definition: T) => string | undefined,
+): void {
+  const owners = new Map<string, string>();
+  for (const role of roles) {
+    const list: unknown = listOf(role) ?? [];
+    if (!Array.isArray(list) || list.some((item) => typeof item !== 'object' || item === null))
+      throw new TypeError(`role "${role.name}": "${what}s" must be a list of definitions`);
+    for (const definition of list as readonly T[]) {
+      const owner = owners.get(definition.name);
+      const fault =
+        owner === undefined ? faultOf(definition) : `role "${owner}" has one with the same name`;
+      if (fault !== undefined)
+        throw new TypeError(`role "${role.name}", ${what} "${definition.name}": ${fault}`);
+      owners.set(definition.name, role.name);
+    }
+  }
+}
+
+function faultOfJob(job: AnyJob): string | undefined {
+  if (!Object.hasOwn(jobShapes, job.kind))
+    return 'it must come from job(), mutationJob() or externalJob()';
+  return faultOfShape(jobShapes[job.kind], job) ?? faultOfCallbacks(job) ?? faultOfSchedule(job);
+}
+
+function faultOfCallbacks({ kind, by, run }: AnyJob): string | undefined {
+  if (by?.constructor.name === 'AsyncFunction') return '"by" must not be async';
+  if (kind !== 'mutation' || run?.constructor.name !== 'AsyncFunction') return undefined;
+  return '"run" must not be async, because a transaction cannot wait. Use job() for asynchronous work';
+}
+
+/** A schedule enqueues its job inside the runner's own transaction, so nothing in that may fail. */
+function faultOfSchedule({ kind, cron, timeZone, input, by }: AnyJob): string | undefined {
+  if (cron === undefined) return timeZone === undefined ? undefined : '"timeZone" needs "cron"';
+  if (input !== undefined) return 'a job with "cron" takes no "input"';
+  if (by === undefined || kind === 'mutation') return undefined;
+  return 'a job with "cron" takes no "by", unless it is a mutation job';
+}
+
+function faultOfStream(stream: AnyStream): string | undefined {
+  const fault = faultOfShape(streamShape, stream);
+  if (fault !== undefined) return fault;
+  const plain = stream.spaces.find(
+    ({ indexes }) => !indexes.some(({ name }) => name === BUCKET_ID),
+  );
+  return plain && `space "${plain.name}" is not sharded, and only sharded spaces can be captured`;
+}
+
+function faultOfShape(shape: z.ZodRawShape, definition: object): string | undefined {
+  const known = Object.keys(shape);
+  const other = Object.keys(definition).find((key) => !known.includes(key));
+  if (other !== undefined) return `there is no option "${other}"${didYouMean(other, known)}`;
+  const issue = z.object(shape).safeParse(definition).error?.issues[0];
+  return issue && `${issue.path.join('.')}: ${brokenRule(issue)}`;
+}

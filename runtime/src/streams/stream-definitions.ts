@@ -1,0 +1,63 @@
+/** Creates, changes and drops the streams that a replica set captures. */
+import type { AnyStream } from '../roles/api/define-stream.ts';
+import { createSpaceIn } from '../sharding/spaces/space-access.ts';
+import {
+  STREAM_SPACE,
+  type StoredStream,
+  spacesOfStream,
+  streamOf,
+  streamSpace,
+  streamTuple,
+} from '../storage/core/capture/stream-spaces.ts';
+import type { Reader, Transaction } from '../storage/core/engine.ts';
+
+const BACKLOG_BYTES = 64 * 1024 * 1024;
+
+export function wantedStream(definition: AnyStream): StoredStream {
+  const { name, spaces, from, backlogBytes = BACKLOG_BYTES, whenFull = 'reject' } = definition;
+  const names = [...new Set(spaces.map((space) => space.name))].toSorted();
+  return {
+    name,
+    spaces: names,
+    limitBytes: backlogBytes,
+    whenFull,
+    startsWithRows: from !== 'now',
+  };
+}
+
+export function storedStreams(reader: Reader): readonly StoredStream[] {
+  return reader.space(STREAM_SPACE) === undefined
+    ? []
+    : reader.select(STREAM_SPACE, []).map(streamOf);
+}
+
+export function storedStream(reader: Reader, name: string): StoredStream | undefined {
+  const tuple = reader.space(STREAM_SPACE) && reader.get(STREAM_SPACE, [name]);
+  return tuple && streamOf(tuple);
+}
+
+export function hasSameSpaces(a: StoredStream, b: StoredStream): boolean {
+  return JSON.stringify(a.spaces) === JSON.stringify(b.spaces);
+}
+
+/** Starts to capture a stream, or changes its limits. A stream that captures other spaces is left as it is. */
+export function storeStream(rows: Transaction, wanted: StoredStream): void {
+  const stored = storedStream(rows, wanted.name);
+  if (stored === undefined)
+    for (const space of [streamSpace, ...spacesOfStream(wanted)]) createSpaceIn(rows, space);
+  else if (!hasSameSpaces(stored, wanted) || isSame(stored, wanted)) return;
+  rows.replace(STREAM_SPACE, streamTuple(wanted));
+}
+
+/** Returns false if there is no such stream. */
+export function dropStream(rows: Transaction, name: string): boolean {
+  const stored = storedStream(rows, name);
+  if (stored === undefined) return false;
+  rows.delete(STREAM_SPACE, [name]);
+  for (const space of spacesOfStream(stored)) rows.dropSpace(space.name);
+  return true;
+}
+
+function isSame(a: StoredStream, b: StoredStream): boolean {
+  return JSON.stringify(streamTuple(a)) === JSON.stringify(streamTuple(b));
+}

@@ -1,0 +1,152 @@
+/** Delivers events to the handlers of streams while this instance leads: one batch at a time for each stream. */
+import { scrubError } from '../config/core/secret-sections.ts';
+import { endingWith } from '../foundation/ending-with.ts';
+import { backoffOf, failureOf } from '../jobs/core/transitions.ts';
+import type { WorkHost } from '../jobs/work-host.ts';
+import type { AnyStream } from '../roles/api/define-stream.ts';
+import type { RoleContext } from '../roles/api/role-context.ts';
+import { changeEvents } from './change-events.ts';
+import type { StoredBatch } from './core/batch.ts';
+import type { StreamStorage } from './stream-storage.ts';
+
+export interface HandlerState {
+  /** The failures since this process started. */
+  failures: number;
+  /** The failures since the last success. */
+  streak: number;
+  error: string | null;
+  /** When a failing handler is called again, on the wall clock. */
+  retryAt: number;
+}
+
+const BATCH_SIZE = 500;
+const TIMEOUT_MS = 60_000;
+const BACKOFF = { firstMs: 100, maxMs: 30_000 };
+/** Only an upgrade from a runtime without streams waits for the capability, so it has no notification. */
+const CAPABILITY_CHECK_MS = 250;
+
+export class StreamHandlers {
+  readonly states = new Map<string, HandlerState>();
+  /** When the next retry is due, on the wall clock. */
+  nextAt = Number.POSITIVE_INFINITY;
+  readonly #host: WorkHost;
+  readonly #storage: StreamStorage;
+  /** These promises never reject. */
+  readonly #draining = new Map<string, Promise<void>>();
+  #seen = -1;
+
+  constructor(host: WorkHost, storage: StreamStorage) {
+    this.#host = host;
+    this.#storage = storage;
+  }
+
+  /** Whether every handler has all its events, or waits for a retry. */
+  get isIdle(): boolean {
+    if (this.#storage.stored.length === 0) return true;
+    const isCurrent = this.#seen === this.#storage.changes.version;
+    return isCurrent && this.#draining.size === 0 && this.nextAt > this.#host.clock.wallMs();
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    const { changes } = this.#storage;
+    this.#storage.beginTerm();
+    while (!signal.aborted) {
+      if (this.#storage.missing.length > 0 && this.#host.isSupported())
+        await this.#storage.prepare();
+      this.#seen = changes.version;
+      this.nextAt = this.#startDue(signal);
+      const checkMs =
+        this.#storage.missing.length > 0 ? CAPABILITY_CHECK_MS : Number.POSITIVE_INFINITY;
+      await changes.wait(
+        this.#seen,
+        Math.min(checkMs, this.nextAt - this.#host.clock.wallMs()),
+        signal,
+      );
+    }
+    await Promise.all(this.#draining.values());
+  }
+
+  /** Returns when the next retry is due. */
+  #startDue(term: AbortSignal): number {
+    const roles = this.#host.roles();
+    const now = this.#host.clock.wallMs();
+    let nextAt = Number.POSITIVE_INFINITY;
+    for (const [name, { role, definition }] of this.#storage.catalog.all) {
+      const context = roles.appliedAsLeader ? roles.contextOf(role.name) : undefined;
+      if (context === undefined || definition.run === undefined || this.#draining.has(name))
+        continue;
+      const { retryAt } = this.#stateOf(name);
+      if (retryAt > now) nextAt = Math.min(nextAt, retryAt);
+      else this.#draining.set(name, this.#drain(definition, context, term));
+    }
+    return nextAt;
+  }
+
+  async #drain(stream: AnyStream, context: RoleContext, term: AbortSignal): Promise<void> {
+    const { name, batchSize = BATCH_SIZE } = stream;
+    const { changes } = this.#storage;
+    try {
+      let hasMore: boolean;
+      do {
+        const seen = changes.version;
+        const batch = await this.#storage.read(name, batchSize, Number.POSITIVE_INFINITY);
+        if (batch !== null) await this.#deliver(stream, context, batch, term);
+        await this.#host.clock.sleep(0);
+        hasMore = batch !== null || seen !== changes.version;
+      } while (hasMore && !term.aborted && !context.signal.aborted);
+      this.#draining.delete(name);
+      if (hasMore) changes.notify();
+    } catch (error) {
+      if (!term.aborted && !context.signal.aborted) this.#failed(name, error);
+      this.#draining.delete(name);
+      changes.notify();
+    }
+  }
+
+  async #deliver(
+    { name, run, timeoutMs = TIMEOUT_MS }: AnyStream,
+    context: RoleContext,
+    batch: StoredBatch,
+    term: AbortSignal,
+  ): Promise<void> {
+    const abort = new AbortController();
+    const ended = new AbortController();
+    const { signal } = abort;
+    for (const cause of [term, context.signal]) {
+      if (cause.aborted) abort.abort(cause.reason);
+      cause.addEventListener('abort', () => abort.abort(cause.reason), { signal: ended.signal });
+    }
+    this.#host.clock.sleep(timeoutMs, ended.signal).then(
+      () => abort.abort(new Error(`The handler timed out after ${timeoutMs} ms.`)),
+      () => undefined,
+    );
+    try {
+      const events = changeEvents(batch) as never[];
+      await endingWith(signal, async () => run?.(context, events, { signal }));
+      await this.#storage.acknowledge(batch.receipt);
+      Object.assign(this.#stateOf(name), { streak: 0, error: null });
+    } catch (error) {
+      this.#storage.release(batch.receipt);
+      throw error;
+    } finally {
+      ended.abort('the batch has ended');
+    }
+  }
+
+  #failed(name: string, thrown: unknown): void {
+    const { clock, random, logger, sections } = this.#host;
+    const error = scrubError(thrown, sections());
+    const state = this.#stateOf(name);
+    state.failures += 1;
+    state.streak += 1;
+    state.error = failureOf(error).error;
+    state.retryAt = clock.wallMs() + backoffOf(BACKOFF, state.streak, random.fraction());
+    logger.warn({ stream: name, error }, 'the handler of a stream failed');
+  }
+
+  #stateOf(name: string): HandlerState {
+    const state = this.states.get(name) ?? { failures: 0, streak: 0, error: null, retryAt: 0 };
+    this.states.set(name, state);
+    return state;
+  }
+}

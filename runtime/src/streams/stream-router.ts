@@ -1,0 +1,106 @@
+/** Reaches the streams of the whole cluster from any instance: for consumers outside the cluster, and for the admin API. */
+import { ClusterError } from '../foundation/errors.ts';
+import { didYouMean } from '../foundation/suggest.ts';
+import { ASK_SLACK_MS, readStorages, type Storages } from '../jobs/job-router.ts';
+import { HELD_MS, LeaderSearch, type Search } from '../jobs/leader-search.ts';
+import type { Declarations } from '../jobs/work-host.ts';
+import type { AnyStream } from '../roles/api/define-stream.ts';
+import { type AnyChange, changeEvents } from './change-events.ts';
+import type { BatchReceipt } from './core/batch.ts';
+import { DESCRIBE, streamMethods } from './peer-methods.ts';
+import type { StreamFigures } from './stream-service.ts';
+
+export interface StreamRouterOptions extends Storages {
+  readonly catalog: Declarations<AnyStream>;
+  /** Returns the vshard group whose replica sets run a role. */
+  readonly groupOf: (role: string) => string;
+}
+
+export interface StreamRead extends Omit<Search, 'group'> {
+  /** Default: the group that runs the stream's role. */
+  readonly group?: string | undefined;
+  /** The most events in the batch. */
+  readonly count: number;
+  /** For this long, no other consumer gets events of the batch's buckets from the same leader. */
+  readonly leaseMs: number;
+}
+
+/** Any router can acknowledge or release a batch with this. */
+export interface BatchHandle extends BatchReceipt {
+  readonly replicaSetUuid: string;
+}
+
+export interface EventBatch {
+  readonly events: readonly AnyChange[];
+  readonly handle: BatchHandle;
+}
+
+const WRITE_TIMEOUT_MS = 10_000;
+
+export class StreamRouter {
+  readonly #options: StreamRouterOptions;
+  readonly #search: LeaderSearch;
+
+  constructor(options: StreamRouterOptions) {
+    this.#options = options;
+    this.#search = new LeaderSearch({
+      ...options,
+      wait: (set, name, waitMs) =>
+        options.router.ask(set, streamMethods.wait, { name, waitMs }, HELD_MS + ASK_SLACK_MS),
+    });
+  }
+
+  /** Returns the next events of one replica set, or undefined if none arrived in time. */
+  async read(request: StreamRead): Promise<EventBatch | undefined> {
+    const { router, catalog, groupOf } = this.#options;
+    const { name, count, leaseMs } = request;
+    const declared = catalog.all.get(name);
+    if (declared === undefined) {
+      const message = `The application has no stream "${name}"${didYouMean(name, [...catalog.all.keys()])}`;
+      throw new ClusterError('NOT_FOUND', { message });
+    }
+    const search = { ...request, group: request.group ?? groupOf(declared.role.name) };
+    return this.#search.find(search, async (replicaSetUuid) => {
+      const batch = await router.ask(replicaSetUuid, streamMethods.read, { name, count, leaseMs });
+      if (batch === null) return undefined;
+      return { events: changeEvents(batch), handle: { ...batch.receipt, replicaSetUuid } };
+    });
+  }
+
+  /** It may be repeated. If it fails, the events are delivered again. */
+  async acknowledge({ replicaSetUuid, ...receipt }: BatchHandle): Promise<void> {
+    await this.#options.router.ask(
+      replicaSetUuid,
+      streamMethods.acknowledge,
+      receipt,
+      WRITE_TIMEOUT_MS,
+    );
+  }
+
+  /** Makes the events of a batch available again before its lease ends. */
+  async release({ replicaSetUuid, ...receipt }: BatchHandle): Promise<void> {
+    await this.#options.router.ask(replicaSetUuid, streamMethods.release, receipt);
+  }
+
+  /** Has one item for each stream and replica set. */
+  async figures(): Promise<readonly StreamFigures[]> {
+    return (await readStorages<readonly StreamFigures[]>(this.#options, DESCRIBE, [])).flat();
+  }
+
+  /** Returns false if no replica set had the stream. */
+  async drop(name: string): Promise<boolean> {
+    const { router, groups, storagesOf } = this.#options;
+    const sets = groups().flatMap(storagesOf);
+    const results = await Promise.allSettled(
+      sets.map((set) => router.ask(set, streamMethods.drop, { name }, WRITE_TIMEOUT_MS)),
+    );
+    const failed = results.filter((result) => result.status === 'rejected');
+    if (failed.length === 0) return results.some((result) => 'value' in result && result.value);
+    const cause: unknown = failed[0]?.reason;
+    const reason = cause instanceof Error ? cause.message : String(cause);
+    throw new ClusterError('PARTLY_DONE', {
+      message: `${failed.length} of ${sets.length} replica sets did not confirm that they dropped stream "${name}". Repeat the request. ${reason}`,
+      cause,
+    });
+  }
+}

@@ -1,0 +1,130 @@
+/** Change streams on one instance: their storage, their handlers, and the calls that routers make for other consumers. */
+import { ClusterError } from '../foundation/errors.ts';
+import { STORAGE_ROLE } from '../jobs/core/messages.ts';
+import { pausedBy } from '../jobs/core/paused.ts';
+import { requireLeading, type WorkHost } from '../jobs/work-host.ts';
+import { serve } from '../net/peer-method.ts';
+import type { InternalHandlers } from '../net/peers.ts';
+import type { RoleDefinition, RoleFunction, RoleIssue } from '../roles/api/define-role.ts';
+import type { StoredStream } from '../storage/core/capture/stream-spaces.ts';
+import { DESCRIBE, streamMethods } from './peer-methods.ts';
+import { hasSameSpaces } from './stream-definitions.ts';
+import { StreamHandlers } from './stream-handlers.ts';
+import { type StreamBacklog, StreamStorage } from './stream-storage.ts';
+
+export interface StreamFigures extends StreamBacklog {
+  readonly isPaused: boolean;
+  readonly acknowledged: number;
+  readonly failures: number;
+  readonly error: string | null;
+}
+
+/** In a new cluster, gossip needs a moment to show that every instance has the capability. */
+const FIRST_GOSSIP_MS = 2000;
+const GOSSIP_CHECK_MS = 20;
+
+export class StreamService {
+  readonly storage: StreamStorage;
+  readonly consumers: StreamHandlers;
+  readonly #host: WorkHost;
+  #hasWaited = false;
+
+  constructor(host: WorkHost, onDefined: () => Promise<void>) {
+    this.#host = host;
+    this.storage = new StreamStorage(host, onDefined);
+    this.consumers = new StreamHandlers(host, this.storage);
+  }
+
+  /** Runs on a leader before it serves calls, so that a new cluster's streams have its first writes. */
+  async prepare(): Promise<void> {
+    const { clock, isSupported, signal } = this.#host;
+    await this.storage.prepare();
+    if (this.storage.missing.length === 0 || this.#hasWaited) return;
+    this.#hasWaited = true;
+    const deadlineMs = clock.monotonicMs() + FIRST_GOSSIP_MS;
+    while (!isSupported() && clock.monotonicMs() < deadlineMs)
+      await clock.sleep(GOSSIP_CHECK_MS, signal());
+    await this.storage.prepare();
+  }
+
+  /** What the role host runs for a map read. */
+  entryOf(role: RoleDefinition, name: string): RoleFunction | undefined {
+    return role.name === STORAGE_ROLE && name === DESCRIBE ? () => this.#describe() : undefined;
+  }
+
+  handlers(): InternalHandlers {
+    const { storage } = this;
+    return new Map([
+      serve(streamMethods.read, async ({ name, count, leaseMs }) => {
+        this.#requireExternal(name);
+        return storage.read(name, count, leaseMs);
+      }),
+      serve(streamMethods.wait, async ({ name, waitMs }) =>
+        storage.wait(name, waitMs, () => this.#requireExternal(name)),
+      ),
+      serve(streamMethods.acknowledge, async (receipt) => {
+        this.#requireExternal(receipt.name);
+        await storage.acknowledge(receipt);
+      }),
+      serve(streamMethods.release, async (receipt) => {
+        storage.release(receipt);
+      }),
+      serve(streamMethods.drop, async ({ name }) => {
+        requireLeading(this.#host);
+        return storage.drop(name);
+      }),
+    ]);
+  }
+
+  issues(): readonly RoleIssue[] {
+    const { stored, missing } = this.storage;
+    if (stored.length + missing.length === 0 || !this.#host.storage().isWritable) return [];
+    const messages = stored.flatMap((stream) => this.#problemOf(stream) ?? []);
+    if (!this.#host.isSupported())
+      for (const name of missing)
+        messages.push(
+          `Stream "${name}" does not start until every instance has a runtime with streams.`,
+        );
+    if (pausedBy(this.#host.sections(), 'streams') === 'restore')
+      messages.push(
+        'Streams are paused, because the cluster was restored from a backup. If it replaces the original, resume them with POST /admin/streams/resume.',
+      );
+    return messages.map((message) => ({ topic: 'streams', message }));
+  }
+
+  /** It is empty unless this instance leads. */
+  async figures(): Promise<readonly StreamFigures[]> {
+    if (this.storage.stored.length === 0 || !this.#host.storage().isWritable) return [];
+    return this.#describe({ consistency: 'local' });
+  }
+
+  async #describe(options?: { readonly consistency: 'local' }): Promise<readonly StreamFigures[]> {
+    return (await this.storage.backlogs(options)).map((backlog) => {
+      const { name } = backlog;
+      const { failures = 0, error = null } = this.consumers.states.get(name) ?? {};
+      const acknowledged = this.storage.acknowledged.get(name) ?? 0;
+      return { ...backlog, isPaused: this.storage.isPaused(name), acknowledged, failures, error };
+    });
+  }
+
+  #problemOf(stream: StoredStream): string | undefined {
+    const { name, spaces } = stream;
+    const wanted = this.storage.wanted.find((one) => one.name === name);
+    const drop = `DELETE /admin/streams/${name}`;
+    if (wanted === undefined)
+      return `Stream "${name}" is still captured, but no enabled role defines it. Its backlog grows until you drop it with ${drop}.`;
+    if (!hasSameSpaces(stream, wanted))
+      return `Stream "${name}" captures ${spaces.join(', ')}, but the code lists ${wanted.spaces.join(', ')}. Give it a new name, or start it again with ${drop}.`;
+    const error = this.consumers.states.get(name)?.error;
+    return error == null
+      ? undefined
+      : `The handler of stream "${name}" failed and is retried: ${error}`;
+  }
+
+  #requireExternal(name: string): void {
+    requireLeading(this.#host);
+    if (this.storage.catalog.all.get(name)?.definition.run === undefined) return;
+    const message = `Stream "${name}" has a handler in a role. Define another stream, without "run", for this consumer.`;
+    throw new ClusterError('REQUEST_INVALID', { field: 'name', message });
+  }
+}

@@ -1,0 +1,194 @@
+/**
+ * The streams that this replica set captures.
+ *
+ * The engine writes the events (`storage/core/capture`). A read is a transaction of the leader, so it returns only when
+ * everything that it saw is on the in-sync members. Events stay until they are acknowledged, and move with their bucket.
+ * Delivery is therefore at least once, in order and without gaps per bucket.
+ */
+import { pausedBy } from '../jobs/core/paused.ts';
+import { Notifier } from '../jobs/notifier.ts';
+import { Declarations, type WorkHost } from '../jobs/work-host.ts';
+import type { AnyStream } from '../roles/api/define-stream.ts';
+import type { StoredStream } from '../storage/core/capture/stream-spaces.ts';
+import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
+import { type BatchReceipt, originOf, type StoredBatch } from './core/batch.ts';
+import {
+  dropStream,
+  storedStream,
+  storedStreams,
+  storeStream,
+  wantedStream,
+} from './stream-definitions.ts';
+import { StreamLog } from './stream-log.ts';
+import { StreamReader } from './stream-reader.ts';
+
+export interface StreamBacklog extends StoredStream {
+  readonly events: number;
+  readonly bytes: number;
+  readonly oldestEventMs: number;
+  readonly copyingBuckets: number;
+}
+
+export class StreamStorage {
+  readonly changes: Notifier;
+  readonly catalog: Declarations<AnyStream>;
+  /** The events that were acknowledged on this instance since it started, by stream name. */
+  readonly acknowledged = new Map<string, number>();
+  /** The streams as they were after this instance last prepared to lead. */
+  stored: readonly StoredStream[] = [];
+  readonly #host: WorkHost;
+  /** Called when the system spaces of streams may have changed. */
+  readonly #onDefined: () => Promise<void>;
+  readonly #readers = new Map<string, StreamReader>();
+
+  constructor(host: WorkHost, onDefined: () => Promise<void>) {
+    this.#host = host;
+    this.#onDefined = onDefined;
+    this.changes = new Notifier(host.clock);
+    this.catalog = new Declarations(host.roles, ({ streams }) => streams);
+  }
+
+  /** The streams of the roles that are enabled on this replica set. */
+  get wanted(): readonly StoredStream[] {
+    const roles = this.#host.roles();
+    const enabled = [...this.catalog.all.values()].filter(({ role }) => roles.isEnabled(role.name));
+    return enabled.map(({ definition }) => wantedStream(definition));
+  }
+
+  /** The names of those that are not captured yet. */
+  get missing(): readonly string[] {
+    const names = this.wanted.map(({ name }) => name);
+    return names.filter((name) => !this.stored.some((stream) => stream.name === name));
+  }
+
+  /** Runs on a leader before it serves calls or receives buckets. */
+  async prepare(): Promise<void> {
+    const storage = this.#host.storage();
+    if (this.wanted.length > 0) await storage.write((rows) => this.#define(rows));
+    await this.#defined();
+  }
+
+  /** Forgets what an earlier term knew, because another leader may have changed the rows since. */
+  beginTerm(): void {
+    this.#readers.clear();
+  }
+
+  /** A stream that the code still defines starts again in the same transaction. Returns false if there was none. */
+  async drop(name: string): Promise<boolean> {
+    const wasThere = await this.#host.storage().write((rows) => {
+      const isDropped = dropStream(rows, name);
+      this.#define(rows);
+      this.#readers.delete(name);
+      return isDropped;
+    });
+    await this.#defined();
+    return wasThere;
+  }
+
+  isPaused(name: string): boolean {
+    return pausedBy(this.#host.sections(), 'streams', name) !== null;
+  }
+
+  /** Returns the next events, and leases their buckets. Returns null if there are none now. */
+  async read(name: string, count: number, leaseMs: number): Promise<StoredBatch | null> {
+    const { storage, clock, random, group } = this.#host;
+    const reader = this.#readerOf(name);
+    const read: { batch?: StoredBatch } = {};
+    try {
+      await storage().write((rows) => {
+        const log = this.isPaused(name) ? undefined : this.#logOf(rows, name);
+        if (log === undefined) return;
+        const nowMs = clock.monotonicMs();
+        const request = { count, lease: random.uuid(), nowMs, leaseUntilMs: nowMs + leaseMs };
+        // Delivering events is a way out of a full memory.
+        const batch = rows.withReserve(() => reader.read(log, storage().buckets, request));
+        read.batch = { ...batch, group: group() };
+      });
+    } catch (error) {
+      if (read.batch !== undefined) reader.release(read.batch.receipt);
+      throw error;
+    }
+    return read.batch !== undefined && read.batch.events.length > 0 ? read.batch : null;
+  }
+
+  /** Resolves with true as soon as `read` has something to do. It returns early when a lease ends. */
+  wait(name: string, waitMs: number, requireLeader: () => void): Promise<boolean> {
+    const { storage, clock, signal } = this.#host;
+    const hasWork = (rows: MemoryTransaction): boolean => {
+      const log = this.isPaused(name) ? undefined : this.#logOf(rows, name);
+      return (
+        log !== undefined &&
+        this.#readerOf(name).hasWork(log, storage().buckets, clock.monotonicMs())
+      );
+    };
+    const isMet = async (): Promise<boolean> => {
+      requireLeader();
+      return storage().read(hasWork, { consistency: 'local' });
+    };
+    const nowMs = clock.monotonicMs();
+    const leaseLeftMs = this.#readerOf(name).nextExpiryMs(nowMs) - nowMs;
+    return this.changes.until(isMet, Math.min(waitMs, leaseLeftMs), signal());
+  }
+
+  /** Deletes the events of a batch. Those of a bucket that has moved meanwhile are delivered again by its new owner. */
+  async acknowledge(receipt: BatchReceipt): Promise<void> {
+    const { name, positions } = receipt;
+    const storage = this.#host.storage();
+    const count = await storage.write((rows) => {
+      this.release(receipt);
+      const log = this.#logOf(rows, name);
+      const own = positions.filter(([bucketId]) => storage.buckets.isWritable(bucketId));
+      return rows.withReserve(() => own.reduce((sum, at) => sum + (log?.acknowledge(at) ?? 0), 0));
+    });
+    if (count > 0) this.acknowledged.set(name, (this.acknowledged.get(name) ?? 0) + count);
+  }
+
+  /** Ends the lease of a batch, so that its events can be read again. */
+  release(receipt: BatchReceipt): void {
+    this.#readers.get(receipt.name)?.release(receipt);
+    this.changes.notify();
+  }
+
+  backlogs(options?: { readonly consistency: 'local' }): Promise<readonly StreamBacklog[]> {
+    const describe = (rows: MemoryTransaction): readonly StreamBacklog[] =>
+      storedStreams(rows).map((stream) => {
+        const now = this.#now();
+        const log = new StreamLog(rows, stream, { now, origin: 0 });
+        let oldestEventMs = 0;
+        for (const [, , , time] of log.heads()) oldestEventMs = Math.max(oldestEventMs, now - time);
+        const { count: events, bytes, copyingCount: copyingBuckets } = log;
+        return { ...stream, events, bytes, oldestEventMs, copyingBuckets };
+      });
+    return this.#host.storage().read(describe, options);
+  }
+
+  /** A leader with an older runtime would not capture, so a stream starts only when there is none. */
+  #define(rows: MemoryTransaction): void {
+    for (const stream of this.wanted) {
+      if (this.#host.isSupported() || storedStream(rows, stream.name) !== undefined)
+        rows.withReserve(() => storeStream(rows, stream));
+    }
+  }
+
+  async #defined(): Promise<void> {
+    this.stored = await this.#host.storage().read(storedStreams, { consistency: 'local' });
+    await this.#onDefined();
+    this.changes.notify();
+  }
+
+  #logOf(rows: MemoryTransaction, name: string): StreamLog | undefined {
+    const stream = storedStream(rows, name);
+    const origin = originOf(this.#host.sections());
+    return stream && new StreamLog(rows, stream, { now: this.#now(), origin });
+  }
+
+  #readerOf(name: string): StreamReader {
+    const reader = this.#readers.get(name) ?? new StreamReader();
+    if (this.stored.some((stream) => stream.name === name)) this.#readers.set(name, reader);
+    return reader;
+  }
+
+  #now(): number {
+    return Math.floor(this.#host.clock.wallMs());
+  }
+}

@@ -1,0 +1,314 @@
+/** Capture and delivery on two simulated replica sets. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { z } from 'zod';
+import { mutation } from '../roles/api/define-function.ts';
+import { defineRole } from '../roles/api/define-role.ts';
+import { defineSpace } from '../roles/api/define-space.ts';
+import { type StreamOptions, stream } from '../roles/api/define-stream.ts';
+import { bucketIdStrCrc32 } from '../sharding/core/bucket-id.ts';
+import { createSpaceIn } from '../sharding/spaces/space-access.ts';
+import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
+import { BUCKETS, JobWorld } from '../test-doubles/storages/job-world.ts';
+import { type AnyChange, changeEvents } from './change-events.ts';
+
+const items = defineSpace({
+  name: 'item',
+  fields: { id: 'unsigned', text: 'string' },
+  primaryKey: ['id'],
+  shardingKey: ['id'],
+});
+const others = defineSpace({
+  name: 'other',
+  fields: { id: 'unsigned' },
+  primaryKey: ['id'],
+  shardingKey: ['id'],
+});
+
+function appWith(options: Partial<StreamOptions<typeof items>> = {}) {
+  const feed = stream({ name: 'feed', spaces: [items], ...options });
+  const remove = mutation({
+    input: z.int(),
+    by: (id) => id,
+    run: (tx, id) => void tx(items).delete(id),
+  });
+  return defineRole({
+    name: 'app',
+    spaces: [items, others],
+    streams: [feed],
+    functions: { remove },
+  });
+}
+
+const bucketOf = (id: number): number => 1 + (id % BUCKETS);
+
+function write(
+  world: JobWorld,
+  id: number,
+  work: (rows: MemoryTransaction) => unknown,
+): Promise<unknown> {
+  return world.ownerOf(bucketOf(id)).write(work);
+}
+
+function put(world: JobWorld, id: number, text: string): Promise<unknown> {
+  return write(world, id, (rows) => rows.replace('item', [bucketOf(id), id, text]));
+}
+
+/** Reads and acknowledges all events, as a consumer outside the cluster does. */
+async function drain(world: JobWorld, count = 100): Promise<AnyChange[]> {
+  const events: AnyChange[] = [];
+  for (const { leader } of world.sets) {
+    const { storage } = leader.streams;
+    let batch = await storage.read('feed', count, 1000);
+    for (; batch !== null; batch = await storage.read('feed', count, 1000)) {
+      events.push(...changeEvents(batch));
+      await storage.acknowledge(batch.receipt);
+    }
+  }
+  return events;
+}
+
+const shown = (events: readonly AnyChange[]): string[] =>
+  events.map(({ operation, bucket, before, after }) =>
+    [operation, bucket, ...Object.values(before ?? {}), ...Object.values(after ?? {})]
+      .map(String)
+      .join(' '),
+  );
+
+/** A sink that follows the manual: it skips repeats, and insists that no event is missing. */
+class Mirror {
+  readonly #rows = new Map<number, { readonly bucket: number; readonly text: unknown }>();
+  readonly #last = new Map<number, readonly [epoch: number, number: number]>();
+  readonly gaps: string[] = [];
+
+  apply(events: readonly AnyChange[]): void {
+    for (const event of events) {
+      const [epoch, number] = this.#last.get(event.bucket) ?? [0, 0];
+      if (event.epoch < epoch || (event.epoch === epoch && event.number <= number)) continue;
+      if (event.epoch === epoch && event.number !== number + 1) this.gaps.push(event.id);
+      this.#last.set(event.bucket, [event.epoch, event.number]);
+      this.#change(event);
+    }
+  }
+
+  async check(world: JobWorld): Promise<void> {
+    const stored = (await world.select('item')).map(([, id, text]) => [id, text] as const);
+    const mirrored = [...this.#rows].map(([id, { text }]) => [id, text] as const);
+    assert.deepEqual([new Map(mirrored), this.gaps], [new Map(stored), []]);
+  }
+
+  #change({ operation, bucket, key, after }: AnyChange): void {
+    if (after !== null) this.#rows.set(key[0] as number, { bucket, text: after['text'] });
+    else if (operation === 'delete') this.#rows.delete(key[0] as number);
+    else for (const [id, row] of this.#rows) if (row.bucket === bucket) this.#rows.delete(id);
+  }
+}
+
+describe('a stream', () => {
+  it('has one event for each committed change of its spaces', async () => {
+    using world = await new JobWorld(appWith({ from: 'now' })).start();
+    await put(world, 0, 'a');
+    await assert.rejects(write(world, 0, (rows) => assert.fail(String(rows.delete('item', [0])))));
+    await write(world, 0, (rows) => {
+      rows.update('item', [0], [['=', 'text', 'b']]);
+      rows.insert('other', [1, 0]);
+      rows.upsert('item', [1, 8, 'c'], []);
+    });
+    await write(world, 0, (rows) => rows.update('item', [8], [['=', 'bucket_id', 3]]));
+    const events = await drain(world);
+    assert.deepEqual(shown(events), [
+      'insert 1 0 a',
+      'update 1 0 a 0 b',
+      'insert 1 8 c',
+      'delete 1 8 c',
+      'insert 3 8 c',
+    ]);
+    assert.deepEqual(
+      events.map(({ number, transaction }) => [number, transaction]),
+      [
+        [1, 1],
+        [2, 2],
+        [3, 2],
+        [4, 4],
+        [1, 1],
+      ],
+    );
+    await write(world, 0, (rows) => rows.delete('item', [0]));
+    const id = `${events[0]!.epoch}-1-5`;
+    assert.partialDeepStrictEqual(await drain(world), [
+      { id, key: [0], space: 'item', after: null },
+    ]);
+  });
+
+  for (const seed of [1, 2, 3]) {
+    it(`keeps a mirror exact from existing rows, through failures, failovers and moves (seed ${seed})`, async () => {
+      const mirror = new Mirror();
+      const app = appWith({
+        batchSize: 7,
+        async run(_context, events, { signal }) {
+          await world.clock.sleep(world.random.fraction() * 10, signal);
+          mirror.apply(events);
+          assert.ok(world.random.fraction() > 0.2);
+        },
+      });
+      using world: JobWorld = await new JobWorld({ ...app, streams: [] }, { seed }).start();
+      const { random, clock } = world;
+      for (let id = 0; id < 600; id++) await put(world, id, 'old');
+      for (const set of world.sets) await set.failOver(app);
+      for (let count = 0; count < 300; count++) {
+        const [id, draw] = [Math.floor(random.fraction() * 700), random.fraction()];
+        await (count % 4 === 0
+          ? write(world, id, (rows) => rows.delete('item', [id]))
+          : put(world, id, `v${count}`));
+        await clock.advance(random.fraction() * 10);
+        if (draw < 0.04) await world.sets[draw < 0.02 ? 0 : 1].failOver();
+        if (draw > 0.9) await world.move(bucketOf(id), () => clock.advance(5));
+      }
+      await clock.advance(120_000);
+      await mirror.check(world);
+      assert.deepEqual(await world.select('_stream_log:feed'), []);
+    });
+  }
+
+  it('has no events for a rebalance, and repeats unacknowledged ones with the same IDs', async () => {
+    using world = await new JobWorld(appWith()).start();
+    for (let id = 0; id < 20; id++) await put(world, id, 'a');
+    await drain(world);
+    for (let id = 1; id <= BUCKETS; id++) await world.move(id);
+    assert.deepEqual(await drain(world), []);
+    await put(world, 0, 'b');
+    const { storage } = world.ownerOf(1).leader.streams;
+    const batch = await storage.read('feed', 10, 1000);
+    assert.equal(await storage.read('feed', 10, 1000), null);
+    await world.move(1);
+    await storage.acknowledge(batch!.receipt);
+    assert.deepEqual(await drain(world), changeEvents(batch!));
+  });
+
+  it('keeps a bucket from moving to a replica set that would not capture it', async () => {
+    const app = appWith();
+    using world = await new JobWorld({ ...app, streams: [] }).start();
+    await world.sets[0].failOver(app);
+    await put(world, 0, 'a');
+    await assert.rejects(world.move(1), { code: 'SCHEMA_CONFLICT' });
+    await world.sets[1].failOver({ ...app, streams: [stream({ name: 'feed', spaces: [others] })] });
+    await assert.rejects(world.move(1), { code: 'SCHEMA_CONFLICT' });
+    await world.sets[1].failOver(app);
+    const { streams } = world.sets[1].leader;
+    assert.match(streams.issues()[0]?.message ?? '', /captures other, but the code lists item/);
+    await streams.storage.drop('feed');
+    await world.move(1);
+    assert.ok(shown(await drain(world)).includes('insert 1 0 a'));
+  });
+
+  it('rejects writes at its limit until the consumer catches up', async () => {
+    using world = await new JobWorld(appWith({ from: 'now', backlogBytes: 2000 })).start();
+    let count = 0;
+    await assert.rejects(
+      async () => {
+        for (; count < 100; count++) await put(world, 0, `v${count}`);
+      },
+      { code: 'STREAM_FULL' },
+    );
+    await assert.rejects(
+      write(world, 0, (rows) => rows.delete('item', [0])),
+      { code: 'STREAM_FULL' },
+    );
+    await write(world, 0, (rows) => rows.insert('other', [1, 0]));
+    assert.equal((await drain(world)).length, count);
+    await put(world, 0, 'again');
+  });
+
+  it('can instead stay within its limit, and copy the buckets whose changes it skipped', async () => {
+    using world = await new JobWorld(appWith({ backlogBytes: 4000, whenFull: 'recopy' })).start();
+    const mirror = new Mirror();
+    mirror.apply(await drain(world));
+    for (let id = 0; id < 400; id++) await put(world, id, 'a');
+    await write(world, 0, (rows) => rows.delete('item', [0]));
+    const [backlog] = await world.sets[0].leader.streams.figures();
+    assert.ok(
+      backlog!.bytes < 4200 && backlog!.copyingBuckets === BUCKETS / 2,
+      JSON.stringify(backlog),
+    );
+    mirror.apply(await drain(world));
+    await mirror.check(world);
+  });
+
+  it('captures deletes, and delivers, while memory is full', async () => {
+    using world = await new JobWorld(appWith({ from: 'now' }), {
+      memoryBytes: 32 * 1024 * 1024,
+    }).start();
+    const ids = Array.from({ length: 9000 }, (_, id) => id).filter(
+      (id) => bucketIdStrCrc32(id, BUCKETS) === 1,
+    );
+    let count = 0;
+    await assert.rejects(
+      async () => {
+        for (const id of ids) {
+          await world.sets[0].write((rows) => rows.insert('item', [1, id, 'x'.repeat(100_000)]));
+          count += 1;
+        }
+      },
+      { code: 'MEMORY_FULL' },
+    );
+    await world.mutate('remove', ids[0]);
+    for (const id of ids) await world.sets[0].write((rows) => rows.delete('item', [id]));
+    assert.equal((await drain(world)).length, 2 * count);
+    await put(world, 0, 'x'.repeat(100_000));
+  });
+
+  it('shows a truncation, and a space that a migration has rebuilt', async () => {
+    using world = await new JobWorld(appWith({ from: 'now' })).start();
+    await put(world, 0, 'a');
+    await write(world, 0, (rows) => rows.truncate('item'));
+    await put(world, 0, 'b');
+    const remade = defineSpace({
+      name: 'copy',
+      fields: { title: 'string', id: 'unsigned' },
+      primaryKey: ['id'],
+      shardingKey: ['id'],
+    });
+    await write(world, 0, (rows) => {
+      createSpaceIn(rows, remade);
+      rows.insert('copy', [1, 'B', 0]);
+      rows.dropSpace('item');
+      rows.renameSpace('copy', 'item');
+    });
+    const events = (await drain(world)).filter(({ bucket }) => bucket === 1);
+    assert.deepEqual(
+      events.map(({ operation, after }) => [operation, after]),
+      [
+        ['insert', { id: 0, text: 'a' }],
+        ['clear', null],
+        ['insert', { id: 0, text: 'b' }],
+        ['clear', null],
+        ['clear', null],
+        ['snapshot', { title: 'B', id: 0 }],
+      ],
+    );
+  });
+
+  it('is paused after a restore, and then starts a new epoch with a fresh copy', async () => {
+    using world = await new JobWorld(appWith()).start();
+    await put(world, 0, 'a');
+    const [first] = await drain(world);
+    world.sections = { 'tonearm.restored': { id: 'r' } };
+    assert.deepEqual(await drain(world), []);
+    world.sections = { ...world.sections, 'tonearm.paused': { streams: { resumed_restore: 'r' } } };
+    const events = (await drain(world)).filter(({ bucket }) => bucket === 1);
+    assert.deepEqual(shown(events), ['clear 1', 'snapshot 1 0 a']);
+    assert.ok(events.every(({ epoch }) => epoch > first!.epoch));
+  });
+
+  it('starts only when every instance has the capability', async () => {
+    using world = new JobWorld(appWith());
+    world.isSupported = false;
+    await world.start();
+    await put(world, 0, 'a');
+    assert.deepEqual(await drain(world), []);
+    assert.match(world.sets[0].leader.streams.issues()[0]?.message ?? '', /until every instance/);
+    world.isSupported = true;
+    await world.clock.advance(1000);
+    assert.ok(shown(await drain(world)).includes('snapshot 1 0 a'));
+  });
+});

@@ -1,0 +1,257 @@
+/** Runs jobs and streams on two replica sets in one process, on a simulated clock. Each set is its rows and its leader. */
+import type { Sections } from '../../contract/cluster-config.ts';
+import type { BucketStatus } from '../../contract/sharding.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import { silentLogger } from '../../foundation/logger.ts';
+import { callKeyOf } from '../../functions/core/call-key.ts';
+import { encodeValue } from '../../functions/core/function-values.ts';
+import { type Outcome, openOutcome, storageName } from '../../functions/core/messages.ts';
+import { FunctionStorage } from '../../functions/function-storage.ts';
+import { nextCronTime } from '../../jobs/adapters/cron.ts';
+import { STORAGE_ROLE } from '../../jobs/core/messages.ts';
+import { JobCalls } from '../../jobs/job-calls.ts';
+import { JobCatalog } from '../../jobs/job-catalog.ts';
+import { JobService } from '../../jobs/job-service.ts';
+import type { WorkHost } from '../../jobs/work-host.ts';
+import { decode } from '../../net/core/msgpack/decode.ts';
+import type { AnyRole, RoleDefinition } from '../../roles/api/define-role.ts';
+import type { RoleContext } from '../../roles/api/role-context.ts';
+import type { BucketCall } from '../../sharding/buckets/bucket-call.ts';
+import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
+import { bucketIdStrCrc32 } from '../../sharding/core/bucket-id.ts';
+import { createSpaceIn } from '../../sharding/spaces/space-access.ts';
+import {
+  BUCKET_SPACE,
+  bucketFormat,
+  bucketIndexes,
+} from '../../storage/core/buckets/bucket-row.ts';
+import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
+import { StreamService } from '../../streams/stream-service.ts';
+import { SeededRandom } from '../../testing/seeded-random.ts';
+import { SimulatedClock } from '../../testing/simulated-clock.ts';
+import { wireCopy } from '../simulated/wire-copy.ts';
+import { EngineStorage } from './engine-storage.ts';
+
+export const BUCKETS = 8;
+
+/** A leader for one term. It knows nothing but the rows. */
+class Leader {
+  readonly functions: FunctionStorage;
+  readonly jobs: JobService;
+  readonly streams: StreamService;
+  readonly context: RoleContext;
+  readonly storage: BucketStorage;
+  readonly #ended = new AbortController();
+
+  constructor(world: JobWorld, rows: EngineStorage, role: RoleDefinition) {
+    const { clock, random } = world;
+    const { signal } = this.#ended;
+    const definitions = new Map([[role.name, role]]);
+    const context = { logger: silentLogger, signal } as RoleContext;
+    const roles = {
+      definitions,
+      appliedAsLeader: true,
+      isEnabled: () => true,
+      contextOf: () => context,
+    };
+    this.context = context;
+    this.storage = this.#storageOf(rows);
+    const host: WorkHost = {
+      ...{ clock, random, logger: silentLogger, roles: () => roles, signal: () => signal },
+      sections: () => world.sections,
+      storage: () => this.storage,
+      group: () => 'default',
+      isSupported: () => world.isSupported,
+    };
+    this.functions = new FunctionStorage({
+      ...{ clock, storage: host.storage, roles: () => [role], jobs: () => this.jobs.storage },
+      limits: { bytes: 1e8, idempotencyKeyTtlMs: 1000 },
+    });
+    const call = async (sent: BucketCall): Promise<unknown> => {
+      if (signal.aborted) throw new ClusterError('NO_LEADER');
+      return world.network(sent, () => world.receive(sent));
+    };
+    this.jobs = new JobService({
+      ...{ host, nextCronTime, functions: this.functions },
+      catalog: new JobCatalog(host.roles, { groupOf: host.group, bucketCount: () => BUCKETS }),
+      calls: new JobCalls({ clock, call, callHere: () => undefined }),
+    });
+    this.streams = new StreamService(host, async () => undefined);
+  }
+
+  async start(): Promise<void> {
+    await this.jobs.storage.prepare();
+    await this.streams.storage.prepare();
+    await this.functions.prepare(true);
+    const { signal } = this.#ended;
+    for (const loop of [this.jobs.runner.run(signal), this.streams.consumers.run(signal)]) {
+      void loop.catch((error: unknown) => {
+        if (!signal.aborted) throw error;
+      });
+    }
+  }
+
+  wake(): void {
+    this.jobs.storage.changes.notify();
+    this.streams.storage.changes.notify();
+  }
+
+  kill(): void {
+    this.#ended.abort(new Error('the leader has died'));
+  }
+
+  #storageOf(rows: EngineStorage): BucketStorage {
+    const { signal } = this.#ended;
+    return {
+      get isWritable() {
+        return !signal.aborted;
+      },
+      buckets: rows.buckets,
+      makeReady: () => rows.makeReady(),
+      read: (work) => rows.read(work),
+      write: async (work) => {
+        if (signal.aborted) throw new ClusterError('NO_LEADER');
+        const before = rows.writes;
+        const written = rows.write(work);
+        if (rows.writes > before) this.wake();
+        return written;
+      },
+    };
+  }
+}
+
+class JobSet {
+  rows: EngineStorage;
+  leader: Leader;
+  role: RoleDefinition;
+  readonly #world: JobWorld;
+  /** What all earlier leaders have written. */
+  readonly #wal: Uint8Array[] = [];
+
+  constructor(world: JobWorld, role: AnyRole, memoryBytes: number | undefined) {
+    this.#world = world;
+    this.role = role as RoleDefinition;
+    this.rows = new EngineStorage(memoryBytes);
+    this.leader = new Leader(world, this.rows, this.role);
+  }
+
+  write<T>(work: (rows: MemoryTransaction) => T): Promise<T> {
+    return this.leader.storage.write(work);
+  }
+
+  /** Kills the leader, and starts one on a copy that was built from the WAL, optionally with other code. */
+  async failOver(role: AnyRole = this.role as AnyRole): Promise<void> {
+    this.leader.kill();
+    this.role = role as RoleDefinition;
+    this.#wal.push(this.rows.takeWal());
+    this.rows = new EngineStorage();
+    for (const payload of this.#wal) this.rows.replay(payload);
+    this.leader = new Leader(this.#world, this.rows, this.role);
+    await this.leader.start();
+  }
+}
+
+export class JobWorld implements Disposable {
+  readonly clock = new SimulatedClock({ isAlone: true });
+  readonly random: SeededRandom;
+  readonly sets: readonly [JobSet, JobSet];
+  sections: Sections = {};
+  isSupported = true;
+  /** Carries a call between leaders. A test replaces it to lose, delay or repeat calls. */
+  network = (_call: BucketCall, deliver: () => Promise<unknown>): Promise<unknown> => deliver();
+
+  constructor(
+    role: AnyRole,
+    { seed = 1, memoryBytes }: { seed?: number; memoryBytes?: number } = {},
+  ) {
+    this.random = new SeededRandom(seed);
+    this.sets = [new JobSet(this, role, memoryBytes), new JobSet(this, role, memoryBytes)];
+  }
+
+  /** The first set gets the odd buckets, and the second the even ones. */
+  async start(): Promise<this> {
+    for (const [at, set] of this.sets.entries()) {
+      await set.write((rows) => {
+        createSpaceIn(rows, { name: BUCKET_SPACE, format: bucketFormat, indexes: bucketIndexes });
+        for (let id = at + 1; id <= BUCKETS; id += 2) setStatus(rows, id, 'active');
+        for (const space of set.role.spaces ?? []) createSpaceIn(rows, space);
+      });
+      await set.leader.start();
+    }
+    return this;
+  }
+
+  ownerOf(bucketId: number): JobSet {
+    return this.sets[this.sets[0].rows.buckets.isReadable(bucketId) ? 0 : 1];
+  }
+
+  async mutate(name: string, input: unknown): Promise<unknown> {
+    const { role } = this.sets[0];
+    const key = callKeyOf(role.functions?.[name]?.by?.(input), name);
+    const bucketId = bucketIdStrCrc32(key, BUCKETS);
+    const request = {
+      ...{
+        key,
+        bucketId,
+        input: encodeValue(input, 'input'),
+        user: 'test',
+        id: this.random.uuid(),
+      },
+      ...{ isIdempotencyKey: false, isRepeat: false, deadline: this.clock.wallMs(), waitMs: 1000 },
+    };
+    const fn = storageName('mutation', name);
+    const outcome = await this.receive({ bucketId, role: role.name, fn, args: [request] });
+    return decode(openOutcome(outcome as Outcome));
+  }
+
+  /** Runs a call on the current leader of its bucket. */
+  async receive(call: Pick<BucketCall, 'bucketId' | 'role' | 'fn' | 'args'>): Promise<unknown> {
+    const { leader, role: own, rows } = this.ownerOf(call.bucketId);
+    if (!rows.buckets.isWritable(call.bucketId)) throw new ClusterError('BUCKET_MOVING');
+    const role = call.role === STORAGE_ROLE ? { name: STORAGE_ROLE } : own;
+    const entry = leader.functions.entryOf(role, call.fn) ?? leader.jobs.entryOf(role, call.fn);
+    return wireCopy(await entry?.(leader.context, ...(wireCopy(call.args) as never[])));
+  }
+
+  /** Moves a bucket to the other set with the engine's own operations. It is read-only until `during` has resolved. */
+  async move(id: number, during: () => Promise<unknown> = async () => undefined): Promise<void> {
+    const from = this.ownerOf(id);
+    const to = this.sets[from === this.sets[0] ? 1 : 0];
+    await from.write((rows) => setStatus(rows, id, 'sending'));
+    await during();
+    const all = { bytes: Number.POSITIVE_INFINITY, rows: Number.POSITIVE_INFINITY };
+    const { parts } = await from.rows.read(({ moving }) => moving.take([id], undefined, all));
+    try {
+      await to.write((rows) => {
+        setStatus(rows, id, 'receiving');
+        rows.moving.receive(parts);
+      });
+    } catch (error) {
+      await from.write((rows) => setStatus(rows, id, 'active'));
+      throw error;
+    }
+    await from.write((rows) => {
+      rows.moving.collect(id, Number.POSITIVE_INFINITY);
+      setStatus(rows, id, 'gone');
+    });
+    await to.write((rows) => setStatus(rows, id, 'active'));
+  }
+
+  /** Applies a change of the config or of the capabilities. */
+  wake(): void {
+    for (const { leader } of this.sets) leader.wake();
+  }
+
+  async select(space: string): Promise<(readonly unknown[])[]> {
+    const parts = this.sets.map(({ rows }) => rows.read((reader) => reader.select(space, [])));
+    return (await Promise.all(parts)).flat();
+  }
+
+  [Symbol.dispose](): void {
+    for (const { leader } of this.sets) leader.kill();
+  }
+}
+
+function setStatus(rows: MemoryTransaction, id: number, status: BucketStatus): void {
+  rows.replace(BUCKET_SPACE, [id, status, 1, null, null]);
+}
