@@ -1540,3 +1540,5 @@ spec:
                         format: int64
                         minimum: 0
                         description: The generation of the spec that this condition describes.
+              default:
+                observedGeneration: 0

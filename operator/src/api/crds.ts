@@ -24,6 +24,8 @@ export interface CustomResource {
   readonly shortName: string;
   readonly columns: readonly PrinterColumn[];
   readonly scale?: JsonSchema;
+  /** Whether its status has `observedGeneration` and the kstatus conditions. */
+  readonly followsKstatus?: true;
   readonly selectableFields?: readonly string[];
 }
 
@@ -57,6 +59,7 @@ export const CUSTOM_RESOURCES: readonly CustomResource[] = [
     resource: RESOURCES.clusters,
     schema: clusterSchema,
     shortName: 'tcl',
+    followsKstatus: true,
     columns: [
       conditionColumn('Ready', 'Ready', 'status'),
       conditionColumn('Reason', 'Ready', 'reason'),
@@ -72,6 +75,7 @@ export const CUSTOM_RESOURCES: readonly CustomResource[] = [
     resource: RESOURCES.replicaSets,
     schema: replicaSetSchema,
     shortName: 'trs',
+    followsKstatus: true,
     columns: [
       { ...column('Cluster', '.spec.clusterName', 'The name of the Cluster.'), type: 'string' },
       column('Replicas', '.spec.replicas', 'The desired number of instances.'),
@@ -166,18 +170,21 @@ function buildVersion(custom: CustomResource): JsonSchema {
     ...(custom.selectableFields === undefined
       ? {}
       : { selectableFields: custom.selectableFields.map((jsonPath) => ({ jsonPath })) }),
-    schema: { openAPIV3Schema: buildObjectSchema(custom.schema) },
+    schema: { openAPIV3Schema: buildObjectSchema(custom) },
   };
 }
 
 /** The API server validates the type fields and the metadata itself, so a CRD only declares that they exist. */
-function buildObjectSchema(schema: z.ZodType): JsonSchema {
+function buildObjectSchema({ schema, followsKstatus }: CustomResource): JsonSchema {
   const { properties, ...rest } = structuralSchema(schema);
+  const { status } = properties as Readonly<Record<string, JsonSchema>>;
   return {
     ...rest,
     required: ['spec'],
     properties: {
       ...(properties as JsonSchema),
+      // kstatus takes an object without a status for finished. Generations start at 1, so this one is not.
+      ...(followsKstatus && { status: { ...status, default: { observedGeneration: 0 } } }),
       apiVersion: { type: 'string', description: 'The group and version of this kind.' },
       kind: { type: 'string', description: 'The kind.' },
       metadata: { type: 'object' },

@@ -11,7 +11,7 @@
 import type { KubeObject } from '../api/kube-object.ts';
 import { ANNOTATIONS, FIELD_MANAGERS, FINALIZER } from '../api/names.ts';
 import { groupVersion, RESOURCES, type Resource } from '../api/resources.ts';
-import type { Cluster } from '../api/v1alpha1/cluster.ts';
+import type { Cluster, ClusterStatus } from '../api/v1alpha1/cluster.ts';
 import type { ReplicaSet, ReplicaSetStatus } from '../api/v1alpha1/replica-set.ts';
 import { withMemory } from '../core/diff/needs-apply.ts';
 import type { EtcdAction } from '../core/etcd/facts.ts';
@@ -77,14 +77,9 @@ export class PlanApplier {
    * Writes the plan's statuses and runs its actions. Returns false if Kubernetes or an instance rejected any action.
    */
   async apply(plan: ClusterPlan, snapshot: ClusterSnapshot, signal: AbortSignal): Promise<boolean> {
-    const { caches, refused } = this.#options;
+    const { refused } = this.#options;
     const { cluster } = snapshot;
-    if (plan.status !== undefined) {
-      await this.#applyStatus(RESOURCES.clusters, caches.clusters, {
-        object: cluster,
-        status: plan.status,
-      });
-    }
+    if (plan.status !== undefined) await this.tellCluster(cluster, plan.status);
     for (const [name, status] of plan.replicaSetStatuses) {
       const object = snapshot.replicaSets.find(({ metadata }) => metadata.name === name);
       if (object !== undefined) await this.tellReplicaSet(object, status);
@@ -97,6 +92,11 @@ export class PlanApplier {
       if (!(await refused.attempt(key, action, run))) isAccepted = false;
     }
     return isAccepted;
+  }
+
+  async tellCluster(object: Cluster, status: ClusterStatus): Promise<void> {
+    const { caches } = this.#options;
+    await this.#applyStatus(RESOURCES.clusters, caches.clusters, { object, status });
   }
 
   async tellReplicaSet(object: ReplicaSet, status: ReplicaSetStatus): Promise<void> {

@@ -6,10 +6,12 @@
 import type { Clock, Logger } from '@tonearm/runtime/foundation';
 import type { KubeObject } from '../api/kube-object.ts';
 import { RESOURCES } from '../api/resources.ts';
+import type { Cluster } from '../api/v1alpha1/cluster.ts';
 import { type ClusterPlan, planCluster } from '../core/plan-cluster.ts';
 import { isHeld, planRelease } from '../core/plan-release.ts';
 import type { ClusterSnapshot } from '../core/snapshot.ts';
 import { planDrainEvents, planEvents, planRolloutEvents } from '../core/status/plan-events.ts';
+import { reportInvalidCluster } from '../core/status/report-invalid-cluster.ts';
 import { reportMissingCluster } from '../core/status/report-missing-cluster.ts';
 import type { EventRecorder } from '../ports/events.ts';
 import { isNamespaceTerminating, type Kube } from '../ports/kube.ts';
@@ -93,11 +95,7 @@ export class ClusterController {
         await this.#reportMissing(key);
         return { kind: 'done' };
       case 'invalid':
-        this.#report(observed.cluster, {
-          type: 'Warning',
-          reason: 'SpecInvalid',
-          note: observed.reason,
-        });
+        await this.#reportInvalid(observed.cluster, observed.reason);
         return { kind: 'done' };
       case 'snapshot':
         return this.#carryOut(key, observed.snapshot, signal);
@@ -140,6 +138,13 @@ export class ClusterController {
     for (const name of planRelease(held, cluster)) {
       await applier.dropFinalizer(parseKey(key).namespace, name);
     }
+  }
+
+  async #reportInvalid(cluster: Cluster, problem: string): Promise<void> {
+    const { applier, clock } = this.#options;
+    this.#report(cluster, { type: 'Warning', reason: 'SpecInvalid', note: problem });
+    const status = reportInvalidCluster(cluster, problem, clock.wallMs());
+    if (status !== undefined) await applier.tellCluster(cluster, status);
   }
 
   async #reportMissing(key: string): Promise<void> {

@@ -164,9 +164,10 @@ export function planCluster(snapshot: ClusterSnapshot): ClusterPlan {
     snapshot,
     separateRemovalsFromCommits(open, change),
   );
+  const status = buildClusterStatus(snapshot, all);
   const told = {
-    status: buildClusterStatus(snapshot, all),
-    replicaSetStatuses: buildReplicaSetStatuses(snapshot, all),
+    status,
+    replicaSetStatuses: buildReplicaSetStatuses(snapshot, all, status ?? snapshot.cluster.status),
   };
   const isNews = told.status !== undefined || told.replicaSetStatuses.size > 0;
   return {

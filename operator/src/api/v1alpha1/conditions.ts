@@ -1,6 +1,6 @@
 /**
  * The conditions of Clusters and ReplicaSets. `Ready` says whether the object is serving, and `UpToDate` says whether
- * its current generation is fully applied.
+ * its current generation is fully applied. `Reconciling` and `Stalled` are for deployment tools that follow kstatus.
  */
 import { z } from 'zod';
 
@@ -19,6 +19,8 @@ export const CONDITION_TYPES = [
   'SinglePointOfFailure',
   'WalArchived',
   'Encrypted',
+  'Reconciling',
+  'Stalled',
 ] as const;
 
 export const conditionSchema = z

@@ -19,6 +19,7 @@ import type { Verdict } from '../verdict.ts';
 import { managedSections } from '../wanted-sections.ts';
 import { isLeaving, lostSets, memberSets, tellLostSet } from '../wanted-sets.ts';
 import { buildConditions, type Fact } from './conditions.ts';
+import { clusterKstatus } from './kstatus.ts';
 import { explainReplicaSets, summarize } from './replica-set-facts.ts';
 import { singlePointOfFailure } from './single-points-of-failure.ts';
 
@@ -95,8 +96,10 @@ function present(
 }
 
 function factsOf(snapshot: ClusterSnapshot, verdicts: readonly Verdict[]): readonly Fact[] {
+  const serving = ready(snapshot, verdicts);
+  const kstatus = clusterKstatus(snapshot, verdicts, serving);
   return [
-    ready(snapshot, verdicts),
+    serving,
     upToDate(verdicts),
     progressing(verdicts),
     degraded(verdicts),
@@ -105,6 +108,7 @@ function factsOf(snapshot: ClusterSnapshot, verdicts: readonly Verdict[]): reado
     singlePointOfFailure(snapshot),
     ...archiveCondition(snapshot),
     encrypted(snapshot),
+    ...(kstatus === undefined ? [] : [kstatus]),
   ];
 }
 

@@ -1,6 +1,7 @@
 /** Builds the statuses of a cluster's ReplicaSets, and returns only those that have changed. */
 import { sameJson } from '@tonearm/runtime/config';
 import type { BucketProgress } from '../../api/v1alpha1/bucket-progress.ts';
+import type { ClusterStatus } from '../../api/v1alpha1/cluster.ts';
 import type { Member, ReplicaSet, ReplicaSetStatus } from '../../api/v1alpha1/replica-set.ts';
 import { isNear, secondsLeftOf, tellProgress } from '../bucket-progress.ts';
 import { countBuckets, explainBlockedMoves, rebalancerOf } from '../buckets.ts';
@@ -16,16 +17,18 @@ import { readGroups } from '../topology.ts';
 import type { Reason, Verdict } from '../verdict.ts';
 import { isLeaving, memberSets } from '../wanted-sets.ts';
 import { buildConditions, type Fact } from './conditions.ts';
+import { replicaSetKstatus } from './kstatus.ts';
 import { explainReplicaSet, summarize } from './replica-set-facts.ts';
 
 export function buildReplicaSetStatuses(
   snapshot: ClusterSnapshot,
   verdicts: readonly Verdict[],
+  clusterStatus: ClusterStatus | undefined,
 ): ReadonlyMap<string, ReplicaSetStatus> {
   const statuses = new Map<string, ReplicaSetStatus>();
   if (verdicts.some((verdict) => verdict.kind === 'stop' && verdict.refused)) return statuses;
   for (const replicaSet of memberSets(snapshot)) {
-    const status = buildStatus(snapshot, replicaSet);
+    const status = buildStatus(snapshot, replicaSet, clusterStatus);
     const before = replicaSet.status;
     if (before !== undefined && sameJson(toJson(before), toJson(status))) continue;
     statuses.set(replicaSet.metadata.name, status);
@@ -33,7 +36,11 @@ export function buildReplicaSetStatuses(
   return statuses;
 }
 
-function buildStatus(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): ReplicaSetStatus {
+function buildStatus(
+  snapshot: ClusterSnapshot,
+  replicaSet: ReplicaSet,
+  clusterStatus: ClusterStatus | undefined,
+): ReplicaSetStatus {
   const { name, generation = 0 } = replicaSet.metadata;
   const before = replicaSet.status;
   const { replicas, readyReplicas, leader } = summarize(snapshot, replicaSet);
@@ -55,7 +62,7 @@ function buildStatus(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Replica
       .map((slot) => describeSlot(snapshot, slot)),
     ...(bucketCount === undefined ? {} : { bucketCount }),
     ...(draining === undefined ? {} : { draining }),
-    conditions: buildConditions(factsOf(snapshot, replicaSet), {
+    conditions: buildConditions(factsOf(snapshot, replicaSet, clusterStatus), {
       before: before?.conditions,
       generation,
       nowMs: snapshot.nowMs,
@@ -90,9 +97,13 @@ function describeSlot(snapshot: ClusterSnapshot, slot: PodSlot): Member {
   };
 }
 
-function factsOf(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly Fact[] {
-  const facts = [ready(snapshot, replicaSet), upToDate(snapshot, replicaSet)];
-  facts.push(leaderElected(snapshot, replicaSet));
+function factsOf(
+  snapshot: ClusterSnapshot,
+  replicaSet: ReplicaSet,
+  clusterStatus: ClusterStatus | undefined,
+): readonly Fact[] {
+  const applied = upToDate(snapshot, replicaSet);
+  const facts = [ready(snapshot, replicaSet), applied, leaderElected(snapshot, replicaSet)];
   const progress = drainProgress(snapshot, replicaSet);
   if (isLeaving(snapshot, replicaSet) || progress !== undefined) {
     facts.push({
@@ -101,7 +112,8 @@ function factsOf(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly Fa
       ...explainDrain(snapshot, replicaSet, progress),
     });
   }
-  return facts;
+  const kstatus = replicaSetKstatus(replicaSet, applied, clusterStatus);
+  return kstatus === undefined ? facts : [...facts, kstatus];
 }
 
 function explainDrain(

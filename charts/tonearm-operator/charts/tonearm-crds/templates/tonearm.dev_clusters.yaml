@@ -1543,4 +1543,6 @@ spec:
                         format: int64
                         minimum: 0
                         description: The generation of the spec that this condition describes.
+              default:
+                observedGeneration: 0
 {{- end }}
