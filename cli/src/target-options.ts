@@ -33,6 +33,16 @@ export function addTargetOptions(
     .addOption(stateOption());
 }
 
+/** Adds the option with which the operator's conditions print a command. The command must use `findTarget`. */
+export function addKubernetesOption(command: Command): Command {
+  return command.addOption(
+    new Option(
+      '--kubernetes <namespace/cluster>',
+      'reach this cluster through kubectl, with the current kubeconfig context',
+    ).conflicts(['url', 'cluster']),
+  );
+}
+
 export function addConnectionOptions(command: Command, texts: OptionTexts = {}): Command {
   return command
     .option('--url <url>', texts.url ?? URL_TEXT)

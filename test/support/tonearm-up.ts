@@ -94,7 +94,14 @@ export class TonearmUp {
   /** Runs another `tonearm` command against this cluster. */
   async tonearm(...args: readonly string[]): Promise<string> {
     const [program, ...flags] = [...this.#command, ...args, '--state', this.#state];
-    const { stdout } = await promisify(execFile)(program, flags, { cwd: this.folder });
+    const { stdout } = await promisify(execFile)(program, flags, {
+      cwd: this.folder,
+      env: {
+        ...process.env,
+        KUBECONFIG: path.join(this.#state, 'kubeconfig'),
+        KUBECACHEDIR: path.join(this.folder, 'kube-cache'),
+      },
+    });
     return stdout;
   }
 

@@ -16,6 +16,8 @@ export interface TargetOptions extends ProjectOptions {
   readonly cookieFile?: string;
   readonly caFile?: string;
   readonly cluster?: string;
+  /** A cluster on Kubernetes, as `NAMESPACE/CLUSTER`. */
+  readonly kubernetes?: string;
   readonly state: string;
   /** The names of instances in `instances.yml` that must not receive the request, such as those being expelled. */
   readonly avoid?: readonly string[];
@@ -49,6 +51,10 @@ export async function findTarget(
   options: TargetOptions,
   environment: NodeJS.ProcessEnv,
 ): Promise<AdminTarget> {
+  if (options.kubernetes !== undefined) {
+    const { findKubernetesTarget } = await import('../kubectl/kubernetes-target.ts');
+    return findKubernetesTarget(options.kubernetes);
+  }
   if (options.url !== undefined) {
     trustCaFile(options.caFile ?? environment['TONEARM_CA_FILE'] ?? '');
     return { url: checkedUrl(options.url), authorization: authorizationOf(options, environment) };

@@ -4,6 +4,8 @@
  * rule that removes only empty replica sets must wait for that leader.
  */
 import type { BucketStatus, RebalancerView, ReplicaSetView } from '@tonearm/runtime/contract';
+import type { ReplicaSet } from '../api/v1alpha1/replica-set.ts';
+import { replicaSetUuidOf } from './identity.ts';
 import { storesBuckets } from './roles.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
 import { statusOf } from './snapshot.ts';
@@ -49,6 +51,12 @@ export function mayHaveBuckets(snapshot: ClusterSnapshot, replicaSetUuid: string
     const view = statusOf(instance)?.replicaSet;
     return view != null && countIn(view).present > 0;
   });
+}
+
+/** Whether the replica set has neither volumes nor buckets, as is usual for routers. */
+export function isStateless(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): boolean {
+  if (replicaSet.spec.volume !== undefined) return false;
+  return !mayHaveBuckets(snapshot, replicaSetUuidOf(snapshot, replicaSet));
 }
 
 /** Returns the state of the group's rebalancer, or undefined if no instance reports one. */

@@ -182,7 +182,7 @@ function tellGivingUp(snapshot: ClusterSnapshot, replicaSet: ReplicaSet, group: 
     const uuid = replicaSetUuidOf(snapshot, each);
     if (replicasets[uuid]?.vshard_group !== group || !mayHaveBuckets(snapshot, uuid)) return [];
     const name = `trs/${each.metadata.name}`;
-    const annotate = `kubectl annotate ${name} ${ANNOTATIONS.acceptDataLoss}=${uuid}`;
+    const annotate = `kubectl annotate --overwrite ${name} ${ANNOTATIONS.acceptDataLoss}=${uuid}`;
     return [
       ...(isLossAnnotated(snapshot, each) ? [] : [annotate]),
       ...(isLeaving(snapshot, each) ? [] : [`kubectl delete ${name}`]),
@@ -222,7 +222,7 @@ function awaitBuckets(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Verdic
       'BucketsUnknown',
       `ReplicaSet ${name} is being drained, but no leader reports how many buckets are left; see ` +
         `kubectl describe trs/${name}. If its data is permanently lost, run ` +
-        `kubectl annotate trs/${name} ${ANNOTATIONS.acceptDataLoss}=${uuid} to allow its removal.`,
+        `kubectl annotate --overwrite trs/${name} ${ANNOTATIONS.acceptDataLoss}=${uuid} to allow its removal.`,
     );
   }
   if (count.present === 0) return undefined;

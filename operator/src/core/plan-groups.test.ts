@@ -109,7 +109,7 @@ describe('planCluster, groups', () => {
     assert.equal(Object.keys(storages(world)).length, 4);
     assert.match(
       specValid(world),
-      /and its data, run kubectl annotate trs\/employees-hot-2 \S+\.$/,
+      /and its data, run kubectl annotate -n data --overwrite trs\/employees-hot-2 \S+\.$/,
     );
     giveUp(1);
     settle(world);

@@ -92,7 +92,7 @@ describe('planCluster, more storages', () => {
     goOn(world, 2);
     assert.match(
       condition(world, 'UpToDate'),
-      /left; rebalancing is paused until you run tonearm rebalance resume\.$/,
+      /left; rebalancing is paused until you run tonearm rebalance resume --kubernetes data\/employees\.$/,
     );
     world.buckets.isPaused = false;
     settle(world);
@@ -131,7 +131,7 @@ describe('planCluster, more storages', () => {
     const leaving = world.replicaSets.get('employees-storage-2')?.status;
     assert.match(
       leaving?.conditions?.find(({ type }) => type === 'Draining')?.message ?? '',
-      /^\d+ of 1500 buckets left; rebalancing is paused until you run tonearm rebalance resume\. /,
+      /^\d+ of 1500 buckets left; rebalancing is paused until you run tonearm rebalance resume --kubernetes data\/employees\. /,
     );
   });
 
@@ -311,7 +311,7 @@ describe('planCluster, storages that stay', () => {
     goOn(world, 20);
     const uuid = uuidOf(world, name);
     assert.deepEqual(storages(world)['2'], { weight: 0, buckets: 50 });
-    const command = `kubectl annotate trs/${name} ${ANNOTATIONS.acceptDataLoss}=${uuid}`;
+    const command = `kubectl annotate -n data --overwrite trs/${name} ${ANNOTATIONS.acceptDataLoss}=${uuid}`;
     assert.ok(condition(world, 'UpToDate').includes(command), condition(world, 'UpToDate'));
     world.annotate(name, { [ANNOTATIONS.acceptDataLoss]: 'another' });
     goOn(world, 3);
@@ -376,8 +376,8 @@ describe('planCluster, storages that stay', () => {
     for (const ordinal of [0, 1]) world.loseDisk(`${name}-${ordinal}`);
     goOn(world, 5);
     const told = condition(world, 'Degraded');
-    const accepting = `kubectl annotate trs/${name} ${ANNOTATIONS.acceptDataLoss}=${uuid}`;
-    assert.ok(told.includes(`${accepting} and then kubectl delete trs/${name}`), told);
+    const accepting = `kubectl annotate -n data --overwrite trs/${name} ${ANNOTATIONS.acceptDataLoss}=${uuid}`;
+    assert.ok(told.includes(`${accepting} and then kubectl delete -n data trs/${name}`), told);
     world.buckets.mayLose.add(uuid);
     world.annotate(name, { [ANNOTATIONS.acceptDataLoss]: uuid });
     world.deleteReplicaSet(name);

@@ -33,6 +33,6 @@ export function keepUnshardedRows(
   const message =
     `ReplicaSet ${name} has no buckets left, but stays because its unsharded spaces ${spaces.map((space) => `"${space}"`).join(', ')} ` +
     'have rows that no other storage has. Copy the rows to another storage, truncate the spaces, or discard them with ' +
-    `kubectl annotate trs/${name} ${ANNOTATIONS.acceptDataLoss}=${uuid}.`;
+    `kubectl annotate --overwrite trs/${name} ${ANNOTATIONS.acceptDataLoss}=${uuid}.`;
   return { kind: 'refuse', reason: 'UnshardedRows', message };
 }

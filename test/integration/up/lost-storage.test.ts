@@ -31,7 +31,7 @@ describe('a storage of a cluster without a state provider', needsKubectl, () => 
   async function obey(type: string): Promise<void> {
     const command = await up.wait(
       'the command',
-      async () => /kubectl (annotate (?:\S+ ){2,3})to /.exec(await condition(type))?.[1],
+      async () => /kubectl (annotate (?:\S+ ){4,5})to /.exec(await condition(type))?.[1],
     );
     await up.kubectl(...command.trim().split(' '));
   }
@@ -124,9 +124,17 @@ describe('a storage of a cluster without a state provider', needsKubectl, () => 
       'the ReplicaSet to be deleted',
       async () => !(await up.kubectl('get', 'trs')).includes(LOST),
     );
+    const command = await up.wait(
+      'the advice',
+      async () =>
+        /^BucketsWithoutOwner: 1500 .* run: tonearm (.*)$/.exec(await condition('Ready'))?.[1],
+    );
     const made = await up.wait('the buckets to be recreated', () =>
-      up.tonearm('rebalance', 'remake'),
+      up.tonearm(...command.split(' ')),
     );
     assert.match(made, /^Recreated 1500 buckets of default as empty/);
+    await up.wait('the cluster to be ready', async () =>
+      (await condition('Ready')).startsWith('Serving'),
+    );
   });
 });

@@ -20,10 +20,8 @@ export async function checkReady({ cluster, workload, shape, tell }: World): Pro
   const agree = async (): Promise<void> => {
     const [error] = await workload.writeMany(PROBES, SHORT_TIMEOUT_MS);
     const ready = await cluster.condition('Ready');
-    // `Ready` is False while a new replica set starts. Writes still succeed then, because that set has no buckets yet.
-    const isNewSet = ready?.reason === 'ReplicaSetStarting';
     const seen = error === undefined ? 'Writes succeed' : `A write failed (${messageOf(error)})`;
-    const isAgreed = isNewSet || (ready?.status === 'True') === (error === undefined);
+    const isAgreed = (ready?.status === 'True') === (error === undefined);
     assert.ok(isAgreed, `${seen}, but ${describeCondition(ready)}`);
     tell(`${seen}, and Ready has the reason ${ready?.reason}.`);
   };

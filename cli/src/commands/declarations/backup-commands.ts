@@ -2,7 +2,7 @@
 import { type Command, InvalidArgumentError, type Option } from 'commander';
 import type { Console } from '../../console.ts';
 import { explainTerms } from '../../help-text.ts';
-import { addTargetOptions, outputOption } from '../../target-options.ts';
+import { addKubernetesOption, addTargetOptions, outputOption } from '../../target-options.ts';
 import type { CreateOptions, ListOptions, VerifyOptions } from '../backup/backup.ts';
 import type { RestoreSetOptions } from '../backup/restore-replica-set.ts';
 
@@ -20,7 +20,11 @@ export function addBackupCommands(
     )
     .addHelpText('after', EXAMPLES);
   const load = () => import('../backup/backup.ts');
-  addTargetOptions(backup.command('create').description('back up a running cluster'), stateOption)
+  const add = (name: string, description: string): Command =>
+    addKubernetesOption(
+      addTargetOptions(backup.command(name).description(description), stateOption),
+    );
+  add('create', 'back up a running cluster')
     .option(
       '--to <location>',
       `${PLACE} that every instance can write to; default: the cluster's backup destination (spec.backup in its Cluster manifest)`,
@@ -35,10 +39,7 @@ export function addBackupCommands(
       '\nExample:\n  # Back up the local cluster, and keep only its 7 newest backups.\n  tonearm backup create --to ./backups --keep 7',
     )
     .action(async (options: CreateOptions) => (await load()).createBackup(options, console));
-  addTargetOptions(
-    backup.command('list').description('list backups and the points in time that can be restored'),
-    stateOption,
-  )
+  add('list', 'list backups and the points in time that can be restored')
     .argument('[location]', `${PLACE}; default: the backup destination of the running cluster`)
     .addHelpText(
       'after',
@@ -72,7 +73,7 @@ function addRestoreCommand(backup: Command, console: Console, stateOption: () =>
     .description(
       'restore a replica set that has lost all its data, while the cluster keeps running; writes that had not reached the backup location stay lost',
     );
-  addTargetOptions(restore, stateOption)
+  addKubernetesOption(addTargetOptions(restore, stateOption))
     .argument(
       '<replica-sets...>',
       'names or UUIDs of the replica sets; first start their instances again at their old addresses, with empty data directories',

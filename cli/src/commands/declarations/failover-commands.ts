@@ -4,7 +4,11 @@ import type { Console } from '../../console.ts';
 import { explainTerms } from '../../help-text.ts';
 import type { FailoverFile } from '../../hosts/failover-file.ts';
 import type { FailoverSetOptions } from '../../hosts/failover-setup.ts';
-import { addApplicationOptions, addTargetOptions } from '../../target-options.ts';
+import {
+  addApplicationOptions,
+  addKubernetesOption,
+  addTargetOptions,
+} from '../../target-options.ts';
 import type { FailoverOptions, PromoteOptions } from '../failover/failover.ts';
 
 export function addFailoverCommands(
@@ -19,7 +23,9 @@ export function addFailoverCommands(
     .addHelpText('after', explainTerms('in-sync member'));
   const add = (name: string, description: string): Command =>
     addApplicationOptions(
-      addTargetOptions(failover.command(name).description(description), stateOption),
+      addKubernetesOption(
+        addTargetOptions(failover.command(name).description(description), stateOption),
+      ),
     );
   add('status', 'show the leader and the in-sync members of each replica set, and any issues')
     .addHelpText('after', explainTerms('in-sync member'))
@@ -174,9 +180,8 @@ Examples:
   tonearm failover pause
   # Promote an instance that may lack writes, because the leader shop-storage-1-0 is permanently lost.
   tonearm failover promote shop-storage-1-1 --force --stopped shop-storage-1-0
-  # Show the leaders on Kubernetes. The file ./cookie has the cookie from the Secret shop-cookie.
-  kubectl port-forward pod/shop-storage-1-0 8081 &
-  tonearm failover status --url http://127.0.0.1:8081 --cookie-file ./cookie`;
+  # Show the leaders on Kubernetes. The cluster is shop, in the namespace default.
+  tonearm failover status --kubernetes default/shop`;
 
 const SETUP_EXAMPLES = `
 Keys of the file, whose values are explained in "tonearm failover set --help":

@@ -2,7 +2,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { Console } from '../../console.ts';
 import { explainTerms } from '../../help-text.ts';
-import { addTargetOptions, groupOption } from '../../target-options.ts';
+import { addKubernetesOption, addTargetOptions, groupOption } from '../../target-options.ts';
 import type { GroupOptions, PlanOptions } from '../rebalance/rebalance.ts';
 
 export function addRebalanceCommands(
@@ -16,7 +16,9 @@ export function addRebalanceCommands(
     .addHelpText('after', EXAMPLES)
     .addHelpText('afterAll', explainTerms('bucket', 'weight', 'vshard group'));
   const add = (name: string, description: string): Command =>
-    addTargetOptions(rebalance.command(name).description(description), stateOption);
+    addKubernetesOption(
+      addTargetOptions(rebalance.command(name).description(description), stateOption),
+    );
   add('status', 'show the buckets of each replica set and the progress of rebalancing').action(
     async (options: GroupOptions) => {
       const { printRebalancer } = await import('../rebalance/rebalance.ts');
@@ -105,6 +107,5 @@ Examples:
   # Keep buckets 17 and 18 where they are. Then let all pinned buckets move again.
   tonearm rebalance pin 17 18
   tonearm rebalance unpin
-  # Show the buckets on Kubernetes. The file ./cookie has the cookie from the Secret shop-cookie.
-  kubectl port-forward pod/shop-storage-1-0 8081 &
-  tonearm rebalance status --url http://127.0.0.1:8081 --cookie-file ./cookie`;
+  # Show the buckets on Kubernetes. The cluster is shop, in the namespace default.
+  tonearm rebalance status --kubernetes default/shop`;

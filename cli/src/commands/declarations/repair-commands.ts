@@ -6,6 +6,7 @@ import type { Repair } from '../../hosts/plan-repair.ts';
 import type { OfflineOptions } from '../../hosts/repair-topology.ts';
 import {
   addApplicationOptions,
+  addKubernetesOption,
   addTargetOptions,
   groupOption,
   outputOption,
@@ -24,7 +25,9 @@ export function addRepairCommands(
     )
     .addHelpText('after', EXAMPLES);
   const add = (name: string, description: string): Command =>
-    addTargetOptions(repair.command(name).description(description), stateOption);
+    addKubernetesOption(
+      addTargetOptions(repair.command(name).description(description), stateOption),
+    );
   add(
     'disable',
     'mark stopped instances as disabled, so that config changes no longer wait for them and other instances can take over as leaders; writes that only they have will be missing',
@@ -146,6 +149,5 @@ Examples:
   # List the buckets that have two owners. Then keep the copies on shop-storage-2, and save the others.
   tonearm repair buckets
   tonearm repair buckets --keep shop-storage-2 --save ./rows
-  # Disable an instance on Kubernetes. The file ./cookie has the cookie from the Secret shop-cookie.
-  kubectl port-forward pod/shop-storage-1-1 8081 &
-  tonearm repair disable shop-storage-1-0 --url http://127.0.0.1:8081 --cookie-file ./cookie`;
+  # Disable an instance on Kubernetes. The cluster is shop, in the namespace default.
+  tonearm repair disable shop-storage-1-0 --kubernetes default/shop`;

@@ -2,6 +2,7 @@
  * Describes problems of the state provider (the etcd or stateboard that records the leaders), for the status conditions
  * of a Cluster.
  */
+import { isBootstrapped } from '../progress.ts';
 import { etcdFlag } from '../resources/build-etcd.ts';
 import { etcdName } from '../resources/names.ts';
 import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
@@ -19,7 +20,11 @@ const UNREADABLE = 'The appointments cannot be read: ';
 /** Explains why the state provider in the cluster config cannot be used now. */
 export function explainProviderOutage(snapshot: ClusterSnapshot): Reason | undefined {
   const provider = readTopology(snapshot.config).failover.state_provider;
-  if (provider === undefined) return undefined;
+  if (provider === undefined) {
+    const isManaged = snapshot.cluster.status?.stateProvider === 'ManagedEtcd';
+    const isKnown = snapshot.config === undefined && isManaged && isBootstrapped(snapshot);
+    return isKnown ? explainEtcdOutage(snapshot, undefined) : undefined;
+  }
   const trouble = troubleOfInstances(snapshot);
   const own = isManagedEtcd(snapshot, provider) ? explainEtcdOutage(snapshot, trouble) : undefined;
   if (own !== undefined || trouble === undefined) return own;
@@ -35,7 +40,7 @@ export function explainProviderOutage(snapshot: ClusterSnapshot): Reason | undef
 
 /** Lists the problems of a managed etcd that is still serving. */
 export function explainEtcdWeakness(view: EtcdView): readonly Reason[] {
-  if (view.quorum === undefined) return [];
+  if (view.quorum === undefined) return explainRejection(view);
   const down = view.slots
     .slice(0, view.replicas)
     // The next two filters keep the unhealthy members, except those that are still joining for the first time.
@@ -47,6 +52,23 @@ export function explainEtcdWeakness(view: EtcdView): readonly Reason[] {
   const sizes = `${mebibytes(large.status.sizeBytes)} of its ${mebibytes(large.quotaBytes)} MiB quota`;
   const message = `etcd uses ${sizes}. If compaction does not shrink it, find out what else writes to it.`;
   return [...down, { reason: 'EtcdNearQuota', message }];
+}
+
+/**
+ * Probes do not use TLS, and open connections outlive their certificates. So the operator's own failure to connect can
+ * be the only sign that etcd rejects every new client.
+ */
+function explainRejection({ slots, replicas, statefulSet }: EtcdView): readonly Reason[] {
+  const members = slots.slice(0, replicas);
+  const isRejected = members.every(
+    ({ endpoint, status }) => endpoint.startsWith('https:') && status === undefined,
+  );
+  const [first] = members;
+  if (first === undefined || !isRejected) return [];
+  const message =
+    `The pods of etcd ${statefulSet?.metadata.name} are ready, but none accepts a TLS connection from the operator, so it may reject new connections of instances too. ` +
+    `Check its certificates in kubectl logs ${first.name}, and that no NetworkPolicy blocks port 2379.`;
+  return [{ reason: 'EtcdUnreachable', message }];
 }
 
 export function maintainedMembers({ slots }: EtcdView): readonly MaintainedMember[] {

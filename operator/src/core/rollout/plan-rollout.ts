@@ -24,6 +24,8 @@ import { isObserved, type Revision, type RevisionRecord } from './revisions.ts';
 import { newestEndpoint } from './service-delay.ts';
 
 const PROGRESS_DEADLINE_SECONDS = 600;
+/** A pod that takes longer than this to return makes the cluster `Degraded`, although the update still waits for it. */
+const RESTART_MS_MAX = 120_000;
 
 /**
  * A replica set, and the revision of the pod settings that its pods should run. That is the revision in the spec or,
@@ -40,6 +42,7 @@ interface Step {
   readonly sets?: readonly Target[];
   readonly waitingFor?: RolloutStatus['waitingFor'];
   readonly failure?: RolloutStatus['rolledBack'];
+  readonly restarting?: readonly string[];
 }
 
 export interface RolloutPlan {
@@ -49,6 +52,8 @@ export interface RolloutPlan {
   readonly records: ReadonlyMap<string, RevisionRecord>;
   /** The names of the pods that are still to be replaced. */
   readonly outdated: ReadonlySet<string>;
+  /** The names of the pods that are down only because the update is replacing them. */
+  readonly restarting: ReadonlySet<string>;
   /** Whether some pod does not run the spec's image yet, and may therefore lack roles that the new image adds. */
   readonly isImagePending: boolean;
 }
@@ -80,6 +85,7 @@ function computePlan(snapshot: ClusterSnapshot): RolloutPlan {
     status: isIdle ? undefined : status,
     records: new Map(targets.map((set) => [set.name, recordOf(set, step, isIdle)])),
     outdated,
+    restarting: new Set(step.restarting),
     isImagePending: !isIdle && sets.some(hasOtherImage),
   };
 }
@@ -310,7 +316,9 @@ function awaitUpdatedPods(snapshot: ClusterSnapshot, sets: readonly Target[]): S
   const { waitingFor, deadline, isLate } = waitOn(snapshot, pod);
   if (!member.hasFailed && !isLate) {
     const message = `The rolling update waits for pod ${pod}, which ${member.problem}.`;
-    return { sets: [set], waitingFor, verdicts: [wait('RollingUpdate', message)] };
+    const isSlow = snapshot.nowMs - Date.parse(waitingFor.since) > RESTART_MS_MAX;
+    const restarting = isSlow ? [] : restartingPods(set);
+    return { sets: [set], waitingFor, restarting, verdicts: [wait('RollingUpdate', message)] };
   }
   const failure = `Pod ${pod} ${member.problem}${member.hasFailed ? '' : ` after ${deadline} s`}.`;
   const message = `The rolling update has stopped. ${failure} See kubectl describe pod ${pod} and kubectl logs ${pod}, then correct or revert the spec.`;
@@ -327,6 +335,13 @@ function awaitUpdatedPods(snapshot: ClusterSnapshot, sets: readonly Target[]): S
       ? { failure: { replicaSet: set.name, revision: set.target.id, message: failure } }
       : {}),
   };
+}
+
+function restartingPods({ members, outdated }: Target): readonly string[] {
+  return members
+    .filter(({ problem, hasFailed }) => problem !== undefined && !hasFailed)
+    .filter((member) => !outdated.includes(member) || member.slot.instance?.terminating === true)
+    .map(({ slot }) => slot.name);
 }
 
 /**
@@ -379,7 +394,7 @@ function awaitSupervisor(
   }
   if (set.target !== set.revisions.declared) return undefined;
   const command = approval(name, ANNOTATIONS.approveSwitchover, revision);
-  const message = `Only the leader ${set.leader?.name ?? ''} of ReplicaSet ${set.name} is left to update. Promote a follower with tonearm failover promote, or approve all switchovers of this update: ${command}`;
+  const message = `Only the leader ${set.leader?.name ?? ''} of ReplicaSet ${set.name} is left to update. Promote a follower with tonearm failover promote --replica-set ${set.name}, or approve all switchovers of this update: ${command}`;
   return hold('AwaitingSwitchover', message);
 }
 

@@ -103,7 +103,7 @@ describe('awaitFirstInstances, after the bootstrap', () => {
 
   it('creates no second config while an unresponsive instance may have the first', () => {
     const silent = silence(silence(untold, ROUTER), STORAGE);
-    const message = `No instance reports the cluster config, and there is no response from ${ROUTER}, ${STORAGE}. See kubectl describe pod and kubectl logs.`;
+    const message = `No instance reports the cluster config, and there is no response from ${ROUTER}, ${STORAGE}. See kubectl describe pod ${ROUTER} and kubectl logs ${ROUTER}.`;
     assert.deepEqual(
       tell(awaitFirstInstances(silent)),
       ['wait', 'complain', 'stop'].map((kind) => `${kind} ConfigUnknown: ${message}`),

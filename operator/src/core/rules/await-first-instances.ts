@@ -60,7 +60,10 @@ function awaitConfig(snapshot: ClusterSnapshot, slots: readonly PodSlot[]): read
     ];
   }
   const silent = slots.filter(({ status }) => status === undefined).map(({ name }) => name);
-  const message = `No instance reports the cluster config, and there is no response from ${nameSome(silent)}. See kubectl describe pod and kubectl logs.`;
+  const [first] = silent;
+  const advice =
+    first === undefined ? '' : ` See kubectl describe pod ${first} and kubectl logs ${first}.`;
+  const message = `No instance reports the cluster config, and there is no response from ${nameSome(silent)}.${advice}`;
   return [
     wait('ConfigUnknown', message),
     { kind: 'complain', reason: 'ConfigUnknown', message },

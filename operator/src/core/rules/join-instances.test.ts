@@ -180,7 +180,7 @@ describe('joinInstances, instances that have lost their data', () => {
     const { replicasets } = topologyAfter(snapshot, []);
     const [uuid] = Object.entries(replicasets).find(([, { alias }]) => alias === SET) ?? [];
     assert.deepEqual(tell(joinInstances(snapshot)), [
-      `complain InstanceLostData: ${SET}-0, ${SET}-1 of ReplicaSet ${SET} came back without data, and no other instance of the replica set is writable: bring back one that has the rows; kubectl get pods -l tonearm.dev/replica-set=${SET} lists them. If the rows are permanently lost, run kubectl annotate trs/${SET} tonearm.dev/accept-data-loss=${uuid} and then kubectl delete trs/${SET} to remove the replica set, and tonearm rebalance remake to recreate its buckets empty.`,
+      `complain InstanceLostData: ${SET}-0, ${SET}-1 of ReplicaSet ${SET} came back without data, and no other instance of the replica set is writable: bring back one that has the rows; kubectl get pods -l tonearm.dev/replica-set=${SET} lists them. If the rows are permanently lost, run kubectl annotate --overwrite trs/${SET} tonearm.dev/accept-data-loss=${uuid} and then kubectl delete trs/${SET} to remove the replica set, and tonearm rebalance remake --group default to recreate its buckets empty.`,
     ]);
   });
 
@@ -211,6 +211,8 @@ describe('joinInstances, instances that have lost their data', () => {
   });
 
   it('replaces a router immediately, because it has no rows to lose', () => {
-    assert.deepEqual(tell(joinInstances(lost([ROUTER], false))), [replaced(ROUTER)]);
+    assert.deepEqual(tell(joinInstances(lost([ROUTER], false))), [
+      `edit ReplacingInstance: Instance ${ROUTER} keeps no data across restarts, so it is joining again as a new instance.`,
+    ]);
   });
 });

@@ -17,7 +17,7 @@ import type { Topology } from '@tonearm/runtime/contract';
 import { ANNOTATIONS } from '../../api/names.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { isRestorable, isRestoreWanted, restoreCommand } from '../backup/restore-lost-sets.ts';
-import { mayHaveBuckets } from '../buckets.ts';
+import { isStateless, mayHaveBuckets } from '../buckets.ts';
 import { editTopology } from '../config-draft.ts';
 import { isBeingExpelled } from '../heirs.ts';
 import { replicaSetUuidOf } from '../identity.ts';
@@ -214,9 +214,10 @@ function offerRestore(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Verdic
 function tellGivingUp(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): string {
   const { name } = replicaSet.metadata;
   const accepted = `${ANNOTATIONS.acceptDataLoss}=${replicaSetUuidOf(snapshot, replicaSet)}`;
+  const { vshardGroup } = replicaSet.spec;
   return (
-    `run kubectl annotate trs/${name} ${accepted} and then kubectl delete trs/${name} to remove the replica ` +
-    'set, and tonearm rebalance remake to recreate its buckets empty.'
+    `run kubectl annotate --overwrite trs/${name} ${accepted} and then kubectl delete trs/${name} to remove the replica ` +
+    `set, and tonearm rebalance remake --group ${vshardGroup} to recreate its buckets empty.`
   );
 }
 
@@ -228,9 +229,19 @@ function joinSlot(snapshot: ClusterSnapshot, replicaSet: ReplicaSet, slot: PodSl
     edit: editTopology(...edits),
     reason: replaces ? 'ReplacingInstance' : 'JoiningInstance',
     message: replaces
-      ? `Instance ${slot.name} has lost its data, so it is being expelled and joined again as a new instance.`
+      ? describeReplacement(snapshot, replicaSet, slot)
       : `Joining instance ${slot.name}.`,
   };
+}
+
+function describeReplacement(
+  snapshot: ClusterSnapshot,
+  replicaSet: ReplicaSet,
+  { name }: PodSlot,
+): string {
+  return isStateless(snapshot, replicaSet)
+    ? `Instance ${name} keeps no data across restarts, so it is joining again as a new instance.`
+    : `Instance ${name} has lost its data, so it is being expelled and joined again as a new instance.`;
 }
 
 function editsOf(

@@ -43,6 +43,21 @@ describe('a pod on a lost node', () => {
     assert.deepEqual(forced(deleted(ROUTER, -1000)), []);
   });
 
+  it('is not confused with one whose kubelet has confirmed the deletion', () => {
+    const confirmed = (graceMs: number): ClusterSnapshot => {
+      const snapshot = silence(deleted(ROUTER, graceMs), ROUTER);
+      const pods = snapshot.pods.map((pod) => ({
+        ...pod,
+        metadata: { ...pod.metadata, deletionGracePeriodSeconds: 0 },
+      }));
+      return { ...snapshot, pods };
+    };
+    const stopped = deleted(ROUTER, -6000, { status: { phase: 'Succeeded' } });
+    assert.deepEqual(forced(silence(stopped, ROUTER)), []);
+    assert.deepEqual(forced(confirmed(-6000)), []);
+    assert.deepEqual(forced(confirmed(-90_000)), [ROUTER]);
+  });
+
   it('is never force-deleted if it stores buckets or mounts a PVC', () => {
     const storage = deleted(STORAGE, -1000, { status: { conditions } });
     assert.deepEqual(forced(silence(storage, STORAGE)), []);

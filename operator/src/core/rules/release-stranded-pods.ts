@@ -6,18 +6,19 @@
  * instance and the old instance is expelled. So the operator completes the deletion that Kubernetes has started.
  */
 import type { Pod } from '../../api/kube-object.ts';
-import { mayHaveBuckets } from '../buckets.ts';
-import { replicaSetUuidOf } from '../identity.ts';
+import { isStateless } from '../buckets.ts';
 import { isDown, podSlotsOf } from '../pod-slots.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { act, type Verdict } from '../verdict.ts';
 import { memberSets } from '../wanted-sets.ts';
 
+/** A kubelet that has stopped a pod removes it within this time, unless its node is lost just then. */
+const CLEANUP_MS = 60_000;
+
 export function releaseStrandedPods(snapshot: ClusterSnapshot): readonly Verdict[] {
   if (snapshot.config === undefined) return [];
   return memberSets(snapshot)
-    .filter(({ spec }) => spec.volume === undefined)
-    .filter((replicaSet) => !mayHaveBuckets(snapshot, replicaSetUuidOf(snapshot, replicaSet)))
+    .filter((replicaSet) => isStateless(snapshot, replicaSet))
     .flatMap((replicaSet) => podSlotsOf(snapshot, replicaSet))
     .filter((slot) => slot.wanted && isDown(slot))
     .flatMap(({ name }) => snapshot.pods.filter(({ metadata }) => metadata.name === name))
@@ -39,13 +40,21 @@ function isStranded({ metadata, status }: Pod, nowMs: number): boolean {
   // A pod with a finalizer is skipped, because even a forced deletion would not remove it.
   if (metadata.deletionTimestamp === undefined || (metadata.finalizers ?? []).length > 0)
     return false;
-  const isEvicted = (status?.conditions ?? []).some(
+  const overdueMs = nowMs - Date.parse(metadata.deletionTimestamp);
+  // The kubelet confirms a deletion by ending the grace period, which moves the timestamp into the past.
+  const hasStopped =
+    metadata.deletionGracePeriodSeconds === 0 ||
+    ['Succeeded', 'Failed'].includes(status?.phase ?? '');
+  return hasStopped ? overdueMs > CLEANUP_MS : overdueMs > 0 || isEvictedByTaint(status);
+}
+
+function isEvictedByTaint(status: Pod['status']): boolean {
+  return (status?.conditions ?? []).some(
     (one) =>
       one.type === 'DisruptionTarget' &&
       one.status === 'True' &&
       one.reason === 'DeletionByTaintManager',
   );
-  return isEvicted || Date.parse(metadata.deletionTimestamp) < nowMs;
 }
 
 function mountsPvc({ spec }: Pod): boolean {

@@ -1,7 +1,10 @@
 /** Reports the problems of instances. This rule repairs nothing, because the instances handle failover themselves. */
+import { findShortages } from '../bucket-owners.ts';
 import { outOfSync } from '../in-sync.ts';
 import { BROKEN_STATES, isPresent, type PodSlot, podSlotsOf } from '../pod-slots.ts';
+import { planRollout } from '../rollout/plan-rollout.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import { explainLateStart } from '../status/replica-set-facts.ts';
 import { reportStorageWithoutVolume } from '../storage-volumes.ts';
 import type { Verdict } from '../verdict.ts';
 import { lostSets, memberSets, tellLostSet } from '../wanted-sets.ts';
@@ -12,13 +15,26 @@ const CATCH_UP_MS = 15_000;
 export function reportHealth(snapshot: ClusterSnapshot): readonly Verdict[] {
   if (snapshot.config === undefined) return [];
   const sets = memberSets(snapshot).map((replicaSet) => podSlotsOf(snapshot, replicaSet));
-  const slots = sets.flat().filter((slot) => slot.wanted && slot.server !== undefined);
+  const { restarting } = planRollout(snapshot);
+  const isExpectedUp = ({ name }: PodSlot): boolean => !restarting.has(name);
+  const slots = sets
+    .flat()
+    .filter((slot) => slot.wanted && slot.server !== undefined && isExpectedUp(slot));
   return [
+    ...findShortages(snapshot)
+      .filter(({ kind }) => kind === 'lost')
+      .map(({ reason, message }) => complain(reason, message)),
     ...lostSets(snapshot)
       .filter(({ template }) => template === undefined)
       .map(({ name }) => complain('ReplicaSetMissing', tellLostSet(name))),
     ...slots.flatMap((slot) => [...reportSlot(slot, slots)]),
-    ...sets.flatMap(outOfSync).flatMap((slot) => reportOutOfSync(snapshot, slot)),
+    ...sets
+      .flatMap(outOfSync)
+      .filter(isExpectedUp)
+      .flatMap((slot) => reportOutOfSync(snapshot, slot)),
+    ...memberSets(snapshot)
+      .flatMap((each) => explainLateStart(snapshot, each) ?? [])
+      .map(({ reason, message }) => complain(reason, message)),
     ...memberSets(snapshot).flatMap((each) => reportStorageWithoutVolume(snapshot, each)),
   ];
 }
@@ -38,7 +54,11 @@ function reportOutOfSync({ nowMs }: ClusterSnapshot, slot: PodSlot): readonly Ve
 function* reportSlot(slot: PodSlot, slots: readonly PodSlot[]): Generator<Verdict> {
   const { name, status, instance } = slot;
   if (instance === undefined) {
-    yield complain('InstanceMissing', `Instance ${name} has no pod; see kubectl describe sts.`);
+    const set = name.slice(0, name.lastIndexOf('-'));
+    yield complain(
+      'InstanceMissing',
+      `Instance ${name} has no pod; see kubectl describe sts/${set}.`,
+    );
   } else if (status === undefined) {
     yield complain(
       'InstanceSilent',

@@ -32,7 +32,9 @@ describe('reportHealth', () => {
     {
       name: 'an instance without a pod',
       edit: (snapshot) => removePod(snapshot, POD),
-      want: [`complain InstanceMissing: Instance ${POD} has no pod; see kubectl describe sts.`],
+      want: [
+        `complain InstanceMissing: Instance ${POD} has no pod; see kubectl describe sts/${SET}.`,
+      ],
     },
     {
       name: 'an unresponsive instance',

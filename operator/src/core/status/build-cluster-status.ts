@@ -3,11 +3,10 @@
 import { isSameStore, sameJson } from '@tonearm/runtime/config';
 import type { ClusterStatus } from '../../api/v1alpha1/cluster.ts';
 import { archiveCondition } from '../backup/archive-condition.ts';
-import { mayHaveBuckets } from '../buckets.ts';
 import { toJson } from '../config-draft.ts';
 import { explainProviderOutage } from '../etcd/report.ts';
 import { recordMembers } from '../etcd/view.ts';
-import { clusterUuidOf, replicaSetUuidOf } from '../identity.ts';
+import { clusterUuidOf } from '../identity.ts';
 import { isBootstrapped } from '../progress.ts';
 import { planRollout } from '../rollout/plan-rollout.ts';
 import { balanceProgress } from '../rules/await-balance.ts';
@@ -15,12 +14,13 @@ import type { ClusterSnapshot } from '../snapshot.ts';
 import { wantedProvider } from '../state-provider.ts';
 import { encrypted, tlsStatus } from '../tls/report.ts';
 import { isSettled, readTopology } from '../topology.ts';
-import type { Verdict } from '../verdict.ts';
+import type { Reason, Verdict } from '../verdict.ts';
 import { managedSections } from '../wanted-sections.ts';
-import { isLeaving, lostSets, memberSets, tellLostSet } from '../wanted-sets.ts';
+import { memberSets } from '../wanted-sets.ts';
 import { buildConditions, type Fact } from './conditions.ts';
-import { clusterKstatus } from './kstatus.ts';
-import { explainReplicaSets, summarize } from './replica-set-facts.ts';
+import { clusterKstatus, isUnapplied } from './kstatus.ts';
+import { readiness } from './readiness.ts';
+import { summarize } from './replica-set-facts.ts';
 import { singlePointOfFailure } from './single-points-of-failure.ts';
 
 export function buildClusterStatus(
@@ -46,7 +46,7 @@ export function buildClusterStatus(
     ...tlsStatus(snapshot),
     conditions: buildConditions(factsOf(snapshot, verdicts), {
       before: before?.conditions,
-      generation,
+      owner: snapshot.cluster,
       nowMs: snapshot.nowMs,
     }),
   };
@@ -96,11 +96,12 @@ function present(
 }
 
 function factsOf(snapshot: ClusterSnapshot, verdicts: readonly Verdict[]): readonly Fact[] {
-  const serving = ready(snapshot, verdicts);
+  const outage = explainProviderOutage(snapshot);
+  const serving = readiness(snapshot, verdicts);
   const kstatus = clusterKstatus(snapshot, verdicts, serving);
   return [
     serving,
-    upToDate(verdicts),
+    upToDate(verdicts, outage),
     progressing(verdicts),
     degraded(verdicts),
     specValid(verdicts),
@@ -109,42 +110,28 @@ function factsOf(snapshot: ClusterSnapshot, verdicts: readonly Verdict[]): reado
     ...archiveCondition(snapshot),
     encrypted(snapshot),
     ...(kstatus === undefined ? [] : [kstatus]),
-  ];
+  ].map((fact) => withOutage(fact, outage));
 }
 
-function ready(snapshot: ClusterSnapshot, verdicts: readonly Verdict[]): Fact {
-  if (snapshot.config === undefined) {
-    const why = verdicts.find(({ kind }) => kind === 'stop' || kind === 'wait' || kind === 'act');
-    const message = why?.message ?? 'The cluster is being bootstrapped.';
-    return isBootstrapped(snapshot)
-      ? { type: 'Ready', status: 'Unknown', reason: 'ConfigUnknown', message }
-      : { type: 'Ready', status: 'False', reason: why?.reason ?? 'Bootstrapping', message };
-  }
-  const [lost] = lostSets(snapshot);
-  if (lost !== undefined) {
-    const message = tellLostSet(lost.name);
-    return { type: 'Ready', status: 'False', reason: 'ReplicaSetMissing', message };
-  }
-  // A replica set that is being removed still counts towards `Ready` while it has buckets, because it serves them.
-  const serving = memberSets(snapshot).filter(
-    (each) =>
-      !isLeaving(snapshot, each) || mayHaveBuckets(snapshot, replicaSetUuidOf(snapshot, each)),
-  );
-  const problem = explainReplicaSets(snapshot, serving);
-  if (problem !== undefined) {
-    const message = `${problem.message} ${explainProviderOutage(snapshot)?.message ?? ''}`.trim();
-    return { type: 'Ready', status: 'False', reason: problem.reason, message };
-  }
-  return {
-    type: 'Ready',
-    status: 'True',
-    reason: 'Serving',
-    message: 'Every replica set is serving.',
-  };
+/** The conditions that an unavailable state provider can cause, with the status that they then have. */
+const FOLLOWS_OUTAGE: Partial<Record<Fact['type'], readonly Fact['status'][]>> = {
+  Ready: ['False', 'Unknown'],
+  UpToDate: ['False'],
+  Progressing: ['True'],
+  Reconciling: ['True'],
+  WalArchived: ['False', 'Unknown'],
+};
+
+function withOutage(fact: Fact, outage: Reason | undefined): Fact {
+  if (outage === undefined || fact.message.includes(outage.message)) return fact;
+  const isAffected = FOLLOWS_OUTAGE[fact.type]?.includes(fact.status) === true;
+  return isAffected ? { ...fact, message: `${fact.message} ${outage.message}` } : fact;
 }
 
-function upToDate(verdicts: readonly Verdict[]): Fact {
-  const open = verdicts.find(({ kind }) => kind !== 'complain');
+/** The state provider is part of the spec, and no change can be applied without it. */
+function upToDate(verdicts: readonly Verdict[], outage: Reason | undefined): Fact {
+  const open =
+    verdicts.find(({ kind }) => kind !== 'complain') ?? verdicts.find(isUnapplied) ?? outage;
   if (open !== undefined) {
     return { type: 'UpToDate', status: 'False', reason: open.reason, message: open.message };
   }

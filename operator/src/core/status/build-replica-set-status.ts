@@ -64,7 +64,7 @@ function buildStatus(
     ...(draining === undefined ? {} : { draining }),
     conditions: buildConditions(factsOf(snapshot, replicaSet, clusterStatus), {
       before: before?.conditions,
-      generation,
+      owner: replicaSet,
       nowMs: snapshot.nowMs,
     }),
   };

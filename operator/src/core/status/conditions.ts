@@ -1,5 +1,9 @@
 /** Builds Kubernetes status conditions. A condition keeps its `lastTransitionTime` while its status is unchanged. */
+import type { Cluster } from '../../api/v1alpha1/cluster.ts';
 import type { Condition, ConditionType } from '../../api/v1alpha1/conditions.ts';
+import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
+import { namespaceOf } from '../resources/names.ts';
+import { completeCommands } from './commands.ts';
 
 export interface Fact {
   readonly type: ConditionType;
@@ -10,13 +14,17 @@ export interface Fact {
 
 export interface ConditionContext {
   readonly before: readonly Condition[] | undefined;
-  readonly generation: number;
+  /** The object that gets the conditions. */
+  readonly owner: Cluster | ReplicaSet;
   readonly nowMs: number;
 }
 
-const MESSAGE_LENGTH_MAX = 1024;
+/** This is the limit of the CRD. A command at the end of a long message must not be cut off. */
+const MESSAGE_LENGTH_MAX = 4096;
 
 export function buildConditions(facts: readonly Fact[], context: ConditionContext): Condition[] {
+  const { owner } = context;
+  const cluster = owner.kind === 'Cluster' ? owner.metadata.name : owner.spec.clusterName;
   return facts.map((fact) => {
     const before = context.before?.find(({ type }) => type === fact.type);
     const lastTransitionTime =
@@ -25,9 +33,12 @@ export function buildConditions(facts: readonly Fact[], context: ConditionContex
       type: fact.type,
       status: fact.status,
       reason: fact.reason,
-      message: fact.message.slice(0, MESSAGE_LENGTH_MAX),
+      message: completeCommands(fact.message, namespaceOf(owner), cluster).slice(
+        0,
+        MESSAGE_LENGTH_MAX,
+      ),
       lastTransitionTime,
-      observedGeneration: context.generation,
+      observedGeneration: owner.metadata.generation ?? 0,
     };
   });
 }

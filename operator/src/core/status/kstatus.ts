@@ -14,6 +14,7 @@ import type { Fact } from './conditions.ts';
 
 /** These problems last until a person acts. */
 const NEEDS_PERSON = new Set([
+  'BucketsWithoutOwner',
   'ClaimsUnused',
   'CookieLost',
   'DataLost',
@@ -35,6 +36,7 @@ const ADVISORY = new Set([
   'CriticalIssue',
   'EtcdEndpointsOutdated',
   'EtcdNearQuota',
+  'EtcdUnreachable',
   'StorageWithoutVolume',
 ]);
 
@@ -76,7 +78,8 @@ function findStall(snapshot: ClusterSnapshot, verdicts: readonly Verdict[]): Rea
   );
 }
 
-function isUnapplied(verdict: Verdict): boolean {
+/** Whether the verdict says that a part of the spec is not applied, and will not be as things are. */
+export function isUnapplied(verdict: Verdict): boolean {
   if (verdict.kind === 'stop') return verdict.refused;
   return verdict.kind === 'refuse' || UNSUPPORTED.has(verdict.reason);
 }

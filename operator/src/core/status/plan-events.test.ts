@@ -105,18 +105,18 @@ describe('events of a replica set that is added', () => {
     return told;
   }
 
-  it('include no warning while it starts', () => {
+  it('are none while it starts, because the cluster stays ready', () => {
     const world = scaledOut();
     const told = eventsOf(world, 30).map((event) => event.split(':')[0]);
     settle(world);
-    assert.deepEqual(told, ['Normal ReplicaSetStarting', 'Normal Serving']);
+    assert.deepEqual(told, []);
   });
 
   const FIRST = ['employees-storage-3-0', 'employees-storage-3-1'];
 
   it('include a warning if another set stops serving in the meantime', () => {
     const world = scaledOut(...FIRST);
-    assert.match(eventsOf(world, 30).join(), /^Normal ReplicaSetStarting: [^,]*$/);
+    assert.deepEqual(eventsOf(world, 30), []);
     for (const pod of ['employees-storage-2-0', 'employees-storage-2-1']) world.silent.add(pod);
     assert.match(
       eventsOf(world, 30).join(),
@@ -126,7 +126,7 @@ describe('events of a replica set that is added', () => {
 
   it('include a warning if it does not start within minutes', () => {
     const world = scaledOut(...FIRST);
-    assert.match(eventsOf(world, 30).join(), /^Normal ReplicaSetStarting: [^,]*$/);
+    assert.deepEqual(eventsOf(world, 30), []);
     world.nowMs += STARTING_MS_MAX;
     assert.match(
       eventsOf(world, 3).join(),

@@ -9,7 +9,7 @@ import { ofReplicaSet } from '../lookup.ts';
 import { BROKEN_STATES } from '../pod-slots.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { statusOf } from '../snapshot.ts';
-import { writableLeader } from '../topology.ts';
+import { readTopology, writableLeader } from '../topology.ts';
 import type { Reason } from '../verdict.ts';
 
 export interface ReplicaSetSummary {
@@ -58,9 +58,25 @@ export function explainReplicaSet(
 
 function mayStart({ nowMs }: ClusterSnapshot, { status }: ReplicaSet): boolean {
   const before = status?.conditions?.find(({ type }) => type === 'Ready');
-  if (before === undefined) return true;
+  // A replica set that was scaled to zero starts like a new one.
+  if (before === undefined || (before.status === 'True' && status?.replicas === 0)) return true;
   const forMs = nowMs - Date.parse(before.lastTransitionTime);
   return before.reason === STARTING && forMs < STARTING_MS_MAX;
+}
+
+export function hasJoined(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): boolean {
+  return replicaSetUuidOf(snapshot, replicaSet) in readTopology(snapshot.config).replicasets;
+}
+
+/** A replica set that never joins does not affect clients, so `Ready` does not report it. */
+export function explainLateStart(
+  snapshot: ClusterSnapshot,
+  replicaSet: ReplicaSet,
+): Reason | undefined {
+  const before = replicaSet.status?.conditions?.find(({ type }) => type === 'Ready');
+  if (before?.status !== 'False' || hasJoined(snapshot, replicaSet)) return undefined;
+  const isLate = snapshot.nowMs - Date.parse(before.lastTransitionTime) >= STARTING_MS_MAX;
+  return isLate ? explainReplicaSet(snapshot, replicaSet) : undefined;
 }
 
 /**

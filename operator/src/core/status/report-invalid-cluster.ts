@@ -7,7 +7,7 @@ import { isKstatus, stalled } from './kstatus.ts';
 
 /** Returns undefined if the status already says so. What earlier reconciles have recorded is kept. */
 export function reportInvalidCluster(
-  { metadata, status }: Cluster,
+  cluster: Cluster,
   problem: string,
   nowMs: number,
 ): ClusterStatus | undefined {
@@ -20,12 +20,12 @@ export function reportInvalidCluster(
     { type: 'UpToDate', status: 'False', ...why },
     stalled(why),
   ];
-  const { generation = 0 } = metadata;
+  const { metadata, status } = cluster;
   const before = status?.conditions ?? [];
   const kept = before.filter(
     (one) => !isKstatus(one) && facts.every(({ type }) => type !== one.type),
   );
-  const conditions = [...kept, ...buildConditions(facts, { before, generation, nowMs })];
+  const conditions = [...kept, ...buildConditions(facts, { before, owner: cluster, nowMs })];
   if (sameJson(toJson(before), toJson(conditions))) return undefined;
-  return { ...status, observedGeneration: generation, conditions };
+  return { ...status, observedGeneration: metadata.generation ?? 0, conditions };
 }

@@ -26,7 +26,7 @@ export function reportMissingCluster(
     message: `There is no Cluster ${spec.clusterName} in this namespace: create it, or recreate this ReplicaSet with another clusterName.`,
   };
   const before = status?.conditions ?? [];
-  const context = { before, generation: metadata.generation ?? 0, nowMs };
+  const context = { before, owner: replicaSet, nowMs };
   const others = before.filter(({ type }) => type !== fact.type);
   const conditions = [...buildConditions([fact], context), ...others];
   return sameJson(toJson(before), toJson(conditions)) ? undefined : { ...status, conditions };

@@ -10,7 +10,12 @@ export interface OwnedBuckets {
 const NAMED_MAX = 10;
 
 /** Returns one sentence for each kind of problem, or an empty string if every bucket has exactly one owner. */
-export function findStrays(owned: readonly OwnedBuckets[], bucketCount: number): string {
+export function findStrays(
+  owned: readonly OwnedBuckets[],
+  bucketCount: number,
+  group = 'default',
+): string {
+  const option = group === 'default' ? '' : ` --group ${group}`;
   const lost: number[] = [];
   const doubled: string[] = [];
   const owners = ownersOf(owned);
@@ -22,11 +27,13 @@ export function findStrays(owned: readonly OwnedBuckets[], bucketCount: number):
   return [
     ...(lost.length === 0
       ? []
-      : [`No replica set has ${listed(lost)}: "tonearm rebalance remake" recreates them, empty.`]),
+      : [
+          `No replica set has ${listed(lost)}: "tonearm rebalance remake${option}" recreates them, empty.`,
+        ]),
     ...(doubled.length === 0
       ? []
       : [
-          `More than one replica set has ${listed(doubled)}: "tonearm repair buckets" keeps one copy.`,
+          `More than one replica set has ${listed(doubled)}: "tonearm repair buckets${option}" keeps one copy.`,
         ]),
   ].join(' ');
 }

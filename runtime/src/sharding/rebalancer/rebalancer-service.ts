@@ -228,7 +228,7 @@ export class RebalancerService {
   }
 
   async #judgeMiscount(
-    { miscount: before }: RebalancerWork,
+    { name, miscount: before }: RebalancerWork,
     group: VshardGroup,
     replicaSets: readonly ObservedReplicaSet[],
   ): Promise<KnownMiscount | undefined> {
@@ -237,7 +237,8 @@ export class RebalancerService {
     const nowMs = this.#options.clock.monotonicMs();
     const { sinceMs = nowMs, strays = '' } = before ?? {};
     const isLasting = nowMs - sinceMs >= miscount.patienceMs;
-    const found = isLasting && strays === '' ? await this.#findStrays(replicaSets, group) : strays;
+    const found =
+      isLasting && strays === '' ? await this.#findStrays(replicaSets, name, group) : strays;
     return { ...miscount, sinceMs, isLasting, strays: found };
   }
 
@@ -246,6 +247,7 @@ export class RebalancerService {
    */
   async #findStrays(
     replicaSets: readonly ObservedReplicaSet[],
+    groupName: string,
     { bucket_count: bucketCount }: VshardGroup,
   ): Promise<string> {
     try {
@@ -257,7 +259,7 @@ export class RebalancerService {
           return { name, ranges: routesSchema.parse(answer).ranges };
         }),
       );
-      return findStrays(owned, bucketCount);
+      return findStrays(owned, bucketCount, groupName);
     } catch (error) {
       if (error instanceof PeerError || error instanceof ClusterError) return '';
       throw error;

@@ -1,0 +1,173 @@
+/** Tests that the conditions are green only while the cluster works, and stay green during ordinary changes. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { BACKUP_SECTION } from '@tonearm/runtime/contract';
+import { ANNOTATIONS } from '../../api/names.ts';
+import type { Condition } from '../../api/v1alpha1/conditions.ts';
+import { buildCluster, EMPLOYEES } from '../../testing/cluster-objects.ts';
+import { ETCD } from '../../testing/etcd-world.ts';
+import { ModelEtcdWorld } from '../../testing/model-etcd.ts';
+import { HANGING_IMAGE, RolloutWorld } from '../../testing/rollout-world.ts';
+import { editStatus } from '../../testing/snapshots.ts';
+import { planCluster } from '../plan-cluster.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
+
+const SET = 'employees-storage-2';
+const PODS = [`${SET}-0`, `${SET}-1`];
+const TEMPLATES = EMPLOYEES.map((template) => ({ ...template, initialReplicas: 2 }));
+
+function running(): RolloutWorld {
+  return new RolloutWorld(buildCluster({ replicaSets: TEMPLATES })).run();
+}
+
+function conditionIn(snapshot: ClusterSnapshot, type: string): Condition | undefined {
+  const { status = snapshot.cluster.status } = planCluster(snapshot);
+  return status?.conditions?.find((condition) => condition.type === type);
+}
+
+/** Reconciles until the cluster is up to date, and returns every message on the way. */
+function staysGreen(world: RolloutWorld): string {
+  const messages: string[] = [];
+  do {
+    messages.push(...world.reconcile().trace.map(({ message }) => message));
+    assert.equal(world.condition('Ready')?.status, 'True', world.condition('Ready')?.message);
+    assert.equal(
+      world.condition('Degraded')?.status,
+      'False',
+      world.condition('Degraded')?.message,
+    );
+    assert.ok(messages.length < 500);
+  } while (world.condition('UpToDate')?.status !== 'True');
+  return messages.join('\n');
+}
+
+describe('an ordinary change', () => {
+  it('stays Ready when count is raised', () => {
+    const world = running();
+    const replicaSets = world.cluster.spec.replicaSets.map((one) => ({
+      ...one,
+      count: one.count + 1,
+    }));
+    staysGreen(world.declare({ replicaSets }));
+    assert.equal(world.joined().length, 10);
+  });
+
+  it('raises no alarm when the image changes', () => {
+    const world = running();
+    const messages = staysGreen(world.declare({ image: 'employees:2' }));
+    assert.equal(world.podsWith('employees:2').length, 6);
+    assert.match(messages, /router-1-1 keeps no data across restarts/);
+    assert.doesNotMatch(messages, /lost its data|does not confirm/);
+  });
+
+  it('becomes Degraded when an updated pod stays away, or another one fails', () => {
+    const world = running().declare({ image: HANGING_IMAGE }).run();
+    assert.equal(world.condition('Degraded')?.status, 'False');
+    world.silent.add(`${SET}-1`);
+    assert.match(
+      conditionIn(world.snapshot(), 'Degraded')?.message ?? '',
+      /^Instance \S+-2-1 does/,
+    );
+    world.nowMs += 120_000;
+    assert.match(world.run().condition('Degraded')?.message ?? '', /^Instance \S+-1-1 does/);
+  });
+
+  it('is not Ready while its only routers are recreated', () => {
+    const world = running();
+    world.scale('employees-router-1', 0);
+    world.run().scale('employees-router-1', 2);
+    world.reconcile();
+    assert.equal(world.condition('Ready')?.reason, 'ReplicaSetStarting');
+    assert.equal(world.run().condition('Ready')?.status, 'True');
+  });
+});
+
+describe('a storage that has lost all its volumes', () => {
+  function lost(): RolloutWorld {
+    const world = running();
+    for (const pod of PODS) world.loseDisk(pod);
+    return world.run();
+  }
+
+  it('is offered a restore if the cluster has backups', () => {
+    const snapshot = PODS.reduce(
+      (edited, pod) =>
+        editStatus(edited, pod, (status) => ({ ...status, capabilities: ['replica-set-restore'] })),
+      lost().snapshot(),
+    );
+    const { config = assert.fail() } = snapshot;
+    const sections = { ...config.sections, [BACKUP_SECTION]: {} };
+    assert.match(
+      conditionIn({ ...snapshot, config: { ...config, sections } }, 'Stalled')?.message ?? '',
+      /kubectl annotate --overwrite -n data trs\/employees-storage-2 tonearm.dev\/restore-from-backup=/,
+    );
+  });
+
+  it('keeps the cluster from being Ready after the loss is accepted', () => {
+    const world = lost();
+    const uuid = world.replicaSets.get(SET)?.status?.uuid ?? '';
+    world.buckets.mayLose.add(uuid);
+    world.annotate(SET, { [ANNOTATIONS.acceptDataLoss]: uuid });
+    world.deleteReplicaSet(SET);
+    for (let round = 0; round < 25; round++) {
+      world.reconcile();
+      assert.equal(world.condition('Ready')?.status, 'False');
+    }
+    for (const type of ['Ready', 'Degraded', 'Stalled']) {
+      assert.match(
+        world.condition(type)?.message ?? '',
+        /^50 buckets of group default have no owner.* tonearm rebalance remake --kubernetes data\/employees --group default$/,
+      );
+    }
+  });
+});
+
+describe('buckets that no leader reports', () => {
+  const settled = running().snapshot();
+  const short = (left: number, issues: readonly string[] = []): ClusterSnapshot =>
+    editStatus(settled, `${SET}-0`, (status) => {
+      const moves = [{ to: status.uuid, moved: 1, left, bytes: 0, error: null }];
+      const buckets = { counts: { active: 49 }, moves };
+      return {
+        ...status,
+        issues: issues.map((message) => ({ level: 'critical', topic: 'vshard', message })),
+        replicaSet: status.replicaSet && { ...status.replicaSet, buckets },
+      };
+    });
+
+  it('may be in transit', () => {
+    assert.equal(conditionIn(short(5), 'Ready')?.status, 'True');
+  });
+
+  it('end readiness at once if nothing moves, but may still be created', () => {
+    assert.equal(conditionIn(short(0), 'Ready')?.reason, 'BucketsWithoutOwner');
+    assert.equal(conditionIn(short(0), 'Stalled'), undefined);
+  });
+
+  it('are lost when the rebalancer agrees', () => {
+    const issue = 'The replica sets of group "default" have 99 buckets instead of 100.';
+    assert.equal(conditionIn(short(5, [issue]), 'Stalled')?.reason, 'BucketsWithoutOwner');
+  });
+});
+
+describe('an etcd that has stopped', () => {
+  it('is named by every condition that it affects', () => {
+    const failover = { stateProvider: { etcd: { managed: { replicas: 1 } } } };
+    const world = new ModelEtcdWorld(buildCluster({ failover }));
+    for (let round = 0; round < 12; round++) world.reconcile();
+    world.down.add(`${ETCD}-0`);
+    world.tick();
+    const snapshot = world.snapshot();
+    assert.equal(conditionIn(snapshot, 'UpToDate')?.reason, 'EtcdNotReady');
+    const backup = { destination: { s3: { bucket: 'backups' } } };
+    const { spec } = buildCluster({ failover, backup });
+    const pending = { ...snapshot, cluster: { ...snapshot.cluster, spec } };
+    for (const type of ['UpToDate', 'Degraded', 'Reconciling', 'WalArchived']) {
+      assert.match(
+        conditionIn(pending, type)?.message ?? '',
+        /etcd employees-etcd is unavailable/,
+        type,
+      );
+    }
+  });
+});

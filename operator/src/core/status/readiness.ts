@@ -1,0 +1,69 @@
+/**
+ * The condition `Ready` of a Cluster, which is true while its clients are served: every bucket has an owner that
+ * accepts writes, and every role runs somewhere. A replica set that is being added does not count until it is needed.
+ */
+import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
+import { findShortages } from '../bucket-owners.ts';
+import { mayHaveBuckets } from '../buckets.ts';
+import { replicaSetUuidOf } from '../identity.ts';
+import { isBootstrapped } from '../progress.ts';
+import { resolveRoles } from '../roles.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
+import { readTopology } from '../topology.ts';
+import type { Reason, Verdict } from '../verdict.ts';
+import { comingTemplated, isLeaving, lostSets, memberSets, tellLostSet } from '../wanted-sets.ts';
+import type { Fact } from './conditions.ts';
+import { explainReplicaSet, explainReplicaSets, hasJoined, STARTING } from './replica-set-facts.ts';
+
+export function readiness(snapshot: ClusterSnapshot, verdicts: readonly Verdict[]): Fact {
+  const type = 'Ready';
+  if (snapshot.config === undefined) {
+    const why = verdicts.find(({ kind }) => kind === 'stop' || kind === 'wait' || kind === 'act');
+    const message = why?.message ?? 'The cluster is being bootstrapped.';
+    return isBootstrapped(snapshot)
+      ? { type, status: 'Unknown', reason: 'ConfigUnknown', message }
+      : { type, status: 'False', reason: why?.reason ?? 'Bootstrapping', message };
+  }
+  const problem = findProblem(snapshot);
+  if (problem !== undefined) {
+    return { type, status: 'False', reason: problem.reason, message: problem.message };
+  }
+  return { type, status: 'True', reason: 'Serving', message: 'The cluster is serving.' };
+}
+
+function findProblem(snapshot: ClusterSnapshot): Reason | undefined {
+  const [lost] = lostSets(snapshot);
+  if (lost !== undefined) return { reason: 'ReplicaSetMissing', message: tellLostSet(lost.name) };
+  // A replica set that is being removed still counts towards `Ready` while it has buckets, because it serves them.
+  const sets = memberSets(snapshot).filter(
+    (each) =>
+      !isLeaving(snapshot, each) || mayHaveBuckets(snapshot, replicaSetUuidOf(snapshot, each)),
+  );
+  const served = servedRoles(snapshot);
+  const isServed = ({ roles }: { readonly roles: readonly string[] }): boolean =>
+    resolveRoles(roles, snapshot.roles).every((role) => served.has(role));
+  const shortages = findShortages(snapshot);
+  const needed = shortages.some(({ kind }) => kind === 'leaderless')
+    ? sets
+    : sets.filter((each) => !isBeingAdded(snapshot, each) || !isServed(each.spec));
+  const coming = comingTemplated(snapshot).find(({ template }) => !isServed(template));
+  return (
+    explainReplicaSets(snapshot, needed) ??
+    shortages[0] ??
+    (coming && { reason: STARTING, message: `ReplicaSet ${coming.name} is being created.` })
+  );
+}
+
+function isBeingAdded(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): boolean {
+  if (!hasJoined(snapshot, replicaSet)) return true;
+  return explainReplicaSet(snapshot, replicaSet)?.reason === STARTING;
+}
+
+function servedRoles(snapshot: ClusterSnapshot): ReadonlySet<string> {
+  const { replicasets } = readTopology(snapshot.config);
+  return new Set(
+    memberSets(snapshot)
+      .filter((each) => explainReplicaSet(snapshot, each) === undefined)
+      .flatMap((each) => replicasets[replicaSetUuidOf(snapshot, each)]?.roles ?? []),
+  );
+}
