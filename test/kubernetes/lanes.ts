@@ -22,6 +22,7 @@ const lanes = [
   { name: 'lifecycle', nodes: 1, pattern: /^soak\/(idle|recreated)/ },
   { name: 'packed', nodes: 1, pattern: /^soak\/packed/ },
   { name: 'harness', nodes: 1, pattern: /^soak\/harness/ },
+  { name: 'recovery', nodes: 3, pattern: /^soak\/recovery/ },
   { name: 'scenarios', nodes: 3, pattern: /^soak\// },
   { name: 'platform', nodes: 1, pattern: /./ },
 ] as const;

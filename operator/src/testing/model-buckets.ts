@@ -55,6 +55,13 @@ export class ModelBuckets {
     }
   }
 
+  /** Recreates the buckets of a single group that have no owner, as `tonearm rebalance remake` does. */
+  remake(bucketCount: number): void {
+    const owned = new Set(this.all());
+    const [rows] = this.#rows.values();
+    for (let id = 1; id <= bucketCount; id++) if (!owned.has(id)) rows?.set(id, true);
+  }
+
   #make(replicaSetUuid: string, { assignment }: VshardGroup): void {
     const rows = this.#rows.get(replicaSetUuid) ?? new Map<number, boolean>();
     for (const { replicaset_uuid: maker, first, last } of assignment) {

@@ -51,7 +51,8 @@ export class ModelWorld {
   /** Decides whether the application rejects a config change. */
   refuses: (change: ChangeAction) => boolean = () => false;
   readonly buckets = new ModelBuckets();
-  readonly #leaders = new Map<string, string>();
+  /** The UUID of each replica set's leader, by the UUID of the set. */
+  protected readonly leaders = new Map<string, string>();
   readonly #pvcs = new ModelPvcs();
   #count = 100;
 
@@ -101,7 +102,7 @@ export class ModelWorld {
     this.services.clear();
     this.disruptionBudgets.clear();
     this.networkPolicies.clear();
-    this.#leaders.clear();
+    this.leaders.clear();
     for (const pod of this.pods) this.#removePod(pod);
     this.cluster = cluster;
   }
@@ -137,7 +138,7 @@ export class ModelWorld {
     for (const pod of this.pods) if (!this.statefulSets.has(setOf(pod))) this.#removePod(pod);
     this.#elect();
     this.#spreadConfig();
-    this.buckets.tick(this.config, [...this.#leaders.keys()]);
+    this.buckets.tick(this.config, [...this.leaders.keys()]);
   }
 
   snapshot(): ClusterSnapshot {
@@ -172,6 +173,11 @@ export class ModelWorld {
   /** Throws on an etcd action, because this model has no etcd. The models that have one override this method. */
   protected onEtcd(action: EtcdAction): void {
     throw new Error(`no etcd runs here: ${JSON.stringify(action)}`);
+  }
+
+  /** Only a CoordinatedWorld restricts which running instance may become the leader. */
+  protected mayLead(_replicaSetUuid: string, _uuid: string): boolean {
+    return true;
   }
 
   topology(): Topology {
@@ -246,7 +252,7 @@ export class ModelWorld {
       case 'withdraw-restore':
         return this.annotate(action.name, { [ANNOTATIONS.restoreFromBackup]: null });
       case 'promote':
-        this.#leaders.set(action.replicaSetUuid, action.to);
+        this.leaders.set(action.replicaSetUuid, action.to);
         return;
       case 'tell-expelled':
         return this.loseDisk(action.instance);
@@ -299,7 +305,7 @@ export class ModelWorld {
     const issues = validateConfig(sections, { previous: this.config, storesBuckets: isStorage });
     if (issues.length > 0) throw new Error(`not a valid config: ${JSON.stringify(issues)}`);
     guardPodSlots(this.topology(), topologyOf({ sections }), {
-      leaders: this.#leaders,
+      leaders: this.leaders,
       ownsRows: isStorage,
       buckets: (uuid) => (this.buckets.mayLose.has(uuid) ? 0 : this.buckets.count(uuid)),
     });
@@ -321,18 +327,19 @@ export class ModelWorld {
 
   #elect(): void {
     const { replicasets } = this.topology();
-    for (const uuid of this.#leaders.keys()) if (!(uuid in replicasets)) this.#leaders.delete(uuid);
+    for (const uuid of this.leaders.keys()) if (!(uuid in replicasets)) this.leaders.delete(uuid);
     for (const [uuid, { failover_priority: priority }] of Object.entries(replicasets)) {
       const isFixed = effectiveMode(this.topology(), uuid) === 'disabled';
-      const alive = (isFixed ? priority.slice(0, 1) : priority).filter((one) => this.#isAlive(one));
-      const leader = this.#leaders.get(uuid);
+      const alive = (isFixed ? priority.slice(0, 1) : priority).filter((one) => this.isAlive(one));
+      const leader = this.leaders.get(uuid);
       if (leader !== undefined && alive.includes(leader)) continue;
-      if (alive[0] === undefined) this.#leaders.delete(uuid);
-      else this.#leaders.set(uuid, alive[0]);
+      const next = alive.find((one) => this.mayLead(uuid, one));
+      if (next === undefined) this.leaders.delete(uuid);
+      else this.leaders.set(uuid, next);
     }
   }
 
-  #isAlive(uuid: string): boolean {
+  protected isAlive(uuid: string): boolean {
     return [...this.pods].some(
       (pod) => this.disks.get(pod)?.uuid === uuid && !this.silent.has(pod),
     );
@@ -366,7 +373,7 @@ export class ModelWorld {
   #status(pod: string): InstanceStatus {
     const disk = this.disks.get(pod) ?? { uuid: '', version: 0 };
     const set = this.#serverOf(disk.uuid)?.replicaset_uuid;
-    const [balancer] = this.#leaders.values();
+    const [balancer] = this.leaders.values();
     const peers = Object.entries(this.topology().servers).filter(
       ([, other]) => other !== 'expelled' && other.replicaset_uuid === set,
     );
@@ -378,8 +385,8 @@ export class ModelWorld {
       version: disk.version,
       checksum: disk.version === 0 ? '' : (this.config?.meta.checksum ?? ''),
       replicaSetUuid: set,
-      leader: set === undefined ? undefined : this.#leaders.get(set),
-      inSync: peers.map(([uuid]) => uuid).filter((uuid) => this.#isAlive(uuid)),
+      leader: set === undefined ? undefined : this.leaders.get(set),
+      inSync: peers.map(([uuid]) => uuid).filter((uuid) => this.isAlive(uuid)),
       buckets: set === undefined ? 0 : this.buckets.count(set),
       rebalancers: disk.uuid === balancer ? this.buckets.describe(this.config) : [],
     });

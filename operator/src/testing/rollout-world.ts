@@ -102,7 +102,7 @@ export class RolloutWorld extends ModelWorld {
   #withContainer(pod: Pod): Pod {
     if (!this.crashing.has(this.imageOf(pod.metadata.name))) return pod;
     const state = { waiting: { reason: 'CrashLoopBackOff' } };
-    const containerStatuses = [{ name: 'instance', ready: false, restartCount: 1, state }];
+    const containerStatuses = [{ name: 'instance', ready: false, restartCount: 3, state }];
     return { ...pod, status: { ...pod.status, containerStatuses } };
   }
 

@@ -39,6 +39,12 @@ export const rolloutSpecSchema = z
 const revisionSchema = z.string().max(32);
 const nameSchema = z.string().max(63);
 
+const failureSchema = z.object({
+  replicaSet: nameSchema.describe('The ReplicaSet of the pod that failed.'),
+  revision: revisionSchema.describe('The revision of the pod that failed.'),
+  message: z.string().max(1024).describe('How the pod failed.'),
+});
+
 export const rolloutStatusSchema = z
   .object({
     revision: revisionSchema.describe('Identifies the declared pod settings, for approvals.'),
@@ -58,14 +64,12 @@ export const rolloutStatusSchema = z
       })
       .optional()
       .describe('The updated pod that must be ready and in sync before the next one restarts.'),
-    rolledBack: z
-      .object({
-        replicaSet: nameSchema.describe('The ReplicaSet of the pod that failed.'),
-        revision: revisionSchema.describe('The revision of the pod that failed.'),
-        message: z.string().max(1024).describe('How the pod failed.'),
-      })
+    failedLeader: failureSchema
       .optional()
-      .describe('The failure that caused an automatic rollback.'),
+      .describe(
+        'The failure of an updated pod as the leader, after which it is not promoted again.',
+      ),
+    rolledBack: failureSchema.optional().describe('The failure that caused an automatic rollback.'),
   })
   .describe('The rolling update that is in progress, stopped or rolled back.');
 

@@ -33,7 +33,7 @@ const CRASHES_MIN = 3;
 const OWN_EXIT_CODES: readonly number[] = [0, 1, 2];
 
 export function planMembers(view: EtcdView, desired: DesiredMembers): Verdict | undefined {
-  const failed = restartFailedPod(view);
+  const failed = restartFailedPod(view) ?? restartDistrustfulPod(view);
   const endpoint = view.quorum;
   if (failed !== undefined || endpoint === undefined) return failed;
   return (
@@ -223,6 +223,25 @@ function joinReason({ record }: EtcdSlot): string {
 function restartFailedPod(view: EtcdView): Verdict | undefined {
   const slot = outdated(view).find(({ pod, status }) => status === undefined && !isReady(pod));
   return slot && restart(slot);
+}
+
+/**
+ * A CA that was lost is replaced without an overlap, and etcd reads its CAs only at startup. Its members then stay Ready
+ * but reject every new connection, including the operator's. A restarted member cannot be Ready until a majority has
+ * followed, so until then it is enough that it responds.
+ */
+function restartDistrustfulPod(view: EtcdView): Verdict | undefined {
+  const members = view.slots.slice(0, view.replicas);
+  const isUp = ({ pod, status }: EtcdSlot): boolean =>
+    isReady(pod) || (view.quorum === undefined && status !== undefined);
+  if (!members.every(isUp)) return undefined;
+  const wanted = view.statefulSet?.spec.template.metadata.annotations?.[MEMORY.etcdTls];
+  const slot = outdated(view)
+    .filter(({ endpoint, status }) => endpoint.startsWith('https:') && status === undefined)
+    .find(({ pod }) => pod?.metadata.annotations?.[MEMORY.etcdTls] !== wanted);
+  if (slot === undefined) return undefined;
+  const message = `Restarting etcd member ${slot.name}, which does not accept the cluster's current TLS certificates.`;
+  return etcdStep({ deletePod: toDelete(slot.pod) }, 'UpdatingEtcd', message);
 }
 
 /** Restarts one etcd pod that has outdated settings, provided that all members are healthy. The leader goes last. */

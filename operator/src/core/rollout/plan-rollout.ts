@@ -12,38 +12,27 @@
 
 import { ANNOTATIONS } from '../../api/names.ts';
 import type { RolloutStatus } from '../../api/v1alpha1/rollout.ts';
-import { hasStoppedPolling } from '../in-sync.ts';
 import { once } from '../lookup.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
-import { timeOf } from '../status/conditions.ts';
 import { successorsOf, switchOver } from '../switchover.ts';
 import { act, type Verdict, wait } from '../verdict.ts';
+import { awaitUpdatedPods, reportFailure } from './await-pods.ts';
 import { type Member, type RolloutSet, readSets } from './members.ts';
 import { shortHash } from './pod-settings.ts';
-import { isObserved, type Revision, type RevisionRecord } from './revisions.ts';
+import { replaceDownPods } from './replace-down-pods.ts';
+import type { RevisionRecord } from './revisions.ts';
 import { newestEndpoint } from './service-delay.ts';
-
-const PROGRESS_DEADLINE_SECONDS = 600;
-/** A pod that takes longer than this to return makes the cluster `Degraded`, although the update still waits for it. */
-const RESTART_MS_MAX = 120_000;
-
-/**
- * A replica set, and the revision of the pod settings that its pods should run. That is the revision in the spec or,
- * after a rollback, the last one that was healthy.
- */
-interface Target extends RolloutSet {
-  readonly target: Revision;
-  readonly outdated: readonly Member[];
-}
-
-interface Step {
-  readonly verdicts: readonly Verdict[];
-  /** The replica sets that are being updated in this step. */
-  readonly sets?: readonly Target[];
-  readonly waitingFor?: RolloutStatus['waitingFor'];
-  readonly failure?: RolloutStatus['rolledBack'];
-  readonly restarting?: readonly string[];
-}
+import {
+  awaitTemplate,
+  hasTemplate,
+  hold,
+  holdsOnlyCopy,
+  isUntested,
+  isUntouched,
+  keepOnlyCopy,
+  type Step,
+  type Target,
+} from './steps.ts';
 
 export interface RolloutPlan {
   readonly verdicts: readonly Verdict[];
@@ -77,6 +66,7 @@ function computePlan(snapshot: ClusterSnapshot): RolloutPlan {
     revision,
     outdatedInstances: outdated.size,
     ...progressOf(step),
+    ...recordFailedLeader(snapshot, sets, step),
     ...(failure === undefined ? {} : { rolledBack: failure }),
   };
   const isIdle = open.length === 0 && rolledBack === undefined;
@@ -104,6 +94,23 @@ function activeRollback(
   return failed?.revisions.declared.id === recorded.revision ? recorded : undefined;
 }
 
+/** The coordinator demotes a leader whose roles fail, and it then looks healthy. So the status remembers the failure. */
+function recordFailedLeader(
+  snapshot: ClusterSnapshot,
+  sets: readonly Target[],
+  step: Step,
+): Pick<RolloutStatus, 'failedLeader'> {
+  const failedLeader =
+    sets.flatMap((set) => failedLeaderOf(snapshot, set) ?? [])[0] ?? step.failedLeader;
+  return failedLeader === undefined ? {} : { failedLeader };
+}
+
+function failedLeaderOf({ cluster }: ClusterSnapshot, set: Target): RolloutStatus['failedLeader'] {
+  const recorded = cluster.status?.rollout?.failedLeader;
+  const isCurrent = recorded?.replicaSet === set.name && recorded.revision === set.target.id;
+  return isCurrent && set.outdated.length > 0 ? recorded : undefined;
+}
+
 function aim(set: RolloutSet, isRolledBack: boolean): Target {
   const { declared, stable } = set.revisions;
   const target = isRolledBack ? (stable ?? declared) : declared;
@@ -126,18 +133,6 @@ function inOrder({ cluster }: ClusterSnapshot, sets: readonly Target[]): readonl
     .filter(({ statefulSet }) => statefulSet !== undefined)
     .filter(({ replicaSet }) => replicaSet.metadata.deletionTimestamp === undefined)
     .toSorted((a, b) => rank(a) - rank(b));
-}
-
-/**
- * Whether the replica set's target pod settings differ from the last ones that were healthy. This is false during a
- * rollback, so a rollback does not wait for a user to approve the canary.
- */
-function isUntested({ revisions: { stable }, target }: Target): boolean {
-  return stable !== undefined && stable.id !== target.id;
-}
-
-function isUntouched(set: Target): boolean {
-  return isUntested(set) && set.revisions.applied === set.revisions.stable?.id;
 }
 
 /**
@@ -227,132 +222,6 @@ function approval(cluster: string, annotation: string, revision: string): string
   return `kubectl annotate --overwrite tcl/${cluster} ${annotation}=${revision}`;
 }
 
-/**
- * Replaces outdated pods that are down without waiting for their turn, because they may need the update to recover.
- *
- * Pods that are being rolled back to known-good settings are all replaced at once. Pods that get untested settings are
- * replaced one at a time, and only while all pods updated so far are healthy.
- *
- * There is one exception. A pod that has failed permanently is replaced as soon as the updated pods are running, even
- * if they are not healthy. They may need that pod to elect a leader, and so could never become healthy without it.
- */
-function replaceDownPods(open: readonly Target[], touched: readonly Target[]): Step | undefined {
-  const down = open.flatMap((set) =>
-    set.outdated
-      .filter((member) => isDown(set, member) && !holdsOnlyCopy(set, member))
-      // In a replica set that the rollout has not reached, only a failed pod is replaced early. A pod that is merely
-      // restarting, for example after an eviction, waits for its set's turn.
-      .filter((member) => !isUntouched(set) || member.hasFailed)
-      .map((member) => ({ set, member })),
-  );
-  const safe = down.filter(({ set }) => !isUntested(set));
-  const updated = touched
-    .filter(isUntested)
-    .flatMap(({ members, outdated }) =>
-      members.filter((member) => !outdated.includes(member) || member.slot.instance?.terminating),
-    );
-  const areHealthy = updated.every(({ problem }) => problem === undefined);
-  const untested = down.filter(
-    ({ member }) => areHealthy || (member.hasFailed && updated.every(isRunning)),
-  );
-  const chosen = safe.length > 0 ? safe : untested.slice(0, 1);
-  if (chosen.length === 0) return undefined;
-  const sets = [...new Set(chosen.map(({ set }) => set))];
-  const pending = sets.find((set) => !hasTemplate(set));
-  if (pending !== undefined) return { sets, verdicts: [awaitTemplate(pending)] };
-  const verdicts = chosen.map(({ member: { slot, pod, problem } }) => {
-    const { uid = '', resourceVersion } = pod?.metadata ?? {};
-    const action = { kind: 'delete-pod', name: slot.name, uid, resourceVersion } as const;
-    return act(
-      [action],
-      'ReplacingPod',
-      `Replacing pod ${slot.name}, which is outdated and ${problem}.`,
-    );
-  });
-  return { sets, verdicts };
-}
-
-function isDown({ leader }: Target, { slot, pod }: Member): boolean {
-  if (pod?.metadata.deletionTimestamp !== undefined || slot === leader) return false;
-  if (slot.instance?.ready !== true) return true;
-  // A follower that has stopped polling its leader for WAL also counts as down, because on older runtime versions such
-  // a pod stays Ready.
-  return leader !== undefined && hasStoppedPolling(slot, leader);
-}
-
-function isRunning({ slot, hasFailed }: Member): boolean {
-  return slot.status !== undefined && slot.instance?.terminating === false && !hasFailed;
-}
-
-/** Whether the pod may hold the only copy of its set's rows and has no volume, so that a restart would lose them. */
-function holdsOnlyCopy(set: Target, { slot, pod }: Member): boolean {
-  if (!set.isStorage || set.replicaSet.spec.volume !== undefined) return false;
-  const isEmpty = pod?.status?.phase === 'Pending' || slot.status?.config.version === 0;
-  if (slot.server === undefined || isEmpty) return false;
-  return set.leader === undefined || set.leader === slot;
-}
-
-function hasTemplate({ statefulSet, revisions, target }: Target): boolean {
-  return statefulSet !== undefined && revisions.applied === target.id && isObserved(statefulSet);
-}
-
-function awaitTemplate({ name }: Target): Verdict {
-  return wait('RollingUpdate', `StatefulSet ${name} is getting its new pod template.`);
-}
-
-/**
- * Returns a step that waits for the most urgent pod that is not ready and in sync, or undefined if all pods are. A
- * failed pod is the most urgent.
- */
-function awaitUpdatedPods(snapshot: ClusterSnapshot, sets: readonly Target[]): Step | undefined {
-  const [first] = sets
-    .flatMap((set) => set.members.map((member) => ({ set, member })))
-    .filter(({ member }) => member.problem !== undefined)
-    .toSorted((a, b) => urgency(b.set, b.member) - urgency(a.set, a.member));
-  if (first === undefined) return undefined;
-  const { set, member } = first;
-  const pod = member.slot.name;
-  if (set.outdated.includes(member) && holdsOnlyCopy(set, member)) return keepOnlyCopy(set, pod);
-  const { waitingFor, deadline, isLate } = waitOn(snapshot, pod);
-  if (!member.hasFailed && !isLate) {
-    const message = `The rolling update waits for pod ${pod}, which ${member.problem}.`;
-    const isSlow = snapshot.nowMs - Date.parse(waitingFor.since) > RESTART_MS_MAX;
-    const restarting = isSlow ? [] : restartingPods(set);
-    return { sets: [set], waitingFor, restarting, verdicts: [wait('RollingUpdate', message)] };
-  }
-  const failure = `Pod ${pod} ${member.problem}${member.hasFailed ? '' : ` after ${deadline} s`}.`;
-  const message = `The rolling update has stopped. ${failure} See kubectl describe pod ${pod} and kubectl logs ${pod}, then correct or revert the spec.`;
-  const mayRollBack =
-    isUntested(set) && (member.pod === undefined || member.revision === set.target.id);
-  return {
-    sets: [set],
-    waitingFor,
-    verdicts: [
-      { kind: 'complain', reason: 'RolloutFailed', message },
-      hold('RolloutFailed', message),
-    ],
-    ...(mayRollBack
-      ? { failure: { replicaSet: set.name, revision: set.target.id, message: failure } }
-      : {}),
-  };
-}
-
-function restartingPods({ members, outdated }: Target): readonly string[] {
-  return members
-    .filter(({ problem, hasFailed }) => problem !== undefined && !hasFailed)
-    .filter((member) => !outdated.includes(member) || member.slot.instance?.terminating === true)
-    .map(({ slot }) => slot.name);
-}
-
-/**
- * Ranks the pods that the rollout waits for, highest first: failed pods, then unavailable ones, then those already
- * updated. The aim is to report the root cause, because a problem of a higher-ranked pod often causes those of others.
- */
-function urgency({ target }: Target, { slot, revision, hasFailed }: Member): number {
-  const isUnavailable = slot.status === undefined || slot.instance?.terminating === true;
-  return 4 * Number(hasFailed) + 2 * Number(isUnavailable) + Number(revision === target.id);
-}
-
 function updateSet(snapshot: ClusterSnapshot, set: Target, revision: string): Step {
   const step = (verdict: Verdict): Step => ({ sets: [set], verdicts: [verdict] });
   if (!hasTemplate(set)) return step(awaitTemplate(set));
@@ -366,9 +235,28 @@ function updateSet(snapshot: ClusterSnapshot, set: Target, revision: string): St
   const member = follower ?? set.outdated[0];
   if (member === undefined || leader === undefined) return step(awaitTemplate(set));
   if (follower !== undefined) return step(restart(snapshot, set, follower));
+  return updateLeader(snapshot, set, member, revision);
+}
+
+function updateLeader(
+  snapshot: ClusterSnapshot,
+  set: Target,
+  member: Member,
+  revision: string,
+): Step {
+  const step = (verdict: Verdict): Step => ({ sets: [set], verdicts: [verdict] });
+  const failed = failedLeaderOf(snapshot, set);
+  if (failed !== undefined) {
+    const advice = `Correct or revert the spec, or try again with tonearm failover promote --replica-set ${set.name}`;
+    const verdicts = reportFailure(
+      `An updated pod failed as the leader: ${failed.message} ${advice}`,
+    );
+    return { sets: [set], verdicts };
+  }
   const approvalDue = awaitSupervisor(snapshot, set, revision);
   if (approvalDue !== undefined) return step(approvalDue);
-  const slots = members.map(({ slot }) => slot);
+  const leader = member.slot;
+  const slots = set.members.map(({ slot }) => slot);
   const [successor] = successorsOf(snapshot, slots, leader);
   if (successor !== undefined) {
     const message = `Switching over from ${leader.name} to ${successor.name}, so that ${leader.name} can be updated.`;
@@ -415,20 +303,9 @@ function restart(snapshot: ClusterSnapshot, { isStorage }: Target, member: Membe
   );
 }
 
-function keepOnlyCopy(set: Target, pod: string): Step {
-  const message =
-    `Pod ${pod} has no volume and may hold the only copy of its rows, so it is not restarted. ` +
-    `Scale ReplicaSet ${set.name} up, or discard the rows with kubectl delete pod ${pod}.`;
-  return { sets: [set], verdicts: [hold('RolloutWouldLoseData', message)] };
-}
-
 function reportRollback(failure: NonNullable<RolloutStatus['rolledBack']>): readonly Verdict[] {
   const message = `The rolling update was rolled back. ${failure.message} Correct or revert the spec, or change the annotation ${ANNOTATIONS.restart} to try again.`;
   return [{ kind: 'complain', reason: 'RolledBack', message }, hold('RolledBack', message)];
-}
-
-function hold(reason: string, message: string): Verdict {
-  return { kind: 'hold', reason, message };
 }
 
 function progressOf({ sets, waitingFor }: Step): Pick<RolloutStatus, 'replicaSet' | 'waitingFor'> {
@@ -441,18 +318,4 @@ function progressOf({ sets, waitingFor }: Step): Pick<RolloutStatus, 'replicaSet
 
 function isSettled(set: Target): boolean {
   return isHealthy(set) && set.outdated.length === 0;
-}
-
-interface PodWait {
-  readonly waitingFor: NonNullable<RolloutStatus['waitingFor']>;
-  /** The progress deadline in seconds. */
-  readonly deadline: number;
-  readonly isLate: boolean;
-}
-
-function waitOn({ cluster, nowMs }: ClusterSnapshot, pod: string): PodWait {
-  const before = cluster.status?.rollout?.waitingFor;
-  const waitingFor = before?.pod === pod ? before : { pod, since: timeOf(nowMs) };
-  const deadline = cluster.spec.rollout?.progressDeadlineSeconds ?? PROGRESS_DEADLINE_SECONDS;
-  return { waitingFor, deadline, isLate: nowMs - Date.parse(waitingFor.since) > deadline * 1000 };
 }

@@ -18,8 +18,9 @@ import {
 } from '@tonearm/runtime/config';
 import type { Topology } from '@tonearm/runtime/contract';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
+import { isStateless } from '../buckets.ts';
 import { editTopology } from '../config-draft.ts';
-import { isPresent, type PodSlot, podSlotsOf } from '../pod-slots.ts';
+import { isDown, isPresent, type PodSlot, podSlotsOf } from '../pod-slots.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { type KnownServer, readTopology, writableLeader } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
@@ -41,17 +42,11 @@ function expelLast(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly 
   if (last?.server === undefined) return [];
   const { uuid } = last.server;
   const staying = slots.filter(({ wanted }) => wanted);
-  if (staying.length === 0) {
-    const message = `Instance ${last.name} will be expelled once another instance of its replica set has joined.`;
-    return [wait('WaitingForInstances', message)];
-  }
-  const absent = staying.find((slot) => !isPresent(slot));
-  if (absent !== undefined) {
-    const message = `Instance ${last.name} will be expelled once ${absent.name}, which stays in the replica set, responds.`;
-    return [wait('WaitingForInstances', message)];
-  }
+  const awaited = awaitStaying(staying, last);
+  if (awaited !== undefined) return [awaited];
   const leader = writableLeader(snapshot, last.server.replicaset_uuid)?.podName;
-  if (leader === undefined) {
+  // The coordinator may be waiting for this instance, and a stopped one without data has nothing to hand over.
+  if (leader === undefined && !(isDown(last) && isStateless(snapshot, replicaSet))) {
     const message = `Instance ${last.name} will be expelled once its replica set has a leader again.`;
     return [wait('WaitingForLeader', message)];
   }
@@ -67,6 +62,17 @@ function expelLast(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly 
       message: `Expelling instance ${last.name}.`,
     },
   ];
+}
+
+function awaitStaying(staying: readonly PodSlot[], last: PodSlot): Verdict | undefined {
+  if (staying.length === 0) {
+    const message = `Instance ${last.name} will be expelled once another instance of its replica set has joined.`;
+    return wait('WaitingForInstances', message);
+  }
+  const absent = staying.find((slot) => !isPresent(slot));
+  if (absent === undefined) return undefined;
+  const message = `Instance ${last.name} will be expelled once ${absent.name}, which stays in the replica set, responds.`;
+  return wait('WaitingForInstances', message);
 }
 
 /**

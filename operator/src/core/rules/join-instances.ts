@@ -19,6 +19,7 @@ import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { isRestorable, isRestoreWanted, restoreCommand } from '../backup/restore-lost-sets.ts';
 import { isStateless, mayHaveBuckets } from '../buckets.ts';
 import { editTopology } from '../config-draft.ts';
+import { acceptsLoss } from '../drain.ts';
 import { isBeingExpelled } from '../heirs.ts';
 import { replicaSetUuidOf } from '../identity.ts';
 import { placeOf } from '../place.ts';
@@ -42,14 +43,20 @@ const GATHER_MS = 30_000;
 export function joinInstances(snapshot: ClusterSnapshot): readonly Verdict[] {
   return memberSets(snapshot)
     .filter((replicaSet) => !isBeingExpelled(snapshot, replicaSet))
+    .filter((replicaSet) => !isGivenUp(snapshot, replicaSet))
     .flatMap((replicaSet) => joinTo(snapshot, replicaSet));
+}
+
+/** The user has made the decision already, and `removeReplicaSets` says what the removal still waits for. */
+function isGivenUp(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): boolean {
+  return isLeaving(snapshot, replicaSet) && acceptsLoss(snapshot, replicaSet);
 }
 
 function joinTo(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly Verdict[] {
   // A set that is being drained gets no new instances, but lost members are still replaced until it is empty.
   const isGoing = isLeaving(snapshot, replicaSet) || replicaSet.spec.replicas === 0;
-  const slots = podSlotsOf(snapshot, replicaSet).filter(({ wanted, server }) =>
-    isGoing ? server !== undefined : wanted,
+  const slots = podSlotsOf(snapshot, replicaSet).filter((slot) =>
+    isGoing ? slot.server !== undefined : slot.wanted || blocksElection(snapshot, slot),
   );
   if (slots.length === 0) return [];
   const uuid = replicaSetUuidOf(snapshot, replicaSet);
@@ -64,6 +71,15 @@ function joinTo(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): readonly Ver
   // new spec is rejected.
   if (joined !== undefined) return [...refusals, ...joinSlots(snapshot, replicaSet, slots)];
   return refusals.length > 0 ? refusals : joinSlots(snapshot, replicaSet, slots);
+}
+
+/**
+ * A surplus instance is expelled only while its replica set has a leader, and the coordinator may be waiting for that
+ * very instance. So one that has lost its data is first replaced like any other.
+ */
+function blocksElection(snapshot: ClusterSnapshot, slot: PodSlot): boolean {
+  if (slot.server === undefined || !isBlank(slot)) return false;
+  return writableLeader(snapshot, slot.server.replicaset_uuid) === undefined;
 }
 
 function joinSlots(
@@ -147,15 +163,16 @@ function replaceable(
   if (writableLeader(snapshot, uuid) !== undefined) return blank.slice(0, 1);
   const lost = findLostLeader(snapshot, replicaSet, blank);
   const accepted = replicaSet.metadata.annotations?.[ANNOTATIONS.acceptDataLoss];
-  return lost !== undefined && lost === accepted ? blank : [];
+  return lost !== undefined && lost === accepted ? blank.slice(0, 1) : [];
 }
 
 /**
  * Returns the UUID of the replica set's leader if it has lost its disk and can now be replaced, or otherwise undefined.
  *
  * With failover disabled, the config names the leader, and no other instance can lead until that one is expelled. The
- * instance with the longest WAL then takes over. All other instances must be running for that comparison, because only
- * the lost leader knew which of them were in sync.
+ * same holds with stateful failover if the coordinator does not know the others to be in sync. The instance with the
+ * longest WAL then takes over. All other instances must be running for that comparison, because only the lost leader
+ * knew which of them were in sync.
  */
 function findLostLeader(
   snapshot: ClusterSnapshot,
@@ -163,12 +180,13 @@ function findLostLeader(
   blank: readonly PodSlot[],
 ): string | undefined {
   const uuid = replicaSetUuidOf(snapshot, replicaSet);
-  if (effectiveMode(readTopology(snapshot.config), uuid) !== 'disabled') return undefined;
+  const mode = effectiveMode(readTopology(snapshot.config), uuid);
+  if (mode !== 'stateful' && (mode !== 'disabled' || blank.length > 1)) return undefined;
   const others = podSlotsOf(snapshot, replicaSet).filter(
     (slot) => slot.server !== undefined && !isBlank(slot),
   );
   const areThere = others.length > 0 && others.every(isPresent);
-  return areThere && blank.length === 1 ? blank[0]?.server?.uuid : undefined;
+  return areThere ? blank[0]?.server?.uuid : undefined;
 }
 
 function complainOfLost(

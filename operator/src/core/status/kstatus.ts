@@ -5,6 +5,8 @@
  * `Stalled` makes a pipeline fail at once and perhaps roll back. So it is reported only when a person has to act, and
  * nothing that the operator is still doing could remove the cause.
  */
+import type { Pod } from '../../api/kube-object.ts';
+import { LABELS } from '../../api/names.ts';
 import type { ClusterStatus } from '../../api/v1alpha1/cluster.ts';
 import type { Condition } from '../../api/v1alpha1/conditions.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
@@ -12,7 +14,7 @@ import type { ClusterSnapshot } from '../snapshot.ts';
 import type { Reason, Verdict } from '../verdict.ts';
 import type { Fact } from './conditions.ts';
 
-/** These problems last until a person acts. */
+/** These problems last until a person acts, whichever pods are replaced. */
 const NEEDS_PERSON = new Set([
   'BucketsWithoutOwner',
   'ClaimsUnused',
@@ -22,10 +24,9 @@ const NEEDS_PERSON = new Set([
   'NoCoordinator',
   'NoInstances',
   'ReplicaSetMissing',
-  'RolledBack',
-  'RolloutFailed',
-  'RolloutWouldLoseData',
 ]);
+
+const STOPPED_ROLLOUT = new Set(['RolledBack', 'RolloutFailed', 'RolloutWouldLoseData']);
 
 /** A part of the spec is withheld, because an instance runs a release that does not support it. */
 const UNSUPPORTED = new Set(['AllRwUnsupported', 'S3OptionsUnsupported', 'UsersUnsupported']);
@@ -51,6 +52,10 @@ const ROLLING = new Set([
 /** The kubelet reports these once it has failed to get an image, and they seldom end without an edit. */
 const NO_IMAGE = new Set(['ErrImageNeverPull', 'ImagePullBackOff', 'InvalidImageName']);
 
+/** The kubelet has restarted a container this often about half a minute after its first crash. */
+const CRASHES_MIN = 3;
+const ROLE_RETRY_MS = 60_000;
+
 /** Returns undefined if the cluster matches its spec and serves. */
 export function clusterKstatus(
   snapshot: ClusterSnapshot,
@@ -69,12 +74,15 @@ export function clusterKstatus(
 function findStall(snapshot: ClusterSnapshot, verdicts: readonly Verdict[]): Reason | undefined {
   // The other verdicts may describe objects that this round replaces, such as ReplicaSets of the previous spec.
   if (verdicts.some(({ kind }) => kind === 'act' || kind === 'edit')) return undefined;
+  const lasting = verdicts.find(({ reason }) => NEEDS_PERSON.has(reason));
+  if (lasting !== undefined) return lasting;
   // New pods may accept what the old ones reject, and a rollback is finished before it is reported.
   if (verdicts.some(({ reason }) => ROLLING.has(reason))) return undefined;
   return (
-    verdicts.find(({ reason }) => NEEDS_PERSON.has(reason)) ??
+    verdicts.find(({ reason }) => STOPPED_ROLLOUT.has(reason)) ??
     verdicts.find(isUnapplied) ??
-    findMissingImage(snapshot)
+    verdicts.find(({ reason }) => reason === 'InstanceBroken' && hasLasted(snapshot)) ??
+    snapshot.pods.flatMap(explainFailedPod)[0]
   );
 }
 
@@ -84,17 +92,35 @@ export function isUnapplied(verdict: Verdict): boolean {
   return verdict.kind === 'refuse' || UNSUPPORTED.has(verdict.reason);
 }
 
-/** A first installation and a scale-out are not rolling updates, so nothing else reports their missing image. */
-function findMissingImage({ pods }: ClusterSnapshot): Reason | undefined {
-  for (const { metadata, status } of pods) {
-    const reason = (status?.containerStatuses ?? [])
-      .map(({ state }) => state?.['waiting']?.reason ?? '')
-      .find((one) => NO_IMAGE.has(one));
-    if (reason === undefined || metadata.deletionTimestamp !== undefined) continue;
-    const message = `Pod ${metadata.name} cannot get its image (${reason}); see kubectl describe pod ${metadata.name}.`;
-    return { reason: 'ImageUnavailable', message };
-  }
-  return undefined;
+/** A first installation and a scale-out are not rolling updates, so nothing else reports that their pods cannot start. */
+function explainFailedPod({ metadata, status }: Pod): readonly Reason[] {
+  if (metadata.deletionTimestamp !== undefined) return [];
+  const { name, labels } = metadata;
+  // The operator itself replaces an etcd member that keeps crashing.
+  const isInstance = labels?.[LABELS.replicaSet] !== undefined;
+  return (status?.containerStatuses ?? []).flatMap(({ state, restartCount }) => {
+    const reason = state?.['waiting']?.reason ?? '';
+    if (NO_IMAGE.has(reason)) {
+      const message = `Pod ${name} cannot get its image (${reason}). See kubectl describe pod ${name}, then correct or revert the spec.`;
+      return [{ reason: 'ImageUnavailable', message }];
+    }
+    if (!isInstance || reason !== 'CrashLoopBackOff' || restartCount < CRASHES_MIN) return [];
+    const message = `Pod ${name} keeps crashing. See kubectl logs ${name} --previous, then correct or revert the spec.`;
+    return [{ reason: 'PodCrashing', message }];
+  });
+}
+
+/** Instances retry a role that has failed, so its error stalls a deployment only when it has lasted. */
+function hasLasted({ cluster, nowMs }: ClusterSnapshot): boolean {
+  const conditions = cluster.status?.conditions ?? [];
+  const before = conditions.find(isKstatus);
+  if (before === undefined || before.observedGeneration !== cluster.metadata.generation)
+    return false;
+  if (before.type === 'Stalled') return true;
+  const degraded = conditions.find(({ type, status }) => type === 'Degraded' && status === 'True');
+  return [before, degraded].every(
+    (one) => one !== undefined && nowMs - Date.parse(one.lastTransitionTime) >= ROLE_RETRY_MS,
+  );
 }
 
 /**

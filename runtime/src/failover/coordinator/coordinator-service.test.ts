@@ -209,6 +209,24 @@ describe('the coordinator', () => {
     assert.match(store.get(providerKeys.cookieHash)?.value ?? '', /two/);
   });
 
+  it("replaces the hash of an unknown cookie under a prefix that ends with the cluster's UUID", async () => {
+    const { clock, coordinator, store, put } = givenCoordinator('two');
+    put(providerKeys.cookieHash, stored);
+    const provider = {
+      kind: 'stateboard',
+      uri: 'board:1',
+      password: '',
+      prefix: `/tonearm/${SET}/`,
+    } as const;
+    await coordinator.configure({
+      ...topology,
+      failover: { ...topology.failover, state_provider: provider },
+    });
+    await clock.advance(2000);
+    assert.deepEqual(coordinator.issues(), []);
+    assert.match(store.get(providerKeys.cookieHash)?.value ?? '', /two/);
+  });
+
   it('stores its own hash after the old one was deleted', async () => {
     const { clock, coordinator, store, put } = givenCoordinator('two');
     put(providerKeys.cookieHash, stored);

@@ -103,13 +103,19 @@ export class ProviderOwner {
     const key = providerKeys.cookieHash;
     const entry = await provider.get(key, { timeoutMs: ttlMs / 3, signal });
     const stored = entry && parseRecord(entry, cookieHashSchema).sha256;
-    const isOwn = [undefined, sha256, ...earlier].includes(stored);
+    const isOwn = this.#hasOwnPrefix() || [undefined, sha256, ...earlier].includes(stored);
     this.#ofCookie = isOwn ? 'us' : 'another';
     if (!isOwn) return;
     const at = { key, revision: entry?.revision ?? 0 };
     if (stored === sha256 || (await this.#store(at, { v: 1, sha256 }, signal))) {
       this.#confirmedHash = sha256;
     }
+  }
+
+  /** The operator ends the prefix with the cluster's UUID, so another hash there is that of an earlier cookie. */
+  #hasOwnPrefix(): boolean {
+    const { config, identity } = this.#options;
+    return config.prefix.endsWith(`/${identity.clusterUuid}/`);
   }
 
   async #store(

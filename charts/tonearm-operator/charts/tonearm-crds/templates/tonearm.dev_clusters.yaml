@@ -1454,6 +1454,26 @@ spec:
                           maxLength: 40
                           format: date-time
                           description: When the wait began.
+                    failedLeader:
+                      type: object
+                      description: The failure of an updated pod as the leader, after which it is not promoted again.
+                      required:
+                        - replicaSet
+                        - revision
+                        - message
+                      properties:
+                        replicaSet:
+                          type: string
+                          maxLength: 63
+                          description: The ReplicaSet of the pod that failed.
+                        revision:
+                          type: string
+                          maxLength: 32
+                          description: The revision of the pod that failed.
+                        message:
+                          type: string
+                          maxLength: 1024
+                          description: How the pod failed.
                     rolledBack:
                       type: object
                       description: The failure that caused an automatic rollback.

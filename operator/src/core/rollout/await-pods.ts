@@ -1,0 +1,99 @@
+/** Waits for the pods of the replica sets that a rolling update has touched, and stops the update when one fails. */
+import type { RolloutStatus } from '../../api/v1alpha1/rollout.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
+import { timeOf } from '../status/conditions.ts';
+import { type Verdict, wait } from '../verdict.ts';
+import type { Member } from './members.ts';
+import { hold, holdsOnlyCopy, isUntested, keepOnlyCopy, type Step, type Target } from './steps.ts';
+
+const PROGRESS_DEADLINE_SECONDS = 600;
+/** A pod that takes longer than this to return makes the cluster `Degraded`, although the update still waits for it. */
+const RESTART_MS_MAX = 120_000;
+
+/**
+ * Returns a step that waits for the most urgent pod that is not ready and in sync, or undefined if all pods are. A
+ * pod that has failed after its update is the most urgent.
+ */
+export function awaitUpdatedPods(
+  snapshot: ClusterSnapshot,
+  sets: readonly Target[],
+): Step | undefined {
+  const [first] = sets
+    .flatMap((set) => set.members.map((member) => ({ set, member })))
+    .filter(({ member }) => member.problem !== undefined)
+    .toSorted((a, b) => urgency(b.set, b.member) - urgency(a.set, a.member));
+  if (first === undefined) return undefined;
+  const { set, member } = first;
+  const pod = member.slot.name;
+  if (set.outdated.includes(member) && holdsOnlyCopy(set, member)) return keepOnlyCopy(set, pod);
+  const { waitingFor, deadline, isLate } = waitOn(snapshot, pod);
+  if (!failsUpdate(set, member) && !isLate) {
+    const message = `The rolling update waits for pod ${pod}, which ${member.problem}.`;
+    const isSlow = snapshot.nowMs - Date.parse(waitingFor.since) > RESTART_MS_MAX;
+    const restarting = isSlow ? [] : restartingPods(set);
+    return { sets: [set], waitingFor, restarting, verdicts: [wait('RollingUpdate', message)] };
+  }
+  return { ...stopAt(set, member, deadline), waitingFor };
+}
+
+/** The failure of an outdated pod says nothing about the update, which may be what repairs it. */
+function failsUpdate({ outdated }: Target, member: Member): boolean {
+  return member.hasFailed && !outdated.includes(member);
+}
+
+function stopAt(set: Target, member: Member, deadlineSeconds: number): Step {
+  const pod = member.slot.name;
+  const message = `Pod ${pod} ${member.problem}${member.hasFailed ? '' : ` after ${deadlineSeconds} s`}.`;
+  const failure = { replicaSet: set.name, revision: set.target.id, message };
+  const mayRollBack = isUntested(set) && !set.outdated.includes(member);
+  const isLeader = member.slot === set.leader && failsUpdate(set, member);
+  return {
+    sets: [set],
+    verdicts: reportFailure(
+      `${message} See kubectl describe pod ${pod} and kubectl logs ${pod}, then correct or revert the spec.`,
+    ),
+    ...(mayRollBack && { failure }),
+    ...(isLeader && { failedLeader: failure }),
+  };
+}
+
+export function reportFailure(explanation: string): readonly Verdict[] {
+  const message = `The rolling update has stopped. ${explanation}`;
+  return [{ kind: 'complain', reason: 'RolloutFailed', message }, hold('RolloutFailed', message)];
+}
+
+function restartingPods({ members, outdated }: Target): readonly string[] {
+  return members
+    .filter(({ problem, hasFailed }) => problem !== undefined && !hasFailed)
+    .filter((member) => !outdated.includes(member) || member.slot.instance?.terminating === true)
+    .map(({ slot }) => slot.name);
+}
+
+/**
+ * Ranks the pods that the rollout waits for, highest first: pods that failed after their update, then unavailable
+ * ones, then those already updated. The aim is to report the root cause, because a problem of a higher-ranked pod often
+ * causes those of others.
+ */
+function urgency(set: Target, member: Member): number {
+  const { slot, revision } = member;
+  const isUnavailable = slot.status === undefined || slot.instance?.terminating === true;
+  return (
+    4 * Number(failsUpdate(set, member)) +
+    2 * Number(isUnavailable) +
+    Number(revision === set.target.id)
+  );
+}
+
+interface PodWait {
+  readonly waitingFor: NonNullable<RolloutStatus['waitingFor']>;
+  /** The progress deadline in seconds. */
+  readonly deadline: number;
+  readonly isLate: boolean;
+}
+
+function waitOn({ cluster, nowMs }: ClusterSnapshot, pod: string): PodWait {
+  const before = cluster.status?.rollout?.waitingFor;
+  const waitingFor = before?.pod === pod ? before : { pod, since: timeOf(nowMs) };
+  const deadline = cluster.spec.rollout?.progressDeadlineSeconds ?? PROGRESS_DEADLINE_SECONDS;
+  return { waitingFor, deadline, isLate: nowMs - Date.parse(waitingFor.since) > deadline * 1000 };
+}

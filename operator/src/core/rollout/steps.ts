@@ -1,0 +1,64 @@
+/** What the parts of a rolling update share: a replica set with its target revision, and one step of the update. */
+import type { RolloutStatus } from '../../api/v1alpha1/rollout.ts';
+import { type Verdict, wait } from '../verdict.ts';
+import type { Member, RolloutSet } from './members.ts';
+import { isObserved, type Revision } from './revisions.ts';
+
+/**
+ * A replica set, and the revision of the pod settings that its pods should run. That is the revision in the spec or,
+ * after a rollback, the last one that was healthy.
+ */
+export interface Target extends RolloutSet {
+  readonly target: Revision;
+  readonly outdated: readonly Member[];
+}
+
+export interface Step {
+  readonly verdicts: readonly Verdict[];
+  /** The replica sets that are being updated in this step. */
+  readonly sets?: readonly Target[];
+  readonly waitingFor?: RolloutStatus['waitingFor'];
+  readonly failure?: RolloutStatus['rolledBack'];
+  /** Set if the pod that failed is an updated leader. */
+  readonly failedLeader?: RolloutStatus['failedLeader'];
+  readonly restarting?: readonly string[];
+}
+
+/**
+ * Whether the replica set's target pod settings differ from the last ones that were healthy. This is false during a
+ * rollback, so a rollback does not wait for a user to approve the canary.
+ */
+export function isUntested({ revisions: { stable }, target }: Target): boolean {
+  return stable !== undefined && stable.id !== target.id;
+}
+
+export function isUntouched(set: Target): boolean {
+  return isUntested(set) && set.revisions.applied === set.revisions.stable?.id;
+}
+
+/** Whether the pod may hold the only copy of its set's rows and has no volume, so that a restart would lose them. */
+export function holdsOnlyCopy(set: Target, { slot, pod }: Member): boolean {
+  if (!set.isStorage || set.replicaSet.spec.volume !== undefined) return false;
+  const isEmpty = pod?.status?.phase === 'Pending' || slot.status?.config.version === 0;
+  if (slot.server === undefined || isEmpty) return false;
+  return set.leader === undefined || set.leader === slot;
+}
+
+export function hasTemplate({ statefulSet, revisions, target }: Target): boolean {
+  return statefulSet !== undefined && revisions.applied === target.id && isObserved(statefulSet);
+}
+
+export function awaitTemplate({ name }: Target): Verdict {
+  return wait('RollingUpdate', `StatefulSet ${name} is getting its new pod template.`);
+}
+
+export function keepOnlyCopy(set: Target, pod: string): Step {
+  const message =
+    `Pod ${pod} has no volume and may hold the only copy of its rows, so it is not restarted. ` +
+    `Scale ReplicaSet ${set.name} up, or discard the rows with kubectl delete pod ${pod}.`;
+  return { sets: [set], verdicts: [hold('RolloutWouldLoseData', message)] };
+}
+
+export function hold(reason: string, message: string): Verdict {
+  return { kind: 'hold', reason, message };
+}

@@ -1,0 +1,225 @@
+/**
+ * Tests on the production example that the conditions are true to what clients see, and that the cluster recovers from
+ * deletions by itself or through the commands that the conditions print.
+ */
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import path from 'node:path';
+import { after, before, describe, it } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { promisify } from 'node:util';
+import type { Condition } from '@tonearm/operator/api';
+import { NO_METADATA, S3_BUCKET, S3_KEYS, type S3Server, startS3 } from '../../support/s3.ts';
+import { hostAddress } from '../box/layout.ts';
+import { withKubernetes } from '../cluster.ts';
+import { Writer } from '../fixtures/employee-writer.ts';
+import { Employees, productionManifest } from '../fixtures/employees.ts';
+import { installOperator, repository, scaleOperator } from '../fixtures/operator.ts';
+import { withTraffic } from '../fixtures/traffic.ts';
+import { otherVersions } from '../images/build-images.ts';
+import { nodeOf } from '../objects.ts';
+
+const kubernetes = withKubernetes();
+const SET = 'employees-storage-2';
+const skip = kubernetes.nodes === undefined && 'needs our own nodes';
+
+describe('the production example', { skip }, () => {
+  let s3: S3Server;
+  let employees: Employees;
+  let remove = async (): Promise<void> => undefined;
+  let batch = 0;
+
+  const apply = (): Promise<void> => {
+    const bucket = { bucket: S3_BUCKET, endpoint: s3.endpoint, credentialsSecretName: 's3' };
+    return employees.apply({
+      env: Object.entries(NO_METADATA).map(([name, value]) => ({ name, value })),
+      backup: { destination: { s3: bucket }, archiveIntervalSeconds: 1 },
+    });
+  };
+
+  before(async () => {
+    [s3] = await Promise.all([startS3(hostAddress), installOperator(kubernetes)]);
+    const [namespace, removeNamespace] = await kubernetes.makeNamespace('recovery');
+    remove = removeNamespace;
+    const metadata = { name: 's3' };
+    await kubernetes.apply(
+      [{ apiVersion: 'v1', kind: 'Secret', metadata, stringData: S3_KEYS }],
+      namespace,
+    );
+    employees = new Employees(kubernetes, namespace, productionManifest);
+    await apply();
+    await employees.settled();
+  });
+  after(async () => {
+    await employees.close();
+    await remove();
+    await s3[Symbol.asyncDispose]();
+  });
+
+  async function write(): Promise<Writer> {
+    await employees.close();
+    const writer = new Writer(employees, `recovery-${batch++}`);
+    await writer.goesOn(kubernetes, 50);
+    await writer.stop();
+    return writer;
+  }
+
+  /** Asserts that the cluster settles after `disturb`, still has its rows, and accepts new ones. */
+  async function recovers(disturb: () => Promise<void>): Promise<void> {
+    const earlier = await write();
+    await disturb();
+    await employees.settled();
+    await write();
+    assert.deepEqual(await earlier.lost(kubernetes), []);
+  }
+
+  /** Runs the kubectl command that the pattern captures, without adding a namespace. */
+  async function obey({ message }: Condition, pattern: RegExp): Promise<void> {
+    const command = pattern.exec(message)?.[1] ?? assert.fail(message);
+    await kubernetes.kubectl(command.split(' '));
+  }
+
+  /** Asserts that the cluster is Ready and not Degraded until `change` has settled, and that no write fails. */
+  async function staysGreen(title: string, change: () => Promise<unknown>): Promise<void> {
+    const seen = new Map<string, Condition>();
+    const done = new AbortController();
+    const watch = async (): Promise<void> => {
+      for (; !done.signal.aborted; await sleep(200)) {
+        const conditions = (await employees.cluster())?.status?.conditions ?? [];
+        for (const one of conditions) seen.set(`${one.type}=${one.status} ${one.message}`, one);
+      }
+    };
+    const run = async (): Promise<void> => {
+      await change();
+      await employees.settled();
+    };
+    await withTraffic({ kubernetes, employees }, title, async () => {
+      await Promise.all([watch(), run().finally(() => done.abort())]);
+    });
+    const alarm = /^(Ready=False|Degraded=True|Stalled)|has lost its data|does not confirm/;
+    assert.deepEqual(
+      [...seen.keys()].filter((line) => alarm.test(line)),
+      [],
+    );
+  }
+
+  async function loseStorage(): Promise<Condition> {
+    const pods = [`${SET}-0`, `${SET}-1`];
+    await employees.kubectl('delete', 'pvc', ...pods.map((pod) => `data-${pod}`), '--wait=false');
+    await employees.kubectl('delete', 'pod', ...pods, '--wait=false');
+    let offer: Condition | undefined;
+    await kubernetes.waitUntil(
+      'the offer of a restore',
+      async () => {
+        offer = await employees.condition('Stalled', 'True', 'InstanceLostData');
+        return offer.message.includes('restore-from-backup');
+      },
+      240_000,
+    );
+    return offer ?? assert.fail();
+  }
+
+  it('raises no alarm when its image changes', async () => {
+    await staysGreen('new image', () => employees.patch({ image: otherVersions.next }));
+  });
+
+  it('settles when it is deleted and applied again after its routers were scaled up', async () => {
+    await employees.scale('employees-router-1', 3);
+    await employees.settled();
+    await recovers(async () => {
+      await employees.kubectl('delete', 'tcl/employees', '--wait=true');
+      const isGone = async (): Promise<boolean> => (await employees.allPods()).length === 0;
+      await kubernetes.waitUntil('the pods to be gone', isGone);
+      await apply();
+    });
+  });
+
+  it('repairs etcd after both TLS Secrets are deleted', async () => {
+    const etcdPods = async (): Promise<readonly (string | undefined)[]> =>
+      (await employees.allPods())
+        .filter(({ metadata }) => metadata.name.includes('-etcd-'))
+        .map(({ metadata }) => metadata.uid);
+    const old = await etcdPods();
+    await recovers(async () => {
+      // A running operator could recreate one Secret before the other is gone, which is an ordinary rotation.
+      await scaleOperator(kubernetes, 0);
+      await employees.kubectl(
+        'delete',
+        'secret',
+        'employees-internal-ca',
+        'employees-internal-tls',
+      );
+      await scaleOperator(kubernetes, 1);
+      const areNew = async (): Promise<boolean> =>
+        (await etcdPods()).every((uid) => !old.includes(uid));
+      await kubernetes.waitUntil('etcd to be restarted', areNew, 300_000);
+    });
+    assert.equal((await employees.healthyEtcdMembers()).size, 3);
+  });
+
+  it('is healthy after the advice for a deleted cookie is followed', async () => {
+    await recovers(async () => {
+      await employees.kubectl('delete', 'secret', 'employees-cookie');
+      await obey(
+        await employees.condition('Stalled', 'True', 'CookieLost'),
+        /kubectl (delete .*), which/,
+      );
+      employees.forgetCookie();
+    });
+  });
+
+  it('names etcd while etcd is stopped', async () => {
+    const nodes = [...new Set((await employees.allPods()).map(nodeOf))];
+    await recovers(async () => {
+      await kubernetes.kubectl(['cordon', ...nodes]);
+      try {
+        await employees.kubectl('delete', 'pods', '-l', 'app.kubernetes.io/component=etcd');
+        await employees.condition('Degraded', 'True', 'EtcdNotReady');
+        const conditions = (await employees.cluster())?.status?.conditions ?? [];
+        const affected = conditions.filter(
+          ({ type, status }) =>
+            type === 'UpToDate' || (type === 'WalArchived' && status !== 'True'),
+        );
+        for (const { message } of affected)
+          assert.match(message, /etcd employees-etcd is unavailable/);
+      } finally {
+        await kubernetes.kubectl(['uncordon', ...nodes]);
+      }
+    });
+  });
+
+  it('offers to restore a storage that has lost its volumes', async () => {
+    await employees.condition('WalArchived', 'True');
+    await obey(await loseStorage(), /Otherwise, kubectl (.*?) restores it/);
+    await employees.settled();
+    await write();
+  });
+
+  it('is not Ready after that loss is accepted, until the printed command has recreated the buckets', async () => {
+    const offer = await loseStorage();
+    await obey(offer, /run kubectl (annotate .*?) and then/);
+    await obey(offer, /and then kubectl (delete .*?) to remove/);
+    const main = path.join(repository, 'cli', 'src', 'main.ts');
+    await kubernetes.waitUntil(
+      'the buckets to be recreated',
+      async () => {
+        const { message } = await employees.condition('Ready', 'False', 'BucketsWithoutOwner');
+        const words = /empty, run: tonearm (.*)$/.exec(message)?.[1]?.split(' ');
+        if (words === undefined) return false;
+        const args = ['--conditions=source', main, ...words];
+        const { stdout } = await promisify(execFile)(process.execPath, args);
+        return stdout.startsWith('Recreated 1500 buckets');
+      },
+      300_000,
+    );
+    await employees.settled();
+    await write();
+  });
+
+  it('stays Ready when count is raised', async () => {
+    const patch = JSON.stringify([{ op: 'replace', path: '/spec/replicaSets/1/count', value: 3 }]);
+    await staysGreen('count raised', () =>
+      employees.kubectl('patch', 'tcl/employees', '--type=json', '-p', patch),
+    );
+  });
+});
