@@ -554,6 +554,12 @@ spec:
                       description: A ReplicaSet that is updated first. The others wait for an approval.
                       minLength: 1
                       maxLength: 63
+                    maxConcurrentReplicaSets:
+                      type: integer
+                      format: int32
+                      minimum: 1
+                      maximum: 500
+                      description: "How many ReplicaSets are updated at once, each still one pod at a time. Default: 1."
                     autoRollback:
                       type: boolean
                       description: When an updated pod fails, return every pod to the last settings that worked.
@@ -1435,6 +1441,13 @@ spec:
                       type: string
                       description: The ReplicaSet that is being updated.
                       maxLength: 63
+                    replicaSets:
+                      type: array
+                      description: All the ReplicaSets that are being updated, if there are several.
+                      maxItems: 1024
+                      items:
+                        type: string
+                        maxLength: 63
                     waitingFor:
                       type: object
                       description: The updated pod that must be ready and in sync before the next one restarts.

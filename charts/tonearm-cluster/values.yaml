@@ -35,6 +35,7 @@ spec:
   #   paused: false
   #   mode: Unsupervised # Supervised waits before each storage leader
   #   canary: employees-storage-1 # updated first; the others wait for an approval
+  #   maxConcurrentReplicaSets: 1 # each of them is still updated one pod at a time
   #   autoRollback: false
   #   progressDeadlineSeconds: 600
   # Node selectors, tolerations, sidecars and other pod settings. Templates and the managed etcd also have a podTemplate.

@@ -71,6 +71,25 @@ describe('the production example', { skip: nodes === undefined && 'needs our own
     assert.deepEqual(await images(), Array(6).fill(image));
   });
 
+  it('updates both storages at once on request, with no failed write', onlyInSoak, async () => {
+    await withTraffic({ kubernetes, employees }, 'concurrent rolling update', async () => {
+      const { replaced, downTogether } = await watchPods(employees, async () => {
+        const env = [{ name: 'ROLLOUT', value: 'concurrent' }];
+        await employees.patch({ env, rollout: { maxConcurrentReplicaSets: 2 } });
+        await employees.settled();
+      });
+      assert.deepEqual(
+        replaced
+          .slice(0, 2)
+          .map((pod) => pod.replace(/-\d+$/, ''))
+          .toSorted(),
+        storages,
+      );
+      assert.deepEqual(downTogether, []);
+    });
+    await employees.patch({ rollout: null });
+  });
+
   it('fails no request when a router pod is deleted', onlyInSoak, async () => {
     const routers = (await employees.pods()).filter((pod) => pod.includes('-router-'));
     await withTraffic({ kubernetes, employees }, 'routers deleted', async () => {

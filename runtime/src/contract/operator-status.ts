@@ -19,6 +19,7 @@ export const operatorStatusSchema = z.object({
       revision: z.string(),
       outdatedInstances: z.int(),
       replicaSet: z.string().optional(),
+      replicaSets: z.array(z.string()).optional(),
       waitingFor: z.object({ pod: z.string() }).optional(),
       rolledBack: z.object({ message: z.string() }).optional(),
     })

@@ -1,6 +1,8 @@
 /** The rollout settings of a Cluster, and the status of a rolling update. */
 import { z } from 'zod';
 
+const CONCURRENT_MAX = 500;
+
 export const rolloutSpecSchema = z
   .object({
     paused: z
@@ -21,6 +23,14 @@ export const rolloutSpecSchema = z
       .max(63)
       .optional()
       .describe('A ReplicaSet that is updated first. The others wait for an approval.'),
+    maxConcurrentReplicaSets: z
+      .int()
+      .min(1)
+      .max(CONCURRENT_MAX)
+      .optional()
+      .describe(
+        'How many ReplicaSets are updated at once, each still one pod at a time. Default: 1.',
+      ),
     autoRollback: z
       .boolean()
       .optional()
@@ -54,6 +64,11 @@ export const rolloutStatusSchema = z
       .max(100_000)
       .describe('The number of pods that still have to be replaced.'),
     replicaSet: nameSchema.optional().describe('The ReplicaSet that is being updated.'),
+    replicaSets: z
+      .array(nameSchema)
+      .max(1024)
+      .optional()
+      .describe('All the ReplicaSets that are being updated, if there are several.'),
     waitingFor: z
       .object({
         pod: nameSchema.describe('The name of the pod.'),

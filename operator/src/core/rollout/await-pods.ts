@@ -11,18 +11,25 @@ const PROGRESS_DEADLINE_SECONDS = 600;
 const RESTART_MS_MAX = 120_000;
 
 /**
- * Returns a step that waits for the most urgent pod that is not ready and in sync, or undefined if all pods are. A
- * pod that has failed after its update is the most urgent.
+ * Returns a step that waits for a pod that is not ready and in sync, or undefined if all pods are. The step lists every
+ * replica set that has such a pod. A pod that has failed after its update comes first. Otherwise the wait stays with
+ * the same pod, so that progress in other sets does not reset its deadline.
  */
 export function awaitUpdatedPods(
   snapshot: ClusterSnapshot,
   sets: readonly Target[],
 ): Step | undefined {
-  const [first] = sets
-    .flatMap((set) => set.members.map((member) => ({ set, member })))
-    .filter(({ member }) => member.problem !== undefined)
-    .toSorted((a, b) => urgency(b.set, b.member) - urgency(a.set, a.member));
+  const awaited = snapshot.cluster.status?.rollout?.waitingFor?.pod;
+  const rank = ({ set, member }: Unhealthy): number =>
+    16 * Number(failsUpdate(set, member)) +
+    8 * Number(member.slot.name === awaited) +
+    urgency(set, member);
+  const unhealthy = sets
+    .flatMap((set) => mostUrgent(set) ?? [])
+    .toSorted((a, b) => rank(b) - rank(a));
+  const [first] = unhealthy;
   if (first === undefined) return undefined;
+  const waiting = unhealthy.map(({ set }) => set);
   const { set, member } = first;
   const pod = member.slot.name;
   if (set.outdated.includes(member) && holdsOnlyCopy(set, member)) return keepOnlyCopy(set, pod);
@@ -30,10 +37,22 @@ export function awaitUpdatedPods(
   if (!failsUpdate(set, member) && !isLate) {
     const message = `The rolling update waits for pod ${pod}, which ${member.problem}.`;
     const isSlow = snapshot.nowMs - Date.parse(waitingFor.since) > RESTART_MS_MAX;
-    const restarting = isSlow ? [] : restartingPods(set);
-    return { sets: [set], waitingFor, restarting, verdicts: [wait('RollingUpdate', message)] };
+    const restarting = isSlow ? [] : waiting.flatMap(restartingPods);
+    return { sets: waiting, waitingFor, restarting, verdicts: [wait('RollingUpdate', message)] };
   }
-  return { ...stopAt(set, member, deadline), waitingFor };
+  return { ...stopAt(set, member, deadline), sets: waiting, waitingFor };
+}
+
+interface Unhealthy {
+  readonly set: Target;
+  readonly member: Member;
+}
+
+function mostUrgent(set: Target): Unhealthy | undefined {
+  const [member] = set.members
+    .filter(({ problem }) => problem !== undefined)
+    .toSorted((a, b) => urgency(set, b) - urgency(set, a));
+  return member && { set, member };
 }
 
 /** The failure of an outdated pod says nothing about the update, which may be what repairs it. */
@@ -48,7 +67,6 @@ function stopAt(set: Target, member: Member, deadlineSeconds: number): Step {
   const mayRollBack = isUntested(set) && !set.outdated.includes(member);
   const isLeader = member.slot === set.leader && failsUpdate(set, member);
   return {
-    sets: [set],
     verdicts: reportFailure(
       `${message} See kubectl describe pod ${pod} and kubectl logs ${pod}, then correct or revert the spec.`,
     ),

@@ -2,12 +2,13 @@
  * Plans the next step of a rolling update of the instance pods. The step depends only on the observed state of the
  * cluster, so a restarted operator continues the update. Pods are updated in this order:
  *
- *     replica sets   the one named in `spec.rollout.canary`, then storages, then the others; one at a time
+ *     replica sets   the one named in `spec.rollout.canary`, then storages, then the others; one at a time, or several
+ *                    (see `concurrency.ts`)
  *     in each set    followers from the highest ordinal, a switchover, then the former leader
  *
- * A healthy pod restarts only while all pods are ready and in sync in every replica set that the update has reached.
- * The other replica sets keep their last known-good pod template until their turn, so a pod that is evicted early does
- * not pick up an untested image.
+ * A healthy pod restarts only while all other pods of its replica set are ready and in sync, and no replica set that
+ * the update has reached has failed. The other replica sets keep their last known-good pod template until their turn,
+ * so a pod that is evicted early does not pick up an untested image.
  */
 
 import { ANNOTATIONS } from '../../api/names.ts';
@@ -17,6 +18,7 @@ import type { ClusterSnapshot } from '../snapshot.ts';
 import { successorsOf, switchOver } from '../switchover.ts';
 import { act, type Verdict, wait } from '../verdict.ts';
 import { awaitUpdatedPods, reportFailure } from './await-pods.ts';
+import { chooseSets, combineSteps, phaseOf, updatingSets } from './concurrency.ts';
 import { type Member, type RolloutSet, readSets } from './members.ts';
 import { shortHash } from './pod-settings.ts';
 import { replaceDownPods } from './replace-down-pods.ts';
@@ -124,15 +126,11 @@ function aim(set: RolloutSet, isRolledBack: boolean): Target {
  * Orders the replica sets for the update: the canary, then storages, then the rest. Deleted ReplicaSets are skipped,
  * because the operator no longer updates their StatefulSets.
  */
-function inOrder({ cluster }: ClusterSnapshot, sets: readonly Target[]): readonly Target[] {
-  const rank = ({ name, isStorage }: Target): number => {
-    if (name === cluster.spec.rollout?.canary) return 0;
-    return isStorage ? 1 : 2;
-  };
+function inOrder(snapshot: ClusterSnapshot, sets: readonly Target[]): readonly Target[] {
   return sets
     .filter(({ statefulSet }) => statefulSet !== undefined)
     .filter(({ replicaSet }) => replicaSet.metadata.deletionTimestamp === undefined)
-    .toSorted((a, b) => rank(a) - rank(b));
+    .toSorted((a, b) => phaseOf(snapshot, a) - phaseOf(snapshot, b));
 }
 
 /**
@@ -140,7 +138,7 @@ function inOrder({ cluster }: ClusterSnapshot, sets: readonly Target[]): readonl
  */
 function isOpen({ cluster, config }: ClusterSnapshot, set: Target): boolean {
   if (set.outdated.length > 0) return true;
-  const isWatched = isUntested(set) || cluster.status?.rollout?.replicaSet === set.name;
+  const isWatched = isUntested(set) || updatingSets(cluster.status?.rollout).includes(set.name);
   // A new set is not waited for before the cluster's first config, because no pod can be ready until then.
   if (config === undefined && set.revisions.stable === undefined) return false;
   return isWatched && !isHealthy(set);
@@ -186,11 +184,12 @@ function nextStep(snapshot: ClusterSnapshot, rollout: Rollout): Step {
   const gate = canaryGate(snapshot, rollout);
   const open = rollout.open.filter((set) => gate?.holds(set) !== true);
   const touched = open.filter((set) => !isUntouched(set));
-  const [next] = [...touched, ...open].filter(({ outdated }) => outdated.length > 0);
-  const step =
-    replaceDownPods(open, touched) ??
-    awaitUpdatedPods(snapshot, touched) ??
-    (next === undefined ? undefined : updateSet(snapshot, next, rollout.revision));
+  const candidates = [...touched, ...open].filter(({ outdated }) => outdated.length > 0);
+  const waiting = awaitUpdatedPods(snapshot, touched);
+  const next = chooseSets(snapshot, candidates, waiting).map((set) =>
+    updateSet(snapshot, set, rollout.revision),
+  );
+  const step = replaceDownPods(open, touched) ?? combineSteps(waiting, next);
   if (step !== undefined) return step;
   if (gate !== undefined) return { verdicts: [gate.verdict] };
   return awaitUpdatedPods(snapshot, open) ?? { verdicts: [] };
@@ -308,10 +307,14 @@ function reportRollback(failure: NonNullable<RolloutStatus['rolledBack']>): read
   return [{ kind: 'complain', reason: 'RolledBack', message }, hold('RolledBack', message)];
 }
 
-function progressOf({ sets, waitingFor }: Step): Pick<RolloutStatus, 'replicaSet' | 'waitingFor'> {
-  const current = sets?.[0]?.name;
+function progressOf({
+  sets = [],
+  waitingFor,
+}: Step): Pick<RolloutStatus, 'replicaSet' | 'replicaSets' | 'waitingFor'> {
+  const current = sets[0]?.name;
   return {
     ...(current === undefined ? {} : { replicaSet: current }),
+    ...(sets.length > 1 ? { replicaSets: sets.map(({ name }) => name).toSorted() } : {}),
     ...(waitingFor === undefined ? {} : { waitingFor }),
   };
 }

@@ -5,6 +5,7 @@
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { leaderAmong } from '../in-sync.ts';
 import { type PodSlot, podSlotsOf } from '../pod-slots.ts';
+import { updatingSets } from '../rollout/concurrency.ts';
 import { planRollout } from '../rollout/plan-rollout.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { isCordoned, successorsOf, switchOver } from '../switchover.ts';
@@ -18,7 +19,7 @@ export function leaveCordonedNodes(snapshot: ClusterSnapshot): readonly Verdict[
   const isActing = verdicts.some(({ kind }) => kind === 'act' || kind === 'edit');
   return memberSets(snapshot)
     .filter((replicaSet) => !isLeaving(snapshot, replicaSet))
-    .filter(({ metadata }) => !isActing || metadata.name !== status?.replicaSet)
+    .filter(({ metadata }) => !isActing || !updatingSets(status).includes(metadata.name))
     .flatMap((replicaSet) => leaveNode(snapshot, replicaSet));
 }
 

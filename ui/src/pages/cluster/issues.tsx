@@ -18,18 +18,20 @@ interface Repair {
 const SHOWN = 5;
 
 /**
- * Returns the repairs to offer. `updating` is the replica set that the operator is restarting, whose instances are
+ * Returns the repairs to offer. `updating` lists the replica sets that the operator is restarting, whose instances are
  * expected to be down.
  */
 function repairsOf(
   { suggestions, sets }: Overview,
-  updating: string | undefined,
+  updating: readonly (string | undefined)[],
 ): readonly Repair[] {
   if (suggestions === null) return [];
   const uuidsOf = (list: readonly { uuid: string }[] | null): string[] =>
     (list ?? []).map(({ uuid }) => uuid);
   const moved = suggestions.refine_uri ?? [];
-  const restarting = uuidsOf(sets.find(({ alias }) => alias === updating)?.servers ?? null);
+  const restarting = sets
+    .filter(({ alias }) => updating.some((name) => name === alias))
+    .flatMap(({ servers }) => uuidsOf(servers));
   const unexpected: typeof uuidsOf = (list) =>
     uuidsOf(list).filter((uuid) => !restarting.includes(uuid));
   const all: Repair[] = [
@@ -67,7 +69,8 @@ function repairsOf(
 
 export function Issues({ overview }: { overview: Overview }): ReactNode {
   const [isExpanded, setExpanded] = useState(false);
-  const repairs = repairsOf(overview, useOperator(overview)?.rollout?.replicaSet);
+  const rollout = useOperator(overview)?.rollout;
+  const repairs = repairsOf(overview, rollout?.replicaSets ?? [rollout?.replicaSet]);
   const names = new Map(
     overview.sets.flatMap((set) => set.servers.map((one) => [one.uuid, one.alias ?? one.uri])),
   );

@@ -68,7 +68,8 @@ export function OperatorProgress({
           <strong>
             {updated} of {instances} instances are up to date.
           </strong>
-          {rollout.replicaSet && ` Updating ${rollout.replicaSet}.`}
+          {rollout.replicaSet &&
+            ` Updating ${rollout.replicaSets?.join(', ') ?? rollout.replicaSet}.`}
         </p>
         {messages.map((message) => (
           <p key={message} className="muted">
