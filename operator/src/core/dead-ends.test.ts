@@ -64,6 +64,11 @@ describe('a cluster', () => {
       ],
       ['InstanceLostData', 'LastStorage', 'BucketsWithoutOwner'],
     ],
+    [
+      'has lost its cookie while its routers are deleted',
+      [['delete ReplicaSet', ROUTERS], ['delete cookie']],
+      ['CookieLost'],
+    ],
     ['has lost its cookie', [['delete cookie']], ['CookieLost']],
     ['has lost a storage', [['delete PVCs', SET]], ['InstanceLostData', 'BucketsWithoutOwner']],
     [

@@ -74,8 +74,9 @@ export function clusterKstatus(
 function findStall(snapshot: ClusterSnapshot, verdicts: readonly Verdict[]): Reason | undefined {
   // The other verdicts may describe objects that this round replaces, such as ReplicaSets of the previous spec.
   if (verdicts.some(({ kind }) => kind === 'act' || kind === 'edit')) return undefined;
-  const lasting = verdicts.find(({ reason }) => NEEDS_PERSON.has(reason));
-  if (lasting !== undefined) return lasting;
+  const lasting = verdicts.filter(({ reason }) => NEEDS_PERSON.has(reason));
+  // What stops the reconcile comes first, because the other problems may only follow from that.
+  if (lasting.length > 0) return lasting.find(({ kind }) => kind === 'stop') ?? lasting[0];
   // New pods may accept what the old ones reject, and a rollback is finished before it is reported.
   if (verdicts.some(({ reason }) => ROLLING.has(reason))) return undefined;
   return (
