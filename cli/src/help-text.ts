@@ -20,6 +20,7 @@ const TERMS = {
     'the layer that shards data across replica sets; the name comes from the Tarantool database',
   'vshard group':
     'replica sets that divide the same sharded tables among themselves; most clusters have one group',
+  backlog: 'the events of a change stream that its consumer has not acknowledged yet',
   cookie: "the cluster's shared secret, which is also the password of the user admin",
   'state provider': 'the service that records which instances are leaders: etcd or a stateboard',
   stateboard: "Tonearm's own single-process substitute for etcd",

@@ -9,6 +9,7 @@ import { addConsoleCommands } from './commands/declarations/console-commands.ts'
 import { addDatabaseUserCommands } from './commands/declarations/database-user-commands.ts';
 import { addFailoverCommands } from './commands/declarations/failover-commands.ts';
 import { addHostCommands } from './commands/declarations/host-commands.ts';
+import { addJobCommands } from './commands/declarations/job-commands.ts';
 import { addLocalClusterCommands } from './commands/declarations/local-cluster-commands.ts';
 import { addLogCommands } from './commands/declarations/log-commands.ts';
 import { addProjectCommands } from './commands/declarations/project-commands.ts';
@@ -16,6 +17,7 @@ import { addRebalanceCommands } from './commands/declarations/rebalance-commands
 import { addRepairCommands } from './commands/declarations/repair-commands.ts';
 import { addReplicaSetCommands } from './commands/declarations/replicaset-commands.ts';
 import { addSchemaCommands } from './commands/declarations/schema-commands.ts';
+import { addStreamCommands } from './commands/declarations/stream-commands.ts';
 import { addTransferCommands } from './commands/declarations/transfer-commands.ts';
 import { addUiCommands } from './commands/declarations/ui-commands.ts';
 import { addUserCommands } from './commands/declarations/user-commands.ts';
@@ -62,6 +64,8 @@ function buildProgram(): Command {
   addRepairCommands(program, console, stateOption);
   addSchemaCommands(program, console, stateOption);
   addTransferCommands(program, console, stateOption);
+  addJobCommands(program, console, stateOption);
+  addStreamCommands(program, console, stateOption);
   addConfigCommands(program, console, stateOption);
   addUiCommands(program, console, stateOption);
   addUserCommands(program, console, stateOption);

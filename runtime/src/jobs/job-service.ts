@@ -101,7 +101,7 @@ export class JobService {
     const messages: string[] = [];
     if (pausedBy(host.sections(), 'jobs') === 'restore')
       messages.push(
-        'Jobs are paused, because the cluster was restored from a backup. If it replaces the original, resume them with POST /admin/jobs/resume.',
+        'Jobs are paused, because the cluster was restored from a backup. If it replaces the original, resume them with "tonearm job resume".',
       );
     if (this.runner.awaitsUpgrade)
       messages.push(

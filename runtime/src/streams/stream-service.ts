@@ -87,7 +87,7 @@ export class StreamService {
         );
     if (pausedBy(this.#host.sections(), 'streams') === 'restore')
       messages.push(
-        'Streams are paused, because the cluster was restored from a backup. If it replaces the original, resume them with POST /admin/streams/resume.',
+        'Streams are paused, because the cluster was restored from a backup. If it replaces the original, resume them with "tonearm stream resume".',
       );
     return messages.map((message) => ({ topic: 'streams', message }));
   }
@@ -110,7 +110,7 @@ export class StreamService {
   #problemOf(stream: StoredStream): string | undefined {
     const { name, spaces } = stream;
     const wanted = this.storage.wanted.find((one) => one.name === name);
-    const drop = `DELETE /admin/streams/${name}`;
+    const drop = `"tonearm stream drop ${name}"`;
     if (wanted === undefined)
       return `Stream "${name}" is still captured, but no enabled role defines it. Its backlog grows until you drop it with ${drop}.`;
     if (!hasSameSpaces(stream, wanted))

@@ -1,0 +1,184 @@
+/** Implements `tonearm job`. */
+import {
+  adminRequest,
+  type ChangedJobs,
+  type JobPage,
+  type JobState,
+  type JobsOverview,
+  jobStates,
+} from '@tonearm/runtime/contract';
+import { CommandError } from '../../command-error.ts';
+import { callAdmin } from '../../connection/admin-client.ts';
+import { type AdminTarget, findTarget } from '../../connection/admin-target.ts';
+import { type Console, notify } from '../../console.ts';
+import { columns } from '../../terminal/columns.ts';
+import { confirm } from '../../terminal/confirm.ts';
+import { type OutputOptions, run } from '../users.ts';
+import { age, explainPause, type PauseCommand, pausing, print } from './shared.ts';
+
+export interface ListOptions extends OutputOptions {
+  readonly status?: JobState;
+  readonly limit?: number;
+  readonly after?: string;
+}
+
+export interface ChangeOptions extends OutputOptions {
+  readonly id?: string;
+  readonly status?: JobState;
+  readonly force?: boolean;
+  readonly yes?: boolean;
+}
+
+type NamedJobs = JobsOverview['jobs'][number];
+type Totals = Omit<ChangedJobs, 'next'>;
+
+const USAGE = 2;
+const CELL_LENGTH_MAX = 80;
+
+export const pauseJobs: PauseCommand = pausing('job');
+
+export async function listJobs(
+  name: string | undefined,
+  options: ListOptions,
+  console: Console,
+): Promise<void> {
+  rejectStatusAsDirectory(options);
+  const { status, limit: first, after } = options;
+  if (name === undefined) {
+    if ((status ?? first ?? after) !== undefined)
+      throw new CommandError('--status, --limit and --after need the name of a job', USAGE);
+    return run(options, console, adminRequest('getJobs'), renderCounts);
+  }
+  const target = await findTarget(options, process.env);
+  const state = status ?? 'dead';
+  const page = await callAdmin(target, adminRequest('listJobs', name, { state, first, after }));
+  if (page.jobs.length === 0) await findJobs(target, name);
+  const lines = page.jobs.length === 0 ? [`No "${name}" job is ${state}.`] : renderPage(page);
+  print(page, lines, options, console);
+}
+
+export async function retryJobs(
+  name: string | undefined,
+  options: ChangeOptions,
+  console: Console,
+): Promise<void> {
+  requireOneSelection(name, options);
+  const target = await findTarget(options, process.env);
+  const retry = (after?: string): Promise<ChangedJobs> =>
+    callAdmin(target, adminRequest('retryJobs', { id: options.id, name, after }));
+  const found = name === undefined ? undefined : await findJobs(target, name);
+  const totals = await changeAll(retry, found?.counts.dead ?? 1);
+  const paused =
+    found?.pausedBy == null ? [] : ['They are paused, and start when you resume them.'];
+  print(totals, [`Retried ${jobs(totals.changed)}.`, ...paused], options, console);
+  if (totals.skipped > 0) notify(`${jobs(totals.skipped)} had changed meanwhile.`);
+}
+
+export async function cancelJobs(
+  name: string | undefined,
+  options: ChangeOptions,
+  console: Console,
+): Promise<void> {
+  requireOneSelection(name, options);
+  const { id, status: state, force } = options;
+  if (name !== undefined && state === undefined)
+    throw new CommandError('say which jobs to delete, as in --status dead', USAGE);
+  const target = await findTarget(options, process.env);
+  let count = 1;
+  if (name !== undefined && state !== undefined) {
+    count = (await findJobs(target, name)).counts[state];
+    if (count > 0 && options.yes !== true)
+      await confirm(`This deletes the ${state} "${name}" jobs. There are ${count} now.`, 'delete');
+  }
+  const cancel = (after?: string): Promise<ChangedJobs> =>
+    callAdmin(target, adminRequest('cancelJobs', { id, name, state, force, after }));
+  const totals = await changeAll(cancel, count);
+  print(totals, [`Deleted ${jobs(totals.changed)}.`], options, console);
+  if (totals.skipped > 0)
+    throw new CommandError(
+      `${jobs(totals.skipped)} could not be deleted, because an attempt has started or the job has ended. --force also deletes started jobs.`,
+    );
+}
+
+/**
+ * Repeats a request that changes one page of jobs. It stops after `count` jobs, which is the number at the start, because
+ * it would otherwise never end while new jobs arrive or retried ones die again.
+ */
+async function changeAll(
+  changePage: (after?: string) => Promise<ChangedJobs>,
+  count: number,
+): Promise<Totals> {
+  const totals = { changed: 0, skipped: 0 };
+  let after: string | undefined;
+  while (totals.changed + totals.skipped < count) {
+    if (after !== undefined) notify(`${totals.changed} of ${count} jobs are done.`);
+    const { changed, skipped, next } = await changePage(after);
+    totals.changed += changed;
+    totals.skipped += skipped;
+    if (next === null) break;
+    after = next;
+  }
+  return totals;
+}
+
+/** Throws for an unknown name, because the admin API reports a misspelt name as one that has no jobs. */
+async function findJobs(target: AdminTarget, name: string): Promise<NamedJobs> {
+  const all = (await callAdmin(target, adminRequest('getJobs'))).jobs;
+  const found = all.find((one) => one.name === name);
+  if (found !== undefined) return found;
+  throw new CommandError(
+    `no job named "${name}" is defined or stored: "tonearm job list" shows the names`,
+  );
+}
+
+function requireOneSelection(name: string | undefined, options: ChangeOptions): void {
+  rejectStatusAsDirectory(options);
+  if ((name === undefined) === (options.id === undefined))
+    throw new CommandError('give either the name of the jobs, or one job with --id', USAGE);
+}
+
+/** The admin API calls a job's status `state`, but `--state` names a directory, and is ignored together with `--url`. */
+function rejectStatusAsDirectory({ state }: OutputOptions): void {
+  if (jobStates.some((one) => one === state))
+    throw new CommandError(
+      `--state names the directory of "tonearm up": did you mean --status ${state}?`,
+      USAGE,
+    );
+}
+
+function renderCounts({ pausedBy, jobs: all }: JobsOverview): readonly string[] {
+  if (all.length === 0) return ['The application has no jobs.'];
+  const table = columns(
+    ['NAME', 'KIND', ...jobStates.map((state) => state.toUpperCase()), 'OLDEST READY', 'PAUSED'],
+    all.map(({ name, kind, counts, oldestReadyMs, pausedBy: paused }) => [
+      name,
+      kind ?? 'not in the code',
+      ...jobStates.map((state) => String(counts[state])),
+      counts.ready === 0 ? '-' : age(oldestReadyMs),
+      paused === null ? 'no' : 'yes',
+    ]),
+  );
+  return [...table, ...explainPause('job', pausedBy)];
+}
+
+function renderPage({ jobs: all, next }: JobPage): readonly string[] {
+  const table = columns(
+    ['ID', 'DUE', 'FAILURES', 'INPUT', 'ERROR'],
+    all.map(({ id, dueAt, failures, input, error }) => [
+      id,
+      dueAt,
+      String(failures),
+      shorten(JSON.stringify(input)),
+      error ?? '-',
+    ]),
+  );
+  return next === null ? table : [...table, `There are more. Continue with --after=${next}`];
+}
+
+function shorten(text: string): string {
+  return text.length > CELL_LENGTH_MAX ? `${text.slice(0, CELL_LENGTH_MAX - 1)}…` : text;
+}
+
+function jobs(count: number): string {
+  return `${count} ${count === 1 ? 'job' : 'jobs'}`;
+}

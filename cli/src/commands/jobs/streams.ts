@@ -1,0 +1,66 @@
+/** Implements `tonearm stream list`, `pause`, `resume` and `drop`. */
+import { adminRequest, type StreamsOverview } from '@tonearm/runtime/contract';
+import { callAdmin } from '../../connection/admin-client.ts';
+import { findTarget } from '../../connection/admin-target.ts';
+import type { Console } from '../../console.ts';
+import { columns, printable } from '../../terminal/columns.ts';
+import { confirm } from '../../terminal/confirm.ts';
+import { type OutputOptions, run } from '../users.ts';
+import { age, explainPause, type PauseCommand, pausing, print } from './shared.ts';
+
+export interface DropOptions extends OutputOptions {
+  readonly yes?: boolean;
+}
+
+export const pauseStreams: PauseCommand = pausing('stream');
+
+export function listStreams(options: OutputOptions, console: Console): Promise<void> {
+  return run(options, console, adminRequest('getStreams'), renderStreams);
+}
+
+export async function dropStream(
+  name: string,
+  options: DropOptions,
+  console: Console,
+): Promise<void> {
+  const target = await findTarget(options, process.env);
+  if (options.yes !== true)
+    await confirm(
+      `The undelivered events of stream "${name}" will be deleted, so its consumer never gets them.`,
+      'drop',
+    );
+  await callAdmin(target, adminRequest('dropStream', name));
+  const line = `Dropped stream "${name}". If the application still defines it, it has started again.`;
+  print({ name, dropped: true }, [line], options, console);
+}
+
+function renderStreams({ pausedBy, streams }: StreamsOverview): readonly string[] {
+  if (streams.length === 0) return ['The application has no streams.'];
+  const table = columns(
+    ['NAME', 'CONSUMER', 'SPACES', 'EVENTS', 'FULL', 'OLDEST', 'STATUS'],
+    streams.map((stream) => [
+      stream.name,
+      stream.consumer ?? 'not in the code',
+      stream.spaces.join(','),
+      String(stream.events),
+      `${Math.floor(stream.fullness * 100)}%`,
+      stream.events === 0 ? '-' : age(stream.oldestEventMs),
+      statusOf(stream),
+    ]),
+  );
+  const errors = streams.flatMap(({ name, error }) =>
+    error === null ? [] : [printable(`The handler of "${name}" is failing: ${error}`)],
+  );
+  return [...table, ...errors, ...explainPause('stream', pausedBy)];
+}
+
+function statusOf(stream: StreamsOverview['streams'][number]): string {
+  const notes = [
+    stream.replicaSets === 0 && 'not started',
+    stream.fullness >= 1 && 'full',
+    stream.pausedBy !== null && 'paused',
+    stream.error !== null && 'failing',
+    stream.copyingBuckets > 0 && `copying ${stream.copyingBuckets} buckets`,
+  ];
+  return notes.filter((note) => note !== false).join(', ') || 'capturing';
+}
