@@ -45,6 +45,21 @@ function promtool(args: readonly string[], input = ''): void {
   assert.equal(status, 0, stdout + stderr);
 }
 
+/** Runs test cases in promtool's format against the chart's rules. */
+function testRules(tests: readonly object[]): void {
+  const folder = mkdtempSync(path.join(tmpdir(), 'tonearm-rules-'));
+  try {
+    const file = path.join(folder, 'test.yaml');
+    writeFileSync(file, stringify({ rule_files: [path.join(root, RULES_FILE)], tests }));
+    promtool(['test', 'rules', file]);
+  } finally {
+    rmSync(folder, { recursive: true });
+  }
+}
+
+/** Matches a query about jobs or streams. The example application has neither, so these are tested with promtool. */
+const OF_JOBS = /tonearm_(job|stream)/;
+
 describe('the alert rules', () => {
   it('each link to a runbook', () => {
     for (const { alert, annotations } of rules) {
@@ -88,7 +103,7 @@ describe('TonearmNoLeader and its panel', { skip: absent }, () => {
     ];
   }
 
-  it('report a replica set that is read-only, down or deleted, and a cluster that is down', (t) => {
+  it('report a replica set that is read-only, down or deleted, and a cluster that is down', () => {
     const ofSet = [{ replicaset: 'b', summary: 'Replica set b accepts no writes.' }];
     const ofCluster = [{ summary: 'No instance of the cluster is up.' }];
     const cases = [
@@ -116,11 +131,158 @@ describe('TonearmNoLeader and its panel', { skip: absent }, () => {
         { expr: panelQuery, eval_time: '10m', exp_samples: [{ labels: '{}', value }] },
       ],
     }));
-    const folder = mkdtempSync(path.join(tmpdir(), 'tonearm-rules-'));
-    t.after(() => rmSync(folder, { recursive: true }));
-    const file = path.join(folder, 'test.yaml');
-    writeFileSync(file, stringify({ rule_files: [path.join(root, RULES_FILE)], tests }));
-    promtool(['test', 'rules', file]);
+    testRules(tests);
+  });
+});
+
+describe('the alerts and panels for jobs and streams', { skip: absent }, () => {
+  /** Builds a series of the leader `alias`, with one value a minute in promtool's notation. */
+  function series(metric: string, values: string, labels = '', alias = 'a-0'): object {
+    assert.ok(
+      builtInMetrics.some(({ name }) => name === metric),
+      metric,
+    );
+    return { series: `${metric}{job="tonearm", alias="${alias}", name="x"${labels}}`, values };
+  }
+  const dead = (values: string, alias?: string): object =>
+    series('tonearm_jobs', values, ', state="dead"', alias);
+  const attempts = (outcome: string, values: string): object =>
+    series('tonearm_job_attempts_total', values, `, outcome="${outcome}"`);
+  const backlog = (values: string, alias?: string): object[] => [
+    series('tonearm_stream_backlog_bytes', values, '', alias),
+    series('tonearm_stream_backlog_limit_bytes', '1000x120', '', alias),
+  ];
+
+  /** Expects the alert to be firing at the given minute with `summary`, or not to be firing if there is no summary. */
+  function expect(
+    alertname: string,
+    input: readonly object[],
+    minute: number,
+    summary?: string,
+  ): object {
+    const severity = alertname === 'TonearmStreamAlmostFull' ? 'critical' : 'warning';
+    const alert = {
+      exp_labels: { job: 'tonearm', name: 'x', severity },
+      exp_annotations: { summary, runbook_url: `docs/guides/alerts.md#${alertname.toLowerCase()}` },
+    };
+    const test = {
+      alertname,
+      eval_time: `${minute}m`,
+      exp_alerts: summary === undefined ? [] : [alert],
+    };
+    return { interval: '1m', input_series: input, alert_rule_test: [test] };
+  }
+
+  it('fire before a backlog reaches its limit, whether it grows slowly or quickly', () => {
+    const at = (percent: number): string =>
+      `The backlog of stream x is at ${percent}% of its limit`;
+    const soon = (percent: number): string => `${at(percent)}, and may soon reach it.`;
+    testRules([
+      expect('TonearmStreamBacklogHigh', backlog('0+10x100'), 50),
+      expect('TonearmStreamBacklogHigh', backlog('0+10x100'), 56, `${at(56)}.`),
+      expect('TonearmStreamAlmostFull', backlog('0+10x100'), 80),
+      expect('TonearmStreamAlmostFull', backlog('0+10x100'), 81, soon(81)),
+      expect('TonearmStreamAlmostFull', backlog('0+300x3'), 1, soon(30)),
+      expect('TonearmStreamAlmostFull', backlog('0 200 0 200'), 3),
+      // The limit applies to each replica set, so an idle one must not hide a full one.
+      expect(
+        'TonearmStreamAlmostFull',
+        [...backlog('0x5'), ...backlog('900x5', 'b-0')],
+        5,
+        soon(90),
+      ),
+    ]);
+  });
+
+  it('fire for dead, late, failing and postponed work, and not for a short disturbance', () => {
+    const ready = (values: string): object[] => [
+      series('tonearm_jobs_oldest_ready_seconds', values),
+    ];
+    const events = (values: string): object[] => [
+      series('tonearm_stream_oldest_event_seconds', values),
+    ];
+    const failures = (values: string): object[] => [
+      series('tonearm_stream_failures_total', values),
+    ];
+    const failing = (values: string): object[] => [
+      attempts('failed', values),
+      attempts('succeeded', '0+10x20'),
+    ];
+    const afterFailover = [
+      series('tonearm_jobs_oldest_ready_seconds', '0+60x8 stale'),
+      series('tonearm_jobs_oldest_ready_seconds', '_x9 540+60x9', '', 'a-1'),
+    ];
+    testRules([
+      expect('TonearmJobsDead', [dead('0x5')], 5),
+      expect('TonearmJobsDead', [dead('1x5'), dead('2x5', 'b-0')], 5, '3 x jobs are dead.'),
+      expect('TonearmJobsWaiting', ready('0+60x7 0x9'), 11),
+      expect('TonearmJobsWaiting', afterFailover, 11, 'A x job has been due for 11m 0s.'),
+      expect('TonearmJobsFailing', failing('0+1x20'), 20),
+      expect('TonearmJobsFailing', failing('0+10x20'), 20, '50% of the attempts of x jobs fail.'),
+      expect('TonearmJobsPostponed', [attempts('postponed', '0 50x20')], 16),
+      expect(
+        'TonearmJobsPostponed',
+        [attempts('postponed', '0+12x20')],
+        16,
+        'Attempts of x jobs keep ending without an outcome.',
+      ),
+      expect('TonearmStreamBehind', events('5x20'), 20),
+      expect(
+        'TonearmStreamBehind',
+        events('0+60x20'),
+        11,
+        'The consumer of stream x is 11m 0s behind.',
+      ),
+      expect('TonearmStreamFailing', failures('0 3x9'), 6),
+      expect(
+        'TonearmStreamFailing',
+        failures('0+2x9'),
+        6,
+        'The handler of stream x keeps failing.',
+      ),
+    ]);
+  });
+
+  it('show the backlog, its age and the failures of all replica sets', () => {
+    const input = ['a-0', 'b-0'].flatMap((alias) => [
+      dead('1x9', alias),
+      series('tonearm_jobs', '2x9', ', state="ready"', alias),
+      series('tonearm_jobs_oldest_ready_seconds', '3x9', '', alias),
+      series('tonearm_job_attempts_total', '0+60x9', ', outcome="failed"', alias),
+      series('tonearm_stream_backlog_events', '4x9', '', alias),
+      ...backlog('250x9', alias),
+      series('tonearm_stream_oldest_event_seconds', '5x9', '', alias),
+      series('tonearm_stream_events_total', '0+180x9', '', alias),
+      series('tonearm_stream_failures_total', '0+30x9', '', alias),
+    ]);
+    const expected: Readonly<Record<string, readonly [value: number, labels?: string]>> = {
+      'Jobs by state': [4, ', state="ready"'],
+      'Oldest job that waits to start': [3],
+      'Job attempts by outcome': [2, ', outcome="failed"'],
+      'Dead jobs': [2],
+      'Stream backlog': [8],
+      'Used share of the backlog limit': [0.25],
+      'Oldest stream event': [5],
+      'Acknowledged stream events': [6],
+      'Stream handler failures': [1],
+    };
+    const queries = dashboard.panels.flatMap(({ title, targets = [] }) =>
+      targets
+        .filter(({ expr }) => OF_JOBS.test(expr))
+        .map(({ expr }) => {
+          const [value, labels = ''] = expected[title] ?? assert.fail(title);
+          return {
+            expr: expr
+              .replaceAll('$job', 'tonearm')
+              .replaceAll('$alias', '.*')
+              .replaceAll('$__rate_interval', '4m'),
+            eval_time: '9m',
+            exp_samples: [{ labels: `{name="x"${labels}}`, value }],
+          };
+        }),
+    );
+    assert.equal(queries.length, Object.keys(expected).length);
+    testRules([{ interval: '1m', input_series: input, promql_expr_test: queries }]);
   });
 });
 
@@ -182,7 +344,9 @@ describe('the example under a real Prometheus', { skip: absent }, () => {
       const [, series, label] = /^label_values\((.+), (\w+)\)$/.exec(query) ?? [];
       return series === undefined ? [] : [`count by (${label}) (${series})`];
     });
-    const panels = dashboard.panels.flatMap(({ targets = [] }) => targets.map(({ expr }) => expr));
+    const panels = dashboard.panels
+      .flatMap(({ targets = [] }) => targets.map(({ expr }) => expr))
+      .filter((expr) => !OF_JOBS.test(expr));
     assert.ok(variables.length > 0 && panels.length > 0);
     for (const expression of [...variables, ...panels]) {
       const query = expression

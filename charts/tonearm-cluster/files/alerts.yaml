@@ -172,3 +172,75 @@ groups:
         annotations:
           summary: 'Recent writes to {{ $labels.alias }} cannot be restored from the WAL archive.'
           runbook_url: docs/guides/alerts.md#tonearmwalarchivebehind
+      - alert: TonearmJobsDead
+        expr: sum by (job, name) (tonearm_jobs{job="tonearm", state="dead"}) > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $value }} {{ $labels.name }} jobs are dead.'
+          runbook_url: docs/guides/alerts.md#tonearmjobsdead
+      - alert: TonearmJobsWaiting
+        expr: max by (job, name) (tonearm_jobs_oldest_ready_seconds{job="tonearm"}) > 300
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'A {{ $labels.name }} job has been due for {{ $value | humanizeDuration }}.'
+          runbook_url: docs/guides/alerts.md#tonearmjobswaiting
+      - alert: TonearmJobsFailing
+        expr: |-
+          sum by (job, name) (rate(tonearm_job_attempts_total{job="tonearm", outcome="failed"}[5m]))
+          / sum by (job, name) (rate(tonearm_job_attempts_total{job="tonearm"}[5m])) > 0.25
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $value | humanizePercentage }} of the attempts of {{ $labels.name }} jobs fail.'
+          runbook_url: docs/guides/alerts.md#tonearmjobsfailing
+      - alert: TonearmJobsPostponed
+        expr: sum by (job, name) (rate(tonearm_job_attempts_total{job="tonearm", outcome="postponed"}[2m])) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'Attempts of {{ $labels.name }} jobs keep ending without an outcome.'
+          runbook_url: docs/guides/alerts.md#tonearmjobspostponed
+      - alert: TonearmStreamBacklogHigh
+        expr: |-
+          max by (job, name) (
+            tonearm_stream_backlog_bytes{job="tonearm"} / tonearm_stream_backlog_limit_bytes{job="tonearm"}) > 0.5
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The backlog of stream {{ $labels.name }} is at {{ $value | humanizePercentage }} of its limit.'
+          runbook_url: docs/guides/alerts.md#tonearmstreambackloghigh
+      - alert: TonearmStreamAlmostFull
+        # This rule has no `for`, because a busy stream can fill its backlog within minutes.
+        expr: |-
+          max by (job, name) (
+            tonearm_stream_backlog_bytes{job="tonearm"} / tonearm_stream_backlog_limit_bytes{job="tonearm"} > 0.8
+            or (tonearm_stream_backlog_bytes{job="tonearm"} / tonearm_stream_backlog_limit_bytes{job="tonearm"} > 0.25
+              and predict_linear(tonearm_stream_backlog_bytes{job="tonearm"}[2m], 600) > tonearm_stream_backlog_limit_bytes{job="tonearm"}))
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The backlog of stream {{ $labels.name }} is at {{ $value | humanizePercentage }} of its limit, and may soon reach it.'
+          runbook_url: docs/guides/alerts.md#tonearmstreamalmostfull
+      - alert: TonearmStreamBehind
+        expr: max by (job, name) (tonearm_stream_oldest_event_seconds{job="tonearm"}) > 300
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The consumer of stream {{ $labels.name }} is {{ $value | humanizeDuration }} behind.'
+          runbook_url: docs/guides/alerts.md#tonearmstreambehind
+      - alert: TonearmStreamFailing
+        expr: sum by (job, name) (rate(tonearm_stream_failures_total{job="tonearm"}[2m])) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The handler of stream {{ $labels.name }} keeps failing.'
+          runbook_url: docs/guides/alerts.md#tonearmstreamfailing
