@@ -32,6 +32,7 @@ const builtIn: Readonly<Record<BuiltInPage, readonly [title: string, view: View]
     loaded(async () => (await import('../pages/config/config-page.tsx')).ConfigPage),
   ],
   data: ['Data', loaded(async () => (await import('../pages/data/data-page.tsx')).DataPage)],
+  jobs: ['Jobs', loaded(async () => (await import('../pages/jobs/jobs-page.tsx')).JobsPage)],
   activity: [
     'Activity',
     loaded(async () => (await import('../pages/activity/activity-page.tsx')).ActivityPage),
@@ -41,8 +42,11 @@ const builtIn: Readonly<Record<BuiltInPage, readonly [title: string, view: View]
 };
 
 export function pagesOf({ pages, hiddenPages }: WebUiSettings): readonly PageEntry[] {
+  const kept = Object.entries(builtIn).filter(
+    ([name]) => !pages.some((page) => page.name === name),
+  );
   const all: PageEntry[] = [
-    ...Object.entries(builtIn).map(([name, [title, Page]]) => ({
+    ...kept.map(([name, [title, Page]]) => ({
       name,
       title,
       icon: name as BuiltInPage,

@@ -100,4 +100,6 @@ it("rejects an application's page with a bad name or without a module", () => {
   assert.throws(() => checkPages([page, page]), /has the name of another page/);
   assert.throws(() => checkPages([{ ...page, name: 'a/b' }]), /must be named/);
   assert.throws(() => checkPages([{ ...page, module: '/no/such.js' }]), /has no module/);
+  assert.throws(() => checkPages([{ ...page, name: 'users' }]), /has the name of another page/);
+  assert.doesNotThrow(() => checkPages([{ ...page, name: 'jobs' }]));
 });

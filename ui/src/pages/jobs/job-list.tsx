@@ -1,0 +1,192 @@
+/** Lists the jobs of one name in one state, and retries or deletes them. */
+import type { ChangedJobs, JobPage, JobState } from '@tonearm/runtime/contract';
+import { type ReactNode, useState } from 'react';
+import { request } from '../../api/client.ts';
+import { POLL_MS, useGet, useRights } from '../../api/queries.ts';
+import { ask, inform } from '../../components/ask.tsx';
+import { Card, Facts, Table } from '../../components/layout.tsx';
+import { Empty, Loaded } from '../../components/states.tsx';
+import { count, dateTime, plural } from '../../format.ts';
+import { notify, perform } from '../../shell/toasts.tsx';
+
+type Job = JobPage['jobs'][number];
+
+interface Selection {
+  readonly name: string;
+  readonly state: JobState;
+  /** The number of such jobs at the last refresh. */
+  readonly total: number;
+}
+
+const PAGE_JOBS = 50;
+
+export function JobList(selection: Selection): ReactNode {
+  const { name, state, total } = selection;
+  /** The pagination cursors of the pages visited so far, from the second page to the current one. */
+  const [cursors, setCursors] = useState<readonly string[]>([]);
+  const after = cursors.at(-1);
+  const search = new URLSearchParams({ state, first: String(PAGE_JOBS), ...(after && { after }) });
+  const query = useGet<JobPage>(`jobs/${encodeURIComponent(name)}?${search.toString()}`, POLL_MS);
+  const { canWrite } = useRights();
+  const actions = canWrite && total > 0 && state !== 'running' && (
+    <>
+      {state === 'dead' && (
+        <button type="button" className="button" onClick={() => askToChangeAll('retry', selection)}>
+          Retry all…
+        </button>
+      )}
+      <button
+        type="button"
+        className="button dangerous"
+        onClick={() => askToChangeAll('cancel', selection)}
+      >
+        Delete all…
+      </button>
+    </>
+  );
+  return (
+    <Card title={`${name}: ${state} jobs`} actions={actions}>
+      <Loaded query={query}>
+        {({ jobs, next }) => (
+          <>
+            {jobs.length === 0 ? (
+              <Empty
+                icon="jobs"
+                title={`There are no ${after === undefined ? '' : 'more '}${state} jobs`}
+              />
+            ) : (
+              <Table label="Listed jobs" columns={['ID', 'Due', '>Failures', 'Error', '_Actions']}>
+                {jobs.map((job) => drawJob(job, canWrite))}
+              </Table>
+            )}
+            <div className="pager">
+              <span className="muted">Page {cursors.length + 1}</span>
+              <button
+                type="button"
+                className="button small"
+                disabled={after === undefined}
+                onClick={() => setCursors(cursors.slice(0, -1))}
+              >
+                Previous
+              </button>
+              <button
+                type="button"
+                className="button small"
+                disabled={next === null}
+                onClick={() => setCursors([...cursors, next ?? ''])}
+              >
+                Next
+              </button>
+            </div>
+          </>
+        )}
+      </Loaded>
+    </Card>
+  );
+}
+
+function drawJob(job: Job, canWrite: boolean): ReactNode {
+  const { id, state } = job;
+  const retry = (): void =>
+    perform(() => request('POST', 'jobs/retry', { id }), 'The job is ready to run');
+  return (
+    <tr key={id}>
+      <th scope="row">
+        <button type="button" className="link mono" onClick={() => show(job)}>
+          {id}
+        </button>
+      </th>
+      <td>{dateTime(job.dueAt)}</td>
+      <td className="number">{count(job.failures)}</td>
+      <td className="wraps">{job.error}</td>
+      <td className="number">
+        {canWrite && (state === 'dead' || state === 'delayed') && (
+          <button
+            type="button"
+            className="button small"
+            aria-label={`Run now: ${id}`}
+            onClick={retry}
+          >
+            Run now
+          </button>
+        )}{' '}
+        {canWrite && state !== 'running' && (
+          <button
+            type="button"
+            className="button small dangerous"
+            aria-label={`Delete ${id}`}
+            onClick={() => askToDelete(id)}
+          >
+            Delete…
+          </button>
+        )}
+      </td>
+    </tr>
+  );
+}
+
+function show({ id, key, input, user, priority, attempt, enqueuedAt, error }: Job): void {
+  const json = (value: unknown): ReactNode => (
+    <pre className="wraps-text">{JSON.stringify(value, undefined, 2)}</pre>
+  );
+  const facts = {
+    Input: json(input),
+    'Sharding key': json(key),
+    Enqueued: `${dateTime(enqueuedAt)} by ${user}`,
+    Priority: priority,
+    Attempts: attempt,
+    'Last error': error,
+  };
+  inform(`Job ${id}`, <Facts of={facts} />);
+}
+
+function askToDelete(id: string): void {
+  ask({
+    title: `Delete job ${id}?`,
+    action: 'Delete',
+    isDangerous: true,
+    done: 'The job was deleted',
+    onSubmit: () => request('POST', 'jobs/cancel', { id }),
+    children: <p>The job will never run. Jobs that are ordered behind it go ahead without it.</p>,
+  });
+}
+
+function askToChangeAll(action: 'retry' | 'cancel', selection: Selection): void {
+  const { name, state } = selection;
+  const isRetry = action === 'retry';
+  const verb = isRetry ? 'Retry' : 'Delete';
+  ask({
+    title: `${verb} all ${state} ${name} jobs?`,
+    action: verb,
+    isDangerous: !isRetry,
+    onSubmit: async () => {
+      const { changed, skipped } = await changeAll(action, selection);
+      const done = `${isRetry ? 'Retried' : 'Deleted'} ${plural(changed, 'job')}`;
+      if (skipped === 0) notify(done);
+      else notify(`${done}, and left ${count(skipped)} that had started or ended`, 'bad');
+    },
+    children: (
+      <p>
+        This applies to {plural(selection.total, 'job')} now.{' '}
+        {isRetry ? 'Each gets all its attempts again.' : 'A deleted job never runs.'}
+      </p>
+    ),
+  });
+}
+
+/** Changes page after page. It stops after `total` jobs, because it would otherwise never end while new jobs arrive. */
+async function changeAll(
+  action: 'retry' | 'cancel',
+  { name, state, total }: Selection,
+): Promise<Omit<ChangedJobs, 'next'>> {
+  const body = action === 'retry' ? { name } : { name, state };
+  const sums = { changed: 0, skipped: 0 };
+  let after: string | undefined;
+  do {
+    const page = await request<ChangedJobs>('POST', `jobs/${action}`, { ...body, after });
+    sums.changed += page.changed;
+    sums.skipped += page.skipped;
+    after = page.next ?? undefined;
+  } while (after !== undefined && sums.changed + sums.skipped < total);
+  return sums;
+}

@@ -1,0 +1,116 @@
+/** Shows the backlog of each change stream. */
+import type { StreamsOverview } from '@tonearm/runtime/contract';
+import type { ReactNode } from 'react';
+import { request } from '../../api/client.ts';
+import { POLL_MS, useGet, useRights } from '../../api/queries.ts';
+import { ask } from '../../components/ask.tsx';
+import { Badge, Card, Table, type Tone } from '../../components/layout.tsx';
+import { Empty, Loaded, Notice } from '../../components/states.tsx';
+import { bytes, count, duration, NONE, plural } from '../../format.ts';
+import { PauseButton, PauseNotice } from './pausing.tsx';
+
+type Stream = StreamsOverview['streams'][number];
+
+const COLUMNS = [
+  'Name',
+  'Status',
+  'Consumer',
+  'Spaces',
+  '>Events',
+  '>Size',
+  '>Of the limit',
+  '>Oldest',
+  '_Actions',
+];
+/** The alert `TonearmStreamBacklogHigh` uses the same share of the limit. */
+const HIGH_BACKLOG = 0.5;
+
+export function Streams(): ReactNode {
+  const query = useGet<StreamsOverview>('streams', POLL_MS);
+  return <Loaded query={query}>{(overview) => <Backlogs {...overview} />}</Loaded>;
+}
+
+function Backlogs({ pausedBy, streams }: StreamsOverview): ReactNode {
+  const { isAdmin } = useRights();
+  if (streams.length === 0) return <Empty icon="jobs" title="The application has no streams" />;
+  return (
+    <>
+      <PauseNotice work="streams" pausedBy={pausedBy} />
+      {streams
+        .filter(({ error }) => error !== null)
+        .map(({ name, error }) => (
+          <Notice key={name} tone="bad" title={`The handler of ${name} is failing`}>
+            {error}
+          </Notice>
+        ))}
+      <Card
+        title="Change streams"
+        subtitle="The limit applies to each replica set, and the fullest one is shown."
+        actions={<PauseButton work="streams" pausedBy={pausedBy} />}
+      >
+        <Table label="Change streams" columns={COLUMNS}>
+          {streams.map((stream) => drawStream(stream, isAdmin))}
+        </Table>
+      </Card>
+    </>
+  );
+}
+
+function statusOf(stream: Stream): readonly [Tone, string] {
+  if (stream.replicaSets === 0) return ['warn', 'not started'];
+  if (stream.fullness >= 1) return ['bad', 'full'];
+  if (stream.pausedBy !== null) return ['warn', 'paused'];
+  if (stream.error !== null) return ['bad', 'failing'];
+  if (stream.fullness > HIGH_BACKLOG) return ['warn', 'filling up'];
+  if (stream.copyingBuckets > 0)
+    return ['info', `copying ${plural(stream.copyingBuckets, 'bucket')}`];
+  return ['neutral', 'capturing'];
+}
+
+function drawStream(stream: Stream, isAdmin: boolean): ReactNode {
+  const { name, events } = stream;
+  const [tone, status] = statusOf(stream);
+  return (
+    <tr key={name}>
+      <th scope="row">{name}</th>
+      <td>
+        <Badge tone={tone}>{status}</Badge>
+      </td>
+      <td>{stream.consumer ?? <Badge tone="warn">not in the code</Badge>}</td>
+      <td className="wraps">{stream.spaces.join(', ')}</td>
+      <td className="number">{count(events)}</td>
+      <td className="number">{bytes(stream.bytes)}</td>
+      <td className="number">{Math.floor(stream.fullness * 100)}%</td>
+      <td className="number">{events === 0 ? NONE : duration(stream.oldestEventMs / 1000)}</td>
+      <td className="number">
+        <PauseButton work="streams" name={name} pausedBy={stream.pausedBy} />{' '}
+        {isAdmin && (
+          <button
+            type="button"
+            className="button small dangerous"
+            aria-label={`Drop ${name}`}
+            onClick={() => askToDrop(stream)}
+          >
+            Drop…
+          </button>
+        )}
+      </td>
+    </tr>
+  );
+}
+
+function askToDrop({ name, events, consumer }: Stream): void {
+  ask({
+    title: `Drop ${name}?`,
+    action: 'Drop',
+    isDangerous: true,
+    done: `${name} was dropped`,
+    onSubmit: () => request('DELETE', `streams/${encodeURIComponent(name)}`),
+    children: (
+      <p>
+        This deletes {plural(events, 'undelivered event')}.{' '}
+        {consumer !== null && 'The application still defines the stream, so it starts again.'}
+      </p>
+    ),
+  });
+}
