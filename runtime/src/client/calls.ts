@@ -90,6 +90,10 @@ export class Calls {
     this.#timeoutMs = timeoutMs;
   }
 
+  get isClosed(): boolean {
+    return this.#closed !== undefined;
+  }
+
   /** Resolves to the values that the function returned. */
   async run(
     call: Call,

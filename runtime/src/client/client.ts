@@ -3,6 +3,7 @@ import { systemClock } from '../foundation/clock.ts';
 import { systemRandom } from '../foundation/random.ts';
 import type { Crud } from '../roles/api/crud.ts';
 import type { DefinedSpace } from '../roles/api/define-space.ts';
+import type { ChangeEvent } from '../roles/api/define-stream.ts';
 import type {
   FunctionClient,
   FunctionsOf,
@@ -14,6 +15,7 @@ import type { DirectRoutes } from './direct-routes.ts';
 import type { EndpointPool } from './endpoint-pool.ts';
 import { callFrame } from './question.ts';
 import { remoteCrud } from './remote-crud.ts';
+import { ClientStream } from './remote-stream.ts';
 import { RoleFunctions } from './role-functions.ts';
 
 export interface FunctionOptions extends CallOptions {
@@ -62,6 +64,14 @@ export class Client implements AsyncDisposable {
    */
   role<R extends RoleWithFunctions = never>(name: string): ClientRole<R> {
     return this.#functions.of(name) as ClientRole<R>;
+  }
+
+  /**
+   * Returns a consumer of a change stream. The type argument lists the stream's spaces, and gives the events their row
+   * types: `client.stream<typeof customers | typeof orders>('mirror')`.
+   */
+  stream<S extends DefinedSpace = DefinedSpace>(name: string): ClientStream<ChangeEvent<S>> {
+    return new ClientStream(name, this.#calls, systemClock);
   }
 
   /**

@@ -3,9 +3,16 @@ export { ClusterError, type ErrorCode } from '../foundation/errors.ts';
 export { DateTime } from '../net/core/values/datetime.ts';
 export { Decimal, decimal } from '../net/core/values/decimal.ts';
 export { type DefinedSpace, defineSpace } from '../roles/api/define-space.ts';
+export { type ChangeEvent, isChangeOf } from '../roles/api/define-stream.ts';
 export type { MutationCallOptions, QueryCallOptions } from '../roles/api/function-client.ts';
 export type { Page } from '../roles/api/pages.ts';
 export type { ConditionOf, KeyOf, NewRowOf, OperationOf, RowOf } from '../roles/api/row-types.ts';
 export type { CallOptions } from './calls.ts';
 export type { Client, ClientRole, ClientSpace, FunctionOptions } from './client.ts';
 export { type ClientTls, type ConnectOptions, connect } from './connect.ts';
+export type {
+  ClientStream,
+  ConsumeOptions,
+  StreamBatch,
+  StreamReadOptions,
+} from './remote-stream.ts';

@@ -21,7 +21,9 @@ import { withFunctions } from '../server/iproto/function-calls.ts';
 import type { CallFunction } from '../server/iproto/iproto-context.ts';
 import { IprotoServer } from '../server/iproto/iproto-server.ts';
 import { usersOf } from '../server/iproto/iproto-users.ts';
+import { withStreams } from '../server/iproto/stream-calls.ts';
 import type { WriteForwarder } from '../sharding/spaces/write-forwarder.ts';
+import type { StreamRouter } from '../streams/stream-router.ts';
 import type { InstanceOptions } from './options/core/instance-options.ts';
 import type { ReplicaSetServices } from './replica-set-services.ts';
 
@@ -35,6 +37,7 @@ export interface BinaryPortOptions {
   readonly internalCalls: InternalCalls;
   readonly fastPath: FastPath;
   readonly functions: FunctionRouter;
+  readonly streams: StreamRouter;
   readonly forwarder: WriteForwarder;
   readonly links: PeerConnectionPool;
   readonly databaseUsers: DatabaseLogins;
@@ -47,7 +50,8 @@ export interface BinaryPortOptions {
 export function binaryPort(options: BinaryPortOptions): IprotoServer {
   const { settings, uuid, replicaSet, roles, internalCalls, fastPath, clock, logger } = options;
   const port = Number(settings.uri.slice(settings.uri.lastIndexOf(':') + 1));
-  const untraced = withFunctions(options.functions, clock, callRole(roles));
+  const others = withStreams(options.streams, callRole(roles));
+  const untraced = withFunctions(options.functions, clock, others);
   const ofRole = options.tracing?.calls(untraced) ?? untraced;
   const server = new IprotoServer({
     storage: replicaSet.storage.requests,

@@ -604,6 +604,7 @@ export class Instance {
       internalCalls: this.#internalCalls,
       fastPath: this.#services.fastPath,
       functions: this.#services.functions,
+      streams: this.work.streamRouter,
       forwarder: this.#services.forwarder,
       links: this.#peerConnections.calls,
       databaseUsers: this.#auth.databaseLogins,

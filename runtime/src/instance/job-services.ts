@@ -76,7 +76,12 @@ export class JobServices implements StorageWork {
       functions: options.functionRouter,
     });
     const declared = { jobs: catalog, streams: this.streams.storage.catalog };
-    this.streamRouter = new StreamRouter({ ...storages, groupOf, catalog: declared.streams });
+    this.streamRouter = new StreamRouter({
+      ...storages,
+      groupOf,
+      nameOf: router.nameOf,
+      catalog: declared.streams,
+    });
     const routers = { jobs: this.jobRouter, streams: this.streamRouter };
     this.admin = new JobAdmin({ ...routers, declared, sections: host.sections });
   }

@@ -26,7 +26,7 @@ import type { MetricsService } from '../metrics/metrics-service.ts';
 import type { Tracing } from '../metrics/tracing.ts';
 import type { PeerConnectionPool } from '../net/connections/peer-connection-pool.ts';
 import type { Peers } from '../net/peers.ts';
-import type { AnyRole } from '../roles/api/define-role.ts';
+import type { AnyRole, RoleDefinition } from '../roles/api/define-role.ts';
 import { appliedHere } from '../roles/applied-here.ts';
 import { RoleHost, type RoleScope } from '../roles/role-host.ts';
 import { RpcService } from '../roles/rpc-service.ts';
@@ -34,6 +34,7 @@ import { ClusterSchema } from '../schema/ddl/cluster-schema.ts';
 import { migrationsOverview } from '../schema/migrations/migrations-overview.ts';
 import { crudRoutes } from '../server/http/crud-routes.ts';
 import { functionRoutes } from '../server/http/function-routes.ts';
+import { streamRoutes } from '../server/http/stream-routes.ts';
 import type { BucketCall } from '../sharding/buckets/bucket-call.ts';
 import { RouterService } from '../sharding/router/router-service.ts';
 import { WriteForwarder } from '../sharding/spaces/write-forwarder.ts';
@@ -41,6 +42,7 @@ import { JobServices } from './job-services.ts';
 import type { OptionValue } from './options/core/parse-options.ts';
 import type { ReplicaSetServices } from './replica-set-services.ts';
 import { makeRoleContext } from './role-contexts.ts';
+import { RUNTIME_VERSION } from './runtime-version.ts';
 
 export interface RoleServicesOptions {
   readonly uuid: string;
@@ -252,14 +254,24 @@ export class RoleServices {
   }
 
   /**
-   * The HTTP routes of the roles' functions, or undefined if there are none. The same plugin is returned until a
+   * The HTTP routes of the roles' functions and streams, or undefined if there are none. The same plugin is returned until a
    * reload.
    */
   get functionRoutes(): FastifyPluginAsync | undefined {
     const { definitions } = this.host;
     if (!this.#functionRoutes.has(definitions))
-      this.#functionRoutes.set(definitions, functionRoutes(definitions.values(), this.functions));
+      this.#functionRoutes.set(definitions, this.#routesOf([...definitions.values()]));
     return this.#functionRoutes.get(definitions);
+  }
+
+  #routesOf(roles: readonly RoleDefinition[]): FastifyPluginAsync | undefined {
+    const ofFunctions = functionRoutes(roles, this.functions);
+    if (roles.every(({ streams = [] }) => streams.length === 0)) return ofFunctions;
+    const router = this.work.streamRouter;
+    return async (app) => {
+      if (ofFunctions !== undefined) await app.register(ofFunctions);
+      await app.register(streamRoutes({ router, clock: systemClock, version: RUNTIME_VERSION }));
+    };
   }
 
   migrations(): Promise<MigrationsOverview> {

@@ -4,11 +4,11 @@ import { setKey, type Tuple, type Value } from '../net/core/values/values.ts';
 import type { RowChange } from '../roles/api/define-stream.ts';
 import { BUCKET_ID } from '../storage/core/buckets/sharding-metadata.ts';
 import { operations } from '../storage/core/capture/stream-spaces.ts';
-import type { StoredBatch } from './core/batch.ts';
+import type { EventList } from './core/batch.ts';
 
 export type AnyChange = RowChange<Readonly<Record<string, Value>>>;
 
-export function changeEvents({ group, events, layouts }: StoredBatch): AnyChange[] {
+export function changeEvents({ group, events, layouts }: EventList): AnyChange[] {
   return events.map(([epoch, layout, event]) => {
     const [bucket, number, transaction, time, operation, space] = event;
     const [fields = [], keyFields = []] = layouts[layout] ?? [];

@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import { waitRequestSchema } from '../jobs/peer-methods.ts';
 import { NO_RESULT, type PeerMethods, unchecked } from '../net/peer-method.ts';
-import { receiptSchema, type StoredBatch } from './core/batch.ts';
+import { receiptSchema, type StoredBatch, type Watched } from './core/batch.ts';
 
 /** The map read that the role `vshard-storage` serves for the admin API. */
 export const DESCRIBE = 'streams.describe';
@@ -21,5 +21,10 @@ export const streamMethods = {
   wait: { name: 'streams.wait', input: waitRequestSchema, output: z.boolean() },
   acknowledge: { name: 'streams.acknowledge', input: receiptSchema, output: NO_RESULT },
   release: { name: 'streams.release', input: receiptSchema, output: NO_RESULT },
+  watch: {
+    name: 'streams.watch',
+    input: z.object({ name: z.string(), watcher: z.string() }),
+    output: unchecked<Watched>(),
+  },
   drop: { name: 'streams.drop', input: z.object({ name: z.string() }), output: z.boolean() },
 } as const satisfies PeerMethods;

@@ -68,13 +68,13 @@ export class StreamLog {
   }
 
   isStarted(bucketId: number): boolean {
-    const { epoch, origin } = this.#cursor(bucketId);
+    const { epoch, origin } = this.cursor(bucketId);
     return epoch !== 0 && origin === this.origin;
   }
 
   /** Returns the bucket's cursor. A new epoch starts if the bucket is read for the first time, or first after a restore. */
   start(bucketId: number): Cursor {
-    const cursor = this.#cursor(bucketId);
+    const cursor = this.cursor(bucketId);
     const { now, origin } = this.#time;
     if (cursor.epoch !== 0 && cursor.origin === origin) return cursor;
     const { startsWithRows, spaces } = this.stream;
@@ -103,10 +103,10 @@ export class StreamLog {
     }
   }
 
-  /** Reads the oldest events of a bucket, and charges them to the budget. */
-  read(bucketId: number, budget: Budget): EventTuple[] {
+  /** Reads the oldest events of a bucket whose numbers are above `after`, and charges them to the budget. */
+  read(bucketId: number, budget: Budget, after = 0): EventTuple[] {
     const events: EventTuple[] = [];
-    for (const event of this.#events(bucketId)) {
+    for (const event of this.#events(bucketId, after)) {
       events.push(event);
       if (!spend(budget, (event[6]?.length ?? 0) + (event[7]?.length ?? 0))) break;
     }
@@ -143,7 +143,7 @@ export class StreamLog {
 
   /** Deletes the events up to a position, and returns their number. A position of another epoch deletes nothing. */
   acknowledge([bucketId, epoch, upTo]: Position): number {
-    const cursor = this.#cursor(bucketId);
+    const cursor = this.cursor(bucketId);
     if (cursor.epoch !== epoch) return 0;
     let { acknowledged } = cursor;
     while (acknowledged < upTo) {
@@ -181,8 +181,10 @@ export class StreamLog {
     return { ...cursor, copyAfter: page.at(-1) ?? null };
   }
 
-  *#events(bucketId: number): Generator<EventTuple, void> {
-    let after = {};
+  *#events(bucketId: number, afterNumber: number): Generator<EventTuple, void> {
+    // A bucket's events are deleted from the oldest on. So if that event is gone, all remaining ones are later.
+    const seen = afterNumber === 0 ? undefined : this.rows.get(this.#log, [bucketId, afterNumber]);
+    let after: object = seen === undefined ? {} : { after: seen };
     for (;;) {
       const page = this.rows.select(this.#log, [bucketId], { limit: PAGE_ROWS, ...after });
       yield* page as readonly EventTuple[];
@@ -196,7 +198,7 @@ export class StreamLog {
     return head as EventTuple | undefined;
   }
 
-  #cursor(bucketId: number): Cursor {
+  cursor(bucketId: number): Cursor {
     return cursorOf(bucketId, this.rows.get(this.#cursors, [bucketId]));
   }
 

@@ -115,7 +115,7 @@ export class StreamReader {
 }
 
 /** The distinct layouts of a batch. */
-class Layouts {
+export class Layouts {
   readonly all: Layout[] = [];
   readonly #log: StreamLog;
   readonly #positions = new Map<unknown, number>();

@@ -14,6 +14,8 @@ export interface StreamRouterOptions extends Storages {
   readonly catalog: Declarations<AnyStream>;
   /** Returns the vshard group whose replica sets run a role. */
   readonly groupOf: (role: string) => string;
+  /** Returns the name of a replica set, for messages. Default: its UUID. */
+  readonly nameOf?: (replicaSetUuid: string) => string;
 }
 
 export interface StreamRead extends Omit<Search, 'group'> {
@@ -35,6 +37,21 @@ export interface EventBatch {
   readonly handle: BatchHandle;
 }
 
+export interface StreamWatch {
+  readonly name: string;
+  /** An ID that the watcher chooses, and repeats in each poll. */
+  readonly watcher: string;
+  readonly group?: string | undefined;
+}
+
+export interface WatchedEvents {
+  readonly events: readonly AnyChange[];
+  /** The number of events that were left out, because the watcher polled too slowly. */
+  readonly missed: number;
+  /** A message for each replica set that could not be asked. */
+  readonly problems: readonly string[];
+}
+
 const WRITE_TIMEOUT_MS = 10_000;
 
 export class StreamRouter {
@@ -52,14 +69,9 @@ export class StreamRouter {
 
   /** Returns the next events of one replica set, or undefined if none arrived in time. */
   async read(request: StreamRead): Promise<EventBatch | undefined> {
-    const { router, catalog, groupOf } = this.#options;
+    const { router } = this.#options;
     const { name, count, leaseMs } = request;
-    const declared = catalog.all.get(name);
-    if (declared === undefined) {
-      const message = `The application has no stream "${name}"${didYouMean(name, [...catalog.all.keys()])}`;
-      throw new ClusterError('NOT_FOUND', { message });
-    }
-    const search = { ...request, group: request.group ?? groupOf(declared.role.name) };
+    const search = { ...request, group: this.#groupOf(name, request.group) };
     return this.#search.find(search, async (replicaSetUuid) => {
       const batch = await router.ask(replicaSetUuid, streamMethods.read, { name, count, leaseMs });
       if (batch === null) return undefined;
@@ -82,6 +94,28 @@ export class StreamRouter {
     await this.#options.router.ask(replicaSetUuid, streamMethods.release, receipt);
   }
 
+  /** Returns the events of all replica sets that a watcher has not seen, and leaves them to the stream's consumer. */
+  async watch({ name, watcher, group }: StreamWatch): Promise<WatchedEvents> {
+    const { router, storagesOf, nameOf = String } = this.#options;
+    const events: AnyChange[] = [];
+    const problems: string[] = [];
+    let missed = 0;
+    const sets = storagesOf(this.#groupOf(name, group));
+    if (sets.length === 0) problems.push('The vshard group has no storage replica set.');
+    const polls = sets.map(async (set) => {
+      try {
+        const watched = await router.ask(set, streamMethods.watch, { name, watcher });
+        for (const event of watched.lists.flatMap(changeEvents)) events.push(event);
+        missed += watched.missed;
+      } catch (error) {
+        const reason = error instanceof Error ? error.message : String(error);
+        problems.push(`The events of replica set ${nameOf(set)} are not shown: ${reason}`);
+      }
+    });
+    await Promise.all(polls);
+    return { events, missed, problems };
+  }
+
   /** Has one item for each stream and replica set. */
   async figures(): Promise<readonly StreamFigures[]> {
     return (await readStorages<readonly StreamFigures[]>(this.#options, DESCRIBE, [])).flat();
@@ -102,5 +136,14 @@ export class StreamRouter {
       message: `${failed.length} of ${sets.length} replica sets did not confirm that they dropped stream "${name}". Repeat the request. ${reason}`,
       cause,
     });
+  }
+
+  /** Returns the vshard group to ask for a stream's events. Throws if the application does not define the stream. */
+  #groupOf(name: string, given: string | undefined): string {
+    const { catalog, groupOf } = this.#options;
+    const declared = catalog.all.get(name);
+    if (declared !== undefined) return given ?? groupOf(declared.role.name);
+    const message = `The application has no stream "${name}"${didYouMean(name, [...catalog.all.keys()])}`;
+    throw new ClusterError('NOT_FOUND', { message });
   }
 }

@@ -69,6 +69,10 @@ export class StreamService {
       serve(streamMethods.release, async (receipt) => {
         storage.release(receipt);
       }),
+      serve(streamMethods.watch, async ({ name, watcher }) => {
+        requireLeading(this.#host);
+        return storage.watch(name, watcher);
+      }),
       serve(streamMethods.drop, async ({ name }) => {
         requireLeading(this.#host);
         return storage.drop(name);

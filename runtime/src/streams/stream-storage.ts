@@ -11,7 +11,7 @@ import { Declarations, type WorkHost } from '../jobs/work-host.ts';
 import type { AnyStream } from '../roles/api/define-stream.ts';
 import type { StoredStream } from '../storage/core/capture/stream-spaces.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
-import { type BatchReceipt, originOf, type StoredBatch } from './core/batch.ts';
+import { type BatchReceipt, originOf, type StoredBatch, type Watched } from './core/batch.ts';
 import {
   dropStream,
   storedStream,
@@ -21,6 +21,7 @@ import {
 } from './stream-definitions.ts';
 import { StreamLog } from './stream-log.ts';
 import { StreamReader } from './stream-reader.ts';
+import { StreamWatchers } from './stream-watchers.ts';
 
 export interface StreamBacklog extends StoredStream {
   readonly events: number;
@@ -40,6 +41,7 @@ export class StreamStorage {
   /** Called when the system spaces of streams may have changed. */
   readonly #onDefined: () => Promise<void>;
   readonly #readers = new Map<string, StreamReader>();
+  readonly #watchers = new StreamWatchers();
 
   constructor(host: WorkHost, onDefined: () => Promise<void>) {
     this.#host = host;
@@ -79,6 +81,7 @@ export class StreamStorage {
       const isDropped = dropStream(rows, name);
       this.#define(rows);
       this.#readers.delete(name);
+      this.#watchers.reset(name);
       return isDropped;
     });
     await this.#defined();
@@ -108,7 +111,20 @@ export class StreamStorage {
       if (read.batch !== undefined) reader.release(read.batch.receipt);
       throw error;
     }
-    return read.batch !== undefined && read.batch.events.length > 0 ? read.batch : null;
+    if (read.batch === undefined || read.batch.events.length === 0) return null;
+    this.#watchers.offer(name, read.batch, clock.monotonicMs());
+    return read.batch;
+  }
+
+  /** Returns the events that a watcher has not seen. It leases and deletes nothing, and works while the stream is paused. */
+  async watch(name: string, id: string): Promise<Watched> {
+    const { storage, clock, group } = this.#host;
+    const watcher = this.#watchers.open(name, id, clock.monotonicMs());
+    const peeked = await storage().read((rows: MemoryTransaction) => {
+      const log = this.#logOf(rows, name);
+      return log && watcher.peek(log, storage().buckets, group());
+    });
+    return watcher.take(peeked);
   }
 
   /** Resolves with true as soon as `read` has something to do. It returns early when a lease ends. */

@@ -5,6 +5,7 @@ import { explainTerms } from '../../help-text.ts';
 import { addKubernetesOption, addTargetOptions } from '../../target-options.ts';
 import type { DropOptions } from '../jobs/streams.ts';
 import type { OutputOptions } from '../users.ts';
+import { addStreamTailCommand } from './stream-tail-command.ts';
 
 const actions = (): Promise<typeof import('../jobs/streams.ts')> => import('../jobs/streams.ts');
 
@@ -29,6 +30,7 @@ export function addStreamCommands(
     'list',
     'show the backlog of each stream, its age, and the error of a failing handler',
   ).action(async (options: OutputOptions) => (await actions()).listStreams(options, console));
+  addStreamTailCommand(stream, console, stateOption);
   add('pause', 'stop delivering events; changes are still captured, so the backlog grows')
     .argument('[name]', 'the stream; default: all streams')
     .action(async (name: string | undefined, options: OutputOptions) =>

@@ -22,6 +22,9 @@ export function accessOfRequest(type: number): SpaceAccess {
  */
 const BUILT_IN_FUNCTION = /^(box|cartridge|crud|ddl|vshard)\.(?!roles\.)/;
 
+/** The execute grant for a change stream is its name with this prefix. */
+const STREAM_GRANT = 'tonearm.stream.';
+
 export class Grants {
   /** True if the user may read and write every space. */
   readonly hasAllSpaces: boolean;
@@ -45,6 +48,11 @@ export class Grants {
     if (access !== 'read' && !this.#writesAll && !this.#write.has(space)) return 'Write';
     if (access !== 'write' && !this.#readsAll && !this.#read.has(space)) return 'Read';
     return undefined;
+  }
+
+  /** The grant `*` does not cover streams, because a consumer sees whole rows and deletes the events that it acknowledges. */
+  mayConsume(stream: string): boolean {
+    return this.#execute.has(STREAM_GRANT + stream) || this.#execute.has(`${STREAM_GRANT}*`);
   }
 
   mayExecute(name: string): boolean {
@@ -71,6 +79,10 @@ export function requireSpace({ name, grants }: Grantee, access: SpaceAccess, spa
 
 export function executeDenied(fn: string, user: string): ClusterError {
   return accessDenied('Execute', `function '${fn}'`, user);
+}
+
+export function consumeDenied(stream: string, user: string): ClusterError {
+  return accessDenied('Execute', `'${STREAM_GRANT}${stream}'`, user);
 }
 
 /** Builds an "access denied" error with the same error number and message as Tarantool's. */

@@ -1,5 +1,5 @@
 /** Finds the role that implements a function that a binary protocol client calls, and checks the client's grants. */
-import { executeDenied, requireSpace } from '../../auth/core/grants.ts';
+import { consumeDenied, executeDenied, requireSpace } from '../../auth/core/grants.ts';
 import { CRUD_ROUTER } from '../../built-in-roles/crud-router.ts';
 import { DDL_MANAGER } from '../../built-in-roles/ddl-manager.ts';
 import { resolveRole } from '../../contract/role-aliases.ts';
@@ -7,6 +7,7 @@ import { requireCrudAccess } from '../../crud/functions/crud-access.ts';
 import { CRUD_STORAGE } from '../../crud/router/storage-calls.ts';
 import { CLIENT_CALL } from '../../functions/core/client-protocol.ts';
 import { viewId } from '../../storage/core/spaces/schema-views.ts';
+import { isStreamCall } from '../../streams/core/consumer-protocol.ts';
 import { parseBoxSpaceCall } from './box-space-calls.ts';
 import type { SessionUser } from './iproto-users.ts';
 
@@ -28,6 +29,12 @@ export function roleOf(name: string): string {
 export function requireCall(user: SessionUser, name: string, firstArgument: () => unknown): void {
   if (user.isPeer) return;
   if (name === CLIENT_CALL) return requireFunction(user, firstArgument());
+  if (isStreamCall(name)) return requireStream(user, firstArgument());
+  requireOtherCall(user, name, firstArgument);
+}
+
+/** Checks the grant for a method of a space, a built-in function or a role's function that is called by its own name. */
+function requireOtherCall(user: SessionUser, name: string, firstArgument: () => unknown): void {
   const ofSpace = parseBoxSpaceCall(name);
   // Any user may read the schema.
   if (ofSpace !== undefined && viewId(ofSpace.space) !== undefined) return;
@@ -48,4 +55,10 @@ export function requireCall(user: SessionUser, name: string, firstArgument: () =
 function requireFunction(user: SessionUser, given: unknown): void {
   const name = typeof given === 'string' ? given : CLIENT_CALL;
   if (!user.mayCall || !user.grants.mayExecute(name)) throw executeDenied(name, user.name);
+}
+
+/** Checks the grant for a call of a stream's consumer, whose first argument names the stream. */
+function requireStream(user: SessionUser, given: unknown): void {
+  const name = typeof given === 'string' ? given : '*';
+  if (!user.grants.mayConsume(name)) throw consumeDenied(name, user.name);
 }

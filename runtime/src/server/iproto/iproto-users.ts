@@ -41,7 +41,11 @@ export const ADMIN: SessionUser = {
 const GUEST_GRANTS: Readonly<Record<GuestAccess, Grants>> = {
   none: NO_GRANTS,
   read: new Grants({ read: ['*'] }),
-  write: new Grants({ read: ['*'], write: ['*'], execute: ['*', 'crud.*', 'ddl.*'] }),
+  write: new Grants({
+    read: ['*'],
+    write: ['*'],
+    execute: ['*', 'crud.*', 'ddl.*', 'tonearm.stream.*'],
+  }),
 };
 
 function guestWith(access: GuestAccess): SessionUser {

@@ -18,12 +18,22 @@ export const receiptSchema = z.object({
 });
 export type BatchReceipt = z.infer<typeof receiptSchema>;
 
-export interface StoredBatch {
+export interface EventList {
   readonly group: string;
-  readonly receipt: BatchReceipt;
   /** `layout` is a position in `layouts`. */
   readonly events: readonly (readonly [epoch: number, layout: number, event: EventTuple])[];
   readonly layouts: readonly Layout[];
+}
+
+export interface StoredBatch extends EventList {
+  readonly receipt: BatchReceipt;
+}
+
+/** What a leader has for a watcher of a stream since that watcher's last poll. */
+export interface Watched {
+  readonly lists: readonly EventList[];
+  /** The number of events that the leader did not keep, because the watcher polled too slowly. */
+  readonly missed: number;
 }
 
 const origins = new WeakMap<Sections, number>();

@@ -1,0 +1,84 @@
+/** Serves `POST /streams/<name>/…`, with which programs outside the cluster consume or watch a change stream. */
+import type { FastifyPluginAsync, FastifyRequest } from 'fastify';
+import { z } from 'zod';
+import { consumeDenied } from '../../auth/core/grants.ts';
+import { CHECKS_GRANTS, callerOf, needs } from '../../auth/route-rights.ts';
+import { parseBody } from '../../contract/parse-body.ts';
+import { integerStyles, valueToJson } from '../../crud/json/crud-json-values.ts';
+import type { Clock } from '../../foundation/clock.ts';
+import { ClusterError } from '../../foundation/errors.ts';
+import type { Value } from '../../net/core/values/values.ts';
+import type { AnyChange } from '../../streams/change-events.ts';
+import { readOptionsSchema } from '../../streams/core/consumer-protocol.ts';
+import { debeziumEnvelope } from '../../streams/debezium.ts';
+import { readHandle, readStream } from '../../streams/stream-consumers.ts';
+import type { StreamRouter } from '../../streams/stream-router.ts';
+
+export interface StreamRoutesOptions {
+  readonly router: StreamRouter;
+  readonly clock: Clock;
+  /** The version of the runtime. */
+  readonly version: string;
+}
+
+const styleSchema = z.object({
+  format: z.enum(['tonearm', 'debezium']).default('tonearm'),
+  integers: z.enum(integerStyles).optional(),
+});
+const readSchema = readOptionsSchema.extend(styleSchema.shape);
+const watchSchema = z.strictObject({
+  ...styleSchema.shape,
+  watcher: z.string().min(1).max(64),
+  group: z.string().optional(),
+});
+
+export function streamRoutes({ router, clock, version }: StreamRoutesOptions): FastifyPluginAsync {
+  const toJson = (
+    stream: string,
+    events: readonly AnyChange[],
+    { format, integers }: z.output<typeof styleSchema>,
+  ): unknown[] => {
+    if (format === 'tonearm')
+      return events.map((event) => valueToJson(event as unknown as Value, integers));
+    // Debezium writes 64-bit integers as JSON numbers.
+    const context = { stream, version, nowMs: Math.floor(clock.wallMs()) };
+    return events.map((event) =>
+      valueToJson(debeziumEnvelope(event, context), integers ?? 'number'),
+    );
+  };
+  const consuming = { config: { ...CHECKS_GRANTS, ...needs('write').config } };
+  const watching = { config: { ...CHECKS_GRANTS, ...needs('read').config } };
+
+  return async (app) => {
+    app.post('/streams/:name/read', consuming, async (request, reply) => {
+      const name = grantedStream(request);
+      const { format, integers, ...options } = parseBody(readSchema, request.body ?? {});
+      const gone = new AbortController();
+      reply.raw.once('close', () =>
+        gone.abort(new ClusterError('REQUEST_INVALID', { message: 'The consumer disconnected.' })),
+      );
+      const { events, handle } = await readStream(router, name, options, gone.signal);
+      return { events: toJson(name, events, { format, integers }), handle };
+    });
+    for (const action of ['acknowledge', 'release'] as const) {
+      app.post(`/streams/:name/${action}`, consuming, async (request) => {
+        await router[action](readHandle(grantedStream(request), request.body));
+        return {};
+      });
+    }
+    app.post('/streams/:name/watch', watching, async (request) => {
+      const name = grantedStream(request);
+      const { watcher, group, ...style } = parseBody(watchSchema, request.body ?? {});
+      const { events, ...rest } = await router.watch({ name, watcher, group });
+      return { events: toJson(name, events, style), ...rest };
+    });
+  };
+}
+
+/** Returns the name of the request's stream. Only database users have grants; the route has checked other callers' rights. */
+function grantedStream(request: FastifyRequest): string {
+  const { name } = request.params as { readonly name: string };
+  const { name: user, grants } = callerOf(request);
+  if (grants?.mayConsume(name) !== false) return name;
+  throw new ClusterError('FORBIDDEN', { message: consumeDenied(name, user).message });
+}
