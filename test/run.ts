@@ -78,7 +78,9 @@ const jobs = tier.plan(files);
 const isLive = jobs.length === 1;
 const results: FileResult[] = [];
 await runJobs(jobs, slots, async (job) => {
-  const outcome = await runJob(job, { root, limitMs: tier.limitMinutes * 60_000, isLive });
+  // A suite's soak variant takes several times as long as the variant that CI runs.
+  const limitMs = tier.limitMinutes * 60_000 * (values.soak ? 3 : 1);
+  const outcome = await runJob(job, { root, limitMs, isLive });
   results.push(...outcome.results);
   if (values.verbose) process.stdout.write(outcome.output);
   else if (outcome.results.some(({ failures }) => failures.length > 0))

@@ -5,6 +5,7 @@ export const suiteNames = [
   ...(['storage', 'growth', 'replication', 'join', 'pauses', 'start', 'failover'] as const),
   ...(['rebalance', 'sharding', 'shards', 'backup', 'admin'] as const),
   ...(['footprint', 'release', 'fleet', 'tls', 'checkout', 'transfer'] as const),
+  'capture',
   'develop',
   'scale',
   'ycsb',
@@ -64,6 +65,7 @@ Suites
   sharding      rows through a router, by crud.* and over HTTP, beside Tarantool without one
   tls           crud.* with TLS between the instances, beside plaintext
   checkout      a mutation with its receipt, beside the same logic as a Lua procedure on Tarantool
+  capture       inserts with a change stream on their space or on another, beside inserts without a stream
   shards        memory and latency of a router in front of 1 to 40 replica sets
   admin         the cost of metrics; a topology query and a config commit on 20 instances; writes beside a large batch
   backup        time and memory of a backup, inserts meanwhile, and a restore beside a recovery

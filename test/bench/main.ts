@@ -7,6 +7,7 @@ import { usePackedRuntime } from '../support/instance-command.ts';
 import { runAdmin } from './admin.ts';
 import { type BenchOptions, help, parseArguments } from './arguments.ts';
 import { runBackup } from './backup.ts';
+import { runCapture } from './capture.ts';
 import { runCheckout } from './checkout.ts';
 import { compareRuns, type EarlierRatio, type SuiteResult } from './comparison.ts';
 import { renderWaits, runDevelop } from './develop.ts';
@@ -71,6 +72,7 @@ const suites = {
   sharding: runSharding,
   tls: runTls,
   checkout: runCheckout,
+  capture: runCapture,
   transfer: runTransfer,
 } as const;
 

@@ -26,9 +26,20 @@ const CORE_RESOURCES = /^(pods|secrets|persistentvolumeclaims|events)\b/;
 
 export class RunningCluster {
   readonly up = new TonearmUp();
+  readonly #application: string;
   #cookie = '';
   #uuid = '';
   #connection: { readonly port: number; readonly client: Promise<Client> } | undefined;
+
+  /** `application` is the folder of the application that the cluster runs. */
+  constructor(application = APPLICATION) {
+    this.#application = application;
+  }
+
+  /** The address of the router's binary port. */
+  get address(): string {
+    return `127.0.0.1:${this.#routerPort('iproto')}`;
+  }
 
   get uuid(): string {
     return this.#uuid;
@@ -41,7 +52,7 @@ export class RunningCluster {
   /** Starts `tonearm up`. Resolves with true once the cluster serves requests, or with false if the command exits. */
   async start(manifest: object, ...flags: readonly string[]): Promise<boolean> {
     writeFileSync(path.join(this.up.folder, 'cluster.yaml'), JSON.stringify(manifest));
-    this.up.start('--etcd', '--app', APPLICATION, ...flags);
+    this.up.start('--etcd', '--app', this.#application, ...flags);
     await eventually('"tonearm up" to serve', () => {
       assert.ok(this.up.hasExited || /-router +http:/.test(this.up.output), this.up.output);
     });

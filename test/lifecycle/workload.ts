@@ -10,6 +10,7 @@ import { parse } from 'yaml';
 import type { storage } from './fixtures/accounts.ts';
 import { ledgerSpaces, rowSpace } from './fixtures/spaces.ts';
 import { type Contents, Ledger } from './ledger.ts';
+import { Mirror } from './mirror.ts';
 import { type RunningCluster, SHORT_TIMEOUT_MS } from './running-cluster.ts';
 
 /** The prefix of the ledger keys of config sections. The key of a row starts with the name of its space instead. */
@@ -33,6 +34,12 @@ const REPEATS = 30;
 
 export class Workload {
   ledger = new Ledger();
+  readonly mirror = new Mirror();
+  /**
+   * By how much each account may differ from its tally. A restore does not stop all replica sets at exactly the same
+   * moment, so it can separate a job from its effect. It sets this to undefined, and the next check records what it finds.
+   */
+  tallyDifferences: ReadonlyMap<number, number> | undefined = new Map();
   readonly counts = { acknowledged: 0, rejected: 0, unknown: 0 };
   readonly #cluster: RunningCluster;
   readonly #random: SeededRandom;
@@ -66,7 +73,7 @@ export class Workload {
         await sleep(LOAD.pauseMs);
       }
     });
-    this.#load = { stop, ended: Promise.all(writers) };
+    this.#load = { stop, ended: Promise.all([...writers, this.#consume(stop.signal)]) };
     // This only prevents an unhandled rejection. `stopLoad` awaits the same promise, and reports the failure.
     this.#load.ended.catch(() => undefined);
   }
@@ -152,6 +159,18 @@ export class Workload {
         value,
         `A repeat changed account ${id}.`,
       );
+    }
+  }
+
+  /** Reads the change stream while the load runs. A read may fail during a fault, and its events then come again. */
+  async #consume(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      try {
+        await this.mirror.pull(await this.#cluster.client());
+      } catch (error) {
+        if (!(error instanceof ClusterError)) throw error;
+      }
+      await sleep(LOAD.pauseMs);
     }
   }
 

@@ -82,6 +82,8 @@ async function installServersAndConnectors(files: readonly string[]): Promise<vo
     const { hasS3 } = await import('../support/s3.ts');
     hasS3();
   }
+  if (files.some((file) => /shop-mirror|jobs-and-streams/.test(file)))
+    (await import('../support/postgres.ts')).hasPostgres();
   if (files.some((file) => file.includes('web-ui'))) {
     const { prepareBrowser } = await import('../support/browser.ts');
     prepareBrowser();

@@ -25,6 +25,8 @@ export interface TonearmOptions {
   readonly hasFollowersLater?: boolean;
   /** The name of a file in this folder, or an absolute path. Default: `application.ts`. */
   readonly application?: string;
+  /** Variables that are added to the environment of each instance. */
+  readonly environment?: NodeJS.ProcessEnv;
 }
 
 const COOKIE = 'bench-cookie';
@@ -45,6 +47,7 @@ interface InstanceOptions {
   readonly logMode: string;
   readonly rowsMax: number;
   readonly application: string;
+  readonly environment: NodeJS.ProcessEnv | undefined;
 }
 
 export class Tonearm implements Target {
@@ -64,7 +67,8 @@ export class Tonearm implements Target {
     this.#instances = numbers.map((index) => {
       const [port = 0, httpPort = 0] = ports.slice(2 * index);
       const own = { name: `bench-${index}`, folder: path.join(folder, String(index)) };
-      return new TonearmInstance({ ...own, port, httpPort, logMode, rowsMax, application });
+      const common = { logMode, rowsMax, application, environment: options.environment };
+      return new TonearmInstance({ ...own, ...common, port, httpPort });
     });
     const [leader] = this.#instances;
     if (leader === undefined) throw new Error(`${name} has no instance: its ports are missing`);
@@ -180,6 +184,7 @@ class TonearmInstance {
     const environment: NodeJS.ProcessEnv = {
       ...process.env,
       ...command.environment,
+      ...this.options.environment,
       TONEARM_INSTANCE_NAME: name,
       TONEARM_WORKDIR: path.join(folder, 'data'),
       TONEARM_ADVERTISE_HOST: '127.0.0.1',

@@ -53,10 +53,21 @@ export const restore: Step = {
         ? await restoreBackup(world, current)
         : target !== 'latest' && (await restoreTime(world, current, target));
     if (!isRestored) await restoreLatest(world, current, archivedMs);
+    await resumeWork(world);
     // `up --restore` may have added replica sets to match the backup. Applying the manifest undoes that.
     await world.cluster.apply(world.manifest);
   },
 };
+
+/** Checks that the restored cluster has paused its jobs and streams, and then resumes them. */
+async function resumeWork({ cluster, workload }: World): Promise<void> {
+  for (const route of ['/admin/jobs', '/admin/streams']) {
+    const overview = await eventually(route, () => cluster.admin('GET', route));
+    assert.partialDeepStrictEqual(overview, { pausedBy: 'restore' });
+    await eventually(`${route}/resume`, () => cluster.admin('POST', `${route}/resume`, {}));
+  }
+  workload.tallyDifferences = undefined;
+}
 
 async function restoreTime(world: World, current: Source, target: string): Promise<boolean> {
   const [when, number] = target.split('-');

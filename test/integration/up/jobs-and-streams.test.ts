@@ -1,0 +1,165 @@
+/**
+ * Runs jobs and change streams on a real cluster, through faults and changes of its size.
+ *
+ * A soak makes 20,000 transfers and 20,000 ledger transactions, through every kind of fault. Otherwise there are 600 of
+ * each, through a leader kill and the removal of a replica set.
+ */
+import assert from 'node:assert/strict';
+import { after, before, describe, it } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { ClusterError } from '@tonearm/runtime/client';
+import { eventually } from '../../lifecycle/patience.ts';
+import { putEtcdOnPath } from '../../support/etcd.ts';
+import { hasPostgres, type Postgres, startPostgres } from '../../support/postgres.ts';
+import { MIRROR_USER, ShopMirror } from '../../support/shop-mirror.ts';
+import { isSoak, onlyInSoak } from '../../support/soak.ts';
+import { OutsideLedger } from '../busy-shop/outside-ledger.ts';
+import { ShopCluster } from '../busy-shop/shop-cluster.ts';
+import { ShopLoad } from '../busy-shop/shop-load.ts';
+import { BACKLOG_BYTES, notes } from '../fixtures/busy-shop/books.ts';
+
+const ROUNDS = isSoak ? 20_000 : 600;
+const skip = (!putEtcdOnPath() && 'no etcd') || (!hasPostgres() && 'no PostgreSQL');
+
+describe('jobs and streams on a real cluster', { skip }, () => {
+  const running = new AsyncDisposableStack();
+  const ledger = new OutsideLedger();
+  let cluster: ShopCluster;
+  let load: ShopLoad;
+  let postgres: Postgres;
+  let mirror: ShopMirror;
+
+  function newCluster(sets: number): ShopCluster {
+    return running.adopt(new ShopCluster(ledger.url, sets), async (one) => {
+      await one.stop();
+      one.up.remove();
+    });
+  }
+
+  async function restartMirror(): Promise<void> {
+    mirror.requireRunning();
+    await mirror.kill();
+    mirror.start(cluster.address);
+  }
+
+  async function drain(): Promise<void> {
+    await eventually('all jobs to finish', async () => assert.equal(await cluster.jobCount(), 0));
+    await eventually('the mirror to catch up', async () => {
+      mirror.requireRunning();
+      const { events, copyingBuckets } = await cluster.stream('mirror');
+      assert.deepEqual([events, copyingBuckets], [0, 0]);
+    });
+  }
+
+  function requireLedger(): void {
+    const received = [...ledger.entries].map(([account, set]) => [account, [...set]] as const);
+    assert.deepEqual(new Map(received), load.entries);
+  }
+
+  before(async () => {
+    await ledger.start();
+    running.defer(() => ledger.stop());
+    postgres = running.use(await startPostgres());
+    cluster = newCluster(2);
+    await cluster.open();
+    await cluster.admin('POST', '/admin/database-users', MIRROR_USER);
+    load = new ShopLoad(cluster);
+    await load.register();
+    mirror = running.use(new ShopMirror(postgres));
+    mirror.start(cluster.address);
+  });
+  after(() => running.disposeAsync());
+
+  it('keep working through faults, while the mirror is killed in each of them', async () => {
+    const faults = isSoak
+      ? [
+          () => cluster.killLeader(1),
+          () => cluster.freezeLeader(2),
+          () => cluster.rollOut(),
+          () => cluster.scale(3),
+          () => cluster.killLeader(3),
+          () => cluster.freezeLeader(1),
+          () => cluster.killLeader(2),
+          () => cluster.scale(1),
+        ]
+      : [() => cluster.killLeader(1), () => cluster.scale(1)];
+    for (const fault of faults) {
+      await load.playDuring(ROUNDS / faults.length, async () => {
+        // The pause lets the load build up, so that the fault and the kill interrupt jobs and batches.
+        await sleep(1500);
+        await Promise.all([fault(), restartMirror()]);
+      });
+    }
+    assert.equal(load.rounds, ROUNDS);
+    await drain();
+  });
+
+  it('leave every customer with exactly the balance that the transfers add up to', async () => {
+    const rows = await cluster.exported('wallet');
+    const balances = new Map(rows.map((row) => [row['customer_id'], row['balance']]));
+    assert.deepEqual(balances, load.balances);
+  });
+
+  it('bring every committed job and no other to the ledger, in order for each key', () => {
+    assert.equal([...load.entries.values()].flat().length, 0.9 * ROUNDS);
+    requireLedger();
+  });
+
+  it('make the mirror equal to `tonearm export`, without a gap in the event numbers', async () => {
+    await mirror.requireEqual((space) => cluster.exported(space));
+  });
+
+  it('bound the backlog of a stopped consumer, and report it before writes fail', async () => {
+    const client = await cluster.client();
+    const write = (id: number) =>
+      client.space(notes).insert({ id, text: 'x'.repeat(2000) }, { timeoutMs: 10_000 });
+    let written = 0;
+    let wasNearlyFull = false;
+    for (; ; written++) {
+      assert.ok(written < 100, 'The backlog has passed its limit.');
+      const refusal: unknown = await write(written).catch((error: unknown) => error);
+      if (refusal instanceof Error) {
+        assert.ok(refusal instanceof ClusterError && refusal.code === 'STREAM_FULL', refusal);
+        break;
+      }
+      const { fullness } = await cluster.stream('notes');
+      // The alert TonearmStreamAlmostFull fires above this share of the limit.
+      wasNearlyFull ||= fullness > 0.8 && fullness < 1;
+    }
+    assert.ok(wasNearlyFull);
+    // The write that reaches the limit is still accepted, so the backlog can exceed it by one event.
+    assert.ok((await cluster.stream('notes')).bytes < BACKLOG_BYTES + 2200);
+
+    const batch = await client.stream('notes').read({ waitMs: 30_000 });
+    assert.equal(batch?.events.length, written);
+    await batch.acknowledge();
+    await write(written);
+  });
+
+  it('yield no events for a rebalance without writes', onlyInSoak, async () => {
+    const positions = await mirror.positions();
+    await cluster.scale(2);
+    await drain();
+    assert.deepEqual(await mirror.positions(), positions);
+  });
+
+  it('run no job in a restored clone until it is resumed', onlyInSoak, async () => {
+    ledger.isDown = true;
+    for (let at = 1; at <= 20; at++) await load.post(`late-${at}`, ROUNDS + at, false);
+    await cluster.up.tonearm('backup', 'create');
+    await mirror.kill();
+    await cluster.stop();
+
+    ledger.isDown = false;
+    const { requests } = ledger;
+    const clone = newCluster(2);
+    await clone.open(cluster);
+    assert.partialDeepStrictEqual(await clone.admin('GET', '/admin/jobs'), { pausedBy: 'restore' });
+    assert.equal(await (await clone.client()).stream('mirror').read({ waitMs: 5000 }), undefined);
+    assert.deepEqual([await clone.jobCount(), ledger.requests], [20, requests]);
+
+    await clone.admin('POST', '/admin/jobs/resume', {});
+    await eventually('the jobs to run', async () => assert.equal(await clone.jobCount(), 0));
+    requireLedger();
+  });
+});

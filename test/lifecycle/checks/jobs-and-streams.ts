@@ -1,0 +1,44 @@
+/** Checks that each job has taken effect once, and that the events of the change stream add up to the stored rows. */
+import assert from 'node:assert/strict';
+import { jobsOverviewSchema, streamsOverviewSchema } from '@tonearm/runtime/contract';
+import type { storage } from '../fixtures/accounts.ts';
+import { eventually } from '../patience.ts';
+import { ACCOUNTS, CLIENT_TIMEOUT_MS } from '../workload.ts';
+import type { World } from '../world.ts';
+
+/** Every change of an account enqueues a job that makes the same change to the account's tally, on another key. */
+export async function checkJobs({ cluster, workload, shape }: World): Promise<void> {
+  if (shape.isStalled) return;
+  await eventually('the tallies to match the accounts', async () => {
+    const { jobs } = jobsOverviewSchema.parse(await cluster.admin('GET', '/admin/jobs'));
+    const left = jobs.filter(({ counts }) => Object.values(counts).some((count) => count > 0));
+    assert.deepEqual(left, []);
+    const role = (await cluster.client()).role<typeof storage>('storage');
+    const differences = new Map<number, number>();
+    for (const { id, value } of await workload.accounts('primary')) differences.set(id, value);
+    for (const { id, value } of await role.tallies(undefined, { timeoutMs: CLIENT_TIMEOUT_MS }))
+      differences.set(id, (differences.get(id) ?? 0) - value);
+    const found = new Map([...differences].filter(([, difference]) => difference !== 0));
+    workload.tallyDifferences ??= found;
+    assert.deepEqual(found, workload.tallyDifferences);
+  });
+}
+
+export async function checkStream({ cluster, workload, shape }: World): Promise<void> {
+  if (shape.isStalled) return;
+  const { mirror } = workload;
+  await eventually('the events to add up to the rows', async () => {
+    while (await mirror.pull(await cluster.client()));
+    const { streams } = streamsOverviewSchema.parse(await cluster.admin('GET', '/admin/streams'));
+    assert.partialDeepStrictEqual(streams, [{ events: 0, copyingBuckets: 0 }]);
+    const stored = [
+      ...(await workload.accounts('primary')).map((row) => ({ space: ACCOUNTS, ...row })),
+      ...(await workload.rowsOf('in_memory')).map((row) => ({ space: 'in_memory', ...row })),
+    ];
+    assert.deepEqual(
+      new Map([...mirror.rows].map(([key, { value }]) => [key, value])),
+      new Map(stored.map(({ space, id, value }) => [`${space}/${id}`, value])),
+    );
+  });
+  assert.deepEqual(mirror.gaps, []);
+}

@@ -1,0 +1,83 @@
+/** Runs Debian's PostgreSQL with its data in a temporary folder. It listens only on a socket in that folder. */
+import { execFile, execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { chownSync, globSync, mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { promisify } from 'node:util';
+import { installWithApt } from './debian-packages.ts';
+import { killAtExit } from './processes.ts';
+import { waitUntil } from './wait-until.ts';
+
+export interface Postgres extends AsyncDisposable {
+  /** The environment in which `psql` is on the PATH and connects to this server. */
+  readonly environment: NodeJS.ProcessEnv;
+  /** Runs a query, and returns its rows as objects. */
+  rows(query: string): Promise<readonly Record<string, unknown>[]>;
+}
+
+const run = promisify(execFile);
+
+function findPrograms(): string | undefined {
+  const initdb = globSync('/usr/lib/postgresql/*/bin/initdb').toSorted().at(-1);
+  return initdb && path.dirname(initdb);
+}
+
+/** Returns whether PostgreSQL is available, after trying to install Debian's package. In CI, it throws if not. */
+export function hasPostgres(): boolean {
+  if (findPrograms() === undefined) installWithApt('--no-install-recommends', 'postgresql');
+  if (findPrograms() !== undefined) return true;
+  if (process.env['CI'] === 'true') throw new Error('CI needs PostgreSQL.');
+  return false;
+}
+
+export async function startPostgres(): Promise<Postgres> {
+  const programs = findPrograms() ?? '';
+  const folder = mkdtempSync(path.join(tmpdir(), 'tonearm-postgres-'));
+  const owner = serverAccount();
+  if (owner !== undefined) chownSync(folder, owner.uid, owner.gid);
+  const environment = {
+    ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith('PG'))),
+    PATH: `${programs}${path.delimiter}${process.env['PATH'] ?? ''}`,
+    PGHOST: folder,
+    PGUSER: 'postgres',
+    PGDATABASE: 'postgres',
+    PGCLIENTENCODING: 'UTF8',
+  };
+  const options = { ...owner, cwd: folder, env: environment };
+  const data = ['-D', path.join(folder, 'data')];
+  const settings = ['--username=postgres', '--auth=trust', '--encoding=UTF8', '--no-locale'];
+  await run('initdb', [...data, ...settings, '--no-sync'], options);
+  const flags = [...data, '-k', folder, '-c', 'listen_addresses=', '-c', 'fsync=off'];
+  const server = spawn('postgres', flags, { ...options, stdio: 'ignore' });
+  killAtExit(server);
+  const exited = once(server, 'exit');
+  const postgres: Postgres = {
+    environment,
+    async rows(query) {
+      const command = `select coalesce(json_agg(found), '[]') from (${query}) found`;
+      const limits = { env: environment, maxBuffer: 256 * 1024 * 1024 };
+      const { stdout } = await run('psql', ['-XAtc', command], limits);
+      return JSON.parse(stdout) as Record<string, unknown>[];
+    },
+    async [Symbol.asyncDispose]() {
+      server.kill('SIGINT');
+      await exited;
+      rmSync(folder, { recursive: true, force: true });
+    },
+  };
+  try {
+    await waitUntil('PostgreSQL accepts queries', () => postgres.rows('select 1'));
+  } catch (error) {
+    await postgres[Symbol.asyncDispose]();
+    throw error;
+  }
+  return postgres;
+}
+
+/** PostgreSQL refuses to run as root, so root runs it under the account that Debian's package creates for it. */
+function serverAccount(): { readonly uid: number; readonly gid: number } | undefined {
+  if (process.getuid?.() !== 0) return undefined;
+  const idOf = (flag: string): number => Number(execFileSync('id', [flag, 'postgres']).toString());
+  return { uid: idOf('-u'), gid: idOf('-g') };
+}
