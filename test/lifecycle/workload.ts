@@ -164,9 +164,11 @@ export class Workload {
 
   /** Reads the change stream while the load runs. A read may fail during a fault, and its events then come again. */
   async #consume(signal: AbortSignal): Promise<void> {
+    const connect = async (): Promise<Client> => this.#cluster.client();
     while (!signal.aborted) {
+      const client = await connect().catch(() => undefined);
       try {
-        await this.mirror.pull(await this.#cluster.client());
+        if (client !== undefined) await this.mirror.pull(client);
       } catch (error) {
         if (!(error instanceof ClusterError)) throw error;
       }

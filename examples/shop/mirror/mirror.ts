@@ -11,7 +11,7 @@ sql(readFileSync(new URL('schema.sql', import.meta.url), 'utf8'));
 
 const [, , addresses = '127.0.0.1:3301'] = process.argv;
 const { SHOP_USER: user, SHOP_PASSWORD: password } = process.env;
-await using client = await connect({ addresses, user, password });
+await using client = await connect({ addresses, user, password, timeoutMs: 60_000 });
 
 // A batch is acknowledged only after PostgreSQL has committed it, so this program may be killed at any time.
 await client.stream('mirror').consume(
