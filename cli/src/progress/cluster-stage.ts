@@ -25,8 +25,10 @@ export interface StageFacts {
 export function stageOf({ cluster, hasPods, isStale }: StageFacts): ClusterStage {
   if (isStale)
     return { kind: 'starting', text: 'restarting the instances with their existing data' };
-  if (isTrue(cluster, 'Ready') && !isBroken(cluster))
-    return { kind: 'ready', text: 'ready: it serves reads and writes' };
+  if (isTrue(cluster, 'Ready') && !isBroken(cluster)) {
+    const served = isTrue(cluster, 'ReadOnly') ? 'reads, and rejects writes' : 'reads and writes';
+    return { kind: 'ready', text: `ready: it serves ${served}` };
+  }
   const refusal = refusalOf(cluster);
   if (refusal !== '') return { kind: 'refused', text: refusal };
   if (isTrue(cluster, 'Bootstrapped')) {

@@ -31,6 +31,8 @@ export const ANNOTATIONS = {
   acceptDataLoss: 'tonearm.dev/accept-data-loss',
   /** On a ReplicaSet that has lost all its volumes: requests a restore from backup. The value is the set's UUID. */
   restoreFromBackup: 'tonearm.dev/restore-from-backup',
+  /** On a Cluster: lets a sealed cluster accept writes again. The value is the name of the seal. */
+  breakSeal: 'tonearm.dev/break-seal',
   /** On a Cluster or a ReplicaSet: each new value restarts its pods in a rolling update. */
   restart: 'tonearm.dev/restart',
   /** On a Cluster: lets a rollout continue past its canary replica set. The value is the rollout's revision. */

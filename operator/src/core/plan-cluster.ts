@@ -53,6 +53,9 @@ import { settleIdentity } from './rules/settle-identity.ts';
 import { skipWhenPaused } from './rules/skip-when-paused.ts';
 import { tellExpelled } from './rules/tell-expelled.ts';
 import { withdrawAcceptedLoss } from './rules/withdraw-accepted-loss.ts';
+import { awaitReadOnly } from './site/conditions.ts';
+import { hibernate, withoutHibernationNoise } from './site/hibernate.ts';
+import { keepReadOnly } from './site/read-only.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
 import { buildClusterStatus } from './status/build-cluster-status.ts';
 import { buildReplicaSetStatuses } from './status/build-replica-set-status.ts';
@@ -72,6 +75,7 @@ const rules: readonly Rule[] = [
   refuseUnsupported,
   refuseTakenNames,
   skipWhenPaused,
+  hibernate,
 
   // These rules maintain the Kubernetes objects.
   keepCookie,
@@ -109,6 +113,8 @@ const rules: readonly Rule[] = [
   assignBuckets,
   keepSections,
   keepUsers,
+  keepReadOnly,
+  awaitReadOnly,
   awaitBalance,
   addReplicaSets,
 ];
@@ -162,7 +168,7 @@ export function planCluster(snapshot: ClusterSnapshot): ClusterPlan {
   const open = isRefused ? verdicts.filter(({ kind }) => kind !== 'edit') : verdicts;
   const { verdicts: all, retries } = withholdRefused(
     snapshot,
-    separateRemovalsFromCommits(open, change),
+    separateRemovalsFromCommits(withoutHibernationNoise(open), change),
   );
   const status = buildClusterStatus(snapshot, all);
   const told = {

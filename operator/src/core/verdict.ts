@@ -23,6 +23,7 @@ export interface Reason<Word extends string = string> {
  */
 export type EditReason =
   | 'AssigningBuckets'
+  | 'ChangingAccess'
   | 'ChangingConfig'
   | 'ChangingFailover'
   | 'ChangingInstance'

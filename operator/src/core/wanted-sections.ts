@@ -7,6 +7,7 @@ import { sameJson } from '@tonearm/runtime/config';
 import {
   type Json,
   ORIGINS_SECTION,
+  READ_ONLY_SECTION,
   RESTORED_SETS_SECTION,
   SOURCES_SECTION,
 } from '@tonearm/runtime/contract';
@@ -116,7 +117,13 @@ export function managedSections(snapshot: ClusterSnapshot): readonly string[] {
  */
 function refuseName(name: string): Reason | undefined {
   if (
-    [...SYSTEM_SECTIONS, ORIGINS_SECTION, SOURCES_SECTION, RESTORED_SETS_SECTION].includes(name)
+    [
+      ...SYSTEM_SECTIONS,
+      ORIGINS_SECTION,
+      SOURCES_SECTION,
+      RESTORED_SETS_SECTION,
+      READ_ONLY_SECTION,
+    ].includes(name)
   ) {
     const message = `the section ${name} is reserved for the system: use the fields of the Cluster instead.`;
     return { reason: 'SectionReserved', message };

@@ -7,8 +7,10 @@
  * that it keeps for a lagging follower. If that limit is exceeded, the archive gets a gap that lasts until the next
  * backup.
  */
+
 import { ARCHIVE_FAILING } from '../contract/backup.ts';
 import type { Issue } from '../contract/instance-status.ts';
+import { sealOf } from '../contract/read-only.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { Exclusive } from '../foundation/exclusive.ts';
 import type { Logger } from '../foundation/logger.ts';
@@ -19,9 +21,10 @@ import { BEFORE_ALL } from '../storage/wal/core/term-history.ts';
 import { Archive } from './archive.ts';
 import { archiveConfigs, type ConfigSource } from './archive-configs.ts';
 import { messageOf } from './core/failure.ts';
-import { chunksOf, type Head, headSchema, keys } from './core/layout.ts';
+import { chunksOf, type Head, headSchema, keys, type SetSeal } from './core/layout.ts';
 import { Marks } from './core/marks.ts';
 import { type Configured, configuredBackup, setsOf } from './core/saved-config.ts';
+import { uploadIntervalMs } from './core/seal.ts';
 import { samePosition } from './core/wal-chain.ts';
 import type { Stores } from './object-store.ts';
 import { hasData, uploadWal } from './upload-wal.ts';
@@ -59,6 +62,10 @@ interface Session {
   /** The head (the record of where the archive ends) that was last saved as a fallback copy. */
   checkpoint: Head | undefined;
   failure: string | undefined;
+  /** The seal that this leader has to write. It goes into the head once the rows up to its position are archived. */
+  seal: SetSeal | undefined;
+  /** The name of the seal in the head that this leader last wrote. */
+  sealed: string | undefined;
 }
 
 /** How often the WAL's end is sampled to date its rows. This is the precision of a point-in-time restore. */
@@ -136,6 +143,15 @@ export class WalArchiver {
    */
   get isUploading(): boolean {
     return this.#current()?.hasUploaded ?? true;
+  }
+
+  /**
+   * The name of the seal that this leader has written, or null if it has written none. Undefined if this instance is not
+   * responsible for archiving.
+   */
+  get seal(): string | null | undefined {
+    const session = this.#current();
+    return session && (session.sealed ?? null);
   }
 
   /** The values for metrics. `lagMs` is undefined unless this instance archives the WAL. */
@@ -228,7 +244,9 @@ export class WalArchiver {
     while (!signal.aborted) {
       await this.round(signal);
       const seconds = this.#configured?.archive_interval;
-      await this.#toArchive.sleep(seconds === undefined ? IDLE_MS : 1000 * seconds, signal);
+      const usualMs = seconds === undefined ? IDLE_MS : 1000 * seconds;
+      const nowMs = this.#options.clock.wallMs();
+      await this.#toArchive.sleep(uploadIntervalMs(usualMs, nowMs, this.#current()?.seal), signal);
     }
   }
 
@@ -242,6 +260,7 @@ export class WalArchiver {
     this.#session = {
       ...{ key, head: undefined, supersedes: undefined, archivedMs: clock.wallMs() },
       ...{ hasUploaded: false, checkpoint: undefined, failure: undefined },
+      ...{ seal: undefined, sealed: undefined },
     };
     return this.#session;
   }
@@ -250,6 +269,7 @@ export class WalArchiver {
     const { storage, clock, clusterUuid, onChange } = this.#options;
     const { store } = storage.copies;
     session.head ??= await this.#readHead(archive);
+    session.seal = await this.#chooseSeal(session.seal ?? session.head.seal);
     if (this.#current() !== session) return;
     const untilMs = clock.wallMs();
     const until = store.history.at(storage.copies.inSyncEnd);
@@ -271,12 +291,35 @@ export class WalArchiver {
       session.supersedes = undefined;
     }
     if (this.#current() !== session) return;
-    const head = { ...session.head, untilMs };
+    const { seal } = session;
+    const isSealed = seal !== undefined && session.head.position.sequence >= seal.position.sequence;
+    const head = { ...session.head, untilMs, seal: isSealed ? seal : undefined };
     await archive.write(keys.head(clusterUuid, storage.replicaSetUuid), head);
-    Object.assign(session, { head, archivedMs: untilMs, hasUploaded: true });
+    Object.assign(session, {
+      head,
+      archivedMs: untilMs,
+      hasUploaded: true,
+      sealed: head.seal?.name,
+    });
     this.#marks.forgetBefore(untilMs);
     if (start !== before) onChange();
     await this.#copyHead(archive, session, head, samePosition(before.position, head.position));
+  }
+
+  /**
+   * Returns the seal that the config asks for, if any. The engine reads the same config, so it already rejects writes.
+   *
+   * The position from an earlier round or leader is kept, although bucket transfers may still add rows to the WAL. If the
+   * position moved on with them, a restore could not reach it until the rebalancing had ended.
+   */
+  async #chooseSeal(known: SetSeal | undefined): Promise<SetSeal | undefined> {
+    const { config, storage, clock } = this.#options;
+    const { store } = storage.copies;
+    const wanted = sealOf(config().sections);
+    if (wanted === undefined) return undefined;
+    if (known?.version === wanted.version && store.history.has(known.position)) return known;
+    const position = await store.drained();
+    return { ...wanted, position, atMs: clock.wallMs() };
   }
 
   /**

@@ -59,7 +59,10 @@ export class WalArchiving {
 
   view(): ArchiveView | null {
     const view = this.#monitor.view();
-    return view === undefined ? null : { ...view, isUploading: this.#archiver.isUploading };
+    const { isUploading, seal } = this.#archiver;
+    return view === undefined
+      ? null
+      : { ...view, isUploading, ...(seal !== undefined && { seal }) };
   }
 
   figures(): BackupFigures | undefined {

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { sectionsSchema, uuidSchema, vshardGroupsSchema } from './cluster-config.ts';
 import { positionSchema } from './instance-status.ts';
+import { sealNameSchema } from './read-only.ts';
 
 export const BACKUP_SECTION = 'tonearm.backup';
 /**
@@ -138,6 +139,8 @@ export const restoreOriginSchema = z.object({
   clusterUuid: z.string(),
   backup: z.string(),
   time: z.string(),
+  /** The seal with which this cluster took over from that one, if any. */
+  seal: z.string().optional(),
 });
 export type RestoreOrigin = z.infer<typeof restoreOriginSchema>;
 
@@ -172,6 +175,8 @@ export const restoreTargetSchema = z.object({
   preferredName: z.string().optional(),
   backup: backupIdSchema.optional(),
   time: z.iso.datetime({ offset: true }).optional(),
+  /** The name of a seal. The restore then has every write of the sealed cluster, or fails. */
+  seal: sealNameSchema.optional(),
 });
 export type RestoreTarget = z.infer<typeof restoreTargetSchema>;
 
@@ -217,6 +222,8 @@ export const restorePlanSchema = z.object({
   sets: z.array(restoredSetSchema),
   /** Warnings about data that is, or may have been, in the archive but is not part of this restore. */
   warnings: z.array(z.string()).optional(),
+  /** The seal that this plan was checked against. Releases that do not know seals omit it. */
+  seal: z.string().optional(),
 });
 export type RestorePlan = z.infer<typeof restorePlanSchema>;
 

@@ -35,6 +35,8 @@ export const capabilities = [
   'covered-ranges',
   /** Runs jobs, and captures changes for streams. */
   'jobs-and-streams',
+  /** Rejects writes while the config says that the cluster is read-only, and seals its WAL archive. */
+  'read-only',
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

@@ -72,6 +72,8 @@ export const SOURCES_SECTION = 'tonearm.sources';
  * that start with the restored data.
  */
 export const RESTORED_SETS_SECTION = 'tonearm.restored-replica-sets';
+/** The section that makes the cluster reject writes for as long as it exists. */
+export const READ_ONLY_SECTION = 'tonearm.read-only';
 
 /** The sections that the system owns. They are never uploaded, downloaded or replaced as user sections. */
 export const SYSTEM_SECTIONS: readonly string[] = [
@@ -82,6 +84,7 @@ export const SYSTEM_SECTIONS: readonly string[] = [
   ORIGINS_SECTION,
   SOURCES_SECTION,
   RESTORED_SETS_SECTION,
+  READ_ONLY_SECTION,
 ];
 
 export const serverSchema = z.strictObject({

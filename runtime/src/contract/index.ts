@@ -25,6 +25,7 @@ export {
 } from './operations/table.ts';
 export * from './operator-status.ts';
 export * from './provider-records.ts';
+export * from './read-only.ts';
 export * from './rebalancer-overview.ts';
 export * from './reload.ts';
 export * from './repair.ts';

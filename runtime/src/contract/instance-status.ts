@@ -137,6 +137,8 @@ export const archiveViewSchema = z.object({
   destination: z.string(),
   /** True once this leader has finished a round of WAL uploads in its term. Also true if it has nothing to archive. */
   isUploading: z.boolean(),
+  /** The name of the seal that this leader has written after its last write, or null. Absent if it archives nothing. */
+  seal: z.string().nullable().optional(),
   /**
    * Whether the current data could be restored from the archive. `state` is `checking`, `restorable`, `no-backup`,
    * `gap` or `behind`. One leader checks the archive for the whole cluster, and only that leader reports this field.

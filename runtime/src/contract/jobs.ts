@@ -14,7 +14,7 @@ export const jobStates = ['delayed', 'ready', 'blocked', 'running', 'dead'] as c
 export type JobState = (typeof jobStates)[number];
 
 /** `restore` means that the cluster was restored from a backup, and has not been resumed since. */
-const pausedSchema = z.enum(['restore', 'all', 'name']).nullable();
+const pausedSchema = z.enum(['restore', 'all', 'name', 'read-only']).nullable();
 export type PausedBy = z.infer<typeof pausedSchema>;
 
 export const jobsOverviewSchema = z.object({

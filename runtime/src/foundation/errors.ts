@@ -50,6 +50,11 @@ const catalog = {
     message: 'The operation is not allowed in the current state of the instance.',
     hint: 'Check `state` and `error` in `GET /admin/status`.',
   },
+  READ_ONLY: {
+    status: 409,
+    message: 'The cluster is read-only.',
+    hint: 'The write was not applied. Check `spec.readOnly` and `spec.seal` of the Cluster, or write to the site that has taken over.',
+  },
   NOT_READY: {
     status: 503,
     message: 'The instance is not serving its roles yet.',

@@ -60,6 +60,7 @@ const SWEEP_INTERVAL_MS = 1000;
 const OF_THE_STORAGE: ReadonlySet<ErrorCode> = new Set([
   'MEMORY_FULL',
   'OUTCOME_UNKNOWN',
+  'READ_ONLY',
   'REQUEST_EXPIRED',
   'STATE_FORBIDS',
   'STORAGE_FAILED',

@@ -2,6 +2,7 @@
  * Validation rules for the config sections that the runtime itself reads. The topology and the vshard groups are not
  * covered here, because `validateConfig` checks them.
  */
+
 import { z } from 'zod';
 import { aclSchema, storedSettingsSchema } from '../auth/core/auth-sections.ts';
 import { sameJson } from '../config/core/canonical-json.ts';
@@ -15,11 +16,13 @@ import {
 } from '../contract/backup.ts';
 import {
   ORIGINS_SECTION,
+  READ_ONLY_SECTION,
   RESTORED_SETS_SECTION,
   SOURCES_SECTION,
 } from '../contract/cluster-config.ts';
 import { PAUSED_SECTION, pausedSectionSchema } from '../contract/jobs.ts';
 import { jsonSchema } from '../contract/json.ts';
+import { readOnlySectionSchema } from '../contract/read-only.ts';
 import { setRestoreRecordsOf } from '../contract/replica-set-restore.ts';
 import { checkSectionChange, METRICS_SECTION } from '../metrics/core/metrics-section.ts';
 import { frozenSection } from '../roles/validate-role.ts';
@@ -41,6 +44,7 @@ const RULES: readonly SectionRule[] = [
     z.record(z.string(), z.object({ checksum: z.string(), text: z.string() })),
   ),
   schemaRule(PAUSED_SECTION, pausedSectionSchema),
+  schemaRule(READ_ONLY_SECTION, readOnlySectionSchema),
   schemaRule(RESTORED_SECTION, z.object({ id: z.string() })),
   schemaRule(
     RESTORED_SETS_SECTION,

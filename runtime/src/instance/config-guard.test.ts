@@ -66,6 +66,7 @@ const BUILT_IN: Readonly<Record<string, { readonly by: Role; readonly valid?: Js
   },
   'tonearm.origins': { by: 'admin' },
   'tonearm.sources': { by: 'editor' },
+  'tonearm.read-only': { by: 'admin' },
   'tonearm.restored': { by: 'admin', valid: { id: 'one' } },
   'tonearm.restored-replica-sets': { by: 'admin' },
   metrics: { by: 'editor', valid: { ...FIRST.metrics, exclude: ['cpu'] } },
@@ -75,9 +76,11 @@ const CASES: readonly Case[] = [
   ...builtInSections(true).flatMap(({ section }): Case[] => {
     const { by, valid } = BUILT_IN[section] ?? assert.fail(`${section} has no test case`);
     const verdicts = (admin: Verdict) => ({ admin, editor: by === 'admin' ? 'FORBIDDEN' : admin });
-    // In these two sections, writing `[1]` would drop entries that the operator owns. That is rejected before the value
+    // In these sections, writing `[1]` would change something that the operator owns. That is rejected before the value
     // is validated, so the error code differs.
-    const refusal = ['users_acl', ORIGINS_SECTION].includes(section) ? OWNED : INVALID;
+    const refusal = ['users_acl', ORIGINS_SECTION, 'tonearm.read-only'].includes(section)
+      ? OWNED
+      : INVALID;
     const invalid = { section, what: 'an invalid', value: [1], ...verdicts(refusal) };
     if (valid === undefined) return [invalid];
     return [invalid, { section, what: 'a valid', value: valid, ...verdicts('ok') }];

@@ -16,6 +16,7 @@ import type {
 } from '../contract/cluster-config.ts';
 import type { InstanceIdentity } from '../contract/identity.ts';
 import type { Issue } from '../contract/instance-status.ts';
+import { isReadOnly } from '../contract/read-only.ts';
 import type { RebalancerView } from '../contract/sharding.ts';
 import { answerFastPathSpace } from '../crud/fast-path/fast-path-space-answer.ts';
 import { crudMethods } from '../crud/peer-methods.ts';
@@ -157,6 +158,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       topology: () => topologyOf(config()),
       isConfigOld: (applied) => options.configAge.mayBeOld || applied !== topologyOf(config()),
       configVersion: () => config()?.meta.version ?? 0,
+      isClusterReadOnly: () => isReadOnly(config()?.sections),
       comingConfigs: () => [config(), options.configAge.lock?.next],
       limits: {
         snapshotIntervalMs: snapshots.intervalMs,

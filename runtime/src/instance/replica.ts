@@ -33,7 +33,13 @@ export interface ReplicaOptions
     >,
     Pick<
       StorageServiceOptions,
-      'logMode' | 'memoryBytes' | 'rowDatabase' | 'limits' | 'defer' | 'separatesUuids'
+      | 'logMode'
+      | 'memoryBytes'
+      | 'rowDatabase'
+      | 'limits'
+      | 'defer'
+      | 'separatesUuids'
+      | 'isClusterReadOnly'
     >,
     Pick<CoordinatorServiceOptions, 'cookieHashes'> {
   readonly replicaSetUuid: string;

@@ -2,10 +2,12 @@
  * Wires the services that create and alter a replica set's spaces, from the config section `schema`, from migrations,
  * and from the spaces that roles declare.
  */
+
 import { VSHARD_STORAGE } from '../built-in-roles/built-in-roles.ts';
 import { topologyOf, vshardGroupsOf } from '../config/core/read-sections.ts';
 import type { ClusterConfig } from '../contract/cluster-config.ts';
 import type { Issue } from '../contract/instance-status.ts';
+import { isReadOnly } from '../contract/read-only.ts';
 import type { Leaders } from '../failover/ask-leader.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { Exclusive } from '../foundation/exclusive.ts';
@@ -62,6 +64,7 @@ export class SchemaServices {
     });
     this.migrations = new MigrationService({
       ...options,
+      isClusterReadOnly: () => isReadOnly(config()?.sections),
       configVersion: () => config()?.meta.version ?? 0,
     });
     this.peers = new SchemaPeers({

@@ -68,6 +68,8 @@ export interface StorageServiceOptions extends Naming {
    * before 0.3.0 treat the two as the same key. Default: true.
    */
   readonly separatesUuids?: () => boolean;
+  /** Returns whether the cluster is in read-only mode. Default: false. */
+  readonly isClusterReadOnly?: () => boolean;
   /** The database for spaces with engine `disk`. Without it, there can be no such spaces. */
   readonly rowDatabase?: RowDatabase | undefined;
   /** Schedules `flush` for after the work of the current tick. Default: `afterTick`. */

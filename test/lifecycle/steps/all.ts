@@ -11,6 +11,7 @@ import { loseSet } from './lose-set.ts';
 import { mutate } from './mutate.ts';
 import { destinationDown, destinationUp, etcdDown, etcdUp } from './outages.ts';
 import { restore } from './restore.ts';
+import { hibernate, readOnly, switchSite } from './site.ts';
 import { declare, migrate, moveDestination, replicas, rollout, sets, setting } from './spec.ts';
 import { write } from './write.ts';
 
@@ -37,4 +38,7 @@ export const steps: readonly Step[] = [
   etcdUp,
   restore,
   loseSet,
+  readOnly,
+  hibernate,
+  switchSite,
 ];

@@ -52,6 +52,7 @@ async function pausedNames(kind: Kind, target: AdminTarget): Promise<readonly st
 export function explainPause(kind: Kind, pausedBy: PausedBy): readonly string[] {
   const resume = `"tonearm ${kind} resume"`;
   if (pausedBy === null) return [];
+  if (pausedBy === 'read-only') return [`All ${kind}s are paused while the cluster is read-only.`];
   return [
     pausedBy === 'restore'
       ? `All ${kind}s are paused, because the cluster was restored from a backup. If it replaces the original, run ${resume}.`

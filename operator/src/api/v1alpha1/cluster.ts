@@ -3,6 +3,7 @@
  * defaults and the validation are all derived from this schema.
  */
 
+import { sealNameSchema } from '@tonearm/runtime/contract';
 import { z } from 'zod';
 import { API_GROUP_VERSION, SECTION_NAME, SECTION_NAME_RULE, SYSTEM_SECTIONS } from '../names.ts';
 import { withRules } from '../rules.ts';
@@ -236,6 +237,21 @@ export const clusterSpecSchema = z
     networkPolicy: networkPolicySchema.optional(),
     bootstrap: bootstrapSchema,
     backup: backupSettingsSchema.optional(),
+    readOnly: z
+      .boolean()
+      .optional()
+      .describe(
+        'Rejects all writes with the error READ_ONLY, and runs no tasks, jobs or migrations.',
+      ),
+    seal: sealNameSchema
+      .optional()
+      .describe(
+        'Makes the cluster read-only, archives its last write and records this name in the archive. A cluster at another site takes over with bootstrap.restore.seal.',
+      ),
+    hibernate: z
+      .boolean()
+      .optional()
+      .describe('Stops all pods and keeps the volumes. Clearing it starts the cluster again.'),
     replicaSets: z
       .array(templateSchema)
       .max(32)

@@ -19,6 +19,9 @@ export const CONDITION_TYPES = [
   'SinglePointOfFailure',
   'WalArchived',
   'Encrypted',
+  'ReadOnly',
+  'Sealed',
+  'Hibernated',
   'Reconciling',
   'Stalled',
 ] as const;

@@ -36,7 +36,8 @@ export function restoreData(snapshot: ClusterSnapshot): readonly Verdict[] {
   if (restore.kind === 'failed') return fail('RestoreFailed', restore.message);
   const { plan, source } = restore;
   const pairs = pairSets(snapshot, plan);
-  const mismatch = checkGroups(snapshot, plan) ?? checkPairs(snapshot, plan, pairs);
+  const mismatch =
+    checkSeal(snapshot, plan) ?? checkGroups(snapshot, plan) ?? checkPairs(snapshot, plan, pairs);
   if (mismatch !== undefined) return fail('RestoreMismatch', mismatch);
   const downloads = downloadsOf(snapshot, restore, pairs);
   const failed = downloads.find(({ progress }) => progress?.state === 'failed');
@@ -104,6 +105,12 @@ function pairSets(
   return pairs;
 }
 
+/** An instance of a release without seals ignores the field, and plans a restore of the latest point instead. */
+function checkSeal({ cluster }: ClusterSnapshot, plan: RestorePlan): string | undefined {
+  if (cluster.spec.bootstrap.restore?.seal === plan.seal) return undefined;
+  return 'spec.bootstrap.restore.seal is set, but spec.image has a version that cannot check a seal. Upgrade spec.image.';
+}
+
 function checkGroups({ cluster }: ClusterSnapshot, plan: RestorePlan): string | undefined {
   for (const [name, { bootstrapped, bucket_count: count }] of Object.entries(plan.groups)) {
     const wanted = wantedGroups(cluster).find((group) => group.name === name);
@@ -163,14 +170,22 @@ function percentOf(downloads: readonly Download[]): number {
  * to it. Here the buckets come from the backup, so the config assigns them all to `expelled`, which stands for no
  * replica set. No empty bucket can then replace a restored one. Routers find the real owners by querying the storages.
  */
-function firstConfig({ id, backup, time, clusterUuid, sections, groups }: RestorePlan): Edit {
+function firstConfig({ id, backup, time, clusterUuid, sections, groups, seal }: RestorePlan): Edit {
   const restored = Object.entries(groups)
     .filter(([, { bootstrapped }]) => bootstrapped)
     .map(([name, group]) => {
       const assignment = [{ replicaset_uuid: 'expelled', first: 1, last: group.bucket_count }];
       return [name, { ...group, assignment }] as const;
     });
-  const origin = { [RESTORED_SECTION]: { id, backup, time, cluster_uuid: clusterUuid } };
+  const origin = {
+    [RESTORED_SECTION]: {
+      id,
+      backup,
+      time,
+      cluster_uuid: clusterUuid,
+      ...(seal !== undefined && { seal }),
+    },
+  };
   return (draft) => ({
     kind: 'edited',
     draft: {

@@ -10,6 +10,8 @@ import { clusterUuidOf } from '../identity.ts';
 import { isBootstrapped } from '../progress.ts';
 import { planRollout } from '../rollout/plan-rollout.ts';
 import { balanceProgress } from '../rules/await-balance.ts';
+import { accessConditions } from '../site/conditions.ts';
+import { hibernation } from '../site/hibernate.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { wantedProvider } from '../state-provider.ts';
 import { encrypted, tlsStatus } from '../tls/report.ts';
@@ -96,9 +98,14 @@ function present(
 }
 
 function factsOf(snapshot: ClusterSnapshot, verdicts: readonly Verdict[]): readonly Fact[] {
-  const outage = explainProviderOutage(snapshot);
-  const serving = readiness(snapshot, verdicts);
-  const kstatus = clusterKstatus(snapshot, verdicts, serving);
+  const hibernated = hibernation(snapshot, verdicts);
+  const outage = hibernated === undefined ? explainProviderOutage(snapshot) : undefined;
+  const serving: Fact =
+    hibernated === undefined
+      ? readiness(snapshot, verdicts)
+      : { ...hibernated, type: 'Ready', status: 'False' };
+  // A hibernated cluster does not serve, but it has reached the state that its spec asks for.
+  const kstatus = clusterKstatus(snapshot, verdicts, hibernated ?? serving);
   return [
     serving,
     upToDate(verdicts, outage),
@@ -109,6 +116,8 @@ function factsOf(snapshot: ClusterSnapshot, verdicts: readonly Verdict[]): reado
     singlePointOfFailure(snapshot),
     ...archiveCondition(snapshot),
     encrypted(snapshot),
+    ...accessConditions(snapshot),
+    ...(hibernated === undefined ? [] : [hibernated]),
     ...(kstatus === undefined ? [] : [kstatus]),
   ].map((fact) => withOutage(fact, outage));
 }

@@ -2,6 +2,7 @@
  * The condition `Ready` of a Cluster, which is true while its clients are served: every bucket has an owner that
  * accepts writes, and every role runs somewhere. A replica set that is being added does not count until it is needed.
  */
+import { isReadOnly } from '@tonearm/runtime/contract';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { findShortages } from '../bucket-owners.ts';
 import { mayHaveBuckets } from '../buckets.ts';
@@ -27,6 +28,10 @@ export function readiness(snapshot: ClusterSnapshot, verdicts: readonly Verdict[
   const problem = findProblem(snapshot);
   if (problem !== undefined) {
     return { type, status: 'False', reason: problem.reason, message: problem.message };
+  }
+  if (isReadOnly(snapshot.config.sections)) {
+    const message = 'The cluster is serving reads, and rejects writes.';
+    return { type, status: 'True', reason: 'ReadOnly', message };
   }
   return { type, status: 'True', reason: 'Serving', message: 'The cluster is serving.' };
 }

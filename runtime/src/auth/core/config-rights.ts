@@ -18,6 +18,7 @@ import {
 } from '../../contract/backup.ts';
 import {
   ORIGINS_SECTION,
+  READ_ONLY_SECTION,
   RESTORED_SETS_SECTION,
   type Sections,
   SOURCES_SECTION,
@@ -32,6 +33,7 @@ const ADMIN_SECTIONS: readonly string[] = [
   BACKUP_SECTION,
   BACKUP_CREDENTIALS_SECTION,
   ORIGINS_SECTION,
+  READ_ONLY_SECTION,
   RESTORED_SECTION,
   RESTORED_SETS_SECTION,
 ];

@@ -128,6 +128,15 @@ export const chunkHeaderSchema = z.object({
 });
 export type ChunkHeader = z.infer<typeof chunkHeaderSchema>;
 
+/** One replica set's part of a seal. No write of the application follows `position`, which was the WAL's end at `atMs`. */
+const setSealSchema = z.object({
+  name: z.string(),
+  version: z.int(),
+  position: positionSchema,
+  atMs: z.int(),
+});
+export type SetSeal = z.infer<typeof setSealSchema>;
+
 /**
  * The head object, which records where a replica set's archived WAL ends. It is rewritten after every upload round, so
  * that the restorable time advances even while the replica set has no writes.
@@ -139,6 +148,8 @@ export const headSchema = z.object({
   last: z.string().nullable(),
   /** The key of the newest archived config, so that an error can name that config if it is missing. */
   config: z.string().optional(),
+  /** Present while the cluster is sealed, once the archive has this replica set's last write. */
+  seal: setSealSchema.optional(),
 });
 export type Head = z.infer<typeof headSchema>;
 

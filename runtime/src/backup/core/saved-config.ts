@@ -15,6 +15,7 @@ import {
 import {
   type ClusterConfig,
   ORIGINS_SECTION,
+  READ_ONLY_SECTION,
   type Sections,
   SOURCES_SECTION,
   type VshardGroup,
@@ -23,7 +24,7 @@ import type { SavedConfig, SavedSet } from './layout.ts';
 
 /**
  * The config sections that a backup omits, because a restored cluster has its own identity, addresses, state provider
- * and backup destination.
+ * and backup destination, and its own manifest says whether it is read-only.
  */
 const NOT_SAVED = [
   'topology',
@@ -32,6 +33,7 @@ const NOT_SAVED = [
   BACKUP_SECTION,
   BACKUP_CREDENTIALS_SECTION,
   RESTORED_SECTION,
+  READ_ONLY_SECTION,
 ];
 
 /** Returns the part of the config that a backup stores. Sections from Kubernetes Secrets are left out. */
@@ -70,14 +72,19 @@ export function setsOf(
   }));
 }
 
-const restoredSchema = z.object({ cluster_uuid: z.string(), backup: z.string(), time: z.string() });
+const restoredSchema = z.object({
+  cluster_uuid: z.string(),
+  backup: z.string(),
+  time: z.string(),
+  seal: z.string().optional(),
+});
 
 /** Returns the `restoredFrom` field for manifests and archived configs, if this cluster was restored from a backup. */
 export function lineageOf(sections: Sections): { readonly restoredFrom?: RestoreOrigin } {
   const origin = restoredSchema.safeParse(sections[RESTORED_SECTION]).data;
   if (origin === undefined) return {};
-  const { cluster_uuid: clusterUuid, backup, time } = origin;
-  return { restoredFrom: { clusterUuid, backup, time } };
+  const { cluster_uuid: clusterUuid, backup, time, seal } = origin;
+  return { restoredFrom: { clusterUuid, backup, time, ...(seal !== undefined && { seal }) } };
 }
 
 export interface Configured extends BackupSettings {

@@ -30,7 +30,7 @@ export interface Chosen {
   readonly passedOver: string | undefined;
 }
 
-interface ArchivedCluster {
+export interface ArchivedCluster {
   readonly uuid: string;
   /** The cluster's name, or undefined if none of its manifests and archived configs records it. */
   readonly name: string | undefined;
@@ -51,7 +51,7 @@ export async function chooseBackup(archive: Archive, target: RestoreTarget): Pro
     if (chosen === undefined) throw whyNone(archive, found, target.backup);
     return { manifest: manifestOf(chosen), passedOver: undefined };
   }
-  const clusters = select(archive, await readClusters(catalog), target);
+  const clusters = withoutReplaced(select(archive, await readClusters(catalog), target), wantedMs);
   const newest = await inParallel(clusters, ({ uuid }) => catalog.newest(uuid, wantedMs));
   const [chosen] = newest.flatMap((one) => one ?? []).sort((a, b) => timeOf(b) - timeOf(a));
   if (chosen === undefined) {
@@ -71,6 +71,20 @@ export async function chooseBackup(archive: Archive, target: RestoreTarget): Pro
   return { manifest, passedOver: describeIncomplete(archive, last) };
 }
 
+/**
+ * Leaves out the clusters that another one had taken over from by `wantedMs`, through a seal. A sealed cluster may go on
+ * archiving and taking backups, but it has none of the later writes.
+ */
+function withoutReplaced(
+  clusters: readonly ArchivedCluster[],
+  wantedMs: number,
+): readonly ArchivedCluster[] {
+  const replaced = clusters.flatMap(({ restoredFrom: from }) =>
+    from?.seal !== undefined && Date.parse(from.time) < wantedMs ? [from.clusterUuid] : [],
+  );
+  return clusters.filter(({ uuid }) => !replaced.includes(uuid));
+}
+
 function manifestOf({ manifest, damage }: FoundBackup): Manifest {
   if (manifest !== undefined) return manifest;
   throw backupDamaged(`${damage ?? ''} Name an earlier backup and a time.`);
@@ -88,7 +102,7 @@ function whyNone(archive: Archive, found: readonly FoundBackup[], wanted: string
 }
 
 /** Returns the clusters in the destination, including those that have archived WAL but no backup yet. */
-async function readClusters(catalog: Catalog): Promise<readonly ArchivedCluster[]> {
+export async function readClusters(catalog: Catalog): Promise<readonly ArchivedCluster[]> {
   const { archive, names } = catalog;
   const uuids = [
     ...names.map(({ clusterUuid }) => clusterUuid),

@@ -2,6 +2,7 @@
  * Plans the restore of a whole cluster. The plan names a backup and, for each replica set, the objects to download, the
  * last WAL row to apply and the buckets to own.
  */
+
 import { hashJson } from '../../config/core/canonical-json.ts';
 import type { RestoredSet, RestorePlan, RestoreTarget } from '../../contract/backup.ts';
 import { assert } from '../../foundation/assert.ts';
@@ -9,6 +10,7 @@ import { ClusterError } from '../../foundation/errors.ts';
 import type { Archive } from '../archive.ts';
 import { backupDamaged } from '../core/failure.ts';
 import { isoTime, type Manifest } from '../core/layout.ts';
+import { whyNotSealed } from '../core/seal.ts';
 import { settleBuckets } from '../core/settle-buckets.ts';
 import { describeBuckets, judge, type Timeline, type Verdict } from '../core/timeline.ts';
 import { segmentAt } from '../core/wal-segments.ts';
@@ -16,8 +18,36 @@ import { inParallel } from '../in-parallel.ts';
 import { readTimeline } from '../read-evidence.ts';
 import { chooseBackup } from './choose-backup.ts';
 import { type CutSet, cutSet, restoredUpTo } from './cut-set.ts';
+import { findSeal, invalidSeal } from './find-seal.ts';
 
-export async function planRestore(archive: Archive, target: RestoreTarget): Promise<RestorePlan> {
+export function planRestore(archive: Archive, target: RestoreTarget): Promise<RestorePlan> {
+  const { seal } = target;
+  return seal === undefined ? planPoint(archive, target) : planSeal(archive, target, seal);
+}
+
+/** Plans a restore that has every write of a sealed cluster. It throws while the archive lacks any of them. */
+async function planSeal(
+  archive: Archive,
+  target: RestoreTarget,
+  seal: string,
+): Promise<RestorePlan> {
+  if (target.time !== undefined || target.backup !== undefined)
+    throw invalidSeal('A restore from a seal takes neither a time nor a backup.');
+  const found = await findSeal(archive, seal, target.cluster);
+  const { manifest } = await chooseBackup(archive, { cluster: found.clusterUuid });
+  const timeline = await readTimeline(archive, manifest);
+  const plan = await planAt(archive, timeline, judge(timeline));
+  const sets = timeline.evidence.sets.map(({ set }) => ({
+    name: set.name,
+    seal: found.sets.get(set.uuid),
+    until: plan.sets.find(({ name }) => name === set.name)?.until,
+  }));
+  const why = whyNotSealed(seal, Date.parse(plan.time), sets);
+  if (why !== undefined) throw invalidSeal(`The seal ${seal} is not complete yet. ${why}`);
+  return { ...plan, seal };
+}
+
+async function planPoint(archive: Archive, target: RestoreTarget): Promise<RestorePlan> {
   const wantedMs = target.time === undefined ? undefined : Date.parse(target.time);
   const { manifest, passedOver } = await chooseBackup(archive, target);
   if (target.backup !== undefined && wantedMs === undefined) return planBackup(archive, manifest);

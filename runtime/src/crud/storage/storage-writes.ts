@@ -271,9 +271,10 @@ function notHere(moved: readonly Moved[]): ClusterError {
   });
 }
 
-/** Converts an error to a row error. `MEMORY_FULL` is not specific to one row, so it fails the whole request. */
+/** Converts an error to a row error. `MEMORY_FULL` and `READ_ONLY` are not specific to one row, so they fail the request. */
 function failed(at: number, error: unknown): RowError {
-  if (!(error instanceof ClusterError) || error.code === 'MEMORY_FULL') throw error;
+  if (!(error instanceof ClusterError) || ['MEMORY_FULL', 'READ_ONLY'].includes(error.code))
+    throw error;
   const { code, message, field } = error;
   return { at, kind: 'failed', code, message, ...(field === undefined ? {} : { field }) };
 }

@@ -1,4 +1,5 @@
 /** Decides whether jobs or streams are paused. A restored cluster is, because a clone would otherwise repeat their effects. */
+
 import { z } from 'zod';
 import { RESTORED_SECTION } from '../../contract/backup.ts';
 import type { Sections } from '../../contract/cluster-config.ts';
@@ -8,6 +9,7 @@ import {
   type PausedSection,
   pausedSectionSchema,
 } from '../../contract/jobs.ts';
+import { isReadOnly } from '../../contract/read-only.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 
 export type Work = keyof PausedSection;
@@ -15,17 +17,23 @@ export type Work = keyof PausedSection;
 interface Pauses {
   readonly section: PausedSection;
   readonly restore: string | undefined;
+  /** Whether the cluster was restored from a seal. It is then no clone, because the sealed cluster runs nothing. */
+  readonly hasTakenOver: boolean;
 }
 
-const restoredSchema = z.object({ id: z.string() });
+const restoredSchema = z.object({ id: z.string(), seal: z.string().optional() });
 const known = new WeakMap<Sections, Pauses>();
 
 function pausesOf(sections: Sections): Pauses {
   let pauses = known.get(sections);
   if (pauses === undefined) {
     const section = pausedSectionSchema.safeParse(sections[PAUSED_SECTION] ?? {}).data;
-    const restore = restoredSchema.safeParse(sections[RESTORED_SECTION]).data?.id;
-    pauses = { section: section ?? pausedSectionSchema.parse({}), restore };
+    const { id: restore, seal } = restoredSchema.safeParse(sections[RESTORED_SECTION]).data ?? {};
+    pauses = {
+      section: section ?? pausedSectionSchema.parse({}),
+      restore,
+      hasTakenOver: seal !== undefined,
+    };
     known.set(sections, pauses);
   }
   return pauses;
@@ -38,9 +46,10 @@ export function restoreOf(sections: Sections): string | undefined {
 
 /** Without `name`, it says whether all of them are paused. */
 export function pausedBy(sections: Sections, work: Work, name?: string): PausedBy {
-  const { section, restore } = pausesOf(sections);
+  if (isReadOnly(sections)) return 'read-only';
+  const { section, restore, hasTakenOver } = pausesOf(sections);
   const { all, names, resumed_restore: resumed } = section[work];
-  if (restore !== undefined && restore !== resumed) return 'restore';
+  if (restore !== undefined && restore !== resumed && !hasTakenOver) return 'restore';
   if (all) return 'all';
   return name !== undefined && names.includes(name) ? 'name' : null;
 }
@@ -55,6 +64,7 @@ export function withPause(sections: Sections, work: Work, name?: string): Paused
 
 /** Resuming all leaves the pauses of single names in place. */
 export function withoutPause(sections: Sections, work: Work, name?: string): PausedSection {
+  if (isReadOnly(sections)) throw new ClusterError('READ_ONLY');
   const { section, restore } = pausesOf(sections);
   const before = section[work];
   if (name === undefined) {

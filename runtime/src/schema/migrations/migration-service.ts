@@ -37,6 +37,8 @@ export interface MigrationServiceOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly configVersion: () => number;
+  /** A read-only cluster runs no migrations. Default: false. */
+  readonly isClusterReadOnly?: () => boolean;
 }
 
 /** The longest time that a leader delays starting its roles, and thus serving clients, to let migrations finish. */
@@ -91,9 +93,11 @@ export class MigrationService {
    */
   async apply(signal: AbortSignal): Promise<void> {
     const { clock, storage, configVersion } = this.#options;
+    const isHeld = this.#options.isClusterReadOnly?.() === true;
+    if (isHeld) this.stop();
     const records = await this.#look();
     const next = this.#next();
-    if (next === undefined) return;
+    if (next === undefined || isHeld) return;
     if (this.#run === undefined) {
       if (this.#begunWith === configVersion()) return;
       this.#begunWith = configVersion();

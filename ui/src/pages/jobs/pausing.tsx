@@ -42,6 +42,7 @@ function askToResume(work: Work, name: string | undefined, pausedBy: PausedBy): 
 export function PauseButton(props: { work: Work; name?: string; pausedBy: PausedBy }): ReactNode {
   const { work, name, pausedBy } = props;
   const { canWrite } = useRights();
+  if (pausedBy === 'read-only') return null;
   if (!canWrite || (name !== undefined && pausedBy !== null && pausedBy !== 'name')) return null;
   const verb = pausedBy === null ? 'Pause' : 'Resume';
   return (
@@ -60,6 +61,13 @@ export function PauseButton(props: { work: Work; name?: string; pausedBy: Paused
 
 export function PauseNotice({ work, pausedBy }: { work: Work; pausedBy: PausedBy }): ReactNode {
   if (pausedBy === null) return null;
+  if (pausedBy === 'read-only') {
+    return (
+      <Notice tone="warn" title={`All ${work} are paused, because the cluster is read-only`}>
+        They continue when the cluster accepts writes again.
+      </Notice>
+    );
+  }
   const isRestored = pausedBy === 'restore';
   const cause = isRestored ? ', because the cluster was restored from a backup' : '';
   return (

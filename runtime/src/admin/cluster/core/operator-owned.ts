@@ -6,6 +6,7 @@ import { BACKUP_CREDENTIALS_SECTION, BACKUP_SECTION } from '../../../contract/ba
 import {
   type FailoverConfig,
   ORIGINS_SECTION,
+  READ_ONLY_SECTION,
   type Sections,
   type Server,
   type Topology,
@@ -69,6 +70,8 @@ function operatorOwned(field: string, replicaSet?: string): ClusterError {
  */
 export function rejectOwnedChange(before: Sections, after: Sections): void {
   rejectOwnedSections(before, after);
+  if (!sameJson(before[READ_ONLY_SECTION], after[READ_ONLY_SECTION]))
+    throw operatorOwned('spec.readOnly');
   rejectOwnedUsers(before, after);
   const [present, wanted] = [before, after].map(
     (sections) => topologySchema.safeParse(sections['topology']).data,

@@ -70,6 +70,8 @@ export interface MemoryRowsOptions {
    * treat them as one key, so while this returns false, the engine refuses to store both. Default: always true.
    */
   readonly separatesUuids?: (() => boolean) | undefined;
+  /** Reports whether the cluster is in read-only mode. Replayed rows are applied regardless. Default: always false. */
+  readonly isClusterReadOnly?: (() => boolean) | undefined;
   /** Returns the time of a captured change. Default: 0. */
   readonly wallMs?: (() => number) | undefined;
 }
@@ -100,6 +102,7 @@ export class MemoryRows {
       budget,
       buckets,
       separatesUuids: options.separatesUuids ?? (() => true),
+      isClusterReadOnly: options.isClusterReadOnly ?? (() => false),
     };
     this.#discarded = new DiscardedTuples(arena);
     const catalog = new Catalog(buckets);

@@ -12,6 +12,7 @@ import { BUCKET_SPACE } from '../buckets/bucket-row.ts';
 import { bucketFieldIn, saysSharding } from '../buckets/sharding-metadata.ts';
 import type { SpaceOverlay } from '../disk/space-overlay.ts';
 import type { FieldFormat } from '../spaces/field-types.ts';
+import { refuseInReadOnly } from '../spaces/read-only.ts';
 import {
   type IndexDefinition,
   type SpaceDefinition,
@@ -34,6 +35,8 @@ export interface SpaceMemory extends IndexMemory {
    * keys. Releases before 0.3.0 do not.
    */
   readonly separatesUuids: () => boolean;
+  /** Whether the whole cluster is in read-only mode. */
+  readonly isClusterReadOnly: () => boolean;
 }
 
 export interface PutOptions {
@@ -257,7 +260,7 @@ export class MemorySpace {
     const isTwin = this.#insertsTwin(bytes, options);
     const previous = primary.findSame(bytes, positions);
     if (options.isNew) {
-      this.requireWritable();
+      this.requireWritable(options.isMoving);
       this.#requireBucket(bytes, previous, options.isMoving);
       this.requireOwnKey(previous);
     }
@@ -319,7 +322,9 @@ export class MemorySpace {
     });
   }
 
-  requireWritable(): void {
+  /** `isMoving` marks a row of a bucket that is being transferred, which a read-only cluster still accepts. */
+  requireWritable(isMoving = false): void {
+    if (!isMoving && this.#memory.isClusterReadOnly()) refuseInReadOnly(this.name);
     if (!this.isReadOnly) return;
     throw new ClusterError('SCHEMA_STALE', {
       message: `A migration is changing the schema of space "${this.name}". Nothing was written. Retry later.`,

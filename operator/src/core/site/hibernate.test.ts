@@ -1,0 +1,84 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { buildCluster, EMPLOYEES } from '../../testing/cluster-objects.ts';
+import { CoordinatedWorld } from '../../testing/coordinated-world.ts';
+import { productionWorld, recover } from '../../testing/mishaps.ts';
+
+function run(world: CoordinatedWorld, rounds = 12): void {
+  for (let round = 0; round < rounds; round++) world.reconcile();
+}
+
+function stateOf(world: CoordinatedWorld, type: string): string | undefined {
+  const found = world.cluster.status?.conditions?.find((one) => one.type === type);
+  return found && `${found.status} ${found.reason}`;
+}
+
+function storageDisks(world: CoordinatedWorld): readonly string[] {
+  return [...world.disks]
+    .filter(([pod]) => pod.includes('storage'))
+    .map(([pod, { uuid }]) => pod + uuid)
+    .toSorted();
+}
+
+describe('hibernation', () => {
+  it('stops the routers, then the storages, and reports no problem', () => {
+    const world = productionWorld();
+    world.declare({ hibernate: true });
+    world.reconcile();
+    assert.deepEqual([...world.statefulSets.keys()].toSorted(), [
+      'employees-storage-1',
+      'employees-storage-2',
+    ]);
+    assert.equal(stateOf(world, 'Ready'), 'False Hibernating');
+    for (let round = 0; round < 6; round++) {
+      world.reconcile();
+      assert.equal(stateOf(world, 'Degraded'), 'False Healthy');
+    }
+    assert.equal(world.pods.size, 0);
+    assert.deepEqual(
+      ['Hibernated', 'Ready', 'UpToDate', 'Reconciling', 'Stalled'].map((type) =>
+        stateOf(world, type),
+      ),
+      ['True Hibernated', 'False Hibernated', 'True Realised', undefined, undefined],
+    );
+    const { actions, status } = world.plan();
+    assert.deepEqual([actions, status], [[], undefined]);
+  });
+
+  for (const rounds of [1, 2, 3, 12]) {
+    it(`wakes on the same volumes after ${rounds} reconciles`, () => {
+      const world = productionWorld();
+      const disks = storageDisks(world);
+      world.declare({ hibernate: true });
+      run(world, rounds);
+      world.declare({ hibernate: false });
+      assert.deepEqual(recover(world), []);
+      assert.deepEqual(storageDisks(world), disks);
+      assert.equal(stateOf(world, 'Hibernated'), undefined);
+    });
+  }
+
+  it('lets a rolling update finish first', () => {
+    const world = productionWorld();
+    world.declare({ image: 'employees:2' });
+    run(world, 2);
+    world.declare({ hibernate: true });
+    world.reconcile();
+    assert.equal(world.statefulSets.size, 3);
+    run(world, 150);
+    assert.equal(stateOf(world, 'Hibernated'), 'True Hibernated');
+  });
+
+  it('is rejected if rows would be lost', () => {
+    const replicaSets = EMPLOYEES.map(({ volume, ...one }) => ({
+      ...one,
+      ephemeral: volume !== undefined,
+    }));
+    const world = new CoordinatedWorld(buildCluster({ replicaSets }));
+    run(world);
+    world.declare({ hibernate: true });
+    run(world);
+    assert.equal(stateOf(world, 'SpecValid'), 'False HibernationLosesData');
+    assert.equal(world.pods.size, 5);
+  });
+});

@@ -1,0 +1,124 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { hashJson } from '@tonearm/runtime/config';
+import { capabilities, isReadOnly, sealOf } from '@tonearm/runtime/contract';
+import { ANNOTATIONS } from '../../api/names.ts';
+import type { Cluster } from '../../api/v1alpha1/cluster.ts';
+import { buildCluster } from '../../testing/cluster-objects.ts';
+import { ModelWorld } from '../../testing/model-world.ts';
+import { backupSources } from '../backup/places.ts';
+import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
+
+const backup = { destination: { directory: '/backups' } };
+
+/** A cluster whose leaders archive their WAL, and write the seal that the config asks for. */
+class Site extends ModelWorld {
+  readonly oldPods = new Set<string>();
+  /** The replica sets that have not uploaded their seal. */
+  readonly slowSets = new Set<string>();
+
+  override snapshot(): ClusterSnapshot {
+    const snapshot = super.snapshot();
+    const instances = snapshot.instances.map((instance) => {
+      const status = statusOf(instance);
+      if (status === undefined || this.oldPods.has(instance.podName)) return instance;
+      const seal = this.slowSets.has(instance.replicaSet)
+        ? undefined
+        : sealOf(this.config?.sections);
+      const archive = {
+        destination: hashJson({ kind: 'directory', path: '/backups' }),
+        isUploading: true,
+        verdict: { state: 'restorable', message: 'It can be restored.' },
+        seal: seal?.name ?? null,
+      };
+      const newer = { ...status, capabilities: [...capabilities], archive };
+      return { ...instance, answer: { kind: 'status' as const, status: newer } };
+    });
+    const configSources = backupSources(this.cluster, { credentials: undefined, ca: undefined });
+    return { ...snapshot, instances, configSources };
+  }
+
+  set(spec: Partial<Cluster['spec']>): this {
+    this.editSpec((before) => ({ ...before, ...spec }));
+    for (let round = 0; round < 10; round++) this.reconcile();
+    return this;
+  }
+
+  breakSeal(name: string): void {
+    const metadata = { ...this.cluster.metadata, annotations: { [ANNOTATIONS.breakSeal]: name } };
+    this.cluster = { ...this.cluster, metadata };
+    this.set({});
+  }
+
+  state(type: string): string | undefined {
+    const found = this.cluster.status?.conditions?.find((one) => one.type === type);
+    return found && `${found.status} ${found.reason}`;
+  }
+}
+
+const started = (spec = {}): Site => new Site(buildCluster(spec)).set({});
+
+describe('spec.readOnly', () => {
+  it('is applied and cleared', () => {
+    const site = started().set({ readOnly: true });
+    assert.deepEqual(
+      [site.state('ReadOnly'), site.state('Ready'), site.state('UpToDate')],
+      ['True ReadOnly', 'True ReadOnly', 'True Realised'],
+    );
+    site.set({ readOnly: false });
+    assert.deepEqual([site.state('ReadOnly'), site.state('Ready')], [undefined, 'True Serving']);
+    assert.equal(isReadOnly(site.config?.sections), false);
+  });
+
+  it('is in the first config of a new cluster', () => {
+    const site = new Site(buildCluster({ readOnly: true }));
+    for (let round = 0; round < 10 && site.config === undefined; round++) site.reconcile();
+    assert.equal(isReadOnly(site.config?.sections), true);
+  });
+
+  it('is not reported while an instance would ignore it', () => {
+    const site = started().set({ readOnly: true });
+    site.oldPods.add('employees-storage-1-0');
+    assert.equal(site.set({}).state('ReadOnly'), 'False ReadOnlyUnsupported');
+  });
+});
+
+describe('spec.seal', () => {
+  it('is complete only when every replica set has sealed', () => {
+    const site = started({ backup });
+    site.slowSets.add('employees-storage-2');
+    site.set({ seal: 'move' });
+    assert.deepEqual(
+      [site.state('ReadOnly'), site.state('Sealed'), site.state('UpToDate')],
+      ['True ReadOnly', 'False Sealing', 'False Sealing'],
+    );
+    const { changes } = site;
+    site.slowSets.clear();
+    assert.deepEqual([site.set({}).state('Sealed'), site.changes], ['True Sealed', changes]);
+  });
+
+  it('does not stop writes without an archive', () => {
+    const site = started().set({ seal: 'move' });
+    assert.deepEqual(
+      [site.state('SpecValid'), site.state('Ready')],
+      ['False SealNeedsArchive', 'True Serving'],
+    );
+  });
+
+  it('outlasts any edit of the spec until a person breaks it', () => {
+    const site = started({ backup }).set({ seal: 'move' });
+    for (const spec of [
+      { seal: 'other' },
+      { seal: undefined, readOnly: true },
+      { readOnly: false },
+    ]) {
+      assert.equal(site.set(spec).state('Stalled'), 'True SealNotBroken');
+      assert.equal(sealOf(site.config?.sections)?.name, 'move');
+    }
+    site.breakSeal('other');
+    assert.equal(site.state('ReadOnly'), 'True ReadOnly');
+    site.breakSeal('move');
+    assert.equal(site.state('Ready'), 'True Serving');
+    assert.equal(site.set({ seal: 'move' }).state('SpecValid'), 'False SealNameUsed');
+  });
+});

@@ -1,0 +1,33 @@
+import assert from 'node:assert/strict';
+import { it } from 'node:test';
+import { withKubernetes } from '../cluster.ts';
+import { Writer } from '../fixtures/employee-writer.ts';
+import { Employees } from '../fixtures/employees.ts';
+import { installOperator } from '../fixtures/operator.ts';
+
+const kubernetes = withKubernetes();
+
+it('a hibernated cluster has no pods, and wakes with all its rows', async () => {
+  await installOperator(kubernetes);
+  const [namespace] = await kubernetes.makeNamespace('hibernation');
+  const employees = new Employees(kubernetes, namespace);
+  await employees.apply();
+  await employees.settled();
+  const writer = new Writer(employees, 'before');
+  await writer.goesOn(kubernetes, 100);
+  await writer.stop();
+
+  await employees.patch({ hibernate: true });
+  await employees.condition('Hibernated', 'True');
+  await employees.condition('Ready', 'False', 'Hibernated');
+  await employees.condition('Degraded', 'False');
+  assert.deepEqual(await employees.allPods(), []);
+
+  await employees.patch({ hibernate: null });
+  await employees.settled();
+  assert.deepEqual(await writer.lost(kubernetes), []);
+  const later = new Writer(employees, 'after');
+  await later.goesOn(kubernetes);
+  await later.stop();
+  await employees.close();
+});

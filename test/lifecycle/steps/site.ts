@@ -1,0 +1,109 @@
+/** Steps that make the cluster read-only, hibernate it, or hand it over to a cluster at another site. */
+import assert from 'node:assert/strict';
+import { ClusterError } from '@tonearm/runtime/client';
+import { requireMatch } from '../checks/rows.ts';
+import { Ledger } from '../ledger.ts';
+import { eventually } from '../patience.ts';
+import { describeCondition, type RunningCluster, SHORT_TIMEOUT_MS } from '../running-cluster.ts';
+import type { Shape } from '../shape.ts';
+import { onlyIf, type Step } from '../step.ts';
+import { CLIENT_TIMEOUT_MS } from '../workload.ts';
+import type { Incarnation } from '../world.ts';
+
+const PROBES = 24;
+
+function isCalm({ isEtcdDown, isBusy }: Shape): boolean {
+  return !isEtcdDown && !isBusy;
+}
+
+export function withSpec(manifest: object, changes: object): object {
+  return { ...manifest, spec: { ...(manifest as { spec: object }).spec, ...changes } };
+}
+
+export async function awaitConditions(
+  cluster: RunningCluster,
+  wanted: Readonly<Record<string, 'True' | 'False'>>,
+): Promise<void> {
+  await eventually(JSON.stringify(wanted), async () => {
+    for (const [type, status] of Object.entries(wanted)) {
+      const condition = await cluster.condition(type);
+      assert.ok(condition?.status === status, `${type}: ${describeCondition(condition)}`);
+    }
+  });
+}
+
+/** Checks that writes fail with `READ_ONLY`, and that they change no row. */
+export async function requireReadOnly({ workload }: Incarnation): Promise<void> {
+  // Not every probe fails, because deleting a row that does not exist changes nothing.
+  const before = await workload.read();
+  const errors = await workload.writeMany(PROBES, CLIENT_TIMEOUT_MS);
+  assert.ok(errors.length > 0, 'No write was rejected.');
+  for (const error of errors)
+    assert.ok(error instanceof ClusterError && error.code === 'READ_ONLY', error.message);
+  assert.deepEqual(await workload.read(), before, 'A read-only cluster has changed.');
+}
+
+/** Checks that the new cluster has every write that the sealed one acknowledged, and continues its ledger. */
+export async function requireTakenOver(from: Incarnation, to: Incarnation): Promise<void> {
+  const found = await to.workload.read();
+  const cut = { acknowledgedByMs: Date.now(), sentByMs: Date.now() };
+  requireMatch('The cluster that took over', from.workload.ledger, found, cut);
+  to.workload.ledger = new Ledger(found);
+  await requireReadOnly(from);
+}
+
+export const readOnly: Step = {
+  name: 'read-only',
+  weight: 3,
+  choices: (shape) => onlyIf(isCalm(shape)),
+  async run(world) {
+    const { cluster, workload, manifest } = world;
+    await cluster.apply(withSpec(manifest, { readOnly: true }));
+    await awaitConditions(cluster, { ReadOnly: 'True', Ready: 'True', Degraded: 'False' });
+    await workload.stopLoad();
+    await requireReadOnly(world);
+    await cluster.apply(manifest);
+  },
+};
+
+export const hibernate: Step = {
+  name: 'hibernate',
+  weight: 2,
+  isQuiet: true,
+  choices: (shape) => onlyIf(isCalm(shape)),
+  async run({ cluster, workload, manifest }) {
+    await cluster.apply(withSpec(manifest, { hibernate: true }));
+    await awaitConditions(cluster, { Hibernated: 'True', Ready: 'False', Degraded: 'False' });
+    assert.deepEqual(await cluster.list('pods'), []);
+    assert.equal((await workload.writeMany(1, SHORT_TIMEOUT_MS)).length, 1, 'A write succeeded.');
+    await cluster.apply(manifest);
+    await awaitConditions(cluster, { Ready: 'True' });
+  },
+};
+
+/** Seals the cluster under load, perhaps while buckets move, and continues the test with the cluster that takes over. */
+export const switchSite: Step = {
+  name: 'switch-site',
+  weight: 3,
+  choices: ({ isEtcdDown, isDestinationDown, isBusy, last }) =>
+    onlyIf(!isEtcdDown && !isDestinationDown && (!isBusy || last === 'sets')),
+  next: () => ({ replicated: [] }),
+  async run(world) {
+    const { cluster, workload, manifest, destination } = world;
+    const seal = `step-${world.shape.steps}`;
+    await cluster.apply(withSpec(manifest, { seal }));
+    await awaitConditions(cluster, { Sealed: 'True' });
+    await workload.stopLoad();
+    world.replaceCluster();
+    try {
+      const flags = ['--restore', destination.path, '--restore-seal', seal];
+      assert.ok(await world.cluster.start(manifest, ...flags), world.cluster.up.output);
+      await requireTakenOver({ cluster, workload }, world);
+    } finally {
+      await cluster.stop();
+    }
+    // `up --restore` may have added replica sets to match the backup. Applying the manifest undoes that.
+    await world.cluster.apply(manifest);
+    world.count('site switchovers');
+  },
+};
