@@ -867,6 +867,11 @@ spec:
                           description: "The point in time, such as 2026-01-31T14:05:00Z. Default: the latest."
                           maxLength: 40
                           pattern: ^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$
+                        seal:
+                          type: string
+                          description: The spec.seal of the source cluster, instead of backup and time. The restore waits until it has every write of that cluster.
+                          maxLength: 63
+                          pattern: ^[a-z0-9][a-z0-9-]*$
                 backup:
                   type: object
                   required:
@@ -983,6 +988,17 @@ spec:
                           minimum: 1
                           maximum: 100000
                           description: Keep everything needed to restore any point within this many days.
+                readOnly:
+                  type: boolean
+                  description: Rejects all writes with the error READ_ONLY, and runs no tasks, jobs or migrations.
+                seal:
+                  type: string
+                  description: Makes the cluster read-only, archives its last write and records this name in the archive. A cluster at another site takes over with bootstrap.restore.seal.
+                  maxLength: 63
+                  pattern: ^[a-z0-9][a-z0-9-]*$
+                hibernate:
+                  type: boolean
+                  description: Stops all pods and keeps the volumes. Clearing it starts the cluster again.
                 replicaSets:
                   type: array
                   default: []
