@@ -107,13 +107,14 @@ it('a read-only cluster rejects every kind of write, runs no tasks, moves bucket
         () => space.update(id, [['+', 'balance', 1]], PATIENT),
         () => space.delete(id),
       ]),
-      () => space.truncate(),
       () => context.call(bank).open('late', keyed),
       () => context.jobs.enqueue(render, 'page', PATIENT),
     ];
     // A request without options has a short timeout, which a busy machine can exceed. So each write is repeated until
     // it is rejected as expected, and the rows below show that no attempt was applied.
     for (const write of writes) await until(() => assert.rejects(write, { code: 'READ_ONLY' }));
+    // A call that fails on several replica sets has the code PARTLY_DONE, and gives each set's reason.
+    await until(() => assert.rejects(space.truncate(), /The cluster is read-only/));
     const rows = await space.select([], { first: 100 });
     assert.deepEqual(
       rows.map(({ id, balance }) => `${id} ${balance}`).toSorted(),
