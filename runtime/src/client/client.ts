@@ -4,6 +4,7 @@ import { systemRandom } from '../foundation/random.ts';
 import type { Crud } from '../roles/api/crud.ts';
 import type { DefinedSpace } from '../roles/api/define-space.ts';
 import type { ChangeEvent } from '../roles/api/define-stream.ts';
+import type { AnyJob } from '../roles/api/defined-job.ts';
 import type {
   FunctionClient,
   FunctionsOf,
@@ -11,6 +12,7 @@ import type {
 } from '../roles/api/function-client.ts';
 import { type TypedSpace, typedSpace } from '../roles/api/typed-space.ts';
 import type { CallOptions, Calls } from './calls.ts';
+import { type ClientJob, ClientJobs } from './client-jobs.ts';
 import type { DirectRoutes } from './direct-routes.ts';
 import type { EndpointPool } from './endpoint-pool.ts';
 import { callFrame } from './question.ts';
@@ -35,6 +37,7 @@ export class Client implements AsyncDisposable {
   readonly #routes: DirectRoutes | undefined;
   readonly #crud: Crud;
   readonly #functions: RoleFunctions;
+  readonly #jobs: ClientJobs;
 
   /**
    * `timeoutMs` is the timeout that the user passed to `connect`, or undefined if there was none. In that case, a
@@ -47,6 +50,7 @@ export class Client implements AsyncDisposable {
       random: systemRandom,
       timeoutMs,
     });
+    this.#jobs = new ClientJobs(calls, this.#functions, systemClock);
     this.#routes = routes;
     this.#endpoints = endpoints;
     this.#calls = calls;
@@ -64,6 +68,11 @@ export class Client implements AsyncDisposable {
    */
   role<R extends RoleWithFunctions = never>(name: string): ClientRole<R> {
     return this.#functions.of(name) as ClientRole<R>;
+  }
+
+  /** Returns the operations on a job: `client.job<typeof render>('render')`. It needs only the job's type. */
+  job<J extends AnyJob = never>(name: string): ClientJob<J> {
+    return this.#jobs.of(name);
   }
 
   /**
@@ -89,8 +98,11 @@ export class Client implements AsyncDisposable {
     return (await this.#calls.run(call, options))[0];
   }
 
-  /** Waits for running calls, and then closes all connections. */
+  /** Stops the job workers, waits for their handlers and for running calls, and then closes all connections. */
   async close(): Promise<void> {
+    // Without workers, the client must reject new calls from this moment on, and not only after an `await`.
+    const stopping = this.#jobs.stop();
+    if (stopping !== undefined) await stopping;
     this.#routes?.stop();
     await this.#calls.close();
     this.#routes?.close();

@@ -9,7 +9,9 @@ export type { Page } from '../roles/api/pages.ts';
 export type { ConditionOf, KeyOf, NewRowOf, OperationOf, RowOf } from '../roles/api/row-types.ts';
 export type { CallOptions } from './calls.ts';
 export type { Client, ClientRole, ClientSpace, FunctionOptions } from './client.ts';
+export type { ClientJob } from './client-jobs.ts';
 export { type ClientTls, type ConnectOptions, connect } from './connect.ts';
+export type { JobHandler, WorkOptions } from './job-worker.ts';
 export type {
   ClientStream,
   ConsumeOptions,

@@ -59,7 +59,7 @@ export class RoleFunctions {
    */
   of(role: string): object {
     const method = (name: string) => (input: unknown, options?: Options) =>
-      this.#call(`${role}.${name}`, input, options ?? {});
+      this.call(`${role}.${name}`, input, options ?? {});
     return new Proxy(
       {},
       {
@@ -69,7 +69,7 @@ export class RoleFunctions {
     );
   }
 
-  async #call(fn: string, input: unknown, { signal, ...given }: Options): Promise<unknown> {
+  async call(fn: string, input: unknown, { signal, ...given }: Options): Promise<unknown> {
     const { calls } = this.#options;
     const { timeoutMs, group } = readCallOptions({
       ...given,

@@ -49,7 +49,7 @@ export interface FunctionCall {
   /** The caller's options, not validated yet. */
   readonly options: MutationCallOptions | undefined;
   /** Set by a client that retries by itself, perhaps through another router. */
-  readonly attempt?: { readonly id: string; readonly isRepeat: boolean };
+  readonly attempt?: { readonly id: string; readonly isRepeat: boolean } | undefined;
 }
 
 type Route = Pick<BucketCall, 'role' | 'fn' | 'timeoutMs'> & { readonly group: string };

@@ -9,6 +9,7 @@ import { ClusterError } from '../foundation/errors.ts';
 import type { Keyring } from '../foundation/keyring.ts';
 import type { Logger } from '../foundation/logger.ts';
 import type { FunctionRouter } from '../functions/function-router.ts';
+import { QUEUE_API } from '../jobs/tubes/core/tube-config.ts';
 import type { Tracing } from '../metrics/tracing.ts';
 import type { InstanceTls } from '../net/adapters/instance-tls.ts';
 import type { PeerConnectionPool } from '../net/connections/peer-connection-pool.ts';
@@ -22,8 +23,11 @@ import type { CallFunction } from '../server/iproto/iproto-context.ts';
 import { IprotoServer } from '../server/iproto/iproto-server.ts';
 import { usersOf } from '../server/iproto/iproto-users.ts';
 import { withStreams } from '../server/iproto/stream-calls.ts';
+import { isTubePut, withTubes } from '../server/iproto/tube-calls.ts';
+import { withEnqueue, withWorkers } from '../server/iproto/worker-calls.ts';
 import type { WriteForwarder } from '../sharding/spaces/write-forwarder.ts';
 import type { StreamRouter } from '../streams/stream-router.ts';
+import type { JobServices } from './job-services.ts';
 import type { InstanceOptions } from './options/core/instance-options.ts';
 import type { ReplicaSetServices } from './replica-set-services.ts';
 
@@ -38,6 +42,7 @@ export interface BinaryPortOptions {
   readonly fastPath: FastPath;
   readonly functions: FunctionRouter;
   readonly streams: StreamRouter;
+  readonly queues: Pick<JobServices, 'workers' | 'tubes'>;
   readonly forwarder: WriteForwarder;
   readonly links: PeerConnectionPool;
   readonly databaseUsers: DatabaseLogins;
@@ -50,12 +55,11 @@ export interface BinaryPortOptions {
 export function binaryPort(options: BinaryPortOptions): IprotoServer {
   const { settings, uuid, replicaSet, roles, internalCalls, fastPath, clock, logger } = options;
   const port = Number(settings.uri.slice(settings.uri.lastIndexOf(':') + 1));
-  const others = withStreams(options.streams, callRole(roles));
-  const untraced = withFunctions(options.functions, clock, others);
+  const untraced = withApplication(options, withStreams(options.streams, callRole(roles)));
   const ofRole = options.tracing?.calls(untraced) ?? untraced;
   const server = new IprotoServer({
     storage: replicaSet.storage.requests,
-    takesEncoded: (name) => roleOf(name) === CRUD_ROUTER,
+    takesEncoded: (name) => roleOf(name) === CRUD_ROUTER || isTubePut(name),
     call: (name, args, caller) => {
       const ofSpace = parseBoxSpaceCall(name);
       return ofSpace
@@ -90,6 +94,15 @@ export function binaryPort(options: BinaryPortOptions): IprotoServer {
   // instance becomes writable or read-only.
   replicaSet.storage.onWritableChange(() => server.stateChanged());
   return server;
+}
+
+/** Returns a handler for mutations, queries, jobs and tubes, which delegates other names to `next`. */
+function withApplication(options: BinaryPortOptions, next: CallFunction): CallFunction {
+  const { functions, queues, roles, clock, logger } = options;
+  const isServed = (): boolean => roles.isRunning(QUEUE_API);
+  const tubes = withTubes({ tubes: queues.tubes, isServed, logger }, next);
+  const { workers } = queues;
+  return withFunctions(withEnqueue(workers, functions), clock, withWorkers(workers, tubes));
 }
 
 /** Returns a handler that calls a role's function by its full name, `<role>.<function>`. */

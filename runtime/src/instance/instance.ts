@@ -607,6 +607,7 @@ export class Instance {
       streams: this.work.streamRouter,
       forwarder: this.#services.forwarder,
       links: this.#peerConnections.calls,
+      queues: this.work,
       databaseUsers: this.#auth.databaseLogins,
       failedLogins: this.#failedLogins,
       tracing: this.#tracing,

@@ -16,6 +16,9 @@ import { JobCatalog } from '../jobs/job-catalog.ts';
 import { JobRouter, type Storages } from '../jobs/job-router.ts';
 import { checkSchedules } from '../jobs/job-schedules.ts';
 import { type JobFigures, JobService } from '../jobs/job-service.ts';
+import { JobWorkers } from '../jobs/job-workers.ts';
+import { TubeRouter } from '../jobs/tubes/tube-router.ts';
+import { TubeSection, type TubeSectionOptions } from '../jobs/tubes/tube-section.ts';
 import type { WorkHost } from '../jobs/work-host.ts';
 import { type InternalHandlers, mergeHandlers } from '../net/peers.ts';
 import type { StorageService } from '../replication/storage-service.ts';
@@ -39,6 +42,7 @@ export interface JobServicesOptions {
   readonly functionRouter: FunctionRouter;
   readonly functionStorage: FunctionStorage;
   readonly isSupported: () => boolean;
+  readonly patchConfig: TubeSectionOptions['patch'];
 }
 
 const NO_SECTIONS: Sections = {};
@@ -48,6 +52,8 @@ export class JobServices implements StorageWork {
   readonly streams: StreamService;
   readonly jobRouter: JobRouter;
   readonly streamRouter: StreamRouter;
+  readonly workers: JobWorkers;
+  readonly tubes: TubeRouter;
   readonly admin: JobAdmin;
   readonly #options: JobServicesOptions;
   /** The signal of the role `vshard-storage`. It is aborted while that role has not been applied. */
@@ -74,6 +80,12 @@ export class JobServices implements StorageWork {
     this.jobRouter = new JobRouter({
       ...{ ...storages, catalog, calls, random: systemRandom },
       functions: options.functionRouter,
+    });
+    this.workers = new JobWorkers(this.jobRouter, catalog);
+    const { random, sections } = host;
+    this.tubes = new TubeRouter({
+      ...{ clock, router, random, jobs: this.jobRouter, placement: catalog.placement },
+      section: new TubeSection({ clock, random, sections, patch: options.patchConfig }),
     });
     const declared = { jobs: catalog, streams: this.streams.storage.catalog };
     this.streamRouter = new StreamRouter({

@@ -5,7 +5,8 @@ import type { Operations } from '../admin/operations/operations.ts';
 import { builtInRoles, VSHARD_STORAGE } from '../built-in-roles/built-in-roles.ts';
 import { CRUD_ROUTER, crudRouter } from '../built-in-roles/crud-router.ts';
 import { ddlManager } from '../built-in-roles/ddl-manager.ts';
-import { EXPIRATION, expirationRole } from '../built-in-roles/expiration/expiration.ts';
+import { expirationRole } from '../built-in-roles/expiration/expiration.ts';
+import { shardedQueueRoles } from '../built-in-roles/sharded-queue.ts';
 import type { ConfigService } from '../config/config-service.ts';
 import { topologyOf, vshardGroupsOf } from '../config/core/read-sections.ts';
 import type { MigrationsOverview } from '../contract/migrations.ts';
@@ -184,6 +185,7 @@ export class RoleServices {
       functionRouter: this.functions,
       functionStorage: functions,
       isSupported: options.supportsJobs,
+      patchConfig: (patch, by) => options.config().patch(patch, by),
     });
     this.work = work;
     this.host = new RoleHost({
@@ -211,9 +213,9 @@ export class RoleServices {
         ...options.metrics.roles,
         ...roles,
         // An application role with the same name replaces the built-in one.
-        ...(roles.some(({ name }) => name === EXPIRATION)
-          ? []
-          : [expirationRole(() => systemClock.wallMs())]),
+        ...[expirationRole(() => systemClock.wallMs()), ...shardedQueueRoles()].filter(
+          (builtIn) => !roles.some(({ name }) => name === builtIn.name),
+        ),
       ],
       name: options.name,
       allowsCallroWrites: options.allowsCallroWrites,

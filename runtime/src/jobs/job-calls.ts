@@ -1,4 +1,4 @@
-/** Calls the storage that owns a job's bucket. All of these calls may be repeated, so they are retried until they have a reply. */
+/** Calls the storage that owns a job's bucket. A call is retried until it has a reply, unless its caller forbids a repeat. */
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { isNotExecuted, maySucceedSoon } from '../net/core/execution-proof.ts';
@@ -23,6 +23,8 @@ export interface Patience {
   readonly timeoutMs: number;
   /** No retry starts after it has aborted. */
   readonly signal?: AbortSignal | undefined;
+  /** If true, a try that may have been applied is not repeated, and the call fails with OUTCOME_UNKNOWN. */
+  readonly isOnce?: boolean;
 }
 
 type Address = Pick<BucketCall, 'group' | 'bucketId' | 'role' | 'fn'>;
@@ -64,7 +66,7 @@ export class JobCalls {
   async send(
     { group, bucketId, role, fn }: Address,
     request: object,
-    { timeoutMs: totalMs, signal }: Patience,
+    { timeoutMs: totalMs, signal, isOnce }: Patience,
   ): Promise<{ readonly reply: unknown; readonly wasRepeated: boolean }> {
     const { clock, call, callHere } = this.#options;
     const deadlineMs = clock.monotonicMs() + totalMs;
@@ -85,7 +87,7 @@ export class JobCalls {
         const here = delayMs === RETRY_DELAY_MS ? callHere(sent) : undefined;
         return { reply: await (here ?? call(sent)), wasRepeated: lost !== undefined };
       } catch (error) {
-        if (!isWorthRetrying(error)) throw lost ?? error;
+        if (!isWorthRetrying(error, isOnce)) throw lost ?? error;
         if (error.code === 'OUTCOME_UNKNOWN') lost = error;
         if (signal?.aborted === true || clock.monotonicMs() + delayMs >= deadlineMs)
           throw lost ?? error;
@@ -95,7 +97,8 @@ export class JobCalls {
   }
 }
 
-function isWorthRetrying(error: unknown): error is ClusterError {
+function isWorthRetrying(error: unknown, isOnce = false): error is ClusterError {
   if (!(error instanceof ClusterError)) return false;
-  return error.code === 'OUTCOME_UNKNOWN' || maySucceedSoon(error) || isNotExecuted(error);
+  if (error.code === 'OUTCOME_UNKNOWN') return !isOnce;
+  return maySucceedSoon(error) || isNotExecuted(error);
 }

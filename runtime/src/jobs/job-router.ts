@@ -2,7 +2,7 @@
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { Random } from '../foundation/random.ts';
-import type { FunctionRouter } from '../functions/function-router.ts';
+import type { FunctionCall, FunctionRouter } from '../functions/function-router.ts';
 import { decode } from '../net/core/msgpack/decode.ts';
 import type { AnyFunction } from '../roles/api/define-function.ts';
 import type { AnyJob, Jobs, OutsideEnqueueOptions } from '../roles/api/defined-job.ts';
@@ -39,6 +39,12 @@ export interface JobRouterOptions extends Storages {
   readonly catalog: JobCatalog;
   readonly calls: JobCalls;
   readonly functions: Pick<FunctionRouter, 'call'>;
+}
+
+interface Origin {
+  readonly user: string;
+  /** Set by a client that retries by itself, perhaps through another router. */
+  readonly attempt?: FunctionCall['attempt'];
 }
 
 const READ_TIMEOUT_MS = 10_000;
@@ -93,10 +99,10 @@ export class JobRouter {
   async enqueue(
     job: Pick<AnyJob, 'name' | 'kind'>,
     input: unknown,
-    given: OutsideEnqueueOptions & { readonly user: string },
+    given: OutsideEnqueueOptions & Origin,
   ): Promise<string> {
     const { catalog, random } = this.#options;
-    const { user, idempotencyKey, timeoutMs, group: chosen, ...options } = given;
+    const { user, attempt, idempotencyKey, timeoutMs, group: chosen, ...options } = given;
     const declared = catalog.require(job);
     const { role, definition } = declared;
     const { bytes, key: own } = checkInput(definition, input);
@@ -106,18 +112,19 @@ export class JobRouter {
     }
     const group = chosen ?? catalog.placement.groupOf(role.name);
     // A repeat must reach the bucket that has the receipt of the first call.
-    const key = own ?? [typeof idempotencyKey === 'string' ? idempotencyKey : random.uuid()];
+    const callId = typeof idempotencyKey === 'string' ? idempotencyKey : attempt?.id;
+    const key = own ?? [callId ?? random.uuid()];
     const target = catalog.targetOf(declared, own, group);
     const wanted = newJob(definition, { input: bytes, key, target }, options);
-    return this.put(wanted, { user, idempotencyKey, timeoutMs, group });
+    return this.put(wanted, { user, attempt, idempotencyKey, timeoutMs, group });
   }
 
   /** Stores a job in the bucket of its key, whether or not the code defines its name. Resolves with its ID. */
   async put(
     job: NewJob,
-    { user, ...options }: MutationCallOptions & { readonly user: string; readonly group: string },
+    { user, attempt, ...options }: MutationCallOptions & Origin & { readonly group: string },
   ): Promise<string> {
-    const call = { role: STORAGE_ROLE, name: PUT, input: job, user, options };
+    const call = { role: STORAGE_ROLE, name: PUT, input: job, user, options, attempt };
     return decode(await this.#options.functions.call(call, putFunction)) as string;
   }
 
@@ -129,6 +136,15 @@ export class JobRouter {
       return jobs.length > 0 ? jobs : undefined;
     });
     return found ?? [];
+  }
+
+  /** Resolves with true as soon as `take` would find a job, and with false at the timeout. It claims nothing. */
+  async waitForJob(search: Search): Promise<boolean> {
+    const request = { name: search.name, waitMs: 0 };
+    const found = await this.#search.find(search, async (set) =>
+      (await this.#options.router.ask(set, jobMethods.wait, request)) ? true : undefined,
+    );
+    return found ?? false;
   }
 
   /** Has one item for each name and replica set. */

@@ -7,6 +7,7 @@
 import type { AnyJob } from '../roles/api/defined-job.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
 import type { Job } from './core/job-row.ts';
+import { woken as stateAfterWaking } from './core/transitions.ts';
 import type { JobAttempts, Report } from './job-attempts.ts';
 import type { JobCatalog } from './job-catalog.ts';
 import { advanceSchedule, type NextCronTime } from './job-schedules.ts';
@@ -85,6 +86,7 @@ export class JobRunner {
     if (this.awaitsUpgrade)
       return { woken: [], claims: [], nextAt: table.now + CAPABILITY_CHECK_MS };
     const woken = table.wake();
+    for (const job of woken) storage.tubeCalls.changed(job, stateAfterWaking(job, table.now));
     const claims: Claim[] = [];
     let nextAt = Number.POSITIVE_INFINITY;
     for (const declared of catalog.all.values()) {

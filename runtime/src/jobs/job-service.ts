@@ -38,6 +38,7 @@ import { type AttemptOutcome, JobStorage } from './job-storage.ts';
 import type { JobCounts } from './job-table.ts';
 import { JobTargets } from './job-target.ts';
 import { jobMethods } from './peer-methods.ts';
+import { tubeEntries, tubeHandlers } from './tubes/tube-storage.ts';
 import type { WorkHost } from './work-host.ts';
 
 export interface JobServiceOptions {
@@ -79,6 +80,7 @@ export class JobService {
       [FORGET, (_context, given: unknown) => targets.forget(forgetRequestSchema.parse(given))],
       [LIST, (_context, given: unknown) => storage.list(listRequestSchema.parse(given))],
       [COUNT, () => storage.counts()],
+      ...tubeEntries(host, storage),
     ]);
   }
 
@@ -92,6 +94,7 @@ export class JobService {
     return new Map([
       serve(jobMethods.claim, async ({ name, count }) => this.storage.claim(name, count)),
       serve(jobMethods.wait, async ({ name, waitMs }) => this.storage.wait(name, waitMs)),
+      ...tubeHandlers(this.#options.host, this.storage),
     ]);
   }
 
@@ -129,7 +132,9 @@ export class JobService {
     const request = mutationRequestSchema.parse(given);
     return this.#options.functions.commitOnce({ fn: PUT, context }, request, (rows) => {
       const job = readInput(newJobSchema, request.input) as NewJob;
-      return encode(jobId(this.storage.add(rows, job, request)));
+      const id = jobId(this.storage.add(rows, job, request));
+      this.storage.tubeCalls.add(job.name, 'put');
+      return encode(id);
     });
   }
 }

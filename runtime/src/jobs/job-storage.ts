@@ -22,6 +22,7 @@ import type { JobCatalog } from './job-catalog.ts';
 import { scheduleSpace } from './job-schedules.ts';
 import { type JobCounts, JobTable } from './job-table.ts';
 import { Notifier } from './notifier.ts';
+import { TubeCounters } from './tubes/core/tube-counters.ts';
 import { requireLeading, type WorkHost } from './work-host.ts';
 
 /** `postponed` is an attempt that was given back without an outcome. */
@@ -38,6 +39,7 @@ export class JobStorage implements TransactionJobs {
   readonly changes: Notifier;
   /** The attempts that have ended on this instance since it started, by job name. */
   readonly attempts = new Map<string, Record<AttemptOutcome, number>>();
+  readonly tubeCalls = new TubeCounters();
   /** Whether this replica set had the space for jobs when this instance last prepared to lead. */
   isUsed = false;
   readonly #host: WorkHost;
@@ -86,6 +88,11 @@ export class JobStorage implements TransactionJobs {
     return this.#host
       .storage()
       .write((rows) => rows.withReserve(() => work(this.table(rows), rows)));
+  }
+
+  /** Resolves with `none` if this replica set has no space for jobs. */
+  read<T>(work: (table: JobTable) => T, none: T): Promise<T> {
+    return this.#host.storage().read((rows) => (hasJobs(rows) ? work(this.table(rows)) : none));
   }
 
   add(rows: Transaction, given: NewJob, from: { bucketId: number; user: string }): Job {
@@ -142,6 +149,7 @@ export class JobStorage implements TransactionJobs {
       const next = acted(job, action, table.now, (failures) => this.#backoffMs(job, failures));
       if (next === undefined) return { outcome: 'refused', job };
       if (next !== job) table.change(job, next);
+      this.tubeCalls.changed(job, next, action.kind);
       return { outcome: next === null ? 'removed' : 'changed', job: next ?? job };
     });
     const outcome = OUTCOMES[action.kind];
@@ -159,9 +167,11 @@ export class JobStorage implements TransactionJobs {
   /** Claims jobs for a worker outside the cluster. */
   async claim(name: string, count: number): Promise<readonly Job[]> {
     this.#requireExternal(name);
-    return this.write((table, rows) =>
+    const jobs = await this.write((table, rows) =>
       this.#mayStart(rows, name) ? table.claim(name, count, false) : [],
     );
+    this.tubeCalls.add(name, 'take', jobs.length);
+    return jobs;
   }
 
   /** Resolves with true as soon as `claim` would find a job. */
@@ -176,10 +186,7 @@ export class JobStorage implements TransactionJobs {
   }
 
   list(request: ListRequest): Promise<ReturnType<JobTable['list']>> {
-    const none = { jobs: [], hasMore: false };
-    return this.#host
-      .storage()
-      .read((rows) => (hasJobs(rows) ? this.table(rows).list(request) : none));
+    return this.read((table) => table.list(request), { jobs: [], hasMore: false });
   }
 
   counts(options?: { readonly consistency: 'local' }): Promise<readonly JobCounts[]> {

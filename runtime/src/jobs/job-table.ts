@@ -18,6 +18,7 @@ import {
 } from './core/job-row.ts';
 import type { ListRequest, NewJob } from './core/messages.ts';
 import { claimed, type Next, scheduled, woken } from './core/transitions.ts';
+import { lowestNumberOf } from './tubes/core/tube-task.ts';
 
 /** A transaction rewrites about this much at most, so that other requests can run between two of them. */
 const BATCH_ROWS = 500;
@@ -60,9 +61,10 @@ export class JobTable {
     const dueAt = Math.max(now, given.at ?? now + given.delayMs);
     const order = given.order === null ? null : encode([given.order, given.key]);
     const waiting = dueAt > now ? 'delayed' : 'ready';
+    const last = Number(this.#rows.max(JOB_SPACE, [bucketId])?.[1] ?? 0);
     const job: Job = {
       bucketId,
-      number: Number(this.#rows.max(JOB_SPACE, [bucketId])?.[1] ?? 0) + 1,
+      number: Math.max(last + 1, lowestNumberOf(given.name, now)),
       tag,
       name: given.name,
       state: this.#firstInOrder(bucketId, order) === undefined ? waiting : 'blocked',
@@ -159,14 +161,32 @@ export class JobTable {
     const all: JobCounts[] = [];
     for (let job = this.#after([]); job !== undefined; job = this.#after([job.name])) {
       const { name } = job;
-      const counts = jobStates.map(
-        (state) =>
-          [state, this.#rows.count(JOB_SPACE, [name, state], { index: QUEUE_INDEX })] as const,
-      );
-      const oldestReadyMs = this.#oldestReadyMs(name);
-      all.push({ name, counts: Object.fromEntries(counts) as JobCounts['counts'], oldestReadyMs });
+      all.push({ name, counts: this.countsOf(name), oldestReadyMs: this.#oldestReadyMs(name) });
     }
     return all;
+  }
+
+  countsOf(name: string): JobCounts['counts'] {
+    const counts = jobStates.map(
+      (state) =>
+        [state, this.#rows.count(JOB_SPACE, [name, state], { index: QUEUE_INDEX })] as const,
+    );
+    return Object.fromEntries(counts) as JobCounts['counts'];
+  }
+
+  hasEnqueuedBy(name: string, time: number): boolean {
+    for (const job of this.#scan([name], { index: QUEUE_INDEX }))
+      if (job.enqueuedAt <= time) return true;
+    return false;
+  }
+
+  /** Deletes a batch of the jobs of a name that were enqueued at `time` or earlier, and returns their number. */
+  removeEnqueuedBy(name: string, time: number): number {
+    const batch: Job[] = [];
+    for (const job of this.#writable([name], { index: QUEUE_INDEX }))
+      if (job.enqueuedAt <= time && batch.push(job) >= BATCH_ROWS) break;
+    for (const job of batch) this.change(job, null);
+    return batch.length;
   }
 
   /** The oldest job is the first of one of the priorities. */

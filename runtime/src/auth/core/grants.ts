@@ -21,6 +21,8 @@ export function accessOfRequest(type: number): SpaceAccess {
  * change the schema and settings.
  */
 const BUILT_IN_FUNCTION = /^(box|cartridge|crud|ddl|vshard)\.(?!roles\.)/;
+/** `*` does not cover these either. The first two change the cluster config, and jobs are internal unless granted. */
+const QUEUE_FUNCTION = /^(queue\.create_tube$|queue\.tube\..+:drop$|tonearm\.jobs\.)/;
 
 /** The execute grant for a change stream is its name with this prefix. */
 const STREAM_GRANT = 'tonearm.stream.';
@@ -59,7 +61,10 @@ export class Grants {
     const execute = this.#execute;
     if (execute.has(name) || execute.has(`${name.slice(0, name.lastIndexOf('.') + 1)}*`))
       return true;
-    return execute.has('*') && !BUILT_IN_FUNCTION.test(name);
+    if (name.startsWith('tonearm.jobs.') && execute.has('tonearm.jobs.*')) return true;
+    // The grant `queue.tube.mail.*` covers the methods of that tube, such as `queue.tube.mail:put`.
+    if (name.startsWith('queue.tube.') && execute.has(name.replace(/:\w+$/, '.*'))) return true;
+    return execute.has('*') && !BUILT_IN_FUNCTION.test(name) && !QUEUE_FUNCTION.test(name);
   }
 }
 

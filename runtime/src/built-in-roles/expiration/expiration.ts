@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { type AnyRole, defineRole, type RoleContext, type TaskRun } from '../../roles/api/index.ts';
 import { sweep } from './sweep.ts';
 
-export const EXPIRATION = 'expiration';
+const EXPIRATION = 'expiration';
 
 const configSchema = z
   .strictObject({

@@ -15,8 +15,18 @@ export const ORDER_INDEX = 'order';
 /** Where a mutation job runs. It is fixed at enqueue, so that every attempt looks for the receipt in the same bucket. */
 export type JobTarget = readonly [group: string, bucketId: number, key: CallKey];
 
+/** The priority, time to live and lease with which a job starts again under another name. */
+export interface MovedTerms {
+  readonly priority: number;
+  readonly ttlMs: number | null;
+  readonly leaseMs: number;
+}
+
 /** What happens at the last allowed failure. `moveTo` makes it a new job of another name, without a limit. */
-export type Exhaustion = 'bury' | 'delete' | { readonly moveTo: string };
+export type Exhaustion =
+  | 'bury'
+  | 'delete'
+  | { readonly moveTo: string; readonly terms?: MovedTerms | undefined };
 
 export interface Job {
   readonly bucketId: number;
@@ -119,7 +129,7 @@ export function jobTuple(job: Job): Tuple {
     job.attempt,
     job.failures,
     job.failuresMax,
-    job.whenExhausted,
+    job.whenExhausted as Tuple[number],
     job.leaseMs,
     job.leaseUntil,
     job.error,

@@ -21,6 +21,7 @@ const bytes = z.custom<Uint8Array>((value) => value instanceof Uint8Array);
 const key = z.array(z.union([z.string(), z.number(), z.bigint(), z.boolean()])).readonly();
 const duration = z.int().min(0).max(DURATION_MS_MAX);
 const bucketId = z.int().min(1);
+const movedTerms = z.object({ priority: z.int(), ttlMs: duration.nullable(), leaseMs: duration });
 
 /** It has no absolute times unless the caller gave one, so a repeat with an idempotency key is the same request. */
 export const newJobSchema = z.object({
@@ -36,7 +37,10 @@ export const newJobSchema = z.object({
   /** The name of the order that the job shares with others of its key. */
   order: z.string().nullable(),
   failuresMax: z.int().min(1).nullable(),
-  whenExhausted: z.union([z.enum(['bury', 'delete']), z.object({ moveTo: workNameSchema })]),
+  whenExhausted: z.union([
+    z.enum(['bury', 'delete']),
+    z.object({ moveTo: workNameSchema, terms: movedTerms.optional() }),
+  ]),
   leaseMs: duration,
   target: z.tuple([z.string(), bucketId, key]).readonly().nullable(),
 });

@@ -10,7 +10,7 @@
  * that time, so a dead or cancelled mutation job has had no effect.
  */
 import { AppError } from '../../foundation/app-error.ts';
-import type { Job } from './job-row.ts';
+import type { Job, MovedTerms } from './job-row.ts';
 import { DURATION_MS_MAX, type JobAction } from './messages.ts';
 
 /** Null deletes the job. */
@@ -115,7 +115,12 @@ function failed(before: Job, isFinal: boolean, dueAt: number, now: number): Next
   if (whenExhausted === 'bury') return { ...job, state: 'dead' };
   if (whenExhausted === 'delete') return null;
   const moved = { ...job, name: whenExhausted.moveTo, failures: 0, failuresMax: null };
-  return scheduled({ ...moved, order: null, whenExhausted: 'bury' }, now, now);
+  const terms = whenExhausted.terms && restarted(whenExhausted.terms, now);
+  return scheduled({ ...moved, ...terms, order: null, whenExhausted: 'bury' }, now, now);
+}
+
+function restarted({ priority, ttlMs, leaseMs }: MovedTerms, now: number): Partial<Job> {
+  return { priority, leaseMs, turn: now * 1000, expiresAt: ttlMs === null ? null : now + ttlMs };
 }
 
 function retried(job: Job, now: number): Job | undefined {

@@ -1,7 +1,7 @@
 /** Defines the `jobs` of a role (`docs/reference/jobs.md`). */
 import type { z } from 'zod';
 import type { FunctionContext, ShardingKey, Synchronous } from './define-function.ts';
-import type { AnyJob, Backoff, DefinedJob } from './defined-job.ts';
+import type { AnyJob, Backoff, DefinedJob, ExternalJob } from './defined-job.ts';
 import type { RoleContext } from './role-context.ts';
 import type { Transaction } from './transaction.ts';
 
@@ -90,7 +90,7 @@ export function mutationJob<Schema extends z.ZodType = z.ZodVoid>(
 /** Defines a job that waits for a worker outside the cluster. */
 export function externalJob<Schema extends z.ZodType = z.ZodVoid>(
   options: ExternalJobOptions<Schema>,
-): DefinedJob<z.input<Schema>> {
+): ExternalJob<z.input<Schema>, z.output<Schema>> {
   return defined('external', options);
 }
 

@@ -31,6 +31,12 @@ export interface DefinedJob<Input> extends AnyJob {
   readonly '~types'?: { readonly input: Input };
 }
 
+/** A job for workers outside the cluster. `Parsed` is the input after its schema has applied defaults and transforms. */
+export interface ExternalJob<Input, Parsed> extends DefinedJob<Input> {
+  /** This property only carries types, and is never set at run time. */
+  readonly '~types'?: { readonly input: Input; readonly parsed: Parsed };
+}
+
 export interface EnqueueOptions {
   /** How long the job waits before it is due. Default: 0. */
   readonly delayMs?: number | undefined;

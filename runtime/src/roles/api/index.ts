@@ -53,7 +53,7 @@ export {
   type InferredSpace,
 } from './define-space.ts';
 export { type AnyStream, type ChangeEvent, isChangeOf, stream } from './define-stream.ts';
-export type { AnyJob, DefinedJob, EnqueueOptions, Jobs } from './defined-job.ts';
+export type { AnyJob, DefinedJob, EnqueueOptions, ExternalJob, Jobs } from './defined-job.ts';
 export type {
   FunctionClient,
   MutationCallOptions,

@@ -8,9 +8,16 @@ import {
   CLIENT_CALL,
   type ClientReply,
 } from '../../functions/core/client-protocol.ts';
-import type { FunctionRouter } from '../../functions/function-router.ts';
+import type { FunctionCall } from '../../functions/function-router.ts';
 import { EncodedValue } from '../../net/core/values/encoded-value.ts';
 import type { CallFunction } from './iproto-context.ts';
+
+export interface CallableFunctions {
+  /** Returns undefined if there is no such function. */
+  find(role: string, name: string): unknown;
+  /** Resolves with the result in MessagePack. */
+  call(call: FunctionCall): Promise<Uint8Array>;
+}
 
 /**
  * The options that a connector can pass to a mutation or query. They are named like crud's; `timeout` is in seconds.
@@ -27,7 +34,7 @@ const clientArgumentsSchema = z.tuple([z.string(), z.unknown(), attemptSchema]);
  * Returns a call handler that runs a mutation or query if the name refers to one, and otherwise delegates to `next`.
  */
 export function withFunctions(
-  router: FunctionRouter,
+  router: CallableFunctions,
   clock: Clock,
   next: CallFunction,
 ): CallFunction {
@@ -40,7 +47,7 @@ export function withFunctions(
 }
 
 async function callForConnector(
-  router: FunctionRouter,
+  router: CallableFunctions,
   procedure: string,
   [input, given, ...more]: readonly unknown[],
   user: string,
@@ -63,7 +70,7 @@ async function callForConnector(
 }
 
 async function callForClient(
-  router: FunctionRouter,
+  router: CallableFunctions,
   clock: Clock,
   args: readonly unknown[],
   user: string,

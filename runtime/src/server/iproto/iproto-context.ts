@@ -14,6 +14,8 @@ export type { IprotoUsers } from './iproto-users.ts';
 
 export interface Caller {
   readonly user: string;
+  /** Aborts when the connection has closed or the server is shutting down. A call that waits for work must then end. */
+  readonly signal: AbortSignal;
 }
 
 /**

@@ -59,6 +59,7 @@ export class SessionRequests implements Watcher {
   readonly #session: SessionReplies;
   readonly #reader = new MsgpackReader(new Uint8Array(1));
   readonly #watched = new Set<string>();
+  readonly #ending = new AbortController();
   /** The total size of the arguments of running calls. */
   callBytes = 0;
 
@@ -128,9 +129,18 @@ export class SessionRequests implements Watcher {
     const body: [number, Value][] = [[key.EVENT_KEY, name]];
     if (value !== undefined) body.push([key.EVENT_DATA, value]);
     this.#session.body(eventHead, body);
+    if (name === statusKeys.shutdown && value === true) this.endWaits();
+  }
+
+  /** Ends the calls that wait for work, which could otherwise outlive the connection or delay a shutdown. */
+  endWaits(): void {
+    if (this.#ending.signal.aborted) return;
+    const message = 'The connection is closing. Repeat the call on another instance.';
+    this.#ending.abort(new ClusterError('NOT_READY', { message }));
   }
 
   close(): void {
+    this.endWaits();
     for (const name of this.#watched) this.#context.events.unwatch(name, this);
     this.#watched.clear();
   }
@@ -286,9 +296,10 @@ export class SessionRequests implements Watcher {
     const { user } = this.#session;
     this.#session.callBegan();
     this.callBytes += call.size;
+    const caller = { user: user.name, signal: this.#ending.signal };
     let answer: () => void;
     try {
-      const result = await this.#context.call(call.name, call.args, { user: user.name });
+      const result = await this.#context.call(call.name, call.args, caller);
       const values = call.type === requestType.CALL ? callResult(result) : call16Result(result);
       answer = () => this.#session.values(call, values);
     } catch (error) {

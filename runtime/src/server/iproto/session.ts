@@ -179,6 +179,7 @@ export class IprotoSession implements ByteSession, SessionHandle, SessionReplies
   /** Stops taking requests, and closes the connection once those in flight are answered. */
   end(): void {
     this.#isEnding = true;
+    this.#requests.endWaits();
     this.#endWhenIdle();
   }
 

@@ -1,0 +1,86 @@
+/** The jobs of a cluster as the client sees them (`docs/reference/jobs.md`). */
+import type { Clock } from '../foundation/clock.ts';
+import { JOB_CALLS } from '../jobs/core/worker-protocol.ts';
+import type {
+  DefinedJob,
+  EnqueueArguments,
+  ExternalJob,
+  OutsideEnqueueOptions,
+} from '../roles/api/defined-job.ts';
+import type { CallOptions, Calls } from './calls.ts';
+import { type JobHandler, JobWorker, type WorkOptions } from './job-worker.ts';
+import { callFrame } from './question.ts';
+import type { RoleFunctions } from './role-functions.ts';
+
+type InputOf<J> = J extends DefinedJob<infer Input> ? Input : never;
+type ParsedInputOf<J> = J extends ExternalJob<unknown, infer Parsed> ? Parsed : never;
+type ClientEnqueueOptions = OutsideEnqueueOptions & Pick<CallOptions, 'signal'>;
+
+export interface ClientJob<J> {
+  /** Resolves with the job's ID once the job is stored. Like a mutation, the call takes effect once. */
+  enqueue(...rest: EnqueueArguments<InputOf<J>, ClientEnqueueOptions>): Promise<string>;
+  /** Resolves with true if the job was removed, and with false if it is running or has ended. */
+  cancel(id: string, options?: CallOptions): Promise<boolean>;
+  /**
+   * Runs `handler` for each job of an `externalJob`, at least once. Resolves when `signal` has aborted or the client is
+   * closing, and the running handlers have ended.
+   */
+  work(handler: JobHandler<ParsedInputOf<J>>, options?: WorkOptions): Promise<void>;
+}
+
+export class ClientJobs {
+  readonly #calls: Calls;
+  readonly #functions: RoleFunctions;
+  readonly #clock: Clock;
+  readonly #closing = new AbortController();
+  readonly #workers = new Set<Promise<void>>();
+
+  constructor(calls: Calls, functions: RoleFunctions, clock: Clock) {
+    this.#calls = calls;
+    this.#functions = functions;
+    this.#clock = clock;
+  }
+
+  of<J>(name: string): ClientJob<J> {
+    const prefix = JOB_CALLS + name;
+    return {
+      enqueue: (...[input, options]) => this.#enqueue(prefix, input, options ?? {}),
+      cancel: async (id, options = {}) =>
+        (await this.#call(`${prefix}.cancel`, id, { ...options, isRead: false })) === true,
+      work: (handler, options = {}) => this.#work(prefix, handler as JobHandler<unknown>, options),
+    };
+  }
+
+  /** Stops all workers, and resolves when their handlers have ended. Returns undefined if there is no worker. */
+  stop(): Promise<unknown> | undefined {
+    this.#closing.abort();
+    return this.#workers.size === 0 ? undefined : Promise.allSettled(this.#workers);
+  }
+
+  async #enqueue(prefix: string, input: unknown, given: ClientEnqueueOptions): Promise<string> {
+    const { idempotencyKey, timeoutMs, group, signal, ...options } = given;
+    const call = { idempotencyKey, timeoutMs, group, signal };
+    const request = { input: input ?? null, options };
+    return (await this.#functions.call(`${prefix}.enqueue`, request, call)) as string;
+  }
+
+  async #work(prefix: string, handler: JobHandler<unknown>, options: WorkOptions): Promise<void> {
+    const signals = [this.#closing.signal, ...(options.signal ? [options.signal] : [])];
+    const running = new JobWorker({
+      ...{ ...options, handler, clock: this.#clock, signal: AbortSignal.any(signals) },
+      // Every request of a worker is safe to repeat, because a report names its attempt.
+      ask: (request, call) => this.#call(`${prefix}.work`, request, { ...call, isRead: true }),
+    }).run();
+    this.#workers.add(running);
+    await running.finally(() => this.#workers.delete(running));
+  }
+
+  async #call(
+    fn: string,
+    request: unknown,
+    { isRead, ...options }: CallOptions & { readonly isRead: boolean },
+  ): Promise<unknown> {
+    const call = { isRead, isWhole: true, isCrud: false, frame: callFrame(fn, { request }) };
+    return (await this.#calls.run(call, options))[0];
+  }
+}

@@ -1,0 +1,88 @@
+/** Serves the requests of programs outside the cluster for jobs that the code defines. The caller checks the grants. */
+import { parseBody } from '../contract/parse-body.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import { didYouMean } from '../foundation/suggest.ts';
+import { readCallOptions } from '../functions/core/call-options.ts';
+import { encodeValue, readInput } from '../functions/core/function-values.ts';
+import type { FunctionCall } from '../functions/function-router.ts';
+import { EncodedValue } from '../net/core/values/encoded-value.ts';
+import type { AnyJob } from '../roles/api/defined-job.ts';
+import { type Job, jobId, readJobId } from './core/job-row.ts';
+import { failureOf } from './core/transitions.ts';
+import {
+  enqueueRequestSchema,
+  type TakenJob,
+  WORKER_WAIT_MS,
+  workRequestSchema,
+} from './core/worker-protocol.ts';
+import type { JobCatalog } from './job-catalog.ts';
+import type { JobRouter } from './job-router.ts';
+import type { Declared } from './work-host.ts';
+
+export class JobWorkers {
+  readonly #router: JobRouter;
+  readonly #catalog: JobCatalog;
+
+  constructor(router: JobRouter, catalog: JobCatalog) {
+    this.#router = router;
+    this.#catalog = catalog;
+  }
+
+  /** Resolves with the job's ID. */
+  async enqueue(
+    name: string,
+    { input: request, user, options: ofCall, attempt }: Omit<FunctionCall, 'role' | 'name'>,
+  ): Promise<string> {
+    const { definition } = this.#require(name);
+    const { input, options } = parseBody(enqueueRequestSchema, request);
+    const { timeoutMs, group } = readCallOptions(ofCall);
+    const call = { timeoutMs, group, idempotencyKey: ofCall?.idempotencyKey, user, attempt };
+    return this.#router.enqueue(definition, input, { ...options, ...call });
+  }
+
+  /** A job of another name counts as missing, because the grant is for this name only. */
+  async cancel(name: string, id: unknown): Promise<boolean> {
+    const { outcome } = await this.#router.act({ ...readJobId(id), name }, { kind: 'cancel' });
+    return outcome === 'removed';
+  }
+
+  /** Resolves with a boolean for `wait`, with jobs for `take`, and with the outcome for a report. */
+  async work(name: string, given: unknown, signal: AbortSignal): Promise<unknown> {
+    const { role, definition } = this.#require(name);
+    if (definition.kind !== 'external') {
+      const message = `Job "${name}" runs inside the cluster. Workers can take only jobs from externalJob().`;
+      throw new ClusterError('REQUEST_INVALID', { field: 'name', message });
+    }
+    const request = parseBody(workRequestSchema, given);
+    if (request.kind !== 'wait' && request.kind !== 'take') {
+      const { id, ...action } = request;
+      return (await this.#router.act({ ...readJobId(id), name }, action)).outcome;
+    }
+    const group = request.group ?? this.#catalog.placement.groupOf(role.name);
+    if (request.kind === 'wait')
+      return this.#router.waitForJob({ group, name, waitMs: WORKER_WAIT_MS, signal });
+    const jobs = await this.#router.take({ group, name, count: request.count, waitMs: 0, signal });
+    return (await Promise.all(jobs.map((job) => this.#handOver(job, definition)))).flat();
+  }
+
+  /** A stored input that the current schema rejects fails its own attempt, and the other jobs still reach the worker. */
+  async #handOver(job: Job, { input: schema }: AnyJob): Promise<TakenJob[]> {
+    const { attempt, enqueuedAt, leaseMs } = job;
+    try {
+      const input = new EncodedValue(encodeValue(readInput(schema, job.input), 'input'));
+      return [{ id: jobId(job), attempt, enqueuedAt, leaseMs, input }];
+    } catch (error) {
+      // If this report is lost, the end of the lease fails the attempt instead.
+      await this.#router.act(job, { kind: 'fail', attempt, ...failureOf(error) }).catch(() => null);
+      return [];
+    }
+  }
+
+  #require(name: string): Declared<AnyJob> {
+    const { all } = this.#catalog;
+    const declared = all.get(name);
+    if (declared !== undefined) return declared;
+    const message = `The application has no job "${name}"${didYouMean(name, [...all.keys()])}`;
+    throw new ClusterError('ROLE_FUNCTION_UNKNOWN', { message });
+  }
+}
