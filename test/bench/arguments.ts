@@ -11,6 +11,7 @@ export const suiteNames = [
   'ycsb',
   'keys',
   'recovery',
+  'jobs',
 ] as const;
 export type SuiteName = (typeof suiteNames)[number];
 
@@ -69,6 +70,7 @@ Suites
   shards        memory and latency of a router in front of 1 to 40 replica sets
   admin         the cost of metrics; a topology query and a config commit on 20 instances; writes beside a large batch
   backup        time and memory of a backup, inserts meanwhile, and a restore beside a recovery
+  jobs          jobs per second and the start latency of a due job, beside BullMQ on Redis
   transfer      rows per CPU second of tonearm import and export, beside csv-parse
   start         how long \`npm start\` takes until the first write
   develop       in a new project: tonearm --help, the start of a test cluster, and save to new response
@@ -76,7 +78,7 @@ Suites
 Options
   --rounds=N       measure everything N times and show medians (5; start, rebalance, backup, transfer, ycsb, keys: 3)
   --seconds=N      of each measurement, after a warm-up (1)
-  --rows=N         in the space before it is measured (1000000; replication, sharding, release, tls, checkout: 100000; rebalance, ycsb, keys: 200000; transfer: 500000; scale: 10000)
+  --rows=N         in the space before it is measured (1000000; replication, sharding, release, tls, checkout: 100000; rebalance, ycsb, keys: 200000; transfer: 500000; scale: 10000; jobs: 20000)
   --sizes=N,N      growth, backup: numbers of rows (100000,1000000,10000000); fleet: of replica sets (50,500); shards: (1,5,10,20,40)
   --instances=N    scale: the size of the cluster before it grows by a tenth; at least 6 (100)
   --targets=A,B    who is measured (tonearm,tarantool,redis; who is not installed is left out)
@@ -121,6 +123,7 @@ const ROWS: Readonly<Partial<Record<SuiteName, number>>> = {
   checkout: 100_000,
   transfer: 500_000,
   scale: 10_000,
+  jobs: 20_000,
 };
 const ROWS_USUAL = 1_000_000;
 const ROUNDS: Readonly<Partial<Record<SuiteName, number>>> = {

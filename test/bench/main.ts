@@ -16,6 +16,7 @@ import { runFleet } from './fleet.ts';
 import { runFootprint } from './footprint.ts';
 import { runGrowth } from './growth.ts';
 import { installMissing } from './install-missing.ts';
+import { runJobs } from './jobs.ts';
 import { runJoin } from './join.ts';
 import { runKeys } from './keys.ts';
 import { type Pause, runPauses } from './pauses.ts';
@@ -73,6 +74,7 @@ const suites = {
   tls: runTls,
   checkout: runCheckout,
   capture: runCapture,
+  jobs: runJobs,
   transfer: runTransfer,
 } as const;
 

@@ -80,11 +80,16 @@ function netBox(): Connector | undefined {
   return { command: 'tarantool', args: [path.join(here, 'net-box.lua')] };
 }
 
-function tarantoolDriver(): Connector {
-  const folder = once('npm-tarantool-driver-3.1.0', (target) => {
+/** Installs a package outside the project's dependencies, and returns the folder from which it can be required. */
+export function installFromNpm(name: string, version: string): string {
+  return once(`npm-${name}-${version}`, (target) => {
     writeFileSync(path.join(target, 'package.json'), '{"private":true}');
-    run('npm', ['install', '--no-audit', '--no-fund', 'tarantool-driver@3.1.0'], target);
+    run('npm', ['install', '--no-audit', '--no-fund', `${name}@${version}`], target);
   });
+}
+
+function tarantoolDriver(): Connector {
+  const folder = installFromNpm('tarantool-driver', '3.1.0');
   return { command: process.execPath, args: [path.join(here, 'tarantool-driver.cjs'), folder] };
 }
 
