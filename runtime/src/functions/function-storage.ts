@@ -39,6 +39,8 @@ export interface FunctionStorageOptions {
   readonly limits: ReceiptLimits;
   /** Serves `tx.enqueue` and `tx.cancel`. */
   readonly jobs?: () => TransactionJobs;
+  /** The receipts of jobs are kept although they have expired, if their expiry time is this one or earlier. */
+  readonly jobReceiptsKeptUpTo?: () => number;
 }
 
 export interface Target {
@@ -64,6 +66,7 @@ const OF_THE_STORAGE: ReadonlySet<ErrorCode> = new Set([
   'REQUEST_EXPIRED',
   'STATE_FORBIDS',
   'STORAGE_FAILED',
+  'STREAM_FULL',
 ]);
 
 export class FunctionStorage {
@@ -110,7 +113,8 @@ export class FunctionStorage {
   }
 
   async sweep(signal: AbortSignal): Promise<void> {
-    if (this.#hasReceipts) await this.receipts.sweep(this.#options.storage(), signal);
+    const { storage, jobReceiptsKeptUpTo } = this.#options;
+    if (this.#hasReceipts) await this.receipts.sweep(storage(), signal, jobReceiptsKeptUpTo?.());
   }
 
   #entriesOf({

@@ -35,6 +35,7 @@ const CALL_RECEIPTS = '_receipt';
 const KEY_RECEIPTS = '_idempotency_key';
 const SPACES = [CALL_RECEIPTS, KEY_RECEIPTS] as const;
 
+const JOB_PREFIX = 'job:';
 const EXPIRY_INDEX = 'expires';
 const SWEEP_ROWS = 500;
 /**
@@ -85,7 +86,7 @@ export interface ReceiptSlot {
 
 /** The receipt of a mutation job. The prefix keeps it apart from those of calls. */
 export function jobReceiptSlot(bucketId: number, jobId: string, expires: number): ReceiptSlot {
-  return { space: CALL_RECEIPTS, key: [bucketId, `job:${jobId}`], expires, requestHash: null };
+  return { space: CALL_RECEIPTS, key: [bucketId, JOB_PREFIX + jobId], expires, requestHash: null };
 }
 
 export class Receipts {
@@ -153,13 +154,16 @@ export class Receipts {
     transaction.replace(slot.space, receipt);
   }
 
-  /** Deletes expired receipts, in transactions that are short enough for other requests to run between them. */
-  async sweep(storage: BucketStorage, signal: AbortSignal): Promise<void> {
+  /**
+   * Deletes expired receipts, in transactions that are short enough for other requests to run between them. It keeps
+   * the receipts of jobs whose expiry time is `jobsKeptUpTo` or earlier.
+   */
+  async sweep(storage: BucketStorage, signal: AbortSignal, jobsKeptUpTo = 0): Promise<void> {
     for (const space of SPACES) {
       let after: Tuple | undefined;
       do {
         after = await storage.write((transaction) =>
-          this.#sweepBatch(storage, transaction, { space, after }),
+          this.#sweepBatch(storage, transaction, { space, after, jobsKeptUpTo }),
         );
         await this.#clock.sleep(0, signal);
       } while (after !== undefined);
@@ -170,13 +174,18 @@ export class Receipts {
   #sweepBatch(
     { buckets }: BucketStorage,
     transaction: MemoryTransaction,
-    { space, after }: { readonly space: string; readonly after: Tuple | undefined },
+    {
+      space,
+      after,
+      jobsKeptUpTo,
+    }: { readonly space: string; readonly after: Tuple | undefined; readonly jobsKeptUpTo: number },
   ): Tuple | undefined {
     const now = this.#clock.wallMs();
     const options = { index: EXPIRY_INDEX, limit: SWEEP_ROWS, ...(after && { after }) };
     const oldest = transaction.select(space, [], options) as readonly Receipt[];
     for (const [bucketId, id, expires] of oldest) {
       if (expires >= now) return undefined;
+      if (expires <= jobsKeptUpTo && typeof id === 'string' && id.startsWith(JOB_PREFIX)) continue;
       // Receipts in a bucket that is moving are skipped. The bucket's next owner deletes them.
       if (buckets.isWritable(bucketId)) transaction.delete(space, [bucketId, id]);
     }

@@ -263,6 +263,7 @@ export class Instance {
       receipts: this.#settings.receipts,
       applicationClock: options.applicationClock ?? systemClock,
       supportsJobs: () => this.#membership.capabilities.has('jobs-and-streams'),
+      hasRuntimeWithoutJobs: () => this.#membership.capabilities.isKnownToLack('jobs-and-streams'),
       allowsCallroWrites: this.#settings.callroWrites,
       hasCoveredRanges: () => this.#membership.capabilities.has('covered-ranges'),
       logger: this.#logger,

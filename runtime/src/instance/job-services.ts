@@ -11,6 +11,7 @@ import type { FunctionStorage } from '../functions/function-storage.ts';
 import { nextCronTime } from '../jobs/adapters/cron.ts';
 import { JOB_SPACE } from '../jobs/core/job-row.ts';
 import { STORAGE_ROLE } from '../jobs/core/messages.ts';
+import { describeMissingRoles } from '../jobs/core/uneven-roles.ts';
 import { JobCalls, type JobCallsOptions } from '../jobs/job-calls.ts';
 import { JobCatalog } from '../jobs/job-catalog.ts';
 import { JobRouter, type Storages } from '../jobs/job-router.ts';
@@ -43,6 +44,7 @@ export interface JobServicesOptions {
   readonly functionStorage: FunctionStorage;
   readonly isSupported: () => boolean;
   readonly patchConfig: TubeSectionOptions['patch'];
+  readonly hasOlderRuntime: () => boolean;
 }
 
 const NO_SECTIONS: Sections = {};
@@ -65,6 +67,8 @@ export class JobServices implements StorageWork {
     const host: WorkHost = {
       ...{ clock, logger, roles, isSupported, random: systemRandom },
       sections: () => config()?.sections ?? NO_SECTIONS,
+      hasOlderRuntime: options.hasOlderRuntime,
+      replicaSetUuid: () => replicaSet().replicaSetUuid,
       storage: () => replicaSet().storage,
       group: () =>
         topologyOf(config()).replicasets[replicaSet().replicaSetUuid]?.vshard_group ?? 'default',
@@ -105,6 +109,10 @@ export class JobServices implements StorageWork {
   readonly tasks: StorageWork['tasks'] = {
     'run jobs': { run: (_context, { signal }) => this.jobs.runner.run(signal) },
     'deliver streams': { run: (_context, { signal }) => this.streams.consumers.run(signal) },
+    'watch for a rollback': {
+      everyMs: () => this.streams.storage.rollbackCheckMs,
+      run: () => this.streams.storage.checkRollback(),
+    },
   };
 
   async prepare(signal: AbortSignal): Promise<void> {
@@ -122,7 +130,7 @@ export class JobServices implements StorageWork {
   }
 
   issues(): readonly RoleIssue[] {
-    return [...this.jobs.issues(), ...this.streams.issues()];
+    return [...this.jobs.issues(), ...this.streams.issues(), ...this.#missingRoles()];
   }
 
   entryOf(role: RoleDefinition, name: string): RoleFunction | undefined {
@@ -151,6 +159,25 @@ export class JobServices implements StorageWork {
   /** When a job or a retry is next due, on the wall clock. */
   get nextAt(): number {
     return Math.min(this.jobs.runner.nextAt, this.streams.consumers.nextAt);
+  }
+
+  #missingRoles(): readonly RoleIssue[] {
+    const { config, roles, replicaSet } = this.#options;
+    if (!this.hasJobs && this.streams.storage.catalog.all.size === 0) return [];
+    const { replicaSetUuid, storage } = replicaSet();
+    const sets = topologyOf(config()).replicasets;
+    const own = sets[replicaSetUuid];
+    if (own === undefined || !storage.isWritable || storage.buckets.cover.count === 0) return [];
+    const host = roles();
+    const inGroup = Object.values(sets)
+      .filter((set) => set.vshard_group === own.vshard_group)
+      .flatMap((set) => host.enabled(set.roles));
+    const messages = describeMissingRoles(
+      host.definitions.values(),
+      host.enabled(own.roles),
+      inGroup,
+    );
+    return messages.map((message) => ({ topic: 'jobs', message }));
   }
 
   #storages(): Storages {

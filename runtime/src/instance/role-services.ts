@@ -57,6 +57,8 @@ export interface RoleServicesOptions {
   readonly applicationClock: Clock;
   /** Whether every instance has a runtime with jobs and streams. */
   readonly supportsJobs: () => boolean;
+  /** Whether some instance is known to have a runtime without them. */
+  readonly hasRuntimeWithoutJobs: () => boolean;
   readonly logger: Logger;
   readonly peers: Peers;
   readonly links: PeerConnectionPool;
@@ -173,6 +175,7 @@ export class RoleServices {
       clock: options.applicationClock,
       limits: options.receipts,
       jobs: () => this.work.jobs.storage,
+      jobReceiptsKeptUpTo: () => this.work.jobs.storage.receiptsKeptUpTo,
     });
     const work = new JobServices({
       clock: options.applicationClock,
@@ -186,6 +189,7 @@ export class RoleServices {
       functionStorage: functions,
       isSupported: options.supportsJobs,
       patchConfig: (patch, by) => options.config().patch(patch, by),
+      hasOlderRuntime: options.hasRuntimeWithoutJobs,
     });
     this.work = work;
     this.host = new RoleHost({

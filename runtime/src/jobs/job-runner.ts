@@ -96,7 +96,8 @@ export class JobRunner {
       const start = this.#starterOf(declared);
       if (start === undefined) continue;
       const free = concurrency - (this.#running.get(name) ?? 0);
-      for (const job of table.claim(name, free, kind === 'mutation')) claims.push({ job, start });
+      for (const job of table.claim(name, free, kind === 'mutation'))
+        if (!storage.buryIfRestored(table, job)) claims.push({ job, start });
     }
     return { woken, claims, nextAt: Math.min(nextAt, table.nextWakeAt) };
   }

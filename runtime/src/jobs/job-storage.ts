@@ -13,6 +13,7 @@ import type { AnyJob } from '../roles/api/defined-job.ts';
 import { createSpaceIn } from '../sharding/spaces/space-access.ts';
 import type { Reader, Transaction } from '../storage/core/engine.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
+import { buriedBySetRestore, RestoredReceipts } from './core/after-restore.ts';
 import { JOB_SPACE, type Job, jobId, jobSpace, readJobId, tagOf } from './core/job-row.ts';
 import type { ActRequest, ActResult, ListRequest, NewJob } from './core/messages.ts';
 import { checkInput, newJob } from './core/new-job.ts';
@@ -45,6 +46,7 @@ export class JobStorage implements TransactionJobs {
   readonly #host: WorkHost;
   readonly #catalog: JobCatalog;
   readonly #tagPrefix: string;
+  readonly #restoredReceipts = new RestoredReceipts();
   #tagCount = 0;
   #turn = 0;
 
@@ -76,6 +78,23 @@ export class JobStorage implements TransactionJobs {
 
   isPaused(name: string): boolean {
     return pausedBy(this.#host.sections(), 'jobs', name) !== null;
+  }
+
+  /** See `RestoredReceipts`. */
+  get receiptsKeptUpTo(): number {
+    return this.#restoredReceipts.keptUpTo(this.#host.sections(), this.#host.clock.wallMs());
+  }
+
+  /** Makes a claimed mutation job dead, and returns true, if it could take effect twice after a restore of this replica set. */
+  buryIfRestored(table: JobTable, job: Job): boolean {
+    if (job.target === null) return false;
+    const host = this.#host;
+    const [group, bucketId] = job.target;
+    // An effect on this replica set was undone by the same restore, so the job has to run again.
+    if (group === host.group() && host.storage().buckets.isReadable(bucketId)) return false;
+    const buried = buriedBySetRestore(job, host.sections(), host.replicaSetUuid());
+    if (buried !== undefined) table.change(job, buried);
+    return buried !== undefined;
   }
 
   table(rows: Transaction): JobTable {

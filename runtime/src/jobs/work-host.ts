@@ -23,6 +23,9 @@ export interface WorkHost {
   readonly group: () => string;
   /** Whether every instance of the cluster has a runtime with jobs and streams. */
   readonly isSupported: () => boolean;
+  /** Whether some instance is known to have a runtime without them. One that has not been heard from does not count. */
+  readonly hasOlderRuntime: () => boolean;
+  readonly replicaSetUuid: () => string;
   /** Aborts when the instance stops storing buckets or shuts down. */
   readonly signal: () => AbortSignal;
 }

@@ -1,7 +1,7 @@
 /** Advertises this runtime's capabilities, and tracks which of them every instance has. */
 import { CAPABILITY_LEVEL, type Capability, capabilitiesAt } from '../contract/capabilities.ts';
 import type { Topology } from '../contract/cluster-config.ts';
-import { clusterLevel, LEVEL_KEY } from './core/capability-level.ts';
+import { clusterLevel, LEVEL_KEY, lowestHeardLevel } from './core/capability-level.ts';
 import type { Membership } from './membership.ts';
 
 export class ClusterCapabilities {
@@ -30,5 +30,12 @@ export class ClusterCapabilities {
 
   has(capability: Capability): boolean {
     return this.shared.includes(capability);
+  }
+
+  /** Whether an instance has reported a runtime without the capability. `has` is also false while one is merely silent. */
+  isKnownToLack(capability: Capability): boolean {
+    if (this.has(capability)) return false;
+    const level = lowestHeardLevel(this.#servers, this.#membership.entries());
+    return !capabilitiesAt(level).includes(capability);
   }
 }

@@ -26,6 +26,8 @@ export interface StreamTime {
   readonly now: number;
   /** See `originOf`. */
   readonly origin: number;
+  /** True while no copy may advance, because an older leader could still miss changes that are made after it. */
+  readonly defersCopies?: boolean;
 }
 
 const PAGE_ROWS = 64;
@@ -59,7 +61,8 @@ export class StreamLog {
     return this.rows.count(this.#log);
   }
 
-  get hasRoomToCopy(): boolean {
+  get mayCopy(): boolean {
+    if (this.#time.defersCopies === true) return false;
     return this.bytes < this.stream.limitBytes / 2 && this.count < COPY_BACKLOG_EVENTS;
   }
 
@@ -81,6 +84,12 @@ export class StreamLog {
     const copy = startsWithRows ? { copySpaces: spaces, copyAfter: null } : {};
     // The clock makes the epoch higher than one that a consumer saw before the restore, which no row remembers.
     return this.#store({ ...cursor, ...copy, epoch: Math.max(cursor.epoch + 1, now), origin });
+  }
+
+  /** Records that changes of the bucket may be missing from the log, so that the consumer gets a fresh copy of it. */
+  requireCopy(bucketId: number): void {
+    const cursor = this.cursor(bucketId);
+    if (!cursor.isSkipping) this.#store({ ...cursor, isSkipping: true });
   }
 
   /** The first event of each bucket that has any, starting after the bucket `after` and wrapping around. */

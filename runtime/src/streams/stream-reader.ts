@@ -51,7 +51,7 @@ export class StreamReader {
   hasWork(log: StreamLog, buckets: BucketTable, nowMs: number): boolean {
     if (this.#unstarted(log, buckets).length > 0) return true;
     for (const [bucketId] of log.heads()) if (this.#isFree(buckets, bucketId, nowMs)) return true;
-    if (!log.hasRoomToCopy) return false;
+    if (!log.mayCopy) return false;
     for (const bucketId of log.copying()) if (this.#isFree(buckets, bucketId, nowMs)) return true;
     return false;
   }
@@ -83,7 +83,7 @@ export class StreamReader {
   }
 
   #copy(log: StreamLog, buckets: BucketTable, { count, nowMs }: ReadRequest): void {
-    if (!log.hasRoomToCopy) return;
+    if (!log.mayCopy) return;
     // A copy must not fill the backlog, which would reject writes or start the copy again.
     const budget = { events: count, bytes: Math.min(BATCH_BYTES, log.stream.limitBytes / 4) };
     for (const bucketId of log.copying()) {

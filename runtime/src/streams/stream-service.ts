@@ -89,6 +89,10 @@ export class StreamService {
         messages.push(
           `Stream "${name}" does not start until every instance has a runtime with streams.`,
         );
+    if (stored.length > 0 && this.#host.hasOlderRuntime())
+      messages.push(
+        'An instance was rolled back to a runtime without streams, and captures no changes when it leads. Every stream copies its rows again once all instances are upgraded. To stay on the older runtime, drop the streams with "tonearm stream drop".',
+      );
     if (pausedBy(this.#host.sections(), 'streams') === 'restore')
       messages.push(
         'Streams are paused, because the cluster was restored from a backup. If it replaces the original, resume them with "tonearm stream resume".',

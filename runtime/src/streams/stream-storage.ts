@@ -30,6 +30,8 @@ export interface StreamBacklog extends StoredStream {
   readonly copyingBuckets: number;
 }
 
+const ROLLBACK_CHECK_MS = 1000;
+
 export class StreamStorage {
   readonly changes: Notifier;
   readonly catalog: Declarations<AnyStream>;
@@ -42,6 +44,7 @@ export class StreamStorage {
   readonly #onDefined: () => Promise<void>;
   readonly #readers = new Map<string, StreamReader>();
   readonly #watchers = new StreamWatchers();
+  #wasRolledBack = false;
 
   constructor(host: WorkHost, onDefined: () => Promise<void>) {
     this.#host = host;
@@ -68,6 +71,33 @@ export class StreamStorage {
     const storage = this.#host.storage();
     if (this.wanted.length > 0) await storage.write((rows) => this.#define(rows));
     await this.#defined();
+    await this.checkRollback();
+  }
+
+  get rollbackCheckMs(): number {
+    const isUsed = this.stored.length + this.catalog.all.size > 0;
+    return isUsed ? ROLLBACK_CHECK_MS : Number.POSITIVE_INFINITY;
+  }
+
+  /**
+   * A stream starts only when every instance has a runtime with streams, so an older one means a rollback. A leader with
+   * that runtime captures nothing, and leaves no gap in the event numbers that a consumer could notice. Every bucket is
+   * therefore marked for a fresh copy, which starts when the older runtime is gone.
+   */
+  async checkRollback(): Promise<void> {
+    const isRolledBack = this.stored.length > 0 && this.#host.hasOlderRuntime();
+    if (this.#wasRolledBack && !isRolledBack) this.changes.notify();
+    this.#wasRolledBack = isRolledBack;
+    if (!isRolledBack) return;
+    const storage = this.#host.storage();
+    const markAll = (rows: MemoryTransaction): void => {
+      for (const { name } of storedStreams(rows)) {
+        const log = this.#logOf(rows, name);
+        for (const bucketId of storage.buckets.idsOf('active', 'pinned'))
+          log?.requireCopy(bucketId);
+      }
+    };
+    await storage.write((rows) => rows.withReserve(() => markAll(rows)));
   }
 
   /** Forgets what an earlier term knew, because another leader may have changed the rows since. */
@@ -195,7 +225,8 @@ export class StreamStorage {
   #logOf(rows: MemoryTransaction, name: string): StreamLog | undefined {
     const stream = storedStream(rows, name);
     const origin = originOf(this.#host.sections());
-    return stream && new StreamLog(rows, stream, { now: this.#now(), origin });
+    const defersCopies = this.#host.hasOlderRuntime();
+    return stream && new StreamLog(rows, stream, { now: this.#now(), origin, defersCopies });
   }
 
   #readerOf(name: string): StreamReader {

@@ -300,6 +300,28 @@ describe('a stream', () => {
     assert.ok(events.every(({ epoch }) => epoch > first!.epoch));
   });
 
+  for (const from of ['beginning', 'now'] as const) {
+    it(`copies the rows again after a rollback to a runtime that does not capture, from ${from}`, async () => {
+      using world = await new JobWorld(appWith({ from })).start();
+      const mirror = new Mirror();
+      await put(world, 0, 'a');
+      mirror.apply(await drain(world));
+      world.hasOlderRuntime = true;
+      for (const { leader } of world.sets) await leader.streams.storage.checkRollback();
+      assert.match(world.sets[0].leader.streams.issues()[0]?.message ?? '', /rolled back/);
+      assert.deepEqual(await drain(world), []);
+      // An older leader changes the row without an event.
+      await put(world, 0, 'b');
+      await write(world, 0, (rows) => rows.truncate('_stream_log:feed'));
+      await world.move(bucketOf(0));
+      world.hasOlderRuntime = false;
+      for (const set of world.sets) await set.failOver();
+      mirror.apply(await drain(world));
+      await mirror.check(world);
+      assert.deepEqual(world.sets[0].leader.streams.issues(), []);
+    });
+  }
+
   it('starts only when every instance has the capability', async () => {
     using world = new JobWorld(appWith());
     world.isSupported = false;

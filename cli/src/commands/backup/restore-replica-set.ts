@@ -11,8 +11,8 @@ import {
 } from '@tonearm/runtime/contract';
 import { CommandError } from '../../command-error.ts';
 import { callAdmin } from '../../connection/admin-client.ts';
-import { findTarget, type TargetOptions } from '../../connection/admin-target.ts';
-import type { Console } from '../../console.ts';
+import { type AdminTarget, findTarget, type TargetOptions } from '../../connection/admin-target.ts';
+import { type Console, notify } from '../../console.ts';
 import { printable } from '../../terminal/columns.ts';
 import { confirm } from '../../terminal/confirm.ts';
 import { locationForInstances } from './instance-location.ts';
@@ -64,8 +64,20 @@ export async function restoreReplicaSets(
   }
   const restore = await follow(plan, step);
   print(restore, earlier ?? 'was restored');
+  if (earlier === null) await warnOfMutationJobs(target);
   if (earlier === null && restore.replicaSets.some(({ lostBuckets }) => lostBuckets.length > 0))
     throw new CommandError('the restore is complete, but some buckets are lost');
+}
+
+/** The restore has succeeded by now, so a failure to read the jobs only makes the warning conditional. */
+async function warnOfMutationJobs(target: AdminTarget): Promise<void> {
+  const overview = await callAdmin(target, adminRequest('getJobs')).catch(() => undefined);
+  if (overview?.jobs.some(({ kind }) => kind === 'mutation') === false) return;
+  const subject =
+    overview === undefined ? 'If the application has mutation jobs, those' : 'Mutation jobs';
+  notify(
+    `Warning: ${subject} that ran between a restored replica set and another one after the restore point are only half there: either their effect or the transaction that enqueued them is lost. Reconcile those rows, and check the dead jobs in "tonearm job list".`,
+  );
 }
 
 async function follow(plan: SetRestore, step: Step): Promise<SetRestore> {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Topology } from '../../contract/cluster-config.ts';
-import { clusterLevel } from './capability-level.ts';
+import { clusterLevel, lowestHeardLevel } from './capability-level.ts';
 
 const servers = (given: Record<string, unknown>) => given as Topology['servers'];
 const up = { disabled: false };
@@ -37,4 +37,11 @@ describe('the capability level of a cluster', () => {
   ] as const) {
     it(`is ${what}`, () => assert.equal(clusterLevel(servers(given), entries), level));
   }
+});
+
+it('the lowest advertised level ignores silent and expelled instances', () => {
+  const all = servers({ a: up, b: up, c: 'expelled' });
+  assert.equal(lowestHeardLevel(all, [heard('a', '3'), heard('c', '1')]), 3);
+  assert.equal(lowestHeardLevel(all, [heard('a', '3'), heard('b')]), 0);
+  assert.equal(lowestHeardLevel(all, []), Number.POSITIVE_INFINITY);
 });

@@ -17,14 +17,33 @@ export function clusterLevel(
   servers: Topology['servers'],
   entries: readonly Pick<GossipEntry, 'payload'>[],
 ): number {
-  const heard = new Map<string | undefined, number>();
-  for (const { payload } of entries) {
-    const level = /^\d{1,6}$/.test(payload[LEVEL_KEY] ?? '') ? Number(payload[LEVEL_KEY]) : 0;
-    heard.set(payload['uuid'], Math.min(level, heard.get(payload['uuid']) ?? level));
-  }
+  const heard = heardLevels(entries);
   const levels = Object.entries(servers).flatMap(([uuid, server]) => {
     if (server === 'expelled' || (server.disabled && !heard.has(uuid))) return [];
     return [heard.get(uuid) ?? 0];
   });
   return levels.length === 0 ? 0 : Math.min(...levels);
+}
+
+/** Returns the lowest level that an instance of the topology has advertised, or Infinity if none has been heard from. */
+export function lowestHeardLevel(
+  servers: Topology['servers'],
+  entries: readonly Pick<GossipEntry, 'payload'>[],
+): number {
+  const heard = heardLevels(entries);
+  const levels = Object.entries(servers).flatMap(([uuid, server]) =>
+    server === 'expelled' ? [] : (heard.get(uuid) ?? []),
+  );
+  return Math.min(...levels);
+}
+
+function heardLevels(
+  entries: readonly Pick<GossipEntry, 'payload'>[],
+): ReadonlyMap<string | undefined, number> {
+  const heard = new Map<string | undefined, number>();
+  for (const { payload } of entries) {
+    const level = /^\d{1,6}$/.test(payload[LEVEL_KEY] ?? '') ? Number(payload[LEVEL_KEY]) : 0;
+    heard.set(payload['uuid'], Math.min(level, heard.get(payload['uuid']) ?? level));
+  }
+  return heard;
 }

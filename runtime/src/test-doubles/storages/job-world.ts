@@ -33,6 +33,10 @@ import { wireCopy } from '../simulated/wire-copy.ts';
 import { EngineStorage } from './engine-storage.ts';
 
 export const BUCKETS = 8;
+export const SET_UUIDS = [
+  '00000000-0000-4000-8000-00000000000a',
+  '00000000-0000-4000-8000-00000000000b',
+] as const;
 
 /** A leader for one term. It knows nothing but the rows. */
 class Leader {
@@ -62,9 +66,12 @@ class Leader {
       storage: () => this.storage,
       group: () => 'default',
       isSupported: () => world.isSupported,
+      hasOlderRuntime: () => world.hasOlderRuntime,
+      replicaSetUuid: () => SET_UUIDS[world.sets[0].leader === this ? 0 : 1],
     };
     this.functions = new FunctionStorage({
       ...{ clock, storage: host.storage, roles: () => [role], jobs: () => this.jobs.storage },
+      jobReceiptsKeptUpTo: () => this.jobs.storage.receiptsKeptUpTo,
       limits: { bytes: 1e8, idempotencyKeyTtlMs: 1000 },
     });
     const call = async (sent: BucketCall): Promise<unknown> => {
@@ -157,6 +164,7 @@ export class JobWorld implements Disposable {
   readonly sets: readonly [JobSet, JobSet];
   sections: Sections = {};
   isSupported = true;
+  hasOlderRuntime = false;
   /** Carries a call between leaders. A test replaces it to lose, delay or repeat calls. */
   network = (_call: BucketCall, deliver: () => Promise<unknown>): Promise<unknown> => deliver();
 
