@@ -128,6 +128,18 @@ describe('InstanceObserver, asking for status', () => {
     );
   });
 
+  it('dials a pod by its IP address, unless that is the loopback address', async () => {
+    const pods = ['10.0.0.7', 'fd00::7', '127.0.0.1'].map((podIP, ordinal) => ({
+      ...pod(`${SET}-${ordinal}`),
+      status: { phase: 'Running', podIP },
+    }));
+    const { instances } = await new InstanceObserver(apiWith({})).observe(pods, CLUSTER);
+    assert.deepEqual(
+      instances.map(({ address }) => address),
+      ['10.0.0.7:8081', '[fd00::7]:8081', addressOf(`${SET}-2`)],
+    );
+  });
+
   it('does not query pods that are not instances, such as those of etcd', async () => {
     const api = apiWith({});
     const etcd = pod('employees-etcd-0', {

@@ -2,6 +2,7 @@
 import type { ClusterConfig } from '@tonearm/runtime/contract';
 import type { Pod } from '../api/kube-object.ts';
 import { ANNOTATIONS, LABELS } from '../api/names.ts';
+import { podHost, podIp } from '../core/pod-address.ts';
 import { ordinalOf, PORTS } from '../core/resources/names.ts';
 import { type InstanceFacts, type KnownRole, statusOf } from '../core/snapshot.ts';
 import { isPodReady } from '../core/status/replica-set-facts.ts';
@@ -171,14 +172,14 @@ function byPlace(a: Pod, b: Pod): number {
 }
 
 /**
- * Returns the `host:port` of a pod's HTTP server. Under `tonearm up`, pods have no DNS names, so the address comes from
- * an annotation.
+ * Returns the `host:port` of a pod's HTTP server. The host is the pod's IP address if it has one, because DNS caches
+ * can hide a new pod for half a minute. Under `tonearm up`, the address comes from an annotation.
  */
-export function addressOf({ metadata }: Pod): string {
-  const given = metadata.annotations?.[ANNOTATIONS.httpAddress];
+export function addressOf(pod: Pod): string {
+  const given = pod.metadata.annotations?.[ANNOTATIONS.httpAddress];
   if (given !== undefined) return given;
-  const cluster = metadata.labels?.[LABELS.cluster] ?? '';
-  return `${metadata.name}.${cluster}.${metadata.namespace ?? 'default'}.svc:${PORTS.http}`;
+  const host = podIp(pod) ?? podHost(pod);
+  return `${host.includes(':') ? `[${host}]` : host}:${PORTS.http}`;
 }
 
 function versionOf(instance: InstanceFacts): number {

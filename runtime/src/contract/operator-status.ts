@@ -1,4 +1,4 @@
-/** What the operator tells instances about their Cluster resource, for the Web UI. */
+/** What the operator tells instances about their Cluster resource. Most of it is for the Web UI. */
 import { z } from 'zod';
 import { clusterEventSchema } from './events.ts';
 
@@ -12,6 +12,8 @@ export const operatorStatusSchema = z.object({
   prioritized: z.array(z.string()).optional(),
   /** The names of the pods that run each image. */
   images: z.record(z.string(), z.array(z.string())).optional(),
+  /** The IP address of each pod, by the host name that its instance advertises. */
+  addresses: z.record(z.string(), z.union([z.ipv4(), z.ipv6()])).optional(),
   /** Events about recent rolling updates. The instance that receives them adds them to the cluster's event timeline. */
   events: z.array(clusterEventSchema).optional(),
   rollout: z

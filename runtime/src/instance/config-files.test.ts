@@ -326,6 +326,18 @@ describe('events', () => {
     assert.deepEqual((await events('?kind=rollout')).events, [event]);
   });
 
+  it("come with the operator's pod addresses, which must be IP addresses", async () => {
+    const status = { namespace: 'n', cluster: 'c', instances: 1, templates: {}, conditions: [] };
+    const report = async (address: string): Promise<number> => {
+      const body = { ...status, addresses: { 'peer.invalid': address } };
+      return (await instance.request('POST', '/admin/operator', body)).status;
+    };
+    assert.deepEqual(
+      [await report('127.0.0.1'), await report('::1'), await report('a-name')],
+      [200, 200, 400],
+    );
+  });
+
   it('are streamed from the last one that a client saw, until the instance stops', async () => {
     const [missed, seen] = (await events('?kind=config&limit=2')).events;
     const response = await fetch(`${instance.url}/admin/events/stream?kind=config`, {

@@ -20,6 +20,7 @@ import { MembershipService } from '../membership/membership-service.ts';
 import { OldPeers } from '../membership/old-peers.ts';
 import { instanceMethods } from '../membership/peer-methods.ts';
 import { SealedDatagrams } from '../membership/sealed-datagrams.ts';
+import type { PodAddresses } from '../net/adapters/pod-addresses.ts';
 import { UdpDatagrams } from '../net/adapters/udp-datagrams.ts';
 import { callPeer, serve } from '../net/peer-method.ts';
 import type { InternalHandler, Peers } from '../net/peers.ts';
@@ -30,6 +31,7 @@ export interface InstanceMembershipOptions {
   readonly identity: InstanceIdentity;
   readonly keyring: Keyring;
   readonly logger: Logger;
+  readonly pods: PodAddresses;
 }
 
 /**
@@ -52,7 +54,8 @@ export class InstanceMembership {
   static async open(options: InstanceMembershipOptions): Promise<InstanceMembership> {
     const { httpHost, uri } = options.settings;
     const port = Number(uri.slice(uri.lastIndexOf(':') + 1));
-    return new InstanceMembership(options, await UdpDatagrams.bind({ host: httpHost, port }));
+    const datagrams = await UdpDatagrams.bind({ host: httpHost, port, pods: options.pods });
+    return new InstanceMembership(options, datagrams);
   }
 
   private constructor(options: InstanceMembershipOptions, datagrams: UdpDatagrams) {

@@ -224,11 +224,12 @@ export class Instance {
       },
     });
     const tls = () => this.#tls?.dialOptions;
-    this.#peers = new HttpPeers({ authorization: () => this.#credentials.ownHeader, tls });
+    const { pods } = opened;
+    this.#peers = new HttpPeers({ authorization: () => this.#credentials.ownHeader, tls, pods });
     this.#membership.askWith(this.#peers);
     this.#rotation = this.#buildRotation();
     this.#peerConnections = new InstanceConnections({
-      dialer: new TcpDialer(tls),
+      dialer: new TcpDialer(tls, pods),
       clock: systemClock,
       http: this.#peers,
       cookie: this.#keyring,
@@ -311,7 +312,7 @@ export class Instance {
       failedLogins: this.#failedLogins,
       record,
     });
-    this.#operations = this.#buildOperations();
+    this.#operations = this.#buildOperations(opened);
     this.#console = new InstanceConsole({
       settings: this.#settings,
       logger: this.#logger,
@@ -679,7 +680,7 @@ export class Instance {
     });
   }
 
-  #buildOperations(): Operations {
+  #buildOperations({ pods }: OpenedInstance): Operations {
     const admin = buildAdminApi({
       name: this.#settings.instanceName,
       uuid: this.#identity.uuid,
@@ -713,6 +714,7 @@ export class Instance {
       functions: new AdminFunctions(this.#roles),
       reload: this.#reload,
       operator: { status: null },
+      pods,
       adoptEvents: this.#events.adopt.bind(this.#events),
     };
     return new Operations(services, this.#events);

@@ -10,6 +10,7 @@ import type { Logger } from '../foundation/logger.ts';
 import { readBootId } from '../foundation/machine.ts';
 import { systemRandom } from '../foundation/random.ts';
 import { InstanceTls } from '../net/adapters/instance-tls.ts';
+import { PodAddresses } from '../net/adapters/pod-addresses.ts';
 import { type DirectoryLock, lockDirectory } from '../storage/adapters/directory-lock.ts';
 import { NodeDisk } from '../storage/adapters/node-disk.ts';
 import { finishArchiving } from './archive-data.ts';
@@ -27,6 +28,7 @@ export interface OpenedInstance {
   /** A logger that adds the instance's UUID to each line. */
   readonly logger: Logger;
   readonly membership: InstanceMembership;
+  readonly pods: PodAddresses;
 }
 
 export async function openInstance(
@@ -51,6 +53,7 @@ export async function openInstance(
   const keyring = new ClusterKeyring(settings.clusterCookie, settings.otherCookies);
   for (const { message } of defaultCookieIssues(keyring.accepted, settings.httpHost))
     logger.warn({}, message);
-  const membership = await InstanceMembership.open({ settings, identity, keyring, logger });
-  return { lock, disk, identity, keyring, tls, logger, membership };
+  const pods = new PodAddresses();
+  const membership = await InstanceMembership.open({ settings, identity, keyring, logger, pods });
+  return { lock, disk, identity, keyring, tls, logger, membership, pods };
 }

@@ -174,7 +174,10 @@ function componentFlags(layout: Layout, user: string): readonly string[] {
   ];
 }
 
-/** Returns a CoreDNS config that resolves the cluster's names, and responds with NXDOMAIN to all others. */
+/**
+ * Returns a CoreDNS config that resolves the cluster's names, and responds with NXDOMAIN to all others. Like many real
+ * clusters, it caches for 30 s, both the addresses and the fact that a name does not exist.
+ */
 function coreDnsConfig(layout: Layout): string {
   return `cluster.local:53 {
   bind ${hostAddress}
@@ -182,8 +185,9 @@ function coreDnsConfig(layout: Layout): string {
   kubernetes cluster.local in-addr.arpa ip6.arpa {
     kubeconfig ${kubeconfigOf(layout, 'coredns')} box
     pods verified
-    ttl 1
+    ttl 30
   }
+  cache 30
 }
 .:53 {
   bind ${hostAddress}

@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
+import type { Pod } from '../../api/kube-object.ts';
+import { LABELS } from '../../api/names.ts';
 import { settledWorld } from '../../testing/snapshots.ts';
 import { statusForInstances } from './status-for-instances.ts';
 
@@ -24,5 +26,31 @@ it('names the image that each pod runs, not the one that the spec declares', () 
   assert.deepEqual(statusForInstances({ ...snapshot, pods }, {}).images, {
     'shop:2': [first],
     'shop:1': others.toSorted(),
+  });
+});
+
+it('lists the addresses of starting and running instance pods, by advertised host', () => {
+  const snapshot = settledWorld().snapshot();
+  const pod = (name: string, phase: string, podIP?: string, component = 'instance'): Pod => ({
+    apiVersion: 'v1',
+    kind: 'Pod',
+    metadata: {
+      name,
+      namespace: 'data',
+      labels: { [LABELS.cluster]: 'shop', [LABELS.component]: component },
+    },
+    spec: { containers: [] },
+    status: { phase, podIP },
+  });
+  const pods = [
+    pod('running', 'Running', '10.0.0.1'),
+    pod('starting', 'Pending', 'fd00::2'),
+    pod('unscheduled', 'Pending'),
+    pod('evicted', 'Failed', '10.0.0.3'),
+    pod('etcd', 'Running', '10.0.0.4', 'etcd'),
+  ];
+  assert.deepEqual(statusForInstances({ ...snapshot, pods }, {}).addresses, {
+    'running.shop.data.svc': '10.0.0.1',
+    'starting.shop.data.svc': 'fd00::2',
   });
 });

@@ -1,7 +1,8 @@
-/** The part of a Cluster's status that its instances show in the Web UI. */
+/** The part of a Cluster's status that its instances show in the Web UI, and the addresses of their pods. */
 import type { OperatorStatus } from '@tonearm/runtime/contract';
 import { LABELS } from '../../api/names.ts';
 import type { ClusterStatus } from '../../api/v1alpha1/cluster.ts';
+import { podHost, podIp } from '../pod-address.ts';
 import { namespaceOf } from '../resources/names.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { isTemplated } from '../wanted-sets.ts';
@@ -28,6 +29,7 @@ export function statusForInstances(
       .filter(({ spec }) => (spec.failoverPriority ?? []).length > 0)
       .map(({ metadata }) => metadata.name),
     images: imagesOf(snapshot),
+    addresses: addressesOf(snapshot),
     rollout,
     conditions: conditions.map(({ type, status, reason, message }) => ({
       type,
@@ -36,6 +38,16 @@ export function statusForInstances(
       message,
     })),
   };
+}
+
+function addressesOf({ pods }: ClusterSnapshot): Record<string, string> {
+  const entries = pods
+    .filter(({ metadata }) => metadata.labels?.[LABELS.component] === 'instance')
+    .flatMap((pod) => {
+      const address = podIp(pod);
+      return address === undefined ? [] : [[podHost(pod), address] as const];
+    });
+  return Object.fromEntries(entries.toSorted(([a], [b]) => (a < b ? -1 : 1)));
 }
 
 function imagesOf({ pods }: ClusterSnapshot): Record<string, string[]> {

@@ -44,6 +44,8 @@ export interface AdminServices {
     abort(id: string): Promise<Record<string, never>>;
   };
   readonly operator: { status: OperatorStatus | null };
+  /** Receives the pods' IP addresses by host name, so that peers are reached without waiting for DNS. */
+  readonly pods: { report(addresses: Readonly<Record<string, string>>): void };
   /** Adds the operator's events to this instance's timeline. */
   readonly adoptEvents: (events: readonly ClusterEvent[]) => void;
 }

@@ -7,7 +7,9 @@ export const monitoringImplementations: Implementations<typeof monitoringOperati
   listEvents: (call, { admin }) => admin.events.list(eventQueryOf(call)),
   getActivity: ({ input }, { activity }) => activity.read(input.since, input.instance),
   getOperatorStatus: (_, { operator }) => ({ status: operator.status }),
-  reportOperatorStatus: ({ input: { events = [], ...status } }, { operator, adoptEvents }) => {
+  reportOperatorStatus: ({ input }, { operator, pods, adoptEvents }) => {
+    const { events = [], addresses = {}, ...status } = input;
+    pods.report(addresses);
     operator.status = status;
     adoptEvents(events);
     return {};

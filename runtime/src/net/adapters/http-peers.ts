@@ -12,6 +12,7 @@ import {
 } from '../core/internal-codec.ts';
 import { type PeerCallOptions, PeerError, type Peers } from '../peers.ts';
 import { NameCache } from './name-cache.ts';
+import type { PodAddresses } from './pod-addresses.ts';
 
 /** These errors occur before the request is written, so the peer cannot have executed anything. */
 const NOT_SENT_CODES: ReadonlySet<string> = new Set([
@@ -26,6 +27,7 @@ const NOT_SENT_CODES: ReadonlySet<string> = new Set([
 export interface HttpPeersOptions {
   readonly authorization: string | (() => string);
   readonly connectTimeoutMs?: number;
+  readonly pods?: PodAddresses;
   /**
    * Returns the TLS options for a request, or undefined for plaintext. When it returns a different object than before,
    * the connection pool is replaced.
@@ -45,12 +47,13 @@ export class HttpPeers implements Peers {
   #agent: Agent;
   #tls: ConnectionOptions | undefined;
   readonly #authorization: () => string;
-  readonly #names = new NameCache();
+  readonly #names: NameCache;
 
   constructor(options: HttpPeersOptions) {
     const { authorization } = options;
     this.#authorization = typeof authorization === 'string' ? () => authorization : authorization;
     this.#options = options;
+    this.#names = new NameCache({ pods: options.pods });
     this.#agent = this.#openAgent();
   }
 

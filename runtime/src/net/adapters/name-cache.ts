@@ -7,6 +7,7 @@
  */
 import { type LookupAddress, type LookupOptions, promises } from 'node:dns';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { PodAddresses } from './pod-addresses.ts';
 
 type Callback = (
   error: NodeJS.ErrnoException | null,
@@ -21,6 +22,8 @@ interface Known {
 }
 
 export interface NameCacheOptions {
+  /** The addresses that the operator has reported, which take precedence over DNS. */
+  readonly pods?: PodAddresses | undefined;
   /** Default: the system resolver. */
   readonly resolve?: Resolve;
   /** How long a cached address is used without a new lookup. */
@@ -30,6 +33,7 @@ export interface NameCacheOptions {
 }
 
 export class NameCache {
+  readonly #pods: PodAddresses | undefined;
   readonly #resolve: Resolve;
   readonly #freshMs: number;
   readonly #patienceMs: number;
@@ -37,6 +41,7 @@ export class NameCache {
   readonly #asking = new Map<string, Promise<readonly LookupAddress[]>>();
 
   constructor(options: NameCacheOptions = {}) {
+    this.#pods = options.pods;
     this.#resolve = options.resolve ?? ((name) => promises.lookup(name, { all: true }));
     this.#freshMs = options.freshMs ?? 5000;
     this.#patienceMs = options.patienceMs ?? 100;
@@ -51,6 +56,12 @@ export class NameCache {
   };
 
   async addresses(name: string): Promise<readonly LookupAddress[]> {
+    const reported = this.#pods?.find(name);
+    if (reported !== undefined) {
+      // The cached address is dropped, because it may be that of the previous pod with this name.
+      this.forget(name);
+      return [reported];
+    }
     const known = this.#known.get(name);
     if (known !== undefined && performance.now() - known.atMs < this.#freshMs)
       return known.addresses;

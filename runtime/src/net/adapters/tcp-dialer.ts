@@ -11,6 +11,7 @@ import type { ByteConnection, ByteDialer, ByteSession } from '../core/iproto/con
 import { GREETING_SIZE } from '../core/iproto/greeting.ts';
 import { NameCache } from './name-cache.ts';
 import { nodeTls } from './node-tls.ts';
+import type { PodAddresses } from './pod-addresses.ts';
 import { TcpConnection } from './tcp-connection.ts';
 
 const READ_BUFFER = 256 * 1024;
@@ -18,12 +19,13 @@ const READ_BUFFER = 256 * 1024;
 const KEEP_ALIVE_MS = 5000;
 
 export class TcpDialer implements ByteDialer {
-  readonly #names = new NameCache();
+  readonly #names: NameCache;
   readonly #buffer = new Uint8Array(READ_BUFFER);
   readonly #tls: () => ConnectionOptions | undefined;
 
   /** @param tls Returns the TLS options for each new connection, or undefined to connect without TLS. */
-  constructor(tls: () => ConnectionOptions | undefined = () => undefined) {
+  constructor(tls: () => ConnectionOptions | undefined = () => undefined, pods?: PodAddresses) {
+    this.#names = new NameCache({ pods });
     this.#tls = tls;
   }
 

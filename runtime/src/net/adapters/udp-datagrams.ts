@@ -4,11 +4,14 @@ import { ADDRCONFIG, V4MAPPED } from 'node:dns';
 import { lookup } from 'node:dns/promises';
 import { isIP, isIPv4, isIPv6 } from 'node:net';
 import type { Datagrams } from '../datagrams.ts';
+import type { PodAddresses } from './pod-addresses.ts';
 
 export interface UdpDatagramsOptions {
   readonly host: string;
   /** Port 0 lets the system choose one. */
   readonly port: number;
+  /** The addresses that the operator has reported, which take precedence over DNS. */
+  readonly pods?: PodAddresses;
 }
 
 /**
@@ -26,13 +29,14 @@ export class UdpDatagrams implements Datagrams {
   readonly #family: 4 | 6;
   /** True if the socket is bound to `::`, so that it also serves IPv4 through mapped addresses. */
   readonly #isDualStack: boolean;
+  readonly #pods: PodAddresses | undefined;
   readonly #addresses = new Map<string, string>();
   /** The names whose lookup is running or queued. */
   readonly #unresolved = new Set<string>();
   readonly #waiting: (() => void)[] = [];
   #lookups = 0;
 
-  static async bind({ host, port }: UdpDatagramsOptions): Promise<UdpDatagrams> {
+  static async bind({ host, port, pods }: UdpDatagramsOptions): Promise<UdpDatagrams> {
     const family = isIPv6(host) ? 6 : 4;
     const socket = createSocket(family === 6 ? 'udp6' : 'udp4');
     try {
@@ -50,10 +54,11 @@ export class UdpDatagrams implements Datagrams {
         cause: error,
       });
     }
-    return new UdpDatagrams(socket, family);
+    return new UdpDatagrams(socket, family, pods);
   }
 
-  private constructor(socket: Socket, family: 4 | 6) {
+  private constructor(socket: Socket, family: 4 | 6, pods: PodAddresses | undefined) {
+    this.#pods = pods;
     this.#socket = socket;
     this.#family = family;
     this.#isDualStack = socket.address().address === '::';
@@ -64,6 +69,9 @@ export class UdpDatagrams implements Datagrams {
 
   async send(to: string, bytes: Uint8Array): Promise<void> {
     const { host, port } = splitPlace(to);
+    const reported = this.#pods?.find(host);
+    if (reported !== undefined && (this.#isDualStack || reported.family === this.#family))
+      this.#addresses.set(host, reported.address);
     const address = this.#addresses.get(host) ?? (await this.#resolve(host));
     const target = this.#isDualStack && isIPv4(address) ? `::ffff:${address}` : address;
     await new Promise<void>((resolve, reject) => {
