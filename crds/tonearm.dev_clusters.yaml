@@ -482,6 +482,8 @@ spec:
                   x-kubernetes-validations:
                     - rule: "!(has(self.secretName) && has(self.issuerRef))"
                       message: set at most one of secretName and issuerRef
+                    - rule: has(self.issuerRef) || !(has(self.privateKey) || has(self.serviceNames))
+                      message: privateKey and serviceNames require issuerRef
                     - rule: self.enabled || self.clients != 'Required'
                       message: clients can be Required only while TLS is enabled
                   description: TLS, with certificates from the operator's CA unless secretName or issuerRef is set. If omitted, a new cluster gets the operator's default, and an existing one stays as it is.
@@ -536,6 +538,32 @@ spec:
                           description: The API group of the issuer.
                           minLength: 1
                           maxLength: 253
+                    privateKey:
+                      type: object
+                      x-kubernetes-validations:
+                        - rule: "!has(self.size) || (self.algorithm == 'RSA' ? self.size in [2048, 3072, 4096, 8192] : self.size in [256, 384, 521])"
+                          message: size must be 256, 384 or 521 for ECDSA, and 2048, 3072, 4096 or 8192 for RSA
+                      description: The key to request from cert-manager, for an issuer that demands a certain kind.
+                      properties:
+                        algorithm:
+                          type: string
+                          default: ECDSA
+                          description: The key algorithm.
+                          enum:
+                            - ECDSA
+                            - RSA
+                        size:
+                          type: integer
+                          format: int32
+                          minimum: 256
+                          maximum: 8192
+                          description: "The key size in bits. Default: 256 for ECDSA, and 2048 for RSA."
+                    serviceNames:
+                      type: string
+                      description: "Which names of the Services to request from cert-manager. Qualified requests only those under svc and svc.cluster.local. Default: All."
+                      enum:
+                        - All
+                        - Qualified
                 rollout:
                   type: object
                   description: Rolling updates, which follow any change to the pod settings.

@@ -30,8 +30,10 @@ export function sendOverSocket(file: string): Send {
  */
 export function sendOverTls(address: string, trust: RequiredTls): Send {
   const { hostname: host, port } = new URL(`tls://${address}`);
+  // The cluster's own CA is trusted even if it is an intermediate one.
+  const options = { ...trust, allowPartialTrustChain: trust.ca !== undefined };
   const createConnection = (): Duplex =>
-    process.getBuiltinModule('node:tls').connect({ host, port: Number(port), ...trust });
+    process.getBuiltinModule('node:tls').connect({ host, port: Number(port), ...options });
   return (route, init) => exchange({ createConnection }, route, init);
 }
 

@@ -61,7 +61,8 @@ function connectOptions({
 }: TlsAccess): Pick<ConnectionOptions, 'secureContext' | 'checkServerIdentity'> {
   const tls = process.getBuiltinModule('node:tls');
   return {
-    secureContext: tls.createSecureContext({ ca, cert, key }),
+    // Partial chains are allowed, because `ca` may be an intermediate CA.
+    secureContext: tls.createSecureContext({ ca, cert, key, allowPartialTrustChain: true }),
     checkServerIdentity: (_host, peer) => tls.checkServerIdentity(servername, peer),
   };
 }

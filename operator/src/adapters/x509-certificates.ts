@@ -48,17 +48,19 @@ export class X509Certificates implements Certificates {
     const [leaf] = chain;
     const key = readKey(bundle.key, leaf);
     const usages = leaf.keyUsage as readonly string[] | undefined;
+    const anchor = anchorOf(chain, trusted);
     return {
       credential: {
         ca: trusted.join(''),
         cert: chain.join(''),
         key,
-        issuer: rootOf(chain, trusted)?.fingerprint256 ?? '',
+        issuer: anchor?.fingerprint256 ?? '',
         notAfterMs: leaf.validToDate.getTime(),
       },
       notBeforeMs: leaf.validFromDate.getTime(),
       subject: leaf.subject,
       isCa: leaf.ca,
+      hasRoot: anchor !== undefined && isSelfSigned(anchor),
       isMutual: [SERVER_AUTH, CLIENT_AUTH].every((usage) => usages?.includes(usage) ?? true),
       dnsNames: leaf.subjectAltName?.match(/(?<=(?:^|, )DNS:)[^,]+/g) ?? [],
     };
@@ -172,20 +174,28 @@ function readKey(pem: string, certificate: X509Certificate): string {
   return exportKey(key);
 }
 
-/** Returns the trusted self-signed certificate at which the chain ends, or undefined if the chain is not trusted. */
-function rootOf(
+/**
+ * Returns the highest trusted certificate that the chain leads to, or undefined if the chain is not trusted. That is
+ * the root CA if it is trusted, and otherwise an intermediate CA, which is often all that cert-manager provides.
+ */
+function anchorOf(
   chain: readonly X509Certificate[],
   trusted: readonly X509Certificate[],
 ): X509Certificate | undefined {
   let [at] = chain;
+  let anchor: X509Certificate | undefined;
   for (let depth = 0; depth < CHAIN_LENGTH_MAX && at !== undefined; depth++) {
     const child = at;
-    if (child.issuer === child.subject && child.verify(child.publicKey)) {
-      return trusted.find(({ fingerprint256 }) => fingerprint256 === child.fingerprint256);
-    }
+    const same = trusted.find(({ fingerprint256 }) => fingerprint256 === child.fingerprint256);
+    if (isSelfSigned(child)) return same ?? anchor;
+    if (depth > 0 && child.ca) anchor = same ?? anchor;
     at = [...trusted, ...chain].find(
       (one) => child.checkIssued(one) && child.verify(one.publicKey),
     );
   }
-  return undefined;
+  return anchor;
+}
+
+function isSelfSigned(certificate: X509Certificate): boolean {
+  return certificate.issuer === certificate.subject && certificate.verify(certificate.publicKey);
 }

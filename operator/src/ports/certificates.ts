@@ -7,6 +7,8 @@ export interface Inspected {
   readonly notBeforeMs: number;
   readonly subject: string | undefined;
   readonly isCa: boolean;
+  /** Whether `ca` has the self-signed root of the certificate's chain, and not just an intermediate CA. */
+  readonly hasRoot: boolean;
   /** Whether the certificate allows both server and client authentication. */
   readonly isMutual: boolean;
   readonly dnsNames: readonly string[];

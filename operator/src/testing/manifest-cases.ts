@@ -308,6 +308,19 @@ export const AGAINST_RULES: readonly ManifestCase[] = [
     },
   },
   {
+    title: 'a key to request without an issuer to request it from',
+    object: clusterManifest({ tls: { privateKey: { algorithm: 'RSA' } } }),
+    problem: { field: 'spec.tls', message: 'privateKey and serviceNames require issuerRef' },
+  },
+  {
+    title: 'an ECDSA key with the size of an RSA key',
+    object: clusterManifest({ tls: { issuerRef: { name: 'ca' }, privateKey: { size: 2048 } } }),
+    problem: {
+      field: 'spec.tls.privateKey',
+      message: 'size must be 256, 384 or 521 for ECDSA, and 2048, 3072, 4096 or 8192 for RSA',
+    },
+  },
+  {
     title: 'credentials for a managed etcd',
     object: withProvider({ etcd: { managed: {}, credentialsSecretName: 'etcd' } }),
     problem: {

@@ -96,6 +96,8 @@ function readTls(given: ConnectOptions['tls']): ConnectionOptions | undefined {
     const message = 'The option "tls.ca" must be the content of a PEM certificate, not its path.';
     throw new ClusterError('REQUEST_INVALID', { message, cause });
   }
-  const secureContext = nodeTls().createSecureContext({ ca: trusted });
+  // A CA that the caller names is trusted even if it is an intermediate one.
+  const allowPartialTrustChain = trusted !== undefined;
+  const secureContext = nodeTls().createSecureContext({ ca: trusted, allowPartialTrustChain });
   return servername === undefined ? { secureContext } : { secureContext, servername };
 }

@@ -37,6 +37,8 @@ export const capabilities = [
   'jobs-and-streams',
   /** Rejects writes while the config says that the cluster is read-only, and seals its WAL archive. */
   'read-only',
+  /** Trusts an intermediate CA in `ca.crt` whose root CA is not in that file. */
+  'intermediate-ca',
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

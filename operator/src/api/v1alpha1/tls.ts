@@ -5,6 +5,27 @@ import { referenceSchema } from './metadata.ts';
 
 const DNS_NAME = /^(\*\.)?[a-z0-9]([-a-z0-9.]*[a-z0-9])?$/;
 
+const KEY_SIZES = { ECDSA: [256, 384, 521], RSA: [2048, 3072, 4096, 8192] };
+
+const privateKeySchema = withRules(
+  z.object({
+    algorithm: z.enum(['ECDSA', 'RSA']).default('ECDSA').describe('The key algorithm.'),
+    size: z
+      .int()
+      .min(256)
+      .max(8192)
+      .optional()
+      .describe('The key size in bits. Default: 256 for ECDSA, and 2048 for RSA.'),
+  }),
+  [
+    {
+      rule: "!has(self.size) || (self.algorithm == 'RSA' ? self.size in [2048, 3072, 4096, 8192] : self.size in [256, 384, 521])",
+      message: 'size must be 256, 384 or 521 for ECDSA, and 2048, 3072, 4096 or 8192 for RSA',
+      holds: ({ algorithm, size }) => size === undefined || KEY_SIZES[algorithm].includes(size),
+    },
+  ],
+);
+
 export const tlsSpecSchema = withRules(
   z.object({
     enabled: z
@@ -42,12 +63,27 @@ export const tlsSpecSchema = withRules(
       })
       .optional()
       .describe('A cert-manager issuer for the certificate of the instances.'),
+    privateKey: privateKeySchema
+      .describe('The key to request from cert-manager, for an issuer that demands a certain kind.')
+      .optional(),
+    serviceNames: z
+      .enum(['All', 'Qualified'])
+      .optional()
+      .describe(
+        'Which names of the Services to request from cert-manager. Qualified requests only those under svc and svc.cluster.local. Default: All.',
+      ),
   }),
   [
     {
       rule: '!(has(self.secretName) && has(self.issuerRef))',
       message: 'set at most one of secretName and issuerRef',
       holds: (self) => self.secretName === undefined || self.issuerRef === undefined,
+    },
+    {
+      rule: 'has(self.issuerRef) || !(has(self.privateKey) || has(self.serviceNames))',
+      message: 'privateKey and serviceNames require issuerRef',
+      holds: (self) =>
+        self.issuerRef !== undefined || (self.privateKey ?? self.serviceNames) === undefined,
     },
     {
       rule: "self.enabled || self.clients != 'Required'",

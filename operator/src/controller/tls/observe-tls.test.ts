@@ -15,9 +15,10 @@ import { splitCertificates } from '../../core/tls/files.ts';
 import { keepTls } from '../../core/tls/keep-tls.ts';
 import type { Intent, Verdict } from '../../core/verdict.ts';
 import { buildCluster, CLUSTER_UID } from '../../testing/cluster-objects.ts';
+import { createCaChain } from '../../testing/intermediate-ca.ts';
 import { MemoryKube } from '../../testing/memory-kube.ts';
 import { ModelWorld } from '../../testing/model-world.ts';
-import { tell } from '../../testing/snapshots.ts';
+import { editStatus, settledWorld, tell } from '../../testing/snapshots.ts';
 import { encodeBase64 } from '../secret-data.ts';
 import { TlsObserver } from './observe-tls.ts';
 
@@ -34,6 +35,8 @@ class World {
   isRunning = false;
   defaultTls = false;
   claims: ClusterSnapshot['claims'] = [];
+  /** The instances that `TlsObserver` sees. The rule sees none, so that it does not wait for them. */
+  instances: ClusterSnapshot['instances'] = [];
   readonly #kube = new MemoryKube();
   readonly #observer = new TlsObserver(this.#kube, this.certificates);
 
@@ -101,7 +104,8 @@ class World {
       pods: this.isRunning ? [pod] : [],
       tls: { stored, offer: {} },
     };
-    return { ...snapshot, tls: { stored, offer: await this.#observer.offer(snapshot) } };
+    const offer = await this.#observer.offer({ ...snapshot, instances: this.instances });
+    return { ...snapshot, tls: { stored, offer } };
   }
 }
 
@@ -226,6 +230,54 @@ describe('the TLS Secret of a cluster', () => {
     world.give(secretName, issued);
     assert.deepEqual(await world.settle(), []);
     assert.deepEqual([world.files.instance?.cert, world.requested.length], [issued.cert, 1]);
+  });
+
+  it('asks cert-manager for the declared key, and for qualified names only', async () => {
+    const request = async (tls: object): Promise<unknown> => {
+      const world = new World({ tls: { issuerRef: { name: 'vault' }, ...tls } });
+      await world.settle();
+      return world.requested[0]?.['spec'];
+    };
+    assert.partialDeepStrictEqual(await request({}), {
+      commonName: 'employees',
+      dnsNames: [PEER, 'employees', '*.employees'],
+      privateKey: { algorithm: 'ECDSA' },
+    });
+    const privateKey = { algorithm: 'RSA', size: 4096 };
+    const strict = await request({ privateKey, serviceNames: 'Qualified' });
+    assert.partialDeepStrictEqual(strict, { commonName: PEER, dnsNames: [PEER], privateKey });
+    for (const name of (strict as { dnsNames: string[] }).dnsNames) {
+      assert.match(name, /\.data\.svc(\.cluster\.local)?$/);
+    }
+  });
+
+  it('moves to a certificate from an intermediate CA once every runtime can trust one', async () => {
+    const world = await running({ tls: {} });
+    const { root, intermediate } = await createCaChain();
+    const { cert, key } = await world.certificates.issue(intermediate, 'given', [PEER]);
+    world.spec = { ...world.spec, tls: { secretName: 'own' } };
+    world.give('own', { ca: intermediate.cert, cert, key });
+    const old = settledWorld().snapshot();
+    world.instances = old.instances;
+    assert.match(
+      tell(await world.settle()).join(),
+      /^refuse TlsSecretInvalid: .* update spec.image/,
+    );
+    assert.equal(world.history.length, 1);
+    world.instances = old.instances.reduce(
+      (edited, { podName }) =>
+        editStatus(edited, podName, (status) => ({ ...status, capabilities: ['intermediate-ca'] })),
+      old,
+    ).instances;
+    assert.deepEqual(await world.settle(), []);
+    assert.equal(world.files.instance?.cert, cert);
+    world.give('own', { ca: root, cert: cert + intermediate.cert, key });
+    assert.deepEqual(await world.settle(), []);
+    assert.deepEqual(splitCertificates(world.files.instance?.ca ?? ''), splitCertificates(root));
+    world.give('own', { ca: intermediate.cert, cert, key });
+    assert.deepEqual(await world.settle(), []);
+    assert.equal(world.files.instance?.ca, intermediate.cert);
+    assertNeighboursTrust(world);
   });
 
   it('carries the certificates of an external etcd, also without TLS between instances', async () => {

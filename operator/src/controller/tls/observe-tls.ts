@@ -9,7 +9,7 @@ import {
   namespaceOf,
   tlsSecretName,
 } from '../../core/resources/names.ts';
-import type { ClusterSnapshot } from '../../core/snapshot.ts';
+import { type ClusterSnapshot, statusOf } from '../../core/snapshot.ts';
 import { etcdNames, instanceNames, peerName } from '../../core/tls/certificate-names.ts';
 import type { Credential, KeyPair, TlsFiles, TlsOffer } from '../../core/tls/facts.ts';
 import { pickBundle, readTlsFiles } from '../../core/tls/files.ts';
@@ -96,7 +96,8 @@ export class TlsObserver {
   }
 
   /** Returns the certificate from the user's Secret or from cert-manager, or undefined if the operator issues it. */
-  async #givenCertificate({ cluster, nowMs }: ClusterSnapshot): Promise<TlsOffer | undefined> {
+  async #givenCertificate(snapshot: ClusterSnapshot): Promise<TlsOffer | undefined> {
+    const { cluster, nowMs } = snapshot;
     const { secretName, issuerRef } = cluster.spec.tls ?? {};
     const name = issuerRef === undefined ? secretName : certificateName(cluster.metadata.name);
     if (name === undefined) return undefined;
@@ -109,6 +110,7 @@ export class TlsObserver {
     const offer = await checking(name, () => {
       const given = this.#certificates.inspect({ ...NONE, ...bundleIn(texts) });
       checkInstanceCertificate(given, peerName(cluster), nowMs);
+      if (!given.hasRoot) checkIntermediateSupport(snapshot);
       return { instance: given.credential };
     });
     return { certificate, ...offer };
@@ -179,17 +181,30 @@ function isDue({ notBeforeMs, credential: { notAfterMs } }: Inspected, nowMs: nu
 
 function checkCa(ca: Inspected, nowMs: number): void {
   const isAlone = ca.credential.cert.split('BEGIN').length === 2;
-  if (!ca.isCa || !isAlone || ca.credential.issuer === '') {
+  if (!ca.isCa || !isAlone || !ca.hasRoot) {
     throw new Error('ca.crt must be one self-signed CA certificate');
   }
   checkDates(ca, nowMs);
 }
 
 function checkInstanceCertificate(given: Inspected, name: string, nowMs: number): void {
-  if (given.credential.issuer === '') throw new Error('ca.crt lacks the root CA of tls.crt');
+  if (given.credential.issuer === '')
+    throw new Error('ca.crt lacks the root CA of tls.crt, or an intermediate CA of it');
   if (!given.dnsNames.includes(name)) throw new Error(`tls.crt lacks the DNS name ${name}`);
   if (!given.isMutual) throw new Error('tls.crt must allow both server auth and client auth');
   checkDates(given, nowMs);
+}
+
+/** Throws if an instance runs a runtime that would reject its peers' certificates unless `ca.crt` has their root CA. */
+function checkIntermediateSupport({ instances }: ClusterSnapshot): void {
+  const old = instances.find((instance) => {
+    const status = statusOf(instance);
+    return status !== undefined && status.capabilities?.includes('intermediate-ca') !== true;
+  });
+  if (old === undefined) return;
+  throw new Error(
+    `ca.crt has only an intermediate CA, and the runtime of ${old.podName} needs the root CA; update spec.image`,
+  );
 }
 
 function checkDates({ notBeforeMs, credential }: Inspected, nowMs: number): void {

@@ -26,9 +26,20 @@ export function instanceNames(cluster: Cluster): readonly string[] {
     adminServiceName(name),
     ...cluster.spec.replicaSets.map((template) => templateServiceName(name, template.name)),
   ];
-  const domains = ['', `.${namespace}`, `.${namespace}.svc`, `.${namespace}.svc.cluster.local`];
+  const short = cluster.spec.tls?.serviceNames === 'Qualified' ? [] : ['', `.${namespace}`];
+  const domains = [...short, `.${namespace}.svc`, `.${namespace}.svc.cluster.local`];
   const own = services.flatMap((service) => domains.map((domain) => `${service}${domain}`));
   return [...new Set([peerName(cluster), ...own, ...(cluster.spec.tls?.dnsNames ?? [])])];
+}
+
+/**
+ * Returns the common name to request from cert-manager. An issuer that limits domains checks it like a DNS name. X.509
+ * allows only 64 characters, so a longer name is left out.
+ */
+export function requestedCommonName(cluster: Cluster): string | undefined {
+  if (cluster.spec.tls?.serviceNames !== 'Qualified') return cluster.metadata.name;
+  const name = peerName(cluster);
+  return name.length <= 64 ? name : undefined;
 }
 
 export function etcdServerName(cluster: Cluster): string {

@@ -11,7 +11,7 @@ export interface KeyPair {
 }
 
 export interface Credential extends TlsBundle {
-  /** The fingerprint of the root CA that issued `cert`, or an empty string if that CA is not in `ca`. */
+  /** The fingerprint of the highest CA in `ca` that `cert` descends from, or an empty string if there is none. */
   readonly issuer: string;
   readonly notAfterMs: number;
 }

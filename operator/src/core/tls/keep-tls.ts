@@ -11,7 +11,7 @@ import type { ClusterSnapshot } from '../snapshot.ts';
 import { wantedProvider } from '../state-provider.ts';
 import { readTopology } from '../topology.ts';
 import { act, type Intent, type Verdict, wait } from '../verdict.ts';
-import { instanceNames } from './certificate-names.ts';
+import { instanceNames, requestedCommonName } from './certificate-names.ts';
 import type { KeyPair, TlsFacts, TlsFiles } from './facts.ts';
 import { revisionOfFiles, writeTlsFiles } from './files.ts';
 import { findLaggard, outdatedInstance } from './laggards.ts';
@@ -169,6 +169,7 @@ function keepCertificate({ cluster }: ClusterSnapshot, { offer }: TlsFacts): rea
   if (issuerRef === undefined) return [];
   const name = certificateName(cluster.metadata.name);
   const labels = clusterLabels(cluster.metadata.name, 'cluster');
+  const commonName = requestedCommonName(cluster);
   const intent: Intent = {
     apiVersion: 'cert-manager.io/v1',
     kind: 'Certificate',
@@ -181,10 +182,10 @@ function keepCertificate({ cluster }: ClusterSnapshot, { offer }: TlsFacts): rea
     spec: {
       secretName: name,
       issuerRef,
-      commonName: cluster.metadata.name,
+      ...(commonName === undefined ? {} : { commonName }),
       dnsNames: instanceNames(cluster),
       usages: ['digital signature', 'server auth', 'client auth'],
-      privateKey: { algorithm: 'ECDSA', rotationPolicy: 'Always' },
+      privateKey: { algorithm: 'ECDSA', ...cluster.spec.tls?.privateKey, rotationPolicy: 'Always' },
     },
   };
   if (!needsApply(intent, offer.certificate)) return [];

@@ -32,8 +32,10 @@ function nextCredential(
   const added = splitCertificates(wanted.ca).filter((one) => !trusted.includes(one));
   const ca = [...trusted, ...added].join('');
   const isTrusted = isInUse && added.length === 0;
+  // A CA is dropped only after all pods have the wanted certificate. Even with the same root CA, the previous
+  // certificate may depend on an intermediate CA that only the previous `ca.crt` has.
+  if (isTrusted && present.cert === wanted.cert) return wanted;
   // A renewed certificate from the same CA is used immediately, without waiting for all pods to load the previous
   // change. Otherwise one instance that is down could block the renewal.
-  if (present.issuer === wanted.issuer) return isTrusted ? wanted : { ...wanted, ca };
-  return { ...(isTrusted ? wanted : present), ca };
+  return { ...(isTrusted || present.issuer === wanted.issuer ? wanted : present), ca };
 }

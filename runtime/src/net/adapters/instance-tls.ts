@@ -15,6 +15,7 @@ import { decodeText } from '../../contract/yaml.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import { nodeTls } from './node-tls.ts';
+import { withTrustAnchors } from './trust-anchors.ts';
 
 export interface TlsSettings {
   readonly dir: string;
@@ -204,7 +205,11 @@ function loadIdentity(dir: string, texts: Texts, peerName: string): Identity {
     if (peerName === '' || parsed.checkHost(peerName, { wildcards: false })) return parsed;
     throw new Error(`it is not issued for the peer name ${peerName}`);
   });
-  const bundle = { ca: texts.ca ?? '', cert: texts.cert ?? '', key: texts.key ?? '' };
+  const bundle = {
+    ca: withTrustAnchors(texts.ca ?? ''),
+    cert: texts.cert ?? '',
+    key: texts.key ?? '',
+  };
   const context = parse('key', () => createSecureContext(bundle));
   const dialOptions: ConnectionOptions = {
     secureContext: context,
