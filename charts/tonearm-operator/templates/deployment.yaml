@@ -21,10 +21,10 @@ spec:
         {{- with .Values.podLabels }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
-      {{- with .Values.podAnnotations }}
+      {{- /* The Cluster Autoscaler never removes a node whose pods have an emptyDir that this annotation does not list. */}}
+      {{- $evictable := dict "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes" "tmp" }}
       annotations:
-        {{- toYaml . | nindent 8 }}
-      {{- end }}
+        {{- toYaml (mergeOverwrite $evictable (default dict .Values.podAnnotations)) | nindent 8 }}
     spec:
       serviceAccountName: {{ include "operator.serviceAccountName" . }}
       {{- with .Values.imagePullSecrets }}

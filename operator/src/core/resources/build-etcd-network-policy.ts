@@ -7,6 +7,7 @@ import type { Intent } from '../verdict.ts';
 import { etcdSelector } from './build-etcd.ts';
 import { operatorPeer } from './build-network-policy.ts';
 import { clusterLabels, instanceSelector } from './labels.ts';
+import { AMBIENT_TUNNEL_PORT } from './mesh.ts';
 import { etcdName, namespaceOf, PORTS } from './names.ts';
 import { ownerReference } from './owner.ts';
 
@@ -28,11 +29,8 @@ export function buildEtcdNetworkPolicy(cluster: Cluster, operatorNamespace: stri
       ...members,
       policyTypes: ['Ingress'],
       ingress: [
-        { from: [instances, members, operator], ports: tcp(PORTS.etcdClient) },
-        {
-          from: [members],
-          ports: [PORTS.etcdPeer, PORTS.etcdPeerTls].flatMap((port) => tcp(port)),
-        },
+        { from: [instances, members, operator], ports: tcp(PORTS.etcdClient, AMBIENT_TUNNEL_PORT) },
+        { from: [members], ports: tcp(PORTS.etcdPeer, PORTS.etcdPeerTls) },
         // The metrics port is open to everyone, because it serves only health checks and metrics.
         { ports: tcp(PORTS.etcdMetrics) },
       ],
@@ -40,6 +38,6 @@ export function buildEtcdNetworkPolicy(cluster: Cluster, operatorNamespace: stri
   };
 }
 
-function tcp(port: number): readonly object[] {
-  return [{ protocol: 'TCP', port }];
+function tcp(...ports: readonly number[]): readonly object[] {
+  return ports.map((port) => ({ protocol: 'TCP', port }));
 }

@@ -10,15 +10,16 @@ import type { Cluster } from '../../api/v1alpha1/cluster.ts';
 import { toJson } from '../config-draft.ts';
 import { ETCD_STORAGE_FLAGS } from '../etcd/plan-maintenance.ts';
 import {
-  ETCD_TLS_ENVIRONMENT,
   type EtcdTls,
   etcdListenFlags,
+  etcdTlsEnvironment,
   etcdTlsVolume,
   peerUrl,
 } from '../tls/etcd-tls.ts';
 import type { Intent, Reason } from '../verdict.ts';
 import { checkPodTemplate } from './check-pod-template.ts';
 import { clusterLabels, ownerlessLabels } from './labels.ts';
+import { OPAQUE } from './mesh.ts';
 import {
   etcdName,
   MEMORY,
@@ -31,7 +32,12 @@ import {
 } from './names.ts';
 import { ownerReference } from './owner.ts';
 import { podSecurityContext, selectPeers, spreadAffinity } from './pod-defaults.ts';
-import { customizePodTemplate, type Overlay, type PodTemplate } from './pod-overlay.ts';
+import {
+  customizePodTemplate,
+  type Fields,
+  type Overlay,
+  type PodTemplate,
+} from './pod-overlay.ts';
 import { keptPvcTemplates } from './pvc-templates.ts';
 
 export interface DesiredEtcd {
@@ -100,8 +106,23 @@ export function buildEtcdService(cluster: Cluster): Intent {
       publishNotReadyAddresses: true,
       selector: etcdSelector(cluster),
       ports: [
-        { name: 'client', port: PORTS.etcdClient, targetPort: 'client', protocol: 'TCP' },
-        { name: 'peer', port: PORTS.etcdPeer, targetPort: 'peer', protocol: 'TCP' },
+        {
+          name: 'client',
+          port: PORTS.etcdClient,
+          targetPort: 'client',
+          protocol: 'TCP',
+          ...OPAQUE,
+        },
+        { name: 'peer', port: PORTS.etcdPeer, targetPort: 'peer', protocol: 'TCP', ...OPAQUE },
+        // A mesh proxy encrypts only traffic to declared ports. The target is a number, because pods without TLS
+        // have no port with this name.
+        {
+          name: 'peer-tls',
+          port: PORTS.etcdPeerTls,
+          targetPort: PORTS.etcdPeerTls,
+          protocol: 'TCP',
+          ...OPAQUE,
+        },
       ],
     },
   };
@@ -187,11 +208,11 @@ function basePodTemplate(desired: DesiredEtcd): PodTemplate {
   const metadata = Object.keys(annotations).length === 0 ? { labels } : { labels, annotations };
   return {
     metadata,
-    spec: tls === undefined ? buildPodSpec(desired) : withTls(cluster, buildPodSpec(desired)),
+    spec: tls === undefined ? buildPodSpec(desired) : withTls(desired, buildPodSpec(desired)),
   };
 }
 
-function withTls(cluster: Cluster, spec: PodSpec): PodSpec {
+function withTls({ cluster, image }: DesiredEtcd, spec: PodSpec): PodSpec {
   const port = { name: 'peer-tls', containerPort: PORTS.etcdPeerTls, protocol: 'TCP' } as const;
   const mount = { name: TLS_VOLUME, mountPath: TLS_MOUNT, readOnly: true };
   return {
@@ -199,7 +220,7 @@ function withTls(cluster: Cluster, spec: PodSpec): PodSpec {
     containers: spec.containers.map(
       ({ env = [], ports = [], volumeMounts = [], ...container }) => ({
         ...container,
-        env: [...env, ...ETCD_TLS_ENVIRONMENT],
+        env: [...env, ...etcdTlsEnvironment(image)],
         ports: [...ports, port],
         volumeMounts: [...volumeMounts, mount],
       }),
@@ -231,6 +252,7 @@ function buildPodSpec(desired: DesiredEtcd): PodSpec {
     terminationGracePeriodSeconds: 30,
     securityContext: podSecurityContext(desired.platformAssignsUser === true),
     affinity: spreadAffinity(etcdSelector(desired.cluster)),
+    ...ownNameAlias(desired),
     containers: [
       {
         name: 'etcd',
@@ -260,6 +282,16 @@ function buildPodSpec(desired: DesiredEtcd): PodSpec {
       },
     ],
   };
+}
+
+/**
+ * Lets the member of a one-member etcd find its own name without DNS. At its first start, etcd 3.4 looks that name up
+ * before Kubernetes has published it. DNS caches then hide the name for half a minute, from the instances too, and etcd
+ * exits. A larger etcd cannot have the alias, because all members share one pod template.
+ */
+function ownNameAlias({ cluster, replicas }: DesiredEtcd): Fields {
+  if (replicas !== 1) return {};
+  return { hostAliases: [{ ip: '127.0.0.1', hostnames: [memberHost(cluster, 0)] }] };
 }
 
 interface ProbeTiming {

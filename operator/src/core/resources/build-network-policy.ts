@@ -7,6 +7,7 @@ import type { Cluster } from '../../api/v1alpha1/cluster.ts';
 import type { NetworkClient } from '../../api/v1alpha1/network-policy.ts';
 import type { Intent } from '../verdict.ts';
 import { clusterLabels, instanceSelector } from './labels.ts';
+import { AMBIENT_TUNNEL_PORT } from './mesh.ts';
 import { namespaceOf, PORTS } from './names.ts';
 import { ownerReference } from './owner.ts';
 
@@ -41,7 +42,10 @@ export function buildNetworkPolicy(cluster: Cluster, operatorNamespace: string):
       policyTypes: ['Ingress'],
       ingress: [
         { from: [{ podSelector: { matchLabels: { [LABELS.cluster]: name } } }] },
-        { from: [operatorPeer(operatorNamespace)], ports: [{ protocol: 'TCP', port: PORTS.http }] },
+        {
+          from: [operatorPeer(operatorNamespace)],
+          ports: [PORTS.http, AMBIENT_TUNNEL_PORT].map((port) => ({ protocol: 'TCP', port })),
+        },
         ...(clients.length === 0 ? [] : [forClients]),
       ],
     },

@@ -50,6 +50,7 @@ export interface DesiredStatefulSet {
 
 const WORKDIR_MOUNT = '/var/lib/tonearm';
 const SECRETS_MOUNT = '/etc/tonearm';
+const SAFE_TO_EVICT_VOLUMES = 'cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes';
 
 /** The pod's grace period. It allows 10 s for a switchover, 10 s for open requests, the final WAL sync and a margin. */
 const TERMINATION_GRACE_SECONDS = 60;
@@ -100,7 +101,24 @@ export function checkInstancePods(desired: DesiredStatefulSet): Reason | undefin
 
 function buildPodTemplate(desired: DesiredStatefulSet): PodTemplate {
   const merged = customizePodTemplate(basePodTemplate(desired), overlaysOf(desired));
-  return withMemoryLimit(selectPeers(merged, peersOf(desired)));
+  return withMemoryLimit(selectPeers(allowScaleDown(merged, desired), peersOf(desired)));
+}
+
+/**
+ * Lists the `emptyDir` volumes that hold nothing worth keeping. The Cluster Autoscaler never removes a node whose pods
+ * have an unlisted one. The data volume of an ephemeral storage is not listed, because it holds rows. The annotation is
+ * added after the overlays are merged, so that users can set it themselves.
+ */
+function allowScaleDown(
+  template: PodTemplate,
+  { replicaSet: { spec } }: DesiredStatefulSet,
+): PodTemplate {
+  const isStateless = spec.volume === undefined && !spec.ephemeral;
+  const annotations = {
+    [SAFE_TO_EVICT_VOLUMES]: isStateless ? `tmp,${DATA_VOLUME}` : 'tmp',
+    ...template.metadata.annotations,
+  };
+  return { ...template, metadata: { ...template.metadata, annotations } };
 }
 
 function basePodTemplate(desired: DesiredStatefulSet): PodTemplate {

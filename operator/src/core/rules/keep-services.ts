@@ -2,6 +2,7 @@ import type { Service } from '../../api/kube-object.ts';
 import { LABELS } from '../../api/names.ts';
 import { applyNeeded } from '../apply-needed.ts';
 import { buildServices } from '../resources/build-services.ts';
+import { hasIstioSidecar } from '../resources/mesh.ts';
 import { templateServiceName } from '../resources/names.ts';
 import { isOurs } from '../resources/owner.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
@@ -11,7 +12,10 @@ import { act } from '../verdict.ts';
 import { controllerOf } from '../wanted-sets.ts';
 
 export function keepServices(snapshot: ClusterSnapshot): readonly Verdict[] {
-  const intents = buildServices(snapshot.cluster, tlsModeOf(snapshot) !== 'off');
+  const intents = buildServices(snapshot.cluster, {
+    hasTls: tlsModeOf(snapshot) !== 'off',
+    hasSidecars: snapshot.pods.some(hasIstioSidecar),
+  });
   const actions = intents.flatMap((intent) => applyNeeded(snapshot, 'services', intent));
   const names = intents.map(({ metadata }) => metadata.name);
   const removals = snapshot.services

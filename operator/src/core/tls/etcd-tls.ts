@@ -1,7 +1,7 @@
 /** What the TLS mode of a cluster means for its managed etcd. */
 import { hashJson } from '@tonearm/runtime/config';
 import { dialsTls, TLS_FILES, type TlsMode } from '@tonearm/runtime/contract';
-import type { PodVolume } from '../../api/kube-object.ts';
+import type { EnvironmentVariable, PodVolume } from '../../api/kube-object.ts';
 import type { Cluster } from '../../api/v1alpha1/cluster.ts';
 import { PORTS, TLS_MOUNT, TLS_VOLUME, tlsSecretName } from '../resources/names.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
@@ -49,17 +49,29 @@ export function peerUrl(host: string, isTls: boolean): string {
   return isTls ? `https://${host}:${PORTS.etcdPeerTls}` : `http://${host}:${PORTS.etcdPeer}`;
 }
 
-export const ETCD_TLS_ENVIRONMENT = [
-  // This variable turns off etcd's check that a peer's IP address matches a DNS name in the peer's certificate. For a
-  // new pod, that check fails until DNS caches expire. It is a variable and not a flag, because an etcd version without
-  // the option ignores an unknown variable but rejects an unknown flag.
-  { name: 'ETCD_EXPERIMENTAL_PEER_SKIP_CLIENT_SAN_VERIFICATION', value: 'true' },
-  // These variables let `kubectl exec POD -- etcdctl` work without options.
-  { name: 'ETCDCTL_ENDPOINTS', value: `https://localhost:${PORTS.etcdClient}` },
-  { name: 'ETCDCTL_CACERT', value: file('ca') },
-  { name: 'ETCDCTL_CERT', value: file('cert') },
-  { name: 'ETCDCTL_KEY', value: file('key') },
-];
+export function etcdTlsEnvironment(image: string): readonly EnvironmentVariable[] {
+  return [
+    { name: skipSanVariable(image), value: 'true' },
+    // These variables let `kubectl exec POD -- etcdctl` work without options.
+    { name: 'ETCDCTL_ENDPOINTS', value: `https://localhost:${PORTS.etcdClient}` },
+    { name: 'ETCDCTL_CACERT', value: file('ca') },
+    { name: 'ETCDCTL_CERT', value: file('cert') },
+    { name: 'ETCDCTL_KEY', value: file('key') },
+  ];
+}
+
+/**
+ * Returns the variable that turns off etcd's check that a peer's IP address matches a DNS name in the peer's
+ * certificate. For a new pod, that check fails until DNS caches expire.
+ *
+ * etcd 3.5 knows only the experimental name, 3.7 only the other, and 3.6 refuses to start with both. So the image's tag
+ * decides, and a tag without a version gets the experimental name. A wrong guess does not stop etcd, which ignores an
+ * unknown variable although it rejects an unknown flag.
+ */
+function skipSanVariable(image: string): string {
+  const [, minor = 0] = /:v?3\.(\d+)[^/]*$/.exec(image) ?? [];
+  return `ETCD_${Number(minor) >= 7 ? '' : 'EXPERIMENTAL_'}PEER_SKIP_CLIENT_SAN_VERIFICATION`;
+}
 
 /** Returns the volume that mounts only etcd's files from the TLS Secret, so etcd cannot read the instances' key. */
 export function etcdTlsVolume({ metadata }: Cluster): PodVolume {

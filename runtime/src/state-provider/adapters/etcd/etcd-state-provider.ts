@@ -53,6 +53,7 @@ class EtcdStore implements ProviderStore {
   readonly #connection: EtcdConnection;
   readonly #prefix: string;
   readonly #watchIdleMs: number;
+  readonly #tlsDir: string | undefined;
   #endpoints: number;
   #seenRevision = 0;
   #cluster: string | undefined;
@@ -65,6 +66,7 @@ class EtcdStore implements ProviderStore {
 
   constructor(options: EtcdStateProviderOptions) {
     this.#connection = new EtcdConnection(options);
+    this.#tlsDir = options.tlsDir;
     this.#prefix = options.prefix;
     this.#endpoints = options.endpoints.length;
     this.#watchIdleMs = options.watchIdleMs ?? 5000;
@@ -150,7 +152,7 @@ class EtcdStore implements ProviderStore {
       // `etcd-usage.ts` is imported only when needed, because it loads an HTTP client. The lease renewal thread also
       // uses this file, and should not pay for loading that client.
       const { readUsage } = await import('./etcd-usage.ts');
-      return { ...answer, usage: await readUsage(endpoint, timeoutMs) };
+      return { ...answer, usage: await readUsage(endpoint, timeoutMs, this.#tlsDir) };
     });
     return judgeEtcdMembers(await Promise.all(withUsage));
   }

@@ -2,18 +2,20 @@
  * Reads an etcd member's database size and quota from its metrics endpoint. The metrics are used because every etcd
  * version serves them without special permissions.
  */
-import { Agent, request } from '../../../foundation/http-client.ts';
+import { Agent, connectWith, request } from '../../../foundation/http-client.ts';
 import type { EtcdUsage } from '../../core/etcd-members.ts';
+import { readProviderTls } from '../provider-tls.ts';
 
 /**
  * Returns the database size and quota of the etcd member at `endpoint`, or undefined if they cannot be read from the
- * metrics on its client port.
+ * metrics on its client port. That port needs the same certificates as any other request, which are in `tlsDir`.
  */
 export async function readUsage(
   endpoint: string,
   timeoutMs: number,
+  tlsDir: string | undefined,
 ): Promise<EtcdUsage | undefined> {
-  const dispatcher = new Agent();
+  const dispatcher = new Agent({ connect: connectWith(() => readProviderTls(tlsDir, endpoint)) });
   try {
     const signal = AbortSignal.timeout(Math.ceil(timeoutMs));
     const url = new URL('/metrics', endpoint).href;
