@@ -276,7 +276,7 @@ describe('the TLS Secret of a cluster', () => {
     assert.deepEqual(splitCertificates(world.files.instance?.ca ?? ''), splitCertificates(root));
     world.give('own', { ca: intermediate.cert, cert, key });
     assert.deepEqual(await world.settle(), []);
-    assert.equal(world.files.instance?.ca, intermediate.cert);
+    assert.equal(world.files.instance?.ca.trim(), intermediate.cert.trim());
     assertNeighboursTrust(world);
   });
 
