@@ -5,8 +5,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { Condition } from '../foundation/condition.ts';
 import { defaultStorageLimits } from '../replication/storage-limits.ts';
 import { SimulatedClock } from '../testing/simulated-clock.ts';
+import { NodePool } from './core/memory/indexes/node-pool.ts';
 import { MemoryEngine } from './core/memory/memory-engine.ts';
-import { NodePool } from './core/memory/node-pool.ts';
 import { freeMemory } from './engine-slices.ts';
 
 /** Allocates about as many nodes as an index of three million rows has. */

@@ -1,6 +1,7 @@
 /** Looks up rows for binary protocol requests, and copies their stored bytes into the reply without decoding them. */
+
+import type { MemoryIndex } from './core/memory/indexes/memory-index.ts';
 import type { MemoryEngine } from './core/memory/memory-engine.ts';
-import type { MemoryIndex } from './core/memory/memory-index.ts';
 import type { MemorySpace } from './core/memory/memory-space.ts';
 import type { TupleSink } from './iproto-storage.ts';
 

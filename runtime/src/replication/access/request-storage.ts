@@ -23,8 +23,8 @@ import { MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import { skip } from '../../net/core/msgpack/skip.ts';
 import { bucketRefusal } from '../../storage/core/buckets/bucket-refusal.ts';
 import { walkDisk } from '../../storage/core/disk/disk-walk.ts';
+import type { MemoryIndex } from '../../storage/core/memory/indexes/memory-index.ts';
 import type { MemoryEngine } from '../../storage/core/memory/memory-engine.ts';
-import type { MemoryIndex } from '../../storage/core/memory/memory-index.ts';
 import { MemorySchema } from '../../storage/core/memory/memory-schema.ts';
 import type { MemorySpace } from '../../storage/core/memory/memory-space.ts';
 import {

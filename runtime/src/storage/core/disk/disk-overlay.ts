@@ -11,7 +11,7 @@
  */
 import { assert } from '../../../foundation/assert.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
-import type { MemoryIndex } from '../memory/memory-index.ts';
+import type { MemoryIndex } from '../memory/indexes/memory-index.ts';
 import type { MemorySpace } from '../memory/memory-space.ts';
 import { TupleCheck } from '../memory/tuple-check.ts';
 import type { IndexDefinition, SpaceDefinition } from '../spaces/space-definition.ts';

@@ -8,7 +8,7 @@
 
 import { assert } from '../../../foundation/assert.ts';
 import { skip } from '../../../net/core/msgpack/skip.ts';
-import type { MemoryIndex } from '../memory/memory-index.ts';
+import type { MemoryIndex } from '../memory/indexes/memory-index.ts';
 import type { MemorySpace } from '../memory/memory-space.ts';
 import { firstField } from '../memory/raw-values.ts';
 import { iterators, type Range, type Selection } from '../memory/selection.ts';

@@ -4,7 +4,7 @@
  */
 
 import type { Arena } from '../memory/arena.ts';
-import type { MemoryIndex } from '../memory/memory-index.ts';
+import type { MemoryIndex } from '../memory/indexes/memory-index.ts';
 import type { IndexDefinition, SpaceDefinition } from '../spaces/space-definition.ts';
 import type { OrderedRange } from './ordered-store.ts';
 import type { SettledRow, StoredSpaces } from './stored-spaces.ts';

@@ -1,8 +1,8 @@
 /** Frees the tuples of dropped and truncated spaces incrementally. */
 import type { Arena } from './arena.ts';
-import type { MemoryIndex } from './memory-index.ts';
+import type { MemoryIndex } from './indexes/memory-index.ts';
+import type { TreePlace } from './indexes/tree.ts';
 import type { MemorySpace } from './memory-space.ts';
-import type { TreePlace } from './tree.ts';
 
 interface Discarded {
   readonly primary: MemoryIndex;

@@ -17,7 +17,7 @@ import { ReferenceEngine } from '../../../test-doubles/reference-engine/referenc
 import type { Engine, UpdateOperation } from '../engine.ts';
 import { RowCodec } from '../rows.ts';
 import type { FieldOptions, IndexOptions } from '../spaces/space-definition.ts';
-import type { IndexBuild } from './index-build.ts';
+import type { IndexBuild } from './indexes/index-build.ts';
 import { MemoryEngine } from './memory-engine.ts';
 
 const format = [

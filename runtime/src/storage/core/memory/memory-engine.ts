@@ -23,7 +23,7 @@ import {
   ofPresentFormat,
 } from './earlier-format.ts';
 import type { FormatCheck } from './format-check.ts';
-import type { IndexBuild } from './index-build.ts';
+import type { IndexBuild } from './indexes/index-build.ts';
 import { MemoryRows } from './memory-rows.ts';
 import { newFormatCheck } from './memory-schema.ts';
 import type { MemorySpace } from './memory-space.ts';

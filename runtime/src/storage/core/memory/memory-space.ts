@@ -22,8 +22,8 @@ import {
 import type { NamedFields } from '../tuple-update.ts';
 import type { BucketTable } from './bucket-table.ts';
 import { FormatCheck } from './format-check.ts';
-import { IndexBuild } from './index-build.ts';
-import { type IndexMemory, MemoryIndex } from './memory-index.ts';
+import { IndexBuild } from './indexes/index-build.ts';
+import { type IndexMemory, MemoryIndex } from './indexes/memory-index.ts';
 import { ShardedRows } from './sharded-rows.ts';
 import { KeyCheck, TupleCheck } from './tuple-check.ts';
 import { findOtherSpelling } from './uuid-spellings.ts';

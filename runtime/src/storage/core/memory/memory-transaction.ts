@@ -32,7 +32,7 @@ import {
 import { encodeKey, encodeTuple } from '../spaces/tuple-bytes.ts';
 import { countHidden } from './bucket-walk.ts';
 import { encodedOperations } from './encoded-operations.ts';
-import type { MemoryIndex } from './memory-index.ts';
+import type { MemoryIndex } from './indexes/memory-index.ts';
 import type { MemoryRows } from './memory-rows.ts';
 import { MemorySchema } from './memory-schema.ts';
 import type { MemorySpace } from './memory-space.ts';

@@ -8,7 +8,7 @@
 import { errorNumber } from '../../../foundation/error-numbers.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import type { IndexDefinition } from '../spaces/space-definition.ts';
-import type { MemoryIndex } from './memory-index.ts';
+import type { MemoryIndex } from './indexes/memory-index.ts';
 import type { MemorySpace } from './memory-space.ts';
 import type { ShardedRows } from './sharded-rows.ts';
 

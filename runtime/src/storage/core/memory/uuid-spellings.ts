@@ -10,7 +10,7 @@ import { encode, encodeWith } from '../../../net/core/msgpack/encode.ts';
 import { isUuidAt, isUuidText } from '../../../net/core/msgpack/extension.ts';
 import { skip } from '../../../net/core/msgpack/skip.ts';
 import type { IndexPart } from '../spaces/space-definition.ts';
-import type { MemoryIndex } from './memory-index.ts';
+import type { MemoryIndex } from './indexes/memory-index.ts';
 import { isNil } from './raw-values.ts';
 
 const NO_TWIN = { orTwin: false };

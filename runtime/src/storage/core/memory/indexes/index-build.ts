@@ -8,11 +8,11 @@
  * counted instead, and `take` rejects the finished index if any remain. A row cannot fail in any other way: the index
  * parts have the types of the space's format, against which every row was already checked.
  */
-import { assert } from '../../../foundation/assert.ts';
-import type { IndexDefinition, SpaceDefinition } from '../spaces/space-definition.ts';
+import { assert } from '../../../../foundation/assert.ts';
+import type { IndexDefinition, SpaceDefinition } from '../../spaces/space-definition.ts';
+import { TupleCheck } from '../tuple-check.ts';
 import { KeyOrder } from './key-order.ts';
 import { type IndexMemory, MemoryIndex } from './memory-index.ts';
-import { TupleCheck } from './tuple-check.ts';
 
 export interface BuiltSpace {
   /** The definition of the space, including the new index. */

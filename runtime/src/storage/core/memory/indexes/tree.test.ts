@@ -4,16 +4,16 @@
  */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { encodeWith } from '../../../net/core/msgpack/encode.ts';
-import { compareValues, type Tuple, type Value } from '../../../net/core/values/values.ts';
-import { randomKeys } from '../../../test-doubles/reference-engine/random-keys.ts';
-import { transact } from '../../../test-doubles/reference-engine/random-steps.ts';
-import { SeededRandom } from '../../../testing/seeded-random.ts';
-import type { IteratorType, Transaction } from '../engine.ts';
-import { RowWriter } from '../row-writer.ts';
-import type { IndexOptions, IndexPart } from '../spaces/space-definition.ts';
-import { encodeTuple } from '../spaces/tuple-bytes.ts';
-import { MemoryEngine } from './memory-engine.ts';
+import { encodeWith } from '../../../../net/core/msgpack/encode.ts';
+import { compareValues, type Tuple, type Value } from '../../../../net/core/values/values.ts';
+import { randomKeys } from '../../../../test-doubles/reference-engine/random-keys.ts';
+import { transact } from '../../../../test-doubles/reference-engine/random-steps.ts';
+import { SeededRandom } from '../../../../testing/seeded-random.ts';
+import type { IteratorType, Transaction } from '../../engine.ts';
+import { RowWriter } from '../../row-writer.ts';
+import type { IndexOptions, IndexPart } from '../../spaces/space-definition.ts';
+import { encodeTuple } from '../../spaces/tuple-bytes.ts';
+import { MemoryEngine } from '../memory-engine.ts';
 
 type KeyType = keyof typeof randomKeys;
 const TYPES = Object.keys(randomKeys) as KeyType[];

@@ -13,9 +13,10 @@
  * An inner node uses the first entry of each child as that child's separator. A separator must refer to a tuple that is
  * still in the tree, so it is updated whenever the child's first entry changes.
  */
+
+import type { MemoryBudget } from '../memory-budget.ts';
 import type { SortedEntries } from './bulk-sort.ts';
 import type { KeyOrder } from './key-order.ts';
-import type { MemoryBudget } from './memory-budget.ts';
 import {
   childIn,
   handleIn,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { MemoryBudget } from '../memory-budget.ts';
 import { KeyHash } from './key-hash.ts';
-import { MemoryBudget } from './memory-budget.ts';
 
 const equalTo = (wanted: number): { equals(handle: number): boolean } => ({
   equals: (handle) => handle === wanted,

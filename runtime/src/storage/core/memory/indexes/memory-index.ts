@@ -2,15 +2,15 @@
  * One index of a space: a B+tree of its tuples. A primary or `hash` index also has a hash table for lookups by full
  * key, if its key types can be hashed. Tuples are identified by handles (arena addresses), and 0 means no tuple.
  */
-import type { IndexDefinition, SpaceDefinition } from '../spaces/space-definition.ts';
-import type { Arena } from './arena.ts';
+import type { IndexDefinition, SpaceDefinition } from '../../spaces/space-definition.ts';
+import type { Arena } from '../arena.ts';
+import type { MemoryBudget } from '../memory-budget.ts';
+import { KeyCheck } from '../tuple-check.ts';
 import { inOrderOfMemory, STEP_ENTRIES, sortedEntries } from './bulk-sort.ts';
 import { KeyHash } from './key-hash.ts';
 import { KeyOrder } from './key-order.ts';
-import type { MemoryBudget } from './memory-budget.ts';
 import { isHashable } from './raw-hash.ts';
 import { Tree, type TreePlace } from './tree.ts';
-import { KeyCheck } from './tuple-check.ts';
 
 export interface IndexMemory {
   readonly arena: Arena;

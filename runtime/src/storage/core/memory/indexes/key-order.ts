@@ -8,10 +8,9 @@
  * The decimal 0.1 and the double 0.1 compare as equal, although the double is really 0.1000000000000000055…. Keys that
  * differ only in this way are called *twins*. `compareTwins` tells them apart.
  */
-import { type IndexDefinition, type IndexPart, orderParts } from '../spaces/space-definition.ts';
-import type { Arena } from './arena.ts';
-import { kindOf } from './kind-of.ts';
-import { hashOfRun, hashRaw, mixed } from './raw-hash.ts';
+import { type IndexDefinition, type IndexPart, orderParts } from '../../spaces/space-definition.ts';
+import type { Arena } from '../arena.ts';
+import { kindOf } from '../kind-of.ts';
 import {
   areOtherStrings,
   compareRaw,
@@ -22,7 +21,8 @@ import {
   type Kind,
   kinds,
   locateField,
-} from './raw-values.ts';
+} from '../raw-values.ts';
+import { hashOfRun, hashRaw, mixed } from './raw-hash.ts';
 import type { SortKey } from './sort-key.ts';
 
 const MIXED_NUMBERS: readonly string[] = ['number', 'double', 'scalar'];
