@@ -120,6 +120,7 @@ export class ClusterProgress {
     if (pods.length > 0 && allRunSince(pods, BEGAN)) this.#stale.delete(keyOf(cluster));
     const isStale = this.#stale.has(keyOf(cluster));
     const stage = stageOf({ cluster, hasPods: pods.length > 0, isStale });
+    if (stage.kind === 'hibernated') this.#stale.add(keyOf(cluster));
     const reported = this.#reported.get(keyOf(cluster));
     const nowMs = performance.now();
     for (const crash of this.#notices.crashes(pods, nowMs)) this.#say(`${name}: ${crash}`);
@@ -238,7 +239,7 @@ const ORDER: readonly ClusterStage['kind'][] = ['planned', 'starting', 'joined',
  * leader has not restarted.
  */
 function isNews(stage: ClusterStage, reported: ClusterStage): boolean {
-  if (stage.kind === 'refused') return stage.text !== reported.text;
+  if (['refused', 'hibernated', 'ready'].includes(stage.kind)) return stage.text !== reported.text;
   return reported.kind === 'refused' || ORDER.indexOf(stage.kind) > ORDER.indexOf(reported.kind);
 }
 

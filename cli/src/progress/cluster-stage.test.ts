@@ -58,6 +58,22 @@ describe('stageOf', () => {
     assert.equal(stage.kind, 'joined');
   });
 
+  it('says that a cluster is hibernated, until its spec wakes it', () => {
+    const asleep = cluster({ Hibernated: ['True', 'No pods.'], Ready: ['False', 'No pods.'] });
+    const stages = [true, false].map((hibernate) =>
+      stageOf({
+        cluster: { ...(asleep as object), spec: { hibernate } },
+        hasPods: false,
+        isStale: true,
+      }),
+    );
+    assert.deepEqual(
+      stages.map(({ kind }) => kind),
+      ['hibernated', 'starting'],
+    );
+    assert.equal(obstacleOf(asleep), '');
+  });
+
   it('ignores the status that an earlier run has left', () => {
     const ready = cluster({ Ready: ['True'], Bootstrapped: ['True'] });
     assert.equal(stageOf({ cluster: ready, hasPods: true, isStale: true }).kind, 'starting');

@@ -7,7 +7,7 @@
 import { listAt, textAt, valueAt } from '../embedded/api/json.ts';
 
 export interface ClusterStage {
-  readonly kind: 'refused' | 'planned' | 'starting' | 'joined' | 'ready';
+  readonly kind: 'refused' | 'planned' | 'starting' | 'joined' | 'ready' | 'hibernated';
   readonly text: string;
 }
 
@@ -23,6 +23,8 @@ export interface StageFacts {
 }
 
 export function stageOf({ cluster, hasPods, isStale }: StageFacts): ClusterStage {
+  if (isTrue(cluster, 'Hibernated') && valueAt(cluster, 'spec', 'hibernate') === true)
+    return { kind: 'hibernated', text: conditionText(cluster, 'Hibernated', 'message') };
   if (isStale)
     return { kind: 'starting', text: 'restarting the instances with their existing data' };
   if (isTrue(cluster, 'Ready') && !isBroken(cluster)) {
@@ -48,6 +50,7 @@ export function refusalOf(cluster: unknown): string {
 export function obstacleOf(cluster: unknown): string {
   // The condition `Degraded` is preferred, because its message gives the cause, while `Ready` gives only the symptom.
   if (isTrue(cluster, 'Degraded')) return conditionText(cluster, 'Degraded', 'message');
+  if (isTrue(cluster, 'Hibernated')) return '';
   return isTrue(cluster, 'Ready') ? '' : conditionText(cluster, 'Ready', 'message');
 }
 

@@ -102,19 +102,24 @@ it('a read-only cluster rejects every kind of write, runs no tasks, moves bucket
   const keyed = { ...PATIENT, idempotencyKey: 'late' };
   const rejectsWrites = async (): Promise<void> => {
     const writes = [
-      ...ids.slice(0, 4).flatMap((id) => [
-        () => space.replace({ id, balance: 1 }),
-        () => space.update(id, [['+', 'balance', 1]], PATIENT),
-        () => space.delete(id),
-      ]),
+      ...ids
+        .slice(0, 4)
+        .flatMap((id) => [
+          () => space.replace({ id, balance: 1 }),
+          () => space.update(id, [['+', 'balance', 1]], PATIENT),
+          () => space.delete(id),
+        ]),
+      () => space.truncate(),
       () => context.call(bank).open('late', keyed),
       () => context.jobs.enqueue(render, 'page', PATIENT),
     ];
     // A request without options has a short timeout, which a busy machine can exceed. So each write is repeated until
     // it is rejected as expected, and the rows below show that no attempt was applied.
     for (const write of writes) await until(() => assert.rejects(write, { code: 'READ_ONLY' }));
-    // A call that fails on several replica sets has the code PARTLY_DONE, and gives each set's reason.
-    await until(() => assert.rejects(space.truncate(), /The cluster is read-only/));
+    await until(async () => {
+      const { errors } = await space.replaceMany(ids.map((id) => ({ id, balance: 1 })));
+      assert.deepEqual(new Set(errors.map(({ code }) => code)), new Set(['READ_ONLY']));
+    });
     const rows = await space.select([], { first: 100 });
     assert.deepEqual(
       rows.map(({ id, balance }) => `${id} ${balance}`).toSorted(),
@@ -136,7 +141,10 @@ it('a read-only cluster rejects every kind of write, runs no tasks, moves bucket
   await until(() => planRestore(archive, { seal: 'move' }));
   const plan = await planRestore(archive, { seal: 'move' });
   assert.equal(plan.sections[READ_ONLY_SECTION], undefined);
-  assert.equal((await b.status()).archive?.seal, 'move');
+  await until(async () => {
+    const { body } = await b.request('GET', '/admin/status?extended=true');
+    assert.partialDeepStrictEqual(body, { archive: { seal: 'move' } });
+  });
 
   await patch({ [READ_ONLY_SECTION]: null });
   await until(() => assert.equal(runningTasks(), 2));

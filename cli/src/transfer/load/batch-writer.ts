@@ -29,6 +29,7 @@ const NOT_WRITTEN = [
   'WRONG_BUCKET',
   'NO_ROUTE_TO_BUCKET',
   'STREAM_FULL',
+  'READ_ONLY',
 ];
 const MAY_BE_STORED =
   'the outcome of its write is unknown, and a cluster older than 0.3.0 cannot repeat it safely. Check whether the row is stored before you import it again.';

@@ -3,9 +3,9 @@ import { type InstanceStatus, isReadOnly, sealOf } from '@tonearm/runtime/contra
 import { archiveCondition } from '../backup/archive-condition.ts';
 import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
 import type { Fact } from '../status/conditions.ts';
-import { isSettled, readTopology } from '../topology.ts';
+import { isSettled, readTopology, serversOf } from '../topology.ts';
 import { type Reason, type Verdict, wait } from '../verdict.ts';
-import { wantsReadOnly, whyReadOnlyWaits } from './read-only.ts';
+import { wantsReadOnly, whyReadOnlyWaits, whyUnsupported } from './read-only.ts';
 
 const UNKNOWN = {
   status: 'Unknown',
@@ -34,12 +34,36 @@ function readOnly(snapshot: ClusterSnapshot): Fact {
   return { type, status: 'True', reason: 'ReadOnly', message: 'The cluster rejects writes.' };
 }
 
-function whyWritable(snapshot: ClusterSnapshot): Reason | undefined {
-  const obstacle = whyReadOnlyWaits(snapshot);
-  if (obstacle?.reason === 'ReadOnlyUnsupported') return obstacle;
-  if (isReadOnly(snapshot.config?.sections) && isSettled(snapshot)) return undefined;
-  const message = 'Not all instances are known to reject writes yet.';
-  return obstacle ?? { reason: 'ChangingAccess', message };
+/** Returns why some instance may still accept a write, or undefined if none can. */
+export function whyWritable(snapshot: ClusterSnapshot): Reason | undefined {
+  const unsupported = whyUnsupported(snapshot);
+  if (unsupported !== undefined) return unsupported;
+  const reason = 'ChangingAccess';
+  const changing = { reason, message: 'Not all instances are known to reject writes yet.' };
+  if (!isReadOnly(snapshot.config?.sections)) return whyReadOnlyWaits(snapshot) ?? changing;
+  // Instances keep the config on their disks, so neither a restart nor a later config change makes one writable again.
+  const before = snapshot.cluster.status?.conditions?.find(({ type }) => type === 'ReadOnly');
+  if (before?.status === 'True') return undefined;
+  if (!isSettled(snapshot)) return changing;
+  const silent = findSilentLeader(snapshot);
+  if (silent === undefined) return undefined;
+  const message = `Instance ${silent} does not respond, and may accept writes until it learns that the cluster is read-only.`;
+  return { reason, message };
+}
+
+/**
+ * Returns an instance that does not respond, and that may lead its replica set now or when it comes back. The config
+ * change may have left it out.
+ */
+function findSilentLeader(snapshot: ClusterSnapshot): string | undefined {
+  const statuses = snapshot.instances.flatMap((instance) => statusOf(instance) ?? []);
+  return serversOf(readTopology(snapshot.config)).find((server) => {
+    if (server.disabled || statuses.some(({ uuid }) => uuid === server.uuid)) return false;
+    const led = statuses.find(
+      ({ replicaSet }) => replicaSet?.uuid === server.replicaset_uuid && replicaSet.writable,
+    )?.replicaSet;
+    return led == null || led.inSync?.includes(server.uuid) === true;
+  })?.alias;
 }
 
 function sealed(snapshot: ClusterSnapshot, seal: string): Fact {

@@ -14,6 +14,7 @@ import type { ClusterSnapshot } from '../snapshot.ts';
 import type { Fact } from '../status/conditions.ts';
 import { type Action, act, type Reason, type Verdict, wait } from '../verdict.ts';
 import { memberSets, statefulSetOf } from '../wanted-sets.ts';
+import { awaitReadOnly } from './conditions.ts';
 
 const STOPPING: Reason = {
   reason: 'Hibernating',
@@ -118,6 +119,13 @@ function findObstacle(snapshot: ClusterSnapshot): Verdict | undefined {
   }
   if (!isBootstrapped(snapshot))
     return wait('HibernationWaits', 'The cluster will hibernate once it is bootstrapped.');
+  // A cluster that stopped before it became read-only would accept writes when it wakes, and would never write its seal.
+  const [access] = awaitReadOnly(snapshot);
+  if (access !== undefined)
+    return wait(
+      'HibernationWaits',
+      `The cluster will hibernate once it is read-only. ${access.message}`,
+    );
   // The StatefulSets record what a rolling update rolls back to. Without them, all pods would wake with the new spec.
   if (planRollout(snapshot).status === undefined) return undefined;
   const message =

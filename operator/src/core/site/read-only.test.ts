@@ -80,6 +80,27 @@ describe('spec.readOnly', () => {
     const site = started().set({ readOnly: true });
     site.oldPods.add('employees-storage-1-0');
     assert.equal(site.set({}).state('ReadOnly'), 'False ReadOnlyUnsupported');
+    assert.equal(site.state('Ready'), 'True Serving');
+  });
+
+  it('is not reported while a leader that may have missed the change does not respond', () => {
+    const site = started();
+    const pods = [...site.pods].filter((pod) => pod.includes('storage-1'));
+    site.editSpec((spec) => ({ ...spec, readOnly: true }));
+    site.reconcile();
+    assert.equal(isReadOnly(site.config?.sections), true);
+    for (const pod of pods) site.silent.add(pod);
+    assert.equal(site.set({}).state('ReadOnly'), 'False ChangingAccess');
+    site.silent.clear();
+    assert.equal(site.set({}).state('ReadOnly'), 'True ReadOnly');
+    for (const pod of pods) site.silent.add(pod);
+    assert.equal(site.set({}).state('ReadOnly'), 'True ReadOnly');
+  });
+
+  it('is applied before a hibernation that the same edit asks for', () => {
+    const site = started().set({ readOnly: true, hibernate: true });
+    assert.equal(site.state('Hibernated'), 'True Hibernated');
+    assert.equal(isReadOnly(site.config?.sections), true);
   });
 });
 

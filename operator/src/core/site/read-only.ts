@@ -45,7 +45,8 @@ function wantedSection(snapshot: ClusterSnapshot): Json | undefined {
 
 /** Returns why the config cannot be made to match `spec.readOnly` and `spec.seal`, if it cannot. */
 export function whyReadOnlyWaits(snapshot: ClusterSnapshot): Reason | undefined {
-  return whySealStays(snapshot) ?? whyNoSeal(snapshot) ?? whyUnsupported(snapshot);
+  const unsupported = wantsReadOnly(snapshot) ? whyUnsupported(snapshot) : undefined;
+  return whySealStays(snapshot) ?? whyNoSeal(snapshot) ?? unsupported;
 }
 
 function whySealStays({
@@ -75,8 +76,7 @@ function whyNoSeal({ cluster: { spec, metadata }, config }: ClusterSnapshot): Re
 }
 
 /** An instance of an older release would store the config section, and go on accepting writes. */
-function whyUnsupported(snapshot: ClusterSnapshot): Reason | undefined {
-  if (!wantsReadOnly(snapshot)) return undefined;
+export function whyUnsupported(snapshot: ClusterSnapshot): Reason | undefined {
   const old = snapshot.instances.find((instance) => {
     const status = statusOf(instance);
     return status !== undefined && status.capabilities?.includes('read-only') !== true;

@@ -9,6 +9,7 @@ import { mayHaveBuckets } from '../buckets.ts';
 import { replicaSetUuidOf } from '../identity.ts';
 import { isBootstrapped } from '../progress.ts';
 import { resolveRoles } from '../roles.ts';
+import { whyWritable } from '../site/conditions.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { readTopology } from '../topology.ts';
 import type { Reason, Verdict } from '../verdict.ts';
@@ -29,7 +30,7 @@ export function readiness(snapshot: ClusterSnapshot, verdicts: readonly Verdict[
   if (problem !== undefined) {
     return { type, status: 'False', reason: problem.reason, message: problem.message };
   }
-  if (isReadOnly(snapshot.config.sections)) {
+  if (isReadOnly(snapshot.config.sections) && whyWritable(snapshot) === undefined) {
     const message = 'The cluster is serving reads, and rejects writes.';
     return { type, status: 'True', reason: 'ReadOnly', message };
   }

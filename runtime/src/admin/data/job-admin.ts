@@ -10,6 +10,7 @@ import {
   type StreamsOverview,
 } from '../../contract/jobs.ts';
 import type { Json } from '../../contract/json.ts';
+import { isReadOnly } from '../../contract/read-only.ts';
 import { valueToJson } from '../../crud/json/crud-json-values.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { didYouMean } from '../../foundation/suggest.ts';
@@ -84,7 +85,8 @@ export class JobAdmin {
 
   /** Applies the action to one job, or to a page of the jobs of a name. */
   async change({ id, name, state, after }: Selection, action: JobAction): Promise<ChangedJobs> {
-    const { jobs } = this.#options;
+    const { jobs, sections } = this.#options;
+    if (isReadOnly(sections())) throw new ClusterError('READ_ONLY');
     if (id !== undefined && name === undefined) return this.#changeOne(id, action);
     if (id !== undefined || name === undefined) throw invalid('id', 'Give either id or name.');
     if (state === undefined) throw invalid('state', 'Give the state of the jobs with their name.');

@@ -59,6 +59,17 @@ describe('a restore from a seal', () => {
     }
   });
 
+  it('stays complete when a replica set joins afterwards and has archived nothing yet', async () => {
+    const site = await sealed();
+    await site.config(30 * S, 'abc');
+    await site.heads('ab', 40 * S);
+    const { sets } = await planRestore(site.archive, target);
+    assert.deepEqual(
+      sets.map(({ name, until }) => `${name} ${until}`),
+      ['shop-a 2', 'shop-b 2'],
+    );
+  });
+
   it('fails if a chunk before the seal is missing', async () => {
     const site = await sealed();
     site.store.lose(`-${21 * S}.wal`);

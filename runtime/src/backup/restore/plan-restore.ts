@@ -36,15 +36,30 @@ async function planSeal(
   const found = await findSeal(archive, seal, target.cluster);
   const { manifest } = await chooseBackup(archive, { cluster: found.clusterUuid });
   const timeline = await readTimeline(archive, manifest);
-  const plan = await planAt(archive, timeline, judge(timeline));
-  const sets = timeline.evidence.sets.map(({ set }) => ({
-    name: set.name,
-    seal: found.sets.get(set.uuid),
-    until: plan.sets.find(({ name }) => name === set.name)?.until,
-  }));
-  const why = whyNotSealed(seal, Date.parse(plan.time), sets);
-  if (why !== undefined) throw invalidSeal(`The seal ${seal} is not complete yet. ${why}`);
-  return { ...plan, seal };
+  const planSealed = async (atMs?: number): Promise<RestorePlan> => {
+    const plan = await planAt(archive, timeline, judge(timeline, atMs));
+    const sets = timeline.evidence.sets.map(({ set }) => ({
+      name: set.name,
+      seal: found.sets.get(set.uuid),
+      until: plan.sets.find(({ name }) => name === set.name)?.until,
+    }));
+    const why = whyNotSealed(seal, Date.parse(plan.time), sets);
+    if (why !== undefined) throw invalidSeal(`The seal ${seal} is not complete yet. ${why}`);
+    return { ...plan, seal };
+  };
+  try {
+    return await planSealed();
+  } catch (error) {
+    // A replica set that has joined after the sealing may not have archived anything yet. That must not undo a complete
+    // seal, so the last moments before such config changes are tried too.
+    const sealedMs = Math.min(...[...found.sets.values()].map(({ atMs }) => atMs));
+    const changes = timeline.epochs.filter(({ fromMs }) => fromMs > sealedMs);
+    for (const { fromMs } of changes.toReversed()) {
+      const plan = await planSealed(fromMs - 1).catch(() => undefined);
+      if (plan !== undefined) return plan;
+    }
+    throw error;
+  }
 }
 
 async function planPoint(archive: Archive, target: RestoreTarget): Promise<RestorePlan> {

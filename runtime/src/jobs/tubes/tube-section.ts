@@ -1,6 +1,7 @@
 /** Reads and changes the list of tubes, which is a section of the cluster config. */
 import type { Sections } from '../../contract/cluster-config.ts';
 import { type Json, jsonSchema } from '../../contract/json.ts';
+import { isReadOnly } from '../../contract/read-only.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Random } from '../../foundation/random.ts';
@@ -57,6 +58,8 @@ export class TubeSection {
   }
 
   async remove(name: string, author: string): Promise<void> {
+    // The tube's tasks could not be deleted afterwards.
+    if (isReadOnly(this.#options.sections())) throw new ClusterError('READ_ONLY');
     await this.#edit({ author, message: `Drop the tube ${name}` }, (section) =>
       Object.fromEntries(Object.entries(section).filter(([other]) => other !== name)),
     );

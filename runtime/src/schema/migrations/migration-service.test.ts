@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { type Clock, systemClock } from '../../foundation/clock.ts';
+import { ClusterError } from '../../foundation/errors.ts';
 import { silentLogger } from '../../foundation/logger.ts';
 import {
   type ChangeRow,
@@ -25,7 +26,7 @@ const PEOPLE = {
 } as const;
 const ROWS = 25;
 
-const config = { version: 1 };
+const config = { version: 1, isReadOnly: false };
 
 /** Returns a storage with rows as they were before any migration. */
 async function storageOfBefore(): Promise<EngineStorage> {
@@ -48,6 +49,7 @@ function serviceOn(
     clock,
     logger: silentLogger,
     configVersion: () => config.version,
+    isClusterReadOnly: () => config.isReadOnly,
     instance: { uuid: 'a', name: 'a', replicaSetUuid: 'b' },
   });
 }
@@ -357,5 +359,33 @@ describe('migrations', () => {
     const rude = defineMigration({ name: '1', up: (context) => context.dropSpace('_migrations') });
     const service = await migrate(storage, rude);
     assert.match(service.issues()[0]?.message ?? '', /belongs to the runtime/);
+  });
+});
+
+describe('migrations in a read-only cluster', () => {
+  it('wait in a replica set that has rows, and run in a new one', async (t) => {
+    config.isReadOnly = true;
+    t.after(() => Object.assign(config, { isReadOnly: false }));
+    const create = defineMigration({
+      name: '0001-create',
+      up: (context) => context.createSpace({ ...PEOPLE, name: 'managers' }),
+    });
+    const fresh = await migrate(new EngineStorage(), create);
+    assert.deepEqual(await viewsOf(fresh), [['0001-create', 'done', 0]]);
+    const old = await migrate(await storageOfBefore(), create);
+    assert.deepEqual(await viewsOf(old), [['0001-create', 'pending', 0]]);
+    assert.match(old.issues()[0]?.message ?? '', /"0001-create" waits.* read-only/);
+    config.isReadOnly = false;
+    await old.apply(new AbortController().signal);
+    assert.deepEqual([await viewsOf(old), old.issues()], [[['0001-create', 'done', 0]], []]);
+  });
+
+  it('do not fail if the mode begins while they run', async () => {
+    const up = (): Promise<void> => Promise.reject(new ClusterError('READ_ONLY'));
+    const migration = defineMigration({ name: '0001-late', up });
+    const service = await migrate(await storageOfBefore(), migration);
+    const views = await viewsOf(service);
+    service.stop();
+    assert.deepEqual(views, [['0001-late', 'running', 0]]);
   });
 });

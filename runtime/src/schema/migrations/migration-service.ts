@@ -24,6 +24,8 @@ import {
   recordNew,
   viewMigrations,
 } from '../../sharding/core/migration-record.ts';
+import type { Reader } from '../../storage/core/engine.ts';
+import { isOwnSpace } from '../../storage/core/spaces/own-spaces.ts';
 import { schemaMethods } from '../peer-methods.ts';
 import { orderMigrations } from './core/order-migrations.ts';
 import { makeMigrationContext } from './migration-context.ts';
@@ -37,7 +39,7 @@ export interface MigrationServiceOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly configVersion: () => number;
-  /** A read-only cluster runs no migrations. Default: false. */
+  /** A read-only cluster runs migrations only in replica sets without data. Default: false. */
   readonly isClusterReadOnly?: () => boolean;
 }
 
@@ -66,6 +68,8 @@ export class MigrationService {
   #begunWith: number | undefined;
   /** The states of the migrations when they were last read. */
   #views: readonly MigrationView[] = [];
+  /** Whether read-only mode keeps the migrations from running. */
+  #isHeld = false;
 
   constructor(options: MigrationServiceOptions) {
     this.#options = options;
@@ -93,11 +97,11 @@ export class MigrationService {
    */
   async apply(signal: AbortSignal): Promise<void> {
     const { clock, storage, configVersion } = this.#options;
-    const isHeld = this.#options.isClusterReadOnly?.() === true;
-    if (isHeld) this.stop();
+    this.#isHeld = await this.#mustWait();
+    if (this.#isHeld) this.stop();
     const records = await this.#look();
     const next = this.#next();
-    if (next === undefined || isHeld) return;
+    if (next === undefined || this.#isHeld) return;
     if (this.#run === undefined) {
       if (this.#begunWith === configVersion()) return;
       this.#begunWith = configVersion();
@@ -120,7 +124,12 @@ export class MigrationService {
   issues(): readonly Issue[] {
     if (!this.#options.storage.isWritable) return [];
     const [first = ''] = this.#names;
-    return this.#views.flatMap((view) => {
+    const held = this.#isHeld && this.#views.length > 0 ? this.#next()?.name : undefined;
+    return this.#views.flatMap((view): readonly Issue[] => {
+      if (view.name === held && view.state !== 'failed') {
+        const message = `Migration "${held}" waits, and buckets do not move, because the cluster is read-only.`;
+        return [{ level: 'warning', topic: 'migrations', message }];
+      }
       // A completed migration that is missing from the code is normally an issue. But if its name sorts before every
       // migration in the code, it is an old one that the developer has deleted, so it is not reported.
       const issue = view.state === 'done' && view.name < first ? undefined : issueOf(view);
@@ -132,6 +141,16 @@ export class MigrationService {
     return new Map([
       serve(schemaMethods.migrations, async () => ({ migrations: await this.#read() })),
     ]);
+  }
+
+  /**
+   * A new replica set runs its migrations even in a read-only cluster, because it could not receive buckets or answer a
+   * read of their spaces otherwise. A migration that inserts rows there waits, as the engine rejects them.
+   */
+  async #mustWait(): Promise<boolean> {
+    const { storage, isClusterReadOnly } = this.#options;
+    if (isClusterReadOnly?.() !== true) return false;
+    return storage.buckets.cover.count > 0 || storage.read(hasRows);
   }
 
   async #read(): Promise<readonly MigrationView[]> {
@@ -259,10 +278,21 @@ async function failureOf(work: () => Promise<void>): Promise<Error | undefined> 
   }
 }
 
-/** Returns whether an error is transient: a peer did not respond, or this instance is not the leader at the moment. */
+function hasRows(reader: Reader): boolean {
+  return reader
+    .spaces()
+    .some(({ name, indexes }) => !isOwnSpace(name) && indexes.length > 0 && reader.count(name) > 0);
+}
+
+/**
+ * Returns whether an error is transient: a peer did not respond, this instance is not the leader at the moment, or the
+ * cluster is read-only.
+ */
 function isPassing(error: unknown): boolean {
   if (error instanceof AppError) return false;
-  return (error instanceof ClusterError && error.status === 504) || mayPassOnRetry(error);
+  if (error instanceof ClusterError && (error.status === 504 || error.code === 'READ_ONLY'))
+    return true;
+  return mayPassOnRetry(error);
 }
 
 function issueOf(view: MigrationView): Omit<Issue, 'topic'> | undefined {

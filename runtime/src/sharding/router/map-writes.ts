@@ -204,11 +204,13 @@ function partlyDone(
 ): ClusterError {
   const errors = [...failures.values()];
   // PARTLY_DONE warns that the function may have written on some replica sets. If none succeeded, the first error
-  // is more precise in two cases: it is the only error, or every error proves that the function never ran.
+  // is more precise in three cases: it is the only error, the whole cluster is read-only, or every error proves that the
+  // function never ran.
   const [first] = errors;
   if (first !== undefined && done.length === 0) {
     const isOne =
       errors.length === 1 ||
+      errors.every(({ code }) => code === 'READ_ONLY') ||
       errors.every((error) => isNotExecuted(error) || error.code === 'ROLE_FUNCTION_UNKNOWN');
     if (isOne) return first;
   }

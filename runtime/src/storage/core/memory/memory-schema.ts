@@ -6,6 +6,7 @@ import { requireKeptOrder } from '../disk/index-keys.ts';
 import type { CreateOptions, ScanCursor, ScannedRows, SpaceOptions } from '../engine.ts';
 import { admitsFormat, alteredFormat } from '../spaces/altered-format.ts';
 import type { FieldFormat } from '../spaces/field-types.ts';
+import { refuseInReadOnly } from '../spaces/read-only.ts';
 import {
   advanced,
   type Integer,
@@ -66,7 +67,9 @@ export class MemorySchema {
   }
 
   dropSpace(space: MemorySpace): void {
-    const { catalog, capture } = this.#engine;
+    const { catalog, capture, memory } = this.#engine;
+    if (memory.isClusterReadOnly() && (space.overlay?.count() ?? space.size) > 0)
+      refuseInReadOnly(space.name);
     capture.leaving(space);
     catalog.remove(space);
     this.#engine.changedSchema(
@@ -228,14 +231,18 @@ export class MemorySchema {
     this.#set(name, sequence, value === undefined ? undefined : sequenceValue(name, value));
   }
 
-  /** Advances a sequence past a key that a row supplied explicitly, so that the sequence will not generate that key. */
-  passSequence(name: string, given: Integer): void {
+  /**
+   * Advances a sequence past a key that a row supplied explicitly, so that the sequence will not generate that key.
+   * `isMoving` marks the row of a bucket that is being transferred, which a read-only cluster still accepts.
+   */
+  passSequence(name: string, given: Integer, isMoving = false): void {
     const sequence = this.#engine.catalog.sequence(name);
     const next = advanced(sequence.definition, sequence.last, given);
-    if (next !== sequence.last) this.#set(name, sequence, next);
+    if (next !== sequence.last) this.#set(name, sequence, next, isMoving);
   }
 
-  #set(name: string, sequence: Sequence, value: Integer | undefined): void {
+  #set(name: string, sequence: Sequence, value: Integer | undefined, isMoving = false): void {
+    if (!isMoving && this.#engine.memory.isClusterReadOnly()) refuseInReadOnly(name);
     const before = sequence.last;
     sequence.last = value;
     this.#engine.changedRow(

@@ -19,7 +19,6 @@ import type {
   TupleDecoder,
   UpdateOperation,
 } from '../engine.ts';
-import { refuseInReadOnly } from '../spaces/read-only.ts';
 import type { Integer, SequenceDefinition, SequenceOptions } from '../spaces/sequences.ts';
 import {
   type FieldOptions,
@@ -272,7 +271,6 @@ export class MemoryTransaction implements OpenTransaction {
   }
 
   nextOf(sequence: string): Integer {
-    if (this.#engine.memory.isClusterReadOnly()) refuseInReadOnly(sequence);
     return this.#schema.nextOf(sequence);
   }
 
@@ -281,7 +279,6 @@ export class MemoryTransaction implements OpenTransaction {
   }
 
   setSequence(name: string, value?: Integer): void {
-    if (this.#engine.memory.isClusterReadOnly()) refuseInReadOnly(name);
     this.#schema.setSequence(name, value);
   }
 

@@ -109,7 +109,7 @@ export class MovingRows {
       const given = decode(rows, locateField(rows, at, sequenceField)) as Integer;
       last = advanced(sequence.definition, last, given);
     }
-    if (last !== undefined) new MemorySchema(this.#engine).passSequence(name, last);
+    if (last !== undefined) new MemorySchema(this.#engine).passSequence(name, last, true);
   }
 
   /** Counts the rows of a bucket in all sharded spaces. */

@@ -41,3 +41,33 @@ describe('a read-only space', () => {
     });
   }
 });
+
+describe('a read-only cluster', () => {
+  const others: typeof writes = {
+    'drop a space with rows': (tx) => tx.dropSpace('towns'),
+    'take a number': (tx) => tx.nextOf('numbers'),
+    'set a sequence': (tx) => tx.setSequence('numbers', 7),
+    'pass a number': (tx) => tx.passSequence('numbers', 7),
+  };
+  for (const [name, write] of Object.entries({ ...writes, ...others })) {
+    it(`refuses to ${name}, and still applies the rows of a leader`, () => {
+      let isReadOnly = false;
+      const here = new MemoryEngine({ isClusterReadOnly: () => isReadOnly });
+      const leader = new MemoryEngine();
+      transact(leader, (tx) => {
+        const id = { name: 'id', type: 'unsigned' } as const;
+        tx.createSpace('towns', { format: [id, { name: 'name', type: 'string' }] });
+        tx.createIndex('towns', { name: 'pk', parts: ['id'] });
+        tx.createSequence('numbers');
+        tx.insert('towns', [1, 'Rome']);
+      });
+      here.apply(leader.rows.take().payload);
+      const tried = (): object => transact(here, (tx) => attempt(() => write(tx)), false) as object;
+      assert.ok('result' in tried());
+      isReadOnly = true;
+      assert.deepEqual(tried(), { code: 'READ_ONLY' });
+      transact(leader, write);
+      here.apply(leader.rows.take().payload);
+    });
+  }
+});
