@@ -114,7 +114,11 @@ describe('tracing', () => {
       const tracing = new Tracing({ name: 'one', mayPropagate: () => mayPropagate });
       const peers = tracing.peers({ call: async (_address, _method, given) => given });
       const call = tracing.calls(() => peers.call('peer', 'rpc.call', body, { timeoutMs: 1 }));
-      return call('a.b', [], { user: 'admin', signal: new AbortController().signal });
+      return call('a.b', [], {
+        user: 'admin',
+        signal: new AbortController().signal,
+        requireGrant: () => undefined,
+      });
     };
     assert.deepEqual(await sent(false), { role: 'a', fn: 'b', args: [] });
     assert.match(JSON.stringify(await sent(true)), /"trace":\{"traceparent":"00-/);

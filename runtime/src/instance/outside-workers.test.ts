@@ -43,8 +43,9 @@ async function open(at: number, user = 'admin', password = COOKIE): Promise<Clie
   return clients.at(-1)!;
 }
 
-async function userWith(name: string, execute: string[]): Promise<Client> {
-  const user = { name, password: 'a long password', grants: { execute } };
+async function userWith(name: string, execute: string[], spaces: string[] = []): Promise<Client> {
+  const grants = { execute, read: spaces, write: spaces };
+  const user = { name, password: 'a long password', grants };
   const { status, body } = await instances[0]!.request('POST', '/admin/database-users', user);
   assert.ok(status < 300, JSON.stringify(body));
   return open(0, name, user.password);
@@ -139,6 +140,7 @@ describe('workers outside the cluster', { timeout: 240_000 }, () => {
     assert.deepEqual([await jobs.cancel(id), await jobs.cancel(id)], [true, false]);
     await assert.rejects(jobs.enqueue({ page: 0.5 }), { code: 'REQUEST_INVALID', field: 'page' });
     await assert.rejects(client.job('rendr').work(assert.fail), /no job "rendr"/);
+    await assert.rejects(client.job('rendr').cancel(id), /no job "rendr"/);
     await assert.rejects(client.job('inside').work(assert.fail), /runs inside the cluster/);
   });
 
@@ -175,6 +177,33 @@ describe('workers outside the cluster', { timeout: 240_000 }, () => {
     await assert.rejects(some.job('render').work(assert.fail), denied);
     await some.call('queue.tube.granted:put', [1]);
     await assert.rejects(some.call('queue.tube.other:put', [1]), denied);
+  });
+
+  it('cannot read inputs and tasks with the grant for all spaces', async () => {
+    const reader = await userWith('reader', [], ['*']);
+    const denied = { code: 'UNAUTHORIZED', message: /Read access to space '_job'/ };
+    await assert.rejects(reader.call('box.space._job:select'), denied);
+    await assert.rejects(reader.call('crud.select', ['_job']), denied);
+    assert.ok(Array.isArray(await reader.call('box.space._bucket:select')));
+    assert.ok(Array.isArray(await client.call('box.space._job:select')));
+  });
+
+  it('get no task from a take that was waiting when their grant was revoked', async () => {
+    const tube = await tubeOf('revoked', {});
+    const former = await userWith('former', ['queue.tube.revoked.*']);
+    const ended = assert.rejects(former.call('queue.tube.revoked:take'), { code: 'UNAUTHORIZED' });
+    await former.call('queue.tube.revoked:kick', [1]);
+    assert.ok((await instances[0]!.request('DELETE', '/admin/database-users/former')).status < 300);
+    const [id] = await tube('put', 'secret');
+    await ended;
+    assert.deepEqual(await tube('take', 0), [id, 't', 'secret']);
+  });
+
+  it('are told if a tube is dropped while they wait', async () => {
+    const tube = await tubeOf('gone', {});
+    const ended = [1, 2].map(() => assert.rejects(tube('take'), /tube gone/));
+    await tube('drop');
+    await Promise.all(ended);
   });
 
   it('move a task of a tube through every state, and count the calls', async () => {

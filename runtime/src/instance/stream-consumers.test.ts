@@ -16,7 +16,7 @@ const spaceOf = (name: string) =>
     primaryKey: ['id'],
     shardingKey: ['id'],
   });
-const names = ['client', 'loop', 'http', 'granted', 'watched'] as const;
+const names = ['client', 'loop', 'http', 'granted', 'watched', 'revoked'] as const;
 const streams = names.map((name) => stream({ name, spaces: [spaceOf(name)], from: 'now' }));
 const role = defineRole({
   name: 'shop',
@@ -149,9 +149,32 @@ describe('a consumer outside the cluster', () => {
     const denied = { code: 'UNAUTHORIZED', message: /'tonearm\.stream\.\w+' is denied/ };
     await assert.rejects(wide.stream('granted').read(), denied);
     await assert.rejects(sink.stream('http').read(), denied);
+    await assert.rejects(wide.call('crud.select', ['_stream_log:granted']), /Read access/);
     const batch = await sink.stream('granted').read(WAIT);
     assert.equal(batch?.events.length, 1);
     await batch.acknowledge();
+  });
+
+  it('gets no events from a read that was waiting when its grant was revoked', async () => {
+    const user = { name: 'former', password: 'secret', grants: { execute: ['tonearm.stream.*'] } };
+    assert.equal((await one.request('POST', '/admin/database-users', user)).status, 201);
+    await using former = await connect({ ...one, user: user.name, password: user.password });
+    const overHttp = fetch(`${one.url}/streams/revoked/read`, {
+      method: 'POST',
+      headers: {
+        authorization: `Basic ${btoa('former:secret')}`,
+        'content-type': 'application/json',
+      },
+      body: JSON.stringify(WAIT),
+    });
+    const ended = assert.rejects(former.stream('revoked').read(WAIT), { code: 'UNAUTHORIZED' });
+    await former.stream('revoked').read();
+    assert.ok((await one.request('DELETE', '/admin/database-users/former')).status < 300);
+    await put('revoked', 'tea');
+    await ended;
+    const response = await overHttp;
+    assert.ok([401, 403].includes(response.status), await response.text());
+    assert.equal((await client.stream('revoked').read(WAIT))?.events.length, 1);
   });
 
   it('keeps its events while a watcher sees each of them once', async () => {

@@ -42,6 +42,7 @@ export class JobWorkers {
 
   /** A job of another name counts as missing, because the grant is for this name only. */
   async cancel(name: string, id: unknown): Promise<boolean> {
+    this.#require(name);
     const { outcome } = await this.#router.act({ ...readJobId(id), name }, { kind: 'cancel' });
     return outcome === 'removed';
   }

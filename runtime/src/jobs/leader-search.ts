@@ -3,10 +3,13 @@
  *
  * The leaders are asked in turn. If none has any, each gets one request that it holds until it has, and that all waiting
  * consumers of the name share. A held request takes nothing, so no work goes to a consumer that has left.
+ *
+ * The waiting consumers of a name form a line, and only the first reacts to a held request. The next one looks for work when
+ * the first has left. One new job therefore costs two searches, however many consumers wait.
  */
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
-import { within } from '../foundation/within.ts';
+import { WakeUp } from '../foundation/wake-up.ts';
 
 export interface LeaderSearchOptions {
   readonly clock: Clock;
@@ -16,17 +19,28 @@ export interface LeaderSearchOptions {
   readonly wait: (replicaSetUuid: string, name: string, waitMs: number) => Promise<unknown>;
 }
 
+/** A consumer whose request may wait for work. */
+export interface Waiter {
+  /** Aborts when the consumer can no longer receive any. */
+  readonly signal: AbortSignal;
+  /** Runs before each try, and throws to end the search, for example because the consumer has lost its grant. */
+  readonly check: () => void;
+}
+
 export interface Search {
   readonly group: string;
   readonly name: string;
   /** How long to wait if there is no work. */
   readonly waitMs: number;
   readonly signal?: AbortSignal | undefined;
+  readonly check?: Waiter['check'];
 }
 
 /** A held request is renewed this often, which also finds a new leader behind a frozen one. */
 export const HELD_MS = 5000;
 const FAILED_PAUSE_MS = 100;
+/** Timers overflow after 24 days, so a long wait in the line is made in parts. */
+const IN_LINE_MS_MAX = 3_600_000;
 
 export class LeaderSearch {
   readonly #options: LeaderSearchOptions;
@@ -34,6 +48,8 @@ export class LeaderSearch {
   readonly #held = new Map<string, Promise<void>>();
   /** The replica sets whose last request failed. They are skipped until they respond, so that they delay nobody. */
   readonly #failing = new Map<string, unknown>();
+  /** The waiting consumers of each group and name, in the order of their arrival. */
+  readonly #lines = new Map<string, Set<WakeUp>>();
   #turn = 0;
 
   constructor(options: LeaderSearchOptions) {
@@ -42,39 +58,56 @@ export class LeaderSearch {
 
   /** Resolves with undefined if there was no work in time. Rejects if no replica set could be asked by then. */
   async find<T>(
-    { group, name, waitMs, signal }: Search,
+    { group, name, waitMs, signal = new AbortController().signal, check }: Search,
     take: (replicaSetUuid: string) => Promise<T | undefined>,
   ): Promise<T | undefined> {
     const { clock, storagesOf } = this.#options;
     const deadlineMs = clock.monotonicMs() + waitMs;
-    for (;;) {
-      signal?.throwIfAborted();
-      const sets = storagesOf(group);
-      const found = await this.#takeAny(sets, name, take);
-      if (found !== undefined) return found;
-      const leftMs = deadlineMs - clock.monotonicMs();
-      if (leftMs <= 0) {
-        this.#requireReached(group, sets);
-        return undefined;
+    const key = `${group} ${name}`;
+    const turn = new WakeUp(clock);
+    try {
+      for (;;) {
+        signal.throwIfAborted();
+        check?.();
+        const sets = storagesOf(group);
+        const found = await this.#takeAny(sets, name, take);
+        if (found !== undefined) return found;
+        const leftMs = deadlineMs - clock.monotonicMs();
+        if (leftMs <= 0) {
+          this.#requireReached(group, sets);
+          return undefined;
+        }
+        if (this.#join(key, turn)) {
+          const held = sets.map((set) => this.#hold(set, name, HELD_MS));
+          await this.#waitFor(held, Math.min(leftMs, HELD_MS), signal);
+        } else await turn.sleep(Math.min(leftMs, IN_LINE_MS_MAX), signal);
       }
-      const held = sets.map((set) => this.#hold(set, name, HELD_MS));
-      await this.#waitFor(held, Math.min(leftMs, HELD_MS), signal);
+    } finally {
+      this.#leave(key, turn);
     }
   }
 
-  async #waitFor(
-    held: Promise<void>[],
-    waitMs: number,
-    signal: AbortSignal | undefined,
-  ): Promise<void> {
-    let wake = (): void => undefined;
-    const aborted = new Promise<void>((resolve) => {
-      wake = resolve;
-    });
-    if (signal?.aborted === true) return;
-    signal?.addEventListener('abort', wake, { once: true });
-    await within(this.#options.clock, waitMs, Promise.race([...held, aborted]));
-    signal?.removeEventListener('abort', wake);
+  /** Returns whether the consumer is the first in its line. It keeps its place if it has one. */
+  #join(key: string, turn: WakeUp): boolean {
+    const line = (this.#lines.get(key) ?? new Set<WakeUp>()).add(turn);
+    this.#lines.set(key, line);
+    const [first] = line;
+    return first === turn;
+  }
+
+  #leave(key: string, turn: WakeUp): void {
+    const line = this.#lines.get(key);
+    if (line?.has(turn) !== true) return;
+    const [first, second] = line;
+    line.delete(turn);
+    if (second === undefined) this.#lines.delete(key);
+    else if (first === turn) second.wake();
+  }
+
+  async #waitFor(held: Promise<void>[], waitMs: number, signal: AbortSignal): Promise<void> {
+    const wakeUp = new WakeUp(this.#options.clock);
+    void Promise.race(held).then(() => wakeUp.wake());
+    await wakeUp.sleep(waitMs, signal);
   }
 
   async #takeAny<T>(

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { parseBody } from '../contract/parse-body.ts';
 import { ClusterError } from '../foundation/errors.ts';
+import type { Waiter } from '../jobs/leader-search.ts';
 import type { AnyChange } from './change-events.ts';
 import { receiptSchema } from './core/batch.ts';
 import { handleOptionsSchema, type ReadOptions, type ReadReply } from './core/consumer-protocol.ts';
@@ -14,12 +15,12 @@ export async function readStream(
   router: StreamRouter,
   name: string,
   { batchSize, ...options }: ReadOptions,
-  signal?: AbortSignal,
+  { signal, check }: Waiter,
 ): Promise<ReadReply<AnyChange>> {
-  const batch = await router.read({ ...options, name, count: batchSize, signal });
+  const batch = await router.read({ ...options, name, count: batchSize, signal, check });
   if (batch === undefined) return { events: [], handle: null };
-  if (signal?.aborted === true) await router.release(batch.handle);
-  signal?.throwIfAborted();
+  if (signal.aborted) await router.release(batch.handle);
+  signal.throwIfAborted();
   const handle = Buffer.from(JSON.stringify(batch.handle)).toString('base64url');
   return { events: batch.events, handle };
 }

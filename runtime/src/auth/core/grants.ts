@@ -27,8 +27,16 @@ const QUEUE_FUNCTION = /^(queue\.create_tube$|queue\.tube\..+:drop$|tonearm\.job
 /** The execute grant for a change stream is its name with this prefix. */
 const STREAM_GRANT = 'tonearm.stream.';
 
+/**
+ * The system spaces that hold the inputs of jobs, the tasks of tubes and the events of streams. The read grant `*` does not
+ * cover them, because it would bypass the grants for those.
+ */
+function holdsPayloads(space: string): boolean {
+  return space === '_job' || space.startsWith('_stream_log:');
+}
+
 export class Grants {
-  /** True if the user may read and write every space. */
+  /** True only for the cluster's own user, whose requests need no check of their space. */
   readonly hasAllSpaces: boolean;
   readonly #readsAll: boolean;
   readonly #writesAll: boolean;
@@ -36,20 +44,21 @@ export class Grants {
   readonly #write: ReadonlySet<string>;
   readonly #execute: ReadonlySet<string>;
 
-  constructor({ read = [], write = [], execute = [] }: Partial<GrantLists>) {
+  constructor({ read = [], write = [], execute = [] }: Partial<GrantLists>, hasAllSpaces = false) {
     this.#read = new Set(read);
     this.#write = new Set(write);
     this.#execute = new Set(execute);
     this.#readsAll = this.#read.has('*');
     this.#writesAll = this.#write.has('*');
-    this.hasAllSpaces = this.#readsAll && this.#writesAll;
+    this.hasAllSpaces = hasAllSpaces;
   }
 
   /** Returns the grant that is missing, if any. */
   lacks(access: SpaceAccess, space: string): 'Read' | 'Write' | undefined {
+    if (this.hasAllSpaces) return undefined;
     if (access !== 'read' && !this.#writesAll && !this.#write.has(space)) return 'Write';
-    if (access !== 'write' && !this.#readsAll && !this.#read.has(space)) return 'Read';
-    return undefined;
+    if (access === 'write' || (this.#readsAll && !holdsPayloads(space))) return undefined;
+    return this.#read.has(space) ? undefined : 'Read';
   }
 
   /** The grant `*` does not cover streams, because a consumer sees whole rows and deletes the events that it acknowledges. */

@@ -7,6 +7,7 @@ import { type Job, type QueuePlace, readJobId } from '../core/job-row.ts';
 import { type JobAction, STORAGE_ROLE } from '../core/messages.ts';
 import type { JobPlacement } from '../job-catalog.ts';
 import type { JobRouter, Storages } from '../job-router.ts';
+import type { Waiter } from '../leader-search.ts';
 import {
   DEAD_LETTER_SUFFIX,
   invalid,
@@ -59,10 +60,15 @@ export class TubeRouter {
     return taskOf({ bucketId, number, state, input: data }, this.#bucketCount);
   }
 
-  /** `signal` aborts when the caller can no longer receive a task. */
-  async take(tube: Tube, waitMs: number, signal: AbortSignal): Promise<Task | undefined> {
+  async take(tube: Tube, waitMs: number, waiter: Waiter): Promise<Task | undefined> {
     const { jobs } = this.#options;
-    const search = { group: this.#group, name: jobNameOf(tube), count: 1, waitMs, signal };
+    const { signal } = waiter;
+    const check = (): void => {
+      waiter.check();
+      if (this.section.find(tube.name) !== undefined) return;
+      throw new ClusterError('NOT_FOUND', { message: `The tube ${tube.name} was dropped.` });
+    };
+    const search = { group: this.#group, name: jobNameOf(tube), count: 1, waitMs, signal, check };
     const [job] = await jobs.take(search);
     if (job === undefined) return undefined;
     // Without a `ttr`, a task that no worker has received would stay taken forever.

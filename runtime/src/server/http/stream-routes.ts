@@ -57,7 +57,8 @@ export function streamRoutes({ router, clock, version }: StreamRoutesOptions): F
       reply.raw.once('close', () =>
         gone.abort(new ClusterError('REQUEST_INVALID', { message: 'The consumer disconnected.' })),
       );
-      const { events, handle } = await readStream(router, name, options, gone.signal);
+      const consumer = { signal: gone.signal, check: () => void grantedStream(request) };
+      const { events, handle } = await readStream(router, name, options, consumer);
       return { events: toJson(name, events, { format, integers }), handle };
     });
     for (const action of ['acknowledge', 'release'] as const) {

@@ -16,6 +16,8 @@ export interface Caller {
   readonly user: string;
   /** Aborts when the connection has closed or the server is shutting down. A call that waits for work must then end. */
   readonly signal: AbortSignal;
+  /** Throws if the user has lost the grant for this call. A call that has waited for work runs it before it takes any. */
+  readonly requireGrant: () => void;
 }
 
 /**

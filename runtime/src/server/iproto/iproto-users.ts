@@ -32,7 +32,7 @@ export interface IprotoUsers {
 
 export const ADMIN: SessionUser = {
   name: 'admin',
-  grants: new Grants({ read: ['*'], write: ['*'] }),
+  grants: new Grants({}, true),
   isPeer: true,
   mayCall: true,
   isAnonymous: false,
@@ -44,7 +44,15 @@ const GUEST_GRANTS: Readonly<Record<GuestAccess, Grants>> = {
   write: new Grants({
     read: ['*'],
     write: ['*'],
-    execute: ['*', 'crud.*', 'ddl.*', 'tonearm.stream.*'],
+    execute: [
+      '*',
+      'crud.*',
+      'ddl.*',
+      'tonearm.stream.*',
+      'tonearm.jobs.*',
+      'queue.*',
+      'queue.tube.*',
+    ],
   }),
 };
 

@@ -296,7 +296,8 @@ export class SessionRequests implements Watcher {
     const { user } = this.#session;
     this.#session.callBegan();
     this.callBytes += call.size;
-    const caller = { user: user.name, signal: this.#ending.signal };
+    const requireGrant = (): void => requireCall(user, call.name, () => call.args[0]);
+    const caller = { user: user.name, signal: this.#ending.signal, requireGrant };
     let answer: () => void;
     try {
       const result = await this.#context.call(call.name, call.args, caller);

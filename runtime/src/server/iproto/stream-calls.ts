@@ -8,18 +8,19 @@ import {
 } from '../../streams/core/consumer-protocol.ts';
 import { readHandle, readStream } from '../../streams/stream-consumers.ts';
 import type { StreamRouter } from '../../streams/stream-router.ts';
-import type { CallFunction } from './iproto-context.ts';
+import type { Caller, CallFunction } from './iproto-context.ts';
 
 /** Returns a call handler that serves the stream functions, and delegates all other calls to `next`. */
 export function withStreams(router: StreamRouter, next: CallFunction): CallFunction {
   return (procedure, args, caller) =>
-    isStreamCall(procedure) ? call(router, procedure, args) : next(procedure, args, caller);
+    isStreamCall(procedure) ? call(router, procedure, args, caller) : next(procedure, args, caller);
 }
 
 async function call(
   router: StreamRouter,
   procedure: string,
   [name, given, ...more]: readonly unknown[],
+  { signal, requireGrant: check }: Caller,
 ): Promise<unknown> {
   if (typeof name !== 'string' || more.length > 0) {
     const message = `${procedure} takes the name of a stream, and a map of options.`;
@@ -28,7 +29,7 @@ async function call(
   // An empty array counts as no options, because Lua encodes an empty table as an array.
   const options = given == null || (Array.isArray(given) && given.length === 0) ? {} : given;
   if (procedure === STREAM_CALLS.read)
-    return readStream(router, name, parseBody(readOptionsSchema, options));
+    return readStream(router, name, parseBody(readOptionsSchema, options), { signal, check });
   const handle = readHandle(name, options);
   await (procedure === STREAM_CALLS.release ? router.release(handle) : router.acknowledge(handle));
   return true;

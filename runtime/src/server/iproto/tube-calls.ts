@@ -49,7 +49,8 @@ const methods: Readonly<Record<string, Method>> = {
   },
   async take({ tubes, tube, args: [timeout], caller }) {
     const waitMs = durationMsOf(numberOf('timeout', timeout ?? Number.POSITIVE_INFINITY));
-    return (await tubes.take(tube, waitMs, caller.signal)) ?? null;
+    const { signal, requireGrant: check } = caller;
+    return (await tubes.take(tube, waitMs, { signal, check })) ?? null;
   },
   async touch(call) {
     const delta = numberOf('delta', call.args[1] ?? 0);

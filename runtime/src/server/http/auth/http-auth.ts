@@ -174,7 +174,15 @@ export class HttpAuth {
     const account = await this.#byPassword(request, reply, login);
     if (account === undefined) return undefined;
     if (!('grants' in account)) return identityOf(account, 'password');
-    return { name: account.name, role: null, via: 'password', grants: account.grants };
+    return {
+      name: account.name,
+      role: null,
+      via: 'password',
+      // A request that waits for events checks the grants again, and must then see the current ones.
+      get grants() {
+        return account.grants;
+      },
+    };
   }
 
   async #bySession(request: FastifyRequest, reply: FastifyReply): Promise<Identity | undefined> {
