@@ -5,6 +5,10 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
+import { connect } from '@tonearm/runtime/client';
+import { streamsOverviewSchema } from '@tonearm/runtime/contract';
+import { defineRole, defineSpace, job, stream } from '@tonearm/runtime/role';
+import { startInstance } from '@tonearm/runtime/testing';
 import { parse, stringify } from 'yaml';
 import { builtInMetrics } from '../../runtime/src/metrics/built-in/built-in-metrics.ts';
 import { LocalCluster } from '../support/local-cluster.ts';
@@ -57,7 +61,15 @@ function testRules(tests: readonly object[]): void {
   }
 }
 
-/** Matches a query about jobs or streams. The example application has neither, so these are tested with promtool. */
+/** Replaces the variables of a dashboard query, as Grafana would. */
+function filledIn(query: string, interval = '1m'): string {
+  return query
+    .replaceAll('$job', 'tonearm')
+    .replaceAll('$alias', '.*')
+    .replaceAll('$__rate_interval', interval);
+}
+
+/** Matches a query about jobs or streams. The example application has neither, so these have tests of their own. */
 const OF_JOBS = /tonearm_(job|stream)/;
 
 describe('the alert rules', () => {
@@ -272,10 +284,7 @@ describe('the alerts and panels for jobs and streams', { skip: absent }, () => {
         .map(({ expr }) => {
           const [value, labels = ''] = expected[title] ?? assert.fail(title);
           return {
-            expr: expr
-              .replaceAll('$job', 'tonearm')
-              .replaceAll('$alias', '.*')
-              .replaceAll('$__rate_interval', '4m'),
+            expr: filledIn(expr, '4m'),
             eval_time: '9m',
             exp_samples: [{ labels: `{name="x"${labels}}`, value }],
           };
@@ -283,6 +292,62 @@ describe('the alerts and panels for jobs and streams', { skip: absent }, () => {
     );
     assert.equal(queries.length, Object.keys(expected).length);
     testRules([{ interval: '1m', input_series: input, promql_expr_test: queries }]);
+  });
+});
+
+describe('jobs and a stream under a real Prometheus', { skip: absent }, () => {
+  const LIMIT_BYTES = 100_000;
+  const TEXT = 'x'.repeat(1000);
+  const notes = defineSpace({
+    name: 'note',
+    fields: { id: 'string', text: 'string' },
+    primaryKey: ['id'],
+    shardingKey: ['id'],
+  });
+  const mail = job({ name: 'mail', attempts: 1, run: () => assert.fail('The mailer is down.') });
+  const app = defineRole({
+    name: 'app',
+    dependencies: ['crud-storage', 'crud-router'],
+    spaces: [notes],
+    jobs: [mail],
+    streams: [stream({ name: 'search', spaces: [notes], from: 'now', backlogBytes: LIMIT_BYTES })],
+  });
+
+  it('alerts before the backlog of a stopped consumer is full, and has data for every panel', async () => {
+    await using one = await startInstance({ roles: [app] });
+    await using prometheus = await startPrometheus([new URL(one.url).host], read(RULES_FILE));
+    await using client = await connect({ ...one, timeoutMs: 60_000 });
+    let written = 0;
+    const write = () => client.space(notes).insert({ id: `n${written++}`, text: TEXT });
+    const backlogBytes = async (): Promise<number> =>
+      streamsOverviewSchema.parse((await one.request('GET', '/admin/streams')).body).streams[0]!
+        .bytes;
+    const returns = (query: string, hasData = true): Promise<boolean> =>
+      waitUntil(
+        `${query} returns ${hasData ? 'data' : 'nothing'}`,
+        async () => (await prometheus.query(query)).length > 0 === hasData,
+        60_000,
+        250,
+      );
+    const firing =
+      'ALERTS{alertname="TonearmStreamAlmostFull", alertstate="firing", name="search"}';
+    await client.job<typeof mail>('mail').enqueue();
+    while ((await backlogBytes()) < 0.85 * LIMIT_BYTES) await write();
+    await returns(firing);
+    await write();
+    await assert.rejects(
+      async () => {
+        while (written < LIMIT_BYTES / TEXT.length) await write();
+      },
+      { code: 'STREAM_FULL' },
+    );
+    assert.ok((await backlogBytes()) < LIMIT_BYTES + 2 * TEXT.length);
+    await returns('ALERTS{alertname="TonearmJobsDead", name="mail"}');
+    const panels = dashboard.panels.flatMap(({ targets = [] }) => targets.map(({ expr }) => expr));
+    for (const expr of panels.filter((each) => OF_JOBS.test(each))) await returns(filledIn(expr));
+    while ((await backlogBytes()) > 0) await (await client.stream('search').read())?.acknowledge();
+    await returns(firing, false);
+    await write();
   });
 });
 
@@ -349,10 +414,7 @@ describe('the example under a real Prometheus', { skip: absent }, () => {
       .filter((expr) => !OF_JOBS.test(expr));
     assert.ok(variables.length > 0 && panels.length > 0);
     for (const expression of [...variables, ...panels]) {
-      const query = expression
-        .replaceAll('$job', 'tonearm')
-        .replaceAll('$alias', '.*')
-        .replaceAll('$__rate_interval', '1m');
+      const query = filledIn(expression);
       const hasData = async (): Promise<boolean> => {
         if ((await values(query)).some(Number.isFinite)) return true;
         await hire();
