@@ -1,6 +1,8 @@
 /** Uploads a range of an instance's WAL in chunks, for a backup and for the continuous archive. */
 
 import type { Position } from '../contract/instance-status.ts';
+import { CALL_RECEIPTS } from '../functions/receipts.ts';
+import { JOB_SPACE } from '../jobs/core/job-row.ts';
 import type { ReplicaStore } from '../replication/store/replica-store.ts';
 import { BUCKET_SPACE } from '../storage/core/buckets/bucket-row.ts';
 import { isOwnSpace } from '../storage/core/spaces/own-spaces.ts';
@@ -44,6 +46,7 @@ export async function* uploadWal(
       ...datesOf(marks, from, to, sinceMs),
       bucketSpace,
       bucketChanges: bucketChangesOf(batches, bucketSpace),
+      ...receiptSpaceOf(store),
       ...(supersedes !== undefined && { supersedes }),
     };
     const atMs = marks?.timeOf(to.sequence) ?? untilMs;
@@ -83,6 +86,11 @@ function datesOf(
 ): Pick<ChunkHeader, 'marks' | 'undated'> {
   const undated = marks?.undated(after, until, sinceMs) ?? [];
   return { marks: marks?.between(after, until) ?? [], ...(undated.length > 0 && { undated }) };
+}
+
+function receiptSpaceOf({ engine: { catalog } }: ReplicaStore): Pick<ChunkHeader, 'receiptSpace'> {
+  const receipts = catalog.find(JOB_SPACE) && catalog.find(CALL_RECEIPTS);
+  return receipts === undefined ? {} : { receiptSpace: receipts.id };
 }
 
 export function bucketSpaceOf(store: ReplicaStore): number | null {

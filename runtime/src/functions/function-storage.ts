@@ -39,8 +39,6 @@ export interface FunctionStorageOptions {
   readonly limits: ReceiptLimits;
   /** Serves `tx.enqueue` and `tx.cancel`. */
   readonly jobs?: () => TransactionJobs;
-  /** The receipts of jobs are kept although they have expired, if their expiry time is this one or earlier. */
-  readonly jobReceiptsKeptUpTo?: () => number;
 }
 
 export interface Target {
@@ -113,8 +111,7 @@ export class FunctionStorage {
   }
 
   async sweep(signal: AbortSignal): Promise<void> {
-    const { storage, jobReceiptsKeptUpTo } = this.#options;
-    if (this.#hasReceipts) await this.receipts.sweep(storage(), signal, jobReceiptsKeptUpTo?.());
+    if (this.#hasReceipts) await this.receipts.sweep(this.#options.storage(), signal);
   }
 
   #entriesOf({

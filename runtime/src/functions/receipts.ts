@@ -31,7 +31,7 @@ export interface ReceiptLimits {
  * The spaces for the receipts of ordinary calls, and of calls with an idempotency key. They are separate so that the
  * long-lived receipts of idempotency keys cannot crowd out all others.
  */
-const CALL_RECEIPTS = '_receipt';
+export const CALL_RECEIPTS = '_receipt';
 const KEY_RECEIPTS = '_idempotency_key';
 const SPACES = [CALL_RECEIPTS, KEY_RECEIPTS] as const;
 
@@ -154,16 +154,13 @@ export class Receipts {
     transaction.replace(slot.space, receipt);
   }
 
-  /**
-   * Deletes expired receipts, in transactions that are short enough for other requests to run between them. It keeps
-   * the receipts of jobs whose expiry time is `jobsKeptUpTo` or earlier.
-   */
-  async sweep(storage: BucketStorage, signal: AbortSignal, jobsKeptUpTo = 0): Promise<void> {
+  /** Deletes expired receipts, in transactions that are short enough for other requests to run between them. */
+  async sweep(storage: BucketStorage, signal: AbortSignal): Promise<void> {
     for (const space of SPACES) {
       let after: Tuple | undefined;
       do {
         after = await storage.write((transaction) =>
-          this.#sweepBatch(storage, transaction, { space, after, jobsKeptUpTo }),
+          this.#sweepBatch(storage, transaction, { space, after }),
         );
         await this.#clock.sleep(0, signal);
       } while (after !== undefined);
@@ -174,18 +171,13 @@ export class Receipts {
   #sweepBatch(
     { buckets }: BucketStorage,
     transaction: MemoryTransaction,
-    {
-      space,
-      after,
-      jobsKeptUpTo,
-    }: { readonly space: string; readonly after: Tuple | undefined; readonly jobsKeptUpTo: number },
+    { space, after }: { readonly space: string; readonly after: Tuple | undefined },
   ): Tuple | undefined {
     const now = this.#clock.wallMs();
     const options = { index: EXPIRY_INDEX, limit: SWEEP_ROWS, ...(after && { after }) };
     const oldest = transaction.select(space, [], options) as readonly Receipt[];
     for (const [bucketId, id, expires] of oldest) {
       if (expires >= now) return undefined;
-      if (expires <= jobsKeptUpTo && typeof id === 'string' && id.startsWith(JOB_PREFIX)) continue;
       // Receipts in a bucket that is moving are skipped. The bucket's next owner deletes them.
       if (buckets.isWritable(bucketId)) transaction.delete(space, [bucketId, id]);
     }

@@ -37,6 +37,7 @@ export interface BackupServicesOptions {
   readonly isConfigLocked: () => boolean;
   readonly leaderOf: (replicaSetUuid: string) => string | undefined;
   readonly storesBuckets: (roles: readonly string[]) => boolean;
+  readonly hasMutationJobs?: () => boolean;
   readonly allInstancesCanBackUp: () => boolean;
 }
 

@@ -452,6 +452,10 @@ export class Instance {
       isConfigLocked: () => this.#config.lock !== undefined,
       leaderOf: (uuid) => this.#replicaSet?.failover.leaderOf(uuid)?.uuid,
       storesBuckets: (roles) => this.#roles.enabled(roles).includes(VSHARD_STORAGE),
+      hasMutationJobs: () =>
+        [...this.#roles.definitions.values()].some(({ jobs = [] }) =>
+          jobs.some(({ kind }) => kind === 'mutation'),
+        ),
       allInstancesCanBackUp: () => this.#membership.capabilities.has('backup'),
     });
   }

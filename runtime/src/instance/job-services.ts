@@ -70,6 +70,8 @@ export class JobServices implements StorageWork {
       hasOlderRuntime: options.hasOlderRuntime,
       replicaSetUuid: () => replicaSet().replicaSetUuid,
       storage: () => replicaSet().storage,
+      acknowledged: () => replicaSet().storage.acknowledged,
+      terms: () => replicaSet().storage.copies.store.history.runs,
       group: () =>
         topologyOf(config()).replicasets[replicaSet().replicaSetUuid]?.vshard_group ?? 'default',
       signal: () => this.#signal,

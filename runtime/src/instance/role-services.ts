@@ -175,7 +175,6 @@ export class RoleServices {
       clock: options.applicationClock,
       limits: options.receipts,
       jobs: () => this.work.jobs.storage,
-      jobReceiptsKeptUpTo: () => this.work.jobs.storage.receiptsKeptUpTo,
     });
     const work = new JobServices({
       clock: options.applicationClock,

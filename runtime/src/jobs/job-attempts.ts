@@ -13,7 +13,7 @@ import { type Job, jobId } from './core/job-row.ts';
 import {
   DELIVER,
   type Delivery,
-  type DeliveryFailure,
+  type DeliveryOutcome,
   FORGET,
   type JobAction,
   STORAGE_ROLE,
@@ -21,13 +21,15 @@ import {
 import { RUNNER_LEASE_MS } from './core/new-job.ts';
 import { backoffOf, failureOf } from './core/transitions.ts';
 import type { JobCalls, Patience } from './job-calls.ts';
+import { ownCause } from './record-cause.ts';
 import type { WorkHost } from './work-host.ts';
 
 /** What to tell the job's storage. Undefined leaves the job to the end of its lease. */
 export type Report = JobAction | undefined;
 
 const TIMEOUT_MS = 60_000;
-const RENEW_MS = RUNNER_LEASE_MS / 4;
+/** A handler is aborted this long before a lease that could not be renewed ends. */
+const LEASE_MARGIN_MS = RUNNER_LEASE_MS / 10;
 /** A delivery gives up early enough for its report to arrive within the lease. */
 const DELIVERY_MS = RUNNER_LEASE_MS / 2;
 const REDELIVERY = { firstMs: 100, maxMs: 5000 };
@@ -54,7 +56,9 @@ export class JobAttempts {
       abort.abort(context.signal.reason);
       this.#host.clock.sleep(STOP_MS, ended.signal).then(giveUp, giveUp);
     };
-    if (context.signal.aborted) return { kind: 'release', attempt: job.attempt };
+    // A claim that was acknowledged late, or whose process was frozen, has too little of its lease left to start safely.
+    const isStale = job.leaseUntil - this.#host.clock.wallMs() < RUNNER_LEASE_MS / 2;
+    if (isStale || context.signal.aborted) return { kind: 'release', attempt: job.attempt };
     context.signal.addEventListener('abort', stop, { once: true });
     try {
       return await Promise.race([
@@ -74,12 +78,15 @@ export class JobAttempts {
     if (target === null) return undefined;
     const [group, bucketId, key] = target;
     const ofJob = { name, id: jobId(job), attempt, enqueuedAt, deadline };
-    const delivery: Delivery = { ...ofJob, bucketId, key, input, user };
+    const cause = ownCause(this.#host);
+    const delivery: Delivery = { ...ofJob, bucketId, key, input, user, cause };
     try {
       const address = { group, bucketId, role, fn: DELIVER };
       const { reply } = await this.#calls.send(address, delivery, this.#patience(DELIVERY_MS));
-      const failure = reply as DeliveryFailure;
-      return failure === null ? { kind: 'finish', attempt } : { kind: 'fail', attempt, ...failure };
+      const outcome = reply as DeliveryOutcome;
+      return 'cause' in outcome
+        ? { kind: 'finish', attempt, ...outcome }
+        : { kind: 'fail', attempt, ...outcome };
     } catch (thrown) {
       if (this.#host.signal().aborted) return undefined;
       const delayMs = backoffOf(REDELIVERY, attempt - job.failures, this.#host.random.fraction());
@@ -101,7 +108,12 @@ export class JobAttempts {
   async settle(job: Job): Promise<void> {
     if (job.target === null) return;
     const [group, bucketId] = job.target;
-    const request = { id: jobId(job), bucketId, deadline: job.leaseUntil };
+    const request = {
+      id: jobId(job),
+      bucketId,
+      deadline: job.leaseUntil,
+      cause: ownCause(this.#host),
+    };
     try {
       const address = { group, bucketId, role: STORAGE_ROLE, fn: FORGET };
       await this.#calls.send(address, request, this.#patience(DELIVERY_MS));
@@ -143,20 +155,36 @@ export class JobAttempts {
     const { clock } = this.#host;
     const { attempt } = job;
     const deadlineMs = clock.monotonicMs() + timeoutMs;
+    let abortAtMs = clock.monotonicMs() + job.leaseUntil - clock.wallMs() - LEASE_MARGIN_MS;
     for (;;) {
-      await clock.sleep(Math.min(RENEW_MS, deadlineMs - clock.monotonicMs()), ended);
-      if (clock.monotonicMs() >= deadlineMs) break;
-      // The renewal gives up before the lease ends, so the handler is aborted before another attempt can start.
-      const patience = { timeoutMs: RUNNER_LEASE_MS / 2, signal: ended };
-      const renewal = this.#calls.act(job, { kind: 'touch', attempt }, patience);
-      if ((await renewal.catch(() => undefined))?.outcome === 'changed') continue;
-      ended.throwIfAborted();
-      abort.abort(new Error('the attempt has lost its lease'));
-      return undefined;
+      const nowMs = clock.monotonicMs();
+      await clock.sleep(Math.max(0, Math.min((abortAtMs - nowMs) / 4, deadlineMs - nowMs)), ended);
+      const sentMs = clock.monotonicMs();
+      if (sentMs >= deadlineMs) break;
+      if (!(await this.#renew(job, abortAtMs - sentMs, ended))) {
+        ended.throwIfAborted();
+        abort.abort(new Error('the attempt has lost its lease'));
+        return undefined;
+      }
+      // The new lease began when the storage applied the renewal, which can be long before its reply.
+      abortAtMs = sentMs + RUNNER_LEASE_MS - LEASE_MARGIN_MS;
     }
     const error = `The attempt timed out after ${timeoutMs} ms.`;
     abort.abort(new Error(error));
     return { kind: 'fail', attempt, error };
+  }
+
+  /** Resolves with false unless the lease is renewed within `timeoutMs`. */
+  async #renew(job: Job, timeoutMs: number, ended: AbortSignal): Promise<boolean> {
+    if (timeoutMs <= 0) return false;
+    const settled = new AbortController();
+    const patience = { timeoutMs: Math.ceil(timeoutMs), signal: ended };
+    const result = await Promise.race([
+      this.#calls.act(job, { kind: 'touch', attempt: job.attempt }, patience),
+      this.#host.clock.sleep(timeoutMs, AbortSignal.any([ended, settled.signal])),
+    ]).catch(() => undefined);
+    settled.abort('the renewal has ended');
+    return typeof result === 'object' && result.outcome === 'changed';
   }
 
   #patience(timeoutMs: number): Patience {

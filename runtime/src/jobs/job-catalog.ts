@@ -25,9 +25,10 @@ export class JobCatalog extends Declarations<AnyJob> {
 
   /** Whether storages need the space for jobs. A role that makes up names at run time asks for it with an empty list. */
   get isNeeded(): boolean {
+    if (this.all.size > 0) return true;
     const roles = this.#roles();
     const asks = [...roles.definitions.values()].filter(({ jobs }) => jobs !== undefined);
-    return this.all.size > 0 || asks.some(({ name }) => roles.isEnabled(name));
+    return asks.some(({ name }) => roles.isEnabled(name));
   }
 
   require(job: Partial<AnyJob> | undefined): Declared<AnyJob> {

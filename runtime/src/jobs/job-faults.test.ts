@@ -258,6 +258,47 @@ describe('a handler', () => {
     assert.deepEqual(overlaps, [false, false]);
   });
 
+  it('is aborted before the next attempt starts if a renewal was confirmed late', async () => {
+    const signals: AbortSignal[] = [];
+    const overlaps: boolean[] = [];
+    const handle: Hooks['handle'] = (_input, signal) => {
+      overlaps.push(signals.some(({ aborted }) => !aborted));
+      signals.push(signal);
+      return world.clock.sleep(HOUR_MS, signal);
+    };
+    using world: JobWorld = await new JobWorld(bankWith({ handle })).start();
+    world.network = async (_call, deliver) => {
+      world.network = () => Promise.reject(new ClusterError('NO_LEADER'));
+      const reply = await deliver();
+      await world.clock.sleep(4500);
+      return reply;
+    };
+    await world.mutate('record', FIRST);
+    await world.clock.advance(15_000);
+    assert.deepEqual(overlaps, [false, false]);
+  });
+
+  it('does not start on a claim that was acknowledged after most of its lease', async () => {
+    const leases: number[] = [];
+    const handle = async (): Promise<void> => {
+      const [running] = await jobsOf(world);
+      leases.push((running?.leaseUntil ?? 0) - world.clock.wallMs(), running?.failures ?? -1);
+    };
+    using world: JobWorld = await new JobWorld(bankWith({ handle })).start();
+    await world.clock.advance(1);
+    await world.mutate('record', FIRST);
+    const { storage } = world.ownerOf(bucketIdStrCrc32('ada', BUCKETS)).leader;
+    const write = storage.write.bind(storage);
+    storage.write = async (work) => {
+      storage.write = write;
+      const result = await write(work);
+      await world.clock.sleep(9000);
+      return result;
+    };
+    await world.clock.advance(20_000);
+    assert.deepEqual([leases, await jobsOf(world)], [[10_000, 0], []]);
+  });
+
   it('starts nothing until every instance has the capability, and does not stop if one is unheard of later', async () => {
     const numbers: number[] = [];
     using world = new JobWorld(bankWith({ handle: ({ number }) => numbers.push(number) }));
@@ -295,5 +336,15 @@ describe('a recurring job', () => {
       for (const set of world.sets) await set.failOver();
     }
     assert.deepEqual(hours, [first, first + 1, first + 2, first + 3]);
+  });
+
+  it('leaves no row that keeps its bucket from moving, once the code has no jobs', async () => {
+    const hourly = job({ name: 'hourly', cron: '0 * * * *', run: () => undefined });
+    using world = await new JobWorld(defineRole({ name: 'clock', jobs: [hourly] })).start();
+    await world.clock.advance(1);
+    assert.equal((await world.select('_job_schedule')).length, 1);
+    for (const set of world.sets) await set.failOver(defineRole({ name: 'clock' }));
+    await world.clock.advance(1);
+    assert.deepEqual(await world.select('_job_schedule'), []);
   });
 });

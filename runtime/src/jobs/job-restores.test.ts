@@ -69,25 +69,6 @@ async function runAndRemember(world: JobWorld): Promise<() => Promise<unknown>> 
 }
 
 describe('a mutation job', () => {
-  it('takes effect once if a restored cluster has its effect but not its end', async () => {
-    using world = await new JobWorld(defineRole(bank)).start();
-    const bringBack = await runAndRemember(world);
-    const restored = { 'tonearm.restored': { id: 'r', time: isoNow(world) } };
-    await world.clock.advance(HOUR_MS);
-    await configure(world, restored);
-    await bringBack();
-    await sweep(world);
-    await world.clock.advance(HOUR_MS);
-    await sweep(world);
-    world.sections = { ...restored, 'tonearm.paused': { jobs: { resumed_restore: 'r' } } };
-    await sweep(world);
-    await configure(world, world.sections);
-    assert.deepEqual([await balances(world), await jobsOf(world)], [{ [FAR]: 1 }, []]);
-    await world.clock.advance(HOUR_MS);
-    await sweep(world);
-    assert.deepEqual(await world.select('_receipt'), []);
-  });
-
   it('is dead if the restore of its replica set may have lost its end, until it is retried', async () => {
     using world = await new JobWorld(defineRole(bank)).start();
     const bringBack = await runAndRemember(world);

@@ -10,7 +10,7 @@ import type { Job } from './core/job-row.ts';
 import { woken as stateAfterWaking } from './core/transitions.ts';
 import type { JobAttempts, Report } from './job-attempts.ts';
 import type { JobCatalog } from './job-catalog.ts';
-import { advanceSchedule, type NextCronTime } from './job-schedules.ts';
+import { advanceSchedule, dropSchedules, type NextCronTime } from './job-schedules.ts';
 import type { JobStorage } from './job-storage.ts';
 import type { JobTable } from './job-table.ts';
 import type { Declared, WorkHost } from './work-host.ts';
@@ -81,10 +81,11 @@ export class JobRunner {
   }
 
   #pass(table: JobTable, rows: MemoryTransaction): Pass {
-    const { catalog, storage } = this.#options;
+    const { host, catalog, storage } = this.#options;
     this.awaitsUpgrade = !storage.open(rows);
     if (this.awaitsUpgrade)
       return { woken: [], claims: [], nextAt: table.now + CAPABILITY_CHECK_MS };
+    if (!catalog.isNeeded) dropSchedules(rows, host.storage().buckets);
     const woken = table.wake();
     for (const job of woken) storage.tubeCalls.changed(job, stateAfterWaking(job, table.now));
     const claims: Claim[] = [];

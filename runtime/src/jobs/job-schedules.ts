@@ -10,6 +10,7 @@ import type { AnyJob } from '../roles/api/defined-job.ts';
 import type { SpaceDefinition } from '../roles/api/space-definition.ts';
 import { BUCKET_ID } from '../storage/core/buckets/sharding-metadata.ts';
 import type { Transaction } from '../storage/core/engine.ts';
+import type { BucketTable } from '../storage/core/memory/bucket-table.ts';
 import { readJobId } from './core/job-row.ts';
 import { checkInput } from './core/new-job.ts';
 import type { JobTable } from './job-table.ts';
@@ -64,6 +65,15 @@ export function advanceSchedule(rows: Transaction, table: JobTable, schedule: Sc
   const nextAt = nextTime(cron, timeZone, table.now) ?? Number.MAX_SAFE_INTEGER;
   rows.replace(scheduleSpace.name, [bucketId, name, expression, nextAt, lastJob]);
   return nextAt;
+}
+
+/**
+ * Deletes the schedules, for code without jobs. A new replica set with such code has no space for them, so their buckets
+ * could never move there.
+ */
+export function dropSchedules(rows: Transaction, buckets: BucketTable): void {
+  for (const [bucketId, name] of rows.select(scheduleSpace.name, []))
+    if (buckets.isWritable(bucketId as number)) rows.delete(scheduleSpace.name, [bucketId, name]);
 }
 
 function isPending(table: JobTable, id: string | null): boolean {

@@ -13,7 +13,7 @@ import type { AnyJob } from '../roles/api/defined-job.ts';
 import { createSpaceIn } from '../sharding/spaces/space-access.ts';
 import type { Reader, Transaction } from '../storage/core/engine.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
-import { buriedBySetRestore, RestoredReceipts } from './core/after-restore.ts';
+import { buriedBySetRestore } from './core/after-restore.ts';
 import { JOB_SPACE, type Job, jobId, jobSpace, readJobId, tagOf } from './core/job-row.ts';
 import type { ActRequest, ActResult, ListRequest, NewJob } from './core/messages.ts';
 import { checkInput, newJob } from './core/new-job.ts';
@@ -23,6 +23,7 @@ import type { JobCatalog } from './job-catalog.ts';
 import { scheduleSpace } from './job-schedules.ts';
 import { type JobCounts, JobTable } from './job-table.ts';
 import { Notifier } from './notifier.ts';
+import { recordCause } from './record-cause.ts';
 import { TubeCounters } from './tubes/core/tube-counters.ts';
 import { requireLeading, type WorkHost } from './work-host.ts';
 
@@ -46,7 +47,6 @@ export class JobStorage implements TransactionJobs {
   readonly #host: WorkHost;
   readonly #catalog: JobCatalog;
   readonly #tagPrefix: string;
-  readonly #restoredReceipts = new RestoredReceipts();
   #tagCount = 0;
   #turn = 0;
 
@@ -78,11 +78,6 @@ export class JobStorage implements TransactionJobs {
 
   isPaused(name: string): boolean {
     return pausedBy(this.#host.sections(), 'jobs', name) !== null;
-  }
-
-  /** See `RestoredReceipts`. */
-  get receiptsKeptUpTo(): number {
-    return this.#restoredReceipts.keptUpTo(this.#host.sections(), this.#host.clock.wallMs());
   }
 
   /** Makes a claimed mutation job dead, and returns true, if it could take effect twice after a restore of this replica set. */
@@ -168,6 +163,8 @@ export class JobStorage implements TransactionJobs {
       const next = acted(job, action, table.now, (failures) => this.#backoffMs(job, failures));
       if (next === undefined) return { outcome: 'refused', job };
       if (next !== job) table.change(job, next);
+      if (action.kind === 'finish' && action.cause != null)
+        recordCause(this.#host, rows, bucketId, action.cause);
       this.tubeCalls.changed(job, next, action.kind);
       return { outcome: next === null ? 'removed' : 'changed', job: next ?? job };
     });

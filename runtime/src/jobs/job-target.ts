@@ -18,9 +18,10 @@ import { encode } from '../net/core/msgpack/encode.ts';
 import type { AnyFunction } from '../roles/api/define-function.ts';
 import type { RoleContext } from '../roles/api/role-context.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
-import type { Delivery, DeliveryFailure } from './core/messages.ts';
+import type { Delivery, DeliveryFailure, DeliveryOutcome } from './core/messages.ts';
 import { failureOf } from './core/transitions.ts';
 import type { JobCatalog } from './job-catalog.ts';
+import { ownCause, recordCause } from './record-cause.ts';
 import type { WorkHost } from './work-host.ts';
 
 const NEVER = Number.MAX_SAFE_INTEGER;
@@ -44,7 +45,12 @@ export class JobTargets {
   }
 
   /** Rejects if the attempt has no outcome, as when this storage cannot run the job now. */
-  async deliver(context: RoleContext, delivery: Delivery): Promise<DeliveryFailure> {
+  async deliver(context: RoleContext, delivery: Delivery): Promise<DeliveryOutcome> {
+    return (await this.#attempt(context, delivery)) ?? { cause: ownCause(this.#host) };
+  }
+
+  /** Resolves with null for a success. */
+  async #attempt(context: RoleContext, delivery: Delivery): Promise<DeliveryFailure | null> {
     const run = this.#runOf(context, delivery);
     try {
       return await this.#once(delivery, (rows) => {
@@ -65,12 +71,15 @@ export class JobTargets {
     id,
     bucketId,
     deadline,
-  }: Pick<Delivery, 'id' | 'bucketId' | 'deadline'>): Promise<void> {
+    cause,
+  }: Pick<Delivery, 'id' | 'bucketId' | 'deadline' | 'cause'>): Promise<void> {
     const { receipts } = this.#functions;
     const slot = jobReceiptSlot(bucketId, id, receiptExpiry(deadline));
     await this.#host.storage().write((rows) => {
       const outcome = receipts.find(rows, slot);
-      if (typeof outcome === 'object') rows.withReserve(() => receipts.record(rows, slot, outcome));
+      if (typeof outcome !== 'object') return;
+      rows.withReserve(() => receipts.record(rows, slot, outcome));
+      recordCause(this.#host, rows, bucketId, cause);
     });
   }
 
@@ -97,9 +106,9 @@ export class JobTargets {
   }
 
   #once(
-    { id, bucketId, attempt, deadline }: Delivery,
-    work: (rows: MemoryTransaction) => DeliveryFailure,
-  ): Promise<DeliveryFailure> {
+    { id, bucketId, attempt, deadline, cause }: Delivery,
+    work: (rows: MemoryTransaction) => DeliveryFailure | null,
+  ): Promise<DeliveryFailure | null> {
     const { receipts } = this.#functions;
     const slot = jobReceiptSlot(bucketId, id, NEVER);
     return this.#host.storage().write((rows) => {
@@ -112,6 +121,7 @@ export class JobTargets {
       if (isTooLate(deadline, this.#host.clock.wallMs())) throw new ClusterError('REQUEST_EXPIRED');
       receipts.requireRoom(rows, slot);
       const failure = work(rows);
+      recordCause(this.#host, rows, bucketId, cause);
       if (failure === null) receipts.record(rows, slot, [true, NOTHING]);
       else {
         const stored: StoredFailure = [attempt, failure.error, failure.isFinal];

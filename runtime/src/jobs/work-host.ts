@@ -1,5 +1,6 @@
 /** What jobs and streams need from the instance that they run on. */
 import type { Sections } from '../contract/cluster-config.ts';
+import type { Position } from '../contract/instance-status.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { Logger } from '../foundation/logger.ts';
@@ -7,6 +8,7 @@ import type { Random } from '../foundation/random.ts';
 import type { RoleDefinition } from '../roles/api/define-role.ts';
 import type { RoleHost } from '../roles/role-host.ts';
 import type { BucketStorage } from '../sharding/buckets/bucket-storage.ts';
+import type { TermRun } from '../storage/wal/core/term-history.ts';
 
 export interface WorkHost {
   readonly clock: Clock;
@@ -26,6 +28,10 @@ export interface WorkHost {
   /** Whether some instance is known to have a runtime without them. One that has not been heard from does not count. */
   readonly hasOlderRuntime: () => boolean;
   readonly replicaSetUuid: () => string;
+  /** The position of the last WAL row that the replica set has acknowledged. */
+  readonly acknowledged: () => Position;
+  /** The rows of each leader term in the replica set's history, oldest first. */
+  readonly terms: () => readonly TermRun[];
   /** Aborts when the instance stops storing buckets or shuts down. */
   readonly signal: () => AbortSignal;
 }

@@ -12,6 +12,7 @@ import {
 import type { Reader, Transaction } from '../storage/core/engine.ts';
 
 const BACKLOG_BYTES = 64 * 1024 * 1024;
+const CAPTURED_TERM_FIELD = 5;
 
 export function wantedStream(definition: AnyStream): StoredStream {
   const { name, spaces, from, backlogBytes = BACKLOG_BYTES, whenFull = 'reject' } = definition;
@@ -46,7 +47,16 @@ export function storeStream(rows: Transaction, wanted: StoredStream): void {
   if (stored === undefined)
     for (const space of [streamSpace, ...spacesOfStream(wanted)]) createSpaceIn(rows, space);
   else if (!hasSameSpaces(stored, wanted) || isSame(stored, wanted)) return;
-  rows.replace(STREAM_SPACE, streamTuple(wanted));
+  rows.replace(STREAM_SPACE, [...streamTuple(wanted), capturedTerm(rows, wanted.name)]);
+}
+
+/** Returns the first WAL row of the last term whose leader is known to have captured the stream, or null if none is. */
+export function capturedTerm(reader: Reader, name: string): number | null {
+  return (reader.get(STREAM_SPACE, [name])?.[CAPTURED_TERM_FIELD] ?? null) as number | null;
+}
+
+export function storeCapturedTerm(rows: Transaction, stream: StoredStream, first: number): void {
+  rows.replace(STREAM_SPACE, [...streamTuple(stream), first]);
 }
 
 /** Returns false if there is no such stream. */

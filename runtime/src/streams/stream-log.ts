@@ -82,14 +82,12 @@ export class StreamLog {
     if (cursor.epoch !== 0 && cursor.origin === origin) return cursor;
     const { startsWithRows, spaces } = this.stream;
     const copy = startsWithRows ? { copySpaces: spaces, copyAfter: null } : {};
+    // A stream that is dropped while a bucket is in transit can leave its events on the receiver without their cursor.
+    const first = this.rows.min(this.#log, [bucketId]) as EventTuple | undefined;
+    const acknowledged = first === undefined ? cursor.acknowledged : first[1] - 1;
     // The clock makes the epoch higher than one that a consumer saw before the restore, which no row remembers.
-    return this.#store({ ...cursor, ...copy, epoch: Math.max(cursor.epoch + 1, now), origin });
-  }
-
-  /** Records that changes of the bucket may be missing from the log, so that the consumer gets a fresh copy of it. */
-  requireCopy(bucketId: number): void {
-    const cursor = this.cursor(bucketId);
-    if (!cursor.isSkipping) this.#store({ ...cursor, isSkipping: true });
+    const epoch = Math.max(cursor.epoch + 1, now);
+    return this.#store({ ...cursor, ...copy, acknowledged, epoch, origin });
   }
 
   /** The first event of each bucket that has any, starting after the bucket `after` and wrapping around. */

@@ -12,8 +12,11 @@ import type { AnyStream } from '../roles/api/define-stream.ts';
 import type { StoredStream } from '../storage/core/capture/stream-spaces.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
 import { type BatchReceipt, originOf, type StoredBatch, type Watched } from './core/batch.ts';
+import { hasUncapturedTerm } from './core/uncaptured-terms.ts';
 import {
+  capturedTerm,
   dropStream,
+  storeCapturedTerm,
   storedStream,
   storedStreams,
   storeStream,
@@ -83,21 +86,44 @@ export class StreamStorage {
    * A stream starts only when every instance has a runtime with streams, so an older one means a rollback. A leader with
    * that runtime captures nothing, and leaves no gap in the event numbers that a consumer could notice. Every bucket is
    * therefore marked for a fresh copy, which starts when the older runtime is gone.
+   *
+   * Gossip shows an older runtime that is running, from which buckets may arrive. The terms in the WAL show one that has
+   * led this replica set, even if all instances were stopped for both changes of release.
    */
   async checkRollback(): Promise<void> {
     const isRolledBack = this.stored.length > 0 && this.#host.hasOlderRuntime();
     if (this.#wasRolledBack && !isRolledBack) this.changes.notify();
     this.#wasRolledBack = isRolledBack;
-    if (!isRolledBack) return;
-    const storage = this.#host.storage();
-    const markAll = (rows: MemoryTransaction): void => {
-      for (const { name } of storedStreams(rows)) {
-        const log = this.#logOf(rows, name);
-        for (const bucketId of storage.buckets.idsOf('active', 'pinned'))
-          log?.requireCopy(bucketId);
-      }
-    };
-    await storage.write((rows) => rows.withReserve(() => markAll(rows)));
+    if (this.stored.length === 0) return;
+    const { storage, logger } = this.#host;
+    const missed = await storage().write((rows) =>
+      rows.withReserve(() => {
+        const names = this.#noteTerm(rows);
+        for (const { name } of storedStreams(rows))
+          if (isRolledBack || names.includes(name)) rows.requireStreamCopies(name);
+        return names;
+      }),
+    );
+    for (const stream of missed)
+      logger.warn(
+        { stream },
+        'an earlier leader may not have captured a stream, so its rows are copied again',
+      );
+  }
+
+  /** Records that this term's leader captures the streams. Returns those that an earlier leader may not have captured. */
+  #noteTerm(rows: MemoryTransaction): readonly string[] {
+    const terms = this.#host.terms();
+    const first = terms.at(-1)?.first ?? 0;
+    const missed: string[] = [];
+    for (const stream of storedStreams(rows)) {
+      const captured = capturedTerm(rows, stream.name);
+      if (captured === first) continue;
+      storeCapturedTerm(rows, stream, first);
+      if (captured !== null && hasUncapturedTerm(terms, captured, this.#host.sections()))
+        missed.push(stream.name);
+    }
+    return missed;
   }
 
   /** Forgets what an earlier term knew, because another leader may have changed the rows since. */
@@ -115,6 +141,7 @@ export class StreamStorage {
       return isDropped;
     });
     await this.#defined();
+    await this.checkRollback();
     return wasThere;
   }
 

@@ -322,6 +322,44 @@ describe('a stream', () => {
     });
   }
 
+  it('copies the rows again if a leader that does not capture has led unseen', async () => {
+    using world = await new JobWorld(appWith({ from: 'now' })).start();
+    const [set] = world.sets;
+    const mirror = new Mirror();
+    await put(world, 0, 'a');
+    mirror.apply(await drain(world));
+    // Neither ordinary failovers nor a term without writes cause a copy.
+    await set.failOver();
+    set.beginTerm();
+    await set.failOver();
+    assert.deepEqual(await drain(world), []);
+
+    set.beginTerm();
+    await put(world, 0, 'b');
+    await set.write((rows) => {
+      rows.truncate('_stream_log:feed');
+      rows.replace('_bucket', [1, 'sending', 2, null, null]);
+    });
+    await set.failOver();
+    await set.write((rows) => rows.replace('_bucket', [1, 'active', 2, null, null]));
+    mirror.apply(await drain(world));
+    await mirror.check(world);
+    await set.failOver();
+    assert.deepEqual(await drain(world), []);
+  });
+
+  it('gets past events whose cursor was lost because it was dropped during a transfer', async () => {
+    using world = await new JobWorld(appWith({ from: 'now' })).start();
+    await put(world, 0, 'a');
+    await drain(world);
+    await put(world, 0, 'b');
+    await write(world, 0, (rows) => rows.truncate('_stream_cursor:feed'));
+    await world.move(1);
+    const { storage } = world.ownerOf(1).leader.streams;
+    await storage.acknowledge((await storage.read('feed', 10, 1000))!.receipt);
+    assert.deepEqual(await world.select('_stream_log:feed'), []);
+  });
+
   it('starts only when every instance has the capability', async () => {
     using world = new JobWorld(appWith());
     world.isSupported = false;

@@ -102,5 +102,6 @@ function render({ replicaSets }: SetRestore, verb: string): readonly string[] {
   ]);
   // Replica sets of the same vshard group report the same lost buckets, so duplicate warnings are removed.
   const lost = new Set(replicaSets.flatMap((set) => describeLostBuckets(set) ?? []));
-  return [...sets, ...[...lost].map((text) => `Warning: ${text}`)];
+  const warnings = [...lost, ...replicaSets.flatMap(({ warning }) => warning ?? [])];
+  return [...sets, ...warnings.map((text) => `Warning: ${printable(text)}`)];
 }

@@ -149,6 +149,8 @@ function describeOutcome(
     return { type: 'Warning', reason: 'DataNotLost', note };
   }
   const lost = describeLostBuckets(record);
-  const note = `ReplicaSet ${name} was restored at ${record.restoredAt}, with ${record.buckets} buckets and its writes up to ${record.time}. ${lost ?? 'No bucket is lost.'}`;
-  return { type: lost === undefined ? 'Normal' : 'Warning', reason: 'ReplicaSetRestored', note };
+  const losses = [lost ?? 'No bucket is lost.', record.warning ?? []].flat().join(' ');
+  const note = `ReplicaSet ${name} was restored at ${record.restoredAt}, with ${record.buckets} buckets and its writes up to ${record.time}. ${losses}`;
+  const type = (lost ?? record.warning) === undefined ? 'Normal' : 'Warning';
+  return { type, reason: 'ReplicaSetRestored', note };
 }

@@ -38,15 +38,20 @@ export function bucketChangesOf(batches: readonly Batch[], space: number | null)
 }
 
 function bucketRowsOf(payload: Uint8Array, space: number): readonly BucketRow[] {
-  const rows: BucketRow[] = [];
+  return storedTuplesOf(payload, space).flatMap(
+    (at) => fromBucketTuple(decode(payload, at) as readonly unknown[]) ?? [],
+  );
+}
+
+/** Returns the offsets of the tuples that a WAL batch stores in a space. */
+export function storedTuplesOf(payload: Uint8Array, space: number): number[] {
+  const offsets: number[] = [];
   let at = firstField(payload, 0);
   for (let left = fieldCount(payload, 0); left > 0; left--) {
     const kindAt = firstField(payload, at);
-    if (payload[kindAt] === rowKinds.replace && integerAt(payload, kindAt + 1) === space) {
-      const row = fromBucketTuple(decode(payload, skip(payload, kindAt + 1)) as readonly unknown[]);
-      if (row !== undefined) rows.push(row);
-    }
+    if (payload[kindAt] === rowKinds.replace && integerAt(payload, kindAt + 1) === space)
+      offsets.push(skip(payload, kindAt + 1));
     at = skip(payload, at);
   }
-  return rows;
+  return offsets;
 }

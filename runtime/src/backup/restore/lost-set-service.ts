@@ -44,11 +44,16 @@ import {
   type SurveyedSet,
 } from './core/lost-sets.ts';
 import { type SetDownload } from './core/set-download.ts';
-import { type ArchivedSet, type LostSetsPlan, planLostSets } from './plan-lost-sets.ts';
+import {
+  type ArchivedSet,
+  type LostSetsPlan,
+  type Planner,
+  planLostSets,
+} from './plan-lost-sets.ts';
 import { planReplicaSet } from './plan-replica-set.ts';
-import { type Surveyor, surveySets } from './survey-sets.ts';
+import { surveySets } from './survey-sets.ts';
 
-export interface LostSetServiceOptions extends Surveyor {
+export interface LostSetServiceOptions extends Planner {
   readonly clusterUuid: string;
   readonly clock: Clock;
   readonly stores: Stores;

@@ -18,6 +18,11 @@ import {
 import type { planReplicaSet } from './plan-replica-set.ts';
 import { type Surveyor, surveyBuckets } from './survey-sets.ts';
 
+export interface Planner extends Surveyor {
+  /** Returns whether the application defines a mutation job. Default: false. */
+  readonly hasMutationJobs?: () => boolean;
+}
+
 export interface ArchivedSet {
   readonly lost: LostSet;
   readonly archived: Awaited<ReturnType<typeof planReplicaSet>>;
@@ -35,7 +40,7 @@ export interface LostSetsPlan {
 }
 
 export async function planLostSets(
-  surveyor: Surveyor,
+  planner: Planner,
   config: ClusterConfig,
   all: readonly SurveyedSet[],
   wanted: readonly ArchivedSet[],
@@ -48,11 +53,12 @@ export async function planLostSets(
     const others = all.filter(
       (set) => set.isStorage && set.vshard_group === name && !archived.has(set.uuid),
     );
-    const live = await surveyBuckets(surveyor, topologyOf(config), others, bucketCount);
+    const live = await surveyBuckets(planner, topologyOf(config), others, bucketCount);
     const claims = claimBuckets({ bucketCount, archived, live });
     for (const one of own) {
       const claim = claims.sets.get(one.lost.uuid) ?? { rows: [], owned: 0, moved: 0 };
-      sets.push(planSet(config, one, claim, claims.lost));
+      const planned = planSet(config, one, claim, claims.lost);
+      sets.push(planner.hasMutationJobs?.() === true ? withJobWarning(planned) : planned);
     }
   }
   const rows = sets.map(({ set, continuation: { replicaSetUuid, term, buckets } }) => [
@@ -60,6 +66,11 @@ export async function planLostSets(
     ...[set.snapshot, set.wal, set.until],
   ]);
   return { id: hashJson(rows), sets };
+}
+
+function withJobWarning({ outcome, ...planned }: PlannedSet): PlannedSet {
+  const warning = `Mutation jobs between ${outcome.name} and another replica set that ran after ${outcome.time} can be half done, and are not repaired. Compare the rows that they changed on both sides.`;
+  return { ...planned, outcome: { ...outcome, warning } };
 }
 
 function planSet(

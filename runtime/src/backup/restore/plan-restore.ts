@@ -12,6 +12,7 @@ import { backupDamaged } from '../core/failure.ts';
 import { isoTime, type Manifest } from '../core/layout.ts';
 import { whyNotSealed } from '../core/seal.ts';
 import { settleBuckets } from '../core/settle-buckets.ts';
+import { settleCauses, withOrphans } from '../core/settle-causes.ts';
 import { describeBuckets, judge, type Timeline, type Verdict } from '../core/timeline.ts';
 import { segmentAt } from '../core/wal-segments.ts';
 import { inParallel } from '../in-parallel.ts';
@@ -19,6 +20,7 @@ import { readTimeline } from '../read-evidence.ts';
 import { chooseBackup } from './choose-backup.ts';
 import { type CutSet, cutSet, restoredUpTo } from './cut-set.ts';
 import { findSeal, invalidSeal } from './find-seal.ts';
+import { type CausedCut, withSteps } from './read-steps.ts';
 
 export function planRestore(archive: Archive, target: RestoreTarget): Promise<RestorePlan> {
   const { seal } = target;
@@ -113,21 +115,40 @@ async function planAt(
     const segment = own && segmentAt(own.segments, atMs);
     return own && segment && (usesWal || segment.part) ? [{ own, segment }] : [];
   });
-  const cut = await inParallel(sources, ({ own, segment }) =>
-    cutSet(archive, own, segment, usesWal ? atMs : undefined),
-  );
+  const cut = await inParallel(sources, async ({ own, segment }) => {
+    const set = await cutSet(archive, own, segment, usesWal ? atMs : undefined);
+    return withSteps(archive, set, own.set.uuid, atMs);
+  });
   // A replica set that appears only in a later config and has no rows did not exist yet, so it is left out.
   const existing = cut.filter(
     ({ until, restored }) =>
       until > 0 || epoch.config.sets.some(({ name }) => name === restored.name),
   );
-  const sets = [...Map.groupBy(existing, ({ restored }) => restored.group)].flatMap(
-    ([group, own]) => settleGroup(group, own, backup),
-  );
+  const { sets, doubts } = settle(existing, backup);
   const { version, sections, groups } = epoch.config;
   const id = hashJson([backup, version, sets.map(({ name, until }) => [name, until])]);
   const plan = { id, cluster, clusterUuid, backup, time: isoTime(atMs), sections, groups, sets };
-  return usesWal && epoch.doubt !== undefined ? { ...plan, warnings: [epoch.doubt] } : plan;
+  const warnings = usesWal && epoch.doubt !== undefined ? [epoch.doubt, ...doubts] : doubts;
+  return warnings.length === 0 ? plan : { ...plan, warnings };
+}
+
+/** Moving a cut back for a bucket can separate a job from its cause, and the reverse. So both repeat until no cut moves. */
+function settle(
+  given: readonly CausedCut[],
+  backup: string,
+): { readonly sets: RestoredSet[]; readonly doubts: string[] } {
+  const caused = settleCauses(given);
+  const sets = [...Map.groupBy(caused, ({ restored }) => restored.group)].flatMap(([group, own]) =>
+    settleGroup(group, own, backup),
+  );
+  const cuts = new Map(sets.map(({ name, until }) => [name, until]));
+  const next = caused.map((set) => ({ ...set, until: cuts.get(set.restored.name) ?? set.until }));
+  if (next.some(({ until }, at) => until !== caused[at]?.until)) return settle(next, backup);
+  const doubts = withOrphans(caused).map(
+    ({ restored }) =>
+      `Replica set ${restored.name} has steps of mutation jobs whose earlier steps are missing from another replica set. Compare the rows of both before you resume jobs.`,
+  );
+  return { sets, doubts };
 }
 
 function settleGroup(group: string, sets: readonly CutSet[], backup: string): RestoredSet[] {

@@ -1,6 +1,7 @@
 /** What routers and runners send to the storage that has a job. */
 import { z } from 'zod';
 import { jobStates, workNameSchema } from '../../contract/jobs.ts';
+import { type Cause, causeSchema } from './causes.ts';
 import type { Job } from './job-row.ts';
 
 export const INPUT_BYTES_MAX = 256 * 1024;
@@ -51,7 +52,8 @@ const fenced = { attempt: z.int().nullish() };
 const error = z.string().nullish();
 
 const actionSchema = z.discriminatedUnion('kind', [
-  z.object({ kind: z.literal('finish'), ...fenced }),
+  /** `cause` is that of a mutation job's effect. */
+  z.object({ kind: z.literal('finish'), ...fenced, cause: causeSchema.nullish() }),
   /** Counts a failure. Without `delayMs`, the backoff of the job's definition applies. */
   z.object({
     kind: z.literal('fail'),
@@ -100,16 +102,23 @@ export const deliverySchema = z.object({
   key,
   input: bytes,
   user: z.string(),
+  cause: causeSchema,
 });
 export type Delivery = z.infer<typeof deliverySchema>;
 
-/** Null for a success. A failure is returned only when no attempt up to that one can take effect any more. */
-export type DeliveryFailure = { readonly error: string; readonly isFinal: boolean } | null;
+/** A failure is returned only when no attempt up to that one can take effect any more. */
+export interface DeliveryFailure {
+  readonly error: string;
+  readonly isFinal: boolean;
+}
+
+export type DeliveryOutcome = DeliveryFailure | { readonly cause: Cause };
 
 export const forgetRequestSchema = deliverySchema.pick({
   id: true,
   bucketId: true,
   deadline: true,
+  cause: true,
 });
 
 export const listRequestSchema = z.object({

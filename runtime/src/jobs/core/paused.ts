@@ -54,10 +54,6 @@ export function pausedBy(sections: Sections, work: Work, name?: string): PausedB
   return name !== undefined && names.includes(name) ? 'name' : null;
 }
 
-export function pausesAnyJob(sections: Sections): boolean {
-  return pausedBy(sections, 'jobs') !== null || pausesOf(sections).section.jobs.names.length > 0;
-}
-
 export function withPause(sections: Sections, work: Work, name?: string): PausedSection {
   const { section } = pausesOf(sections);
   const before = section[work];

@@ -26,17 +26,17 @@ import {
   bucketIndexes,
 } from '../../storage/core/buckets/bucket-row.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
+import type { Batch } from '../../storage/wal/core/log-format.ts';
+import { TermHistory } from '../../storage/wal/core/term-history.ts';
 import { StreamService } from '../../streams/stream-service.ts';
 import { SeededRandom } from '../../testing/seeded-random.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
 import { wireCopy } from '../simulated/wire-copy.ts';
 import { EngineStorage } from './engine-storage.ts';
+import { setUuidOf } from './written-archive.ts';
 
 export const BUCKETS = 8;
-export const SET_UUIDS = [
-  '00000000-0000-4000-8000-00000000000a',
-  '00000000-0000-4000-8000-00000000000b',
-] as const;
+export const SET_UUIDS = [setUuidOf('a'), setUuidOf('b')] as const;
 
 /** A leader for one term. It knows nothing but the rows. */
 class Leader {
@@ -47,7 +47,8 @@ class Leader {
   readonly storage: BucketStorage;
   readonly #ended = new AbortController();
 
-  constructor(world: JobWorld, rows: EngineStorage, role: RoleDefinition) {
+  constructor(world: JobWorld, set: JobSet) {
+    const { role } = set;
     const { clock, random } = world;
     const { signal } = this.#ended;
     const definitions = new Map([[role.name, role]]);
@@ -59,7 +60,7 @@ class Leader {
       contextOf: () => context,
     };
     this.context = context;
-    this.storage = this.#storageOf(rows);
+    this.storage = this.#storageOf(set);
     const host: WorkHost = {
       ...{ clock, random, logger: silentLogger, roles: () => roles, signal: () => signal },
       sections: () => world.sections,
@@ -67,11 +68,12 @@ class Leader {
       group: () => 'default',
       isSupported: () => world.isSupported,
       hasOlderRuntime: () => world.hasOlderRuntime,
-      replicaSetUuid: () => SET_UUIDS[world.sets[0].leader === this ? 0 : 1],
+      replicaSetUuid: () => SET_UUIDS[world.sets[0] === set ? 0 : 1],
+      acknowledged: () => set.history.end,
+      terms: () => set.history.runs,
     };
     this.functions = new FunctionStorage({
       ...{ clock, storage: host.storage, roles: () => [role], jobs: () => this.jobs.storage },
-      jobReceiptsKeptUpTo: () => this.jobs.storage.receiptsKeptUpTo,
       limits: { bytes: 1e8, idempotencyKeyTtlMs: 1000 },
     });
     const call = async (sent: BucketCall): Promise<unknown> => {
@@ -107,7 +109,8 @@ class Leader {
     this.#ended.abort(new Error('the leader has died'));
   }
 
-  #storageOf(rows: EngineStorage): BucketStorage {
+  #storageOf(set: JobSet): BucketStorage {
+    const { rows } = set;
     const { signal } = this.#ended;
     return {
       get isWritable() {
@@ -120,6 +123,7 @@ class Leader {
         if (signal.aborted) throw new ClusterError('NO_LEADER');
         const before = rows.writes;
         const written = rows.write(work);
+        set.flush();
         if (rows.writes > before) this.wake();
         return written;
       },
@@ -131,15 +135,17 @@ class JobSet {
   rows: EngineStorage;
   leader: Leader;
   role: RoleDefinition;
+  /** One batch for each transaction, with the time of its commit. */
+  readonly wal: (Batch & { readonly atMs: number })[] = [];
+  readonly history = new TermHistory();
   readonly #world: JobWorld;
-  /** What all earlier leaders have written. */
-  readonly #wal: Uint8Array[] = [];
+  #term = 1;
 
   constructor(world: JobWorld, role: AnyRole, memoryBytes: number | undefined) {
     this.#world = world;
     this.role = role as RoleDefinition;
     this.rows = new EngineStorage(memoryBytes);
-    this.leader = new Leader(world, this.rows, this.role);
+    this.leader = new Leader(world, this);
   }
 
   write<T>(work: (rows: MemoryTransaction) => T): Promise<T> {
@@ -150,11 +156,28 @@ class JobSet {
   async failOver(role: AnyRole = this.role as AnyRole): Promise<void> {
     this.leader.kill();
     this.role = role as RoleDefinition;
-    this.#wal.push(this.rows.takeWal());
+    this.flush();
     this.rows = new EngineStorage();
-    for (const payload of this.#wal) this.rows.replay(payload);
-    this.leader = new Leader(this.#world, this.rows, this.role);
+    for (const { payload } of this.wal) this.rows.replay(payload);
+    this.beginTerm();
+    this.leader = new Leader(this.#world, this);
     await this.leader.start();
+  }
+
+  beginTerm(): void {
+    this.#term += 1;
+    this.rows.engine.rows.row({ kind: 'begin-term', leader: '' });
+    this.flush();
+  }
+
+  /** Appends the pending rows to the WAL. */
+  flush(): void {
+    const { payload, rowCount } = this.rows.engine.rows.take();
+    if (rowCount === 0) return;
+    const { sequence } = this.history.end;
+    const atMs = this.#world.clock.wallMs();
+    this.wal.push({ term: this.#term, firstSequence: sequence + 1, rowCount, payload, atMs });
+    this.history.extend(this.#term, sequence + rowCount);
   }
 }
 
@@ -225,24 +248,26 @@ export class JobWorld implements Disposable {
   async move(id: number, during: () => Promise<unknown> = async () => undefined): Promise<void> {
     const from = this.ownerOf(id);
     const to = this.sets[from === this.sets[0] ? 1 : 0];
-    await from.write((rows) => setStatus(rows, id, 'sending'));
+    const generation = (from.rows.buckets.row(id)?.generation ?? 0) + 1;
+    await from.write((rows) => setStatus(rows, id, 'sending', generation));
     await during();
     const all = { bytes: Number.POSITIVE_INFINITY, rows: Number.POSITIVE_INFINITY };
     const { parts } = await from.rows.read(({ moving }) => moving.take([id], undefined, all));
     try {
       await to.write((rows) => {
-        setStatus(rows, id, 'receiving');
+        setStatus(rows, id, 'receiving', generation);
         rows.moving.receive(parts);
+        setStatus(rows, id, 'received', generation);
       });
     } catch (error) {
-      await from.write((rows) => setStatus(rows, id, 'active'));
+      await from.write((rows) => setStatus(rows, id, 'active', generation));
       throw error;
     }
     await from.write((rows) => {
       rows.moving.collect(id, Number.POSITIVE_INFINITY);
-      setStatus(rows, id, 'gone');
+      setStatus(rows, id, 'gone', generation);
     });
-    await to.write((rows) => setStatus(rows, id, 'active'));
+    await to.write((rows) => setStatus(rows, id, 'active', generation));
   }
 
   /** Applies a change of the config or of the capabilities. */
@@ -260,6 +285,11 @@ export class JobWorld implements Disposable {
   }
 }
 
-function setStatus(rows: MemoryTransaction, id: number, status: BucketStatus): void {
-  rows.replace(BUCKET_SPACE, [id, status, 1, null, null]);
+function setStatus(
+  rows: MemoryTransaction,
+  id: number,
+  status: BucketStatus,
+  generation = 1,
+): void {
+  rows.replace(BUCKET_SPACE, [id, status, generation, null, null]);
 }

@@ -14,9 +14,10 @@ import type { Codec, ListHints, ObjectStore } from '../../backup/object-store.ts
 import { backupIdOf } from '../../contract/backup.ts';
 import { vshardGroupSchema } from '../../contract/cluster-config.ts';
 import type { Position } from '../../contract/instance-status.ts';
+import type { Batch } from '../../storage/wal/core/log-format.ts';
 
 const KEYS_PER_PAGE = 1000;
-const BUCKET_COUNT = 10;
+export const BUCKET_COUNT = 10;
 /** This codec skips compression, so it needs no thread pool and thousands of reads stay fast. */
 export const CODEC: Codec = {
   compress: async (bytes) => bytes,
@@ -95,7 +96,8 @@ interface WrittenSet {
   seal?: SetSeal;
 }
 
-interface ChunkOptions extends Pick<ChunkHeader, 'undated' | 'supersedes'> {
+interface ChunkOptions extends Pick<ChunkHeader, 'undated' | 'supersedes' | 'receiptSpace'> {
+  readonly frames?: readonly Batch[];
   readonly rows?: number;
   readonly runs?: BucketRuns;
   /** Stores the object without content, which is much faster and is enough for a WAL chunk that is never read. */
@@ -155,10 +157,10 @@ export class WrittenArchive {
 
   /** Archives the replica set's next WAL chunk and returns its key. */
   async chunk(name: string, atMs: number, options: ChunkOptions = {}): Promise<string> {
-    const { rows = 1, runs, isHollow = false, ...notes } = options;
+    const { rows = 1, runs, isHollow = false, frames = [], receiptSpace, ...notes } = options;
     const set = this.#set(name);
     const from = set.position;
-    const to = { term: Math.max(from.term, 1), sequence: from.sequence + rows };
+    const to = { term: frames[0]?.term ?? Math.max(from.term, 1), sequence: from.sequence + rows };
     const isNotable = runs !== undefined || Object.keys(notes).length > 0;
     const key = chunkKey(keys.wal(this.uuid, setUuidOf(name)), { from, to, atMs, isNotable });
     const bucketChanges = runs === undefined ? [] : [[from.sequence, to.sequence, runs]];
@@ -169,7 +171,7 @@ export class WrittenArchive {
       bucketChanges,
     };
     if (isHollow) await this.store.put(key, NOTHING);
-    else await this.archive.write(key, { ...header, ...notes });
+    else await this.archive.write(key, { ...header, ...notes, receiptSpace }, frames);
     Object.assign(set, { position: to, last: key, runs: [...set.runs, ...(runs ?? [])] });
     return key;
   }

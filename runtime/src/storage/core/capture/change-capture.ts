@@ -51,6 +51,7 @@ export interface CapturingStream extends StoredStream {
 }
 
 type Streams = readonly CapturingStream[];
+type WithCursors = Pick<CapturingStream, 'cursors'>;
 
 /** The rest of the largest tuple is left for the other fields of an event. */
 const IMAGES_BYTES_MAX = TUPLE_BYTES_MAX - 4096;
@@ -166,6 +167,19 @@ export class ChangeCapture {
     });
   }
 
+  /**
+   * Records that changes may be missing from a stream's log, so that its consumer gets a fresh copy of every bucket. That
+   * includes the buckets in transit that may yet stay here.
+   */
+  requireCopies(name: string): void {
+    const { catalog, buckets } = this.#engine;
+    const stream = { cursors: catalog.byName(cursorName(name)) };
+    for (const bucketId of buckets.idsOf('active', 'pinned', 'sending', 'received')) {
+      if (!this.#isSkipping(stream, bucketId))
+        this.#storeCursor(stream, { ...this.#cursor(stream, bucketId), isSkipping: true });
+    }
+  }
+
   #changeCursors(
     space: MemorySpace,
     change: (cursor: Cursor, stream: CapturingStream) => Cursor,
@@ -268,7 +282,7 @@ export class ChangeCapture {
     return cursor === 0 ? 0 : this.#integerOf(cursor, ACKNOWLEDGED_FIELD);
   }
 
-  #isSkipping({ cursors }: CapturingStream, bucketId: number): boolean {
+  #isSkipping({ cursors }: WithCursors, bucketId: number): boolean {
     const handle = cursors.primary().findKey(this.#keyOf(bucketId), 0);
     if (handle === 0) return false;
     const { arena } = this.#engine.memory;
@@ -276,12 +290,12 @@ export class ChangeCapture {
     return bytes[locateField(bytes, arena.startOf(handle), SKIPPING_FIELD)] === MSGPACK_TRUE;
   }
 
-  #cursor({ cursors }: CapturingStream, bucketId: number): Cursor {
+  #cursor({ cursors }: WithCursors, bucketId: number): Cursor {
     const handle = cursors.primary().findKey(this.#keyOf(bucketId), 0);
     return cursorOf(bucketId, handle === 0 ? undefined : this.#decode(handle));
   }
 
-  #storeCursor({ cursors }: CapturingStream, cursor: Cursor): void {
+  #storeCursor({ cursors }: WithCursors, cursor: Cursor): void {
     this.#writer.length = 0;
     this.#writer.value(cursorTuple(cursor));
     this.#store(cursors);

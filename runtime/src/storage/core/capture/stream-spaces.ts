@@ -38,6 +38,7 @@ export const streamSpace: SystemSpace = {
     { name: 'limit_bytes', type: 'unsigned' },
     { name: 'when_full', type: 'string' },
     { name: 'starts_with_rows', type: 'boolean' },
+    { name: 'captured_term', type: 'unsigned', isNullable: true },
   ],
   indexes: [{ name: 'primary', parts: ['name'] }],
 };

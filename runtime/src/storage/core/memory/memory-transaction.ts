@@ -100,6 +100,12 @@ export class MemoryTransaction implements OpenTransaction {
     return this.#engine.memory.budget.withReserve(work);
   }
 
+  /** Marks every bucket of a change stream for a fresh copy. */
+  requireStreamCopies(stream: string): void {
+    assert(!this.#ended, 'a transaction must not be used after it ends');
+    this.#engine.capture.requireCopies(stream);
+  }
+
   spaces(): readonly SpaceDefinition[] {
     return this.#engine.catalog.definitions();
   }

@@ -1,0 +1,24 @@
+/** Decides from a replica set's terms whether a leader has written rows without capturing them. */
+import type { Sections } from '../../contract/cluster-config.ts';
+import { setRestoreRecordsOf } from '../../contract/replica-set-restore.ts';
+import type { TermRun } from '../../storage/wal/core/term-history.ts';
+
+/**
+ * A leader with streams records its term in each of them before it serves calls. `captured` is the first row of the last
+ * term that was recorded, so any term between that one and the current one had a leader that may not have captured.
+ * It also counts if its leader merely died before it could record the term, which costs a copy and loses nothing.
+ */
+export function hasUncapturedTerm(
+  terms: readonly TermRun[],
+  captured: number,
+  sections: Sections,
+): boolean {
+  // The restore of a replica set writes a term of its own, which changes only the bucket table.
+  const ofRestores = setRestoreRecordsOf(sections).map(({ term }) => term);
+  // The first row of a term only marks its beginning.
+  return terms
+    .slice(0, -1)
+    .some(
+      ({ term, first, last }) => first > captured && last > first && !ofRestores.includes(term),
+    );
+}
