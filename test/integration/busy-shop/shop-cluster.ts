@@ -4,6 +4,7 @@ import { readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import type { ReplicaSet } from '@tonearm/operator/api';
 import {
+  backupOverviewSchema,
   jobsOverviewSchema,
   type StreamsOverview,
   streamsOverviewSchema,
@@ -32,9 +33,9 @@ export class ShopCluster extends RunningCluster {
     this.#sets = sets;
   }
 
-  /** With `original`, this cluster is a restore of that one's latest backup. */
-  async open(original?: ShopCluster): Promise<void> {
-    const flags = original === undefined ? [] : ['--restore', original.#backups];
+  /** With `from`, this cluster is a restore of another one to a time. */
+  async open(from?: { readonly original: ShopCluster; readonly time: string }): Promise<void> {
+    const flags = from ? ['--restore', from.original.#backups, '--restore-time', from.time] : [];
     assert.ok(await this.start(this.#manifest(), ...flags), this.up.output);
     await this.#settle();
   }
@@ -75,10 +76,25 @@ export class ShopCluster extends RunningCluster {
     await this.#settle();
   }
 
-  /** Returns the number of stored jobs in all states. */
-  async jobCount(): Promise<number> {
-    const { jobs } = jobsOverviewSchema.parse(await this.admin('GET', '/admin/jobs'));
-    return jobs.flatMap(({ counts }) => Object.values(counts)).reduce((sum, n) => sum + n, 0);
+  async archivedUpTo(time: string): Promise<void> {
+    await eventually(`the archive to reach ${time}`, async () => {
+      const { recoverable } = backupOverviewSchema.parse(await this.admin('GET', '/admin/backups'));
+      const isListed = recoverable.some(({ from, to }) => from <= time && time <= to);
+      assert.ok(isListed, JSON.stringify(recoverable));
+    });
+  }
+
+  /**
+   * Returns the number of stored jobs in all states, of one name or of all. The replica sets are not counted at the same
+   * instant, and can both miss a job that is enqueueing another. So a count of zero is read twice.
+   */
+  async jobCount(name?: string): Promise<number> {
+    const count = async (): Promise<number> => {
+      const { jobs } = jobsOverviewSchema.parse(await this.admin('GET', '/admin/jobs'));
+      const wanted = jobs.filter((job) => job.name === (name ?? job.name));
+      return wanted.flatMap(({ counts }) => Object.values(counts)).reduce((sum, n) => sum + n, 0);
+    };
+    return (await count()) || count();
   }
 
   async stream(name: string): Promise<StreamsOverview['streams'][number]> {

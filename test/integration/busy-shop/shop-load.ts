@@ -6,10 +6,11 @@ import { SeededRandom } from '@tonearm/runtime/testing';
 import type { shop } from '../../../examples/shop/roles/shop.ts';
 import { eventually } from '../../lifecycle/patience.ts';
 import type { RunningCluster } from '../../lifecycle/running-cluster.ts';
+import { isSoak } from '../../support/soak.ts';
 import type { books } from '../fixtures/busy-shop/books.ts';
 
 const CUSTOMERS = 60;
-const WRITERS = 12;
+const WRITERS = isSoak ? 60 : 12;
 const OPENING_BALANCE = 1_000_000_000;
 const PRICE = 450;
 /** While a fault lasts, each writer pauses this long between rounds, so that the load outlasts most faults. */
@@ -60,6 +61,19 @@ export class ShopLoad {
     });
     for (const result of await Promise.allSettled([faulting, ...writers]))
       if (result.status === 'rejected') throw result.reason;
+  }
+
+  /** Makes `count` transfers without a pause, and returns the time at which half of them had started. */
+  async transferAroundOneMoment(count: number): Promise<string> {
+    const state = { started: 0, time: '' };
+    const writers = Array.from({ length: WRITERS }, async () => {
+      while (state.started < count) {
+        if (++state.started === Math.ceil(count / 2)) state.time = new Date().toISOString();
+        await this.#transfer(this.rounds + state.started);
+      }
+    });
+    await Promise.all(writers);
+    return state.time;
   }
 
   /** Runs a transaction that enqueues a job for the ledger, and then either commits or rolls back. */

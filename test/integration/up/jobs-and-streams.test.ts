@@ -2,24 +2,31 @@
  * Runs jobs and change streams on a real cluster, through faults and changes of its size.
  *
  * A soak makes 20,000 transfers and 20,000 ledger transactions, through every kind of fault. Otherwise there are 600 of
- * each, through a leader kill and the removal of a replica set.
+ * each, through a leader kill, a freeze and the removal of a replica set.
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClusterError } from '@tonearm/runtime/client';
+import { BUCKETS } from '../../lifecycle/manifest.ts';
 import { eventually } from '../../lifecycle/patience.ts';
 import { putEtcdOnPath } from '../../support/etcd.ts';
 import { hasPostgres, type Postgres, startPostgres } from '../../support/postgres.ts';
 import { MIRROR_USER, ShopMirror } from '../../support/shop-mirror.ts';
-import { isSoak, onlyInSoak } from '../../support/soak.ts';
+import { isSoak } from '../../support/soak.ts';
 import { OutsideLedger } from '../busy-shop/outside-ledger.ts';
 import { ShopCluster } from '../busy-shop/shop-cluster.ts';
 import { ShopLoad } from '../busy-shop/shop-load.ts';
 import { BACKLOG_BYTES, notes } from '../fixtures/busy-shop/books.ts';
 
+type Positions = Awaited<ReturnType<ShopMirror['positions']>>;
+
 const ROUNDS = isSoak ? 20_000 : 600;
 const skip = (!putEtcdOnPath() && 'no etcd') || (!hasPostgres() && 'no PostgreSQL');
+
+function sumOf(rows: readonly Readonly<Record<string, unknown>>[], field: string): number {
+  return rows.reduce((sum, row) => sum + Number(row[field]), 0);
+}
 
 describe('jobs and streams on a real cluster', { skip }, () => {
   const running = new AsyncDisposableStack();
@@ -28,6 +35,7 @@ describe('jobs and streams on a real cluster', { skip }, () => {
   let load: ShopLoad;
   let postgres: Postgres;
   let mirror: ShopMirror;
+  let firstPositions: Positions;
 
   function newCluster(sets: number): ShopCluster {
     return running.adopt(new ShopCluster(ledger.url, sets), async (one) => {
@@ -67,24 +75,33 @@ describe('jobs and streams on a real cluster', { skip }, () => {
     await load.register();
     mirror = running.use(new ShopMirror(postgres));
     mirror.start(cluster.address);
+    await eventually('the copy of every bucket', async () => {
+      mirror.requireRunning();
+      assert.equal((await mirror.positions()).length, BUCKETS);
+    });
+    await drain();
+    firstPositions = await mirror.positions();
   });
   after(() => running.disposeAsync());
 
   it('keep working through faults, while the mirror is killed in each of them', async () => {
-    const faults = isSoak
+    // Each fault has a percentage of the rounds, which is larger for those that take longer.
+    const faults: readonly (readonly [percent: number, () => Promise<void>])[] = isSoak
       ? [
-          () => cluster.killLeader(1),
-          () => cluster.freezeLeader(2),
-          () => cluster.rollOut(),
-          () => cluster.scale(3),
-          () => cluster.killLeader(3),
-          () => cluster.freezeLeader(1),
-          () => cluster.killLeader(2),
-          () => cluster.scale(1),
+          [10, () => cluster.killLeader(1)],
+          [10, () => cluster.freezeLeader(2)],
+          [35, () => cluster.rollOut()],
+          [20, () => cluster.scale(3)],
+          [10, () => cluster.killLeader(3)],
+          [15, () => cluster.scale(1)],
         ]
-      : [() => cluster.killLeader(1), () => cluster.scale(1)];
-    for (const fault of faults) {
-      await load.playDuring(ROUNDS / faults.length, async () => {
+      : [
+          [30, () => cluster.killLeader(1)],
+          [30, () => cluster.freezeLeader(2)],
+          [40, () => cluster.scale(1)],
+        ];
+    for (const [percent, fault] of faults) {
+      await load.playDuring((ROUNDS * percent) / 100, async () => {
         // The pause lets the load build up, so that the fault and the kill interrupt jobs and batches.
         await sleep(1500);
         await Promise.all([fault(), restartMirror()]);
@@ -107,6 +124,11 @@ describe('jobs and streams on a real cluster', { skip }, () => {
 
   it('make the mirror equal to `tonearm export`, without a gap in the event numbers', async () => {
     await mirror.requireEqual((space) => cluster.exported(space));
+    // A second copy would hide lost events, so they are counted too. Each transfer changes a wallet twice.
+    const positions = await mirror.positions();
+    const epochs = (all: Positions): unknown[] => all.map(({ epoch }) => epoch);
+    assert.deepEqual(epochs(positions), epochs(firstPositions));
+    assert.equal(sumOf(positions, 'number') - sumOf(firstPositions, 'number'), 2 * ROUNDS);
   });
 
   it('bound the backlog of a stopped consumer, and report it before writes fail', async () => {
@@ -136,30 +158,34 @@ describe('jobs and streams on a real cluster', { skip }, () => {
     await write(written);
   });
 
-  it('yield no events for a rebalance without writes', onlyInSoak, async () => {
+  it('yield no events for a rebalance without writes', async () => {
     const positions = await mirror.positions();
     await cluster.scale(2);
     await drain();
     assert.deepEqual(await mirror.positions(), positions);
   });
 
-  it('run no job in a restored clone until it is resumed', onlyInSoak, async () => {
+  it('run no job in a clone until it is resumed, and keep the total of the transfers that its restore cuts through', async () => {
     ledger.isDown = true;
     for (let at = 1; at <= 20; at++) await load.post(`late-${at}`, ROUNDS + at, false);
     await cluster.up.tonearm('backup', 'create');
+    const time = await load.transferAroundOneMoment(300);
+    await cluster.archivedUpTo(time);
     await mirror.kill();
     await cluster.stop();
 
     ledger.isDown = false;
     const { requests } = ledger;
     const clone = newCluster(2);
-    await clone.open(cluster);
+    await clone.open({ original: cluster, time });
     assert.partialDeepStrictEqual(await clone.admin('GET', '/admin/jobs'), { pausedBy: 'restore' });
-    assert.equal(await (await clone.client()).stream('mirror').read({ waitMs: 5000 }), undefined);
-    assert.deepEqual([await clone.jobCount(), ledger.requests], [20, requests]);
+    assert.equal(await (await clone.client()).stream('mirror').read({ waitMs: 2000 }), undefined);
+    assert.deepEqual([await clone.jobCount('report'), ledger.requests], [20, requests]);
 
     await clone.admin('POST', '/admin/jobs/resume', {});
     await eventually('the jobs to run', async () => assert.equal(await clone.jobCount(), 0));
     requireLedger();
+    const total = [...load.balances.values()].reduce((sum, balance) => sum + balance, 0);
+    assert.equal(sumOf(await clone.exported('wallet'), 'balance'), total);
   });
 });
