@@ -5,6 +5,7 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { checks } from './checks/all.ts';
 import { watchOutages } from './checks/archive.ts';
+import { watchConditions } from './checks/ready.ts';
 import { awaitSettled } from './checks/settled.ts';
 import { COUNTER_ROWS, counters } from './fixtures/spaces.ts';
 import { isoTime, messageOf } from './patience.ts';
@@ -34,9 +35,10 @@ const OVERLAP_MS = 4000;
 export async function play({ seed, plan, tell }: PlayOptions): Promise<PlayReport> {
   const world = new World(seed, (line) => tell(`      ${line}`));
   const ended = new AbortController();
-  const watching = watchOutages(world, ended.signal);
-  // The empty handler only prevents an unhandled rejection. The `Promise.race` after each step reports the failure.
-  watching.catch(() => undefined);
+  const watchers = [watchOutages, watchConditions].map((watch) => watch(world, ended.signal));
+  const watching = Promise.all(watchers);
+  // The handler only shows when a watcher failed. The `Promise.race` after each step reports the failure.
+  watching.catch((error: unknown) => tell(`      ${messageOf(error)}`));
   let failure: string | undefined;
   let place = 'The start';
   try {
@@ -59,7 +61,7 @@ export async function play({ seed, plan, tell }: PlayOptions): Promise<PlayRepor
     await saveEvidence(world);
   }
   ended.abort();
-  await world.stop();
+  await Promise.all([world.stop(), Promise.allSettled(watchers)]);
   if (failure === undefined) world.remove();
   return { failure, counts: countsOf(world) };
 }
@@ -80,6 +82,7 @@ async function playStep(world: World, { step, argument, shape }: PlannedStep): P
   const { workload } = world;
   let startedMs = Date.now();
   world.wasBusy = world.shape.isBusy;
+  world.earlierManifest = world.manifest;
   world.shape = shape;
   if (step.isQuiet === true) await workload.stopLoad();
   else workload.startLoad();
@@ -118,8 +121,11 @@ async function saveEvidence({ cluster }: World): Promise<void> {
   }
 }
 
-function countsOf({ counts, incarnations }: World): PlayReport['counts'] {
-  const all = { ...counts };
+function countsOf({ counts, incarnations, agreement }: World): PlayReport['counts'] {
+  const all: Record<string, number> = {
+    ...counts,
+    'longest disagreement in ms': Math.round(agreement.longestMs),
+  };
   for (const { workload } of incarnations) {
     for (const [outcome, count] of Object.entries(workload.counts))
       all[`${outcome} writes`] = (all[`${outcome} writes`] ?? 0) + count;

@@ -29,6 +29,7 @@ export class RunningCluster {
   readonly #application: string;
   #cookie = '';
   #uuid = '';
+  #isRunning = false;
   #connection: { readonly port: number; readonly client: Promise<Client> } | undefined;
 
   /** `application` is the folder of the application that the cluster runs. */
@@ -43,6 +44,11 @@ export class RunningCluster {
 
   get uuid(): string {
     return this.#uuid;
+  }
+
+  /** Whether `tonearm up` has begun to serve, and has not been stopped since. */
+  get isRunning(): boolean {
+    return this.#isRunning;
   }
 
   get state(): string {
@@ -60,10 +66,12 @@ export class RunningCluster {
     const secret = await this.get<{ data: { cookie: string } }>(`secrets/${CLUSTER}-cookie`);
     this.#cookie = atob(secret.data.cookie);
     this.#uuid = (await this.resource()).status?.uuid ?? '';
+    this.#isRunning = true;
     return true;
   }
 
   async stop(): Promise<void> {
+    this.#isRunning = false;
     await this.#disconnect();
     await this.up.stop();
   }

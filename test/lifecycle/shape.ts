@@ -44,3 +44,8 @@ export const FIRST_SHAPE: Shape = {
   isBusy: false,
   isStalled: false,
 };
+
+/** Whether the cluster has finished all work, and can do more. */
+export function isCalm({ isEtcdDown, isBusy }: Shape): boolean {
+  return !isEtcdDown && !isBusy;
+}

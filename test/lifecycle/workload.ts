@@ -28,13 +28,20 @@ const IDS = 300;
 const DELETE_CHANCE = 0.25;
 const LOAD = { writers: 2, pauseMs: 100 };
 export const CLIENT_TIMEOUT_MS = 30_000;
+/**
+ * The number of writes to different keys that it takes to reach all replica sets. With three of them, the chance that one
+ * gets none of the writes is about 2 in 10,000.
+ */
+export const PROBES = 24;
+/** No row has this ID or a higher one. */
+const UNUSED_ID = 1_000_000;
 
 const WRITTEN = [...ledgerSpaces.map(({ name }) => name), ACCOUNTS];
 const REPEATS = 30;
 
 export class Workload {
   ledger = new Ledger();
-  readonly mirror = new Mirror();
+  mirror = new Mirror();
   /**
    * By how much each account may differ from its tally. A restore does not stop all replica sets at exactly the same
    * moment, so it can separate a job from its effect. It sets this to undefined, and the next check records what it finds.
@@ -53,6 +60,13 @@ export class Workload {
     this.#random = random;
   }
 
+  /** Continues the stream, the idempotency keys and the tallies of a cluster that has handed over without loss. */
+  continueFrom(other: Workload): void {
+    this.mirror = other.mirror;
+    this.tallyDifferences = other.tallyDifferences;
+    this.#keyed.push(...other.#keyed);
+  }
+
   /** Returns a value that has not been used before, so that each value identifies its write. */
   nextValue(): number {
     return ++this.#lastValue;
@@ -62,6 +76,23 @@ export class Workload {
   async writeMany(count: number, timeoutMs: number, space?: string): Promise<readonly Error[]> {
     const writes = Array.from({ length: count }, () => this.#writeOne(timeoutMs, space));
     return (await Promise.all(writes)).flatMap((error) => error ?? []);
+  }
+
+  /**
+   * Deletes rows that do not exist, which changes nothing but needs the leader of every replica set. Resolves with the first
+   * error. The rejection by a read-only cluster counts as an answer.
+   */
+  async probe(): Promise<unknown> {
+    const remove = async (id: number): Promise<unknown> =>
+      (await this.#cluster.client())
+        .space(rowSpace('in_memory'))
+        .delete(id, { timeoutMs: SHORT_TIMEOUT_MS });
+    const outcomes = await Promise.allSettled(
+      Array.from({ length: PROBES }, (_, at) => remove(UNUSED_ID + at)),
+    );
+    return outcomes
+      .flatMap((outcome): unknown[] => (outcome.status === 'rejected' ? [outcome.reason] : []))
+      .find((error) => !(error instanceof ClusterError && error.code === 'READ_ONLY'));
   }
 
   startLoad(): void {
@@ -140,6 +171,13 @@ export class Workload {
   ): Promise<readonly { id: number; value: number }[]> {
     const timeoutMs = isHurried ? SHORT_TIMEOUT_MS : CLIENT_TIMEOUT_MS;
     return (await this.#functions()).all(index, { timeoutMs });
+  }
+
+  /** Returns the tally of each account, by the account's ID. */
+  async tallies(): Promise<ReadonlyMap<number, number>> {
+    const options = { timeoutMs: CLIENT_TIMEOUT_MS };
+    const rows = await (await this.#functions()).tallies(undefined, options);
+    return new Map(rows.map(({ id, value }) => [id, value]));
   }
 
   /**

@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { SeededRandom } from '@tonearm/runtime/testing';
+import { Agreement } from './agreement.ts';
 import { Destination, type Range } from './destination.ts';
 import { manifestOf } from './manifest.ts';
 import { RunningCluster } from './running-cluster.ts';
@@ -29,7 +30,10 @@ export class World {
   readonly tell: (line: string) => void;
   readonly played: PlayedStep[] = [];
   readonly counts: Record<string, number> = {};
+  readonly agreement = new Agreement();
   shape: Shape = FIRST_SHAPE;
+  /** The manifest as it was before the current step. */
+  earlierManifest: object = {};
   /** Whether the current step began while the work of the previous one was still in progress. */
   wasBusy = false;
   /** The recoverable time ranges that the backup list showed for the current cluster at the last check. */

@@ -1,9 +1,8 @@
 /** Checks that each job has taken effect once, and that the events of the change stream add up to the stored rows. */
 import assert from 'node:assert/strict';
 import { jobsOverviewSchema, streamsOverviewSchema } from '@tonearm/runtime/contract';
-import type { storage } from '../fixtures/accounts.ts';
 import { eventually } from '../patience.ts';
-import { ACCOUNTS, CLIENT_TIMEOUT_MS } from '../workload.ts';
+import { ACCOUNTS } from '../workload.ts';
 import type { World } from '../world.ts';
 
 /** Every change of an account enqueues a job that makes the same change to the account's tally, on another key. */
@@ -13,10 +12,9 @@ export async function checkJobs({ cluster, workload, shape }: World): Promise<vo
     const { jobs } = jobsOverviewSchema.parse(await cluster.admin('GET', '/admin/jobs'));
     const left = jobs.filter(({ counts }) => Object.values(counts).some((count) => count > 0));
     assert.deepEqual(left, []);
-    const role = (await cluster.client()).role<typeof storage>('storage');
     const differences = new Map<number, number>();
     for (const { id, value } of await workload.accounts('primary')) differences.set(id, value);
-    for (const { id, value } of await role.tallies(undefined, { timeoutMs: CLIENT_TIMEOUT_MS }))
+    for (const [id, value] of await workload.tallies())
       differences.set(id, (differences.get(id) ?? 0) - value);
     const found = new Map([...differences].filter(([, difference]) => difference !== 0));
     workload.tallyDifferences ??= found;

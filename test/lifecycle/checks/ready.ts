@@ -1,17 +1,23 @@
-/** Checks that the condition `Ready` is True exactly when a client's writes succeed. */
+/** Checks that the conditions `Ready` and `Degraded` agree with what a client sees, both after a step and during it. */
 import assert from 'node:assert/strict';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Sample } from '../agreement.ts';
 import { eventually, messageOf, STATUS_LAG_MS } from '../patience.ts';
 import { describeCondition, SHORT_TIMEOUT_MS } from '../running-cluster.ts';
-import { CLIENT_TIMEOUT_MS } from '../workload.ts';
+import { CLIENT_TIMEOUT_MS, PROBES } from '../workload.ts';
 import type { World } from '../world.ts';
+import { findUnreadyPod } from './settled.ts';
 
-/**
- * The number of writes to random keys per check. With three replica sets, the chance that some replica set gets none of
- * them is about 2 in 10,000.
- */
-const PROBES = 24;
+const WATCH_MS = 1000;
 
 export async function checkReady({ cluster, workload, shape, tell }: World): Promise<void> {
+  if (shape.isEtcdDown) {
+    const isReported = async (): Promise<void> => {
+      const degraded = await cluster.condition('Degraded');
+      assert.ok(degraded?.status === 'True', describeCondition(degraded));
+    };
+    await eventually('the outage of etcd to be reported', isReported, 2 * STATUS_LAG_MS);
+  }
   if (!shape.isStalled) {
     const [error] = await workload.writeMany(PROBES, CLIENT_TIMEOUT_MS);
     assert.ok(error === undefined, `Ready was True, but a write failed: ${messageOf(error)}`);
@@ -26,4 +32,43 @@ export async function checkReady({ cluster, workload, shape, tell }: World): Pro
     tell(`${seen}, and Ready has the reason ${ready?.reason}.`);
   };
   await eventually('Ready to agree with the client', agree, 2 * STATUS_LAG_MS);
+}
+
+/** Compares the conditions with a client every second, and rejects if they disagree for too long. */
+export async function watchConditions(world: World, signal: AbortSignal): Promise<void> {
+  while (!signal.aborted) {
+    const { cluster } = world;
+    // Errors are ignored, because the Kubernetes API is unavailable while `tonearm up` restarts.
+    const seen = await observe(world).catch(() => undefined);
+    if (seen === undefined || !cluster.isRunning || cluster !== world.cluster) {
+      world.agreement.interrupt();
+    } else {
+      world.count(seen.sample.isServed ? 'samples with service' : 'samples without service');
+      const disagreement = world.agreement.add(seen.sample);
+      assert.ok(disagreement === undefined, `${disagreement}. ${seen.details}`);
+    }
+    await sleep(WATCH_MS);
+  }
+}
+
+async function observe({
+  cluster,
+  workload,
+  shape,
+}: World): Promise<{ readonly sample: Sample; readonly details: string }> {
+  assert.ok(cluster.isRunning);
+  const error = await workload.probe();
+  const { status } = await cluster.resource();
+  const find = (wanted: string) => status?.conditions?.find(({ type }) => type === wanted);
+  const [ready, degraded] = [find('Ready'), find('Degraded')];
+  const sample = {
+    atMs: performance.now(),
+    isServed: error === undefined,
+    hasFault: shape.isEtcdDown || (await findUnreadyPod(cluster)) !== undefined,
+    isReady: ready?.status === 'True',
+    isDegraded: degraded?.status === 'True',
+    isChanging: find('Progressing')?.status === 'True' || find('Hibernated') !== undefined,
+  };
+  const client = error === undefined ? '' : ` The client got: ${messageOf(error)}`;
+  return { sample, details: `${describeCondition(ready)} ${describeCondition(degraded)}${client}` };
 }

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import type { ReplicaSet } from '@tonearm/operator/api';
 import { BUCKETS, imageOf, storageName } from '../manifest.ts';
 import { eventually, SETTLE_MS, STATUS_LAG_MS } from '../patience.ts';
-import { conditionOf, describeCondition } from '../running-cluster.ts';
+import { conditionOf, describeCondition, type RunningCluster } from '../running-cluster.ts';
 import type { World } from '../world.ts';
 
 interface Pod {
@@ -22,10 +22,8 @@ export async function awaitSettled(world: World): Promise<void> {
   const isSettled = async (): Promise<void> => {
     // Just after a kill, the operator's conditions can still report a healthy cluster. The pod's own status changes
     // sooner, so the pods are checked first.
-    for (const { metadata, status } of await cluster.list<Pod>('pods')) {
-      const ready = status?.conditions?.find(({ type }) => type === 'Ready');
-      assert.ok(ready?.status === 'True', `Pod ${metadata.name} is not ready.`);
-    }
+    const unready = await findUnreadyPod(cluster);
+    assert.ok(unready === undefined, `Pod ${unready} is not ready.`);
     // Each ReplicaSet is checked too. Scaling one does not change the Cluster's generation, so the Cluster's conditions
     // may be stale and still look current.
     for (const { metadata, spec, status } of await cluster.list<ReplicaSet>('replicasets')) {
@@ -46,6 +44,12 @@ export async function awaitSettled(world: World): Promise<void> {
   await eventually('the cluster to settle', isSettled, (instances * SETTLE_MS) / 2);
   await requireSpec(world);
   await eventually('the bucket counts', () => requireBalance(world), STATUS_LAG_MS);
+}
+
+export async function findUnreadyPod(cluster: RunningCluster): Promise<string | undefined> {
+  return (await cluster.list<Pod>('pods')).find(
+    ({ status }) => status?.conditions?.find(({ type }) => type === 'Ready')?.status !== 'True',
+  )?.metadata.name;
 }
 
 async function requireSpec({ cluster, shape, workload }: World): Promise<void> {

@@ -5,13 +5,15 @@
 import type { Step } from '../step.ts';
 import { backup } from './backup.ts';
 import { config, refuse, schema } from './config.ts';
+import { freeze } from './freeze.ts';
 import { importRows } from './import.ts';
 import { kill, restart } from './kill.ts';
 import { loseSet } from './lose-set.ts';
+import { hibernate, readOnly } from './modes.ts';
 import { mutate } from './mutate.ts';
 import { destinationDown, destinationUp, etcdDown, etcdUp } from './outages.ts';
 import { restore } from './restore.ts';
-import { hibernate, readOnly, switchSite } from './site.ts';
+import { switchSite } from './site.ts';
 import { declare, migrate, moveDestination, replicas, rollout, sets, setting } from './spec.ts';
 import { write } from './write.ts';
 
@@ -29,6 +31,7 @@ export const steps: readonly Step[] = [
   declare,
   rollout,
   kill,
+  freeze,
   restart,
   backup,
   moveDestination,

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import type { RunningCluster } from '../running-cluster.ts';
 import { onlyIf, type Step } from '../step.ts';
 
 const SPACE = 'in_memory';
@@ -12,16 +13,15 @@ export const importRows: Step = {
   weight: 3,
   isQuiet: true,
   choices: ({ isStalled, isBusy }) => onlyIf(!isStalled && !isBusy),
-  async run({ cluster: { up }, workload }) {
+  async run({ cluster, workload }) {
+    const { up } = cluster;
     const { ledger } = workload;
     const ids = Array.from({ length: ROWS }, (_, id) => id);
     const rows = ids
       .filter((id) => ledger.isWritable(`${SPACE}/${id}`))
       .map((id) => ({ id, value: workload.nextValue() }));
-    const lines = rows.map(({ id, value }) => `${id},${value}\n`);
-    writeFileSync(path.join(up.folder, 'rows.csv'), `id,value\n${lines.join('')}`);
     const writes = rows.map(({ id, value }) => ledger.send(`${SPACE}/${id}`, value, Date.now()));
-    await up.tonearm('import', SPACE, 'rows.csv', '--on-conflict', 'replace');
+    await importFile(cluster, rows);
     for (const write of writes) ledger.acknowledge(write, Date.now());
 
     await up.tonearm('export', SPACE, 'rows.jsonl');
@@ -32,6 +32,12 @@ export const importRows: Step = {
     assert.deepEqual(sortedPairs(exported), sortedPairs(await workload.rowsOf(SPACE)));
   },
 };
+
+export async function importFile({ up }: RunningCluster, rows: readonly Row[]): Promise<void> {
+  const lines = rows.map(({ id, value }) => `${id},${value}\n`);
+  writeFileSync(path.join(up.folder, 'rows.csv'), `id,value\n${lines.join('')}`);
+  await up.tonearm('import', SPACE, 'rows.csv', '--on-conflict', 'replace');
+}
 
 interface Row {
   readonly id: number;

@@ -38,6 +38,10 @@ export const loseSet: Step = {
     });
     const ready = await cluster.condition('Ready');
     assert.ok(ready?.status === 'False', `${name} has no data, but ${describeCondition(ready)}`);
+    assert.ok(
+      (await workload.probe()) !== undefined,
+      `${name} has no data, but all writes succeed.`,
+    );
     const annotations = { [ANNOTATIONS.restoreFromBackup]: status?.uuid };
     await cluster.patch(resource, { metadata: { annotations } });
     await eventually(`the restore of ${name}`, async () => {

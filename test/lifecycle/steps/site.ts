@@ -1,20 +1,13 @@
-/** Steps that make the cluster read-only, hibernate it, or hand it over to a cluster at another site. */
+/** The step that hands the cluster over to a cluster at another site. */
 import assert from 'node:assert/strict';
 import { ClusterError } from '@tonearm/runtime/client';
 import { requireMatch } from '../checks/rows.ts';
 import { Ledger } from '../ledger.ts';
 import { eventually } from '../patience.ts';
-import { describeCondition, type RunningCluster, SHORT_TIMEOUT_MS } from '../running-cluster.ts';
-import type { Shape } from '../shape.ts';
+import { describeCondition, type RunningCluster } from '../running-cluster.ts';
 import { onlyIf, type Step } from '../step.ts';
-import { CLIENT_TIMEOUT_MS } from '../workload.ts';
+import { CLIENT_TIMEOUT_MS, PROBES } from '../workload.ts';
 import type { Incarnation } from '../world.ts';
-
-const PROBES = 24;
-
-function isCalm({ isEtcdDown, isBusy }: Shape): boolean {
-  return !isEtcdDown && !isBusy;
-}
 
 export function withSpec(manifest: object, changes: object): object {
   return { ...manifest, spec: { ...(manifest as { spec: object }).spec, ...changes } };
@@ -49,42 +42,14 @@ export async function requireTakenOver(from: Incarnation, to: Incarnation): Prom
   const cut = { acknowledgedByMs: Date.now(), sentByMs: Date.now() };
   requireMatch('The cluster that took over', from.workload.ledger, found, cut);
   to.workload.ledger = new Ledger(found);
+  to.workload.continueFrom(from.workload);
   await requireReadOnly(from);
 }
-
-export const readOnly: Step = {
-  name: 'read-only',
-  weight: 3,
-  choices: (shape) => onlyIf(isCalm(shape)),
-  async run(world) {
-    const { cluster, workload, manifest } = world;
-    await cluster.apply(withSpec(manifest, { readOnly: true }));
-    await awaitConditions(cluster, { ReadOnly: 'True', Ready: 'True', Degraded: 'False' });
-    await workload.stopLoad();
-    await requireReadOnly(world);
-    await cluster.apply(manifest);
-  },
-};
-
-export const hibernate: Step = {
-  name: 'hibernate',
-  weight: 2,
-  isQuiet: true,
-  choices: (shape) => onlyIf(isCalm(shape)),
-  async run({ cluster, workload, manifest }) {
-    await cluster.apply(withSpec(manifest, { hibernate: true }));
-    await awaitConditions(cluster, { Hibernated: 'True', Ready: 'False', Degraded: 'False' });
-    assert.deepEqual(await cluster.list('pods'), []);
-    assert.equal((await workload.writeMany(1, SHORT_TIMEOUT_MS)).length, 1, 'A write succeeded.');
-    await cluster.apply(manifest);
-    await awaitConditions(cluster, { Ready: 'True' });
-  },
-};
 
 /** Seals the cluster under load, perhaps while buckets move, and continues the test with the cluster that takes over. */
 export const switchSite: Step = {
   name: 'switch-site',
-  weight: 3,
+  weight: 6,
   choices: ({ isEtcdDown, isDestinationDown, isBusy, last }) =>
     onlyIf(!isEtcdDown && !isDestinationDown && (!isBusy || last === 'sets')),
   next: () => ({ replicated: [] }),

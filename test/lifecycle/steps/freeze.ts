@@ -1,0 +1,40 @@
+import assert from 'node:assert/strict';
+import { storageName } from '../manifest.ts';
+import { eventually, STATUS_LAG_MS } from '../patience.ts';
+import { describeCondition } from '../running-cluster.ts';
+import { isCalm } from '../shape.ts';
+import { onlyIf, type Step } from '../step.ts';
+
+/**
+ * `freeze:2` sends SIGSTOP to every instance of the second storage replica set, until the status has reported the outage
+ * that clients see.
+ */
+export const freeze: Step = {
+  name: 'freeze',
+  weight: 4,
+  choices: (shape) => onlyIf(isCalm(shape), ['1', '2', '3'].slice(0, shape.sets)),
+  async run({ cluster, workload, shape }, set) {
+    const name = storageName(Number(set));
+    const ordinals = shape.replicated.includes(Number(set)) ? [0, 1] : [0];
+    const groups = ordinals.map((ordinal) => -cluster.pidOf(`${name}-${ordinal}`));
+    const isReported = async (): Promise<void> => {
+      for (const [type, status] of Object.entries({ Ready: 'False', Degraded: 'True' })) {
+        const condition = await cluster.condition(type);
+        assert.ok(
+          condition?.status === status && condition.message.includes(name),
+          describeCondition(condition),
+        );
+      }
+    };
+    for (const group of groups) process.kill(group, 'SIGSTOP');
+    try {
+      const [error] = await Promise.all([
+        workload.probe(),
+        eventually(`the outage of ${name} to be reported`, isReported, STATUS_LAG_MS),
+      ]);
+      assert.ok(error !== undefined, `${name} is frozen, but all writes succeed.`);
+    } finally {
+      for (const group of groups) process.kill(group, 'SIGCONT');
+    }
+  },
+};

@@ -1,0 +1,96 @@
+/** Steps that make the cluster read-only or hibernate it, do something meanwhile, and then end that state. */
+import assert from 'node:assert/strict';
+import { awaitSettled } from '../checks/settled.ts';
+import { counters } from '../fixtures/spaces.ts';
+import { isoTime } from '../patience.ts';
+import { isCalm, type Shape } from '../shape.ts';
+import { onlyIf, type Step } from '../step.ts';
+import type { World } from '../world.ts';
+import { importFile } from './import.ts';
+import { kill } from './kill.ts';
+import { awaitConditions, requireReadOnly, withSpec } from './site.ts';
+import { migrate, setting } from './spec.ts';
+
+/** Returns the change of the spec that the step's argument names, if any. */
+function edited(shape: Shape, meanwhile: string): Partial<Shape> {
+  if (meanwhile === 'sets') return { sets: shape.sets === 2 ? 3 : 2 };
+  return [migrate, setting].find(({ name }) => name === meanwhile)?.next?.(shape, '') ?? {};
+}
+
+export const readOnly: Step = {
+  name: 'read-only',
+  weight: 8,
+  choices: (shape) => onlyIf(isCalm(shape), ['', 'import', 'kill', 'restart', 'sets', 'migrate']),
+  next: edited,
+  async run(world, meanwhile) {
+    const { cluster, workload, manifest } = world;
+    const contents = async (): Promise<unknown> => [
+      await workload.read(),
+      await workload.tallies(),
+      (await workload.rowsOf(counters.name)).map(({ value }) => value),
+    ];
+    await cluster.apply(withSpec(world.earlierManifest, { readOnly: true }));
+    await awaitConditions(cluster, { ReadOnly: 'True' });
+    // The load goes on, so any write that is accepted from now on changes the contents.
+    const before = await contents();
+    await whileReadOnly(world, meanwhile);
+    await awaitSettled(world);
+    await awaitConditions(cluster, { ReadOnly: 'True' });
+    await workload.stopLoad();
+    await requireReadOnly(world);
+    assert.deepEqual(await contents(), before, 'A read-only cluster has changed.');
+    await cluster.apply(manifest);
+  },
+};
+
+async function whileReadOnly(world: World, meanwhile: string): Promise<void> {
+  const { cluster, workload } = world;
+  const manifest = withSpec(world.manifest, { readOnly: true });
+  if (meanwhile === 'import') {
+    await assert.rejects(importFile(cluster, [{ id: 0, value: 1 }]), /READ_ONLY/);
+  } else if (meanwhile === 'kill') {
+    await kill.run(world, `leader-${world.shape.replicated[0] ?? 1}`);
+  } else if (meanwhile === 'restart') {
+    await workload.stopLoad();
+    await cluster.stop();
+    assert.ok(await cluster.start(manifest), cluster.up.output);
+  } else {
+    await cluster.apply(manifest);
+  }
+}
+
+export const hibernate: Step = {
+  name: 'hibernate',
+  weight: 6,
+  choices: (shape) => onlyIf(isCalm(shape), ['', 'restart', 'setting', 'sets', 'migrate']),
+  next: edited,
+  async run(world, meanwhile) {
+    const { cluster, workload, manifest } = world;
+    const asleep = { Hibernated: 'True', Ready: 'False', Degraded: 'False' } as const;
+    await cluster.apply(withSpec(world.earlierManifest, { hibernate: true }));
+    await awaitConditions(cluster, asleep);
+    await cluster.apply(withSpec(manifest, { hibernate: true }));
+    await awaitConditions(cluster, asleep);
+    assert.deepEqual(await cluster.list('pods'), []);
+    const [error] = await Promise.all([workload.probe(), workload.stopLoad()]);
+    assert.ok(error !== undefined, 'A hibernated cluster has accepted a write.');
+    await requireArchived(world);
+    if (meanwhile === 'restart') {
+      await cluster.stop();
+      assert.ok(await cluster.start(manifest), cluster.up.output);
+    } else {
+      await cluster.apply(manifest);
+    }
+    workload.startLoad();
+    await awaitConditions(cluster, { Ready: 'True' });
+  },
+};
+
+/** Checks that the stopped cluster has archived its last acknowledged write. */
+async function requireArchived({ cluster, workload, destination, shape }: World): Promise<void> {
+  if (shape.isDestinationDown) return;
+  const { lastAcknowledgedMs } = workload.ledger;
+  const reachMs = await destination.reachMs(cluster.uuid);
+  const message = `The archive ends at ${isoTime(reachMs)}, before a write at ${isoTime(lastAcknowledgedMs)}.`;
+  assert.ok(reachMs >= lastAcknowledgedMs, message);
+}
