@@ -10,7 +10,7 @@ import { putEtcdOnPath } from '../support/etcd.ts';
 
 const STEPS = `
   destination-down sets:3 write config destination-up restore:after-3
-  import replicas:1=2 sets:2 kill:leader-1
+  import replicas:1=2 sets:2 kill:leader-1 read-only hibernate freeze:2
 `;
 
 const skip = !putEtcdOnPath() && 'no etcd';

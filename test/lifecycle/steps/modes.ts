@@ -72,16 +72,16 @@ export const hibernate: Step = {
     await cluster.apply(withSpec(manifest, { hibernate: true }));
     await awaitConditions(cluster, asleep);
     assert.deepEqual(await cluster.list('pods'), []);
-    const [error] = await Promise.all([workload.probe(), workload.stopLoad()]);
-    assert.ok(error !== undefined, 'A hibernated cluster has accepted a write.');
+    assert.ok((await workload.probe()) !== undefined, 'A hibernated cluster has accepted a write.');
     await requireArchived(world);
     if (meanwhile === 'restart') {
+      await workload.stopLoad();
       await cluster.stop();
-      assert.ok(await cluster.start(manifest), cluster.up.output);
+      // Without `--file`, `tonearm up` would keep the stored Cluster, which is hibernated.
+      assert.ok(await cluster.start(manifest, '--file', 'cluster.yaml'), cluster.up.output);
     } else {
       await cluster.apply(manifest);
     }
-    workload.startLoad();
     await awaitConditions(cluster, { Ready: 'True' });
   },
 };
