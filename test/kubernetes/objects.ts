@@ -15,6 +15,7 @@ export interface ObjectReference {
 export interface KubernetesObject {
   readonly metadata: {
     readonly name: string;
+    readonly namespace?: string;
     readonly uid: string;
     readonly labels?: Readonly<Record<string, string>>;
     readonly deletionTimestamp?: string;
@@ -42,6 +43,7 @@ export interface ContainerStatus {
   readonly ready: boolean;
   readonly restartCount: number;
   readonly containerID?: string;
+  readonly state?: { readonly waiting?: { readonly reason?: string } };
 }
 
 export function nodeOf(pod: Pod): string {

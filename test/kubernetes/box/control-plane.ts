@@ -1,7 +1,7 @@
 /**
  * Starts the Kubernetes control plane in the test run's network namespace, which is outside those of the nodes. It
  * creates a bridge for the nodes, and runs etcd, the API server, the controllers, the scheduler and DNS as separate
- * processes. The volume provisioner runs in the current process.
+ * processes. The volume provisioner and the timeline's recorder run in the current process.
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -30,6 +30,7 @@ import {
   waitUntil,
 } from './processes.ts';
 import { provisionVolumes } from './provisioner.ts';
+import { recordTimeline } from './timeline.ts';
 
 export async function startControlPlane(layout: Layout): Promise<void> {
   mkdirSync(path.join(layout.run, 'volumes'), { recursive: true });
@@ -46,6 +47,7 @@ export async function startControlPlane(layout: Layout): Promise<void> {
   writeFileSync(corefile, coreDnsConfig(layout));
   start(layout, 'coredns', ['-conf', corefile]);
   void provisionVolumes(layout);
+  void recordTimeline(layout);
 }
 
 /** Kills and restarts the API server, which its clients must survive. */

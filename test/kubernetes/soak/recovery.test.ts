@@ -3,14 +3,13 @@
  * deletions by itself or through the commands that the conditions print.
  */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { promisify } from 'node:util';
 import type { Condition } from '@tonearm/operator/api';
 import { NO_METADATA, S3_BUCKET, S3_KEYS, type S3Server, startS3 } from '../../support/s3.ts';
 import { hostAddress } from '../box/layout.ts';
+import { run } from '../box/processes.ts';
 import { withKubernetes } from '../cluster.ts';
 import { Writer } from '../fixtures/employee-writer.ts';
 import { Employees, productionManifest } from '../fixtures/employees.ts';
@@ -26,7 +25,7 @@ const skip = kubernetes.nodes === undefined && 'needs our own nodes';
 describe('the production example', { skip }, () => {
   let s3: S3Server;
   let employees: Employees;
-  let remove = async (): Promise<void> => undefined;
+  let remove: (() => Promise<void>) | undefined;
   let batch = 0;
 
   const apply = (): Promise<void> => {
@@ -39,8 +38,19 @@ describe('the production example', { skip }, () => {
 
   before(async () => {
     [s3] = await Promise.all([startS3(hostAddress), installOperator(kubernetes)]);
+  });
+  after(async () => {
+    await remove?.();
+    await s3[Symbol.asyncDispose]();
+  });
+
+  async function install(): Promise<void> {
     const [namespace, removeNamespace] = await kubernetes.makeNamespace('recovery');
-    remove = removeNamespace;
+    remove = async () => {
+      remove = undefined;
+      await employees.close();
+      await removeNamespace();
+    };
     const metadata = { name: 's3' };
     await kubernetes.apply(
       [{ apiVersion: 'v1', kind: 'Secret', metadata, stringData: S3_KEYS }],
@@ -49,12 +59,22 @@ describe('the production example', { skip }, () => {
     employees = new Employees(kubernetes, namespace, productionManifest);
     await apply();
     await employees.settled();
-  });
-  after(async () => {
-    await employees.close();
-    await remove();
-    await s3[Symbol.asyncDispose]();
-  });
+  }
+
+  /** Declares a test. The tests share a cluster, but the one after a failed test gets a new cluster. */
+  function scenario(title: string, test: () => Promise<void>): void {
+    it(title, async () => {
+      try {
+        if (remove === undefined) await install();
+        await test();
+      } catch (error) {
+        // The runner prints errors only at the end, which a run that is cut short never reaches.
+        process.stdout.write(`  ${new Date().toISOString()} ${title}: ${String(error)}\n`);
+        await remove?.();
+        throw error;
+      }
+    });
+  }
 
   async function write(): Promise<Writer> {
     await employees.close();
@@ -64,19 +84,21 @@ describe('the production example', { skip }, () => {
     return writer;
   }
 
-  /** Asserts that the cluster settles after `disturb`, still has its rows, and accepts new ones. */
-  async function recovers(disturb: () => Promise<void>): Promise<void> {
-    const earlier = await write();
-    await disturb();
-    await employees.settled();
-    await write();
-    assert.deepEqual(await earlier.lost(kubernetes), []);
+  /** Asserts that the cluster settles after `disturb`, accepts writes again, and has lost no acknowledged one. */
+  async function recovers(title: string, disturb: () => Promise<void>): Promise<void> {
+    const settle = async (): Promise<void> => {
+      await disturb();
+      await employees.settled();
+    };
+    await withTraffic({ kubernetes, employees }, title, settle, { mayFail: true, timeoutMs: 5000 });
   }
 
-  /** Runs the kubectl command that the pattern captures, without adding a namespace. */
-  async function obey({ message }: Condition, pattern: RegExp): Promise<void> {
+  /** Runs the command that the pattern captures in a shell, exactly as the message prints it. */
+  async function obey({ message }: Condition, pattern: RegExp): Promise<string> {
     const command = pattern.exec(message)?.[1] ?? assert.fail(message);
-    await kubernetes.kubectl(command.split(' '));
+    const tonearm = 'tonearm() { "$NODE" --conditions=source "$CLI" "$@"; }';
+    const env = { NODE: process.execPath, CLI: path.join(repository, 'cli', 'src', 'main.ts') };
+    return run('sh', ['-c', `${tonearm}\n${command}`], { env });
   }
 
   /** Asserts that the cluster is Ready and not Degraded until `change` has settled, and that no write fails. */
@@ -89,12 +111,12 @@ describe('the production example', { skip }, () => {
         for (const one of conditions) seen.set(`${one.type}=${one.status} ${one.message}`, one);
       }
     };
-    const run = async (): Promise<void> => {
+    const settle = async (): Promise<void> => {
       await change();
       await employees.settled();
     };
     await withTraffic({ kubernetes, employees }, title, async () => {
-      await Promise.all([watch(), run().finally(() => done.abort())]);
+      await Promise.all([watch(), settle().finally(() => done.abort())]);
     });
     const alarm = /^(Ready=False|Degraded=True|Stalled)|has lost its data|does not confirm/;
     assert.deepEqual(
@@ -119,14 +141,14 @@ describe('the production example', { skip }, () => {
     return offer ?? assert.fail();
   }
 
-  it('raises no alarm when its image changes', async () => {
+  scenario('raises no alarm when its image changes', async () => {
     await staysGreen('new image', () => employees.patch({ image: otherVersions.next }));
   });
 
-  it('settles when it is deleted and applied again after its routers were scaled up', async () => {
+  scenario('settles when it is deleted and applied again after its routers were scaled up', async () => {
     await employees.scale('employees-router-1', 3);
     await employees.settled();
-    await recovers(async () => {
+    await recovers('Cluster deleted', async () => {
       await employees.kubectl('delete', 'tcl/employees', '--wait=true');
       const isGone = async (): Promise<boolean> => (await employees.allPods()).length === 0;
       await kubernetes.waitUntil('the pods to be gone', isGone);
@@ -134,13 +156,13 @@ describe('the production example', { skip }, () => {
     });
   });
 
-  it('repairs etcd after both TLS Secrets are deleted', async () => {
+  scenario('repairs etcd after both TLS Secrets are deleted', async () => {
     const etcdPods = async (): Promise<readonly (string | undefined)[]> =>
       (await employees.allPods())
         .filter(({ metadata }) => metadata.name.includes('-etcd-'))
         .map(({ metadata }) => metadata.uid);
     const old = await etcdPods();
-    await recovers(async () => {
+    await recovers('TLS Secrets deleted', async () => {
       // A running operator could recreate one Secret before the other is gone, which is an ordinary rotation.
       await scaleOperator(kubernetes, 0);
       await employees.kubectl(
@@ -157,20 +179,20 @@ describe('the production example', { skip }, () => {
     assert.equal((await employees.healthyEtcdMembers()).size, 3);
   });
 
-  it('is healthy after the advice for a deleted cookie is followed', async () => {
-    await recovers(async () => {
+  scenario('is healthy after the advice for a deleted cookie is followed', async () => {
+    await recovers('cookie deleted', async () => {
       await employees.kubectl('delete', 'secret', 'employees-cookie');
       await obey(
         await employees.condition('Stalled', 'True', 'CookieLost'),
-        /kubectl (delete .*), which/,
+        /(kubectl delete .*), which/,
       );
       employees.forgetCookie();
     });
   });
 
-  it('names etcd while etcd is stopped', async () => {
+  scenario('names etcd while etcd is stopped', async () => {
     const nodes = [...new Set((await employees.allPods()).map(nodeOf))];
-    await recovers(async () => {
+    await recovers('etcd stopped', async () => {
       await kubernetes.kubectl(['cordon', ...nodes]);
       try {
         await employees.kubectl('delete', 'pods', '-l', 'app.kubernetes.io/component=etcd');
@@ -188,35 +210,33 @@ describe('the production example', { skip }, () => {
     });
   });
 
-  it('offers to restore a storage that has lost its volumes', async () => {
+  scenario('offers to restore a storage that has lost its volumes', async () => {
     await employees.condition('WalArchived', 'True');
-    await obey(await loseStorage(), /Otherwise, kubectl (.*?) restores it/);
+    await obey(await loseStorage(), /Otherwise, (kubectl .*?) restores it/);
     await employees.settled();
     await write();
   });
 
-  it('is not Ready after that loss is accepted, until the printed command has recreated the buckets', async () => {
+  scenario('is not Ready after that loss is accepted, until the printed command has recreated the buckets', async () => {
     const offer = await loseStorage();
-    await obey(offer, /run kubectl (annotate .*?) and then/);
-    await obey(offer, /and then kubectl (delete .*?) to remove/);
-    const main = path.join(repository, 'cli', 'src', 'main.ts');
+    await obey(offer, /run (kubectl annotate .*?) and then/);
+    await obey(offer, /and then (kubectl delete .*?) to remove/);
+    const remake = /empty, run: (tonearm .*)$/;
+    let advice = offer;
     await kubernetes.waitUntil(
-      'the buckets to be recreated',
+      'the advice to recreate the buckets',
       async () => {
-        const { message } = await employees.condition('Ready', 'False', 'BucketsWithoutOwner');
-        const words = /empty, run: tonearm (.*)$/.exec(message)?.[1]?.split(' ');
-        if (words === undefined) return false;
-        const args = ['--conditions=source', main, ...words];
-        const { stdout } = await promisify(execFile)(process.execPath, args);
-        return stdout.startsWith('Recreated 1500 buckets');
+        advice = await employees.condition('Ready', 'False', 'BucketsWithoutOwner');
+        return remake.test(advice.message);
       },
       300_000,
     );
+    assert.match(await obey(advice, remake), /^Recreated 1500 buckets/);
     await employees.settled();
     await write();
   });
 
-  it('stays Ready when count is raised', async () => {
+  scenario('stays Ready when count is raised', async () => {
     const patch = JSON.stringify([{ op: 'replace', path: '/spec/replicaSets/1/count', value: 3 }]);
     await staysGreen('count raised', () =>
       employees.kubectl('patch', 'tcl/employees', '--type=json', '-p', patch),
