@@ -135,7 +135,12 @@ export interface ContainerStatus {
 type ContainerState = Readonly<
   Record<
     string,
-    { readonly reason?: string; readonly message?: string; readonly exitCode?: number }
+    {
+      readonly reason?: string;
+      readonly message?: string;
+      readonly exitCode?: number;
+      readonly startedAt?: string;
+    }
   >
 >;
 

@@ -31,6 +31,8 @@ const CRASHES_MIN = 3;
  * panic. Only these count as a crash. Other exits, such as an OOM kill, would not be cured by replacing the volume.
  */
 const OWN_EXIT_CODES: readonly number[] = [0, 1, 2];
+/** A restarted member that its peers accept is normally ready within this time. */
+const REJOIN_MS = 15_000;
 
 export function planMembers(view: EtcdView, desired: DesiredMembers): Verdict | undefined {
   const failed = restartFailedPod(view) ?? restartDistrustfulPod(view);
@@ -227,21 +229,29 @@ function restartFailedPod(view: EtcdView): Verdict | undefined {
 
 /**
  * A CA that was lost is replaced without an overlap, and etcd reads its CAs only at startup. Its members then stay Ready
- * but reject every new connection, including the operator's. A restarted member cannot be Ready until a majority has
- * followed, so until then it is enough that it responds.
+ * but reject every new connection, including the operator's. A restarted member serves nobody until a majority has
+ * followed, so the next one restarts once it has run for a while. That pause preserves the quorum if the members do
+ * trust each other, and only the operator cannot reach them.
  */
 function restartDistrustfulPod(view: EtcdView): Verdict | undefined {
+  if (view.quorum !== undefined) return undefined;
   const members = view.slots.slice(0, view.replicas);
-  const isUp = ({ pod, status }: EtcdSlot): boolean =>
-    isReady(pod) || (view.quorum === undefined && status !== undefined);
-  if (!members.every(isUp)) return undefined;
   const wanted = view.statefulSet?.spec.template.metadata.annotations?.[MEMORY.etcdTls];
-  const slot = outdated(view)
+  const slot = members
     .filter(({ endpoint, status }) => endpoint.startsWith('https:') && status === undefined)
     .find(({ pod }) => pod?.metadata.annotations?.[MEMORY.etcdTls] !== wanted);
   if (slot === undefined) return undefined;
-  const message = `Restarting etcd member ${slot.name}, which does not accept the cluster's current TLS certificates.`;
-  return etcdStep({ deletePod: toDelete(slot.pod) }, 'UpdatingEtcd', message);
+  const isUp = ({ pod }: EtcdSlot): boolean => isReady(pod) || runningMs(view, pod) >= REJOIN_MS;
+  const problem = `etcd member ${slot.name}, which does not accept the cluster's current TLS certificates`;
+  return members.every(isUp) && outdated(view).includes(slot)
+    ? etcdStep({ deletePod: toDelete(slot.pod) }, 'UpdatingEtcd', `Restarting ${problem}.`)
+    : wait('UpdatingEtcd', `Waiting for the other members before restarting ${problem}.`);
+}
+
+function runningMs({ nowMs }: EtcdView, pod: Pod | undefined): number {
+  const container = pod?.status?.containerStatuses?.find(({ name }) => name === 'etcd');
+  const startedAt = container?.state?.['running']?.startedAt;
+  return startedAt === undefined ? 0 : nowMs - Date.parse(startedAt);
 }
 
 /** Restarts one etcd pod that has outdated settings, provided that all members are healthy. The leader goes last. */

@@ -59,14 +59,14 @@ export function explainEtcdWeakness(view: EtcdView): readonly Reason[] {
  * be the only sign that etcd rejects every new client.
  */
 function explainRejection({ slots, replicas, statefulSet }: EtcdView): readonly Reason[] {
-  const members = slots.slice(0, replicas);
+  const members = slots.slice(0, replicas).filter(({ endpoint }) => endpoint !== '');
   const isRejected = members.every(
     ({ endpoint, status }) => endpoint.startsWith('https:') && status === undefined,
   );
   const [first] = members;
   if (first === undefined || !isRejected) return [];
   const message =
-    `The pods of etcd ${statefulSet?.metadata.name} are ready, but none accepts a TLS connection from the operator, so it may reject new connections of instances too. ` +
+    `etcd ${statefulSet?.metadata.name} is running, but none of its members accepts a TLS connection from the operator, so it may reject new connections of instances too. ` +
     `Check its certificates in kubectl logs ${first.name}, and that no NetworkPolicy blocks port 2379.`;
   return [{ reason: 'EtcdUnreachable', message }];
 }

@@ -47,6 +47,7 @@ export interface EtcdView {
   readonly slots: readonly EtcdSlot[];
   /** The client URL of a member that has a quorum, preferably the leader. It is undefined if no member has a quorum. */
   readonly quorum: string | undefined;
+  readonly nowMs: number;
 }
 
 export function viewEtcd(snapshot: ClusterSnapshot): EtcdView {
@@ -65,6 +66,7 @@ export function viewEtcd(snapshot: ClusterSnapshot): EtcdView {
     isRebuilding: statefulSet?.metadata.annotations?.[MEMORY.etcdRebuild] !== undefined,
     slots,
     quorum: slots.find(({ status }) => status !== undefined && status === witness)?.endpoint,
+    nowMs: snapshot.nowMs,
   };
 }
 
