@@ -212,9 +212,9 @@ function buildContainer(desired: DesiredStatefulSet): Container {
       ...withTls(desired, { name: TLS_VOLUME, mountPath: TLS_MOUNT, readOnly: true }),
     ],
     // Startup may take an hour, because a large WAL is slow to replay and killing the process would restart the replay.
-    startupProbe: probe('/health/startup', { periodSeconds: 2, failureThreshold: 1800 }),
+    startupProbe: probe('/health/startup', { periodSeconds: 1, failureThreshold: 3600 }),
     livenessProbe: probe('/health/live', { periodSeconds: 10, failureThreshold: 6 }),
-    readinessProbe: probe('/health/ready', { periodSeconds: 2, failureThreshold: 2 }),
+    readinessProbe: probe('/health/ready', { periodSeconds: 1, failureThreshold: 3 }),
     lifecycle: { preStop: { sleep: { seconds: PRE_STOP_SECONDS } } },
     securityContext: {
       allowPrivilegeEscalation: false,
