@@ -2,15 +2,16 @@ import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { withKubernetes } from '../cluster.ts';
 import { Writer } from '../fixtures/employee-writer.ts';
-import { Employees } from '../fixtures/employees.ts';
+import { Employees, productionManifest } from '../fixtures/employees.ts';
 import { installOperator } from '../fixtures/operator.ts';
 
 const kubernetes = withKubernetes();
 
-it('a hibernated cluster has no pods, and wakes with all its rows', async () => {
+it('a hibernated cluster has no pods, and wakes with all its rows', async (t) => {
   await installOperator(kubernetes);
-  const [namespace] = await kubernetes.makeNamespace('hibernation');
-  const employees = new Employees(kubernetes, namespace);
+  const [namespace, remove] = await kubernetes.makeNamespace('hibernation');
+  t.after(remove);
+  const employees = new Employees(kubernetes, namespace, productionManifest);
   await employees.apply();
   await employees.settled();
   const writer = new Writer(employees, 'before');

@@ -145,16 +145,19 @@ describe('the production example', { skip }, () => {
     await staysGreen('new image', () => employees.patch({ image: otherVersions.next }));
   });
 
-  scenario('settles when it is deleted and applied again after its routers were scaled up', async () => {
-    await employees.scale('employees-router-1', 3);
-    await employees.settled();
-    await recovers('Cluster deleted', async () => {
-      await employees.kubectl('delete', 'tcl/employees', '--wait=true');
-      const isGone = async (): Promise<boolean> => (await employees.allPods()).length === 0;
-      await kubernetes.waitUntil('the pods to be gone', isGone);
-      await apply();
-    });
-  });
+  scenario(
+    'settles when it is deleted and applied again after its routers were scaled up',
+    async () => {
+      await employees.scale('employees-router-1', 3);
+      await employees.settled();
+      await recovers('Cluster deleted', async () => {
+        await employees.kubectl('delete', 'tcl/employees', '--wait=true');
+        const isGone = async (): Promise<boolean> => (await employees.allPods()).length === 0;
+        await kubernetes.waitUntil('the pods to be gone', isGone);
+        await apply();
+      });
+    },
+  );
 
   scenario('repairs etcd after both TLS Secrets are deleted', async () => {
     const etcdPods = async (): Promise<readonly (string | undefined)[]> =>
@@ -212,29 +215,35 @@ describe('the production example', { skip }, () => {
 
   scenario('offers to restore a storage that has lost its volumes', async () => {
     await employees.condition('WalArchived', 'True');
+    // These rows are archived in time, because the pods keep running for five seconds after their deletion.
+    const earlier = await write();
     await obey(await loseStorage(), /Otherwise, (kubectl .*?) restores it/);
     await employees.settled();
     await write();
+    assert.deepEqual(await earlier.lost(kubernetes), []);
   });
 
-  scenario('is not Ready after that loss is accepted, until the printed command has recreated the buckets', async () => {
-    const offer = await loseStorage();
-    await obey(offer, /run (kubectl annotate .*?) and then/);
-    await obey(offer, /and then (kubectl delete .*?) to remove/);
-    const remake = /empty, run: (tonearm .*)$/;
-    let advice = offer;
-    await kubernetes.waitUntil(
-      'the advice to recreate the buckets',
-      async () => {
-        advice = await employees.condition('Ready', 'False', 'BucketsWithoutOwner');
-        return remake.test(advice.message);
-      },
-      300_000,
-    );
-    assert.match(await obey(advice, remake), /^Recreated 1500 buckets/);
-    await employees.settled();
-    await write();
-  });
+  scenario(
+    'is not Ready after that loss is accepted, until the printed command has recreated the buckets',
+    async () => {
+      const offer = await loseStorage();
+      await obey(offer, /run (kubectl annotate .*?) and then/);
+      await obey(offer, /and then (kubectl delete .*?) to remove/);
+      const remake = /empty, run: (tonearm .*)$/;
+      let advice = offer;
+      await kubernetes.waitUntil(
+        'the advice to recreate the buckets',
+        async () => {
+          advice = await employees.condition('Ready', 'False', 'BucketsWithoutOwner');
+          return remake.test(advice.message);
+        },
+        300_000,
+      );
+      assert.match(await obey(advice, remake), /^Recreated 1500 buckets/);
+      await employees.settled();
+      await write();
+    },
+  );
 
   scenario('stays Ready when count is raised', async () => {
     const patch = JSON.stringify([{ op: 'replace', path: '/spec/replicaSets/1/count', value: 3 }]);
