@@ -15,10 +15,11 @@ import type { Cluster, ClusterStatus } from '../api/v1alpha1/cluster.ts';
 import type { ReplicaSet, ReplicaSetStatus } from '../api/v1alpha1/replica-set.ts';
 import { withMemory } from '../core/diff/needs-apply.ts';
 import type { EtcdAction } from '../core/etcd/facts.ts';
+import { GATE_OPEN } from '../core/etcd/start-gate.ts';
 import { clusterUuidOf } from '../core/identity.ts';
 import type { ClusterPlan } from '../core/plan-cluster.ts';
 import { ownerlessLabels } from '../core/resources/labels.ts';
-import { namespaceOf } from '../core/resources/names.ts';
+import { MEMORY, namespaceOf } from '../core/resources/names.ts';
 import type { ClusterSnapshot } from '../core/snapshot.ts';
 import type { Action, AppliedKind, Intent } from '../core/verdict.ts';
 import type { AdminApi, AdminTarget } from '../ports/admin-api.ts';
@@ -204,6 +205,8 @@ export class PlanApplier {
         );
       case 'etcd':
         return this.#changeEtcd(snapshot, action);
+      case 'open-start-gate':
+        return this.#openStartGate({ namespace, name: action.name });
       case 'event':
         this.#record(action, snapshot);
         return;
@@ -227,6 +230,14 @@ export class PlanApplier {
       const preconditions = { uid: object.uid };
       await kube.delete(resource, { namespace, name: object.name }, { preconditions });
     }
+  }
+
+  async #openStartGate(pod: { readonly namespace: string; readonly name: string }): Promise<void> {
+    const body = { metadata: { annotations: { [MEMORY.etcdStartGate]: GATE_OPEN } } };
+    await this.#options.kube.patch(RESOURCES.pods, pod, {
+      patch: { kind: 'merge', body },
+      options: { fieldManager: FIELD_MANAGERS.spec },
+    });
   }
 
   async #applyObject(cluster: Cluster, action: Extract<Action, { kind: 'apply' }>): Promise<void> {

@@ -51,6 +51,7 @@ import { resizeVolumes } from './rules/resize-volumes.ts';
 import { rollPods } from './rules/roll-pods.ts';
 import { settleIdentity } from './rules/settle-identity.ts';
 import { skipWhenPaused } from './rules/skip-when-paused.ts';
+import { startEtcdMembers } from './rules/start-etcd-members.ts';
 import { tellExpelled } from './rules/tell-expelled.ts';
 import { withdrawAcceptedLoss } from './rules/withdraw-accepted-loss.ts';
 import { awaitReadOnly } from './site/conditions.ts';
@@ -78,6 +79,7 @@ const rules: readonly Rule[] = [
   hibernate,
 
   // These rules maintain the Kubernetes objects.
+  startEtcdMembers,
   keepCookie,
   keepTls,
   correctStorageClasses,

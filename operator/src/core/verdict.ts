@@ -119,6 +119,8 @@ export type Action =
       /** Deletes the pod without waiting for its kubelet. */
       readonly isForced?: boolean;
     }
+  /** Lets the kubelet start a member of a new etcd. */
+  | { readonly kind: 'open-start-gate'; readonly name: string }
   | { readonly kind: 'add-finalizer'; readonly name: string }
   | { readonly kind: 'drop-finalizer'; readonly name: string }
   | { readonly kind: 'withdraw-accepted-loss' | 'withdraw-restore'; readonly name: string }

@@ -253,13 +253,17 @@ async function programLayer(name: string, binary: string): Promise<LayerSource> 
 function etcdLayer(binaries: string): LayerSource {
   const etcd = realpathSync(process.env['ETCD_BIN'] ?? path.join(binaries, 'etcd'));
   const etcdctl = realpathSync(path.join(binaries, 'etcdctl'));
+  // The official images have this file too. Without it, a program built with an old Go asks DNS before /etc/hosts.
+  const nsswitch = 'hosts: files dns\n';
   return {
-    key: `etcd ${identityOf(etcd)} ${identityOf(etcdctl)}`,
+    key: `etcd ${identityOf(etcd)} ${identityOf(etcdctl)} ${nsswitch}`,
     prepare: (scratch) => {
       const folder = path.join(scratch, 'root');
       mkdirSync(path.join(folder, 'bin'), { recursive: true });
       copyFileSync(etcd, path.join(folder, 'bin', 'etcd'));
       copyFileSync(etcdctl, path.join(folder, 'bin', 'etcdctl'));
+      mkdirSync(path.join(folder, 'etc'));
+      writeFileSync(path.join(folder, 'etc', 'nsswitch.conf'), nsswitch);
       return allOf(folder);
     },
   };

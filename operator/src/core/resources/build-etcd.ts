@@ -9,6 +9,7 @@ import { LABELS } from '../../api/names.ts';
 import type { Cluster } from '../../api/v1alpha1/cluster.ts';
 import { toJson } from '../config-draft.ts';
 import { ETCD_STORAGE_FLAGS } from '../etcd/plan-maintenance.ts';
+import { withStartGate } from '../etcd/start-gate.ts';
 import {
   type EtcdTls,
   etcdListenFlags,
@@ -152,10 +153,7 @@ export function buildEtcdStatefulSet(desired: DesiredEtcd): Intent {
       revisionHistoryLimit: 5,
       persistentVolumeClaimRetentionPolicy: { whenDeleted: 'Retain', whenScaled: 'Retain' },
       selector: { matchLabels: etcdSelector(cluster) },
-      template: selectPeers(
-        customizePodTemplate(basePodTemplate(desired), overlaysOf(cluster)),
-        etcdSelector(cluster),
-      ),
+      template: buildPodTemplate(desired),
       volumeClaimTemplates: keptPvcTemplates(desired.found) ?? [
         {
           metadata: {
@@ -196,6 +194,14 @@ export function checkEtcdPods(cluster: Cluster): Reason | undefined {
 function overlaysOf({ spec }: Cluster): readonly Overlay[] {
   const patch = spec.failover.stateProvider?.etcd?.managed?.podTemplate;
   return [{ field: 'spec.failover.stateProvider.etcd.managed.podTemplate', patch }];
+}
+
+function buildPodTemplate(desired: DesiredEtcd): PodTemplate {
+  const { cluster, replicas, joining } = desired;
+  const merged = customizePodTemplate(basePodTemplate(desired), overlaysOf(cluster));
+  const template = selectPeers(merged, etcdSelector(cluster));
+  const isForming = joining === undefined && replicas > 1;
+  return isForming ? { ...template, spec: withStartGate(template.spec) } : template;
 }
 
 function basePodTemplate(desired: DesiredEtcd): PodTemplate {
@@ -287,7 +293,7 @@ function buildPodSpec(desired: DesiredEtcd): PodSpec {
 /**
  * Lets the member of a one-member etcd find its own name without DNS. At its first start, etcd 3.4 looks that name up
  * before Kubernetes has published it. DNS caches then hide the name for half a minute, from the instances too, and etcd
- * exits. A larger etcd cannot have the alias, because all members share one pod template.
+ * exits. A larger etcd cannot have the alias, because all members share one pod template. It has a start gate instead.
  */
 function ownNameAlias({ cluster, replicas }: DesiredEtcd): Fields {
   if (replicas !== 1) return {};

@@ -45,6 +45,8 @@ export const MEMORY = {
   etcdSettings: 'tonearm.dev/etcd-settings',
   /** On etcd pods: a hash of the TLS settings that they were started with. */
   etcdTls: 'tonearm.dev/etcd-tls',
+  /** On the pods of a new etcd: the kubelet starts etcd only once this is set. */
+  etcdStartGate: 'tonearm.dev/start-gate',
   /** On pods: it is changed whenever a mounted Secret changes, so that the kubelet refreshes the mount immediately. */
   secrets: 'tonearm.dev/secrets-version',
   /** On the etcd StatefulSet while its volumes are being replaced with empty ones. */
