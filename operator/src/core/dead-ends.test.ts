@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
+import type { Pod } from '../api/kube-object.ts';
 import { buildCluster, CLUSTER_UID } from '../testing/cluster-objects.ts';
 import { LEADER_FAILING_IMAGE } from '../testing/coordinated-world.ts';
 import { type Mishap, mishaps, productionWorld, recover, suffer } from '../testing/mishaps.ts';
@@ -136,9 +137,13 @@ describe('a role that fails only on a leader', () => {
   });
 });
 
-/** Its etcd members accept only the CA that they were started with. */
+/**
+ * Its etcd members accept only the CA that they were started with. As in real etcd, a restarted member is not ready and
+ * responds to nobody until a majority accepts it.
+ */
 class TlsWorld extends ModelEtcdWorld {
   ca = 'first';
+  readonly #startedAt = new Map<string | undefined, string>();
 
   override snapshot(): ClusterSnapshot {
     const etcd = { ca: this.ca, issuer: this.ca, cert: 'cert', key: 'key', notAfterMs: 0 };
@@ -151,18 +156,37 @@ class TlsWorld extends ModelEtcdWorld {
       provider: undefined,
     };
     const snapshot = { ...super.snapshot(), tls: { stored, offer: {} } };
-    const trusts = (pod: string): boolean =>
-      this.etcdPods.get(pod)?.template.metadata.annotations?.[MEMORY.etcdTls] ===
-      etcdTlsOf(snapshot)?.stamp;
+    const stampOf = (pod: string): string | undefined =>
+      this.etcdPods.get(pod)?.template.metadata.annotations?.[MEMORY.etcdTls];
+    const members = [...this.etcdPods.keys()];
+    const ready = members.filter(
+      (pod) => members.filter((peer) => stampOf(peer) === stampOf(pod)).length * 2 > members.length,
+    );
+    const responds = (pod: string): boolean =>
+      ready.includes(pod) && stampOf(pod) === etcdTlsOf(snapshot)?.stamp;
     return {
       ...snapshot,
-      etcdStatuses: new Map([...snapshot.etcdStatuses].filter(([pod]) => trusts(pod))),
+      pods: snapshot.pods.map((pod) =>
+        members.includes(pod.metadata.name)
+          ? this.#running(pod, ready.includes(pod.metadata.name))
+          : pod,
+      ),
+      etcdStatuses: new Map([...snapshot.etcdStatuses].filter(([pod]) => responds(pod))),
     };
+  }
+
+  #running(pod: Pod, ready: boolean): Pod {
+    const startedAt = this.#startedAt.get(pod.metadata.uid) ?? new Date(this.nowMs).toISOString();
+    this.#startedAt.set(pod.metadata.uid, startedAt);
+    const state = { running: { startedAt } };
+    const conditions = [{ type: 'Ready', status: ready ? 'True' : 'False' } as const];
+    const containerStatuses = [{ name: 'etcd', ready, restartCount: 0, state }];
+    return { ...pod, status: { ...pod.status, conditions, containerStatuses } };
   }
 }
 
 describe('a managed etcd whose CA was lost with both TLS Secrets', () => {
-  for (const replicas of [1, 3]) {
+  for (const replicas of [1, 3, 5]) {
     it(`is reported and restarted with its data, with ${replicas} members`, () => {
       const failover = { stateProvider: { etcd: { managed: { replicas } } } };
       const world = new TlsWorld(buildCluster({ failover, tls: {} }));
@@ -173,7 +197,11 @@ describe('a managed etcd whose CA was lost with both TLS Secrets', () => {
       world.ca = 'second';
       world.reconcile();
       assert.match(degraded() ?? '', /etcd employees-etcd .* TLS connection/);
-      for (let round = 0; round < 10; round++) world.reconcile();
+      for (let round = 0; round < 40; round++) {
+        const isRepaired = world.snapshot().etcdStatuses.size === replicas;
+        world.reconcile();
+        assert.equal(degraded() === 'No problems were found.', isRepaired, `round ${round}`);
+      }
       assert.equal(world.snapshot().etcdStatuses.size, replicas);
       assert.deepEqual([degraded(), world.foundings], ['No problems were found.', 1]);
     });
