@@ -51,7 +51,7 @@ import { resizeVolumes } from './rules/resize-volumes.ts';
 import { rollPods } from './rules/roll-pods.ts';
 import { settleIdentity } from './rules/settle-identity.ts';
 import { skipWhenPaused } from './rules/skip-when-paused.ts';
-import { startEtcdMembers } from './rules/start-etcd-members.ts';
+import { awaitEtcdStart, startEtcdMembers } from './rules/start-etcd-members.ts';
 import { tellExpelled } from './rules/tell-expelled.ts';
 import { withdrawAcceptedLoss } from './rules/withdraw-accepted-loss.ts';
 import { awaitReadOnly } from './site/conditions.ts';
@@ -102,6 +102,7 @@ const rules: readonly Rule[] = [
   awaitTls,
   finishChange,
   awaitFirstInstances,
+  awaitEtcdStart,
   restoreData,
   restoreLostSets,
   tellExpelled,

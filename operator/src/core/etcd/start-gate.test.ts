@@ -5,6 +5,8 @@ import { buildCluster } from '../../testing/cluster-objects.ts';
 import { ETCD } from '../../testing/etcd-world.ts';
 import { ModelEtcdWorld } from '../../testing/model-etcd.ts';
 import { MEMORY } from '../resources/names.ts';
+import { awaitEtcdStart } from '../rules/start-etcd-members.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
 import { GATE_OPEN, openStartGates, withStartGate } from './start-gate.ts';
 
 function waitingPod(name: string, podIP?: string, annotations: Record<string, string> = {}): Pod {
@@ -40,6 +42,18 @@ describe('the members of a new etcd', () => {
   it('are started once, and only if they have a gate', () => {
     const open = waitingPod('c', '10.0.0.3', { [MEMORY.etcdStartGate]: GATE_OPEN });
     assert.deepEqual(started(1000, a, { ...b, spec: { containers: [] } }, open), ['a']);
+  });
+
+  it('postpone config changes for a limited time', () => {
+    const failover = { stateProvider: { etcd: { managed: { replicas: 3 } } } };
+    const world = new ModelEtcdWorld(buildCluster({ failover }));
+    for (let round = 0; round < 10; round++) world.reconcile();
+    const snapshot = { ...world.snapshot(), pods: [waitingPod(`${ETCD}-0`)] };
+    const verdicts = (changes: Partial<ClusterSnapshot>): readonly string[] =>
+      awaitEtcdStart({ ...snapshot, ...changes }).map(({ kind }) => kind);
+    assert.deepEqual(verdicts({ nowMs: 1000, etcdStatuses: new Map() }), ['wait', 'stop']);
+    assert.deepEqual(verdicts({ nowMs: 60_000, etcdStatuses: new Map() }), []);
+    assert.deepEqual(verdicts({ nowMs: 1000 }), []);
   });
 
   it('need no operator to restart once etcd has formed, or if there is only one', () => {

@@ -46,19 +46,31 @@ export function openStartGates(
   members: readonly (Pod | undefined)[],
 ): readonly Verdict[] {
   const haveAddresses = members.every((pod) => pod?.status?.podIP !== undefined);
-  const isOverdue = ({ metadata }: Pod): boolean =>
-    nowMs - Date.parse(metadata.creationTimestamp ?? '') > WAIT_MS_MAX;
   const actions = members
     .filter((pod) => pod !== undefined)
-    .filter((pod) => isAtGate(pod) && (haveAddresses || isOverdue(pod)))
+    .filter((pod) => isAtGate(pod) && (haveAddresses || ageMs(nowMs, pod) > WAIT_MS_MAX))
     .map(({ metadata: { name } }) => ({ kind: 'open-start-gate', name }) as const);
   return actions.length === 0 ? [] : [act(actions, 'StartingEtcd', 'Starting the etcd members.')];
 }
 
-function isAtGate({ metadata, spec, status }: Pod): boolean {
+/** Whether the pod has a gate, and is so new that it may still be waiting there or just starting. */
+export function isStarting(nowMs: number, pod: Pod | undefined): boolean {
+  return pod !== undefined && hasGate(pod) && ageMs(nowMs, pod) <= WAIT_MS_MAX;
+}
+
+function ageMs(nowMs: number, { metadata }: Pod): number {
+  return nowMs - Date.parse(metadata.creationTimestamp ?? '');
+}
+
+function hasGate({ spec }: Pod): boolean {
+  return (spec.volumes ?? []).some(({ name }) => name === VOLUME);
+}
+
+function isAtGate(pod: Pod): boolean {
+  const { metadata, status } = pod;
   return (
     metadata.annotations?.[MEMORY.etcdStartGate] !== GATE_OPEN &&
-    (spec.volumes ?? []).some(({ name }) => name === VOLUME) &&
+    hasGate(pod) &&
     (status?.containerStatuses ?? []).some(({ state }) => state?.['waiting'] !== undefined)
   );
 }
