@@ -15,6 +15,7 @@ import { within } from '../foundation/within.ts';
 import { nodeGossipCipher } from '../membership/adapters/node-gossip-cipher.ts';
 import { ClusterCapabilities } from '../membership/cluster-capabilities.ts';
 import { downMembers } from '../membership/core/down-members.ts';
+import { gossipTimesOf } from '../membership/core/gossip-times.ts';
 import { describeMembership } from '../membership/describe-membership.ts';
 import { MembershipService } from '../membership/membership-service.ts';
 import { OldPeers } from '../membership/old-peers.ts';
@@ -107,12 +108,13 @@ export class InstanceMembership {
 
   configure(config: ClusterConfig | undefined): void {
     if (config === undefined) return;
-    const { servers, failover } = topologyOf(config);
+    const topology = topologyOf(config);
+    const { servers, failover } = topology;
     const members = Object.values(servers).filter((server) => server !== 'expelled');
     const others = members.filter(({ uri }) => uri !== this.#uri);
     this.#oldPeers.configure(new Map(others.map((server) => [server.uri, server.http_uri])));
     const uris = members.map(({ uri }) => uri);
-    this.service.configure(uris, failover.failover_timeout * 1000);
+    this.service.configure(uris, failover.failover_timeout * 1000, gossipTimesOf(topology));
     this.capabilities.configure(servers);
   }
 

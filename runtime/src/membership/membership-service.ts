@@ -14,7 +14,13 @@ import { within } from '../foundation/within.ts';
 import type { Datagrams } from '../net/datagrams.ts';
 import { firstIncarnation, type GossipEntry } from './core/entry.ts';
 import { type GossipInput, type GossipStep, stepGossip } from './core/gossip.ts';
-import { type GossipState, type Heard, nextTickMs, startGossip } from './core/gossip-state.ts';
+import {
+  type GossipState,
+  type GossipTimes,
+  type Heard,
+  nextTickMs,
+  startGossip,
+} from './core/gossip-state.ts';
 import type { GossipDatagram } from './core/gossip-work.ts';
 import type { Membership } from './membership.ts';
 
@@ -105,8 +111,8 @@ export class MembershipService implements Membership {
   }
 
   /** Sets the members from the cluster config. */
-  configure(uris: readonly string[], suspectTimeoutMs: number): void {
-    this.#step({ kind: 'configure', uris, suspectTimeoutMs });
+  configure(uris: readonly string[], suspectTimeoutMs: number, times?: GossipTimes): void {
+    this.#step({ kind: 'configure', uris, suspectTimeoutMs, times });
   }
 
   async run(signal: AbortSignal): Promise<void> {
@@ -185,7 +191,9 @@ export class MembershipService implements Membership {
       const { uri, status, incarnation } = entry;
       const last = before.heard.get(uri)?.entry.status;
       if (last === status || uri === this.#options.uri) continue;
-      this.#options.logger.info({ uri, status, last, incarnation }, 'gossip');
+      // A new member starts out as alive. That is no news, and would be one line per member on every instance.
+      const level = last === undefined && status === 'alive' ? 'debug' : 'info';
+      this.#options.logger[level]({ uri, status, last, incarnation }, 'gossip');
     }
     for (const listener of [...this.#listeners]) listener();
   }

@@ -30,6 +30,8 @@ const ASK_INTERVAL_MS = 500;
 /** An old instance that is silent for this long is forgotten, so that plaintext is not accepted forever. */
 const SILENCE_MS = 60_000;
 const WAITING_MAX = 4;
+/** Once this many peers encrypt their gossip and none is known not to, the others are assumed to encrypt it too. */
+const SAMPLE = 8;
 
 export class OldPeers {
   readonly #options: OldPeersOptions;
@@ -51,6 +53,15 @@ export class OldPeers {
 
   get exist(): boolean {
     return [...this.#peers.values()].some(({ kind }) => kind === 'old');
+  }
+
+  /**
+   * Whether a peer of unknown version should be asked before it has failed to respond. Each question opens an HTTP
+   * connection, so asking all peers would connect every instance of a large cluster to every other.
+   */
+  get areLikely(): boolean {
+    const sealing = [...this.#peers.values()].filter(({ kind }) => kind === 'sealing');
+    return sealing.length < SAMPLE || this.exist;
   }
 
   kindOf(uri: string): Peer['kind'] | undefined {

@@ -20,7 +20,7 @@ import {
   SEALED_VERSION,
   UNKNOWN_SESSION,
 } from './core/envelope.ts';
-import { decodePacket } from './core/packet.ts';
+import { decodeHead, decodePacket } from './core/packet.ts';
 import { admit, EMPTY_WINDOW, type ReplayWindow } from './core/replay-window.ts';
 import type { GossipCipher } from './gossip-cipher.ts';
 import type { OldPeers } from './old-peers.ts';
@@ -68,7 +68,8 @@ export class SealedDatagrams implements Datagrams {
   send(to: string, packet: Uint8Array): Promise<void> {
     const { oldPeers } = this.#options;
     const kind = oldPeers.kindOf(to);
-    if (kind === 'unknown' || (kind === 'old' && to === this.#doubted))
+    const isDoubted = to === this.#doubted && kind !== 'sealing';
+    if (isDoubted || (kind === 'unknown' && oldPeers.areLikely))
       oldPeers.check(to, () => void this.#send(to, packet).catch(ignore));
     this.#doubted = '';
     return this.#send(to, packet);
@@ -114,9 +115,9 @@ export class SealedDatagrams implements Datagrams {
     const { kind, sender, body } = envelope;
     if (kind === 'redirect') return this.#sendAgain(decodeCounter(body), sender);
     remember(this.#sessions, [from, sender], PLACES_MAX);
-    const decoded = decodePacket(body);
-    if (decoded.kind === 'packet' && decoded.packet.hops === 0) {
-      const { uri } = decoded.packet.from;
+    const head = decodeHead(body);
+    if (head?.hops === 0) {
+      const { uri } = head.from;
       remember(this.#sessions, [uri, sender], PLACES_MAX);
       this.#options.oldPeers.noteSealing(uri);
     }

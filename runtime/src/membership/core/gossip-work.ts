@@ -13,7 +13,7 @@ import {
   samePayload,
   unheardEntry,
 } from './entry.ts';
-import type { GossipState, Heard, PendingPing } from './gossip-state.ts';
+import type { GossipState, GossipTimes, Heard, PendingPing } from './gossip-state.ts';
 import { encodePacket, type PacketHead, type PacketKind } from './packet.ts';
 
 /** The time and the source of randomness for one step. */
@@ -57,6 +57,7 @@ export class GossipWork {
   readonly heard: Map<string, Heard>;
   readonly news: Map<string, number>;
   allowed: ReadonlySet<string> | undefined;
+  times: GossipTimes;
   suspectTimeoutMs: number;
   round: readonly string[];
   pending: PendingPing | undefined;
@@ -74,6 +75,7 @@ export class GossipWork {
     this.heard = new Map(before.heard);
     this.news = new Map(before.news);
     this.allowed = before.allowed;
+    this.times = before.times;
     this.suspectTimeoutMs = before.suspectTimeoutMs;
     this.round = before.round;
     this.pending = before.pending;
@@ -83,9 +85,9 @@ export class GossipWork {
   }
 
   get state(): GossipState {
-    const { heard, news, allowed, suspectTimeoutMs, round } = this;
+    const { heard, news, allowed, times, suspectTimeoutMs, round } = this;
     const { pending, sequence, periodDueMs, syncDueMs } = this;
-    const written = { heard, news, allowed, suspectTimeoutMs, round };
+    const written = { heard, news, allowed, times, suspectTimeoutMs, round };
     return { ...this.before, ...written, pending, sequence, periodDueMs, syncDueMs };
   }
 

@@ -18,7 +18,7 @@
  */
 import { unreachable } from '../../foundation/assert.ts';
 import { type GossipEntry, INCARNATION_MAX, unheardEntry } from './entry.ts';
-import { type GossipState, nextTickMs } from './gossip-state.ts';
+import { type GossipState, type GossipTimes, nextTickMs } from './gossip-state.ts';
 import {
   type Answered,
   type GossipDatagram,
@@ -38,6 +38,8 @@ export type GossipInput =
       readonly kind: 'configure';
       readonly uris: readonly string[];
       readonly suspectTimeoutMs: number;
+      /** The timing from the next period on. If omitted, it stays as it is. */
+      readonly times?: GossipTimes | undefined;
     }
   /** Pings whichever instance is at this address. */
   | { readonly kind: 'probe'; readonly uri: string }
@@ -80,6 +82,7 @@ function apply(work: GossipWork, input: GossipInput): string | undefined {
       setPayload(work, input.key, input.value);
       return undefined;
     case 'configure':
+      work.times = input.times ?? work.times;
       configure(work, input.uris, input.suspectTimeoutMs);
       return undefined;
     case 'probe':

@@ -55,6 +55,7 @@ const KEYS = ['uuid', 'alias', 'state', 'state_prev', 'leader_uuid', 'raft_term'
 const UUID = /^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/;
 const HEAD_VALUES = 5;
 const ENTRY_VALUES = 4;
+const VALUES_BEFORE_ENTRIES = 3;
 const NIL = 0xc0;
 
 export interface EncodedPacket {
@@ -91,11 +92,21 @@ export function encodePacket(head: PacketHead, wanted: Iterable<GossipEntry>): E
 }
 
 export function decodePacket(bytes: Uint8Array): DecodedPacket {
+  return decodeValues(bytes, Number.POSITIVE_INFINITY);
+}
+
+/** Decodes only what precedes the further entries, which is a small part of a large cluster's packets. */
+export function decodeHead(bytes: Uint8Array): PacketHead | undefined {
+  const decoded = decodeValues(bytes, VALUES_BEFORE_ENTRIES);
+  return decoded.kind === 'packet' ? decoded.packet : undefined;
+}
+
+function decodeValues(bytes: Uint8Array, limit: number): DecodedPacket {
   if (bytes.length === 0) return refused('it is empty');
   if (bytes.length > PACKET_BYTES_MAX)
     return refused(`it is too long: the limit is ${PACKET_BYTES_MAX} bytes`);
   if (bytes[0] !== VERSION) return refused(`its version is ${bytes[0] ?? 0}, not ${VERSION}`);
-  const packet = readPacket(readValues(bytes) ?? []);
+  const packet = readPacket(readValues(bytes, limit) ?? []);
   return packet === undefined ? refused('it is not a gossip packet') : { kind: 'packet', packet };
 }
 
@@ -114,7 +125,18 @@ function refused(reason: string): DecodedPacket {
   return { kind: 'refused', reason };
 }
 
+/** An entry is immutable and goes into many packets, so its encoding is cached. */
+const encodedEntries = new WeakMap<GossipEntry, Uint8Array>();
+
 function writeEntry(writer: MsgpackWriter, entry: GossipEntry): void {
+  const cached = encodedEntries.get(entry);
+  if (cached !== undefined) return writer.raw(cached, 0, cached.length);
+  const start = writer.length;
+  encodeEntry(writer, entry);
+  encodedEntries.set(entry, writer.bytes.slice(start, writer.length));
+}
+
+function encodeEntry(writer: MsgpackWriter, entry: GossipEntry): void {
   writer.arrayHeader(ENTRY_VALUES);
   writer.text(entry.uri);
   writer.uint(GOSSIP_STATUSES.indexOf(entry.status));
@@ -135,11 +157,11 @@ function writeText(writer: MsgpackWriter, text: string): void {
   else writer.text(text);
 }
 
-/** Returns all values after the version byte, or undefined if any is truncated or invalid. */
-function readValues(bytes: Uint8Array): readonly Value[] | undefined {
+/** Returns up to `limit` values after the version byte, or undefined if any is truncated or invalid. */
+function readValues(bytes: Uint8Array, limit: number): readonly Value[] | undefined {
   const reader = new MsgpackReader(bytes, 1);
   const values: Value[] = [];
-  while (reader.position < bytes.length) {
+  while (reader.position < bytes.length && values.length < limit) {
     const isNil = bytes[reader.position] === NIL;
     if (!isNil && checkedEnd(bytes, reader.position, bytes.length) < 0) return undefined;
     values.push(reader.value());

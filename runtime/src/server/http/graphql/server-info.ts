@@ -11,7 +11,7 @@ import type {
 import { VSHARD_STORAGE } from '../../../built-in-roles/built-in-roles.ts';
 import { effectiveMode } from '../../../config/core/topology/effective-mode.ts';
 import type { InstanceStatus } from '../../../contract/instance-status.ts';
-import { GOSSIP_TIMES } from '../../../membership/core/gossip-state.ts';
+import { gossipTimesOf } from '../../../membership/core/gossip-times.ts';
 import { defaultStorageLimits } from '../../../replication/storage-limits.ts';
 import { TUPLE_BYTES_MAX } from '../../../storage/core/memory/arena.ts';
 
@@ -53,6 +53,7 @@ export function serverInfo(
   const { status, details } = server.report;
   const { runtimeVersion: version, state, error } = status;
   const members = set.servers.toSorted((a, b) => (a.uuid < b.uuid ? -1 : 1));
+  const gossipTimes = gossipTimesOf(view.topology);
   return {
     general: {
       ...general(status, details, forwardsWrites(set, server)),
@@ -88,11 +89,11 @@ export function serverInfo(
     membership: {
       status: server.gossip?.status,
       incarnation: status.incarnation,
-      PROTOCOL_PERIOD_SECONDS: GOSSIP_TIMES.periodMs / 1000,
-      ACK_TIMEOUT_SECONDS: GOSSIP_TIMES.ackTimeoutMs / 1000,
-      ANTI_ENTROPY_PERIOD_SECONDS: GOSSIP_TIMES.syncPeriodMs / 1000,
+      PROTOCOL_PERIOD_SECONDS: gossipTimes.periodMs / 1000,
+      ACK_TIMEOUT_SECONDS: gossipTimes.ackTimeoutMs / 1000,
+      ANTI_ENTROPY_PERIOD_SECONDS: gossipTimes.syncPeriodMs / 1000,
       SUSPECT_TIMEOUT_SECONDS: view.topology.failover.failover_timeout,
-      NUM_FAILURE_DETECTION_SUBGROUPS: GOSSIP_TIMES.helpers,
+      NUM_FAILURE_DETECTION_SUBGROUPS: gossipTimes.helpers,
     },
     vshard_storage: status.roles.includes(VSHARD_STORAGE) ? vshardStorage(set, status) : null,
     vshard_router: status.roles.includes('vshard-router')
