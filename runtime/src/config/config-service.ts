@@ -39,7 +39,12 @@ import { ConfigStore } from './config-store.ts';
 import { patchSections, sameVersion, versionOf } from './core/apply-patch.ts';
 import { type PlannedChange, planChange } from './core/plan-change.ts';
 import { changesProvider } from './core/provider-change.ts';
-import { enabledParticipants, stateProviderOf, topologyOf } from './core/read-sections.ts';
+import {
+  enabledParticipants,
+  stateProviderOf,
+  timeoutScaleOf,
+  topologyOf,
+} from './core/read-sections.ts';
 import { nameIn, replaceUuids } from './core/topology/names.ts';
 import { refusalOfIssues, validateConfig } from './core/topology/validate-config.ts';
 import type { KnownDecision } from './core/two-phase/decisions.ts';
@@ -567,7 +572,7 @@ export class ConfigService {
     const key = JSON.stringify(wanted);
     const provider = this.#providers.get(key) ?? this.#options.hooks.openProvider(wanted);
     this.#providers.set(key, provider);
-    const { providerTimeoutMs: timeoutMs } = this.#timings;
+    const timeoutMs = this.#timings.providerTimeoutMs * timeoutScaleOf(config);
     return new ConfigDecisions(provider, { by: this.#options.uuid, timeoutMs });
   }
 

@@ -28,6 +28,12 @@ const QUICK_PULLS = 3;
 const QUICK_PULL_MS = 1000;
 const UNSENT_MAX = 1000;
 const TIMEOUT_MS = 3000;
+/**
+ * A push goes to this many peers at once, and to the next group after a pause. When all leaders of a large cluster
+ * start or fail over together, each pushes an event to every instance, and that must not crowd out their other work.
+ */
+const PUSH_GROUP = 16;
+const PUSH_GROUP_MS = 1000;
 
 type Cursor = PeerRequest<typeof eventMethods.pull>;
 
@@ -69,20 +75,24 @@ export class EventExchange {
       await this.#wakeUp.sleep(PULL_EVERY_MS, signal);
       await this.#options.clock.sleep(PUSH_DELAY_MS, signal);
       // The push is not awaited, so that a dead peer does not delay the next push to the others.
-      void this.push(signal);
+      void this.push(signal, PUSH_GROUP_MS);
     }
   }
 
   /** Sends the unsent events to all other instances. It never rejects. */
-  async push(signal: AbortSignal): Promise<void> {
-    const { peers } = this.#options;
+  async push(signal: AbortSignal, pauseMs = 0): Promise<void> {
+    const { peers, clock } = this.#options;
     const events = this.#unsent;
     const addresses = events.length === 0 ? [] : this.#options.addresses();
     if (addresses.length === 0) return;
     this.#unsent = [];
     const options = { timeoutMs: TIMEOUT_MS, signal };
     await Promise.allSettled(
-      addresses.map((address) => callPeer(peers, address, eventMethods.push, { events }, options)),
+      addresses.map(async (address, index) => {
+        const delayMs = Math.floor(index / PUSH_GROUP) * pauseMs;
+        if (delayMs > 0) await clock.sleep(delayMs, signal);
+        await callPeer(peers, address, eventMethods.push, { events }, options);
+      }),
     );
   }
 

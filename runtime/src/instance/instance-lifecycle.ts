@@ -6,7 +6,7 @@
  * backoff, because the cause (such as a missing leader) is often transient.
  */
 
-import { rolesAskedOf, topologyOf } from '../config/core/read-sections.ts';
+import { rolesAskedOf, timeoutScaleOf, topologyOf } from '../config/core/read-sections.ts';
 import type { ClusterConfig } from '../contract/cluster-config.ts';
 import type { InstanceStateName } from '../contract/instance-status.ts';
 import type { Refusal } from '../contract/two-phase.ts';
@@ -378,7 +378,8 @@ export class InstanceLifecycle {
     const isNewLeader = goal.isLeader && !roles.appliedAsLeader;
     const applying = roles.apply(goal);
     if (!isNewLeader) return applying;
-    const isLate = !(await within(clock, NEW_LEADER_LIMIT_MS, applying));
+    const limitMs = NEW_LEADER_LIMIT_MS * timeoutScaleOf(this.#options.activeConfig());
+    const isLate = !(await within(clock, limitMs, applying));
     if (isLate && !this.#wasLate) {
       const why = roles.late ?? 'Its roles are still being applied.';
       this.#transit('OperationError', `This new leader does not accept calls yet. ${why}`);

@@ -7,7 +7,7 @@ import type { SetCopier } from '../backup/set-copier.ts';
 import type { WalArchiving } from '../backup/wal-archiving.ts';
 import { VSHARD_STORAGE } from '../built-in-roles/built-in-roles.ts';
 import type { ConfigService } from '../config/config-service.ts';
-import { topologyOf, vshardGroupsOf } from '../config/core/read-sections.ts';
+import { timeoutScaleOf, topologyOf, vshardGroupsOf } from '../config/core/read-sections.ts';
 import { nameIn } from '../config/core/topology/names.ts';
 import type {
   ClusterConfig,
@@ -308,6 +308,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       roles,
       storage: this.storage,
       isConfigNewest: () => configAge.isNewest(),
+      timeoutScale: () => timeoutScaleOf(config()),
       awaitCopies: () => this.storage.copies.awaitAll(),
       leaderOf: (uuid) => this.failover.leaderOf(uuid),
       callLeader: (to, method, body, signal) => this.#survey.call(to, method, body, signal),

@@ -18,10 +18,12 @@ import type { Json } from '../../contract/json.ts';
 import type { Participant } from '../../contract/two-phase.ts';
 import { assert } from '../../foundation/assert.ts';
 import { indexMembers } from './topology/leader-order.ts';
+import { timeoutScale } from './topology/timeout-scale.ts';
 
 const providerViewSchema = z.object({
   failover: z.object({ state_provider: stateProviderSchema.optional() }).optional(),
 });
+const ttlViewSchema = z.object({ failover: z.object({ fencing_ttl: z.number() }) });
 const EMPTY_TOPOLOGY: Topology = topologySchema.parse({});
 /**
  * The parsed form of each topology section. It is cached because leaders read the topology many times a second, and
@@ -78,6 +80,12 @@ export function stateProviderOf(
 ): StateProviderConfig | undefined {
   const parsed = providerViewSchema.safeParse(config?.sections['topology'] ?? {});
   return parsed.success ? parsed.data.failover?.state_provider : undefined;
+}
+
+/** Returns the `timeoutScale` for a config's lease TTL, even if the config has not been validated. */
+export function timeoutScaleOf(config: { readonly sections: Sections } | undefined): number {
+  const parsed = ttlViewSchema.safeParse(config?.sections['topology']);
+  return parsed.success ? timeoutScale(parsed.data.failover.fencing_ttl * 1000) : 1;
 }
 
 /** Returns the instances that are neither expelled nor disabled, sorted by UUID. */

@@ -15,6 +15,7 @@ import { type Participant } from '../../contract/two-phase.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { Condition } from '../../foundation/condition.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import { inTurn } from '../../foundation/in-turn.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import { isProviderTrouble } from '../../state-provider/stored-records.ts';
 import { checksumSections, sameVersion, versionOf } from '../core/apply-patch.ts';
@@ -37,6 +38,11 @@ export interface ConfigCatchUpOptions {
 }
 
 const LOOK_EVERY_MS = 1000;
+/**
+ * The most peers that are asked for a newer config when the state provider does not respond. All instances may find it
+ * slow at the same time, and must not then all call each other.
+ */
+const PEERS_ASKED_MAX = 16;
 
 export class ConfigCatchUp {
   readonly #options: ConfigCatchUpOptions;
@@ -53,6 +59,7 @@ export class ConfigCatchUp {
    */
   #unrecorded: number | undefined;
   #prunedAt = DECISIONS_KEPT;
+  #samples = 0;
 
   constructor(options: ConfigCatchUpOptions) {
     this.#options = options;
@@ -149,7 +156,7 @@ export class ConfigCatchUp {
     if (active === undefined || lock !== undefined) return;
     const decisions = this.#options.decisionsOf(active);
     if (decisions === undefined) {
-      this.#isSettled = await this.#askAll(active, signal);
+      this.#isSettled = await this.#askPeers(active, this.#peers(active), signal);
       return;
     }
     try {
@@ -170,17 +177,22 @@ export class ConfigCatchUp {
       // peer's active config is always a committed one. They are asked only if `lookSoon` has hinted at a change.
       // Otherwise every instance would poll all the others throughout an outage. A disabled instance asks even without
       // a hint. It takes no part in changes, so the cluster may have switched to another provider without telling it.
-      if (isNotified || this.#isDisabled(active)) await this.#askAll(active, signal);
+      if (isNotified || this.#isDisabled(active))
+        await this.#askPeers(active, this.#somePeers(active), signal);
     }
   }
 
   /**
-   * Asks all peers for a newer config, and installs the newest. Returns true if the responses show that no newer config
+   * Asks the peers for a newer config, and installs the newest. Returns true if the responses show that no newer config
    * exists.
    */
-  async #askAll(active: ClusterConfig, signal: AbortSignal): Promise<boolean> {
+  async #askPeers(
+    active: ClusterConfig,
+    peers: readonly Participant[],
+    signal: AbortSignal,
+  ): Promise<boolean> {
     const { changeId, version } = active.meta;
-    const answers = this.#peers(active).map(async (peer) => {
+    const answers = peers.map(async (peer) => {
       try {
         const answer = await this.#options.call(peer, configMethods.state, { changeId }, signal);
         return { peer, version: answer.config.version };
@@ -296,6 +308,13 @@ export class ConfigCatchUp {
   #isDisabled(config: ClusterConfig): boolean {
     const server = topologyOf(config).servers[this.#options.uuid];
     return typeof server === 'object' && server.disabled;
+  }
+
+  /** Returns the next few peers in UUID order, starting after this instance and continuing with each call. */
+  #somePeers(active: ClusterConfig): readonly Participant[] {
+    const peers = this.#peers(active);
+    const before = peers.filter(({ uuid }) => uuid < this.#options.uuid).length;
+    return inTurn(peers, before + PEERS_ASKED_MAX * this.#samples++, PEERS_ASKED_MAX);
   }
 
   #peers(active: ClusterConfig): readonly Participant[] {

@@ -5,6 +5,7 @@
 
 import type { PromiseReport } from '../../config/core/topology/candidate.ts';
 import { addressOf } from '../../config/core/topology/leader-order.ts';
+import { timeoutScale } from '../../config/core/topology/timeout-scale.ts';
 import type { Topology } from '../../contract/cluster-config.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
@@ -84,5 +85,5 @@ export class CoordinatorPromises {
 
 /** Returns how long a coordinator waits for an instance to respond. */
 export function callTimeoutMs(ttlMs: number): number {
-  return Math.min(ttlMs / 4, 1000);
+  return Math.min(ttlMs / 4, 1000 * timeoutScale(ttlMs));
 }

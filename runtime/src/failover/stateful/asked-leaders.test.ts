@@ -41,6 +41,7 @@ function start() {
   };
   const asked = new AskedLeaders({
     clock,
+    ttlMs: 2000,
     peers: network.peersFor(`${ROUTER}:1`),
     replicaSetUuid: ROUTERS,
     topology: () => topology,
@@ -77,5 +78,38 @@ describe('a router that starts without the state provider', () => {
     await clock.advance(10_000);
     await ended;
     assert.equal(state.questions, 0);
+  });
+});
+
+describe('an instance of a large cluster that cannot read the appointments', () => {
+  it('asks only for the leaders that it has looked up', async () => {
+    const clock = new SimulatedClock();
+    const sets = Array.from({ length: 40 }, (_, index) => uuidOf(String(10 + index)));
+    const large = topologySchema.parse({
+      servers: Object.fromEntries(sets.map((set) => [set, server(set, set)])),
+      replicasets: Object.fromEntries(
+        sets.map((set) => [set, { alias: set, roles: [], failover_priority: [set] }]),
+      ),
+    });
+    const called: string[] = [];
+    const asked = new AskedLeaders({
+      clock,
+      ttlMs: 2000,
+      peers: { call: async (address) => ({ leads: called.push(address) }) },
+      replicaSetUuid: ROUTERS,
+      topology: () => large,
+      hasReadAppointments: () => false,
+      onLeadersChange: () => undefined,
+    });
+    const stop = new AbortController();
+    const ended = asked.run(stop.signal);
+    await clock.advance(20_000);
+    assert.equal(called.length, 0);
+    const wanted = uuidOf('33');
+    assert.equal(asked.get(wanted), undefined);
+    await clock.advance(20_000);
+    assert.deepEqual([asked.get(wanted), called], [{ uuid: wanted, term: 1 }, [`${wanted}:1`]]);
+    stop.abort();
+    await ended;
   });
 });

@@ -16,6 +16,7 @@ import { leadershipMethods } from '../peer-methods.ts';
 export interface AskedLeadersOptions {
   readonly clock: Clock;
   readonly peers: Peers;
+  readonly ttlMs: number;
   /** The UUID of this instance's own replica set. Only the members of other replica sets are asked for their leader. */
   readonly replicaSetUuid: string;
   readonly topology: () => Topology | undefined;
@@ -28,31 +29,46 @@ export interface AskedLeadersOptions {
  * within this time, so no peer is asked.
  */
 const ROUND_MS = 2000;
+/**
+ * With more unknown leaders than this, only those are asked for that this instance has looked up. A slow state provider
+ * would otherwise make every instance of a large cluster call every other, just when the cluster is short of CPU.
+ */
+const FEW_SETS = 8;
+/** The pause after a round is at least this long for each call that it made. */
+const PAUSE_PER_CALL_MS = 100;
 
 export class AskedLeaders {
   readonly #options: AskedLeadersOptions;
   readonly #leaders = new Map<string, KnownLeader>();
+  /** The replica sets whose leaders were looked up since the last round. */
+  readonly #wanted = new Set<string>();
 
   constructor(options: AskedLeadersOptions) {
     this.#options = options;
   }
 
   get(replicaSetUuid: string): KnownLeader | undefined {
-    return this.#options.hasReadAppointments() ? undefined : this.#leaders.get(replicaSetUuid);
+    if (this.#options.hasReadAppointments()) return undefined;
+    this.#wanted.add(replicaSetUuid);
+    return this.#leaders.get(replicaSetUuid);
   }
 
   /** Asks the peers for their leaders periodically, until the appointments have been read from the state provider. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, hasReadAppointments } = this.#options;
+    const { clock, ttlMs, hasReadAppointments } = this.#options;
+    // The first read of the appointments may take a third of the lease TTL.
+    let pauseMs = ttlMs / 3;
     for (;;) {
-      await clock.sleep(ROUND_MS, signal).catch(() => undefined);
+      await clock.sleep(Math.max(ROUND_MS, pauseMs), signal).catch(() => undefined);
       if (signal.aborted || hasReadAppointments()) return;
       const topology = this.#options.topology();
-      if (topology !== undefined) await this.#askAll(topology, signal);
+      const calls = topology === undefined ? 0 : await this.#askRound(topology, signal);
+      pauseMs = calls * PAUSE_PER_CALL_MS;
     }
   }
 
-  async #askAll(topology: Topology, signal: AbortSignal): Promise<void> {
+  /** Returns the number of calls that it made. */
+  async #askRound(topology: Topology, signal: AbortSignal): Promise<number> {
     const { peers, replicaSetUuid: own, onLeadersChange } = this.#options;
     const ask = async (replicaSetUuid: string, uuid: string): Promise<void> => {
       const { leads: term } = await callPeer(
@@ -69,9 +85,14 @@ export class AskedLeaders {
     const unknown = Object.keys(topology.replicasets).filter(
       (set) => set !== own && !this.#leaders.has(set),
     );
-    // A member that does not respond is asked again in the next round.
-    await Promise.allSettled(
-      unknown.flatMap((set) => leaderOrder(topology, set).map(({ uuid }) => ask(set, uuid))),
+    const sets =
+      unknown.length > FEW_SETS ? unknown.filter((set) => this.#wanted.has(set)) : unknown;
+    this.#wanted.clear();
+    const calls = sets.flatMap((set) =>
+      leaderOrder(topology, set).map(({ uuid }) => ask(set, uuid)),
     );
+    // A member that does not respond is asked again in the next round.
+    await Promise.allSettled(calls);
+    return calls.length;
   }
 }

@@ -12,10 +12,7 @@ export interface InstanceConnectionsOptions extends Omit<PeerConnectionPoolOptio
   readonly topology: () => Topology;
 }
 
-/**
- * Connections for bucket calls are closed after this idle time. At bootstrap every storage contacts every other, and
- * most of those connections are never used again.
- */
+/** Connections for bucket calls are closed after this idle time, because most are needed only while buckets move. */
 const BUCKETS_IDLE_MS = 30_000;
 
 export class InstanceConnections {
@@ -35,7 +32,8 @@ export class InstanceConnections {
     this.control = this.#peers(options, new PeerConnectionPool(options));
     this.pulls = this.#peers(options, new PeerConnectionPool(options));
     const limits = { idleMs: BUCKETS_IDLE_MS };
-    this.buckets = this.#peers(options, new PeerConnectionPool({ ...options, limits }));
+    // At bootstrap, every storage leader calls every other once.
+    this.buckets = this.#peers(options, new PeerConnectionPool({ ...options, limits }), true);
   }
 
   renew(): void {
@@ -46,8 +44,12 @@ export class InstanceConnections {
     for (const links of this.#all) links.close();
   }
 
-  #peers({ http, topology }: InstanceConnectionsOptions, links: PeerConnectionPool): Peers {
+  #peers(
+    { http, topology }: InstanceConnectionsOptions,
+    links: PeerConnectionPool,
+    skipsFirstCall = false,
+  ): Peers {
     this.#all.push(links);
-    return new InstancePeers({ links, http, topology });
+    return new InstancePeers({ links, http, topology, skipsFirstCall });
   }
 }

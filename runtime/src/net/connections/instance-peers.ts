@@ -19,6 +19,8 @@ export interface InstancePeersOptions {
   readonly links: PeerConnectionPool;
   readonly http: Peers;
   readonly topology: () => Topology;
+  /** If true, the first call to a peer opens no peer connection, because many peers are called only once. */
+  readonly skipsFirstCall?: boolean;
 }
 
 /**
@@ -30,6 +32,7 @@ const JUST_CUT_MS = 2000;
 export class InstancePeers implements Peers {
   readonly #options: InstancePeersOptions;
   readonly #overPeerConnections: Peers;
+  readonly #called = new Set<string>();
   #topology: Topology | undefined;
   #uris: ReadonlyMap<string, string> = new Map();
 
@@ -41,7 +44,9 @@ export class InstancePeers implements Peers {
   /** Calls a method of the instance whose HTTP address (its `http_uri` in the topology) is `address`. */
   call(address: string, method: string, body: unknown, options: PeerCallOptions): Promise<unknown> {
     const { links, http } = this.#options;
-    const uri = this.#uriOf(address);
+    const isSkipped = this.#options.skipsFirstCall === true && !this.#called.has(address);
+    if (isSkipped) this.#called.add(address);
+    const uri = isSkipped ? undefined : this.#uriOf(address);
     // `links.to` also starts opening the connection if there is none.
     return uri !== undefined && (links.to(uri).isReady || links.sinceCutMs(uri) < JUST_CUT_MS)
       ? this.#overPeerConnections.call(uri, method, body, options)

@@ -77,6 +77,11 @@ const ASK_MS = 1000;
  */
 const INHERIT_LIMIT_MS = 5000;
 const INHERIT_RETRY_MS = 100;
+/**
+ * The most storages that a founder asks for their space definitions. At bootstrap all founders ask at the same time, and
+ * find nothing. A founder finds definitions only after it has lost its data, and then nearly every storage has them.
+ */
+const FOUNDER_ASKS_MAX = 8;
 const ROUND_MS = 5000;
 /**
  * The pause after a round of comparing space definitions with a peer is at least this multiple of the round's duration.
@@ -248,7 +253,7 @@ export class SchemaPeers {
     for (;;) {
       const { storages, isFounder } = placement();
       const { peers, isComplete } = await this.#ask(
-        storages,
+        isFounder ? this.#heaviest(storages) : storages,
         isFounder ? ASK_MS : deadlineMs - clock.monotonicMs(),
       );
       const donors = peers.filter((peer) => peer.hasBuckets && canInherit(peer, heir().migrations));
@@ -290,6 +295,14 @@ export class SchemaPeers {
     });
     await within(clock, limitMs, Promise.all(asked));
     return { peers: [...peers], isComplete: open === 0 };
+  }
+
+  /** Returns the few storages with the highest weights, which are the most likely to have buckets. */
+  #heaviest(storages: readonly string[]): readonly string[] {
+    if (storages.length <= FOUNDER_ASKS_MAX) return storages;
+    const { replicasets } = this.#options.leaders.topology();
+    const weightOf = (uuid: string): number => replicasets[uuid]?.weight ?? 0;
+    return storages.toSorted((a, b) => weightOf(b) - weightOf(a)).slice(0, FOUNDER_ASKS_MAX);
   }
 
   #nameOf(uuid: string): string {

@@ -42,6 +42,28 @@ describe('a replica set that is about to create buckets', () => {
     assert.match(String(outcome), /Replica set late did not report which buckets it has/);
   });
 
+  it('waits longer for the leaders of a large group, and asks each replica set once', async () => {
+    const clock = new SimulatedClock();
+    const ledMs = clock.monotonicMs() + 15_000;
+    const peers = Array.from({ length: 40 }, (_, index) => `set-${index}`);
+    const answered: string[] = [];
+    const options = {
+      clock,
+      storage: { isWritable: true },
+      otherReplicaSets: () => peers,
+      isConfigNewest: async () => true,
+      callLeader: typedCalls(async (peer) => {
+        if (clock.monotonicMs() < ledMs) throw new ClusterError('NO_LEADER');
+        answered.push(peer);
+        return [null];
+      }),
+    };
+    const outcome = askElsewhere(options, [626]).then(({ size }) => size, String);
+    await clock.advance(60_000);
+    assert.equal(await outcome, 0);
+    assert.deepEqual(answered.toSorted(), peers.toSorted());
+  });
+
   it('succeeds when all replica sets ask each other and responses slow down with the load', async () => {
     const clock = new SimulatedClock();
     const peers = Array.from({ length: 40 }, (_, index) => `set-${index}`);

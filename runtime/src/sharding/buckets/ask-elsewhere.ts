@@ -20,6 +20,8 @@ export interface AskElsewhereOptions extends Naming {
   readonly callLeader: CallLeader;
   readonly otherReplicaSets: () => readonly string[];
   readonly isConfigNewest: () => Promise<boolean>;
+  /** Returns the factor by which a long lease TTL lengthens timeouts. Default: 1. */
+  readonly timeoutScale?: () => number;
 }
 
 /**
@@ -28,6 +30,13 @@ export interface AskElsewhereOptions extends Naming {
  * because all leaders are appointed at almost the same moment.
  */
 const PATIENCE_MS = 3000;
+/**
+ * The leaders of a large group start over a longer time, so each replica set beyond `FEW_SETS` adds to the patience.
+ * Giving up is costly there: the roles fail, and the next attempt asks every replica set again.
+ */
+const FEW_SETS = 8;
+const PATIENCE_PER_SET_MS = 1000;
+const PATIENCE_MAX_MS = 20_000;
 const FIRST_RETRY_MS = 50;
 const LAST_RETRY_MS = 400;
 /**
@@ -51,7 +60,10 @@ export async function askElsewhere(
       throw new Error('this instance may not know all replica sets yet');
   });
   const gone = new Map<number, BucketRow>();
-  const waiting = [...otherReplicaSets()];
+  const others = otherReplicaSets();
+  // In a large group, each leader's first bucket picks where it starts, so that they do not all call the same one.
+  const start = others.length > FEW_SETS ? (ids[0] ?? 0) % others.length : 0;
+  const waiting = [...others.slice(start), ...others.slice(0, start)];
   const askOneByOne = async (): Promise<void> => {
     for (let peer = waiting.shift(); peer !== undefined; peer = waiting.shift()) {
       const body = { replicaSetUuid: peer, ids };
@@ -75,12 +87,16 @@ export async function askElsewhere(
 
 /**
  * Returns a function that runs a request and retries it on failure. All requests share one deadline: retries stop once
- * none of them has succeeded for `PATIENCE_MS`.
+ * none of them has succeeded for `PATIENCE_MS`, or longer in a large or slow group.
  */
 function patiently({
   clock,
   storage,
+  otherReplicaSets,
+  timeoutScale = () => 1,
 }: AskElsewhereOptions): <T>(ask: () => Promise<T>) => Promise<T> {
+  const extraMs = PATIENCE_PER_SET_MS * Math.max(0, otherReplicaSets().length - FEW_SETS);
+  const patienceMs = Math.min(PATIENCE_MAX_MS, PATIENCE_MS + extraMs) * timeoutScale();
   let heardMs = clock.monotonicMs();
   return async (ask) => {
     for (let delayMs = FIRST_RETRY_MS; ; delayMs = Math.min(2 * delayMs, LAST_RETRY_MS)) {
@@ -89,7 +105,7 @@ function patiently({
         heardMs = clock.monotonicMs();
         return answer;
       } catch (error) {
-        if (!storage.isWritable || clock.monotonicMs() >= heardMs + PATIENCE_MS) throw error;
+        if (!storage.isWritable || clock.monotonicMs() >= heardMs + patienceMs) throw error;
       }
       await clock.sleep(delayMs);
     }

@@ -77,6 +77,7 @@ export interface BucketServiceOptions extends Naming {
   readonly awaitCopies?: AwaitCopies;
   readonly otherReplicaSets: () => readonly string[];
   readonly isConfigNewest: () => Promise<boolean>;
+  readonly timeoutScale?: () => number;
   readonly isLocked: () => boolean;
   readonly hasWeight: () => boolean;
   /** Returns the bucket count of this replica set's vshard group. It is used only to warn about misplaced rows. */

@@ -1,5 +1,6 @@
 /** Asks the leader of each storage replica set in a vshard group how many buckets it has and which it is sending. */
 import { addressOf } from '../../config/core/topology/leader-order.ts';
+import { timeoutScale } from '../../config/core/topology/timeout-scale.ts';
 import type { Topology } from '../../contract/cluster-config.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { PeerInput, PeerMethod, PeerReply } from '../../net/peer-method.ts';
@@ -56,7 +57,8 @@ export class BucketSurvey {
     const leader = leaderOf(replicaSetUuid);
     const address = leader && addressOf(topology(), leader.uuid);
     if (address === undefined) throw new ClusterError('NO_LEADER');
-    const options = { timeoutMs: TIMEOUT_MS, ...(signal === undefined ? {} : { signal }) };
+    const timeoutMs = TIMEOUT_MS * timeoutScale(topology().failover.fencing_ttl * 1000);
+    const options = { timeoutMs, ...(signal === undefined ? {} : { signal }) };
     return callPeer(peers, address, method, body, options);
   }
 

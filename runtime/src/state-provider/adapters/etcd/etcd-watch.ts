@@ -24,6 +24,11 @@ type Stream = Awaited<ReturnType<Etcd3['watchClient']['watch']>>;
 
 /** How long the server has to respond to a probe before the watch counts as lost. A healthy one responds at once. */
 const PROBE_ANSWER_MS = 1000;
+/**
+ * The wait for a response is made of this many timers in a row. A stall of this process uses up only one of them, so a
+ * response that arrived during the stall is read before the server counts as silent.
+ */
+const WAIT_STEPS = 4;
 
 /**
  * Watches etcd and passes the changes to `watch.listener`. Resolves when `watch.signal` aborts, and rejects when the
@@ -67,10 +72,13 @@ function follow(
     return;
   }
   let timer: NodeJS.Timeout;
-  const silent = (): void => lose(new Error('the server stopped responding'));
+  const awaitResponse = (limitMs: number, steps = WAIT_STEPS): void => {
+    if (steps === 0) lose(new Error('the server stopped responding'));
+    else timer = setTimeout(() => awaitResponse(limitMs, steps - 1), limitMs / WAIT_STEPS);
+  };
   const probe = (): void => {
     stream.write({ progress_request: {} });
-    timer = setTimeout(silent, Math.min(watch.idleMs, PROBE_ANSWER_MS));
+    awaitResponse(Math.min(watch.idleMs, PROBE_ANSWER_MS));
   };
   stream.on('data', (response) => {
     clearTimeout(timer);
@@ -95,7 +103,7 @@ function follow(
       progress_notify: true,
     },
   });
-  timer = setTimeout(silent, Math.max(watch.idleMs, PROBE_ANSWER_MS));
+  awaitResponse(Math.max(watch.idleMs, PROBE_ANSWER_MS));
 }
 
 /** Passes a response to the listener. Returns the reason if the response shows that the watch is lost. */
