@@ -15,6 +15,7 @@ const defaults: BenchOptions = {
   json: undefined,
   compare: undefined,
   folder: undefined,
+  keep: undefined,
   install: false,
   cold: false,
   sources: false,
@@ -43,7 +44,7 @@ describe('the arguments of the benchmark', () => {
 
   it('are all parsed', () => {
     const given =
-      'growth --rounds=7 --seconds=0.5 --rows=10 --sizes=5,6 --instances=30 --targets=tarantool --only=get,mix ' +
+      'growth --rounds=7 --seconds=0.5 --rows=10 --sizes=5,6 --instances=30 --keep=logs --targets=tarantool --only=get,mix ' +
       '--output=json --json=a.json --compare=b.json --folder=/data --install --sources';
     assert.deepEqual(parseArguments(given.split(' ')), {
       kind: 'run',
@@ -54,6 +55,7 @@ describe('the arguments of the benchmark', () => {
         rows: 10,
         sizes: [5, 6],
         instances: 30,
+        keep: 'logs',
         competitors: ['tarantool'],
         only: ['get', 'mix'],
         output: 'json',
@@ -81,7 +83,7 @@ describe('the arguments of the benchmark', () => {
     );
     assert.equal(
       refusal('speed'),
-      'the suite is one of storage, growth, replication, join, pauses, start, failover, rebalance, sharding, shards, backup, admin, footprint, release, fleet, tls, checkout, transfer, capture, develop, scale, ycsb, keys, recovery, not "speed"',
+      'the suite is one of storage, growth, replication, join, pauses, start, failover, rebalance, sharding, shards, backup, admin, footprint, release, fleet, tls, checkout, transfer, capture, develop, scale, ycsb, keys, recovery, jobs, not "speed"',
     );
     assert.equal(refusal('storage', 'growth'), 'one suite at a time, not storage growth');
     assert.match(refusal('--turbo') ?? '', /Unknown option '--turbo'/);

@@ -27,6 +27,8 @@ export interface BenchOptions {
   readonly sizes: readonly number[];
   /** The size of the cluster that the suite `scale` bootstraps. */
   readonly instances: number;
+  /** The folder in which the suite `scale` leaves its logs and CPU profiles. */
+  readonly keep: string | undefined;
   readonly competitors: readonly Competitor[];
   /** Selects the measurements whose names contain one of these strings. An empty list selects all. */
   readonly only: readonly string[];
@@ -79,8 +81,9 @@ Options
   --rounds=N       measure everything N times and show medians (5; start, rebalance, backup, transfer, ycsb, keys: 3)
   --seconds=N      of each measurement, after a warm-up (1)
   --rows=N         in the space before it is measured (1000000; replication, sharding, release, tls, checkout: 100000; rebalance, ycsb, keys: 200000; transfer: 500000; scale: 10000; jobs: 20000)
-  --sizes=N,N      growth, backup: numbers of rows (100000,1000000,10000000); fleet: of replica sets (50,500); shards: (1,5,10,20,40)
+  --sizes=N,N      growth, backup: numbers of rows (100000,1000000,10000000); fleet: of replica sets (50,500); shards: (1,5,10,20,40); failover: of idle instances (5,20,50)
   --instances=N    scale: the size of the cluster before it grows by a tenth; at least 6 (100)
+  --keep=DIR       scale: keep all logs there, and CPU profiles of a router and a storage leader
   --targets=A,B    who is measured (tonearm,tarantool,redis; who is not installed is left out)
   --only=TEXT,…    storage, pauses, failover, admin, fleet, sharding, ycsb, keys, recovery: only what has one of the texts in its name
   --output=FORMAT  table or json (table)
@@ -100,6 +103,7 @@ const definitions = {
   rows: text,
   sizes: text,
   instances: text,
+  keep: text,
   targets: text,
   only: text,
   output: text,
@@ -170,6 +174,7 @@ function build(
     rows: whole('--rows', given('rows') ?? String(rows)),
     sizes: list(given('sizes') ?? usualSizes(suite)).map((size) => whole('--sizes', size)),
     instances: clusterSize(given('instances')),
+    keep: given('keep'),
     competitors: list(given('targets') ?? competitors.join(',')).map((name) =>
       word('--targets', name, competitors),
     ),
@@ -200,6 +205,7 @@ function clusterSize(given = '100'): number {
 }
 
 function usualSizes(suite: SuiteName): string {
+  if (suite === 'failover') return '5,20,50';
   if (suite === 'shards') return '1,5,10,20,40';
   return suite === 'fleet' ? '50,500' : '100000,1000000,10000000';
 }

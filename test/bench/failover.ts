@@ -118,7 +118,6 @@ const manyCases = [
   { title: `${MANY} leaders and their launchers killed`, fault: 'crash', goalMs: 3700 },
 ] as const;
 const IDLE = 'idle';
-const IDLE_PROCESSES = [5, 20, 50];
 const IDLE_SERVICES = [6, 50, 200];
 
 export async function runFailover(session: Session): Promise<FailoverReport> {
@@ -233,7 +232,7 @@ class FailoverSuite {
           this.#session.note(`${instances} idle instances: ${describe(error)}`);
         }
       };
-      for (const instances of IDLE_PROCESSES) await measure(instances, idleProcesses);
+      for (const instances of this.#session.options.sizes) await measure(instances, idleProcesses);
       for (const instances of IDLE_SERVICES) await measure(instances, idleServices);
       return rows;
     });

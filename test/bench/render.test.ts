@@ -112,11 +112,12 @@ frozen       3           –           –  ≤ 2700 ms      900       200      
           what: 'real processes' as const,
           cpuSecondsPerMinute: 12,
           requestsPerSecond: 14,
+          failovers: 1,
         },
       ]),
       `\
-idle instances  as              CPU a minute  requests/s  of an instance
-20              real processes       12.00 s        14.0            0.70
+idle instances  as              CPU a minute  requests/s  of an instance  failovers
+20              real processes       12.00 s        14.0            0.70          1
 `,
     );
   });

@@ -187,15 +187,26 @@ export function renderAdmin(figures: readonly AdminFigure[]): string {
 }
 
 export function renderIdle(idle: readonly IdleRow[]): string {
-  const header = ['idle instances', 'as', 'CPU a minute', 'requests/s', 'of an instance', ''];
-  const rows = idle.map(({ instances, what, cpuSecondsPerMinute, requestsPerSecond }) => [
-    String(instances),
-    what,
-    renderFigure(cpuSecondsPerMinute, 'cpu-seconds'),
-    requestsPerSecond.toFixed(1),
-    (requestsPerSecond / instances).toFixed(2),
+  const header = [
+    'idle instances',
+    'as',
+    'CPU a minute',
+    'requests/s',
+    'of an instance',
+    'failovers',
     '',
-  ]);
+  ];
+  const rows = idle.map(
+    ({ instances, what, cpuSecondsPerMinute, requestsPerSecond, failovers }) => [
+      String(instances),
+      what,
+      renderFigure(cpuSecondsPerMinute, 'cpu-seconds'),
+      requestsPerSecond.toFixed(1),
+      (requestsPerSecond / instances).toFixed(2),
+      String(failovers),
+      '',
+    ],
+  );
   return renderTable([header, ...rows], 2);
 }
 

@@ -8,6 +8,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { mapBounded } from '../../operator/src/controller/bounded.ts';
 import { findEtcd, startEtcd } from '../support/etcd.ts';
 import type { LocalInstance } from '../support/local-instance.ts';
+import { reportCpu } from './scale/evidence.ts';
 import { BUCKET_COUNT, LargeCluster, LEASE_SECONDS, leaderOf } from './scale/large-cluster.ts';
 import { connectionsOf, cpuBetween, cpuTimesOf, memoryOf, type Spread } from './scale/usage.ts';
 import type { Session } from './session.ts';
@@ -37,10 +38,10 @@ type Step = (name: string, work: () => Promise<unknown>) => Promise<ScaleStep>;
 const INSTANCE_BYTES = 150 * 1024 ** 2;
 const REQUESTS_AT_ONCE = 16;
 /**
- * Leaders start their lease renewal threads 1.5 lease TTLs after their appointment. Waiting one more TTL keeps that
- * work out of the idle measurement.
+ * Leaders start their lease renewal threads 1.5 lease TTLs after their appointment. Waiting this long after the
+ * bootstrap keeps that work out of the later steps.
  */
-const SETTLE_MS = 2.5 * LEASE_SECONDS * 1000;
+const SETTLE_MS = 1.6 * LEASE_SECONDS * 1000;
 /** The length of the idle measurement. It is long enough for each of an instance's periodic tasks to run once. */
 const IDLE_MS = 30_000;
 /**
@@ -48,6 +49,8 @@ const IDLE_MS = 30_000;
  * 1 because the rebalancer may stop slightly short.
  */
 const SHARE_MIN = 0.95;
+const WRITE_ATTEMPTS = 3;
+const REBALANCE_MS = 300_000;
 
 export async function runScale(session: Session): Promise<ScaleReport> {
   const { instances, rows } = session.options;
@@ -61,6 +64,7 @@ export async function runScale(session: Session): Promise<ScaleReport> {
   process.setMaxListeners(0);
   const etcd = session.resources.adopt(await startEtcd(binary), (started) => started.stop());
   const cluster = session.resources.use(new LargeCluster(session));
+  session.resources.use(reportCpu(session, () => cluster.running));
   const steps: ScaleStep[] = [];
   const step = stepsOf(session, cluster, steps);
   const ids = Array.from({ length: rows }, (_, index) => `employee-${index}`);
@@ -76,8 +80,8 @@ export async function runScale(session: Session): Promise<ScaleReport> {
   });
   await step('load the etcd clients', () => cluster.warmUp(first));
   await step('bootstrap', () => cluster.bootstrap(first));
-  await step(`write ${rows} rows`, () => writeRows(cluster, ids));
   await step('settle', () => delay(SETTLE_MS));
+  await step(`write ${rows} rows`, () => writeRows(session, cluster, ids));
   const idle = await step('idle', () => delay(IDLE_MS));
   const memory = memoryOf(cluster.running);
   await step('config commit', () => cluster.commit({ bench: { count: 1 } }));
@@ -129,7 +133,7 @@ async function failOver(cluster: LargeCluster, step: Step): Promise<void> {
     });
   });
   await step('restart the old leader', () => {
-    leader.start();
+    cluster.launch(leader);
     return cluster.untilInSync([set]);
   });
 }
@@ -139,9 +143,14 @@ async function scaleOut(cluster: LargeCluster, step: Step, count: number): Promi
   await step(`scale-out: join ${2 * count} instances`, () => cluster.join(added));
   const share = BUCKET_COUNT / cluster.storages.length;
   await step('scale-out: rebalance', async () => {
-    await cluster.untilEach('new replica sets have their buckets', added, async (set) => {
-      return (await activeBuckets(set)) >= SHARE_MIN * share;
-    });
+    await cluster.untilEach(
+      'new replica sets have their buckets',
+      added,
+      async (set) => {
+        return (await activeBuckets(set)) >= SHARE_MIN * share;
+      },
+      REBALANCE_MS,
+    );
     await cluster.untilEach('groups are at rest', [cluster.storages], async (sets) => {
       const counts = await mapBounded(sets, REQUESTS_AT_ONCE, activeBuckets);
       return counts.reduce((sum, each) => sum + each, 0) === BUCKET_COUNT;
@@ -166,11 +175,25 @@ function employee(id: string): object {
   return { employee_id: id, name: `Name of ${id}`, department: 'A', position: 'B', salary: 1000 };
 }
 
-async function writeRows(cluster: LargeCluster, ids: readonly string[]): Promise<void> {
+/** A write that times out is repeated, and may then find that its row is already there. */
+async function writeRows(
+  session: Session,
+  cluster: LargeCluster,
+  ids: readonly string[],
+): Promise<void> {
+  let repeated = 0;
   await throughRouters(cluster, ids, async (router, id) => {
-    const { status, body } = await router.request('POST', '/employee', employee(id));
-    assert.equal(status, 201, `${id} was not written: ${JSON.stringify(body)}`);
+    for (let attempt = 1; ; attempt++) {
+      const { status, body } = await router.request('POST', '/employee', employee(id));
+      if (status === 201 || (status === 409 && attempt > 1)) return;
+      assert.ok(
+        status >= 500 && attempt < WRITE_ATTEMPTS,
+        `${id} was not written: ${JSON.stringify(body)}`,
+      );
+      repeated += 1;
+    }
   });
+  if (repeated > 0) session.note(`${repeated} writes failed and were repeated`);
 }
 
 async function readRows(cluster: LargeCluster, ids: readonly string[]): Promise<void> {

@@ -6,6 +6,7 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Topology, topologySchema } from '../../../runtime/src/contract/cluster-config.ts';
+import { appointmentSchema, providerKeys } from '../../../runtime/src/contract/provider-records.ts';
 import { CoordinatorService } from '../../../runtime/src/failover/coordinator/coordinator-service.ts';
 import { FailoverService } from '../../../runtime/src/failover/failover-service.ts';
 import { systemClock } from '../../../runtime/src/foundation/clock.ts';
@@ -25,6 +26,8 @@ export interface IdleRow {
   readonly what: 'real processes' | 'leadership only, in one process';
   readonly cpuSecondsPerMinute: number;
   readonly requestsPerSecond: number;
+  /** The leader changes since the cluster started. No fault is injected, so each is a false failover. */
+  readonly failovers: number;
 }
 
 const SETTLE_MS = 5000;
@@ -47,8 +50,9 @@ export async function idleProcesses(
   if (process.availableMemory() < instances * INSTANCE_BYTES)
     throw new Error('this machine has not enough free memory for them');
   const routers = instances % 2 === 0 ? 2 : 1;
+  const prefix = `/idle-${instances}/`;
   const cluster = await LocalCluster.start({
-    provider: { kind: 'etcd', endpoints: [etcd.endpoint], prefix: `/idle-${instances}/` },
+    provider: { kind: 'etcd', endpoints: [etcd.endpoint], prefix },
     routers,
     storages: Array<number>((instances - routers) / 2).fill(2),
     fencingTtlSeconds: 2,
@@ -59,7 +63,13 @@ export async function idleProcesses(
     await delay(instances * SETTLE_MS_PER_INSTANCE);
     const pids = cluster.instances.flatMap(({ pid, dataPid }) => [pid, dataPid]);
     const cpuMs = (): number => pids.reduce((sum, pid) => sum + cpuOf(pid), 0);
-    return { instances, what: 'real processes', ...(await sample(etcd, cpuMs, seconds)) };
+    const sampled = await sample(etcd, cpuMs, seconds);
+    return {
+      instances,
+      what: 'real processes',
+      ...sampled,
+      failovers: await failoversIn(etcd, prefix),
+    };
   } finally {
     await cluster.stop();
   }
@@ -78,7 +88,8 @@ export async function idleServices(
       return (user + system) / 1000;
     };
     const sampled = await sample(etcd, cpuMs, seconds);
-    return { instances, what: 'leadership only, in one process', ...sampled };
+    const failovers = await failoversIn(etcd, `/services-${instances}/`);
+    return { instances, what: 'leadership only, in one process', ...sampled, failovers };
   } finally {
     await cluster.stop();
   }
@@ -97,6 +108,18 @@ async function sample(
     cpuSecondsPerMinute: ((cpuMs() - before.cpuMs) / 1000 / tookS) * 60,
     requestsPerSecond: ((await requestsOf(etcd)) - before.requests) / tookS,
   };
+}
+
+async function failoversIn({ endpoint }: RealEtcd, prefix: string): Promise<number> {
+  const provider = new EtcdStateProvider({ endpoints: [endpoint], prefix });
+  try {
+    const options = { timeoutMs: START_MS, signal: new AbortController().signal };
+    const { entries } = await provider.list(providerKeys.leaders, options);
+    const terms = entries.map(({ value }) => appointmentSchema.parse(JSON.parse(value)).term);
+    return terms.reduce((sum, term) => sum + term - 1, 0);
+  } finally {
+    await provider.close();
+  }
 }
 
 /** Returns the number of requests that etcd has received since it started, from its own metrics. */

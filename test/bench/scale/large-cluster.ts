@@ -3,7 +3,7 @@
  * few at a time, so that the benchmark does not starve the cluster that it measures.
  */
 
-import { availableParallelism } from 'node:os';
+import { availableParallelism, getPriority, setPriority } from 'node:os';
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { InstanceStatus, StateProviderConfig } from '@tonearm/runtime/contract';
@@ -20,12 +20,22 @@ import { employeesLayout, numberedSet, STORAGE_ROLE } from '../../support/first-
 import type { EditedTopology } from '../../support/local-cluster.ts';
 import { LocalInstance } from '../../support/local-instance.ts';
 import { describe, type Session } from '../session.ts';
+import { keepLog, profileEnvironment, reportWarnings, saveProfiles } from './evidence.ts';
 
 export const BUCKET_COUNT = 30_000;
-/** The lease TTL is long because all instances share a few cores. The default lease would expire under load. */
-export const LEASE_SECONDS = 15;
-const PATIENCE_MS = 240_000;
+/**
+ * The lease TTL and `failover_timeout`. They are long because all instances share a few cores, so that a task of 0.2 s
+ * can take an instance ten seconds.
+ */
+export const LEASE_SECONDS = 30;
+/** A step fails if it makes no progress for this long. */
+const PATIENCE_MS = 120_000;
 const POLL_MS = 250;
+/** The pause between two rounds of polling is at least this long for each item that is still polled. */
+const POLL_MS_PER_ITEM = 40;
+/** Instances run at a lower priority than etcd, which in production has a machine of its own. */
+const NICENESS = 10;
+const NICENESS_MAX = 19;
 const PROGRESS_MS = 15_000;
 const RETRY_MS = 5000;
 /**
@@ -74,16 +84,16 @@ export class LargeCluster implements AsyncDisposable {
   }
 
   firstConfig(provider: StateProviderConfig): Record<string, unknown> {
-    return firstSections(
-      employeesLayout({
-        routers: this.#members(this.routers),
-        storages: this.storages.map((set) => this.#members(set)),
-        provider,
-        fencingTtlSeconds: LEASE_SECONDS,
-        allCoordinate: false,
-        bucketCount: BUCKET_COUNT,
-      }),
-    );
+    const layout = employeesLayout({
+      routers: this.#members(this.routers),
+      storages: this.storages.map((set) => this.#members(set)),
+      provider,
+      fencingTtlSeconds: LEASE_SECONDS,
+      allCoordinate: false,
+      bucketCount: BUCKET_COUNT,
+    });
+    const failover = { ...(layout.failover as object), failover_timeout: LEASE_SECONDS };
+    return firstSections({ ...layout, failover });
   }
 
   /**
@@ -177,9 +187,10 @@ export class LargeCluster implements AsyncDisposable {
     what: string,
     items: readonly T[],
     hasPassed: (item: T) => Promise<boolean>,
+    patienceMs = PATIENCE_MS,
   ): Promise<void> {
-    const beganMs = performance.now();
-    let saidMs = beganMs;
+    let progressMs = performance.now();
+    let saidMs = progressMs;
     let failure = '';
     const isWaiting = (item: T): Promise<boolean> =>
       hasPassed(item).then(
@@ -191,12 +202,14 @@ export class LargeCluster implements AsyncDisposable {
       );
     for (let left = items; ; ) {
       const waiting = await mapBounded(left, REQUESTS_AT_ONCE, isWaiting);
+      if (waiting.includes(false)) progressMs = performance.now();
       left = left.filter((_, index) => waiting[index]);
       if (left.length === 0) return;
       const progress = `${items.length - left.length} of ${items.length} ${what}${failure}`;
       const nowMs = performance.now();
-      if (this.#isStopped || nowMs - beganMs > PATIENCE_MS) throw new Error(`only ${progress}`);
-      await delay(POLL_MS);
+      if (this.#isStopped || nowMs - progressMs > patienceMs) throw new Error(`only ${progress}`);
+      this.#requireNoCrash();
+      await delay(Math.max(POLL_MS, POLL_MS_PER_ITEM * left.length));
       if (nowMs - saidMs < PROGRESS_MS) continue;
       saidMs = nowMs;
       this.#session.say(progress);
@@ -205,7 +218,21 @@ export class LargeCluster implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#isStopped = true;
+    await saveProfiles(this.#session, this.running);
     await Promise.allSettled(this.#all.map((instance) => instance.crash()));
+    reportWarnings(this.#session, this.#all);
+  }
+
+  /** Starts the instance's processes, which inherit the priority of its launcher. */
+  launch(instance: LocalInstance): void {
+    instance.start();
+    setPriority(instance.pid, Math.min(NICENESS_MAX, getPriority() + NICENESS));
+  }
+
+  #requireNoCrash(): void {
+    const crashed = this.#all.find(({ hasCrashed }) => hasCrashed);
+    if (crashed !== undefined)
+      throw new Error(`${crashed.name} has exited: ${crashed.log().slice(-2000)}`);
   }
 
   async #start(names: readonly string[]): Promise<readonly LocalInstance[]> {
@@ -214,18 +241,19 @@ export class LargeCluster implements AsyncDisposable {
       const [port = 0, httpPort = 0] = await freePorts(2);
       if (this.#isStopped) throw new Error('the cluster has been stopped');
       const workdir = path.join(this.#folder, name);
-      const environment = { TONEARM_LOG_LEVEL: 'info' };
+      const environment = {
+        TONEARM_LOG_LEVEL: 'info',
+        ...profileEnvironment(name, this.#session.options.keep),
+      };
       const instance = new LocalInstance({ name, port, httpPort, workdir, environment });
       this.#all.push(instance);
-      instance.start();
+      keepLog(instance, this.#session.options.keep);
+      this.launch(instance);
       await this.untilEach(`instances have started (${name})`, [instance], async () => {
-        if (!instance.isRunning) return true;
         const { state, uuid } = await statusOf(instance);
         this.#uuids.set(instance, uuid);
         return state === 'Unconfigured';
       });
-      if (!instance.isRunning)
-        throw new Error(`${name} has exited: ${instance.log().slice(-2000)}`);
       started += 1;
       if (started % 10 === 0) this.#session.say(`${started} of ${names.length} have started`);
       return instance;
