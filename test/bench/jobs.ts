@@ -18,12 +18,17 @@ import {
   tonearmOutside,
 } from './targets/job-queues.ts';
 import { Redis } from './targets/redis.ts';
+import type { Target } from './targets/target.ts';
 import { SET_UUID, Tonearm } from './targets/tonearm.ts';
 
 interface Side {
   readonly name: string;
   readonly queue: JobQueue;
+  readonly server: Pick<Target, 'cpuSeconds'>;
   readonly rates: number[];
+  /** The CPU seconds per million jobs of the server, and of this process with its producer and worker. */
+  readonly serverCpu: number[];
+  readonly ownCpu: number[];
   readonly latenciesMs: number[];
 }
 
@@ -39,15 +44,22 @@ export async function runJobs(session: Session): Promise<SuiteResult> {
   const { rows, rounds } = session.options;
   for (const { queue } of sides) await jobsPerSecond(queue, WARM_UP_JOBS);
   for (let round = 0; round < rounds; round++) {
-    for (const { queue, rates, latenciesMs } of orderOfRound(sides, round)) {
-      rates.push(await jobsPerSecond(queue, rows));
-      latenciesMs.push(await startLatencyMs(queue));
-    }
+    for (const side of orderOfRound(sides, round)) await measure(side, rows);
     session.say(`jobs, round ${round + 1}`);
   }
   const comparisons = sides.slice(0, 2).flatMap((ours) => compare(ours, sides[2]));
-  const samples = sides.map(({ name, rates, latenciesMs }) => ({ name, rates, latenciesMs }));
+  const samples = sides.map(({ queue: _queue, server: _server, ...figures }) => figures);
   return { comparisons, samples };
+}
+
+async function measure(side: Side, count: number): Promise<void> {
+  const { queue, server } = side;
+  const [serverBefore, ownBefore] = [server.cpuSeconds(), process.cpuUsage()];
+  side.rates.push(await jobsPerSecond(queue, count));
+  const { user, system } = process.cpuUsage(ownBefore);
+  side.serverCpu.push(((server.cpuSeconds() - serverBefore) / count) * 1e6);
+  side.ownCpu.push((user + system) / count);
+  side.latenciesMs.push(await startLatencyMs(queue));
 }
 
 async function startSides(session: Session, running: AsyncDisposableStack): Promise<Side[]> {
@@ -65,18 +77,18 @@ async function startSides(session: Session, running: AsyncDisposableStack): Prom
   const { port: own, password } = tonearm.address;
   const client = await connect({ addresses: `127.0.0.1:${own}`, password, timeoutMs: 60_000 });
   running.use(client);
-  const queues: [string, JobQueue][] = [
-    ['outside worker', tonearmOutside(client)],
-    ['handler in a role', tonearmInside(client)],
+  const queues: [string, JobQueue, Side['server']][] = [
+    ['outside worker', tonearmOutside(client), tonearm],
+    ['handler in a role', tonearmInside(client), tonearm],
   ];
   if (session.takesPart('redis')) {
     const folder = session.newFolder();
     const redis = new Redis({ name: 'Redis', port, folder, appendFile: 'everysec' });
     running.defer(() => redis.kill());
     await redis.start();
-    queues.push([`BullMQ ${BULLMQ_VERSION}`, bullMq(port, running)]);
+    queues.push([`BullMQ ${BULLMQ_VERSION}`, bullMq(port, running), redis]);
   }
-  return queues.map(([name, queue]) => ({ name, queue, rates: [], latenciesMs: [] }));
+  return queues.map(([name, queue, server]) => ({ ...{ name, queue, server }, ...{ rates: [], serverCpu: [], ownCpu: [], latenciesMs: [] } }));
 }
 
 /** Measures from the first enqueue until the last handler has started. */
@@ -114,7 +126,13 @@ async function collectExactly(queue: JobQueue, count: number): Promise<readonly 
   throw new Error(`${count} jobs were enqueued, but ${lateness.length} handlers have started`);
 }
 
-function compare({ name, rates, latenciesMs }: Side, theirs: Side | undefined): Comparison[] {
+function totalCpu({ serverCpu, ownCpu }: Side): number[] {
+  return serverCpu.map((seconds, round) => seconds + (ownCpu[round] ?? 0));
+}
+
+function compare(ours: Side, theirs: Side | undefined): Comparison[] {
+  const { name, rates, latenciesMs } = ours;
+  const cpu = `CPU per million jobs, ${name}`;
   const [rate, latency] = [`jobs, ${name}`, `start of a due job, ${name}`];
   return [
     buildComparison({
@@ -122,6 +140,11 @@ function compare({ name, rates, latenciesMs }: Side, theirs: Side | undefined): 
       goal: { bound: 'at-least', value: 2, of: 'ratio' },
       ours: rates,
       theirs: theirs?.rates ?? [],
+    }),
+    buildComparison({
+      ...{ id: cpu, title: cpu, against: 'BullMQ', unit: 'cpu-seconds', goal: null },
+      ours: totalCpu(ours),
+      theirs: theirs === undefined ? [] : totalCpu(theirs),
     }),
     buildComparison({
       ...{ id: latency, title: latency, against: 'BullMQ', unit: 'ms' },
