@@ -21,6 +21,7 @@ it('outside workers lose no job and no task when leaders die', { timeout: 600_00
       ...STORAGES.map((name) => ({ name, roles, instances: 2 })),
     ],
     config: { tubes: { mail: { ttr: 5 } } },
+    timeoutMs: PATIENCE_MS,
   });
   const { addresses, password } = cluster;
   await using client = await connect({ addresses, password, timeoutMs: 60_000 });
