@@ -88,7 +88,10 @@ async function startSides(session: Session, running: AsyncDisposableStack): Prom
     await redis.start();
     queues.push([`BullMQ ${BULLMQ_VERSION}`, bullMq(port, running), redis]);
   }
-  return queues.map(([name, queue, server]) => ({ ...{ name, queue, server }, ...{ rates: [], serverCpu: [], ownCpu: [], latenciesMs: [] } }));
+  return queues.map(([name, queue, server]) => ({
+    ...{ name, queue, server },
+    ...{ rates: [], serverCpu: [], ownCpu: [], latenciesMs: [] },
+  }));
 }
 
 /** Measures from the first enqueue until the last handler has started. */

@@ -20,7 +20,7 @@ import { type BucketCall, requireBuckets } from '../sharding/buckets/bucket-call
 import { bucketIdStrCrc32 } from '../sharding/core/bucket-id.ts';
 import { isWorthRepeating } from '../sharding/router/core/call-timeout.ts';
 import type { RouterService } from '../sharding/router/router-service.ts';
-import { callKeyOf } from './core/call-key.ts';
+import { type CallKey, callKeyOf } from './core/call-key.ts';
 import { mutationUnknown, readCallOptions } from './core/call-options.ts';
 import { encodeResult, encodeValue, readInput } from './core/function-values.ts';
 import {
@@ -50,6 +50,8 @@ export interface FunctionCall {
   readonly options: MutationCallOptions | undefined;
   /** Set by a client that retries by itself, perhaps through another router. */
   readonly attempt?: { readonly id: string; readonly isRepeat: boolean } | undefined;
+  /** The sharding key, if the runtime has built the input itself. The router then leaves its validation to the storage. */
+  readonly key?: CallKey;
 }
 
 type Route = Pick<BucketCall, 'role' | 'fn' | 'timeoutMs'> & { readonly group: string };
@@ -150,7 +152,8 @@ export class FunctionRouter {
 
   #keyedRequest(call: FunctionCall, definition: AnyFunction, group: string): QueryRequest {
     const input = encodeValue(call.input, 'input');
-    const given = ofApplication(() => definition.by?.(readInput(definition.input, input)));
+    const given =
+      call.key ?? ofApplication(() => definition.by?.(readInput(definition.input, input)));
     const key = [...callKeyOf(given, `${call.role}.${call.name}`)];
     const bucketId = bucketIdStrCrc32(key, requireBuckets(this.#options.router, group));
     return { input, user: call.user, key, bucketId };

@@ -9,15 +9,7 @@ import type { AnyJob, Jobs, OutsideEnqueueOptions } from '../roles/api/defined-j
 import type { MutationCallOptions } from '../roles/api/function-client.ts';
 import type { RouterService } from '../sharding/router/router-service.ts';
 import { type Job, placeOf, type QueuePlace, readJobId } from './core/job-row.ts';
-import {
-  COUNT,
-  LIST,
-  type ListRequest,
-  type NewJob,
-  newJobSchema,
-  PUT,
-  STORAGE_ROLE,
-} from './core/messages.ts';
+import { COUNT, LIST, type ListRequest, type NewJob, PUT, STORAGE_ROLE } from './core/messages.ts';
 import { checkInput, newJob } from './core/new-job.ts';
 import type { JobCalls } from './job-calls.ts';
 import type { JobCatalog } from './job-catalog.ts';
@@ -52,12 +44,7 @@ const READ_TIMEOUT_MS = 10_000;
 export const ASK_SLACK_MS = 2000;
 
 /** The router's side of the mutation that stores a job. `JobService` serves it. */
-const putFunction: AnyFunction = {
-  kind: 'mutation',
-  input: newJobSchema,
-  by: (job) => (job as NewJob).key,
-  run: () => undefined,
-};
+const putFunction: AnyFunction = { kind: 'mutation', run: () => undefined };
 
 /** Runs a read on every storage that has buckets, and sees each bucket once. */
 export async function readStorages<T>(
@@ -124,7 +111,15 @@ export class JobRouter {
     job: NewJob,
     { user, attempt, ...options }: MutationCallOptions & Origin & { readonly group: string },
   ): Promise<string> {
-    const call = { role: STORAGE_ROLE, name: PUT, input: job, user, options, attempt };
+    const call = {
+      role: STORAGE_ROLE,
+      name: PUT,
+      input: job,
+      key: job.key,
+      user,
+      options,
+      attempt,
+    };
     return decode(await this.#options.functions.call(call, putFunction)) as string;
   }
 

@@ -93,7 +93,7 @@ export class JobTable {
 
   /** Stores the next state of a job. If the job leaves its order, the one behind it is unblocked. */
   change(job: Job, next: Next): void {
-    if (next === null) this.#rows.delete(JOB_SPACE, [job.bucketId, job.number]);
+    if (next === null) this.#rows.delete(JOB_SPACE, [job.bucketId, job.number], () => []);
     else this.#rows.replace(JOB_SPACE, jobTuple(next));
     if (next?.order != null) return;
     const behind = this.#firstInOrder(job.bucketId, job.order);

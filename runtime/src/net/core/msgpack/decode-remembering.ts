@@ -46,7 +46,7 @@ function readMap(reader: MsgpackReader): Value {
   let hasLossyKeys = false;
   for (let index = 0; index < count; index++) {
     const first = bytes[reader.position] as number;
-    const key = reader.value();
+    const key = reader.key();
     hasLossyKeys ||= typeof key !== 'string' || isLossy(key, first);
     const name = keyText(key);
     setKey(map, name, readItem(reader, map, name));

@@ -17,6 +17,11 @@ const SHORT_TEXT = 24;
 const unitsBySize = Array.from({ length: SHORT_TEXT + 1 }, (_, size) =>
   Array.from({ length: size }, () => 0),
 );
+/**
+ * Recent map keys, by a hash of their bytes. V8 must look a new string up in its table of names before it can set a
+ * property, which costs more than decoding the string. It does so only once for a string that is used again.
+ */
+const recentKeys = Array.from({ length: 512 }, () => '');
 
 export function decode(bytes: Uint8Array, at = 0): Value {
   return new MsgpackReader(bytes, at).value();
@@ -43,6 +48,22 @@ export class MsgpackReader {
       this.#view = undefined;
     }
     this.position = at;
+  }
+
+  /** Reads the key of a map. The result is the same as that of `value`. */
+  key(): Value {
+    const bytes = this.#bytes;
+    const size = (bytes[this.position] as number) - 0xa0;
+    if (!(size >= 1 && size <= SHORT_TEXT)) return this.value();
+    const start = this.position + 1;
+    let hash = size;
+    for (let at = 0; at < size; at++) hash = (hash * 31 + (bytes[start + at] as number)) & 0xffff;
+    const slot = hash % recentKeys.length;
+    const known = recentKeys[slot] as string;
+    if (known.length !== size || !isAsciiAt(bytes, start, known))
+      return (recentKeys[slot] = this.value() as string);
+    this.position = start + size;
+    return known;
   }
 
   value(): Value {
@@ -178,7 +199,7 @@ export class MsgpackReader {
   #map(count: number): { readonly [key: string]: Value } {
     const map: Record<string, Value> = {};
     for (let left = this.#fitting(count); left > 0; left--) {
-      const key = this.value();
+      const key = this.key();
       const name = typeof key === 'string' ? key : keyText(key);
       setKey(map, name, this.value());
     }
@@ -243,4 +264,13 @@ function knownExtension(
   if (type === extensionType.decimal) return decimalFromBytes(bytes, start, end);
   if (type === extensionType.dateTime) return dateTimeFromBytes(bytes, start, end);
   return type === extensionType.uuid && end - start === 16 ? uuidText(bytes, start) : undefined;
+}
+
+/** Returns whether `text` is ASCII, and the bytes from `start` on spell it. */
+function isAsciiAt(bytes: Uint8Array, start: number, text: string): boolean {
+  for (let at = 0; at < text.length; at++) {
+    const unit = text.charCodeAt(at);
+    if (unit >= 0x80 || unit !== bytes[start + at]) return false;
+  }
+  return true;
 }

@@ -249,3 +249,12 @@ describe('encoded bytes that come with a view', () => {
     assert.deepEqual([...writer.take()], expected);
   });
 });
+
+describe('map keys', () => {
+  it('are decoded exactly, although many share a place in the cache of recent keys', () => {
+    const names = Array.from({ length: 3000 }, (_, at) => [`k${at}`, `é${at}`, `Ã©${at}`]).flat();
+    const map = Object.fromEntries(['', 'x'.repeat(25), ...names].map((name, at) => [name, at]));
+    const bytes = encode(map);
+    assert.deepEqual([decode(bytes), decode(bytes)], [map, map]);
+  });
+});

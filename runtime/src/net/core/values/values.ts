@@ -178,7 +178,7 @@ export function setKey(map: Record<string, Value>, name: string, value: Value): 
 
 function storableObject(value: object, field: string, depth: number): Value {
   if (value instanceof EncodedValue) return value;
-  if (value instanceof Uint8Array) return Uint8Array.from(value);
+  if (value instanceof Uint8Array) return new Uint8Array(value);
   if (value instanceof Decimal || value instanceof DateTime) return value;
   if (value instanceof Extension) return new Extension(value.type, Uint8Array.from(value.bytes));
   if (depth >= COPIED_LEVELS_MAX) throw tooDeep(field);
