@@ -42,11 +42,6 @@ const REPEATS = 30;
 export class Workload {
   ledger = new Ledger();
   mirror = new Mirror();
-  /**
-   * By how much each account may differ from its tally. A restore does not stop all replica sets at exactly the same
-   * moment, so it can separate a job from its effect. It sets this to undefined, and the next check records what it finds.
-   */
-  tallyDifferences: ReadonlyMap<number, number> | undefined = new Map();
   readonly counts = { acknowledged: 0, rejected: 0, unknown: 0 };
   readonly #cluster: RunningCluster;
   readonly #random: SeededRandom;
@@ -60,10 +55,9 @@ export class Workload {
     this.#random = random;
   }
 
-  /** Continues the stream, the idempotency keys and the tallies of a cluster that has handed over without loss. */
+  /** Continues the stream and the idempotency keys of a cluster that has handed over without loss. */
   continueFrom(other: Workload): void {
     this.mirror = other.mirror;
-    this.tallyDifferences = other.tallyDifferences;
     this.#keyed.push(...other.#keyed);
   }
 

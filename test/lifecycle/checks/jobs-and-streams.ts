@@ -16,9 +16,10 @@ export async function checkJobs({ cluster, workload, shape }: World): Promise<vo
     for (const { id, value } of await workload.accounts('primary')) differences.set(id, value);
     for (const [id, value] of await workload.tallies())
       differences.set(id, (differences.get(id) ?? 0) - value);
-    const found = new Map([...differences].filter(([, difference]) => difference !== 0));
-    workload.tallyDifferences ??= found;
-    assert.deepEqual(found, workload.tallyDifferences);
+    assert.deepEqual(
+      [...differences].filter(([, difference]) => difference !== 0),
+      [],
+    );
   });
 }
 

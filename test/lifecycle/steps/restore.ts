@@ -60,13 +60,12 @@ export const restore: Step = {
 };
 
 /** Checks that the restored cluster has paused its jobs and streams, and then resumes them. */
-async function resumeWork({ cluster, workload }: World): Promise<void> {
+async function resumeWork({ cluster }: World): Promise<void> {
   for (const route of ['/admin/jobs', '/admin/streams']) {
     const overview = await eventually(route, () => cluster.admin('GET', route));
     assert.partialDeepStrictEqual(overview, { pausedBy: 'restore' });
     await eventually(`${route}/resume`, () => cluster.admin('POST', `${route}/resume`, {}));
   }
-  workload.tallyDifferences = undefined;
 }
 
 async function restoreTime(world: World, current: Source, target: string): Promise<boolean> {
