@@ -172,6 +172,14 @@ groups:
         annotations:
           summary: 'Recent writes to {{ $labels.alias }} cannot be restored from the WAL archive.'
           runbook_url: docs/guides/alerts.md#tonearmwalarchivebehind
+      - alert: TonearmStandbyBehind
+        expr: tonearm_standby_lag_seconds{job="tonearm"} > 300 or tonearm_standby_failing{job="tonearm"} == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The standby instance {{ $labels.alias }} is far behind its source, or cannot follow it.'
+          runbook_url: docs/guides/alerts.md#tonearmstandbybehind
       - alert: TonearmJobsDead
         expr: sum by (job, name) (tonearm_jobs{job="tonearm", state="dead"}) > 0
         for: 1m

@@ -27,7 +27,7 @@ export function stageOf({ cluster, hasPods, isStale }: StageFacts): ClusterStage
     return { kind: 'hibernated', text: conditionText(cluster, 'Hibernated', 'message') };
   if (isStale)
     return { kind: 'starting', text: 'restarting the instances with their existing data' };
-  if (isTrue(cluster, 'Ready') && !isBroken(cluster)) {
+  if (isServing(cluster)) {
     const served = isTrue(cluster, 'ReadOnly') ? 'reads, and rejects writes' : 'reads and writes';
     return { kind: 'ready', text: `ready: it serves ${served}` };
   }
@@ -38,6 +38,12 @@ export function stageOf({ cluster, hasPods, isStale }: StageFacts): ClusterStage
   }
   if (!hasPods) return { kind: 'planned', text: 'the operator is reading the manifest' };
   return { kind: 'starting', text: 'starting the instances, each in its own process' };
+}
+
+/** A cluster that its standby has replaced is never `Ready` again, but its data can still be read. */
+function isServing(cluster: unknown): boolean {
+  const isSuperseded = conditionText(cluster, 'Ready', 'reason') === 'Superseded';
+  return (isTrue(cluster, 'Ready') || isSuperseded) && !isBroken(cluster);
 }
 
 /** Returns why the spec was rejected, or an empty string if it is valid. */

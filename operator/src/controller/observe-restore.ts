@@ -2,7 +2,7 @@
  * Observes a cluster that is being created from a backup. One unconfigured instance computes the restore plan, and all
  * unconfigured instances report the progress of their downloads.
  */
-import type { RestorePlanRequest } from '@tonearm/runtime/contract';
+import type { RestorePlanRequest, RestoreTarget } from '@tonearm/runtime/contract';
 import type { Clock } from '@tonearm/runtime/foundation';
 import type { Cluster } from '../api/v1alpha1/cluster.ts';
 import { locationOf } from '../core/backup/places.ts';
@@ -73,11 +73,12 @@ export class RestoreObserver {
   }
 
   async #request(cluster: Cluster): Promise<RestorePlanRequest | RestoreFacts | undefined> {
-    if (cluster.spec.bootstrap.restore === undefined) return undefined;
-    const { source, ...target } = cluster.spec.bootstrap.restore;
-    const location = locationOf(source, 'restore', await this.#sources.readPlace(cluster, source));
+    const wanted = wantedCopy(cluster);
+    if (wanted === undefined) return undefined;
+    const { source, purpose, target } = wanted;
+    const location = locationOf(source, purpose, await this.#sources.readPlace(cluster, source));
     if ('reason' in location) {
-      const message = `spec.bootstrap.restore: ${location.name} ${location.reason}`;
+      const message = `${fieldOf(target)}: ${location.name} ${location.reason}`;
       return { kind: 'failed', message };
     }
     return {
@@ -103,11 +104,26 @@ export class RestoreObserver {
       if (!(error instanceof AdminApiError)) throw error;
       const outcome = {
         kind: 'failed',
-        message: `spec.bootstrap.restore: ${error.message}`,
+        message: `${fieldOf(planRequest.target)}: ${error.message}`,
       } as const;
       return { request, outcome, failedMs: this.#clock.monotonicMs() };
     }
   }
+}
+
+/** A standby starts with a copy of the latest point in its own backup destination. */
+function wantedCopy({ spec: { standby, backup, bootstrap } }: Cluster) {
+  if (standby !== undefined && backup !== undefined) {
+    const target: RestoreTarget = { cluster: standby.cluster, isStandby: true };
+    return { source: backup.destination, purpose: 'backup', target } as const;
+  }
+  if (bootstrap.restore === undefined) return undefined;
+  const { source, ...target } = bootstrap.restore;
+  return { source, purpose: 'restore', target } as const;
+}
+
+function fieldOf({ isStandby }: RestoreTarget): string {
+  return isStandby === true ? 'spec.standby' : 'spec.bootstrap.restore';
 }
 
 function ignoreRefusal(error: unknown): undefined {

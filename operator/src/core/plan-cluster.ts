@@ -55,8 +55,10 @@ import { awaitEtcdStart, startEtcdMembers } from './rules/start-etcd-members.ts'
 import { tellExpelled } from './rules/tell-expelled.ts';
 import { withdrawAcceptedLoss } from './rules/withdraw-accepted-loss.ts';
 import { awaitReadOnly } from './site/conditions.ts';
+import { reportSite } from './site/following.ts';
 import { hibernate, withoutHibernationNoise } from './site/hibernate.ts';
 import { keepReadOnly } from './site/read-only.ts';
+import { keepStandby } from './site/standby.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
 import { buildClusterStatus } from './status/build-cluster-status.ts';
 import { buildReplicaSetStatuses } from './status/build-replica-set-status.ts';
@@ -70,6 +72,7 @@ const rules: readonly Rule[] = [
   reportStateProvider,
   reportHealth,
   reportNoCoordinator,
+  reportSite,
 
   // These rules decide whether the reconcile may proceed.
   settleIdentity,
@@ -116,6 +119,7 @@ const rules: readonly Rule[] = [
   assignBuckets,
   keepSections,
   keepUsers,
+  keepStandby,
   keepReadOnly,
   awaitReadOnly,
   awaitBalance,

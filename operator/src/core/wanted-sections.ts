@@ -9,7 +9,9 @@ import {
   ORIGINS_SECTION,
   READ_ONLY_SECTION,
   RESTORED_SETS_SECTION,
+  SITE_SECTION,
   SOURCES_SECTION,
+  STANDBY_SECTION,
 } from '@tonearm/runtime/contract';
 import { SECTION_NAME, SECTION_NAME_RULE, SYSTEM_SECTIONS } from '../api/names.ts';
 import { toJson } from './config-draft.ts';
@@ -123,6 +125,8 @@ function refuseName(name: string): Reason | undefined {
       SOURCES_SECTION,
       RESTORED_SETS_SECTION,
       READ_ONLY_SECTION,
+      STANDBY_SECTION,
+      SITE_SECTION,
     ].includes(name)
   ) {
     const message = `the section ${name} is reserved for the system: use the fields of the Cluster instead.`;

@@ -7,6 +7,7 @@ import type { ReplicaSet } from '../api/v1alpha1/replica-set.ts';
 import { findNamed, once } from './lookup.ts';
 import { ordinalOf, templatedReplicaSetName } from './resources/names.ts';
 import { isOurs } from './resources/owner.ts';
+import { type FollowedFacts, followedCount } from './site/followed-sets.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
 import { readTopology } from './topology.ts';
 
@@ -16,8 +17,7 @@ export interface WantedTemplated {
 }
 
 /** The input of `countOf`. If `replicaSets` and `config` are omitted, the count excludes sets added by autoscaling. */
-type CountFacts = Pick<ClusterSnapshot, 'cluster'> &
-  Partial<Pick<ClusterSnapshot, 'replicaSets' | 'config'>>;
+type CountFacts = FollowedFacts & Partial<Pick<ClusterSnapshot, 'replicaSets'>>;
 
 /**
  * Returns how many replica sets a template should have. No counter records the sets that autoscaling added. They are
@@ -26,14 +26,16 @@ type CountFacts = Pick<ClusterSnapshot, 'cluster'> &
  */
 export function countOf(facts: CountFacts, template: ReplicaSetTemplate): number {
   const { cluster, replicaSets = [], config } = facts;
-  if (template.autoscaling === undefined) return template.count;
-  const numbers = [
-    ...replicaSets.filter((one) => isTemplated(facts, one)).map(({ metadata }) => metadata.name),
-    ...Object.values(readTopology(config).replicasets).map(({ alias }) => alias),
-  ]
-    .filter((name) => isNamedBy(cluster, template.name, name))
-    .map((name) => ordinalOf(name) ?? 0);
-  return Math.min(Math.max(template.count, ...numbers), template.autoscaling.maxCount);
+  const { count, autoscaling } = template;
+  const numberOf = (name: string): number =>
+    isNamedBy(cluster, template.name, name) ? (ordinalOf(name) ?? 0) : 0;
+  const existing = (): string[] =>
+    replicaSets.filter((one) => isTemplated(facts, one)).map(({ metadata }) => metadata.name);
+  const followed = followedCount(facts, { count, existing }, numberOf);
+  if (followed !== undefined || autoscaling === undefined) return followed ?? count;
+  const joined = Object.values(readTopology(config).replicasets).map(({ alias }) => alias);
+  const numbers = [...existing(), ...joined].map(numberOf);
+  return Math.min(Math.max(count, ...numbers), autoscaling.maxCount);
 }
 
 export function wantedTemplated(snapshot: CountFacts): readonly WantedTemplated[] {

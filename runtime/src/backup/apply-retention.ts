@@ -1,11 +1,14 @@
 /** Deletes the objects of one cluster that its retention policy no longer keeps. */
+
 import type { BackupRetention } from '../contract/backup.ts';
 import type { Archive } from './archive.ts';
 import { Catalog } from './catalog.ts';
 import { keys } from './core/layout.ts';
 import { planRetention } from './core/retention.ts';
+import { siteKeys } from './core/sites.ts';
 import { inParallel } from './in-parallel.ts';
 import { readTimeline } from './read-evidence.ts';
+import { readStandbyNotes } from './site-records.ts';
 
 export interface RetentionScope {
   readonly clusterUuid: string;
@@ -30,6 +33,7 @@ export async function applyRetention(
     ({ id, manifest }) => manifest === undefined && present.has(keys.manifest(clusterUuid, id)),
   );
   const data = await archive.list(keys.allData(clusterUuid));
+  const notes = await archive.list(siteKeys.standbys(clusterUuid));
   const { receipts, manifests, others } = planRetention(policy, {
     nowMs,
     manifests: readable,
@@ -37,6 +41,7 @@ export async function applyRetention(
     unreadable: unreadable.map(({ id }) => id),
     data: data.filter((key) => !running.some((id) => key.includes(`/${id}/`))),
     wal: await archive.list(keys.allWal(clusterUuid)),
+    standbys: [...(await readStandbyNotes(archive, clusterUuid, notes)).values()],
     configs: await archive.list(keys.configs(clusterUuid)),
   });
   await archive.remove(receipts);

@@ -5,7 +5,11 @@
  * Each archived version links to the one before it, if that one was archived. This tells a reader why a version is
  * missing: if its successor links to it, it was deleted, and otherwise it was never archived.
  */
+
 import type { ClusterConfig } from '../contract/cluster-config.ts';
+import { READ_ONLY_SECTION } from '../contract/cluster-config.ts';
+import { sealOf } from '../contract/read-only.ts';
+import { pausedBy } from '../jobs/core/paused.ts';
 import type { Archive } from './archive.ts';
 import { type ArchivedConfigHeader, configsOf, keys } from './core/layout.ts';
 import { lineageOf, saveConfig } from './core/saved-config.ts';
@@ -53,6 +57,7 @@ export async function archiveConfigs(
     const header: ArchivedConfigHeader = {
       ...saveConfig(config, storesBuckets),
       ...lineageOf(config.sections),
+      ...archivedSeal(config),
       cluster,
       previous,
       ...(previous === null && { missingSinceMs: archived.untilMs }),
@@ -60,6 +65,16 @@ export async function archiveConfigs(
     await archive.write(key, header);
   }
   return keyOf(active);
+}
+
+function archivedSeal({ sections }: ClusterConfig): Pick<ArchivedConfigHeader, 'seal'> {
+  const seal = sealOf(sections);
+  if (seal === undefined) return {};
+  const { [READ_ONLY_SECTION]: _sealed, ...writable } = sections;
+  const held = (['jobs', 'streams'] as const).filter(
+    (work) => pausedBy(writable, work) === 'restore',
+  );
+  return { seal: { name: seal.name, version: seal.version, held } };
 }
 
 async function isListed(

@@ -19,7 +19,7 @@ import { Archive } from './archive.ts';
 import { Catalog, timeOf } from './catalog.ts';
 import { damagedBackup, type Health, healthOf, NO_BACKUP } from './core/archive-health.ts';
 import { messageOf } from './core/failure.ts';
-import { type Configured, configuredBackup, setsOf } from './core/saved-config.ts';
+import { type Configured, configuredBackup, setsOf, takeoverOf } from './core/saved-config.ts';
 import type { Stores } from './object-store.ts';
 import { readTimeline } from './read-evidence.ts';
 
@@ -162,7 +162,7 @@ export class ArchiveMonitor {
   }
 
   async #read(archive: Archive, watch: Watch): Promise<void> {
-    const { clusterUuid, clock } = this.#options;
+    const { clusterUuid, clock, config } = this.#options;
     const nowMs = clock.wallMs();
     const found = await (await Catalog.open(archive, clusterUuid)).newest(clusterUuid);
     const lastBackupMs = found?.manifest === undefined ? 0 : timeOf(found);
@@ -171,6 +171,11 @@ export class ArchiveMonitor {
     if (!watch.isChecker) return;
     if (found?.manifest === undefined) {
       watch.health = found?.damage === undefined ? NO_BACKUP : damagedBackup(found.damage);
+      return;
+    }
+    // A cluster that has been a standby in between cannot be restored from its earlier backups to a later time.
+    if ((found.manifest.restoredFrom?.takeovers ?? 0) < takeoverOf(config().sections).number) {
+      watch.health = NO_BACKUP;
       return;
     }
     const timeline = await readTimeline(archive, found.manifest, { known: watch.known });

@@ -1,4 +1,5 @@
 /** The admin operations that start, track and list backups. The retention policy is applied after each backup. */
+
 import { enabledParticipants, topologyOf } from '../config/core/read-sections.ts';
 import {
   type BackupJob,
@@ -9,6 +10,7 @@ import {
   backupIdOf,
   destinationSchema,
 } from '../contract/backup.ts';
+import { standbyOf } from '../contract/site.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { TaskRegistry } from '../foundation/task-registry.ts';
 import type { PeerInput, PeerMethod, PeerReply } from '../net/peer-method.ts';
@@ -20,7 +22,7 @@ import { Archive } from './archive.ts';
 import { BackupRun, type Coordinator } from './backup-run.ts';
 import { messageOf } from './core/failure.ts';
 import { isoTime, keys, type Manifest, manifestSchema, totalOf } from './core/layout.ts';
-import { configuredBackup } from './core/saved-config.ts';
+import { backupSettingsOf } from './core/saved-config.ts';
 import type { Stores } from './object-store.ts';
 import { type ClosedPeriods, overviewOf } from './overview.ts';
 import { backupMethods } from './peer-methods.ts';
@@ -176,8 +178,12 @@ export class BackupService {
    * never sent to a destination that the request names.
    */
   #resolve({ destination, credentials, retention }: BackupRequest): Target {
+    if (standbyOf(this.#options.config().sections) !== undefined) {
+      const message = 'A standby takes no backups until it is promoted. Back up its source.';
+      throw new ClusterError('STATE_FORBIDS', { message });
+    }
     if (destination !== undefined) return { location: { destination, credentials }, retention };
-    const configured = configuredBackup(this.#options.config().sections);
+    const configured = backupSettingsOf(this.#options.config().sections);
     if (configured !== undefined) {
       return { location: configured.location, retention: retention ?? configured.retention };
     }
@@ -228,7 +234,7 @@ export class BackupService {
 
   async #listedLocation(): Promise<BackupLocation | undefined> {
     const { config, disk } = this.#options;
-    const configured = configuredBackup(config().sections);
+    const configured = backupSettingsOf(config().sections);
     if (configured !== undefined) return configured.location;
     const last = await disk.read(LAST_DESTINATION);
     if (last === undefined) return undefined;

@@ -10,7 +10,7 @@ import {
 import { positionSchema } from '../contract/instance-status.ts';
 import type { PeerMethods } from '../net/peer-method.ts';
 import { EMPTY } from '../net/peer-method.ts';
-import { partSchema } from './core/layout.ts';
+import { bucketRunsSchema, partSchema } from './core/layout.ts';
 import { setDownloadSchema } from './restore/core/set-download.ts';
 
 const copyRequestSchema = z.object({
@@ -53,4 +53,29 @@ export const backupMethods = {
 export const restoreMethods = {
   download: { name: 'restore.download', input: setDownloadSchema, output: restoreProgressSchema },
   progress: { name: 'restore.progress', input: EMPTY, output: restoreProgressSchema },
+} satisfies PeerMethods;
+
+/** `of` names the standby's period and the source's replica set, so that a caller with another config is refused. */
+export const standbyMethods = {
+  state: {
+    name: 'standby.state',
+    /** The bucket table is left out if the replica set is still at the row `known`. */
+    input: z.object({ of: z.string().nullable(), known: z.int().nullable() }),
+    output: cutSchema.extend({
+      progress: z
+        .object({ position: positionSchema, untilMs: z.int(), isNew: z.boolean() })
+        .nullable(),
+      runs: bucketRunsSchema.nullable(),
+    }),
+  },
+  apply: {
+    name: 'standby.apply',
+    input: z.object({
+      of: z.string(),
+      chunks: z.array(z.string()),
+      until: z.int(),
+      untilMs: z.int(),
+    }),
+    output: z.object({ sequence: z.int() }),
+  },
 } satisfies PeerMethods;

@@ -217,51 +217,17 @@ class EvidenceReader {
   ): Promise<readonly Chunk[]> {
     const { clusterUuid, finishedMs } = this.#manifest;
     const end = this.#partOf(uuid)?.end;
-    if (isStorage) return this.#listFrom(uuid, end ?? BEFORE_ALL, head);
+    const wal = { cluster: clusterUuid, set: uuid, head, lastMs: this.#untilMs + DATING_ERROR_MS };
+    if (isStorage) return listChunksFrom(this.#archive, { ...wal, from: end ?? BEFORE_ALL });
     // A replica set without buckets may have restarted with an empty WAL, which numbers its rows from the beginning
     // again. Keys sort by row number, so chunks of the old and the new WAL are then mixed, and all must be listed.
-    const first = await this.#listRows(uuid, 0, 1);
+    const first = await listRows(this.#archive, wal, 0, 1);
     const starts = first.filter(({ from }) => from.sequence === 0);
     if (end === undefined || starts.some(({ atMs }) => atMs > finishedMs)) {
       return chunksOf(await this.#archive.list(keys.wal(clusterUuid, uuid)));
     }
-    const rest = await this.#listFrom(uuid, end, head);
+    const rest = await listChunksFrom(this.#archive, { ...wal, from: end });
     return [...starts, ...rest.filter(({ from }) => from.sequence > 0)];
-  }
-
-  async #listFrom(set: string, from: Position, head: Head | undefined): Promise<readonly Chunk[]> {
-    const { clusterUuid } = this.#manifest;
-    const lastMs = this.#untilMs + DATING_ERROR_MS;
-    let lowest = Math.max(0, from.sequence - LOOK_BACK_ROWS);
-    let chunks = chunksOf(
-      await this.#archive.list(keys.wal(clusterUuid, set), {
-        after: keys.walFrom(clusterUuid, set, lowest),
-        isEnough: (listed) => hasReached(listed, from, lastMs),
-      }),
-    );
-    const isIdle = head !== undefined && samePosition(head.position, from);
-    while (lowest > 0 && !isIdle && !chunks.some((chunk) => continues(chunk, from))) {
-      const lower = Math.max(0, from.sequence - 16 * (from.sequence - lowest));
-      const earlier = await this.#listRows(set, lower, lowest);
-      chunks = [...earlier, ...chunks.filter((chunk) => chunk.from.sequence >= lowest)];
-      lowest = lower;
-      // This loop searches backwards for the chunk that contains `from`. If it meets a chunk of the same term that ends
-      // at or before `from`, it has passed the place where the wanted chunk would be. That chunk is then missing from
-      // the archive, so the search stops.
-      if (earlier.some(({ to }) => to.term === from.term && to.sequence <= from.sequence)) break;
-    }
-    return chunks;
-  }
-
-  /** Lists the WAL chunks whose `from.sequence` is at least `first` and less than `end`. */
-  async #listRows(set: string, first: number, end: number): Promise<readonly Chunk[]> {
-    const { clusterUuid } = this.#manifest;
-    const bound = keys.walFrom(clusterUuid, set, end);
-    const listed = await this.#archive.list(keys.wal(clusterUuid, set), {
-      after: keys.walFrom(clusterUuid, set, first),
-      isEnough: (found) => (found.at(-1) ?? '') >= bound,
-    });
-    return chunksOf(listed).filter(({ from }) => from.sequence >= first && from.sequence < end);
   }
 
   #partOf(set: string): Manifest['parts'][number] | undefined {
@@ -274,6 +240,54 @@ class EvidenceReader {
     if (found.damage === undefined) this.#known.set(key, found.header);
     return found;
   }
+}
+
+interface WalRange {
+  readonly cluster: string;
+  readonly set: string;
+  readonly from: Position;
+  readonly head: Head | undefined;
+  /** The listing may stop after this time. Default: it goes on to the end. */
+  readonly lastMs?: number;
+}
+
+/** Lists a replica set's WAL chunks, starting with the one that has the row after `from`, or somewhat earlier. */
+export async function listChunksFrom(archive: Archive, range: WalRange): Promise<readonly Chunk[]> {
+  const { cluster, set, from, head, lastMs = Number.POSITIVE_INFINITY } = range;
+  let lowest = Math.max(0, from.sequence - LOOK_BACK_ROWS);
+  let chunks = chunksOf(
+    await archive.list(keys.wal(cluster, set), {
+      after: keys.walFrom(cluster, set, lowest),
+      isEnough: (listed) => hasReached(listed, from, lastMs),
+    }),
+  );
+  const isIdle = head !== undefined && samePosition(head.position, from);
+  while (lowest > 0 && !isIdle && !chunks.some((chunk) => continues(chunk, from))) {
+    const lower = Math.max(0, from.sequence - 16 * (from.sequence - lowest));
+    const earlier = await listRows(archive, range, lower, lowest);
+    chunks = [...earlier, ...chunks.filter((chunk) => chunk.from.sequence >= lowest)];
+    lowest = lower;
+    // This loop searches backwards for the chunk that contains `from`. If it meets a chunk of the same term that ends
+    // at or before `from`, it has passed the place where the wanted chunk would be. That chunk is then missing from
+    // the archive, so the search stops.
+    if (earlier.some(({ to }) => to.term === from.term && to.sequence <= from.sequence)) break;
+  }
+  return chunks;
+}
+
+/** Lists the WAL chunks whose `from.sequence` is at least `first` and less than `end`. */
+async function listRows(
+  archive: Archive,
+  { cluster, set }: Pick<WalRange, 'cluster' | 'set'>,
+  first: number,
+  end: number,
+): Promise<readonly Chunk[]> {
+  const bound = keys.walFrom(cluster, set, end);
+  const listed = await archive.list(keys.wal(cluster, set), {
+    after: keys.walFrom(cluster, set, first),
+    isEnough: (found) => (found.at(-1) ?? '') >= bound,
+  });
+  return chunksOf(listed).filter(({ from }) => from.sequence >= first && from.sequence < end);
 }
 
 /**

@@ -17,13 +17,13 @@ import type { SnapshotInfo } from '../storage/snapshot/snapshot-files.ts';
 import { readSnapshot } from '../storage/snapshot/snapshot-reader.ts';
 import type { Batch } from '../storage/wal/core/log-format.ts';
 import { Archive } from './archive.ts';
-import { toRuns } from './core/bucket-changes.ts';
 import { backupFailed, messageOf } from './core/failure.ts';
+import type { BucketRuns } from './core/layout.ts';
 import { keys, type Part } from './core/layout.ts';
 import type { Stores } from './object-store.ts';
 import type { CopyRequest, CopyState, Cut } from './peer-methods.ts';
 import { backupMethods } from './peer-methods.ts';
-import { bucketSpaceOf, hasData, OBJECT_BYTES, uploadWal } from './upload-wal.ts';
+import { bucketRunsOf, bucketSpaceOf, hasData, OBJECT_BYTES, uploadWal } from './upload-wal.ts';
 
 export interface SetCopierOptions {
   readonly name: string;
@@ -173,12 +173,9 @@ export class SetCopier {
     return spaces.reduce((sum, { name, size }) => sum + 1 + (isOwnSpace(name) ? size : 0), 0);
   }
 
-  #readBuckets(): { floor: Position; runs: ReturnType<typeof toRuns>; bucketSpace: number | null } {
+  #readBuckets(): { floor: Position; runs: BucketRuns; bucketSpace: number | null } {
     const { store } = this.#options.storage.copies;
-    const { buckets } = store.usableEngine();
-    const ids = buckets.idsOf('active', 'pinned', 'sending', 'gone').concat(buckets.hiddenIds());
-    const runs = toRuns(ids.flatMap((id) => buckets.row(id) ?? []));
-    return { floor: store.applied, runs, bucketSpace: bucketSpaceOf(store) };
+    return { floor: store.applied, runs: bucketRunsOf(store), bucketSpace: bucketSpaceOf(store) };
   }
 
   async #uploadSnapshot(

@@ -8,9 +8,9 @@ import { BUCKET_SPACE } from '../storage/core/buckets/bucket-row.ts';
 import { isOwnSpace } from '../storage/core/spaces/own-spaces.ts';
 import { type Batch, lastSequence } from '../storage/wal/core/log-format.ts';
 import type { Archive } from './archive.ts';
-import { bucketChangesOf } from './core/bucket-changes.ts';
+import { bucketChangesOf, toRuns } from './core/bucket-changes.ts';
 import { backupFailed } from './core/failure.ts';
-import { type ChunkHeader, chunkKey } from './core/layout.ts';
+import { type BucketRuns, type ChunkHeader, chunkKey } from './core/layout.ts';
 import type { Marks } from './core/marks.ts';
 
 /** The size of the rows in one object, before compression. It bounds memory use and event loop delays. */
@@ -95,6 +95,12 @@ function receiptSpaceOf({ engine: { catalog } }: ReplicaStore): Pick<ChunkHeader
 
 export function bucketSpaceOf(store: ReplicaStore): number | null {
   return store.engine.catalog.find(BUCKET_SPACE)?.id ?? null;
+}
+
+export function bucketRunsOf(store: ReplicaStore): BucketRuns {
+  const { buckets } = store.usableEngine();
+  const ids = buckets.idsOf('active', 'pinned', 'sending', 'gone').concat(buckets.hiddenIds());
+  return toRuns(ids.flatMap((id) => buckets.row(id) ?? []));
 }
 
 /** Returns whether there is anything to back up. A router without application spaces has nothing. */

@@ -23,8 +23,14 @@ import { archiveConfigs, type ConfigSource } from './archive-configs.ts';
 import { messageOf } from './core/failure.ts';
 import { chunksOf, type Head, headSchema, keys, type SetSeal } from './core/layout.ts';
 import { Marks } from './core/marks.ts';
-import { type Configured, configuredBackup, setsOf } from './core/saved-config.ts';
-import { uploadIntervalMs } from './core/seal.ts';
+import {
+  type Configured,
+  configuredBackup,
+  type OwnTakeover,
+  setsOf,
+  takeoverOf,
+} from './core/saved-config.ts';
+import { hasOpenTransfers } from './core/sites.ts';
 import { samePosition } from './core/wal-chain.ts';
 import type { Stores } from './object-store.ts';
 import { hasData, uploadWal } from './upload-wal.ts';
@@ -77,6 +83,8 @@ const MARK_MS = 50;
 const MARKS_MAX = { leader: 200_000, follower: 20_000 };
 const OWNED = ['active', 'pinned', 'sending'] as const;
 const IDLE_MS = 60_000;
+/** The pause between uploads while the cluster waits for this leader's seal. */
+const SEALING_MS = 100;
 const CHECKPOINT_MS = 60_000;
 /** The time limit for the final upload, so that an unavailable backup store does not delay a shutdown for long. */
 const FLUSH_MS = 3000;
@@ -90,6 +98,7 @@ export class WalArchiver {
   /** The backup settings, or undefined if WAL archiving is off. */
   #configured: Configured | undefined;
   #isStorage = false;
+  #takeover: OwnTakeover | undefined;
   #session: Session | undefined;
   #wasInSync = false;
   #lastUrgency: string | undefined;
@@ -115,6 +124,7 @@ export class WalArchiver {
     this.#isStorage = setsOf(config(), storesBuckets).some(
       ({ uuid, isStorage }) => isStorage && uuid === storage.replicaSetUuid,
     );
+    this.#takeover = takeoverOf(config().sections);
     this.#toMark.wake();
     this.#toArchive.wake();
   }
@@ -245,8 +255,12 @@ export class WalArchiver {
       await this.round(signal);
       const seconds = this.#configured?.archive_interval;
       const usualMs = seconds === undefined ? IDLE_MS : 1000 * seconds;
-      const nowMs = this.#options.clock.wallMs();
-      await this.#toArchive.sleep(uploadIntervalMs(usualMs, nowMs, this.#current()?.seal), signal);
+      const session = this.#current();
+      const isSealing =
+        session !== undefined &&
+        session.failure === undefined &&
+        session.sealed !== sealOf(this.#options.config().sections)?.name;
+      await this.#toArchive.sleep(isSealing ? SEALING_MS : usualMs, signal);
     }
   }
 
@@ -255,7 +269,7 @@ export class WalArchiver {
     const destination = this.#configured?.destination;
     if (destination === undefined || !storage.isWritable) return undefined;
     if (!this.#isStorage && !hasData(storage.copies.store)) return undefined;
-    const key = JSON.stringify([destination, storage.promisedTerm]);
+    const key = JSON.stringify([destination, storage.promisedTerm, this.#takeover?.number]);
     if (this.#session?.key === key) return this.#session;
     this.#session = {
       ...{ key, head: undefined, supersedes: undefined, archivedMs: clock.wallMs() },
@@ -307,19 +321,17 @@ export class WalArchiver {
   }
 
   /**
-   * Returns the seal that the config asks for, if any. The engine reads the same config, so it already rejects writes.
-   *
-   * The position from an earlier round or leader is kept, although bucket transfers may still add rows to the WAL. If the
-   * position moved on with them, a restore could not reach it until the rebalancing had ended.
+   * Returns the seal that the config asks for, once the replica set's open bucket transfers have ended. From then on the
+   * storage rejects every change, so only the first rows of new terms can follow the position.
    */
   async #chooseSeal(known: SetSeal | undefined): Promise<SetSeal | undefined> {
     const { config, storage, clock } = this.#options;
     const { store } = storage.copies;
     const wanted = sealOf(config().sections);
-    if (wanted === undefined) return undefined;
+    if (wanted === undefined || hasOpenTransfers(store.engine.buckets)) return undefined;
     if (known?.version === wanted.version && store.history.has(known.position)) return known;
     const position = await store.drained();
-    return { ...wanted, position, atMs: clock.wallMs() };
+    return { name: wanted.name, version: wanted.version, position, atMs: clock.wallMs() };
   }
 
   /**
@@ -356,10 +368,15 @@ export class WalArchiver {
    * Returns the point in the archive from which to continue uploading. That is normally `head`, the recorded end of the
    * archived WAL. Another point is chosen if the local WAL cannot continue from there: the rows after `head` have
    * been deleted locally, a forced promotion has replaced archived rows, or the replica set restarted empty.
+   * The rows that the cluster has applied as a standby are skipped too, because its source has archived them.
    */
   #skipLostRows(session: Session, head: Head): Head {
     const { history, log } = this.#options.storage.copies.store;
     const { position } = head;
+    const start = this.#takeover?.starts[this.#options.storage.replicaSetUuid];
+    const isBehind = start !== undefined && start.sequence > position.sequence;
+    if (isBehind && history.has(start) && start.sequence >= log.first - 1)
+      return { ...head, position: start, last: null };
     if (history.has(position) && position.sequence >= log.first - 1) return head;
     const shared = history.lastNotAbove(position).sequence;
     const from = history.at(Math.max(shared, log.first - 1));

@@ -1,8 +1,9 @@
 /** Backup settings, and the bodies of the admin routes for backup and restore. */
+
 import { z } from 'zod';
 import { sectionsSchema, uuidSchema, vshardGroupsSchema } from './cluster-config.ts';
 import { positionSchema } from './instance-status.ts';
-import { sealNameSchema } from './read-only.ts';
+import { jsonSchema } from './json.ts';
 
 export const BACKUP_SECTION = 'tonearm.backup';
 /**
@@ -141,6 +142,8 @@ export const restoreOriginSchema = z.object({
   time: z.string(),
   /** The seal with which this cluster took over from that one, if any. */
   seal: z.string().optional(),
+  /** For a promoted standby, how many takeovers there have been, including its own. */
+  takeovers: z.int().optional(),
 });
 export type RestoreOrigin = z.infer<typeof restoreOriginSchema>;
 
@@ -175,8 +178,8 @@ export const restoreTargetSchema = z.object({
   preferredName: z.string().optional(),
   backup: backupIdSchema.optional(),
   time: z.iso.datetime({ offset: true }).optional(),
-  /** The name of a seal. The restore then has every write of the sealed cluster, or fails. */
-  seal: sealNameSchema.optional(),
+  /** Plans the first copy of a standby, which then follows the archive. */
+  isStandby: z.boolean().optional(),
 });
 export type RestoreTarget = z.infer<typeof restoreTargetSchema>;
 
@@ -222,8 +225,8 @@ export const restorePlanSchema = z.object({
   sets: z.array(restoredSetSchema),
   /** Warnings about data that is, or may have been, in the archive but is not part of this restore. */
   warnings: z.array(z.string()).optional(),
-  /** The seal that this plan was checked against. Releases that do not know seals omit it. */
-  seal: z.string().optional(),
+  /** For a standby, its first config section. Releases that have no standby omit it. */
+  standby: jsonSchema.optional(),
 });
 export type RestorePlan = z.infer<typeof restorePlanSchema>;
 

@@ -75,6 +75,12 @@ export const RESTORED_SETS_SECTION = 'tonearm.restored-replica-sets';
 /** The section that makes the cluster reject writes for as long as it exists. */
 export const READ_ONLY_SECTION = 'tonearm.read-only';
 
+/** The section that makes a cluster a standby of another one. */
+export const STANDBY_SECTION = 'tonearm.standby';
+
+/** The section in which a cluster records that it has a standby, or that a standby has taken over from it. */
+export const SITE_SECTION = 'tonearm.site';
+
 /** The sections that the system owns. They are never uploaded, downloaded or replaced as user sections. */
 export const SYSTEM_SECTIONS: readonly string[] = [
   'topology',
@@ -85,6 +91,8 @@ export const SYSTEM_SECTIONS: readonly string[] = [
   SOURCES_SECTION,
   RESTORED_SETS_SECTION,
   READ_ONLY_SECTION,
+  STANDBY_SECTION,
+  SITE_SECTION,
 ];
 
 export const serverSchema = z.strictObject({

@@ -32,6 +32,7 @@ export * from './repair.ts';
 export * from './replica-set-restore.ts';
 export * from './role-aliases.ts';
 export * from './sharding.ts';
+export * from './site.ts';
 export * from './spaces.ts';
 export * from './tls.ts';
 export * from './tls-files.ts';

@@ -147,6 +147,28 @@ export const archiveViewSchema = z.object({
 });
 export type ArchiveView = z.infer<typeof archiveViewSchema>;
 
+/** What the instance that leads a standby knows of it. */
+export const standbyViewSchema = z.object({
+  /** The UUID of the cluster that the standby follows. */
+  source: z.string(),
+  /** The standby has every write that the source acknowledged before this time. Null until all sets have responded. */
+  time: z.string().nullable(),
+  /** `following`, `waiting` (for something that may pass by itself) or `failed`. */
+  state: z.string(),
+  message: z.string(),
+  /** Why a requested promotion has not happened yet. */
+  promotion: z.string().nullable(),
+});
+export type StandbyView = z.infer<typeof standbyViewSchema>;
+
+/** The outcome of breaking the seal with this config version: `broken`, `used` (by a standby) or `waiting`. */
+export const sealBreakViewSchema = z.object({
+  version: z.int(),
+  state: z.string(),
+  message: z.string(),
+});
+export type SealBreakView = z.infer<typeof sealBreakViewSchema>;
+
 /**
  * The status fields that were added after version 0.1.0. They are returned only to a client that asks for the extended
  * status, because 0.1.0 rejects unknown fields. Add any new field here, and make it optional.
@@ -171,6 +193,10 @@ const extendedFields = {
     .optional(),
   /** The state of the WAL archive. Null unless this instance leads and the WAL is archived. Absent before 0.3.0. */
   archive: archiveViewSchema.nullable().optional(),
+  /** Absent unless this instance leads a standby. */
+  standby: standbyViewSchema.optional(),
+  /** Absent unless this instance has tried to break the cluster's seal. */
+  sealBreak: sealBreakViewSchema.optional(),
   /**
    * The unsharded spaces that would lose rows if this replica set were removed. Only the leader of a drained storage
    * (weight 0, no buckets) reports this field. It compares its rows with those of the storages whose weight is above 0,

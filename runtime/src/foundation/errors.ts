@@ -53,7 +53,7 @@ const catalog = {
   READ_ONLY: {
     status: 409,
     message: 'The cluster is read-only.',
-    hint: 'The write was not applied. Check `spec.readOnly` and `spec.seal` of the Cluster, or write to the site that has taken over.',
+    hint: 'The write was not applied. Check `spec.readOnly`, `spec.seal` and `spec.standby` of the Cluster, or write to the other site.',
   },
   NOT_READY: {
     status: 503,

@@ -1,4 +1,5 @@
 /** Wires backups, WAL archiving and restore into an instance. */
+
 import path from 'node:path';
 import { NodeStores } from '../backup/adapters/node-stores.ts';
 import { BackupService } from '../backup/backup-service.ts';
@@ -6,6 +7,8 @@ import type { Stores } from '../backup/object-store.ts';
 import { LostSetService } from '../backup/restore/lost-set-service.ts';
 import { RESTORE_FOLDER, RestoreService } from '../backup/restore/restore-service.ts';
 import { SetCopier } from '../backup/set-copier.ts';
+import { SiteWatcher } from '../backup/site-watcher.ts';
+import { StandbyService } from '../backup/standby/standby-service.ts';
 import { WalArchiving } from '../backup/wal-archiving.ts';
 import type { ConfigService } from '../config/config-service.ts';
 import type { ClusterConfig } from '../contract/cluster-config.ts';
@@ -72,6 +75,14 @@ export class BackupServices {
       copier: new SetCopier({ ...common, whyNotInSync }),
       archiver: new WalArchiving({ ...common, whyNotInSync, backups: this.backups }),
     };
+  }
+
+  forSites(storage: StorageService): {
+    readonly standby: StandbyService;
+    readonly site: SiteWatcher;
+  } {
+    const common = { ...this.#common, storage };
+    return { standby: new StandbyService(common), site: new SiteWatcher(common) };
   }
 }
 

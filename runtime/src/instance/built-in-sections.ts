@@ -18,12 +18,15 @@ import {
   ORIGINS_SECTION,
   READ_ONLY_SECTION,
   RESTORED_SETS_SECTION,
+  SITE_SECTION,
   SOURCES_SECTION,
+  STANDBY_SECTION,
 } from '../contract/cluster-config.ts';
 import { PAUSED_SECTION, pausedSectionSchema } from '../contract/jobs.ts';
 import { jsonSchema } from '../contract/json.ts';
 import { readOnlySectionSchema } from '../contract/read-only.ts';
 import { setRestoreRecordsOf } from '../contract/replica-set-restore.ts';
+import { siteSectionSchema, standbySectionSchema } from '../contract/site.ts';
 import { checkSectionChange, METRICS_SECTION } from '../metrics/core/metrics-section.ts';
 import { frozenSection } from '../roles/validate-role.ts';
 
@@ -45,6 +48,8 @@ const RULES: readonly SectionRule[] = [
   ),
   schemaRule(PAUSED_SECTION, pausedSectionSchema),
   schemaRule(READ_ONLY_SECTION, readOnlySectionSchema),
+  schemaRule(STANDBY_SECTION, standbySectionSchema),
+  schemaRule(SITE_SECTION, siteSectionSchema),
   schemaRule(RESTORED_SECTION, z.object({ id: z.string() })),
   schemaRule(
     RESTORED_SETS_SECTION,

@@ -12,6 +12,8 @@ import type {
   InstanceStatus,
   Issue,
   ReplicaSetView,
+  SealBreakView,
+  StandbyView,
 } from '../contract/instance-status.ts';
 import type { RebalancerView } from '../contract/sharding.ts';
 import type { FailoverService } from '../failover/failover-service.ts';
@@ -35,6 +37,8 @@ export interface DescribedReplicaSet {
   readonly coordinator: { readonly active: boolean };
   readonly rebalancer: { views(): RebalancerView[] };
   readonly archiver: { view(): ArchiveView | null };
+  readonly standby: { view(): StandbyView | undefined };
+  readonly site: { sealBreak(): SealBreakView | undefined };
   readonly stranded: { view(): string[] | null | undefined };
   issues(): readonly Issue[];
 }
@@ -85,6 +89,7 @@ export async function describeInstance(instance: DescribedInstance): Promise<Ins
     ...(instance.tls && { tls: instance.tls.describe() }),
     isRotatingCookie: instance.rotation.isUnderWay,
     archive: replicaSet === undefined ? null : replicaSet.archiver.view(),
+    ...describeSite(replicaSet),
     capabilities: [...capabilities],
     clusterCapabilities: [...instance.membership.capabilities.shared],
   };
@@ -96,6 +101,13 @@ function describeMemory(
   const figures = replicaSet?.storage.figures();
   if (figures === undefined || !Number.isFinite(figures.memoryLimitBytes)) return {};
   return { memory: { liveBytes: figures.memoryLiveBytes, limitBytes: figures.memoryLimitBytes } };
+}
+
+function describeSite(
+  replicaSet: DescribedReplicaSet | undefined,
+): Pick<InstanceStatus, 'standby' | 'sealBreak'> {
+  const [standby, sealBreak] = [replicaSet?.standby.view(), replicaSet?.site.sealBreak()];
+  return { ...(standby && { standby }), ...(sealBreak && { sealBreak }) };
 }
 
 function describeStranded(

@@ -3,7 +3,7 @@ import { it } from 'node:test';
 import { adminMethods, configAdminMethods } from '../admin/peer-methods.ts';
 import { cookieHeader } from '../auth/adapters/credentials.ts';
 import { cookieMethods } from '../auth/peer-methods.ts';
-import { backupMethods, restoreMethods } from '../backup/peer-methods.ts';
+import { backupMethods, restoreMethods, standbyMethods } from '../backup/peer-methods.ts';
 import { configMethods } from '../config/peer-methods.ts';
 import { crudMethods } from '../crud/peer-methods.ts';
 import { eventMethods } from '../events/peer-methods.ts';
@@ -47,6 +47,7 @@ const tables: readonly PeerMethods[] = [
   cookieMethods,
   backupMethods,
   restoreMethods,
+  standbyMethods,
   configMethods,
   crudMethods,
   eventMethods,

@@ -1,16 +1,9 @@
-/** Read-only mode and the seal on two real instances in this process, through a restart and a drain. */
+/** Read-only mode on two real instances in this process, through a restart and a drain. */
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import path from 'node:path';
 import { it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { z } from 'zod';
-import { NodeStores } from '../backup/adapters/node-stores.ts';
-import { Archive } from '../backup/archive.ts';
-import { planRestore } from '../backup/restore/plan-restore.ts';
 import { connect } from '../client/connect.ts';
-import { BACKUP_SECTION } from '../contract/backup.ts';
 import { READ_ONLY_SECTION } from '../contract/cluster-config.ts';
 import { mutation } from '../roles/api/define-function.ts';
 import { externalJob } from '../roles/api/define-job.ts';
@@ -75,10 +68,7 @@ async function setOf(one: OneInstance, uuid: string, alias: string) {
   return { uuid, alias, roles: ['bank'], weight: 1, members: [member] };
 }
 
-it('a read-only cluster rejects every kind of write, runs no tasks, moves buckets and seals its archive', async (t) => {
-  const folder = mkdtempSync(path.join(tmpdir(), 'tonearm-read-only-'));
-  t.after(() => rmSync(folder, { recursive: true, force: true }));
-  const destination = { kind: 'directory', path: folder } as const;
+it('a read-only cluster rejects every kind of write, runs no tasks and moves buckets', async () => {
   await using a = await OneInstance.unconfigured([bank], {});
   await using b = await OneInstance.unconfigured([bank], {});
   const patch = async (sections: Readonly<Record<string, unknown>>): Promise<void> => {
@@ -94,10 +84,9 @@ it('a read-only cluster rejects every kind of write, runs no tasks, moves bucket
   const space = client.space(wallets);
   const ids = Array.from({ length: 12 }, (_, at) => `w${at}`);
   for (const id of ids) await context.call(bank).open(id, PATIENT);
-  await patch({ [BACKUP_SECTION]: { destination } });
   await until(() => assert.equal(runningTasks(), 2));
 
-  await patch({ [READ_ONLY_SECTION]: { seal: { name: 'move', version: 3 } } });
+  await patch({ [READ_ONLY_SECTION]: {} });
   await until(() => assert.equal(runningTasks(), 0));
   const keyed = { ...PATIENT, idempotencyKey: 'late' };
   const rejectsWrites = async (): Promise<void> => {
@@ -137,18 +126,8 @@ it('a read-only cluster rejects every kind of write, runs no tasks, moves bucket
   await rejectsWrites();
   assert.equal(runningTasks(), 0);
 
-  const archive = await Archive.open(new NodeStores(), { destination });
-  await until(() => planRestore(archive, { seal: 'move' }));
-  const plan = await planRestore(archive, { seal: 'move' });
-  assert.equal(plan.sections[READ_ONLY_SECTION], undefined);
-  await until(async () => {
-    const { body } = await b.request('GET', '/admin/status?extended=true');
-    assert.partialDeepStrictEqual(body, { archive: { seal: 'move' } });
-  });
-
   await patch({ [READ_ONLY_SECTION]: null });
   await until(() => assert.equal(runningTasks(), 2));
   await context.call(bank).open('late', keyed);
   assert.equal(await space.count([]), ids.length + 1);
-  await until(() => assert.rejects(planRestore(archive, { seal: 'move' }), /has no seal/));
 });

@@ -3,7 +3,10 @@
  * schema and the coordinator.
  */
 
+import { hasOpenTransfers } from '../backup/core/sites.ts';
 import type { SetCopier } from '../backup/set-copier.ts';
+import type { SiteWatcher } from '../backup/site-watcher.ts';
+import type { StandbyService } from '../backup/standby/standby-service.ts';
 import type { WalArchiving } from '../backup/wal-archiving.ts';
 import { VSHARD_STORAGE } from '../built-in-roles/built-in-roles.ts';
 import type { ConfigService } from '../config/config-service.ts';
@@ -18,6 +21,7 @@ import type { InstanceIdentity } from '../contract/identity.ts';
 import type { Issue } from '../contract/instance-status.ts';
 import { isReadOnly } from '../contract/read-only.ts';
 import type { RebalancerView } from '../contract/sharding.ts';
+import { isFrozen, standbyOf, whyFrozen } from '../contract/site.ts';
 import { answerFastPathSpace } from '../crud/fast-path/fast-path-space-answer.ts';
 import { crudMethods } from '../crud/peer-methods.ts';
 import { askLeader, type Leaders } from '../failover/ask-leader.ts';
@@ -132,6 +136,8 @@ export class ReplicaSetServices implements JoinedReplicaSet {
   readonly uniqueIndexes: UniqueIndexWarnings;
   readonly stranded: StrandedSpaces;
   readonly archiver: WalArchiving;
+  readonly standby: StandbyService;
+  readonly site: SiteWatcher;
   readonly #copier: SetCopier;
   readonly #replica: Replica;
   readonly #survey: BucketSurvey;
@@ -158,7 +164,8 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       topology: () => topologyOf(config()),
       isConfigOld: (applied) => options.configAge.mayBeOld || applied !== topologyOf(config()),
       configVersion: () => config()?.meta.version ?? 0,
-      isClusterReadOnly: () => isReadOnly(config()?.sections),
+      isClusterReadOnly: () => isReadOnly(config()?.sections) || this.site.isReplaced,
+      whyUnchangeable: () => this.#whyUnchangeable(),
       comingConfigs: () => [config(), options.configAge.lock?.next],
       limits: {
         snapshotIntervalMs: snapshots.intervalMs,
@@ -191,6 +198,9 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     const backups = options.backups.forStorage(this.storage, () => this.whyNotInSync());
     this.archiver = backups.archiver;
     this.#copier = backups.copier;
+    const sites = options.backups.forSites(this.storage);
+    this.standby = sites.standby;
+    this.site = sites.site;
   }
 
   /** Returns why this instance's copy of the data is not current, or undefined if it is. */
@@ -216,6 +226,8 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       ...this.rebalancer.issues(),
       ...this.stranded.issues(),
       ...this.archiver.issues(),
+      ...this.standby.issues(),
+      ...this.site.issues(),
     ];
   }
 
@@ -234,6 +246,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
 
   async open(): Promise<void> {
     await this.#options.backups.restore.adopt(this.#options.config()?.sections ?? {});
+    await this.site.beforeStart(this.#options.tasks.signal);
     await this.#replica.open();
     const config = this.#options.config();
     if (config !== undefined) await this.configure(config);
@@ -248,7 +261,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       if (this.#wasWritable) this.#ledMs = this.#options.clock.monotonicMs();
       this.#wasWritable = isWritable;
       this.#absence.leads(isWritable);
-      this.archiver.wake();
+      this.#wakeArchives();
       this.rebalancer.leadersChanged();
       this.#options.onWritableChange();
     };
@@ -265,6 +278,8 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     this.#options.tasks.run('move buckets', (signal) => this.buckets.run(signal));
     this.#options.tasks.run('balance buckets', (signal) => this.rebalancer.run(signal));
     this.#options.tasks.run('archive the WAL', (signal) => this.archiver.run(signal));
+    this.#options.tasks.run('follow the source', (signal) => this.standby.run(signal));
+    this.#options.tasks.run('watch other sites', (signal) => this.site.run(signal));
     this.#options.tasks.run('check unique indexes', (signal) => this.uniqueIndexes.run(signal));
     this.#options.tasks.run('find stranded spaces', (signal) => this.stranded.run(signal));
     this.schema.run(this.#options.tasks);
@@ -278,7 +293,18 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     await this.failover.configure(topology);
     await this.coordinator.configure(topology, config.meta.version);
     this.rebalancer.wake();
-    this.archiver.wake();
+    this.#wakeArchives();
+  }
+
+  #wakeArchives(): void {
+    for (const service of [this.archiver, this.standby, this.site]) service.wake();
+  }
+
+  #whyUnchangeable(): string | undefined {
+    const sections = this.#options.config()?.sections;
+    const why = whyFrozen(sections);
+    if (why === undefined || standbyOf(sections) !== undefined) return why;
+    return hasOpenTransfers(this.storage.buckets) ? undefined : why;
   }
 
   #nameOf(uuid: string): string {
@@ -316,7 +342,9 @@ export class ReplicaSetServices implements JoinedReplicaSet {
         this.#survey
           .storagesOf(own()?.vshard_group ?? '')
           .filter((uuid) => uuid !== replicaSetUuid),
-      isLocked: () => own()?.locked === true,
+      isLocked: () => own()?.locked === true || isFrozen(config()?.sections),
+      isFrozen: () => isFrozen(config()?.sections),
+      isUnchangeable: () => this.#whyUnchangeable() !== undefined,
       hasWeight: () => (own()?.weight ?? 0) > 0,
       bucketCount: () => vshardGroupsOf(config())[own()?.vshard_group ?? '']?.bucket_count ?? 0,
     });
@@ -380,7 +408,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       groups: () => vshardGroupsOf(config()),
       configVersion: () => config()?.meta.version ?? 0,
       usedBytes: () => this.storage.figures().memoryUsedBytes,
-      isLeader: () => this.isWritable,
+      isLeader: () => this.isWritable && !isFrozen(config()?.sections),
       isLed: (uuid) => this.#isLed(uuid),
       onRound: this.#options.onRebalancerRound,
     });
@@ -420,6 +448,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       this.stranded.handlers(),
       this.rebalancer.handlers(),
       this.#copier.handlers(),
+      this.standby.handlers(),
       [
         serve(bucketMethods.read, this.#replicaReads.read),
         serve(

@@ -40,6 +40,7 @@ export interface ReplicaOptions
       | 'defer'
       | 'separatesUuids'
       | 'isClusterReadOnly'
+      | 'whyUnchangeable'
     >,
     Pick<CoordinatorServiceOptions, 'cookieHashes'> {
   readonly replicaSetUuid: string;

@@ -11,6 +11,7 @@ import type { ConfigService } from '../config/config-service.ts';
 import { topologyOf, vshardGroupsOf } from '../config/core/read-sections.ts';
 import type { MigrationsOverview } from '../contract/migrations.ts';
 import { isReadOnly } from '../contract/read-only.ts';
+import { isFrozen } from '../contract/site.ts';
 import type { CrudSpace } from '../crud/core/crud-space.ts';
 import { CRUD_SECTION, checksBucketId, rollbackRowsMax } from '../crud/core/stats-config.ts';
 import { CrudFastPath } from '../crud/fast-path/crud-fast-path.ts';
@@ -225,6 +226,7 @@ export class RoleServices {
       // Roles run their tasks only while this is true, so a read-only cluster runs none.
       isWritable: () =>
         replicaSet()?.isWritable === true && !isReadOnly(options.config().active?.sections),
+      isFrozen,
       clock: systemClock,
       logger,
       entryOf: (role, name) => functions.entryOf(role, name) ?? work.entryOf(role, name),

@@ -8,6 +8,7 @@ import { topologyOf, vshardGroupsOf } from '../config/core/read-sections.ts';
 import type { ClusterConfig } from '../contract/cluster-config.ts';
 import type { Issue } from '../contract/instance-status.ts';
 import { isReadOnly } from '../contract/read-only.ts';
+import { isFrozen } from '../contract/site.ts';
 import type { Leaders } from '../failover/ask-leader.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { Exclusive } from '../foundation/exclusive.ts';
@@ -55,12 +56,14 @@ export class SchemaServices {
     this.#options = options;
     const { instance, storage, config, roles } = options;
     const builds = new Exclusive();
-    const isServing = (): boolean => storage.isWritable && roles().appliedAsLeader;
+    const frozen = (): boolean => isFrozen(config()?.sections);
+    const isServing = (): boolean => storage.isWritable && roles().appliedAsLeader && !frozen();
     const declared = (): readonly DeclaredSpace[] => roles().declaredSpaces();
     this.section = new SchemaService({
       storage,
       name: instance.name,
       hasSay: () => this.peers.hasSay,
+      isFrozen: frozen,
     });
     this.migrations = new MigrationService({
       ...options,
@@ -82,6 +85,7 @@ export class SchemaServices {
       ...options,
       isServing,
       builds,
+      isFrozen: frozen,
       replicaSetUuid: instance.replicaSetUuid,
       align: () => this.peers.align(),
     });

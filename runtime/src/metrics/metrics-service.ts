@@ -1,6 +1,7 @@
 /** Collects the metrics of one instance, and applies the `metrics` section of the cluster config. */
 
 import type { Metric } from 'prom-client';
+import type { StandbyService } from '../backup/standby/standby-service.ts';
 import type { WalArchiving } from '../backup/wal-archiving.ts';
 import type { Topology } from '../contract/cluster-config.ts';
 import type { InstanceStatus } from '../contract/instance-status.ts';
@@ -45,6 +46,7 @@ export interface MetricsServiceOptions {
     | {
         readonly storage: StorageService;
         readonly archiver: Pick<WalArchiving, 'figures'>;
+        readonly standby: Pick<StandbyService, 'figures'>;
         readonly failover: FailoverService;
         readonly buckets: BucketService;
       }
@@ -193,6 +195,7 @@ export class MetricsService {
       failovers: [...this.#leaders.values()].reduce((sum, { changes }) => sum + changes, 0),
       storage: replicaSet?.storage.figures(),
       backup: replicaSet?.archiver.figures(),
+      standby: replicaSet?.standby.figures(),
       engine: replicaSet?.storage.engineStats(),
       sent: replicaSet?.buckets.sent,
       binaryPort: options.binaryPort(),

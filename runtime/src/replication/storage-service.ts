@@ -28,8 +28,10 @@ import { type EngineStats, engineStats } from '../storage/core/memory/engine-sta
 import { MemoryEngine } from '../storage/core/memory/memory-engine.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
 import type { Disk } from '../storage/disk.ts';
+import { prepareIndexes } from '../storage/engine-slices.ts';
 import { makeReady, type SpacePlan } from '../storage/index-builds.ts';
 import type { RowDatabase } from '../storage/row-database.ts';
+import type { Batch } from '../storage/wal/core/log-format.ts';
 import type { LogMode } from '../storage/wal/replica-log.ts';
 import { RequestStorage } from './access/request-storage.ts';
 import { StorageRowAccess } from './access/row-access.ts';
@@ -70,6 +72,8 @@ export interface StorageServiceOptions extends Naming {
   readonly separatesUuids?: () => boolean;
   /** Returns whether the cluster is in read-only mode. Default: false. */
   readonly isClusterReadOnly?: () => boolean;
+  /** Returns why the cluster rejects even the runtime's own changes, if it does. The result continues "The cluster". */
+  readonly whyUnchangeable?: () => string | undefined;
   /** The database for spaces with engine `disk`. Without it, there can be no such spaces. */
   readonly rowDatabase?: RowDatabase | undefined;
   /** Schedules `flush` for after the work of the current tick. Default: `afterTick`. */
@@ -302,12 +306,18 @@ export class StorageService {
     const timeoutMs = options.timeoutMs ?? this.#limits.writeTimeoutMs;
     const engine = this.#store.usableEngine();
     const { schemaVersion } = engine;
+    const why = this.#options.whyUnchangeable?.();
+    const rowsBefore = engine.rows.count;
     const transaction = engine.begin();
     const { touched } = transaction;
     let result: T;
     try {
       result = work(transaction);
       refuseThenable(result);
+      if (why !== undefined && engine.rows.count > rowsBefore)
+        throw new ClusterError('READ_ONLY', {
+          message: `The cluster ${why}, so nothing was changed.`,
+        });
       if (options.ack === 'local') refuseSynchronous(engine, touched);
     } catch (error) {
       transaction.rollback();
@@ -328,6 +338,19 @@ export class StorageService {
       await leader.wait(row, 'OUTCOME_UNKNOWN', timeoutMs);
     }
     return result;
+  }
+
+  /** Builds, without blocking, the indexes that a `replay` of these batches will create. */
+  prepareReplay(batches: readonly Batch[]): Promise<void> {
+    const options = { clock: this.#options.clock, limits: this.#limits };
+    return prepareIndexes(this.#store.usableEngine(), batches, options);
+  }
+
+  /** Writes WAL rows of another cluster as one transaction. Each payload is applied before the next one is asked for. */
+  async replay(payloads: (engine: MemoryEngine) => Iterable<Uint8Array>): Promise<void> {
+    const leader = this.#requireWritable();
+    const written = this.#store.replay(payloads(this.#store.usableEngine()), leader.term);
+    await leader.wait(onInSyncMembers(written), 'OUTCOME_UNKNOWN', this.#limits.writeTimeoutMs);
   }
 
   /**

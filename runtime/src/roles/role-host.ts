@@ -67,6 +67,8 @@ export interface RoleHostOptions {
   readonly onApplied?: () => void;
   /** Tasks run only while this returns true. Default: the `isLeader` of the last `apply`. */
   readonly isWritable?: () => boolean;
+  /** Returns whether roles are told `isLeader: false` even on a leader, because nothing may be written. Default: false. */
+  readonly isFrozen?: (sections: Sections) => boolean;
   /**
    * If true, a write by a function that was called in read mode (`callro`) only logs a warning. If false, the write is
    * rejected. Default: false.
@@ -372,13 +374,16 @@ export class RoleHost {
   }
 
   /** Starts, applies and stops roles until the instance matches `goal`. Returns the first error. */
-  async apply(goal: RoleGoal): Promise<Error | undefined> {
+  async apply(given: RoleGoal): Promise<Error | undefined> {
+    const isFrozen = this.#options.isFrozen?.(given.sections) === true;
+    const goal = isFrozen ? { ...given, isLeader: false } : given;
+    // A leader that is no longer frozen serves calls only after its roles have done a leader's setup.
+    if (!given.isLeader || (goal.isLeader && !this.#isLeader)) this.#appliedAsLeader = false;
     const wanted = this.enabled(goal.asked);
     this.#wanted = wanted;
     this.#isLeader = goal.isLeader;
     this.#sections = goal.sections;
     this.leadershipChanged();
-    if (!goal.isLeader) this.#appliedAsLeader = false;
     let firstError: Error | undefined;
     for (const name of this.#order.toReversed()) {
       const wasAborted = this.#aborts.get(name)?.signal.aborted;
@@ -390,7 +395,7 @@ export class RoleHost {
       const error = await this.#applyOne(name, goal);
       firstError ??= error;
     }
-    this.#appliedAsLeader = goal.isLeader;
+    this.#appliedAsLeader = given.isLeader;
     this.#options.onApplied?.();
     return firstError;
   }

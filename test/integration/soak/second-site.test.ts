@@ -1,119 +1,236 @@
-/** Hands a cluster from one site to another and back through a real S3 server, and then recovers from losing the site. */
+/**
+ * Runs a cluster and its standby with a real S3 server. It switches sites and back under load, while buckets move and
+ * instances are killed, and then loses a site.
+ */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { Archive, NodeStores, overviewOf } from '@tonearm/runtime/data';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { SeededRandom } from '@tonearm/runtime/testing';
 import { requireMatch } from '../../lifecycle/checks/rows.ts';
-import { rangesOf } from '../../lifecycle/destination.ts';
-import { manifestOf, storageName } from '../../lifecycle/manifest.ts';
+import { ledgerSpaces, rowSpace } from '../../lifecycle/fixtures/spaces.ts';
+import { type Contents, Ledger } from '../../lifecycle/ledger.ts';
+import { CLUSTER, manifestOf, storageName } from '../../lifecycle/manifest.ts';
 import { eventually } from '../../lifecycle/patience.ts';
-import { RunningCluster } from '../../lifecycle/running-cluster.ts';
+import { describeCondition, RunningCluster } from '../../lifecycle/running-cluster.ts';
 import { FIRST_SHAPE } from '../../lifecycle/shape.ts';
-import { PRECISION_MS } from '../../lifecycle/steps/restore.ts';
-import {
-  awaitConditions,
-  requireReadOnly,
-  requireTakenOver,
-  withSpec,
-} from '../../lifecycle/steps/site.ts';
-import { CLIENT_TIMEOUT_MS, Workload } from '../../lifecycle/workload.ts';
+import { CLIENT_TIMEOUT_MS, CONFIG_KEY, NOTE_SECTION, Workload } from '../../lifecycle/workload.ts';
 import type { Incarnation } from '../../lifecycle/world.ts';
 import { hasS3, NO_METADATA, S3_BUCKET, S3_KEYS, startS3 } from '../../support/s3.ts';
 
-const SETS = 3;
-const RESTORE = ['--restore', `s3://${S3_BUCKET}`];
+/** Enough for a rebalancing to be under way when the cluster is sealed. */
+const BUCKETS = 3000;
+const PROBED = { space: ledgerSpaces[0]!.name, id: 100_000 };
+
+interface Probe {
+  readonly site: Incarnation;
+  readonly sentMs: number;
+  readonly acknowledgedMs: number;
+}
+
+/** Waits until each condition has the given status and reason, such as `True Following`. */
+async function awaitStates(
+  { cluster }: Incarnation,
+  wanted: Record<string, string>,
+): Promise<void> {
+  await eventually(
+    JSON.stringify(wanted),
+    async () => {
+      for (const [type, state] of Object.entries(wanted)) {
+        const found = await cluster.condition(type);
+        assert.ok(`${found?.status} ${found?.reason}`.startsWith(state), describeCondition(found));
+      }
+    },
+    90_000,
+  );
+}
+
+async function timeOf({ cluster }: Incarnation): Promise<number> {
+  return Date.parse((await cluster.resource()).status?.standby?.time ?? '');
+}
+
+async function read({ workload }: Incarnation): Promise<Contents> {
+  const found = new Map(await workload.read());
+  found.delete(`${PROBED.space}/${PROBED.id}`);
+  return found;
+}
+
+/** Checks that the standby has every write that the source acknowledged before the time in the standby's status. */
+async function requireFollowing(source: Incarnation, standby: Incarnation): Promise<void> {
+  const sinceMs = Date.now();
+  const timeMs = await eventually(
+    'the standby to catch up',
+    async () => {
+      const reportedMs = await timeOf(standby);
+      assert.ok(
+        reportedMs > sinceMs,
+        describeCondition(await standby.cluster.condition('Following')),
+      );
+      return reportedMs;
+    },
+    90_000,
+  );
+  const found = await eventually('a read that no change overlaps', () => read(standby), 30_000);
+  const cut = { acknowledgedByMs: timeMs - 1, sentByMs: Date.now() };
+  requireMatch('The standby', source.workload.ledger, found, cut);
+}
+
+/** Keeps writing to a site, and records the writes that it acknowledges. */
+async function probe(site: Incarnation, probes: Probe[], signal: AbortSignal): Promise<void> {
+  const space = (await site.cluster.client()).space(rowSpace(PROBED.space));
+  while (!signal.aborted) {
+    const sentMs = Date.now();
+    await space.replace({ id: PROBED.id, value: sentMs }).then(
+      () => probes.push({ site, sentMs, acknowledgedMs: Date.now() }),
+      () => undefined,
+    );
+    await sleep(50);
+  }
+}
+
+async function bucketsOf({ cluster }: Incarnation): Promise<readonly number[]> {
+  const sets = await cluster.list<{ status?: { bucketCount?: number } }>('replicasets');
+  return sets.slice(1).map(({ status }) => status?.bucketCount ?? 0);
+}
+
+async function kill({ cluster }: Incarnation, set: number): Promise<void> {
+  const { status } = await cluster.resource();
+  const { leader = '' } = status?.replicaSets?.find(({ name }) => name === storageName(set)) ?? {};
+  process.kill(-cluster.pidOf(leader), 'SIGKILL');
+}
 
 it('a cluster switches sites and back without loss, and survives the loss of a site', {
   skip: !hasS3() && 'no SeaweedFS',
 }, async (t) => {
   const s3 = await startS3();
-  const sites: Incarnation[] = [];
+  const [a, b] = [0, 1].map((seed) => {
+    const cluster = new RunningCluster();
+    return { cluster, workload: new Workload(cluster, new SeededRandom(seed)) };
+  }) as [Incarnation, Incarnation];
+  const ended = new AbortController();
+  let hasPassed = false;
   t.after(async () => {
-    for (const { cluster, workload } of sites) {
+    ended.abort();
+    for (const { cluster, workload } of [a, b]) {
       await workload.stopLoad().catch(() => undefined);
       await cluster.stop();
-      cluster.up.remove();
+      if (hasPassed) cluster.up.remove();
+      else console.log(`Kept ${cluster.up.folder}:\n${cluster.up.output}`);
     }
     await s3[Symbol.asyncDispose]();
   });
-  Object.assign(process.env, S3_KEYS, { AWS_ENDPOINT_URL: s3.endpoint });
-  const bucket = { bucket: S3_BUCKET, endpoint: s3.endpoint };
-  const destination = { s3: { ...bucket, credentialsSecretName: 's3' } };
   const manifest = (sets: number, changes: object = {}): object => {
     const base = manifestOf({ ...FIRST_SHAPE, sets }, '') as { spec: { env: readonly object[] } };
-    const env = [
-      ...base.spec.env,
-      ...Object.entries(NO_METADATA).map(([name, value]) => ({ name, value })),
-    ];
-    return withSpec(base, { env, backup: { destination, archiveIntervalSeconds: 1 }, ...changes });
-  };
-  const start = async (sets: number, ...flags: readonly string[]): Promise<Incarnation> => {
-    const cluster = new RunningCluster();
-    const site = { cluster, workload: new Workload(cluster, new SeededRandom(sites.length)) };
-    sites.push(site);
-    assert.ok(
-      await cluster.start(manifest(sets, { backup: undefined }), ...flags),
-      cluster.up.output,
-    );
-    const data = Object.fromEntries(
-      Object.entries(S3_KEYS).map(([key, value]) => [key, btoa(value)]),
-    );
-    await cluster.kubernetes('POST', 'secrets', {
-      apiVersion: 'v1',
-      kind: 'Secret',
-      metadata: { name: 's3' },
-      data,
-    });
-    await cluster.apply(manifest(sets));
-    await awaitConditions(cluster, { WalArchived: 'True' });
-    return site;
-  };
-  const handOver = async (from: Incarnation, seal: string): Promise<Incarnation> => {
-    assert.deepEqual(await from.workload.writeMany(100, CLIENT_TIMEOUT_MS), []);
-    from.workload.startLoad();
-    await from.cluster.apply(manifest(SETS));
-    await eventually('the last replica set to get buckets', async () => {
-      const { status } = await from.cluster.get<{ status?: { bucketCount?: number } }>(
-        `replicasets/${storageName(SETS)}`,
-      );
-      assert.ok((status?.bucketCount ?? 0) > 0);
-    });
-    await from.cluster.apply(manifest(SETS, { seal }));
-    await awaitConditions(from.cluster, { Sealed: 'True' });
-    await from.workload.stopLoad();
-    await requireReadOnly(from);
-    const to = await start(SETS, ...RESTORE, '--restore-seal', seal);
-    await requireTakenOver(from, to);
-    await from.cluster.stop();
-    return to;
+    const keys = Object.entries({ ...NO_METADATA, ...S3_KEYS });
+    const env = [...base.spec.env, ...keys.map(([name, value]) => ({ name, value }))];
+    const backup = {
+      destination: { s3: { bucket: S3_BUCKET, endpoint: s3.endpoint } },
+      archiveIntervalSeconds: 1,
+    };
+    return { ...base, spec: { ...base.spec, env, backup, bucketCount: BUCKETS, ...changes } };
   };
 
-  const { cluster, workload } = await handOver(
-    await handOver(await start(SETS - 1), 'to-b'),
-    'to-a',
+  /** Changes the number of storages to `sets`, and switches sites as soon as buckets move. */
+  const switchOver = async (from: Incarnation, to: Incarnation, sets: number): Promise<void> => {
+    const [seal, probes, stop] = [`with-${sets}`, [] as Probe[], new AbortController()];
+    const signal = AbortSignal.any([stop.signal, ended.signal]);
+    const probing = Promise.all([from, to].map((site) => probe(site, probes, signal)));
+    await to.cluster.apply(manifest(sets, { standby: { promote: { seal } } }));
+    const [before] = await bucketsOf(from);
+    await from.cluster.apply(manifest(sets));
+    await eventually('buckets to move', async () =>
+      assert.notEqual((await bucketsOf(from))[0], before),
+    );
+    if (sets === 3)
+      await eventually('the standby to add the set', async () => {
+        await to.cluster.get(`replicasets/${storageName(sets)}`);
+      });
+    await from.cluster.apply(manifest(sets, { seal }));
+    await awaitStates(to, { Ready: 'True Serving' });
+    await eventually('a write', () => assert.ok(probes.some(({ site }) => site === to)));
+    await awaitStates(from, { Sealed: 'True TakenOver' });
+    stop.abort();
+    await Promise.all([probing, from.workload.stopLoad()]);
+    const last = probes.findLast(({ site }) => site === from)!;
+    const first = probes.find(({ site }) => site === to)!;
+    assert.ok(last.acknowledgedMs < first.sentMs, 'Both sites have accepted writes.');
+    t.diagnostic(
+      `Writes paused for ${first.acknowledgedMs - last.acknowledgedMs} ms, with the buckets ${(await bucketsOf(from)).join(', ')}.`,
+    );
+    const found = await read(to);
+    const now = { acknowledgedByMs: Date.now(), sentByMs: Date.now() };
+    requireMatch('The promoted cluster', from.workload.ledger, found, now);
+    to.workload.ledger = new Ledger(found);
+    to.workload.startLoad();
+    await from.cluster.patch(`clusters/${CLUSTER}`, {
+      metadata: { annotations: { 'tonearm.dev/break-seal': seal } },
+    });
+    await from.cluster.apply(manifest(sets));
+    await awaitStates(from, { SpecValid: 'False SealUsed', ReadOnly: 'True' });
+    await from.cluster.apply(manifest(sets, { standby: {} }));
+    await awaitStates(to, { WalArchived: 'True', UpToDate: 'True' });
+    await awaitStates(from, { Following: 'True', Ready: 'True Standby', UpToDate: 'True' });
+    await requireFollowing(to, from);
+    await eventually(
+      'both sites to have the same buckets',
+      async () => {
+        assert.deepEqual(await bucketsOf(from), await bucketsOf(to));
+        assert.equal((await bucketsOf(from)).length, sets);
+      },
+      60_000,
+    );
+  };
+
+  assert.ok(await a.cluster.start(manifest(2)), a.cluster.up.output);
+  await awaitStates(a, { WalArchived: 'True' });
+  assert.deepEqual(await a.workload.writeMany(200, CLIENT_TIMEOUT_MS), []);
+  a.workload.startLoad();
+  assert.ok(await b.cluster.start(manifest(2, { standby: {} })), b.cluster.up.output);
+  await awaitStates(b, { Following: 'True', Ready: 'True Standby' });
+  for (const { cluster } of [a, b])
+    await cluster.patch(`replicasets/${storageName(1)}`, { spec: { replicas: 2 } });
+  for (const site of [a, b]) {
+    await eventually('the second replica', async () =>
+      assert.equal((await site.cluster.resource()).status?.readyInstances, 4),
+    );
+    await awaitStates(site, { UpToDate: 'True' });
+  }
+  const note = a.workload.ledger.send(`${CONFIG_KEY}${NOTE_SECTION}1`, 1, Date.now());
+  await a.cluster.admin('PATCH', '/admin/config', {
+    sections: { [`${NOTE_SECTION}1`]: { value: 1 } },
+  });
+  a.workload.ledger.acknowledge(note, Date.now());
+  await requireFollowing(a, b);
+  await Promise.all([kill(a, 1), kill(b, 1), kill(b, 2)]);
+  await requireFollowing(a, b);
+
+  await switchOver(a, b, 3);
+  await switchOver(b, a, 2);
+
+  const timeMs = await timeOf(b);
+  for (const name of [`${storageName(1)}-0`, `${storageName(1)}-1`, `${storageName(2)}-0`])
+    process.kill(-a.cluster.pidOf(name), 'SIGKILL');
+  await Promise.all([a.workload.stopLoad(), a.cluster.stop()]);
+  const promote = (ms: number): Promise<void> =>
+    b.cluster.apply(
+      manifest(2, { standby: { promote: { acceptLossAfter: new Date(ms).toISOString() } } }),
+    );
+  await promote(Date.now());
+  await eventually('the promotion to be refused', async () =>
+    assert.match((await b.cluster.condition('UpToDate'))?.message ?? '', /is only known to have/),
   );
+  await promote(timeMs);
+  await awaitStates(b, { Ready: 'True Serving', WalArchived: 'True' });
+  const cut = { acknowledgedByMs: timeMs - 1, sentByMs: Date.now() };
+  requireMatch('The promoted cluster', a.workload.ledger, await read(b), cut);
+  assert.deepEqual(await b.workload.writeMany(24, CLIENT_TIMEOUT_MS), []);
 
-  assert.deepEqual(await workload.writeMany(100, CLIENT_TIMEOUT_MS), []);
-  const writtenMs = Date.now();
-  workload.startLoad();
-  const credentials = {
-    access_key_id: S3_KEYS.AWS_ACCESS_KEY_ID,
-    secret_access_key: S3_KEYS.AWS_SECRET_ACCESS_KEY,
-  };
-  const archive = await Archive.open(new NodeStores(), {
-    destination: { kind: 's3', ...bucket },
-    credentials,
-  });
-  const reportedMs = await eventually('the archive to reach the writes', async () => {
-    const toMs = rangesOf(await overviewOf(archive), cluster.uuid).at(-1)?.toMs ?? 0;
-    assert.ok(toMs > writtenMs + PRECISION_MS);
-    return toMs;
-  });
-  for (let set = 1; set <= SETS; set++)
-    process.kill(-cluster.pidOf(`${storageName(set)}-0`), 'SIGKILL');
-  await Promise.all([workload.stopLoad(), cluster.stop()]);
-  const promoted = await start(SETS, ...RESTORE);
-  const cut = { acknowledgedByMs: reportedMs - PRECISION_MS, sentByMs: Date.now() };
-  requireMatch('The promoted cluster', workload.ledger, await promoted.workload.read(), cut);
-  assert.deepEqual(await promoted.workload.writeMany(24, CLIENT_TIMEOUT_MS), []);
+  const starting = a.cluster.start(manifest(2));
+  await awaitStates(a, { Ready: 'False Superseded', Degraded: 'True' });
+  assert.ok(await starting, a.cluster.up.output);
+  const space = (await a.cluster.client()).space(rowSpace(PROBED.space));
+  await eventually('a rejected write', () =>
+    assert.rejects(space.replace({ id: PROBED.id, value: -1 }), { code: 'READ_ONLY' }),
+  );
+  assert.notEqual((await space.get(PROBED.id))?.value, -1);
+  hasPassed = true;
 });

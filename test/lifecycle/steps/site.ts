@@ -37,7 +37,7 @@ export async function requireReadOnly({ workload }: Incarnation): Promise<void> 
 }
 
 /** Checks that the new cluster has every write that the sealed one acknowledged, and continues its ledger. */
-export async function requireTakenOver(from: Incarnation, to: Incarnation): Promise<void> {
+async function requireTakenOver(from: Incarnation, to: Incarnation): Promise<void> {
   const found = await to.workload.read();
   const cut = { acknowledgedByMs: Date.now(), sentByMs: Date.now() };
   requireMatch('The cluster that took over', from.workload.ledger, found, cut);
@@ -46,7 +46,7 @@ export async function requireTakenOver(from: Incarnation, to: Incarnation): Prom
   await requireReadOnly(from);
 }
 
-/** Seals the cluster under load, perhaps while buckets move, and continues the test with the cluster that takes over. */
+/** Starts a standby, seals the cluster under load, and continues the test with the promoted standby. */
 export const switchSite: Step = {
   name: 'switch-site',
   weight: 6,
@@ -54,20 +54,22 @@ export const switchSite: Step = {
     onlyIf(!isEtcdDown && !isDestinationDown && (!isBusy || last === 'sets')),
   next: () => ({ replicated: [] }),
   async run(world) {
-    const { cluster, workload, manifest, destination } = world;
+    const { cluster, workload, manifest } = world;
     const seal = `step-${world.shape.steps}`;
-    await cluster.apply(withSpec(manifest, { seal }));
-    await awaitConditions(cluster, { Sealed: 'True' });
-    await workload.stopLoad();
+    await awaitConditions(cluster, { WalArchived: 'True' });
     world.replaceCluster();
     try {
-      const flags = ['--restore', destination.path, '--restore-seal', seal];
-      assert.ok(await world.cluster.start(manifest, ...flags), world.cluster.up.output);
+      const standby = withSpec(manifest, { standby: { cluster: cluster.uuid } });
+      assert.ok(await world.cluster.start(standby), world.cluster.up.output);
+      await world.cluster.apply(withSpec(manifest, { standby: { promote: { seal } } }));
+      await cluster.apply(withSpec(manifest, { seal }));
+      await awaitConditions(world.cluster, { WalArchived: 'True', Ready: 'True' });
+      await workload.stopLoad();
       await requireTakenOver({ cluster, workload }, world);
     } finally {
+      await workload.stopLoad().catch(() => undefined);
       await cluster.stop();
     }
-    // `up --restore` may have added replica sets to match the backup. Applying the manifest undoes that.
     await world.cluster.apply(manifest);
     world.count('site switchovers');
   },

@@ -24,7 +24,6 @@ export interface RestoreOptions {
   readonly restoreTime?: string;
   readonly restoreBackup?: string;
   readonly restoreCluster?: string;
-  readonly restoreSeal?: string;
 }
 
 export interface Restoration {
@@ -49,7 +48,7 @@ export async function prepareRestore(
 ): Promise<Restoration> {
   if (options.restore === undefined) {
     throw new CommandError(
-      '--restore-seal, --restore-time, --restore-backup and --restore-cluster need --restore',
+      '--restore-time, --restore-backup and --restore-cluster need --restore',
       USAGE,
     );
   }
@@ -63,7 +62,10 @@ export async function prepareRestore(
   const plan = await planRestore(archive, target);
   requireBucketCount(cluster, plan);
   await verifyPlan(archive, plan, showProgress('Verifying the backup'));
-  const pinned = pinnedTarget(target, plan);
+  // The source cluster may still be running, and adding to the archive. To restore exactly what was just verified, and
+  // nothing newer, the manifest names the backup and the time explicitly.
+  const isWhole = target.backup !== undefined && target.time === undefined;
+  const pinned = { backup: plan.backup, ...(!isWhole && { time: plan.time }) };
   return {
     manifests: manifests.map((one) => (one === cluster ? withEnoughSets(one, plan) : one)),
     additions: additionsOf(cluster, withLocalProxy(location, process.env), pinned),
@@ -74,29 +76,10 @@ export async function prepareRestore(
   };
 }
 
-/**
- * The source cluster may still be running, and adding to the archive. To restore exactly what was just verified, and
- * nothing newer, the manifest names the backup and the time explicitly. A seal already fixes the data.
- */
-function pinnedTarget({ seal, backup, time }: RestoreTarget, plan: RestorePlan): object {
-  if (seal !== undefined) return { seal, cluster: plan.clusterUuid };
-  const isWhole = backup !== undefined && time === undefined;
-  return { backup: plan.backup, ...(!isWhole && { time: plan.time }) };
-}
-
 function targetOf(options: RestoreOptions, preferredName: string): RestoreTarget {
-  const {
-    restoreBackup: backup,
-    restoreTime: time,
-    restoreCluster: cluster,
-    restoreSeal: seal,
-  } = options;
-  const parsed = restoreTargetSchema.safeParse({ backup, time, cluster, seal, preferredName });
+  const { restoreBackup: backup, restoreTime: time, restoreCluster: cluster } = options;
+  const parsed = restoreTargetSchema.safeParse({ backup, time, cluster, preferredName });
   if (parsed.success) return parsed.data;
-  if (parsed.error.issues[0]?.path[0] === 'seal') {
-    const message = `--restore-seal needs the value of the source's spec.seal, not "${seal ?? ''}"`;
-    throw new CommandError(message, USAGE);
-  }
   throw new CommandError(
     parsed.error.issues[0]?.path[0] === 'time'
       ? `--restore-time needs a date, a time and a zone, such as 2026-01-31T14:05:00Z, not "${time ?? ''}"`

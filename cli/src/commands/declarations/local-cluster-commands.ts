@@ -57,10 +57,6 @@ export function addLocalClusterCommands(
       'restore the backup with this ID, from "tonearm backup list"; to also restore later writes from the archived write-ahead log, add --restore-time',
     )
     .option(
-      '--restore-seal <name>',
-      'take over from the cluster that has this name in spec.seal; the restore has every write of that cluster, or fails',
-    )
-    .option(
       '--restore-cluster <name>',
       'the name or UUID of the cluster to restore, if the location has backups of several',
     )

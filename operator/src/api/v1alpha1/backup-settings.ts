@@ -1,5 +1,5 @@
 /** The schemas of a Cluster's `spec.backup` (where backups go) and `spec.bootstrap` (such as a backup to restore). */
-import { backupIdSchema, PROXY_URL, sealNameSchema } from '@tonearm/runtime/contract';
+import { backupIdSchema, PROXY_URL } from '@tonearm/runtime/contract';
 import { z } from 'zod';
 import { withRules } from '../rules.ts';
 import { referenceSchema } from './metadata.ts';
@@ -129,6 +129,11 @@ export const backupSettingsSchema = z
   })
   .describe('The destination of Backup objects, and WAL archiving.');
 
+export const timeSchema = z
+  .string()
+  .max(40)
+  .regex(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/);
+
 const restoreSchema = z
   .object({
     source: placeSchema('Where the backups are stored. The restore only reads from it.'),
@@ -142,17 +147,9 @@ const restoreSchema = z
       .max(32)
       .optional()
       .describe('The ID of a backup. If time is not set, no later writes are replayed.'),
-    time: z
-      .string()
-      .max(40)
-      .regex(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$/)
+    time: timeSchema
       .optional()
       .describe('The point in time, such as 2026-01-31T14:05:00Z. Default: the latest.'),
-    seal: sealNameSchema
-      .optional()
-      .describe(
-        'The spec.seal of the source cluster, instead of backup and time. The restore waits until it has every write of that cluster.',
-      ),
   })
   .describe('What to restore in mode Restore. Ignored once the cluster is bootstrapped.');
 

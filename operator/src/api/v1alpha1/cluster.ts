@@ -21,6 +21,7 @@ import { metadataSchema, referenceSchema } from './metadata.ts';
 import { networkPolicySchema } from './network-policy.ts';
 import { podTemplateSchema, serviceSchema } from './pod-settings.ts';
 import { rolloutSpecSchema, rolloutStatusSchema } from './rollout.ts';
+import { standbySchema, standbyStatusSchema } from './standby.ts';
 import { failoverSchema } from './state-provider.ts';
 import { tlsSpecSchema, tlsStatusSchema } from './tls.ts';
 import { usersSchema } from './users.ts';
@@ -246,8 +247,9 @@ export const clusterSpecSchema = z
     seal: sealNameSchema
       .optional()
       .describe(
-        'Makes the cluster read-only, archives its last write and records this name in the archive. A cluster at another site takes over with bootstrap.restore.seal.',
+        'Makes the cluster read-only, archives its last write and records this name in the archive. Its standby takes over with standby.promote.seal.',
       ),
+    standby: standbySchema.optional(),
     hibernate: z
       .boolean()
       .optional()
@@ -330,6 +332,7 @@ export const clusterStatusSchema = z
       .describe('The progress of rebalancing, while buckets are moving between replica sets.'),
     rollout: rolloutStatusSchema.optional(),
     tls: tlsStatusSchema.optional(),
+    standby: standbyStatusSchema.optional(),
     conditions: conditionsSchema.optional(),
   })
   .describe('The observed state of the cluster.');
@@ -357,6 +360,12 @@ export const clusterSchema = withRules(
       fieldPath: '.spec.replicaSets',
       holds: ({ metadata, spec }) =>
         spec.replicaSets.every((t) => metadata.name.length + t.name.length <= NAMES_LENGTH_MAX),
+    },
+    {
+      rule: '!has(self.spec.standby) || has(self.spec.backup)',
+      message: 'a standby needs spec.backup, whose destination it follows',
+      fieldPath: '.spec.standby',
+      holds: ({ spec }) => spec.standby === undefined || spec.backup !== undefined,
     },
   ],
 );

@@ -21,6 +21,7 @@ export const CONDITION_TYPES = [
   'Encrypted',
   'ReadOnly',
   'Sealed',
+  'Following',
   'Hibernated',
   'Reconciling',
   'Stalled',

@@ -5,6 +5,7 @@
  *
  * Leaders of version 0.2.0 report neither fact. For them it is enough that they report no failure and no gap.
  */
+
 import { hashJson, sameJson, topologyOf } from '@tonearm/runtime/config';
 import {
   ARCHIVE_FAILING,
@@ -17,6 +18,7 @@ import {
 import { toJson } from '../config-draft.ts';
 import { isBootstrapped } from '../progress.ts';
 import { storesBuckets } from '../roles.ts';
+import { isStandby } from '../site/following.ts';
 import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
 import type { Fact } from '../status/conditions.ts';
 
@@ -31,7 +33,8 @@ const REASONS: Readonly<Record<string, string>> = {
 /** Returns no condition for a cluster that does not archive its WAL. */
 export function archiveCondition(snapshot: ClusterSnapshot): readonly Fact[] {
   const { backup } = snapshot.cluster.spec;
-  return backup === undefined || backup.archiveWal === false ? [] : [judgeArchive(snapshot)];
+  const isOff = backup === undefined || backup.archiveWal === false || isStandby(snapshot);
+  return isOff ? [] : [judgeArchive(snapshot)];
 }
 
 function judgeArchive(snapshot: ClusterSnapshot): Fact {

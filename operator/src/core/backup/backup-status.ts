@@ -23,6 +23,7 @@ export function obstacleOf(
   const { conditions = [], managedSections = [] } = cluster.status ?? {};
   const isReady = conditions.some(({ type, status }) => type === 'Ready' && status === 'True');
   if (!isReady) return `${name} is not ready.`;
+  if (conditions.some(({ type }) => type === 'Following')) return `${name} is a standby.`;
   const { claimName } = cluster.spec.backup.destination;
   if (claimName !== undefined && !pods.every((pod) => mounts(pod, claimName))) {
     return `Not every pod has mounted the PVC ${claimName} yet.`;

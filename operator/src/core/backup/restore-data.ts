@@ -1,7 +1,9 @@
 /**
- * Implements `bootstrap.mode: Restore`. Every instance downloads its replica set's data before it has a config. The
- * first config is committed only when all downloads are complete, so a cluster never starts with part of a backup.
+ * Implements `bootstrap.mode: Restore`, and a standby's first copy. Every instance downloads its replica set's data
+ * before it has a config. The first config is committed only when all downloads are complete, so a cluster never starts
+ * with part of a backup.
  */
+
 import {
   type BackupLocation,
   RESTORED_SECTION,
@@ -9,15 +11,17 @@ import {
   type RestorePlan,
   type RestoreProgress,
   restoredSetName,
+  STANDBY_SECTION,
 } from '@tonearm/runtime/contract';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import type { Edit } from '../config-draft.ts';
 import { podSlotsOf } from '../pod-slots.ts';
 import { storesBuckets } from '../roles.ts';
+import { withoutVolume } from '../site/standby.ts';
 import type { ClusterSnapshot, RestoreFacts } from '../snapshot.ts';
 import { type Action, act, type Reason, type Verdict, wait } from '../verdict.ts';
 import { wantedGroups } from '../wanted-groups.ts';
-import { isLeaving, memberSets } from '../wanted-sets.ts';
+import { comingTemplated, isLeaving, memberSets } from '../wanted-sets.ts';
 
 interface Download {
   readonly name: string;
@@ -31,13 +35,45 @@ const POLL_MS = 250;
 
 export function restoreData(snapshot: ClusterSnapshot): readonly Verdict[] {
   const { cluster, config, restore } = snapshot;
-  if (config !== undefined || cluster.spec.bootstrap.mode !== 'Restore') return [];
+  const { standby, bootstrap } = cluster.spec;
+  if (config !== undefined || (bootstrap.mode !== 'Restore' && standby === undefined)) return [];
+  if (standby?.promote !== undefined) {
+    const message = 'A new Cluster cannot be promoted. Create it without spec.standby.promote.';
+    return fail('StandbyNotStarted', message);
+  }
   if (restore === undefined) return waitFor('Looking up the backup.');
   if (restore.kind === 'failed') return fail('RestoreFailed', restore.message);
+  if (standby === undefined) return download(snapshot, restore);
+  if (restore.plan.standby === undefined)
+    return fail(
+      'RestoreMismatch',
+      'spec.image has a version that cannot be a standby. Upgrade it.',
+    );
+  const [coming] = comingTemplated(snapshot);
+  if (coming !== undefined) return waitFor(`ReplicaSet ${coming.name} is being created.`);
+  return download(snapshot, { ...restore, plan: forOwnSets(snapshot, restore.plan) });
+}
+
+/** Leaves out the replica sets of which this standby keeps no copy. */
+function forOwnSets(snapshot: ClusterSnapshot, plan: RestorePlan): RestorePlan {
+  const skipped = withoutVolume(snapshot);
+  const { name: own } = snapshot.cluster.metadata;
+  return {
+    ...plan,
+    sets: plan.sets.filter(
+      ({ name }) => !skipped.includes(restoredSetName(name, plan.cluster, own)),
+    ),
+    standby: { ...(plan.standby as object), without_volume: skipped },
+  };
+}
+
+function download(
+  snapshot: ClusterSnapshot,
+  restore: Extract<RestoreFacts, { kind: 'planned' }>,
+): readonly Verdict[] {
   const { plan, source } = restore;
   const pairs = pairSets(snapshot, plan);
-  const mismatch =
-    checkSeal(snapshot, plan) ?? checkGroups(snapshot, plan) ?? checkPairs(snapshot, plan, pairs);
+  const mismatch = checkGroups(snapshot, plan) ?? checkPairs(snapshot, plan, pairs);
   if (mismatch !== undefined) return fail('RestoreMismatch', mismatch);
   const downloads = downloadsOf(snapshot, restore, pairs);
   const failed = downloads.find(({ progress }) => progress?.state === 'failed');
@@ -76,7 +112,8 @@ function continueDownloads(
 
 /**
  * Decides which of the cluster's replica sets restores each replica set of the backup. Sets are paired by name first.
- * The remaining storage replica sets of a vshard group are interchangeable, and are paired in order.
+ * The remaining storage replica sets of a vshard group are interchangeable, and are paired in order, except
+ * on a standby.
  */
 function pairSets(
   snapshot: ClusterSnapshot,
@@ -101,14 +138,8 @@ function pairSets(
   for (const set of plan.sets) {
     pair(set, (name) => name === restoredSetName(set.name, plan.cluster, cluster));
   }
-  for (const set of plan.sets) pair(set, () => set.isStorage);
+  for (const set of plan.sets) pair(set, () => set.isStorage && plan.standby === undefined);
   return pairs;
-}
-
-/** An instance of a release without seals ignores the field, and plans a restore of the latest point instead. */
-function checkSeal({ cluster }: ClusterSnapshot, plan: RestorePlan): string | undefined {
-  if (cluster.spec.bootstrap.restore?.seal === plan.seal) return undefined;
-  return 'spec.bootstrap.restore.seal is set, but spec.image has a version that cannot check a seal. Upgrade spec.image.';
 }
 
 function checkGroups({ cluster }: ClusterSnapshot, plan: RestorePlan): string | undefined {
@@ -128,8 +159,10 @@ function checkPairs(
 ): string | undefined {
   const left = plan.sets.find((set) => !pairs.has(set));
   if (left === undefined) return undefined;
+  const name = restoredSetName(left.name, plan.cluster, cluster.metadata.name);
+  if (plan.standby !== undefined)
+    return `A standby needs the replica set ${name}, with the roles and the group that ${left.name} has at the source.`;
   if (!left.isStorage) {
-    const name = restoredSetName(left.name, plan.cluster, cluster.metadata.name);
     return `The backup has data of ${left.name}, which stores no buckets: add the replica set ${name}.`;
   }
   const needed = plan.sets.filter(({ isStorage, group }) => isStorage && group === left.group);
@@ -170,7 +203,15 @@ function percentOf(downloads: readonly Download[]): number {
  * to it. Here the buckets come from the backup, so the config assigns them all to `expelled`, which stands for no
  * replica set. No empty bucket can then replace a restored one. Routers find the real owners by querying the storages.
  */
-function firstConfig({ id, backup, time, clusterUuid, sections, groups, seal }: RestorePlan): Edit {
+function firstConfig({
+  id,
+  backup,
+  time,
+  clusterUuid,
+  sections,
+  groups,
+  standby,
+}: RestorePlan): Edit {
   const restored = Object.entries(groups)
     .filter(([, { bootstrapped }]) => bootstrapped)
     .map(([name, group]) => {
@@ -178,13 +219,8 @@ function firstConfig({ id, backup, time, clusterUuid, sections, groups, seal }: 
       return [name, { ...group, assignment }] as const;
     });
   const origin = {
-    [RESTORED_SECTION]: {
-      id,
-      backup,
-      time,
-      cluster_uuid: clusterUuid,
-      ...(seal !== undefined && { seal }),
-    },
+    [RESTORED_SECTION]: { id, backup, time, cluster_uuid: clusterUuid },
+    ...(standby !== undefined && { [STANDBY_SECTION]: standby }),
   };
   return (draft) => ({
     kind: 'edited',

@@ -2,7 +2,7 @@
  * Reports the cluster as not up to date until the rebalancer has distributed the buckets by weight. The reported
  * progress advances in coarse steps, so that the status is not rewritten for every bucket.
  */
-import type { ClusterConfig, RebalancerView } from '@tonearm/runtime/contract';
+import { type ClusterConfig, isFrozen, type RebalancerView } from '@tonearm/runtime/contract';
 import type { BucketProgress } from '../../api/v1alpha1/bucket-progress.ts';
 import { measureProgress, pollWhileMoving, tellProgress } from '../bucket-progress.ts';
 import { explainBlockedMoves, rebalancerOf } from '../buckets.ts';
@@ -12,6 +12,7 @@ import type { Verdict } from '../verdict.ts';
 import { wait } from '../verdict.ts';
 
 export function awaitBalance(snapshot: ClusterSnapshot): readonly Verdict[] {
+  if (isFrozen(snapshot.config?.sections)) return [];
   const progress = balanceProgress(snapshot);
   if (progress === undefined && isCounted(snapshot)) return [];
   if (progress === undefined) {
@@ -28,6 +29,7 @@ export function awaitBalance(snapshot: ClusterSnapshot): readonly Verdict[] {
 export function balanceProgress(snapshot: ClusterSnapshot): BucketProgress | undefined {
   const before = snapshot.cluster.status?.rebalancing;
   const { config } = snapshot;
+  if (isFrozen(config?.sections)) return undefined;
   // If no instance reports being a group's rebalancer, that job is probably moving to another instance, so the last
   // reported progress is kept.
   const isUnknown = filledGroups(config).some((name) => rebalancerOf(snapshot, name) === undefined);

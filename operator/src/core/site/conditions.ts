@@ -1,5 +1,5 @@
 /** The conditions `ReadOnly` and `Sealed`. Each is present only while the spec or the config asks for that state. */
-import { type InstanceStatus, isReadOnly, sealOf } from '@tonearm/runtime/contract';
+import { type InstanceStatus, isReadOnly, sealOf, siteOf } from '@tonearm/runtime/contract';
 import { archiveCondition } from '../backup/archive-condition.ts';
 import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
 import type { Fact } from '../status/conditions.ts';
@@ -69,9 +69,14 @@ function findSilentLeader(snapshot: ClusterSnapshot): string | undefined {
 function sealed(snapshot: ClusterSnapshot, seal: string): Fact {
   const type = 'Sealed';
   if (snapshot.config === undefined) return { type, ...UNKNOWN };
+  const { successor } = siteOf(snapshot.config.sections);
+  if (successor?.seal === seal) {
+    const message = `The standby ${successor.cluster} has taken over. To follow it, replace spec.seal with spec.standby: {}.`;
+    return { type, status: 'True', reason: 'TakenOver', message };
+  }
   const why = whyWritable(snapshot) ?? whyUnsealed(snapshot, seal);
   if (why !== undefined) return { type, status: 'False', ...why };
-  const message = `The archive has the last write. Another cluster can take over with spec.bootstrap.restore.seal: ${seal}.`;
+  const message = `The archive has the last write. A standby can take over with spec.standby.promote.seal: ${seal}.`;
   return { type, status: 'True', reason: 'Sealed', message };
 }
 

@@ -1,7 +1,14 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { hashJson } from '@tonearm/runtime/config';
-import { capabilities, isReadOnly, sealOf } from '@tonearm/runtime/contract';
+import {
+  capabilities,
+  isReadOnly,
+  SITE_SECTION,
+  type StandbyView,
+  sealOf,
+  standbyOf,
+} from '@tonearm/runtime/contract';
 import { ANNOTATIONS } from '../../api/names.ts';
 import type { Cluster } from '../../api/v1alpha1/cluster.ts';
 import { buildCluster } from '../../testing/cluster-objects.ts';
@@ -16,6 +23,9 @@ class Site extends ModelWorld {
   readonly oldPods = new Set<string>();
   /** The replica sets that have not uploaded their seal. */
   readonly slowSets = new Set<string>();
+  /** What the archive says when the seal is broken. */
+  breaking = 'broken';
+  standby: StandbyView | undefined;
 
   override snapshot(): ClusterSnapshot {
     const snapshot = super.snapshot();
@@ -31,7 +41,16 @@ class Site extends ModelWorld {
         verdict: { state: 'restorable', message: 'It can be restored.' },
         seal: seal?.name ?? null,
       };
-      const newer = { ...status, capabilities: [...capabilities], archive };
+      const sealBreak = seal?.is_breaking && {
+        version: seal.version,
+        state: this.breaking,
+        message: '',
+      };
+      const site = {
+        ...(sealBreak && { sealBreak }),
+        ...(this.standby && { standby: this.standby }),
+      };
+      const newer = { ...status, capabilities: [...capabilities], archive, ...site };
       return { ...instance, answer: { kind: 'status' as const, status: newer } };
     });
     const configSources = backupSources(this.cluster, { credentials: undefined, ca: undefined });
@@ -48,6 +67,29 @@ class Site extends ModelWorld {
     const metadata = { ...this.cluster.metadata, annotations: { [ANNOTATIONS.breakSeal]: name } };
     this.cluster = { ...this.cluster, metadata };
     this.set({});
+  }
+
+  /** Records, as the instances do, that a standby with three storages has taken over. */
+  takenOver(seal?: string): this {
+    const [uuid, start] = ['00000000-0000-4000-8000-000000000001', { term: 1, sequence: 1 }];
+    const sets = [1, 2, 3].map((number) => ({
+      ...{ uuid, name: `other-storage-${number}`, group: 'default' },
+      ...{ is_storage: true, start, has_data: true },
+    }));
+    const successor = {
+      ...{ source_uuid: uuid, number: 1, cluster_uuid: uuid, cluster: 'other', config_version: 1 },
+      ...{ at_ms: 0, time: '', sets, ...(seal !== undefined && { seal }) },
+    };
+    const config = this.config!;
+    this.config = { ...config, sections: { ...config.sections, [SITE_SECTION]: { successor } } };
+    return this.set({});
+  }
+
+  /** Lets the instances report that they have followed the source up to `ageSeconds` ago. */
+  follows(state: string, ageSeconds = 0): this {
+    const time = new Date(this.snapshot().nowMs - 1000 * ageSeconds).toISOString();
+    this.standby = { source: 'other', time, state, message: '', promotion: null };
+    return this.set({});
   }
 
   state(type: string): string | undefined {
@@ -141,5 +183,66 @@ describe('spec.seal', () => {
     site.breakSeal('move');
     assert.equal(site.state('Ready'), 'True Serving');
     assert.equal(site.set({ seal: 'move' }).state('SpecValid'), 'False SealNameUsed');
+  });
+});
+
+describe('spec.standby', () => {
+  const demoted = (): Site =>
+    started({ backup })
+      .set({ seal: 'move' })
+      .takenOver('move')
+      .set({ seal: undefined, standby: {} });
+
+  it('keeps a seal until the archive has decided, and for good once a standby has used it', () => {
+    const site = started({ backup }).set({ seal: 'move' }).set({ seal: undefined });
+    site.breaking = 'waiting';
+    site.breakSeal('move');
+    assert.deepEqual(
+      [site.state('UpToDate'), site.state('ReadOnly')],
+      ['False BreakingSeal', 'True ReadOnly'],
+    );
+    site.breaking = 'used';
+    assert.deepEqual(
+      [site.set({}).state('SpecValid'), site.state('ReadOnly')],
+      ['False SealUsed', 'True ReadOnly'],
+    );
+  });
+
+  it('turns a sealed cluster into a standby with the replica sets of its successor', () => {
+    const site = demoted().follows('following');
+    assert.deepEqual(
+      ['Following', 'Ready', 'Sealed', 'WalArchived'].map((type) => site.state(type)),
+      ['True Following', 'True Standby', undefined, undefined],
+    );
+    assert.ok(site.cluster.status?.replicaSets?.some(({ name }) => name === 'employees-storage-3'));
+  });
+
+  it('is never green while it is behind or cannot follow', () => {
+    const site = demoted();
+    assert.equal(site.state('Following'), 'False Starting');
+    assert.equal(site.follows('following', 100).state('Degraded'), 'True Lagging');
+    assert.equal(site.follows('failed').state('Following'), 'False CannotFollow');
+    assert.equal(site.state('Degraded'), 'True CannotFollow');
+  });
+
+  it('is promoted only on request', () => {
+    const site = demoted().set({ standby: undefined });
+    assert.equal(site.state('SpecValid'), 'False StandbyNotPromoted');
+    assert.equal(standbyOf(site.config?.sections)?.promote, undefined);
+    site.set({ standby: { promote: { seal: 'back' } } });
+    assert.deepEqual(standbyOf(site.config?.sections)?.promote, { seal: 'back' });
+  });
+
+  it('is refused on a cluster that may have writes of its own', () => {
+    const site = started({ backup }).set({ standby: {} });
+    assert.deepEqual(
+      [site.state('SpecValid'), site.state('Ready')],
+      ['False NotAStandby', 'True Serving'],
+    );
+    site.takenOver();
+    assert.deepEqual(
+      [site.state('SpecValid'), site.state('Ready')],
+      ['False NotAStandby', 'False Superseded'],
+    );
   });
 });

@@ -1,20 +1,41 @@
 /**
  * Implements `spec.readOnly` and `spec.seal`, by keeping the config section that makes instances reject writes.
  *
- * A seal lets a cluster at another site take over, and the operator cannot see whether one has. So a seal is never
- * removed or renamed by an edit of the spec alone, such as a reverted commit. A person must confirm that.
+ * A seal lets a standby take over. So it is never removed or renamed by an edit of the spec alone, such as a reverted
+ * commit. A person must confirm that, and the cluster must then record it in the archive before a standby uses the seal.
  */
 import { sameJson } from '@tonearm/runtime/config';
-import { type Json, READ_ONLY_SECTION, sealOf } from '@tonearm/runtime/contract';
+import {
+  type Json,
+  READ_ONLY_SECTION,
+  type Seal,
+  sealOf,
+  siteOf,
+  standbyOf,
+} from '@tonearm/runtime/contract';
 import { ANNOTATIONS } from '../../api/names.ts';
 import { refuse } from '../progress.ts';
 import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
-import type { Reason, Verdict } from '../verdict.ts';
+import { type Reason, type Verdict, wait } from '../verdict.ts';
 
 export function keepReadOnly(snapshot: ClusterSnapshot): readonly Verdict[] {
+  if (isBecomingStandby(snapshot)) return [];
   const obstacle = whyReadOnlyWaits(snapshot);
   if (obstacle !== undefined) return [refuse(snapshot, obstacle)];
-  const wanted = wantedSection(snapshot);
+  const broken = sealToBreak(snapshot);
+  const outcome = broken && breakOutcome(snapshot, broken);
+  if (broken === undefined || outcome?.state === 'broken')
+    return setSection(snapshot, wantedSection(snapshot));
+  const message = `The seal ${broken.name} is broken once the archive has a record of that. ${outcome?.message ?? ''}`;
+  return [
+    wait('BreakingSeal', message.trim()),
+    ...setSection(snapshot, {
+      seal: { name: broken.name, version: broken.version, is_breaking: true },
+    }),
+  ];
+}
+
+function setSection(snapshot: ClusterSnapshot, wanted: Json | undefined): readonly Verdict[] {
   if (sameJson(snapshot.config?.sections[READ_ONLY_SECTION], wanted)) return [];
   return [
     {
@@ -39,7 +60,9 @@ function wantedSection(snapshot: ClusterSnapshot): Json | undefined {
   const name = cluster.spec.seal;
   if (name === undefined) return wantsReadOnly(snapshot) ? {} : undefined;
   const stored = sealOf(config?.sections);
-  const version = stored?.name === name ? stored.version : (config?.meta.version ?? 0) + 1;
+  // A seal that may have been broken gets a new version, under which a standby can use it again.
+  const isKept = stored?.name === name && stored.is_breaking !== true;
+  const version = isKept ? stored.version : (config?.meta.version ?? 0) + 1;
   return { seal: { name, version } };
 }
 
@@ -49,21 +72,48 @@ export function whyReadOnlyWaits(snapshot: ClusterSnapshot): Reason | undefined 
   return whySealStays(snapshot) ?? whyNoSeal(snapshot) ?? unsupported;
 }
 
-function whySealStays({
-  cluster: { spec, metadata },
-  config,
-}: ClusterSnapshot): Reason | undefined {
-  const stored = sealOf(config?.sections)?.name;
-  if (stored === undefined || stored === spec.seal) return undefined;
+/** Returns the seal in the config, if the spec no longer has it. */
+function sealToBreak({ cluster, config }: ClusterSnapshot): Seal | undefined {
+  const stored = sealOf(config?.sections);
+  return stored?.name === cluster.spec.seal ? undefined : stored;
+}
+
+function breakOutcome(snapshot: ClusterSnapshot, { version }: Seal) {
+  return snapshot.instances
+    .flatMap((instance) => statusOf(instance)?.sealBreak ?? [])
+    .find((outcome) => outcome.version === version);
+}
+
+/** Whether `spec.standby` has replaced `spec.seal`. The seal then stays until `keepStandby` removes it. */
+function isBecomingStandby(snapshot: ClusterSnapshot): boolean {
+  const { seal, standby } = snapshot.cluster.spec;
+  const isWanted = seal === undefined && standby !== undefined && standby.promote === undefined;
+  return isWanted && sealToBreak(snapshot) !== undefined;
+}
+
+function whySealStays(snapshot: ClusterSnapshot): Reason | undefined {
+  const { cluster, config } = snapshot;
+  const { metadata } = cluster;
+  const seal = sealToBreak(snapshot);
+  if (seal === undefined) return undefined;
+  const stored = seal.name;
+  if (siteOf(config?.sections).successor || breakOutcome(snapshot, seal)?.state === 'used') {
+    const message = `The cluster stays read-only, because a standby has taken over with the seal ${stored}. Set spec.seal to ${stored} again, or set spec.standby to {}, without promote, to follow the other site.`;
+    return { reason: 'SealUsed', message };
+  }
   if (metadata.annotations?.[ANNOTATIONS.breakSeal] === stored) return undefined;
   return {
     reason: 'SealNotBroken',
-    message: `The cluster stays read-only, because another site may have taken over with the seal ${stored}. Set spec.seal to ${stored} again. Or, if no cluster has been or is being restored from that seal, run kubectl annotate --overwrite tcl/${metadata.name} ${ANNOTATIONS.breakSeal}=${stored}`,
+    message: `The cluster stays read-only, because a standby may take over with the seal ${stored}. Set spec.seal to ${stored} again. Or, to call the switchover off, run kubectl annotate --overwrite tcl/${metadata.name} ${ANNOTATIONS.breakSeal}=${stored}`,
   };
 }
 
 function whyNoSeal({ cluster: { spec, metadata }, config }: ClusterSnapshot): Reason | undefined {
   if (spec.seal === undefined || sealOf(config?.sections)?.name === spec.seal) return undefined;
+  if (standbyOf(config?.sections) !== undefined) {
+    const message = 'A standby cannot be sealed. Set spec.seal of its source instead.';
+    return { reason: 'StandbyCannotSeal', message };
+  }
   if (spec.backup === undefined || spec.backup.archiveWal === false) {
     const message =
       'spec.seal needs spec.backup with WAL archiving, because the seal is written to the archive.';

@@ -11,6 +11,7 @@ import { isBootstrapped } from '../progress.ts';
 import { planRollout } from '../rollout/plan-rollout.ts';
 import { balanceProgress } from '../rules/await-balance.ts';
 import { accessConditions } from '../site/conditions.ts';
+import { followingCondition, standbyStatus } from '../site/following.ts';
 import { hibernation } from '../site/hibernate.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { wantedProvider } from '../state-provider.ts';
@@ -46,6 +47,7 @@ export function buildClusterStatus(
     ...(rebalancing === undefined ? {} : { rebalancing }),
     ...(rollout === undefined ? {} : { rollout }),
     ...tlsStatus(snapshot),
+    ...standbyStatus(snapshot),
     conditions: buildConditions(factsOf(snapshot, verdicts), {
       before: before?.conditions,
       owner: snapshot.cluster,
@@ -117,6 +119,7 @@ function factsOf(snapshot: ClusterSnapshot, verdicts: readonly Verdict[]): reado
     ...archiveCondition(snapshot),
     encrypted(snapshot),
     ...accessConditions(snapshot),
+    ...followingCondition(snapshot),
     ...(hibernated === undefined ? [] : [hibernated]),
     ...(kstatus === undefined ? [] : [kstatus]),
   ].map((fact) => withOutage(fact, outage));

@@ -17,6 +17,7 @@ import type { Fact } from './conditions.ts';
 /** These problems last until a person acts, whichever pods are replaced. */
 const NEEDS_PERSON = new Set([
   'BucketsWithoutOwner',
+  'CannotFollow',
   'ClaimsUnused',
   'CookieLost',
   'DataLost',
@@ -24,6 +25,7 @@ const NEEDS_PERSON = new Set([
   'NoCoordinator',
   'NoInstances',
   'ReplicaSetMissing',
+  'Superseded',
 ]);
 
 const STOPPED_ROLLOUT = new Set(['RolledBack', 'RolloutFailed', 'RolloutWouldLoseData']);
@@ -38,6 +40,7 @@ const ADVISORY = new Set([
   'EtcdEndpointsOutdated',
   'EtcdNearQuota',
   'EtcdUnreachable',
+  'Lagging',
   'StorageWithoutVolume',
 ]);
 

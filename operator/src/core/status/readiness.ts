@@ -2,6 +2,7 @@
  * The condition `Ready` of a Cluster, which is true while its clients are served: every bucket has an owner that
  * accepts writes, and every role runs somewhere. A replica set that is being added does not count until it is needed.
  */
+
 import { isReadOnly } from '@tonearm/runtime/contract';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { findShortages } from '../bucket-owners.ts';
@@ -10,6 +11,7 @@ import { replicaSetUuidOf } from '../identity.ts';
 import { isBootstrapped } from '../progress.ts';
 import { resolveRoles } from '../roles.ts';
 import { whyWritable } from '../site/conditions.ts';
+import { isStandby, whySuperseded } from '../site/following.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { readTopology } from '../topology.ts';
 import type { Reason, Verdict } from '../verdict.ts';
@@ -26,13 +28,13 @@ export function readiness(snapshot: ClusterSnapshot, verdicts: readonly Verdict[
       ? { type, status: 'Unknown', reason: 'ConfigUnknown', message }
       : { type, status: 'False', reason: why?.reason ?? 'Bootstrapping', message };
   }
-  const problem = findProblem(snapshot);
+  const problem = whySuperseded(snapshot) ?? findProblem(snapshot);
   if (problem !== undefined) {
     return { type, status: 'False', reason: problem.reason, message: problem.message };
   }
   if (isReadOnly(snapshot.config.sections) && whyWritable(snapshot) === undefined) {
     const message = 'The cluster is serving reads, and rejects writes.';
-    return { type, status: 'True', reason: 'ReadOnly', message };
+    return { type, status: 'True', reason: isStandby(snapshot) ? 'Standby' : 'ReadOnly', message };
   }
   return { type, status: 'True', reason: 'Serving', message: 'The cluster is serving.' };
 }

@@ -7,8 +7,10 @@
  * running cluster. Every instance then validates the new config in the prepare phase of the two-phase commit. That
  * validation also covers the changes that the operator coordinates itself.
  */
+
 import { requireRightToChange } from '../../auth/core/config-rights.ts';
 import type { Identity } from '../../auth/core/identity.ts';
+import { rejectFrozenChange } from '../../backup/standby/core/follow-config.ts';
 import type { PatchOptions, ProposedChange } from '../../config/config-service.ts';
 import { rejectOwnedChange } from '../cluster/core/operator-owned.ts';
 import { type RunningCluster, refuseHarm } from '../refuse-harm.ts';
@@ -34,5 +36,6 @@ export async function reviewChange(
   cluster: GuardedCluster,
 ): Promise<void> {
   if (cluster.isManaged && !overridesOperator) rejectOwnedChange(before, after);
+  if (!overridesOperator) rejectFrozenChange(before, after);
   await refuseHarm(cluster, before, after);
 }

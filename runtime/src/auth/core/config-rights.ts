@@ -21,7 +21,9 @@ import {
   READ_ONLY_SECTION,
   RESTORED_SETS_SECTION,
   type Sections,
+  SITE_SECTION,
   SOURCES_SECTION,
+  STANDBY_SECTION,
   type Topology,
   topologySchema,
 } from '../../contract/cluster-config.ts';
@@ -36,6 +38,8 @@ const ADMIN_SECTIONS: readonly string[] = [
   READ_ONLY_SECTION,
   RESTORED_SECTION,
   RESTORED_SETS_SECTION,
+  SITE_SECTION,
+  STANDBY_SECTION,
 ];
 
 /** Throws unless the caller may make this change. An invalid topology is left to the commit, which rejects it. */

@@ -2,11 +2,13 @@
  * The keys and headers of the objects in a backup destination. Every key contains the cluster's UUID, so a cluster that
  * was restored from a backup never overwrites the objects of the original cluster.
  */
+
 import { z } from 'zod';
 import { restoreOriginSchema } from '../../contract/backup.ts';
 import { sectionsSchema, uuidSchema, vshardGroupsSchema } from '../../contract/cluster-config.ts';
 import { type Position, positionSchema } from '../../contract/instance-status.ts';
 import { bucketStatuses } from '../../contract/sharding.ts';
+import { archivedSealSchema } from '../../contract/site.ts';
 
 const pad = (value: number): string => String(value).padStart(16, '0');
 
@@ -177,6 +179,7 @@ export type SavedSet = SavedConfig['sets'][number];
 export const archivedConfigSchema = savedConfigSchema.extend({
   cluster: z.string().optional(),
   restoredFrom: restoreOriginSchema.optional(),
+  seal: archivedSealSchema.optional(),
   /**
    * The key of the preceding config version, or null if the instance that wrote this one no longer had that version.
    */

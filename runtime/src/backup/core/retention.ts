@@ -1,6 +1,8 @@
 /** Decides which backup objects of one cluster a retention policy deletes. */
+
 import type { BackupRetention } from '../../contract/backup.ts';
 import { backupOfKey, chunksOf, configsOf, keys, type Manifest, startOfBackup } from './layout.ts';
+import { isAbandoned, type StandbyNote } from './sites.ts';
 
 const DAY_MS = 86_400_000;
 /**
@@ -20,6 +22,8 @@ export interface RetentionFacts {
   readonly data: readonly string[];
   readonly wal: readonly string[];
   readonly configs: readonly string[];
+  /** The notes of the cluster's standbys. What they have not applied is kept. Default: none. */
+  readonly standbys?: readonly StandbyNote[];
 }
 
 /**
@@ -79,5 +83,9 @@ function unneededArchive(kept: readonly Manifest[], facts: RetentionFacts): read
   const configs = configsOf(facts.configs).filter(({ version }) =>
     kept.every(({ configVersion }) => version < configVersion),
   );
-  return [...chunks, ...configs].map(({ key }) => key);
+  const standbys = (facts.standbys ?? []).filter((note) => !isAbandoned(note, facts.nowMs));
+  return [
+    ...chunks.filter(({ atMs }) => standbys.every(({ untilMs }) => atMs < untilMs - SKEW_MS)),
+    ...configs.filter(({ version }) => standbys.every((note) => version < note.configVersion)),
+  ].map(({ key }) => key);
 }

@@ -1,4 +1,5 @@
 /** Selects the parts of the cluster config that a backup stores, and reads the backup settings from that config. */
+
 import { z } from 'zod';
 import { topologyOf, vshardGroupsOf } from '../../config/core/read-sections.ts';
 import { mapMembers, membersOf, secretNames } from '../../config/core/secret-sections.ts';
@@ -17,16 +18,20 @@ import {
   ORIGINS_SECTION,
   READ_ONLY_SECTION,
   type Sections,
+  SITE_SECTION,
   SOURCES_SECTION,
+  STANDBY_SECTION,
   type VshardGroup,
 } from '../../contract/cluster-config.ts';
+import { type Position, positionSchema } from '../../contract/instance-status.ts';
+import { type Takeover, takeoverSchema } from '../../contract/site.ts';
 import type { SavedConfig, SavedSet } from './layout.ts';
 
 /**
  * The config sections that a backup omits, because a restored cluster has its own identity, addresses, state provider
  * and backup destination, and its own manifest says whether it is read-only.
  */
-const NOT_SAVED = [
+export const NOT_SAVED: readonly string[] = [
   'topology',
   'vshard_groups',
   ORIGINS_SECTION,
@@ -34,6 +39,8 @@ const NOT_SAVED = [
   BACKUP_CREDENTIALS_SECTION,
   RESTORED_SECTION,
   READ_ONLY_SECTION,
+  STANDBY_SECTION,
+  SITE_SECTION,
 ];
 
 /** Returns the part of the config that a backup stores. Sections from Kubernetes Secrets are left out. */
@@ -77,21 +84,45 @@ const restoredSchema = z.object({
   backup: z.string(),
   time: z.string(),
   seal: z.string().optional(),
+  takeovers: z.int().optional(),
+  starts: z.record(z.string(), positionSchema).optional(),
+  unrecorded: takeoverSchema.optional(),
 });
 
 /** Returns the `restoredFrom` field for manifests and archived configs, if this cluster was restored from a backup. */
 export function lineageOf(sections: Sections): { readonly restoredFrom?: RestoreOrigin } {
   const origin = restoredSchema.safeParse(sections[RESTORED_SECTION]).data;
   if (origin === undefined) return {};
-  const { cluster_uuid: clusterUuid, backup, time, seal } = origin;
-  return { restoredFrom: { clusterUuid, backup, time, ...(seal !== undefined && { seal }) } };
+  const { cluster_uuid: clusterUuid, backup, time, seal, takeovers } = origin;
+  const takeover = { ...(seal !== undefined && { seal }), ...(takeovers && { takeovers }) };
+  return { restoredFrom: { clusterUuid, backup, time, ...takeover } };
+}
+
+export interface OwnTakeover {
+  /** How many takeovers had happened when this cluster last became writable. It is 0 if it never was a standby. */
+  readonly number: number;
+  /** Where the WAL of each replica set ended at that moment, by the set's UUID. */
+  readonly starts: Readonly<Record<string, Position>>;
+  /** The record of the takeover, if it was made while the destination was unavailable. */
+  readonly unrecorded: Takeover | undefined;
+}
+
+export function takeoverOf(sections: Sections): OwnTakeover {
+  const origin = restoredSchema.safeParse(sections[RESTORED_SECTION]).data;
+  const { takeovers: number = 0, starts = {}, unrecorded } = origin ?? {};
+  return { number, starts, unrecorded };
 }
 
 export interface Configured extends BackupSettings {
   readonly location: BackupLocation;
 }
 
+/** Returns where and how the cluster writes backups. A standby writes none, and only reads that destination. */
 export function configuredBackup(sections: Sections | undefined): Configured | undefined {
+  return sections?.[STANDBY_SECTION] === undefined ? backupSettingsOf(sections) : undefined;
+}
+
+export function backupSettingsOf(sections: Sections | undefined): Configured | undefined {
   if (sections?.[BACKUP_SECTION] === undefined) return undefined;
   const settings = backupSettingsSchema.safeParse(sections[BACKUP_SECTION]).data;
   const credentials = backupCredentialsSchema.safeParse(sections[BACKUP_CREDENTIALS_SECTION]).data;

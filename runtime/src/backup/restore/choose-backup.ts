@@ -5,7 +5,9 @@
  * one after the other, as when a cluster was restored under its old name. If they ran side by side, like staging and
  * production, the newest backup could belong to either, so the user must name a cluster by its UUID.
  */
+
 import type { RestoreOrigin, RestoreTarget } from '../../contract/backup.ts';
+import type { Takeover } from '../../contract/site.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import type { Archive } from '../archive.ts';
 import {
@@ -18,8 +20,10 @@ import {
 } from '../catalog.ts';
 import { backupDamaged } from '../core/failure.ts';
 import { archivedConfigSchema, configsOf, isoTime, keys, type Manifest } from '../core/layout.ts';
+import { lastTakeoverOf } from '../core/sites.ts';
 import { inParallel } from '../in-parallel.ts';
 import { readHead } from '../read-evidence.ts';
+import { readTakeovers } from '../site-records.ts';
 
 export interface Chosen {
   readonly manifest: Manifest;
@@ -30,7 +34,7 @@ export interface Chosen {
   readonly passedOver: string | undefined;
 }
 
-export interface ArchivedCluster {
+interface ArchivedCluster {
   readonly uuid: string;
   /** The cluster's name, or undefined if none of its manifests and archived configs records it. */
   readonly name: string | undefined;
@@ -51,9 +55,12 @@ export async function chooseBackup(archive: Archive, target: RestoreTarget): Pro
     if (chosen === undefined) throw whyNone(archive, found, target.backup);
     return { manifest: manifestOf(chosen), passedOver: undefined };
   }
-  const clusters = withoutReplaced(select(archive, await readClusters(catalog), target), wantedMs);
+  const takeovers = (await readTakeovers(archive)).filter(({ at_ms: atMs }) => atMs < wantedMs);
+  const selected = select(archive, await readClusters(catalog), target);
+  const clusters = withoutReplaced(selected, takeovers, target);
   const newest = await inParallel(clusters, ({ uuid }) => catalog.newest(uuid, wantedMs));
   const [chosen] = newest.flatMap((one) => one ?? []).sort((a, b) => timeOf(b) - timeOf(a));
+  requireSinceTakeover(chosen, selected, takeovers, target);
   if (chosen === undefined) {
     const own = (await catalog.readAll()).filter(({ clusterUuid }) =>
       clusters.some(({ uuid }) => uuid === clusterUuid),
@@ -72,17 +79,33 @@ export async function chooseBackup(archive: Archive, target: RestoreTarget): Pro
 }
 
 /**
- * Leaves out the clusters that another one had taken over from by `wantedMs`, through a seal. A sealed cluster may go on
- * archiving and taking backups, but it has none of the later writes.
+ * Leaves out the clusters from which a standby has taken over, unless the target names one by its UUID. Such a cluster
+ * may go on archiving and taking backups, but it has none of the later writes.
  */
 function withoutReplaced(
   clusters: readonly ArchivedCluster[],
-  wantedMs: number,
+  takeovers: readonly Takeover[],
+  { cluster }: RestoreTarget,
 ): readonly ArchivedCluster[] {
-  const replaced = clusters.flatMap(({ restoredFrom: from }) =>
-    from?.seal !== undefined && Date.parse(from.time) < wantedMs ? [from.clusterUuid] : [],
+  return clusters.filter(
+    ({ uuid }) => uuid === cluster || lastTakeoverOf(takeovers, uuid)?.source_uuid !== uuid,
   );
-  return clusters.filter(({ uuid }) => !replaced.includes(uuid));
+}
+
+/** A promoted standby archives its WAL from the promotion on. Only a backup from after that leads to its later writes. */
+function requireSinceTakeover(
+  chosen: FoundBackup | undefined,
+  selected: readonly ArchivedCluster[],
+  takeovers: readonly Takeover[],
+  { cluster }: RestoreTarget,
+): void {
+  const last = lastTakeoverOf(takeovers, chosen?.clusterUuid ?? selected[0]?.uuid ?? '');
+  if (last === undefined || last.source_uuid === cluster || chosen?.damage !== undefined) return;
+  if ((chosen?.manifest?.restoredFrom?.takeovers ?? 0) >= last.number) return;
+  throw invalid(
+    'cluster',
+    `The standby ${last.cluster} (${last.cluster_uuid}) took over at ${isoTime(last.at_ms)}. Name that cluster once it has finished a backup. To restore the earlier history instead, name ${last.source_uuid}.`,
+  );
 }
 
 function manifestOf({ manifest, damage }: FoundBackup): Manifest {
@@ -102,7 +125,7 @@ function whyNone(archive: Archive, found: readonly FoundBackup[], wanted: string
 }
 
 /** Returns the clusters in the destination, including those that have archived WAL but no backup yet. */
-export async function readClusters(catalog: Catalog): Promise<readonly ArchivedCluster[]> {
+async function readClusters(catalog: Catalog): Promise<readonly ArchivedCluster[]> {
   const { archive, names } = catalog;
   const uuids = [
     ...names.map(({ clusterUuid }) => clusterUuid),

@@ -145,7 +145,14 @@ it('a blank instance joins a restored replica set only with its download, whose 
   const source = { destination: { kind: 'directory', path: at('archive') } } as const;
   const set = await backUp(t, at('source'), await Archive.open(stores, source), true);
   const service = new RestoreService({
-    ...{ uuid: LEADER, stores, logger, hasConfig: () => false },
+    ...{
+      uuid: LEADER,
+      clusterName: 'shop',
+      clusterUuid: LEADER,
+      stores,
+      logger,
+      hasConfig: () => false,
+    },
     ...{ disk: new NodeDisk(at('a')), staging: new NodeDisk(at('a', RESTORE_FOLDER)) },
     tasks: new TaskRegistry(logger, (_name, error) => assert.fail(String(error))),
   });

@@ -8,6 +8,7 @@
  * the lost members and tells their replacements to use the downloaded data. Each step follows from what the instances
  * report, so the caller can stop at any point and repeat its request later, through any instance.
  */
+
 import type { ConfigService } from '../../config/config-service.ts';
 import { versionOf } from '../../config/core/apply-patch.ts';
 import { topologyOf, toSection } from '../../config/core/read-sections.ts';
@@ -20,6 +21,7 @@ import {
   type SetRestoreRequest,
   setRestoreRecordsOf,
 } from '../../contract/replica-set-restore.ts';
+import { standbyOf } from '../../contract/site.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { Exclusive } from '../../foundation/exclusive.ts';
@@ -247,6 +249,10 @@ function sourceOf(
   { destination, credentials }: SetRestoreRequest,
   { sections }: ClusterConfig,
 ): BackupLocation {
+  if (standbyOf(sections) !== undefined) {
+    const message = 'A standby cannot restore a single replica set. Create the standby again.';
+    throw new ClusterError('STATE_FORBIDS', { message });
+  }
   if (destination !== undefined) return { destination, ...(credentials && { credentials }) };
   const configured = configuredBackup(sections);
   if (configured !== undefined) return configured.location;

@@ -10,7 +10,6 @@ import { ClusterError } from '../../foundation/errors.ts';
 import type { Archive } from '../archive.ts';
 import { backupDamaged } from '../core/failure.ts';
 import { isoTime, type Manifest } from '../core/layout.ts';
-import { whyNotSealed } from '../core/seal.ts';
 import { settleBuckets } from '../core/settle-buckets.ts';
 import { settleCauses, withOrphans } from '../core/settle-causes.ts';
 import { describeBuckets, judge, type Timeline, type Verdict } from '../core/timeline.ts';
@@ -19,52 +18,9 @@ import { inParallel } from '../in-parallel.ts';
 import { readTimeline } from '../read-evidence.ts';
 import { chooseBackup } from './choose-backup.ts';
 import { type CutSet, cutSet, restoredUpTo } from './cut-set.ts';
-import { findSeal, invalidSeal } from './find-seal.ts';
 import { type CausedCut, withSteps } from './read-steps.ts';
 
-export function planRestore(archive: Archive, target: RestoreTarget): Promise<RestorePlan> {
-  const { seal } = target;
-  return seal === undefined ? planPoint(archive, target) : planSeal(archive, target, seal);
-}
-
-/** Plans a restore that has every write of a sealed cluster. It throws while the archive lacks any of them. */
-async function planSeal(
-  archive: Archive,
-  target: RestoreTarget,
-  seal: string,
-): Promise<RestorePlan> {
-  if (target.time !== undefined || target.backup !== undefined)
-    throw invalidSeal('A restore from a seal takes neither a time nor a backup.');
-  const found = await findSeal(archive, seal, target.cluster);
-  const { manifest } = await chooseBackup(archive, { cluster: found.clusterUuid });
-  const timeline = await readTimeline(archive, manifest);
-  const planSealed = async (atMs?: number): Promise<RestorePlan> => {
-    const plan = await planAt(archive, timeline, judge(timeline, atMs));
-    const sets = timeline.evidence.sets.map(({ set }) => ({
-      name: set.name,
-      seal: found.sets.get(set.uuid),
-      until: plan.sets.find(({ name }) => name === set.name)?.until,
-    }));
-    const why = whyNotSealed(seal, Date.parse(plan.time), sets);
-    if (why !== undefined) throw invalidSeal(`The seal ${seal} is not complete yet. ${why}`);
-    return { ...plan, seal };
-  };
-  try {
-    return await planSealed();
-  } catch (error) {
-    // A replica set that has joined after the sealing may not have archived anything yet. That must not undo a complete
-    // seal, so the last moments before such config changes are tried too.
-    const sealedMs = Math.min(...[...found.sets.values()].map(({ atMs }) => atMs));
-    const changes = timeline.epochs.filter(({ fromMs }) => fromMs > sealedMs);
-    for (const { fromMs } of changes.toReversed()) {
-      const plan = await planSealed(fromMs - 1).catch(() => undefined);
-      if (plan !== undefined) return plan;
-    }
-    throw error;
-  }
-}
-
-async function planPoint(archive: Archive, target: RestoreTarget): Promise<RestorePlan> {
+export async function planRestore(archive: Archive, target: RestoreTarget): Promise<RestorePlan> {
   const wantedMs = target.time === undefined ? undefined : Date.parse(target.time);
   const { manifest, passedOver } = await chooseBackup(archive, target);
   if (target.backup !== undefined && wantedMs === undefined) return planBackup(archive, manifest);
@@ -94,7 +50,15 @@ export async function planBackup(archive: Archive, manifest: Manifest): Promise<
   return planAt(archive, timeline, { kind: 'backup', atMs: manifest.finishedMs });
 }
 
-async function planAt(
+/** Returns the config, and the replica sets, that a restore uses. The verdict must not be a gap. */
+export function epochOf({ epochs }: Timeline, verdict: Verdict): Timeline['epochs'][number] {
+  const epoch =
+    verdict.kind === 'wal' ? epochs.findLast(({ fromMs }) => fromMs <= verdict.atMs) : epochs[0];
+  assert(epoch !== undefined, 'a time that can be restored has a config');
+  return epoch;
+}
+
+export async function planAt(
   archive: Archive,
   timeline: Timeline,
   verdict: Verdict,
@@ -104,12 +68,11 @@ async function planAt(
     if (gap.kind === 'damaged' || gap.kind === 'lost') throw backupDamaged(message);
     throw new ClusterError('REQUEST_INVALID', { field: 'time', message });
   }
-  const { evidence, epochs } = timeline;
+  const { evidence } = timeline;
   const { id: backup, cluster, clusterUuid } = evidence.manifest;
   const { atMs } = verdict;
   const usesWal = verdict.kind === 'wal';
-  const epoch = usesWal ? epochs.findLast(({ fromMs }) => fromMs <= atMs) : epochs[0];
-  assert(epoch !== undefined, 'a time that can be restored has a config');
+  const epoch = epochOf(timeline, verdict);
   const sources = epoch.sets.flatMap(({ set }) => {
     const own = evidence.sets.find((one) => one.set.uuid === set.uuid);
     const segment = own && segmentAt(own.segments, atMs);

@@ -3,6 +3,7 @@
  * It is moved into the data directory only if the first cluster config that the instance receives has the ID of the
  * same restore. A failed or abandoned restore thus leaves the instance empty.
  */
+
 import { z } from 'zod';
 import {
   RESTORED_SECTION,
@@ -27,6 +28,7 @@ import { Archive } from '../archive.ts';
 import { messageOf } from '../core/failure.ts';
 import type { Stores } from '../object-store.ts';
 import { restoreMethods } from '../peer-methods.ts';
+import { planStandby } from '../standby/plan-standby.ts';
 import { type SetDownload } from './core/set-download.ts';
 import { downloadSet } from './download-set.ts';
 import { planRestore } from './plan-restore.ts';
@@ -43,6 +45,8 @@ const NOT_DOWNLOADED =
 
 export interface RestoreServiceOptions {
   readonly uuid: string;
+  readonly clusterName: string;
+  readonly clusterUuid: string;
   readonly disk: Disk;
   /** The subfolder `RESTORE_FOLDER` of `disk`, which receives the download. */
   readonly staging: Disk;
@@ -89,7 +93,9 @@ export class RestoreService {
   async plan({ source, target }: RestorePlanRequest): Promise<RestorePlan> {
     await this.#requireBlank();
     const { stores, tasks } = this.#options;
-    return planRestore(await Archive.open(stores, source, tasks.signal), target);
+    const archive = await Archive.open(stores, source, tasks.signal);
+    if (target.isStandby === true) return planStandby(archive, target, this.#options);
+    return planRestore(archive, target);
   }
 
   /**

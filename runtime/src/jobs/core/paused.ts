@@ -17,7 +17,7 @@ export type Work = keyof PausedSection;
 interface Pauses {
   readonly section: PausedSection;
   readonly restore: string | undefined;
-  /** Whether the cluster was restored from a seal. It is then no clone, because the sealed cluster runs nothing. */
+  /** Whether the cluster is a standby that was promoted with a seal. It is then no clone, because the sealed cluster runs nothing. */
   readonly hasTakenOver: boolean;
 }
 

@@ -22,4 +22,14 @@ export const backupMetrics: readonly BuiltInMetric[] = group('replicas', [
     'Failed attempts to archive the WAL or to check the destination.',
     ({ backup }) => backup?.failures,
   ),
+  gauge(
+    'tonearm_standby_lag_seconds',
+    'On the leaders of a standby: the age of the oldest write of the source that may be missing here.',
+    ({ standby }) => (standby?.lagMs ?? Number.NaN) / 1000,
+  ),
+  gauge(
+    'tonearm_standby_failing',
+    '1 if a standby cannot follow its source. One leader reports this for the whole cluster.',
+    ({ standby }) => standby?.hasFailed,
+  ),
 ]);

@@ -1,6 +1,7 @@
 /**
  * Each built-in metric is a function of the instance's state at scrape time, so nothing is computed between scrapes.
  */
+import type { StandbyFigures } from '../../backup/standby/standby-service.ts';
 import type { BackupFigures } from '../../backup/wal-archiving.ts';
 import type { Topology } from '../../contract/cluster-config.ts';
 import type { InstanceStatus } from '../../contract/instance-status.ts';
@@ -35,6 +36,7 @@ export interface Snapshot {
   readonly storage: StorageFigures | undefined;
   readonly engine: EngineStats | undefined;
   readonly backup?: BackupFigures | undefined;
+  readonly standby?: StandbyFigures | undefined;
   readonly jobs?: JobFigures;
   readonly streams?: readonly StreamFigures[];
   readonly sent: Readonly<SentBuckets> | undefined;

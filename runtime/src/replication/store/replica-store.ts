@@ -202,6 +202,25 @@ export class ReplicaStore {
     return this.#applied;
   }
 
+  /**
+   * Applies WAL rows of another cluster as a follower would, and queues them for the WAL as one batch of `term`. An error
+   * is fatal, because the rows cannot be rolled back. Returns the last row's sequence number.
+   */
+  replay(payloads: Iterable<Uint8Array>, term: number): number {
+    const engine = this.#engine;
+    let rowCount = 0;
+    try {
+      for (const payload of payloads) {
+        engine.apply(payload);
+        rowCount += engine.rows.append(payload);
+      }
+    } catch (error) {
+      throw this.fail(error);
+    }
+    const spaces = engine.catalog.inOrder().map(({ id }) => id);
+    return this.committed(rowCount, spaces, term);
+  }
+
   #note(spaces: Iterable<number>): void {
     this.newest.note(spaces, this.#applied, this.#engine.schemaVersion);
     this.#options.onCommitted?.(spaces);

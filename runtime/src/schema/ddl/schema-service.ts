@@ -51,6 +51,8 @@ export interface SchemaServiceOptions {
    * from the storages that have buckets, so those storages decide whether there is a conflict.
    */
   readonly hasSay?: () => boolean;
+  /** Returns whether the spaces come from elsewhere, as on a standby, and may be ahead of the schema. Default: false. */
+  readonly isFrozen?: () => boolean;
 }
 
 /** Thrown to roll back the transaction of a dry run. */
@@ -60,10 +62,17 @@ export class SchemaService {
   readonly #storage: SchemaServiceOptions['storage'];
   readonly #name: string | undefined;
   readonly #hasSay: () => boolean;
+  readonly #isFrozen: () => boolean;
   #differences: readonly string[] = [];
   #risks: readonly string[] = [];
 
-  constructor({ storage, name, hasSay = () => true }: SchemaServiceOptions) {
+  constructor({
+    storage,
+    name,
+    hasSay = () => true,
+    isFrozen = () => false,
+  }: SchemaServiceOptions) {
+    this.#isFrozen = isFrozen;
     this.#hasSay = hasSay;
     this.#name = name;
     this.#storage = storage;
@@ -85,7 +94,7 @@ export class SchemaService {
   async validate(next: Json | undefined, previous: Json | undefined): Promise<void> {
     if (sameJson(next, previous)) return;
     const schema = readSchemaSection(next);
-    if (this.#storage.isWritable) await this.check(schema);
+    if (this.#storage.isWritable && !this.#isFrozen()) await this.check(schema);
   }
 
   /** Returns what the schema would create, or throws if it cannot be applied. Call it only on the leader. */

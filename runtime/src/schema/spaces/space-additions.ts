@@ -30,6 +30,8 @@ export interface SpaceAdditionsOptions {
   readonly logger: Logger;
   /** Whether this instance is the leader, and has applied its roles with `isLeader` true. */
   readonly isServing: () => boolean;
+  /** Whether the cluster changes no spaces, as a standby does not. Default: false. */
+  readonly isFrozen?: () => boolean;
   /** A mutex that is shared with `SchemaPeers`, so that the same index is never built twice at the same time. */
   readonly builds: Exclusive;
   /**
@@ -79,6 +81,7 @@ export class SpaceAdditions {
   /** Starts the addition unless it is already running, and waits briefly for it. */
   async request(request: AdditionRequest): Promise<Outcome> {
     const { storage, leaders, replicaSetUuid } = this.#options;
+    if (this.#options.isFrozen?.() === true) return { kind: 'unsupported' };
     if (storage.isWritable) return this.#serve(request);
     try {
       return await askLeader(leaders, replicaSetUuid, schemaMethods.add, request);

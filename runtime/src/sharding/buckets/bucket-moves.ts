@@ -47,6 +47,10 @@ export interface BucketMovesOptions extends Naming {
   /** Returns whether this replica set is locked in the config, in which case it neither sends nor receives buckets. */
   readonly isLocked: () => boolean;
   readonly hasWeight: () => boolean;
+  /** Returns whether the cluster is sealed or a standby. It then aborts the transfers that have not committed. */
+  readonly isFrozen?: () => boolean;
+  /** Returns whether the storage rejects every change, so that there is no use in recovering or collecting buckets. */
+  readonly isUnchangeable?: () => boolean;
   /** Throws unless this instance leads the given replica set and accepts calls. */
   readonly requireLeader: (replicaSetUuid: string) => void;
   /** Throws unless this instance leads the given replica set, whether or not it accepts calls. */
@@ -126,6 +130,7 @@ export class BucketMoves {
   /** Resumes transfers if this instance leads, and drops them if not. Call it whenever leadership may have changed. */
   leadershipChanged(): void {
     if (this.#options.storage.isWritable) {
+      if (this.#options.isFrozen?.() === true) this.#sender.forget();
       this.goOn();
       return;
     }
@@ -172,7 +177,8 @@ export class BucketMoves {
     while (!isOver()) {
       let isBusy = false;
       try {
-        isBusy = this.#options.storage.isWritable && (await work());
+        const { storage, isUnchangeable } = this.#options;
+        isBusy = storage.isWritable && isUnchangeable?.() !== true && (await work());
       } catch (error) {
         if (isOver()) return;
         if (!(error instanceof ClusterError)) throw error;

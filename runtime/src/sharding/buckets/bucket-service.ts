@@ -39,7 +39,7 @@ import { RowWarnings } from '../spaces/row-warnings.ts';
 import { createSpace, type SpaceStorage } from '../spaces/space-access.ts';
 import { askElsewhere } from './ask-elsewhere.ts';
 import { BucketFunctions } from './bucket-functions.ts';
-import { BucketMoves } from './bucket-moves.ts';
+import { BucketMoves, type BucketMovesOptions } from './bucket-moves.ts';
 import { BucketReferences } from './bucket-references.ts';
 import { BucketReservations } from './bucket-reservations.ts';
 import {
@@ -65,7 +65,9 @@ const STOP_MS = 100;
  */
 export const BUCKETS_PER_TRANSACTION = 5000;
 
-export interface BucketServiceOptions extends Naming {
+export interface BucketServiceOptions
+  extends Naming,
+    Pick<BucketMovesOptions, 'isFrozen' | 'isUnchangeable'> {
   readonly storage: BucketStorage;
   readonly roles: () => RoleHost;
   readonly replicaSetUuid: string;

@@ -4,7 +4,9 @@
  * The engine appends a row with every change, and a rollback cuts the buffer back to where the transaction began. The
  * buffer therefore always holds exactly the changes that are in the engine but not yet in the WAL.
  */
+
 import { assert } from '../../foundation/assert.ts';
+import { fieldCount, firstField } from './memory/raw-values.ts';
 import { type Row, RowCodec, rowKinds } from './rows.ts';
 
 /** The payload of a WAL batch. */
@@ -78,6 +80,17 @@ export class RowWriter {
     this.#bytes.set(encoded, this.#length);
     this.#length += encoded.length;
     this.#count += 1;
+  }
+
+  /** Records all rows of a WAL batch's payload, and returns their number. */
+  append(payload: Uint8Array): number {
+    const rows = payload.subarray(firstField(payload, 0));
+    const count = fieldCount(payload, 0);
+    this.#reserve(rows.length);
+    this.#bytes.set(rows, this.#length);
+    this.#length += rows.length;
+    this.#count += count;
+    return count;
   }
 
   mark(): RowMark {

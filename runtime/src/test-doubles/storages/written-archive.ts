@@ -8,7 +8,6 @@ import {
   keys,
   type Manifest,
   type SavedConfig,
-  type SetSeal,
 } from '../../backup/core/layout.ts';
 import type { Codec, ListHints, ObjectStore } from '../../backup/object-store.ts';
 import { backupIdOf } from '../../contract/backup.ts';
@@ -93,7 +92,6 @@ interface WrittenSet {
   position: Position;
   last: string | null;
   runs: BucketRuns;
-  seal?: SetSeal;
 }
 
 interface ChunkOptions extends Pick<ChunkHeader, 'undated' | 'supersedes' | 'receiptSpace'> {
@@ -198,18 +196,10 @@ export class WrittenArchive {
     return last;
   }
 
-  /** Seals the replica sets at the current end of their WALs. The seal reaches the archive with their next heads. */
-  seal(names: string, name: string, atMs: number): void {
-    for (const one of names) {
-      const set = this.#set(one);
-      set.seal = { name, version: this.#config.version, position: set.position, atMs };
-    }
-  }
-
   async heads(names: string, untilMs: number, key: 'head' | 'checkpoint' = 'head'): Promise<void> {
     for (const name of names) {
-      const { position, last, seal } = this.#set(name);
-      const head = { position, last, seal, untilMs, config: this.#configKey };
+      const { position, last } = this.#set(name);
+      const head = { position, last, untilMs, config: this.#configKey };
       await this.archive.write(keys[key](this.uuid, setUuidOf(name)), head);
     }
   }

@@ -72,6 +72,9 @@ spec:
             - rule: self.spec.replicaSets.all(t, size(self.metadata.name) + size(t.name) <= 47)
               message: the names of the cluster and of a template must have at most 47 characters together
               fieldPath: .spec.replicaSets
+            - rule: "!has(self.spec.standby) || has(self.spec.backup)"
+              message: a standby needs spec.backup, whose destination it follows
+              fieldPath: .spec.standby
           properties:
             apiVersion:
               type: string
@@ -895,11 +898,6 @@ spec:
                           description: "The point in time, such as 2026-01-31T14:05:00Z. Default: the latest."
                           maxLength: 40
                           pattern: ^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$
-                        seal:
-                          type: string
-                          description: The spec.seal of the source cluster, instead of backup and time. The restore waits until it has every write of that cluster.
-                          maxLength: 63
-                          pattern: ^[a-z0-9][a-z0-9-]*$
                 backup:
                   type: object
                   required:
@@ -1021,9 +1019,44 @@ spec:
                   description: Rejects all writes with the error READ_ONLY, and runs no tasks, jobs or migrations.
                 seal:
                   type: string
-                  description: Makes the cluster read-only, archives its last write and records this name in the archive. A cluster at another site takes over with bootstrap.restore.seal.
+                  description: Makes the cluster read-only, archives its last write and records this name in the archive. Its standby takes over with standby.promote.seal.
                   maxLength: 63
                   pattern: ^[a-z0-9][a-z0-9-]*$
+                standby:
+                  type: object
+                  description: Makes this a read-only copy of the cluster that archives its WAL to spec.backup.destination.
+                  properties:
+                    cluster:
+                      type: string
+                      description: The name or UUID of the source, if the destination has backups of several clusters.
+                      minLength: 1
+                      maxLength: 128
+                    maxLagSeconds:
+                      type: integer
+                      format: int32
+                      minimum: 1
+                      maximum: 604800
+                      description: "The lag at which the condition Following becomes False. Default: six upload intervals, and at least 60."
+                    promote:
+                      type: object
+                      description: Makes the standby accept writes. It cannot be undone.
+                      x-kubernetes-validations:
+                        - rule: has(self.seal) != has(self.acceptLossAfter)
+                          message: set either seal or acceptLossAfter
+                      properties:
+                        seal:
+                          type: string
+                          description: "For a planned switchover: the spec.seal of the source. No write is lost."
+                          maxLength: 63
+                          pattern: ^[a-z0-9][a-z0-9-]*$
+                        acceptLossAfter:
+                          type: string
+                          description: "After a disaster: the time from status.standby.time. Later writes of the source may be lost."
+                          maxLength: 40
+                          pattern: ^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)$
+                        ignoreDestination:
+                          type: boolean
+                          description: "With acceptLossAfter: promotes the standby even if the destination is unavailable."
                 hibernate:
                   type: boolean
                   description: Stops all pods and keeps the volumes. Clearing it starts the cluster again.
@@ -1570,6 +1603,27 @@ spec:
                       maxLength: 40
                       format: date-time
                       description: When the certificate of the instances expires.
+                standby:
+                  type: object
+                  required:
+                    - source
+                    - time
+                    - lagSeconds
+                  description: How far a standby has followed its source.
+                  properties:
+                    source:
+                      type: string
+                      maxLength: 36
+                      description: The UUID of the cluster that the standby follows.
+                    time:
+                      type: string
+                      maxLength: 40
+                      description: The standby has every write that the source acknowledged before this time.
+                    lagSeconds:
+                      type: integer
+                      format: int64
+                      minimum: 0
+                      description: The age of that time when this status was written.
                 conditions:
                   type: array
                   maxItems: 32

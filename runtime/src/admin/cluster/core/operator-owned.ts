@@ -9,6 +9,8 @@ import {
   READ_ONLY_SECTION,
   type Sections,
   type Server,
+  SITE_SECTION,
+  STANDBY_SECTION,
   type Topology,
   topologySchema,
   vshardGroupsSchema,
@@ -72,6 +74,8 @@ export function rejectOwnedChange(before: Sections, after: Sections): void {
   rejectOwnedSections(before, after);
   if (!sameJson(before[READ_ONLY_SECTION], after[READ_ONLY_SECTION]))
     throw operatorOwned('spec.readOnly');
+  if ([STANDBY_SECTION, SITE_SECTION].some((name) => !sameJson(before[name], after[name])))
+    throw operatorOwned('spec.standby');
   rejectOwnedUsers(before, after);
   const [present, wanted] = [before, after].map(
     (sections) => topologySchema.safeParse(sections['topology']).data,

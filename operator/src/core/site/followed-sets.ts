@@ -1,0 +1,29 @@
+/** Decides how many replica sets a standby has. Each of the source's sets with data needs one of the same name here. */
+import { standbyOf, standbySectionSchema } from '@tonearm/runtime/contract';
+import type { ClusterSnapshot } from '../snapshot.ts';
+
+export type FollowedFacts = Pick<ClusterSnapshot, 'cluster'> &
+  Partial<Pick<ClusterSnapshot, 'config' | 'restore'>>;
+
+/**
+ * Returns the count of a template's replica sets on a standby, or undefined if the manifest decides it as usual.
+ * `numberOf` gives the number in the name of one of the template's sets, and 0 for any other name.
+ */
+export function followedCount(
+  { cluster, config, restore }: FollowedFacts,
+  own: { readonly count: number; readonly existing: () => readonly string[] },
+  numberOf: (name: string) => number,
+): number | undefined {
+  const planned = restore?.kind === 'planned' ? restore.plan.standby : undefined;
+  const section = config
+    ? standbyOf(config.sections)
+    : standbySectionSchema.safeParse(planned).data;
+  const needed = (section?.sets ?? []).filter(
+    (set) => (set.is_storage || set.has_data) && numberOf(set.name) > 0,
+  );
+  const numbers = needed.map(({ name }) => numberOf(name));
+  if (config === undefined && cluster.spec.standby !== undefined)
+    return Math.max(own.count, ...numbers, ...own.existing().map(numberOf));
+  if (needed.length === 0) return undefined;
+  return Math.max(needed.some((set) => set.is_storage) ? 0 : own.count, ...numbers);
+}

@@ -1,0 +1,93 @@
+/**
+ * The objects through which two sites learn about each other. They are all below `sites/` and the source's UUID.
+ *
+ * A *claim* decides between a takeover and the breaking of a seal, and between two takeovers, without a conditional
+ * write, which not every S3 server has. Each side writes its claim and then lists the others. Of two rivals, at least the
+ * later one sees the other, and it withdraws. Nobody removes the claim of another attempt, so the winner's claim stays.
+ */
+
+import { z } from 'zod';
+import type { BucketStatus } from '../../contract/sharding.ts';
+import type { Takeover } from '../../contract/site.ts';
+import { isoTime } from './layout.ts';
+
+export const siteKeys = {
+  all: 'sites/',
+  of: (source: string): string => `sites/${source}/`,
+  standbys: (source: string): string => `sites/${source}/standbys/`,
+  standby: (source: string, standby: string): string => `sites/${source}/standbys/${standby}`,
+  /** The folder for the takeover with this number, and for the claims that decide it. */
+  contest: (source: string, number: number): string => `sites/${source}/${number}/`,
+  takeover: (source: string, number: number): string => `sites/${source}/${number}/takeover`,
+};
+
+export function isTakeoverKey(key: string): boolean {
+  return /^sites\/[0-9a-f-]{36}\/\d+\/takeover$/.test(key);
+}
+
+export interface Claim {
+  readonly kind: 'take' | 'break';
+  /** The cluster that makes the claim. */
+  readonly cluster: string;
+  /** The config version of the seal that the claim is about, or 0 for a takeover without a seal. */
+  readonly seal: number;
+}
+
+export function claimKey(folder: string, { kind, cluster, seal }: Claim, attempt: string): string {
+  return `${folder}${kind}.${cluster}.${seal}.${attempt}`;
+}
+
+/** Returns a listed claim that rules this one out, if there is one. */
+export function findRival(own: Claim, listed: readonly string[]): Claim | undefined {
+  const claims = listed.flatMap((key): Claim[] => {
+    const [, kind, cluster = '', seal] = /\/(take|break)\.([^./]+)\.(\d+)\.[^./]+$/.exec(key) ?? [];
+    return kind === 'take' || kind === 'break' ? [{ kind, cluster, seal: Number(seal) }] : [];
+  });
+  return claims.find(
+    ({ kind, cluster, seal }) => cluster !== own.cluster && (kind === 'take' || seal === own.seal),
+  );
+}
+
+/** A standby's note of how far it has come. The source's retention keeps what follows. */
+export const standbyNoteSchema = z.object({
+  cluster: z.string(),
+  untilMs: z.int(),
+  configVersion: z.int(),
+});
+export type StandbyNote = z.infer<typeof standbyNoteSchema>;
+
+const HOUR_MS = 3_600_000;
+const KEPT_DAYS = 7;
+
+/** Whether retention has given the standby up, so that an abandoned one does not fill the destination. */
+export function isAbandoned({ untilMs }: StandbyNote, nowMs: number): boolean {
+  return nowMs - untilMs > KEPT_DAYS * 24 * HOUR_MS;
+}
+
+/** Returns a warning if the standby has not advanced for an hour. `object` is the note's path or URL. */
+export function describeStale(
+  note: StandbyNote,
+  object: string,
+  nowMs: number,
+): string | undefined {
+  if (nowMs - note.untilMs < HOUR_MS) return undefined;
+  const retention = isAbandoned(note, nowMs)
+    ? 'Retention no longer keeps the WAL for it.'
+    : `Retention keeps the WAL for it, for at most ${KEPT_DAYS} days.`;
+  return `The standby ${note.cluster} has not advanced since ${isoTime(note.untilMs)}. ${retention} If it no longer exists, delete ${object}.`;
+}
+
+/** Returns the takeover that last concerned a cluster, whether it made the cluster writable or replaced it. */
+export function lastTakeoverOf(takeovers: readonly Takeover[], uuid: string): Takeover | undefined {
+  return takeovers
+    .filter((one) => one.source_uuid === uuid || one.cluster_uuid === uuid)
+    .toSorted((a, b) => a.number - b.number)
+    .at(-1);
+}
+
+const OPEN = ['sending', 'sent', 'receiving', 'received'] as const;
+
+/** A sealed replica set may still end the bucket transfers that it has begun, and is sealed only after that. */
+export function hasOpenTransfers(buckets: { countOf(status: BucketStatus): number }): boolean {
+  return OPEN.some((status) => buckets.countOf(status) > 0);
+}
