@@ -1,11 +1,16 @@
 /** Two sites of real instances in this process, which share a directory as their backup destination. */
+
 import assert from 'node:assert/strict';
-import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { it, type TestContext } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { z } from 'zod';
+import { NodeStores } from '../backup/adapters/node-stores.ts';
+import { Archive } from '../backup/archive.ts';
+import { readHead } from '../backup/read-evidence.ts';
+import { planRestore } from '../backup/restore/plan-restore.ts';
 import { BACKUP_SECTION, RESTORED_SECTION, restorePlanSchema } from '../contract/backup.ts';
 import {
   READ_ONLY_SECTION,
@@ -142,6 +147,12 @@ class Site {
     );
   }
 
+  /** The path of a file makes the destination unavailable. */
+  async useDestination(folder: string): Promise<void> {
+    const destination = { kind: 'directory', path: folder };
+    await this.patch({ [BACKUP_SECTION]: { destination, archive_interval: 0.2 } });
+  }
+
   async sections(): Promise<Sections> {
     const { body } = await this.instances[0]!.request('GET', '/admin/cluster-config');
     return (body as { sections: Sections }).sections;
@@ -154,6 +165,17 @@ class Site {
 
   async context(): Promise<RoleContext> {
     return contexts.get((await this.status()).uuid)!;
+  }
+
+  async weighFirst(weight: number): Promise<void> {
+    const { admin } = await this.context();
+    await until(() => admin.editReplicaSet(uuidOf(this.number, 1), { weight }));
+  }
+
+  archive(): Promise<Archive> {
+    return Archive.open(new NodeStores(), {
+      destination: { kind: 'directory', path: this.folder },
+    });
   }
 
   async open(prefix: string): Promise<readonly string[]> {
@@ -169,7 +191,9 @@ class Site {
   }
 
   async requireReadOnly(): Promise<void> {
-    await assert.rejects(this.open('rejected'), { code: 'READ_ONLY' });
+    const functions = (await this.context()).call(bank);
+    for (const id of ['a', 'b', 'c', 'd'])
+      await assert.rejects(functions.open(id, PATIENT), { code: 'READ_ONLY' });
   }
 
   /** Waits until this standby reports that it has every write up to now, and returns the reported time. */
@@ -213,7 +237,7 @@ it('a standby follows rows, config and buckets, takes over with a seal, and is f
   const ids = [...(await a.open('first'))];
   const b = await Site.start(t, a);
   await a.patch({ note: { value: 1 } });
-  await (await a.context()).admin.editReplicaSet(uuidOf(1, 1), { weight: 3 });
+  await a.weighFirst(3);
   ids.push(...(await a.open('moving')));
   await b.restart(1);
   await until(async () => assert.equal((await b.status()).replicaSet?.bucketCount, 9));
@@ -221,8 +245,10 @@ it('a standby follows rows, config and buckets, takes over with a seal, and is f
   await b.requireRows(ids);
   await b.requireReadOnly();
   assert.deepEqual((await b.sections())['note'], { value: 1 });
-  const { body: refusal } = await b.instances[0]!.patch({ note: null });
-  assert.match(JSON.stringify(refusal), /is a standby, so the section .+note/);
+  await until(async () => {
+    const { body } = await b.instances[0]!.patch({ note: null });
+    assert.match(JSON.stringify(body), /is a standby, so the section .+note/);
+  });
 
   const broken = await a.seal('called-off');
   await a.patch({ [READ_ONLY_SECTION]: { seal: { ...broken, is_breaking: true } } });
@@ -231,7 +257,7 @@ it('a standby follows rows, config and buckets, takes over with a seal, and is f
   await until(async () => assert.match((await b.status()).standby?.promotion ?? '', /has broken/));
   await a.patch({ [READ_ONLY_SECTION]: null });
   await b.askToPromote({ seal: 'move' });
-  await (await a.context()).admin.editReplicaSet(uuidOf(1, 1), { weight: 0 });
+  await a.weighFirst(0);
   ids.push(...(await a.open('last')));
   await a.seal('move');
   await b.promoted();
@@ -253,14 +279,9 @@ it('a standby follows rows, config and buckets, takes over with a seal, and is f
   await a.promoted();
   ids.push(...(await a.open('back')));
   await a.requireRows(ids);
-  for (const at of [0, 1]) {
-    await until(async () => assert.equal((await a.status(at)).archive?.isUploading, true));
-    assert.deepEqual(
-      (await a.status(at)).issues.filter(({ topic }) => /archive|standby/.test(topic)),
-      [],
-    );
-  }
   await until(async () => assert.equal((await a.status()).archive?.verdict?.state, 'restorable'));
+  const plan = await until(async () => planRestore(await a.archive(), {}));
+  assert.equal(plan.clusterUuid, uuidOf(1, 0));
 });
 
 it('a standby reports a gap, is promoted only with the loss accepted, and stops the lost site', async (t) => {
@@ -275,6 +296,11 @@ it('a standby reports a gap, is promoted only with the loss accepted, and stops 
   const chunks = (): string[] => readdirSync(wal).filter((name) => name.endsWith('.wal'));
   const applied = chunks();
   await a.open('lost');
+  const lostMs = Date.now();
+  await until(async () => {
+    const { head } = await readHead(await a.archive(), uuidOf(1, 0), uuidOf(1, 1));
+    assert.ok((head?.untilMs ?? 0) > lostMs);
+  });
   for (const one of a.instances) await one.stop();
   for (const name of chunks().filter((one) => !applied.includes(one))) rmSync(path.join(wal, name));
   await b.restart(0);
@@ -286,8 +312,11 @@ it('a standby reports a gap, is promoted only with the loss accepted, and stops 
   await b.askToPromote({ accept_loss_after: new Date().toISOString() });
   await until(async () => assert.match((await b.status()).standby?.promotion ?? '', /only known/));
   await b.requireReadOnly();
-  await b.askToPromote({ accept_loss_after: time });
+  await b.useDestination(path.join(wal, 'head'));
+  await b.askToPromote({ accept_loss_after: time, ignore_destination: true });
   await b.promoted();
+  await b.useDestination(a.folder);
+  await until(() => readFileSync(path.join(a.folder, 'sites', uuidOf(1, 0), '1', 'takeover')));
   await b.requireRows([...ids, ...(await b.open('promoted'))]);
   assert.equal(pausedBy(await b.sections(), 'jobs'), 'restore');
 

@@ -153,7 +153,7 @@ it('a cluster switches sites and back without loss, and survives the loss of a s
     const last = probes.findLast(({ site }) => site === from)!;
     const first = probes.find(({ site }) => site === to)!;
     assert.ok(last.acknowledgedMs < first.sentMs, 'Both sites have accepted writes.');
-    t.diagnostic(
+    console.log(
       `Writes paused for ${first.acknowledgedMs - last.acknowledgedMs} ms, with the buckets ${(await bucketsOf(from)).join(', ')}.`,
     );
     const found = await read(to);
@@ -224,9 +224,8 @@ it('a cluster switches sites and back without loss, and survives the loss of a s
   requireMatch('The promoted cluster', a.workload.ledger, await read(b), cut);
   assert.deepEqual(await b.workload.writeMany(24, CLIENT_TIMEOUT_MS), []);
 
-  const starting = a.cluster.start(manifest(2));
+  assert.ok(await a.cluster.start(manifest(2)), a.cluster.up.output);
   await awaitStates(a, { Ready: 'False Superseded', Degraded: 'True' });
-  assert.ok(await starting, a.cluster.up.output);
   const space = (await a.cluster.client()).space(rowSpace(PROBED.space));
   await eventually('a rejected write', () =>
     assert.rejects(space.replace({ id: PROBED.id, value: -1 }), { code: 'READ_ONLY' }),

@@ -6,6 +6,7 @@
  * one new replica set takes its share of the data before another is considered. Replica sets are never removed
  * automatically.
  */
+import { isFrozen } from '@tonearm/runtime/contract';
 import type { ReplicaSetTemplate } from '../../api/v1alpha1/cluster.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { applyNeeded } from '../apply-needed.ts';
@@ -21,6 +22,7 @@ import { act } from '../verdict.ts';
 import { countOf, isLeaving, memberSets, wantedTemplated } from '../wanted-sets.ts';
 
 export function addReplicaSets(snapshot: ClusterSnapshot): readonly Verdict[] {
+  if (isFrozen(snapshot.config?.sections)) return [];
   return snapshot.cluster.spec.replicaSets.flatMap((template) => autoscale(snapshot, template));
 }
 

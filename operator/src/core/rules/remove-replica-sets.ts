@@ -7,6 +7,7 @@
  *
  * There is no switchover, because no instance remains to take over and the set has no buckets left.
  */
+
 import { expelInstance } from '@tonearm/runtime/config';
 import { FINALIZER } from '../../api/names.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
@@ -21,6 +22,7 @@ import { acceptsLoss, isGroupGivenUp } from '../drain.ts';
 import { prepareRemoval } from '../heirs.ts';
 import { replicaSetUuidOf } from '../identity.ts';
 import { isBootstrapped } from '../progress.ts';
+import { holdRemoval } from '../site/followed-sets.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { isSettled, type KnownServer, readTopology, serversIn } from '../topology.ts';
 import type { Verdict } from '../verdict.ts';
@@ -47,7 +49,7 @@ function expelAll(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Verdict | 
   const uuid = replicaSetUuidOf(snapshot, replicaSet);
   const servers = serversIn(readTopology(snapshot.config), uuid);
   if (servers.length === 0) return undefined;
-  const unprepared = prepareRemoval(snapshot, replicaSet);
+  const unprepared = holdRemoval(snapshot, replicaSet) ?? prepareRemoval(snapshot, replicaSet);
   if (unprepared !== undefined) return unprepared;
   const group = readTopology(snapshot.config).replicasets[uuid]?.vshard_group ?? '';
   const expel = expelServers(servers, uuid);

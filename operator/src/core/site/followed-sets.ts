@@ -1,6 +1,9 @@
 /** Decides how many replica sets a standby has. Each of the source's sets with data needs one of the same name here. */
-import { standbyOf, standbySectionSchema } from '@tonearm/runtime/contract';
+
+import { sealOf, standbyOf, standbySectionSchema } from '@tonearm/runtime/contract';
+import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
+import type { Verdict } from '../verdict.ts';
 
 export type FollowedFacts = Pick<ClusterSnapshot, 'cluster'> &
   Partial<Pick<ClusterSnapshot, 'config' | 'restore'>>;
@@ -26,4 +29,23 @@ export function followedCount(
     return Math.max(own.count, ...numbers, ...own.existing().map(numberOf));
   if (needed.length === 0) return undefined;
   return Math.max(needed.some((set) => set.is_storage) ? 0 : own.count, ...numbers);
+}
+
+/** A standby needs its copy of each of the source's sets, and a sealed cluster needs them to become a standby. */
+export function holdRemoval(
+  { config }: ClusterSnapshot,
+  replicaSet: ReplicaSet,
+): Verdict | undefined {
+  const { name } = replicaSet.metadata;
+  if (replicaSet.spec.volume === undefined) return undefined;
+  const hold = (why: string): Verdict => ({
+    kind: 'hold',
+    reason: 'RemovalWaits',
+    message: `ReplicaSet ${name} is not removed while ${why}.`,
+  });
+  if (sealOf(config?.sections) !== undefined) return hold('the cluster is sealed');
+  const isFollowed = standbyOf(config?.sections)?.sets.some(
+    (set) => set.name === name && (set.is_storage || set.has_data),
+  );
+  return isFollowed === true ? hold("the standby's source has it") : undefined;
 }

@@ -217,6 +217,12 @@ describe('spec.standby', () => {
     assert.ok(site.cluster.status?.replicaSets?.some(({ name }) => name === 'employees-storage-3'));
   });
 
+  it('needs every replica set of the sealed cluster, so none is removed', () => {
+    const site = started({ backup }).set({ seal: 'move' });
+    const replicaSets = site.cluster.spec.replicaSets.map((one) => ({ ...one, count: 1 }));
+    assert.equal(site.set({ replicaSets }).state('UpToDate'), 'False RemovalWaits');
+  });
+
   it('is never green while it is behind or cannot follow', () => {
     const site = demoted();
     assert.equal(site.state('Following'), 'False Starting');

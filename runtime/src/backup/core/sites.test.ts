@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { SeededRandom } from '../../testing/seeded-random.ts';
+import { chunkKey, keys, type Manifest } from './layout.ts';
+import { planRetention } from './retention.ts';
 import { type Claim, claimKey, describeStale, findRival, isAbandoned } from './sites.ts';
 
 const CLAIMS: readonly Claim[] = [
@@ -41,4 +43,26 @@ it('a standby that stands still is reported after an hour, and given up after a 
   assert.equal(describeStale(note, 'note', hourMs - 1), undefined);
   assert.match(describeStale(note, 'note', hourMs) ?? '', /Retention keeps the WAL/);
   assert.deepEqual([isAbandoned(note, weekMs), isAbandoned(note, weekMs + 1)], [false, true]);
+});
+
+it('retention keeps what a standby has not applied, until the standby is given up', () => {
+  const dayMs = 86_400_000;
+  const wal = [1, 3].map((day) => {
+    const [from, to] = [
+      { term: 1, sequence: day },
+      { term: 1, sequence: day + 2 },
+    ];
+    return chunkKey(keys.wal('c', 's'), { from, to, atMs: day * dayMs, isNotable: false });
+  });
+  const configs = [1, 2].map((version) => keys.config('c', version, 0));
+  const manifest: Manifest = {
+    ...{ id: 'b', cluster: 'shop', clusterUuid: 'c', runtimeVersion: '', parts: [] },
+    ...{ startedMs: 5 * dayMs, finishedMs: 5 * dayMs, config: '', configVersion: 3 },
+  };
+  const facts = { manifests: [manifest], unusable: [], unreadable: [], data: [], wal, configs };
+  const standbys = [{ cluster: 'shop', untilMs: 2 * dayMs, configVersion: 2 }];
+  const deletedOn = (day: number): readonly string[] =>
+    planRetention({ count: 1 }, { ...facts, standbys, nowMs: day * dayMs }).others;
+  assert.deepEqual(deletedOn(6), [wal[0], configs[0]]);
+  assert.deepEqual(deletedOn(10), [...wal, ...configs]);
 });

@@ -86,12 +86,16 @@ export class StandbySets {
   }
 
   /** Returns where the standby's own WALs end. A former source can follow them from there. */
-  ends({ without_volume: skipped }: StandbySection): Promise<Takeover['sets']> {
+  ends({ without_volume: skipped, sets: followed }: StandbySection): Promise<Takeover['sets']> {
     const { config, storesBuckets } = this.#options;
     const sets = setsOf(config(), storesBuckets).filter(({ name }) => !skipped.includes(name));
     return Promise.all(
       sets.map(async ({ uuid, name, group, isStorage }) => {
         const state = await this.#call(name, standbyMethods.state, { of: null, known: null });
+        if (state.hasData && !followed.some((set) => set.name === name)) {
+          const message = `Replica set ${name}, which the source no longer has, is being emptied.`;
+          throw new ClusterError('NOT_READY', { message });
+        }
         const data = { start: state.end, has_data: state.hasData };
         return { uuid, name, group, is_storage: isStorage, ...data };
       }),
