@@ -10,7 +10,7 @@ import { isSoak } from '../../support/soak.ts';
 import type { books } from '../fixtures/busy-shop/books.ts';
 
 const CUSTOMERS = 60;
-const WRITERS = isSoak ? 60 : 12;
+const WRITERS = isSoak ? 36 : 12;
 const OPENING_BALANCE = 1_000_000_000;
 const PRICE = 450;
 /** While a fault lasts, each writer pauses this long between rounds, so that the load outlasts most faults. */

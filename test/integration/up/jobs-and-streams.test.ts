@@ -90,9 +90,9 @@ describe('jobs and streams on a real cluster', { skip }, () => {
       ? [
           [10, () => cluster.killLeader(1)],
           [10, () => cluster.freezeLeader(2)],
-          [35, () => cluster.rollOut()],
-          [20, () => cluster.scale(3)],
-          [10, () => cluster.killLeader(3)],
+          [45, () => cluster.rollOut()],
+          [15, () => cluster.scale(3)],
+          [5, () => cluster.killLeader(3)],
           [15, () => cluster.scale(1)],
         ]
       : [
