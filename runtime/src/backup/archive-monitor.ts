@@ -6,6 +6,7 @@
  * The leader of one replica set does this for the whole cluster, and only while WAL archiving is on. Every other leader
  * only looks up the time of the newest backup, for its metrics.
  */
+
 import { hashJson } from '../config/core/canonical-json.ts';
 import { vshardGroupsOf } from '../config/core/read-sections.ts';
 import { ARCHIVE_GAP, ARCHIVE_NO_BACKUP, type BackupJob } from '../contract/backup.ts';
@@ -20,6 +21,7 @@ import { Catalog, timeOf } from './catalog.ts';
 import { damagedBackup, type Health, healthOf, NO_BACKUP } from './core/archive-health.ts';
 import { messageOf } from './core/failure.ts';
 import { type Configured, configuredBackup, setsOf, takeoverOf } from './core/saved-config.ts';
+import { takeoversOf } from './core/sites.ts';
 import type { Stores } from './object-store.ts';
 import { readTimeline } from './read-evidence.ts';
 
@@ -174,7 +176,7 @@ export class ArchiveMonitor {
       return;
     }
     // A cluster that has been a standby in between cannot be restored from its earlier backups to a later time.
-    if ((found.manifest.restoredFrom?.takeovers ?? 0) < takeoverOf(config().sections).number) {
+    if (takeoversOf(found.manifest) < takeoverOf(config().sections).number) {
       watch.health = NO_BACKUP;
       return;
     }

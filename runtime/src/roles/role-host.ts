@@ -375,8 +375,7 @@ export class RoleHost {
 
   /** Starts, applies and stops roles until the instance matches `goal`. Returns the first error. */
   async apply(given: RoleGoal): Promise<Error | undefined> {
-    const isFrozen = this.#options.isFrozen?.(given.sections) === true;
-    const goal = isFrozen ? { ...given, isLeader: false } : given;
+    const goal = this.#told(given);
     // A leader that is no longer frozen serves calls only after its roles have done a leader's setup.
     if (!given.isLeader || (goal.isLeader && !this.#isLeader)) this.#appliedAsLeader = false;
     const wanted = this.enabled(goal.asked);
@@ -386,8 +385,7 @@ export class RoleHost {
     this.leadershipChanged();
     let firstError: Error | undefined;
     for (const name of this.#order.toReversed()) {
-      const wasAborted = this.#aborts.get(name)?.signal.aborted;
-      if (wasAborted === true || !wanted.includes(name)) await this.#stop(name);
+      if (this.#mustStop(name, wanted)) await this.#stop(name);
     }
     for (const name of wanted) {
       if (this.#isStopping) return firstError;
@@ -431,6 +429,14 @@ export class RoleHost {
 
   async stopAll(): Promise<void> {
     for (const name of this.#order.toReversed()) await this.#stop(name);
+  }
+
+  #told(goal: RoleGoal): RoleGoal {
+    return this.#options.isFrozen?.(goal.sections) === true ? { ...goal, isLeader: false } : goal;
+  }
+
+  #mustStop(name: string, wanted: readonly string[]): boolean {
+    return this.#aborts.get(name)?.signal.aborted === true || !wanted.includes(name);
   }
 
   #isDue(name: string, { isRetry = false }: RoleGoal): boolean {

@@ -9,7 +9,7 @@
 import { z } from 'zod';
 import type { BucketStatus } from '../../contract/sharding.ts';
 import type { Takeover } from '../../contract/site.ts';
-import { isoTime } from './layout.ts';
+import { isoTime, type Manifest } from './layout.ts';
 
 export const siteKeys = {
   all: 'sites/',
@@ -83,6 +83,11 @@ export function lastTakeoverOf(takeovers: readonly Takeover[], uuid: string): Ta
     .filter((one) => one.source_uuid === uuid || one.cluster_uuid === uuid)
     .toSorted((a, b) => a.number - b.number)
     .at(-1);
+}
+
+/** Returns how many takeovers had happened when the cluster of this backup last became writable. */
+export function takeoversOf(manifest: Manifest | undefined): number {
+  return manifest?.restoredFrom?.takeovers ?? 0;
 }
 
 const OPEN = ['sending', 'sent', 'receiving', 'received'] as const;

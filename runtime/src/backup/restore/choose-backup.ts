@@ -20,7 +20,7 @@ import {
 } from '../catalog.ts';
 import { backupDamaged } from '../core/failure.ts';
 import { archivedConfigSchema, configsOf, isoTime, keys, type Manifest } from '../core/layout.ts';
-import { lastTakeoverOf } from '../core/sites.ts';
+import { lastTakeoverOf, takeoversOf } from '../core/sites.ts';
 import { inParallel } from '../in-parallel.ts';
 import { readHead } from '../read-evidence.ts';
 import { readTakeovers } from '../site-records.ts';
@@ -99,9 +99,10 @@ function requireSinceTakeover(
   takeovers: readonly Takeover[],
   { cluster }: RestoreTarget,
 ): void {
-  const last = lastTakeoverOf(takeovers, chosen?.clusterUuid ?? selected[0]?.uuid ?? '');
-  if (last === undefined || last.source_uuid === cluster || chosen?.damage !== undefined) return;
-  if ((chosen?.manifest?.restoredFrom?.takeovers ?? 0) >= last.number) return;
+  const { clusterUuid = selected[0]?.uuid, manifest, damage } = chosen ?? {};
+  const last = lastTakeoverOf(takeovers, clusterUuid ?? '');
+  if (last === undefined || last.source_uuid === cluster || damage !== undefined) return;
+  if (takeoversOf(manifest) >= last.number) return;
   throw invalid(
     'cluster',
     `The standby ${last.cluster} (${last.cluster_uuid}) took over at ${isoTime(last.at_ms)}. Name that cluster once it has finished a backup. To restore the earlier history instead, name ${last.source_uuid}.`,

@@ -5,7 +5,7 @@ import type { FollowedSet, StandbySection } from '../../contract/site.ts';
 import { BEFORE_ALL } from '../../storage/wal/core/term-history.ts';
 import type { Archive } from '../archive.ts';
 import { chunksOf } from '../core/layout.ts';
-import { type StandbyNote, siteKeys } from '../core/sites.ts';
+import { type StandbyNote, siteKeys, takeoversOf } from '../core/sites.ts';
 import { judge } from '../core/timeline.ts';
 import { readTimeline } from '../read-evidence.ts';
 import { chooseBackup } from '../restore/choose-backup.ts';
@@ -39,7 +39,7 @@ export async function planStandby(
     };
   });
   const id = hashJson([plan.id, own.clusterUuid]);
-  const takeovers = manifest.restoredFrom?.takeovers ?? 0;
+  const takeovers = takeoversOf(manifest);
   // The standby applies this config version once more, as it does every later one, and so learns of a seal in it.
   const source = { uuid, name, takeovers, config_version: config.version - 1 };
   const standby: StandbySection = { id, source, sets, without_volume: [] };
