@@ -95,9 +95,13 @@ export function applyConfiguration(
     own.fields
       .difference(wanted)
       .paths()
+      .filter((path) => !wanted.hasWithin(path))
       .filter((path) => !others.some((other) => other.fields.hasWithin(path))),
   );
-  const kept = removeFields(merged, givenUp, type);
+  // Removing the last field of a map removes the map, which the configuration may still have as an empty one.
+  const kept = givenUp.isEmpty
+    ? merged
+    : mergeValues(removeFields(merged, givenUp, type), config, type);
   for (const record of others) record.fields = record.fields.difference(givenUp);
   const hasChanged =
     own.fields.paths().length !== wanted.paths().length ||

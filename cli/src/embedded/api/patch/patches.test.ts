@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import type { ObjectDraft } from '../kubernetes-object.ts';
 import { renderDuration } from '../resources/durations.ts';
 import { readJsonPath } from '../resources/json-paths.ts';
 import { changesBetween, FieldSet, fieldsOf, printPath } from './field-sets.ts';
+import { applyConfiguration } from './managed-fields.ts';
 import { BUILTIN_TYPE } from './merge-types.ts';
 import { mergeValues, removeFields } from './merge-values.ts';
 import { applyJsonPatch, applyMergePatch } from './patches.ts';
@@ -140,4 +142,26 @@ describe('printing', () => {
     ];
     for (const [seconds, wanted] of rows) assert.equal(renderDuration(seconds * 1000), wanted);
   });
+});
+
+it('a server-side apply fills an empty map and empties it again, and keeps the map', () => {
+  const manager = {
+    name: 'm',
+    operation: 'Apply',
+    apiVersion: 'v1',
+    subresource: '',
+    time: '',
+  } as const;
+  const head = { apiVersion: 'v1', kind: 'Thing', metadata: { name: 'one' } };
+  let live: ObjectDraft = head;
+  for (const standby of [{}, { promote: { seal: 'move' } }, {}]) {
+    const config = { ...head, spec: { standby } };
+    const { object, entries } = applyConfiguration(
+      { live, config, type: BUILTIN_TYPE },
+      manager,
+      false,
+    );
+    assert.deepEqual(object['spec'], { standby });
+    live = { ...object, metadata: { ...head.metadata, managedFields: entries } };
+  }
 });
