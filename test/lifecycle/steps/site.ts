@@ -25,15 +25,19 @@ export async function awaitConditions(
   });
 }
 
-/** Checks that writes fail with `READ_ONLY`, and that they change no row. */
-export async function requireReadOnly({ workload }: Incarnation): Promise<void> {
-  // Not every probe fails, because deleting a row that does not exist changes nothing.
-  const before = await workload.read();
+/** Not every write fails, because deleting a row that does not exist changes nothing. */
+async function requireRejected({ workload }: Incarnation): Promise<void> {
   const errors = await workload.writeMany(PROBES, CLIENT_TIMEOUT_MS);
   assert.ok(errors.length > 0, 'No write was rejected.');
   for (const error of errors)
     assert.ok(error instanceof ClusterError && error.code === 'READ_ONLY', error.message);
-  assert.deepEqual(await workload.read(), before, 'A read-only cluster has changed.');
+}
+
+/** Checks that writes fail with `READ_ONLY`, and that they change no row. */
+export async function requireReadOnly(site: Incarnation): Promise<void> {
+  const before = await site.workload.read();
+  await requireRejected(site);
+  assert.deepEqual(await site.workload.read(), before, 'A read-only cluster has changed.');
 }
 
 /** Checks that the new cluster has every write that the sealed one acknowledged, and continues its ledger. */
@@ -61,6 +65,7 @@ export const switchSite: Step = {
     try {
       const standby = withSpec(manifest, { standby: { cluster: cluster.uuid } });
       assert.ok(await world.cluster.start(standby), world.cluster.up.output);
+      if (!world.wasBusy) await requireRejected(world);
       await world.cluster.apply(withSpec(manifest, { standby: { promote: { seal } } }));
       await cluster.apply(withSpec(manifest, { seal }));
       await awaitConditions(world.cluster, { WalArchived: 'True', Ready: 'True' });
