@@ -60,13 +60,14 @@ export async function chooseBackup(archive: Archive, target: RestoreTarget): Pro
   const clusters = withoutReplaced(selected, takeovers, target);
   const newest = await inParallel(clusters, ({ uuid }) => catalog.newest(uuid, wantedMs));
   const [chosen] = newest.flatMap((one) => one ?? []).sort((a, b) => timeOf(b) - timeOf(a));
-  requireSinceTakeover(chosen, selected, takeovers, target);
   if (chosen === undefined) {
     const own = (await catalog.readAll()).filter(({ clusterUuid }) =>
       clusters.some(({ uuid }) => uuid === clusterUuid),
     );
+    requireSinceTakeover(own.find(isFinished), selected, takeovers, target);
     throw whyNone(archive, own, 'at all');
   }
+  requireSinceTakeover(chosen, selected, takeovers, target);
   const manifest = manifestOf(chosen);
   for (const other of clusters.filter(({ uuid }) => uuid !== manifest.clusterUuid)) {
     await requireOver(catalog, other, manifest, wantedMs);
