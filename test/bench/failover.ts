@@ -228,6 +228,7 @@ class FailoverSuite {
       const measure = async (instances: number, how: typeof idleProcesses): Promise<void> => {
         try {
           rows.push(await how(etcd, instances, seconds));
+          this.#session.say(JSON.stringify(rows.at(-1)));
         } catch (error) {
           this.#session.note(`${instances} idle instances: ${describe(error)}`);
         }
