@@ -26,6 +26,7 @@ class Site extends ModelWorld {
   /** What the archive says when the seal is broken. */
   breaking = 'broken';
   standby: StandbyView | undefined;
+  preparedChangeId: string | undefined;
 
   override snapshot(): ClusterSnapshot {
     const snapshot = super.snapshot();
@@ -49,6 +50,7 @@ class Site extends ModelWorld {
       const site = {
         ...(sealBreak && { sealBreak }),
         ...(this.standby && { standby: this.standby }),
+        ...(this.preparedChangeId && { preparedChangeId: this.preparedChangeId }),
       };
       const newer = { ...status, capabilities: [...capabilities], archive, ...site };
       return { ...instance, answer: { kind: 'status' as const, status: newer } };
@@ -229,6 +231,18 @@ describe('spec.standby', () => {
     assert.equal(site.follows('following', 100).state('Degraded'), 'True Lagging');
     assert.equal(site.follows('failed').state('Following'), 'False CannotFollow');
     assert.equal(site.state('Degraded'), 'True CannotFollow');
+  });
+
+  it('is not reported as Serving before its first config change has ended', () => {
+    const site = demoted().follows('following');
+    const { status } = site.cluster;
+    const conditions = (status?.conditions ?? []).filter(({ type }) => type !== 'ReadOnly');
+    site.cluster = { ...site.cluster, status: { ...status!, conditions } };
+    site.preparedChangeId = 'change';
+    assert.deepEqual(
+      [site.set({}).state('ReadOnly'), site.state('Ready')],
+      ['False ChangingAccess', 'True Standby'],
+    );
   });
 
   it('is promoted only on request', () => {

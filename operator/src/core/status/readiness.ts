@@ -32,11 +32,16 @@ export function readiness(snapshot: ClusterSnapshot, verdicts: readonly Verdict[
   if (problem !== undefined) {
     return { type, status: 'False', reason: problem.reason, message: problem.message };
   }
-  if (isReadOnly(snapshot.config.sections) && whyWritable(snapshot) === undefined) {
-    const message = 'The cluster is serving reads, and rejects writes.';
-    return { type, status: 'True', reason: isStandby(snapshot) ? 'Standby' : 'ReadOnly', message };
-  }
-  return { type, status: 'True', reason: 'Serving', message: 'The cluster is serving.' };
+  return { type, status: 'True', ...describeService(snapshot) };
+}
+
+function describeService(snapshot: ClusterSnapshot): Reason {
+  const message = 'The cluster is serving reads, and rejects writes.';
+  // A switchover waits for `Serving`, so a standby never reports that, even while its config is changing.
+  if (isStandby(snapshot)) return { reason: 'Standby', message };
+  if (isReadOnly(snapshot.config?.sections) && whyWritable(snapshot) === undefined)
+    return { reason: 'ReadOnly', message };
+  return { reason: 'Serving', message: 'The cluster is serving.' };
 }
 
 function findProblem(snapshot: ClusterSnapshot): Reason | undefined {

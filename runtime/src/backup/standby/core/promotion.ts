@@ -25,8 +25,10 @@ export function whyNotSealed(
   { seal }: StandbySection['source'],
   sets: readonly SealedSet[],
 ): string | undefined {
-  if (seal?.name !== wanted)
+  if (seal === undefined)
     return `The source has not archived the seal ${wanted}. Set its spec.seal to that name.`;
+  if (seal.name !== wanted)
+    return `The source has the seal ${seal.name}, and not ${wanted}. To take over with it, set spec.standby.promote.seal to ${seal.name}.`;
   if (sets.length === 0) return 'The archive has no replica set with data.';
   for (const set of sets) {
     if (set.seal?.version !== seal.version)
