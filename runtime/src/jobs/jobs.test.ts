@@ -93,6 +93,25 @@ describe('jobs', () => {
     await time.runDueJobs();
   });
 
+  it('reject a time in seconds, which would start them at once', async () => {
+    const at = one.clock.wallMs() / 1000 + 3600;
+    await assert.rejects(enqueue('mail', 'early', { at }), {
+      code: 'REQUEST_INVALID',
+      message: /must be in milliseconds/,
+    });
+    await time.runDueJobs();
+    assert.deepEqual(ran, []);
+  });
+
+  it('are not listed, retried or cancelled under a misspelt name', async () => {
+    const { admin } = context;
+    const unknown = { code: 'NOT_FOUND', message: /has the name "mial"/ };
+    await assert.rejects(list('mial', 'dead'), unknown);
+    await assert.rejects(admin.retryJobs({ name: 'mial' }), unknown);
+    await assert.rejects(admin.cancelJobs({ name: 'mial', state: 'delayed' }), unknown);
+    assert.deepEqual(await list('mail', 'dead'), []);
+  });
+
   it('wait for their time, and can be cancelled until then', async () => {
     await enqueue('mail', 'late', { at: one.clock.wallMs() + 5 * HOUR_MS });
     const id = await enqueue('mail', 'cancelled', { delayMs: HOUR_MS });

@@ -134,7 +134,7 @@ describe('tonearm job and tonearm stream', () => {
 
   it('rejects a misspelt name and an unclear selection', async () => {
     for (const [args, message] of [
-      ['job list mial', /no job named "mial"/],
+      ['job list mial', /has the name "mial"/],
       ['job retry mial', /no job named "mial"/],
       ['job pause mial', /has the name "mial"/],
       ['job retry', /either the name/],

@@ -52,7 +52,6 @@ export async function listJobs(
   const target = await findTarget(options, process.env);
   const state = status ?? 'dead';
   const page = await callAdmin(target, adminRequest('listJobs', name, { state, first, after }));
-  if (page.jobs.length === 0) await findJobs(target, name);
   const lines = page.jobs.length === 0 ? [`No "${name}" job is ${state}.`] : renderPage(page);
   print(page, lines, options, console);
 }
@@ -121,7 +120,6 @@ async function changeAll(
   return totals;
 }
 
-/** Throws for an unknown name, because the admin API reports a misspelt name as one that has no jobs. */
 async function findJobs(target: AdminTarget, name: string): Promise<NamedJobs> {
   const all = (await callAdmin(target, adminRequest('getJobs'))).jobs;
   const found = all.find((one) => one.name === name);

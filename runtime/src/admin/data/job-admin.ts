@@ -80,6 +80,7 @@ export class JobAdmin {
       first,
       after: readPlace(after),
     });
+    await this.#rejectMisspelt(name, jobs, after);
     return { jobs: jobs.map((job) => describeJob(job, state)), next: next?.join('_') ?? null };
   }
 
@@ -91,6 +92,7 @@ export class JobAdmin {
     if (id !== undefined || name === undefined) throw invalid('id', 'Give either id or name.');
     if (state === undefined) throw invalid('state', 'Give the state of the jobs with their name.');
     const page = await jobs.list({ name, state, first: CHANGED_AT_ONCE, after: readPlace(after) });
+    await this.#rejectMisspelt(name, page.jobs, after);
     const results = await Promise.allSettled(page.jobs.map((job) => jobs.act(job, action)));
     const changed = results.filter(
       (result) => 'value' in result && ['changed', 'removed'].includes(result.value.outcome),
@@ -139,6 +141,11 @@ export class JobAdmin {
       await this.#requireKnown(work, name);
     const section = (isPaused ? withPause : withoutPause)(sections(), work, name);
     return { [PAUSED_SECTION]: section as Json };
+  }
+
+  /** An empty first page would otherwise say that a misspelt name has no such jobs. */
+  async #rejectMisspelt(name: string, page: readonly Job[], after?: string): Promise<void> {
+    if (page.length === 0 && after === undefined) await this.#requireKnown('jobs', name);
   }
 
   async #requireKnown(work: Work, name: string): Promise<void> {

@@ -26,6 +26,9 @@ const ATTEMPTS = 10;
 /** The start of the year 2200. */
 const TIME_MAX = 7_258_118_400_000;
 
+/** Today's times have ten digits in seconds. As milliseconds they are in 1970, so the job would start at once. */
+const isInSeconds = (at: number): boolean => at >= 1e9 && at < 1e10;
+
 const duration = z.number().min(0).max(DURATION_MS_MAX).transform(Math.ceil);
 const optionsSchema = z.object({
   delayMs: duration.optional(),
@@ -78,6 +81,8 @@ function readOptions(
     throw invalid(other, `${other} is not an option of enqueue${didYouMean(other, OPTIONS)}`);
   const { delayMs, at = null, priority = 0, ttlMs = null } = parseBody(optionsSchema, given);
   if (delayMs !== undefined && at !== null) throw invalid('at', 'Give at or delayMs, not both.');
+  if (at !== null && isInSeconds(at))
+    throw invalid('at', `at must be in milliseconds since 1970, but ${at} is a time in seconds.`);
   if (ttlMs !== null && kind === 'mutation')
     throw invalid('ttlMs', 'A mutation job cannot have ttlMs, because it must take effect once.');
   return { delayMs: delayMs ?? 0, at, priority, ttlMs };
