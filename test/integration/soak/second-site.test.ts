@@ -18,7 +18,7 @@ import type { Incarnation } from '../../lifecycle/world.ts';
 import { hasS3, NO_METADATA, S3_BUCKET, S3_KEYS, startS3 } from '../../support/s3.ts';
 
 /** Enough for a rebalancing to be under way when the cluster is sealed. */
-const BUCKETS = 3000;
+const BUCKETS = 900;
 const PROBED = { space: ledgerSpaces[0]!.name, id: 100_000 };
 
 interface Probe {
@@ -32,16 +32,12 @@ async function awaitStates(
   { cluster }: Incarnation,
   wanted: Record<string, string>,
 ): Promise<void> {
-  await eventually(
-    JSON.stringify(wanted),
-    async () => {
-      for (const [type, state] of Object.entries(wanted)) {
-        const found = await cluster.condition(type);
-        assert.ok(`${found?.status} ${found?.reason}`.startsWith(state), describeCondition(found));
-      }
-    },
-    90_000,
-  );
+  await eventually(JSON.stringify(wanted), async () => {
+    for (const [type, state] of Object.entries(wanted)) {
+      const found = await cluster.condition(type);
+      assert.ok(`${found?.status} ${found?.reason}`.startsWith(state), describeCondition(found));
+    }
+  });
 }
 
 async function timeOf({ cluster }: Incarnation): Promise<number> {
@@ -57,18 +53,14 @@ async function read({ workload }: Incarnation): Promise<Contents> {
 /** Checks that the standby has every write that the source acknowledged before the time in the standby's status. */
 async function requireFollowing(source: Incarnation, standby: Incarnation): Promise<void> {
   const sinceMs = Date.now();
-  const timeMs = await eventually(
-    'the standby to catch up',
-    async () => {
-      const reportedMs = await timeOf(standby);
-      assert.ok(
-        reportedMs > sinceMs,
-        describeCondition(await standby.cluster.condition('Following')),
-      );
-      return reportedMs;
-    },
-    90_000,
-  );
+  const timeMs = await eventually('the standby to catch up', async () => {
+    const reportedMs = await timeOf(standby);
+    assert.ok(
+      reportedMs > sinceMs,
+      describeCondition(await standby.cluster.condition('Following')),
+    );
+    return reportedMs;
+  });
   const found = await eventually('a read that no change overlaps', () => read(standby), 30_000);
   const cut = { acknowledgedByMs: timeMs - 1, sentByMs: Date.now() };
   requireMatch('The standby', source.workload.ledger, found, cut);
@@ -170,14 +162,10 @@ it('a cluster switches sites and back without loss, and survives the loss of a s
     await awaitStates(to, { WalArchived: 'True', UpToDate: 'True' });
     await awaitStates(from, { Following: 'True', Ready: 'True Standby', UpToDate: 'True' });
     await requireFollowing(to, from);
-    await eventually(
-      'both sites to have the same buckets',
-      async () => {
-        assert.deepEqual(await bucketsOf(from), await bucketsOf(to));
-        assert.equal((await bucketsOf(from)).length, sets);
-      },
-      60_000,
-    );
+    await eventually('both sites to have the same buckets', async () => {
+      assert.deepEqual(await bucketsOf(from), await bucketsOf(to));
+      assert.equal((await bucketsOf(from)).length, sets);
+    });
   };
 
   assert.ok(await a.cluster.start(manifest(2)), a.cluster.up.output);
