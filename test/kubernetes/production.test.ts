@@ -39,6 +39,16 @@ describe('the production example', { skip: nodes === undefined && 'needs our own
     assert.deepEqual(places, [...new Set(places)]);
   });
 
+  it('restarts a member of a new etcd in its pod after it is killed', onlyInSoak, async () => {
+    const pod = 'employees-etcd-1';
+    await nodes!.signal({ namespace: employees.namespace, pod }, 'KILL', () => true);
+    await kubernetes.waitUntil(`${pod} to be restarted`, async () => {
+      const [container] = (await employees.pod(pod)).status.containerStatuses ?? [];
+      return container?.restartCount === 1 && container.ready;
+    });
+    await employees.settled();
+  });
+
   it('rolls out a new image with storages before routers, leaders last, and no failed write', async () => {
     const order: string[] = [];
     for (const set of storages)
