@@ -28,8 +28,10 @@ export interface TubeSectionOptions {
 type Section = Readonly<Record<string, unknown>>;
 
 const CONFLICTS: readonly string[] = ['CONFIG_LOCKED', 'CONFIG_STALE_BASE'];
-const CONFLICT_PATIENCE_MS = 10_000;
+const CONFLICT_PATIENCE_MS = 30_000;
 const CONFLICT_PAUSE_MS = 50;
+/** The pause grows, because two instances can abort each other's changes while it is shorter than a commit. */
+const CONFLICT_PAUSE_MS_MAX = 400;
 
 export class TubeSection {
   readonly #options: TubeSectionOptions;
@@ -72,7 +74,11 @@ export class TubeSection {
   ): Promise<ReadonlyMap<string, Tube> | undefined> {
     const { clock, sections, patch } = this.#options;
     const deadlineMs = clock.monotonicMs() + CONFLICT_PATIENCE_MS;
-    for (;;) {
+    for (
+      let pauseMs = CONFLICT_PAUSE_MS;
+      ;
+      pauseMs = Math.min(2 * pauseMs, CONFLICT_PAUSE_MS_MAX)
+    ) {
       const next = change(mapOf(sections()[TUBES_SECTION], TUBES_SECTION));
       if (next === undefined) return undefined;
       const tubes = readTubes(next);
@@ -83,7 +89,7 @@ export class TubeSection {
         const isConflict = error instanceof ClusterError && CONFLICTS.includes(error.code);
         if (!isConflict || clock.monotonicMs() >= deadlineMs) throw error;
       }
-      await clock.sleep(CONFLICT_PAUSE_MS * (1 + 3 * this.#options.random.fraction()));
+      await clock.sleep(pauseMs * (1 + 3 * this.#options.random.fraction()));
     }
   }
 }
