@@ -120,7 +120,7 @@ export default tseslint.config(
   },
   {
     // Bytes are passed as an array and positions: an object for each would be made millions of times a second.
-    files: ['runtime/src/storage/core/{row-writer,memory/*,capture/*}.ts'],
+    files: ['runtime/src/storage/core/{row-writer,memory/**/*,capture/*}.ts'],
     rules: { 'max-params': ['error', 7] },
   },
   {

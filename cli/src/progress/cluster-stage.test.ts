@@ -62,7 +62,7 @@ describe('stageOf', () => {
     const asleep = cluster({ Hibernated: ['True', 'No pods.'], Ready: ['False', 'No pods.'] });
     const stages = [true, false].map((hibernate) =>
       stageOf({
-        cluster: { ...(asleep as object), spec: { hibernate } },
+        cluster: { ...asleep, spec: { hibernate } },
         hasPods: false,
         isStale: true,
       }),

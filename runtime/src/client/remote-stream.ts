@@ -67,7 +67,9 @@ export class ClientStream<Event> {
     const reply = await this.#call(STREAM_CALLS.read, request, limits.waitMs);
     const { events, handle } = reply as ReadReply<Event>;
     if (handle === null) return undefined;
-    const send = async (fn: string): Promise<void> => void (await this.#call(fn, { handle }));
+    const send = async (fn: string): Promise<void> => {
+      await this.#call(fn, { handle });
+    };
     return {
       events,
       acknowledge: () => send(STREAM_CALLS.acknowledge),

@@ -139,9 +139,15 @@ describe('workers outside the cluster', { timeout: 240_000 }, () => {
     assert.equal(await client.job('brief').cancel(id), false);
     assert.deepEqual([await jobs.cancel(id), await jobs.cancel(id)], [true, false]);
     await assert.rejects(jobs.enqueue({ page: 0.5 }), { code: 'REQUEST_INVALID', field: 'page' });
-    await assert.rejects(client.job('rendr').work(assert.fail), /no job "rendr"/);
+    await assert.rejects(
+      client.job('rendr').work(() => assert.fail('No job may run.')),
+      /no job "rendr"/,
+    );
     await assert.rejects(client.job('rendr').cancel(id), /no job "rendr"/);
-    await assert.rejects(client.job('inside').work(assert.fail), /runs inside the cluster/);
+    await assert.rejects(
+      client.job('inside').work(() => assert.fail('No job may run.')),
+      /runs inside the cluster/,
+    );
   });
 
   it('are told when they have lost a lease, and finish before their client closes', async () => {
@@ -169,12 +175,18 @@ describe('workers outside the cluster', { timeout: 240_000 }, () => {
     const denied = { code: 'UNAUTHORIZED' };
     const all = await userWith('all', ['*']);
     await assert.rejects(all.job<typeof render>('render').enqueue({ page: 1 }), denied);
-    await assert.rejects(all.job('render').work(assert.fail), denied);
+    await assert.rejects(
+      all.job('render').work(() => assert.fail('No job may run.')),
+      denied,
+    );
     await assert.rejects(all.call('queue.create_tube', ['more']), denied);
     await assert.rejects(all.call('queue.tube.granted:drop'), denied);
     const some = await userWith('some', ['tonearm.jobs.render.enqueue', 'queue.tube.granted.*']);
     await some.job<typeof render>('render').enqueue({ page: 1 });
-    await assert.rejects(some.job('render').work(assert.fail), denied);
+    await assert.rejects(
+      some.job('render').work(() => assert.fail('No job may run.')),
+      denied,
+    );
     await some.call('queue.tube.granted:put', [1]);
     await assert.rejects(some.call('queue.tube.other:put', [1]), denied);
   });

@@ -44,7 +44,7 @@ const A = '00000000-0000-4000-8000-00000000000a';
 const B = '00000000-0000-4000-8000-00000000000b';
 const PATIENT = { timeoutMs: 60_000 };
 
-async function until(check: () => Promise<unknown> | void): Promise<void> {
+async function until(check: () => unknown): Promise<void> {
   const endMs = performance.now() + PATIENT.timeoutMs;
   for (;;) {
     try {

@@ -211,7 +211,7 @@ class Site {
   }
 
   async seal(name: string): Promise<{ readonly name: string; readonly version: number }> {
-    const seal = { name, version: ((await this.status()).config?.version ?? 0) + 1 };
+    const seal = { name, version: (await this.status()).config.version + 1 };
     await this.patch({ [READ_ONLY_SECTION]: { seal } });
     return seal;
   }

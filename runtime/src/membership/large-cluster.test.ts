@@ -19,7 +19,7 @@ const CLUSTER = '00000000-0000-4000-8000-0000000000cc';
 const uriOf = (index: number): string => `i${index}.test:1`;
 
 function topologyOf(size: number, mode: string, timeoutSeconds: number): Topology {
-  const servers = Array.from({ length: size }, (_, index) => [
+  const servers = Array.from({ length: size }, (_, index): [string, object] => [
     `00000000-0000-4000-8000-${String(index).padStart(12, '0')}`,
     { uri: uriOf(index), http_uri: uriOf(index), alias: `i${index}`, replicaset_uuid: CLUSTER },
   ]);

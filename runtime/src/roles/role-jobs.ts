@@ -84,7 +84,9 @@ function checkAll<T extends { readonly name: string }>(
 function faultOfJob(job: AnyJob): string | undefined {
   if (!Object.hasOwn(jobShapes, job.kind))
     return 'it must come from job(), mutationJob() or externalJob()';
-  if (String(job.name).startsWith('tube:')) return 'names that start with "tube:" are reserved';
+  const name: unknown = job.name;
+  if (typeof name === 'string' && name.startsWith('tube:'))
+    return 'names that start with "tube:" are reserved';
   return faultOfShape(jobShapes[job.kind], job) ?? faultOfCallbacks(job) ?? faultOfSchedule(job);
 }
 

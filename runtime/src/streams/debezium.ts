@@ -3,6 +3,7 @@
  *
  * The fields follow "Data change events" in the manual of Debezium's PostgreSQL connector.
  */
+import { Buffer } from 'node:buffer';
 import type { Value } from '../net/core/values/values.ts';
 import type { AnyChange } from './change-events.ts';
 

@@ -1,4 +1,5 @@
 /** Serves the consumers outside the cluster. The binary protocol and the HTTP routes check grants before they call it. */
+import { Buffer } from 'node:buffer';
 import { z } from 'zod';
 import { parseBody } from '../contract/parse-body.ts';
 import { ClusterError } from '../foundation/errors.ts';

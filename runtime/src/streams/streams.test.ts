@@ -108,7 +108,12 @@ describe('a stream', () => {
   it('has one event for each committed change of its spaces', async () => {
     using world = await new JobWorld(appWith({ from: 'now' })).start();
     await put(world, 0, 'a');
-    await assert.rejects(write(world, 0, (rows) => assert.fail(String(rows.delete('item', [0])))));
+    await assert.rejects(
+      write(world, 0, (rows) => {
+        rows.delete('item', [0]);
+        throw new Error('The transaction rolls back.');
+      }),
+    );
     await write(world, 0, (rows) => {
       rows.update('item', [0], [['=', 'text', 'b']]);
       rows.insert('other', [1, 0]);

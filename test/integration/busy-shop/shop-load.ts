@@ -108,7 +108,7 @@ async function outcomeOf(call: Promise<unknown>): Promise<string> {
     await call;
     return 'committed';
   } catch (error) {
-    if (error instanceof AppError) return error.code;
+    if (error instanceof AppError) return (error as AppError).code;
     throw error;
   }
 }

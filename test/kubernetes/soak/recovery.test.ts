@@ -106,9 +106,10 @@ describe('the production example', { skip }, () => {
     const seen = new Map<string, Condition>();
     const done = new AbortController();
     const watch = async (): Promise<void> => {
-      for (; !done.signal.aborted; await sleep(200)) {
+      while (!done.signal.aborted) {
         const conditions = (await employees.cluster())?.status?.conditions ?? [];
         for (const one of conditions) seen.set(`${one.type}=${one.status} ${one.message}`, one);
+        await sleep(200);
       }
     };
     const settle = async (): Promise<void> => {

@@ -273,10 +273,10 @@ describe('the TLS Secret of a cluster', () => {
     assert.equal(world.files.instance?.cert, cert);
     world.give('own', { ca: root, cert: cert + intermediate.cert, key });
     assert.deepEqual(await world.settle(), []);
-    assert.deepEqual(splitCertificates(world.files.instance?.ca ?? ''), splitCertificates(root));
+    assert.deepEqual(splitCertificates(world.files.instance.ca), splitCertificates(root));
     world.give('own', { ca: intermediate.cert, cert, key });
     assert.deepEqual(await world.settle(), []);
-    assert.equal(world.files.instance?.ca.trim(), intermediate.cert.trim());
+    assert.equal(world.files.instance.ca.trim(), intermediate.cert.trim());
     assertNeighboursTrust(world);
   });
 

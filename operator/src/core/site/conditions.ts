@@ -62,7 +62,7 @@ function findSilentLeader(snapshot: ClusterSnapshot): string | undefined {
     const led = statuses.find(
       ({ replicaSet }) => replicaSet?.uuid === server.replicaset_uuid && replicaSet.writable,
     )?.replicaSet;
-    return led == null || led.inSync?.includes(server.uuid) === true;
+    return led == null || led.inSync.includes(server.uuid);
   })?.alias;
 }
 

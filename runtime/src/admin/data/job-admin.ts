@@ -187,8 +187,8 @@ function describeJob(job: Job, state: JobState): JobPage['jobs'][number] {
   const { name, user, priority, attempt, failures, error } = job;
   return {
     ...{ id: jobId(job), name, state, user, priority, attempt, failures, error },
-    key: valueToJson(job.key) as Json,
-    input: valueToJson(decode(job.input)) as Json,
+    key: valueToJson(job.key),
+    input: valueToJson(decode(job.input)),
     enqueuedAt: new Date(job.enqueuedAt).toISOString(),
     dueAt: new Date(job.dueAt).toISOString(),
   };

@@ -103,7 +103,7 @@ export class ProviderOwner {
     const key = providerKeys.cookieHash;
     const entry = await provider.get(key, { timeoutMs: ttlMs / 3, signal });
     const stored = entry && parseRecord(entry, cookieHashSchema).sha256;
-    const isOwn = this.#hasOwnPrefix() || [undefined, sha256, ...earlier].includes(stored);
+    const isOwn = this.#isOwnHash(stored, [sha256, ...earlier]);
     this.#ofCookie = isOwn ? 'us' : 'another';
     if (!isOwn) return;
     const at = { key, revision: entry?.revision ?? 0 };
@@ -113,7 +113,8 @@ export class ProviderOwner {
   }
 
   /** The operator ends the prefix with the cluster's UUID, so another hash there is that of an earlier cookie. */
-  #hasOwnPrefix(): boolean {
+  #isOwnHash(stored: string | undefined, known: readonly string[]): boolean {
+    if (stored === undefined || known.includes(stored)) return true;
     const { config, identity } = this.#options;
     return config.prefix.endsWith(`/${identity.clusterUuid}/`);
   }

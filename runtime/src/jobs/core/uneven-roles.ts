@@ -1,12 +1,17 @@
 /** Finds roles whose jobs or streams stop working for some buckets, because only a part of a vshard group runs the role. */
-import type { RoleDefinition } from '../../roles/api/define-role.ts';
+
+interface RoleWork {
+  readonly name: string;
+  readonly jobs?: readonly unknown[] | undefined;
+  readonly streams?: readonly unknown[] | undefined;
+}
 
 /**
  * Returns a message for each such role that this replica set lacks. `here` has the roles that are enabled on it, and
  * `inGroup` those that are enabled on any storage of its vshard group.
  */
 export function describeMissingRoles(
-  roles: Iterable<Pick<RoleDefinition, 'name' | 'jobs' | 'streams'>>,
+  roles: Iterable<RoleWork>,
   here: readonly string[],
   inGroup: readonly string[],
 ): string[] {

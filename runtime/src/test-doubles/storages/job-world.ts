@@ -143,7 +143,7 @@ class JobSet {
 
   constructor(world: JobWorld, role: AnyRole, memoryBytes: number | undefined) {
     this.#world = world;
-    this.role = role as RoleDefinition;
+    this.role = role;
     this.rows = new EngineStorage(memoryBytes);
     this.leader = new Leader(world, this);
   }
@@ -155,7 +155,7 @@ class JobSet {
   /** Kills the leader, and starts one on a copy that was built from the WAL, optionally with other code. */
   async failOver(role: AnyRole = this.role as AnyRole): Promise<void> {
     this.leader.kill();
-    this.role = role as RoleDefinition;
+    this.role = role;
     this.flush();
     this.rows = new EngineStorage();
     for (const { payload } of this.wal) this.rows.replay(payload);

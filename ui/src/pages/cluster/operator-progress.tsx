@@ -68,8 +68,7 @@ export function OperatorProgress({
           <strong>
             {updated} of {instances} instances are up to date.
           </strong>
-          {rollout.replicaSet &&
-            ` Updating ${rollout.replicaSets?.join(', ') ?? rollout.replicaSet}.`}
+          {describeUpdating(rollout)}
         </p>
         {messages.map((message) => (
           <p key={message} className="muted">
@@ -79,4 +78,11 @@ export function OperatorProgress({
       </div>
     </Card>
   );
+}
+
+function describeUpdating({
+  replicaSet,
+  replicaSets,
+}: NonNullable<OperatorStatus['rollout']>): string {
+  return replicaSet ? ` Updating ${replicaSets?.join(', ') ?? replicaSet}.` : '';
 }

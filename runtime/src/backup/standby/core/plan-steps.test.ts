@@ -58,7 +58,7 @@ function pending(
 }
 
 it('every bucket has one owner wherever the archive ends and a step fails, and the standby reaches the end', () => {
-  for (let seed = 1; seed <= 300; seed++) {
+  const play = (seed: number): void => {
     const random = new SeededRandom(seed);
     const wals = simulate(random);
     const tables = (at: readonly number[]) => wals.map((wal, set) => tableAt(wal, at[set]!));
@@ -81,7 +81,8 @@ it('every bucket has one owner wherever the archive ends and a step fails, and t
       }
     }
     assert.deepEqual(planSteps(pending(wals, rows, ends)).ends, ends, `seed ${seed}`);
-  }
+  };
+  for (let seed = 1; seed <= 300; seed++) play(seed);
 });
 
 it('a round ends where every bucket can be read', () => {
