@@ -67,7 +67,18 @@ export class SiteWatcher {
   }
 
   issues(): readonly Issue[] {
-    return this.#warnings.map((message) => ({ level: 'warning', topic: 'standby', message }));
+    const topic = 'standby';
+    const warnings = this.#warnings.map((message): Issue => ({ level: 'warning', topic, message }));
+    const message = this.#describeUncommitted();
+    return message === undefined ? warnings : [{ level: 'critical', topic, message }, ...warnings];
+  }
+
+  /** A takeover cannot enter the config while an instance is down, and nothing else then says why writes fail. */
+  #describeUncommitted(): string | undefined {
+    const successor = this.isReplaced ? this.#successor : undefined;
+    if (successor === undefined || successor.seal !== undefined) return undefined;
+    if (siteOf(this.#options.config().sections).successor !== undefined) return undefined;
+    return `The standby ${successor.cluster} (${successor.cluster_uuid}) has taken over, so this cluster rejects writes. Writes after ${successor.time} may exist only here.`;
   }
 
   /** Call it after the config or the leadership has changed. */

@@ -320,7 +320,11 @@ it('a standby reports a gap, is promoted only with the loss accepted, and stops 
   await b.requireRows([...ids, ...(await b.open('promoted'))]);
   assert.equal(pausedBy(await b.sections(), 'jobs'), 'restore');
 
-  for (const one of a.instances) await one.run();
+  await a.instances[0]!.run();
+  await until(async () =>
+    assert.match(JSON.stringify((await a.status()).issues), /has taken over/),
+  );
+  await a.instances[1]!.run();
   for (const one of a.instances) await one.comesTo('RolesConfigured');
   await a.requireReadOnly();
   await until(async () => assert.ok(siteOf(await a.sections()).successor));
