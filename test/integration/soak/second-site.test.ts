@@ -216,8 +216,8 @@ it('a cluster switches sites and back without loss, and survives the loss of a s
   await awaitStates(a, { Ready: 'False Superseded', Degraded: 'True' });
   const space = (await a.cluster.client()).space(rowSpace(PROBED.space));
   await eventually('a rejected write', () =>
-    assert.rejects(space.replace({ id: PROBED.id, value: -1 }), { code: 'READ_ONLY' }),
+    assert.rejects(space.replace({ id: PROBED.id, value: 1 }), { code: 'READ_ONLY' }),
   );
-  assert.notEqual((await space.get(PROBED.id))?.value, -1);
+  assert.notEqual((await space.get(PROBED.id))?.value, 1);
   hasPassed = true;
 });
