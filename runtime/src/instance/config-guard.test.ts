@@ -66,7 +66,10 @@ const BUILT_IN: Readonly<Record<string, { readonly by: Role; readonly valid?: Js
   },
   'tonearm.origins': { by: 'admin' },
   'tonearm.sources': { by: 'editor' },
+  'tonearm.paused': { by: 'editor', valid: { jobs: { names: ['mail'] } } },
   'tonearm.read-only': { by: 'admin' },
+  'tonearm.standby': { by: 'admin' },
+  'tonearm.site': { by: 'admin' },
   'tonearm.restored': { by: 'admin', valid: { id: 'one' } },
   'tonearm.restored-replica-sets': { by: 'admin' },
   metrics: { by: 'editor', valid: { ...FIRST.metrics, exclude: ['cpu'] } },
@@ -78,9 +81,14 @@ const CASES: readonly Case[] = [
     const verdicts = (admin: Verdict) => ({ admin, editor: by === 'admin' ? 'FORBIDDEN' : admin });
     // In these sections, writing `[1]` would change something that the operator owns. That is rejected before the value
     // is validated, so the error code differs.
-    const refusal = ['users_acl', ORIGINS_SECTION, 'tonearm.read-only'].includes(section)
-      ? OWNED
-      : INVALID;
+    const owned = [
+      'users_acl',
+      ORIGINS_SECTION,
+      'tonearm.read-only',
+      'tonearm.standby',
+      'tonearm.site',
+    ];
+    const refusal = owned.includes(section) ? OWNED : INVALID;
     const invalid = { section, what: 'an invalid', value: [1], ...verdicts(refusal) };
     if (valid === undefined) return [invalid];
     return [invalid, { section, what: 'a valid', value: valid, ...verdicts('ok') }];
@@ -326,7 +334,8 @@ describe('an invalid section that an earlier version stored', () => {
 
   for (const { section } of rules) {
     it(`blocks no other change, join, restore or its own removal: ${section}`, () => {
-      const old = { [section]: { export: 1 } };
+      // Each section's rule rejects at least one of these fields.
+      const old = { [section]: { export: 1, jobs: 1, seal: 1, successor: 1 } };
       assert.equal(validateSections(rules, config(8, old), config(7, {}))?.code, INVALID);
       for (const [next, active] of [
         [config(8, { ...old, other: 1 }), config(7, old)],
