@@ -1,9 +1,9 @@
 /** Serves the consumers outside the cluster. The binary protocol and the HTTP routes check grants before they call it. */
-import { Buffer } from 'node:buffer';
 import { z } from 'zod';
 import { parseBody } from '../contract/parse-body.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { Waiter } from '../jobs/leader-search.ts';
+import { base64, fromBase64 } from '../net/core/iproto/greeting.ts';
 import type { AnyChange } from './change-events.ts';
 import { receiptSchema } from './core/batch.ts';
 import { handleOptionsSchema, type ReadOptions, type ReadReply } from './core/consumer-protocol.ts';
@@ -22,7 +22,7 @@ export async function readStream(
   if (batch === undefined) return { events: [], handle: null };
   if (signal.aborted) await router.release(batch.handle);
   signal.throwIfAborted();
-  const handle = Buffer.from(JSON.stringify(batch.handle)).toString('base64url');
+  const handle = base64(new TextEncoder().encode(JSON.stringify(batch.handle)));
   return { events: batch.events, handle };
 }
 
@@ -39,7 +39,7 @@ export function readHandle(name: string, options: unknown): BatchHandle {
 
 function decodeHandle(text: string): BatchHandle | undefined {
   try {
-    return handleSchema.parse(JSON.parse(Buffer.from(text, 'base64url').toString()));
+    return handleSchema.parse(JSON.parse(new TextDecoder().decode(fromBase64(text))));
   } catch {
     return undefined;
   }
