@@ -106,7 +106,7 @@ it('a cluster switches sites and back without loss, and survives the loss of a s
       await workload.stopLoad().catch(() => undefined);
       await cluster.stop();
       if (hasPassed) cluster.up.remove();
-      else console.log(`Kept ${cluster.up.folder}:\n${cluster.up.output}`);
+      else process.stdout.write(`Kept ${cluster.up.folder}:\n${cluster.up.output}\n`);
     }
     await s3[Symbol.asyncDispose]();
   });
@@ -145,8 +145,8 @@ it('a cluster switches sites and back without loss, and survives the loss of a s
     const last = probes.findLast(({ site }) => site === from)!;
     const first = probes.find(({ site }) => site === to)!;
     assert.ok(last.acknowledgedMs < first.sentMs, 'Both sites have accepted writes.');
-    console.log(
-      `Writes paused for ${first.acknowledgedMs - last.acknowledgedMs} ms, with the buckets ${(await bucketsOf(from)).join(', ')}.`,
+    process.stdout.write(
+      `Writes paused for ${first.acknowledgedMs - last.acknowledgedMs} ms, with the buckets ${(await bucketsOf(from)).join(', ')}.\n`,
     );
     const found = await read(to);
     const now = { acknowledgedByMs: Date.now(), sentByMs: Date.now() };
