@@ -21,6 +21,8 @@ interface Credentials {
  */
 const CREDENTIALS_MAX_AGE_MS = 60_000;
 const CONNECT_TIMEOUT_MS = 10_000;
+/** How long an idle connection is kept. The API server closes it after 90 s, and some load balancers after 60 s. */
+const KEEP_ALIVE_MS = 30_000;
 const manifest = readFileSync(new URL('../../package.json', import.meta.url), 'utf8');
 const USER_AGENT = `tonearm-operator/${(JSON.parse(manifest) as { readonly version: string }).version}`;
 
@@ -98,7 +100,10 @@ export class UndiciKubeTransport implements KubeTransport {
   #buildDispatcher(tls: Readonly<Record<string, unknown>>): Dispatcher {
     const proxy = this.#server.proxyUrl;
     if (proxy !== undefined) return openProxyAgent({ uri: proxy, requestTls: tls });
-    return new Agent({ connect: { ...tls, keepAlive: true, timeout: CONNECT_TIMEOUT_MS } });
+    return new Agent({
+      connect: { ...tls, keepAlive: true, timeout: CONNECT_TIMEOUT_MS },
+      keepAliveTimeout: KEEP_ALIVE_MS,
+    });
   }
 }
 

@@ -11,8 +11,18 @@ type Request = Undici.Dispatcher['request'];
 
 const load = createRequire(import.meta.url);
 
-export const Agent = load('undici/lib/dispatcher/agent.js') as typeof Undici.Agent;
-export type Agent = Undici.Agent;
+/**
+ * undici would use HTTP/2 with servers that prefer it, such as the Kubernetes API server and etcd. If a request with a
+ * body is aborted at the wrong moment, Node's HTTP/2 client sends empty frames in an endless loop, which blocks the
+ * process until it runs out of memory. So every connection uses HTTP/1.1.
+ */
+const HTTP_1 = { allowH2: false } as const;
+
+export class Agent extends (load('undici/lib/dispatcher/agent.js') as typeof Undici.Agent) {
+  constructor(options?: Undici.Agent.Options) {
+    super({ ...options, ...HTTP_1 });
+  }
+}
 
 const send = load('undici/lib/api/api-request.js') as (
   this: Undici.Dispatcher,
@@ -39,7 +49,7 @@ export function connectWith(
   const build = load('undici/lib/core/connect.js') as typeof Undici.buildConnector;
   return (target, callback) => {
     try {
-      build(options())(target, callback);
+      build({ ...options(), ...HTTP_1 })(target, callback);
     } catch (error) {
       callback(error as Error, null);
     }
@@ -49,5 +59,10 @@ export function connectWith(
 /** Creates an agent that connects through a proxy. It loads all of undici. */
 export function openProxyAgent(options: Undici.ProxyAgent.Options): Undici.Dispatcher {
   const { ProxyAgent } = load('undici') as typeof Undici;
-  return new ProxyAgent(options);
+  return new ProxyAgent({
+    ...options,
+    ...HTTP_1,
+    proxyTls: { ...options.proxyTls, ...HTTP_1 },
+    requestTls: { ...options.requestTls, ...HTTP_1 },
+  });
 }
