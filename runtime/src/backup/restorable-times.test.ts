@@ -171,6 +171,21 @@ describe('a replica set that was removed', () => {
     const { problems, warnings } = await verifyArchive(written.archive);
     assert.deepEqual([problems, warnings.length], [[], 1]);
   });
+
+  it('leaves a gap, but no damage, if it was also added while the destination was down', async () => {
+    const written = await drained(60);
+    written.store.lose(setUuidOf('b'));
+    assert.deepEqual(await ranges(written), [
+      [10, 19.999],
+      [80, 90],
+    ]);
+    assert.deepEqual(await owners(written), ['shop-a 1:10:active']);
+    const named = /no WAL of shop-b, which was added and removed after the backup/;
+    await assert.rejects(restore(written, 45), named);
+    const { problems, warnings } = await verifyArchive(written.archive);
+    assert.deepEqual(problems, []);
+    assert.match(warnings.join(), named);
+  });
 });
 
 describe('the bucket tables', () => {

@@ -43,6 +43,10 @@ function endOf(
   if (damage !== undefined) return { kind: 'damaged', message: `${what}: ${damage}` };
   if (chain.isBroken) return { kind: 'lost', message: `${what}.` };
   if (next !== undefined) return undefined;
+  if (hasLeftNoTrace(evidence, own)) {
+    const message = `The archive has no WAL of ${set.name}, which was added and removed after the backup. Either the destination was down for all that time, or the WAL was deleted.`;
+    return { kind: 'lost', message };
+  }
   const headDamage = headDamageOf(evidence, own);
   if (headDamage !== undefined) return { kind: 'damaged', message: headDamage };
   const message =
@@ -80,6 +84,16 @@ function damageAfter(
     corrupt[0] ??
     (typeof missing === 'string' ? `${destination}/${missing} is missing.` : undefined)
   );
+}
+
+/**
+ * Whether a replica set came and went after the backup, and has no object in the archive. That is no proof of damage,
+ * because nothing shows that the archive ever had its WAL.
+ */
+function hasLeftNoTrace({ manifest, configs }: Evidence, { set, hasObjects }: SetEvidence): boolean {
+  const newest = configs.findLast(({ header }) => header !== undefined)?.header;
+  const isThis = ({ uuid }: { readonly uuid: string }): boolean => uuid === set.uuid;
+  return !hasObjects && !manifest.parts.some(isThis) && newest?.sets.some(isThis) === false;
 }
 
 /**
