@@ -3,6 +3,7 @@ import { JobAdmin } from '../admin/data/job-admin.ts';
 import type { StorageWork } from '../built-in-roles/built-in-roles.ts';
 import { topologyOf, vshardGroupsOf } from '../config/core/read-sections.ts';
 import type { ClusterConfig, Sections } from '../contract/cluster-config.ts';
+import type { FailoverService } from '../failover/failover-service.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
 import { systemRandom } from '../foundation/random.ts';
@@ -37,7 +38,11 @@ export interface JobServicesOptions {
   readonly roles: () => RoleHost;
   readonly config: () => ClusterConfig | undefined;
   /** Throws until the instance has joined a replica set. */
-  readonly replicaSet: () => { readonly replicaSetUuid: string; readonly storage: StorageService };
+  readonly replicaSet: () => {
+    readonly replicaSetUuid: string;
+    readonly storage: StorageService;
+    readonly failover: Pick<FailoverService, 'lossyTerm'>;
+  };
   readonly router: RouterService;
   readonly callHere: JobCallsOptions['callHere'];
   readonly functionRouter: FunctionRouter;
@@ -72,6 +77,7 @@ export class JobServices implements StorageWork {
       storage: () => replicaSet().storage,
       acknowledged: () => replicaSet().storage.acknowledged,
       terms: () => replicaSet().storage.copies.store.history.runs,
+      lossyTerm: () => replicaSet().failover.lossyTerm(),
       group: () =>
         topologyOf(config()).replicasets[replicaSet().replicaSetUuid]?.vshard_group ?? 'default',
       signal: () => this.#signal,

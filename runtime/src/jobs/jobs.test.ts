@@ -38,6 +38,7 @@ const mail = job({ name: 'mail', input: note, attempts: 3, backoff, concurrency:
 const step = job({ name: 'step', input: note, by, ordered: true, attempts: 1, run });
 const slow = job({ name: 'slow', input: note, timeoutMs: 1, attempts: 1, run });
 const render = externalJob({ name: 'render', input: note, leaseMs: HOUR_MS, attempts: 2, backoff });
+const dated = externalJob({ name: 'dated', input: z.object({ day: z.coerce.date() }) });
 const unlisted = job({ name: 'unlisted', input: note, run });
 const all = { mail, step, slow, render, unlisted };
 
@@ -45,7 +46,7 @@ let context: RoleContext;
 const app = defineRole({
   name: 'app',
   init: (own) => void (context = own),
-  jobs: [mail, step, slow, render],
+  jobs: [mail, step, slow, render, dated],
   functions: {
     enqueue: mutation({
       input: z.object({
@@ -232,6 +233,7 @@ describe('jobs', () => {
     await assert.rejects(enqueue('mail', '', { delay: 5 }), /did you mean "delayMs"|not an option/);
     await assert.rejects(enqueue('mail', '', { delayMs: -1 }), { field: 'delayMs' });
     await assert.rejects(enqueue('unlisted', ''), /no role lists it/);
+    await assert.rejects(context.jobs.enqueue(dated, { day: '2026-01-01' }), { field: 'day' });
     await assert.rejects(context.jobs.cancel('7'), { field: 'id' });
     await time.runDueJobs();
     assert.deepEqual(ran, []);

@@ -32,6 +32,8 @@ export interface WorkHost {
   readonly acknowledged: () => Position;
   /** The rows of each leader term in the replica set's history, oldest first. */
   readonly terms: () => readonly TermRun[];
+  /** The last term that may have begun without some acknowledged rows, or 0 if none is known. */
+  readonly lossyTerm: () => number;
   /** Aborts when the instance stops storing buckets or shuts down. */
   readonly signal: () => AbortSignal;
 }

@@ -56,6 +56,11 @@ export class ForcedPromotions {
     await this.#disk.writeAtomic(`${FOLDER}/forced-${forced.term}.json`, bytes);
   }
 
+  /** The term of the last forced promotion that this instance knows of, or 0. */
+  get lastTerm(): number {
+    return Math.max(this.#knownTerm ?? 0, ...this.#records.map(({ forced }) => forced.term));
+  }
+
   /** Sets the topology that is used to show instance names in issues. */
   configure(topology: Topology): void {
     this.#nameOf = nameAndUuidIn(topology);

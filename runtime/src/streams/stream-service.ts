@@ -123,6 +123,9 @@ export class StreamService {
       return `Stream "${name}" is still captured, but no enabled role defines it. Its backlog grows until you drop it with ${drop}.`;
     if (!hasSameSpaces(stream, wanted))
       return `Stream "${name}" captures ${spaces.join(', ')}, but the code lists ${wanted.spaces.join(', ')}. Give it a new name, or start it again with ${drop}.`;
+    const absent = spaces.find((space) => this.storage.absentSpaces.includes(space));
+    if (absent !== undefined)
+      return `Stream "${name}" captures the space "${absent}", which does not exist on this replica set. List it in a role's "spaces", or create it in a migration.`;
     const error = this.consumers.states.get(name)?.error;
     return error == null
       ? undefined

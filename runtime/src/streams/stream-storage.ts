@@ -12,7 +12,7 @@ import type { AnyStream } from '../roles/api/define-stream.ts';
 import type { StoredStream } from '../storage/core/capture/stream-spaces.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
 import { type BatchReceipt, originOf, type StoredBatch, type Watched } from './core/batch.ts';
-import { hasUncapturedTerm } from './core/uncaptured-terms.ts';
+import { followsLoss, hasUncapturedTerm } from './core/earlier-terms.ts';
 import {
   capturedTerm,
   dropStream,
@@ -34,6 +34,8 @@ export interface StreamBacklog extends StoredStream {
 }
 
 const ROLLBACK_CHECK_MS = 1000;
+/** A stream can start before the role or the migration that creates its space, so a short absence is normal. */
+const ABSENCE_MS_MAX = 30_000;
 
 export class StreamStorage {
   readonly changes: Notifier;
@@ -42,6 +44,8 @@ export class StreamStorage {
   readonly acknowledged = new Map<string, number>();
   /** The streams as they were after this instance last prepared to lead. */
   stored: readonly StoredStream[] = [];
+  /** Since when each captured space has been missing from this replica set, on the monotonic clock. */
+  #absentSinceMs = new Map<string, number>();
   readonly #host: WorkHost;
   /** Called when the system spaces of streams may have changed. */
   readonly #onDefined: () => Promise<void>;
@@ -67,6 +71,12 @@ export class StreamStorage {
   get missing(): readonly string[] {
     const names = this.wanted.map(({ name }) => name);
     return names.filter((name) => !this.stored.some((stream) => stream.name === name));
+  }
+
+  /** The captured spaces that have not existed for some time, and so have no events. */
+  get absentSpaces(): readonly string[] {
+    const beforeMs = this.#host.clock.monotonicMs() - ABSENCE_MS_MAX;
+    return [...this.#absentSinceMs].flatMap(([name, sinceMs]) => (sinceMs <= beforeMs ? name : []));
   }
 
   /** Runs on a leader before it serves calls or receives buckets. */
@@ -98,6 +108,7 @@ export class StreamStorage {
     const { storage, logger } = this.#host;
     const missed = await storage().write((rows) =>
       rows.withReserve(() => {
+        this.#noteAbsences(rows);
         const names = this.#noteTerm(rows);
         for (const { name } of storedStreams(rows))
           if (isRolledBack || names.includes(name)) rows.requireStreamCopies(name);
@@ -111,6 +122,16 @@ export class StreamStorage {
       );
   }
 
+  #noteAbsences(rows: MemoryTransaction): void {
+    const nowMs = this.#host.clock.monotonicMs();
+    const absent = this.stored.flatMap(({ spaces }) =>
+      spaces.filter((name) => rows.space(name) === undefined),
+    );
+    this.#absentSinceMs = new Map(
+      absent.map((name) => [name, this.#absentSinceMs.get(name) ?? nowMs]),
+    );
+  }
+
   /** Records that this term's leader captures the streams. Returns those that an earlier leader may not have captured. */
   #noteTerm(rows: MemoryTransaction): readonly string[] {
     const terms = this.#host.terms();
@@ -120,10 +141,21 @@ export class StreamStorage {
       const captured = capturedTerm(rows, stream.name);
       if (captured === first) continue;
       storeCapturedTerm(rows, stream, first);
-      if (captured !== null && hasUncapturedTerm(terms, captured, this.#host.sections()))
-        missed.push(stream.name);
+      if (captured === null) continue;
+      if (hasUncapturedTerm(terms, captured, this.#host.sections())) missed.push(stream.name);
+      if (followsLoss(terms, captured, this.#host.lossyTerm())) this.#endEpochs(rows, stream.name);
     }
     return missed;
+  }
+
+  /** Treats the buckets of this replica set as restored, so that a consumer skips none of their new events. */
+  #endEpochs(rows: MemoryTransaction, stream: string): void {
+    rows.endStreamEpochs(stream, ~originOf(this.#host.sections()) >>> 0);
+    this.#readers.delete(stream);
+    this.#host.logger.warn(
+      { stream },
+      'this leader may lack changes that were delivered, so the stream starts a new epoch',
+    );
   }
 
   /** Forgets what an earlier term knew, because another leader may have changed the rows since. */

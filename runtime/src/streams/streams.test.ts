@@ -353,6 +353,42 @@ describe('a stream', () => {
     assert.deepEqual(await drain(world), []);
   });
 
+  it('starts a new epoch after a leader has lost changes that were delivered', async () => {
+    using world = await new JobWorld(appWith()).start();
+    const [set] = world.sets;
+    const mirror = new Mirror();
+    await put(world, 0, 'kept');
+    mirror.apply(await drain(world));
+    const kept = set.wal.length;
+    await put(world, BUCKETS, 'lost');
+    await put(world, 2, 'lost');
+    mirror.apply(await drain(world));
+    await set.failOverWithLoss(kept);
+    await put(world, 0, 'new');
+    const events = await drain(world);
+    mirror.apply(events);
+    await mirror.check(world);
+    // Neither the other replica set nor a later failover is affected.
+    assert.ok(events.every(({ bucket }) => world.ownerOf(bucket) === set));
+    await set.failOver();
+    assert.deepEqual(await drain(world), []);
+  });
+
+  it('raises an issue while a captured space does not exist', async () => {
+    using world = await new JobWorld(appWith()).start();
+    const [set] = world.sets;
+    const issuesAfter = async (waitMs: number): Promise<string> => {
+      await world.clock.advance(waitMs);
+      await set.leader.streams.storage.checkRollback();
+      return JSON.stringify(set.leader.streams.issues());
+    };
+    await set.write((rows) => rows.dropSpace('item'));
+    assert.equal(await issuesAfter(0), '[]');
+    assert.match(await issuesAfter(30_000), /captures the space .*item.*, which does not exist/);
+    await set.write((rows) => createSpaceIn(rows, items));
+    assert.equal(await issuesAfter(0), '[]');
+  });
+
   it('gets past events whose cursor was lost because it was dropped during a transfer', async () => {
     using world = await new JobWorld(appWith({ from: 'now' })).start();
     await put(world, 0, 'a');

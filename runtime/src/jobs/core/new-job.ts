@@ -44,13 +44,16 @@ export interface CheckedInput {
   readonly key: CallKey | undefined;
 }
 
-export function checkInput({ name, input: schema, by }: JobTerms, given: unknown): CheckedInput {
+export function checkInput(job: JobTerms, given: unknown): CheckedInput {
+  const { kind, name, input: schema, by } = job;
   const bytes = encodeValue(given, 'input', true);
   if (bytes.length > INPUT_BYTES_MAX) {
     const problem = `The input of job "${name}" takes ${bytes.length} bytes, and the limit is ${INPUT_BYTES_MAX}. Store the data in a space, and enqueue its key.`;
     throw invalid('input', problem);
   }
   const input = readInput(schema, bytes);
+  // A worker gets what the schema returns, so that must be a value that can be sent too.
+  if (kind === 'external') encodeValue(input, 'input');
   return { bytes, key: by && callKeyOf(by(input), `job "${name}"`) };
 }
 

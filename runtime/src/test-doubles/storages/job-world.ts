@@ -71,6 +71,7 @@ class Leader {
       replicaSetUuid: () => SET_UUIDS[world.sets[0] === set ? 0 : 1],
       acknowledged: () => set.history.end,
       terms: () => set.history.runs,
+      lossyTerm: () => set.lossyTerm,
     };
     this.functions = new FunctionStorage({
       ...{ clock, storage: host.storage, roles: () => [role], jobs: () => this.jobs.storage },
@@ -137,7 +138,8 @@ class JobSet {
   role: RoleDefinition;
   /** One batch for each transaction, with the time of its commit. */
   readonly wal: (Batch & { readonly atMs: number })[] = [];
-  readonly history = new TermHistory();
+  history = new TermHistory();
+  lossyTerm = 0;
   readonly #world: JobWorld;
   #term = 1;
 
@@ -162,6 +164,17 @@ class JobSet {
     this.beginTerm();
     this.leader = new Leader(this.#world, this);
     await this.leader.start();
+  }
+
+  /** Like `failOver`, but the new leader has only the first `batches` of the WAL, as after a forced promotion. */
+  async failOverWithLoss(batches: number): Promise<void> {
+    this.flush();
+    this.wal.length = batches;
+    this.history = new TermHistory();
+    for (const { term, firstSequence, rowCount } of this.wal)
+      this.history.extend(term, firstSequence + rowCount - 1);
+    this.lossyTerm = this.#term + 1;
+    await this.failOver();
   }
 
   beginTerm(): void {

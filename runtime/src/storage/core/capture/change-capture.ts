@@ -172,11 +172,25 @@ export class ChangeCapture {
    * includes the buckets in transit that may yet stay here.
    */
   requireCopies(name: string): void {
+    this.#changeAllCursors(name, (cursor) =>
+      cursor.isSkipping ? undefined : { ...cursor, isSkipping: true },
+    );
+  }
+
+  /** Makes every bucket of a stream start a new epoch when it is next read, by giving it an origin that is not current. */
+  endEpochs(name: string, staleOrigin: number): void {
+    this.#changeAllCursors(name, (cursor) =>
+      cursor.epoch === 0 ? undefined : { ...cursor, origin: staleOrigin },
+    );
+  }
+
+  /** `change` returns undefined for a cursor that stays as it is. */
+  #changeAllCursors(name: string, change: (cursor: Cursor) => Cursor | undefined): void {
     const { catalog, buckets } = this.#engine;
     const stream = { cursors: catalog.byName(cursorName(name)) };
     for (const bucketId of buckets.idsOf('active', 'pinned', 'sending', 'received')) {
-      if (!this.#isSkipping(stream, bucketId))
-        this.#storeCursor(stream, { ...this.#cursor(stream, bucketId), isSkipping: true });
+      const changed = change(this.#cursor(stream, bucketId));
+      if (changed !== undefined) this.#storeCursor(stream, changed);
     }
   }
 

@@ -106,6 +106,12 @@ export class MemoryTransaction implements OpenTransaction {
     this.#engine.capture.requireCopies(stream);
   }
 
+  /** Ends the epoch of every bucket of a change stream. */
+  endStreamEpochs(stream: string, staleOrigin: number): void {
+    assert(!this.#ended, 'a transaction must not be used after it ends');
+    this.#engine.capture.endEpochs(stream, staleOrigin);
+  }
+
   spaces(): readonly SpaceDefinition[] {
     return this.#engine.catalog.definitions();
   }

@@ -1,4 +1,4 @@
-/** Decides from a replica set's terms whether a leader has written rows without capturing them. */
+/** Decides from a replica set's terms whether a stream can go on where an earlier leader left it. */
 import type { Sections } from '../../contract/cluster-config.ts';
 import { setRestoreRecordsOf } from '../../contract/replica-set-restore.ts';
 import type { TermRun } from '../../storage/wal/core/term-history.ts';
@@ -21,4 +21,16 @@ export function hasUncapturedTerm(
     .some(
       ({ term, first, last }) => first > captured && last > first && !ofRestores.includes(term),
     );
+}
+
+/**
+ * Whether rows may have been lost since the term that begins at the row `captured`. A consumer may have got their
+ * events, whose numbers will now be used again. `lossyTerm` is the last term that may have begun with such a loss.
+ */
+export function followsLoss(
+  terms: readonly TermRun[],
+  captured: number,
+  lossyTerm: number,
+): boolean {
+  return (terms.findLast(({ first }) => first <= captured)?.term ?? 0) < lossyTerm;
 }
