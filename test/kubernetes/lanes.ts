@@ -18,6 +18,7 @@ const lanes = [
   { name: 'operator', nodes: 1, pattern: /^soak\/operator-killed/ },
   { name: 'upgrade', nodes: 1, pattern: /^soak\/upgrade/ },
   { name: 'backup', nodes: 1, pattern: /^soak\/backup/ },
+  { name: 'sites', nodes: 1, pattern: /^soak\/second-site/ },
   { name: 'tls', nodes: 1, pattern: /^soak\/tls/ },
   { name: 'lifecycle', nodes: 1, pattern: /^soak\/(idle|recreated)/ },
   { name: 'packed', nodes: 1, pattern: /^soak\/packed/ },
