@@ -51,6 +51,7 @@ if (values.help) {
 
 /** The seconds per cycle for each simulation scenario and each real-process suite. A long soak repeats the cycle. */
 const seconds = { scenario: 300, real: values.sample ? 25 : 300 };
+const SAMPLED = ['crash-write', 'disk-errors-set', 'stale-leader', 'moving-buckets', 'chaos'];
 const FUZZ_INPUTS = 1_000_000;
 /**
  * A short run (`--sample`) always uses the same seeds. If it starts to fail, the cause is therefore a code change and
@@ -147,15 +148,10 @@ async function runAll(jobs: readonly (() => Promise<void>)[]): Promise<void> {
   await Promise.all(Array.from({ length: availableParallelism() }, worker));
 }
 
-/**
- * Runs the real-process suites briefly, except those with a planted bug. It also skips the simulation, `config-kills`
- * and `lifecycle`, because other test commands already run them.
- */
+/** Runs one real-process suite for each kind of fault, briefly. Other test commands run the simulation. */
 async function runSample(): Promise<void> {
   const etcdBinary = findEtcd();
-  const suites = realSuites.filter(
-    ({ name, finding }) => finding === undefined && name !== 'config-kills' && name !== 'lifecycle',
-  );
+  const suites = realSuites.filter(({ name }) => SAMPLED.includes(name));
   // The longest suites are listed last, so the order is reversed to start them first.
   await runAll(suites.toReversed().map((suite) => () => soakReal(suite, etcdBinary)));
 }

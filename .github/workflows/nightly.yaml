@@ -32,6 +32,8 @@ jobs:
             script: soak -- --minutes=120
           - name: integration
             script: test:integration -- --soak
+          - name: test
+            script: test -- --soak
     steps:
       - uses: actions/checkout@v5
         with:
@@ -41,15 +43,21 @@ jobs:
       - uses: ./.github/actions/test-tools
       - run: npm run ${{ matrix.script }}
 
-  kubernetes:
+  # These tiers start containers themselves, so they need the machine's own cgroups.
+  machine:
+    name: ${{ matrix.tier }}
     runs-on: ubuntu-24.04
     timeout-minutes: 240
+    strategy:
+      fail-fast: false
+      matrix:
+        tier: [kubernetes, containers]
     steps:
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/test-tools
-      - run: sudo env "PATH=$PATH" "XDG_CACHE_HOME=$RUNNER_TEMP/cache" CI=true npm run test:kubernetes -- --soak
-      - if: failure()
+      - run: sudo env "PATH=$PATH" "XDG_CACHE_HOME=$RUNNER_TEMP/cache" CI=true npm run test:${{ matrix.tier }} -- --soak
+      - if: failure() && matrix.tier == 'kubernetes'
         uses: ./.github/actions/kubernetes-logs

@@ -10,6 +10,7 @@ import { after, before, describe, it } from 'node:test';
 import { run } from '../kubernetes/box/processes.ts';
 import { buildNodeBaseImage } from '../kubernetes/images/build-images.ts';
 import { PRINT_IF_BUNDLED } from '../support/bundled.ts';
+import { onlyInSoak } from '../support/soak.ts';
 
 const repository = path.resolve(import.meta.dirname, '..', '..');
 const NAMESPACES = ['--mount', '--pid', '--fork', '--kill-child', '--mount-proc'];
@@ -33,7 +34,7 @@ function buildahIn(folder: string): (...args: readonly string[]) => Promise<stri
   };
 }
 
-describe('the Dockerfiles', { concurrency: 2 }, () => {
+describe('the Dockerfiles', { concurrency: 2, ...onlyInSoak }, () => {
   const folder = mkdtempSync(path.join(os.tmpdir(), 'tonearm-buildah-'));
   const archive = path.join(folder, 'base.tar');
 

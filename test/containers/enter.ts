@@ -1,5 +1,5 @@
 /**
- * `node scripts/run.mjs test/containers/enter.ts [--only=TEXT]`
+ * `node scripts/run.mjs test/containers/enter.ts [--only=TEXT] [--soak]`
  *
  * Runs the container tier on a Docker engine. It uses a running engine (`DOCKER_HOST` or the default socket) if there
  * is one. Otherwise it starts Debian's in new network, mount and PID namespaces that end with this process. Images are
@@ -24,9 +24,10 @@ const cacheFolder = path.join(
   ...['tonearm', 'containers'],
 );
 const { values } = parseArgs({
-  options: { only: { type: 'string' } },
+  options: { only: { type: 'string' }, soak: { type: 'boolean', default: false } },
   allowPositionals: true,
 });
+if (values.soak) process.env['TONEARM_SOAK'] = 'true';
 const inside = [
   ...[process.execPath, '--conditions=source', path.join(import.meta.dirname, 'inside.ts')],
   values.only ?? '',

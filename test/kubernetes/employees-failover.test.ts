@@ -4,6 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
+import { onlyInSoak } from '../support/soak.ts';
 import { withKubernetes } from './cluster.ts';
 import { Writer } from './fixtures/employee-writer.ts';
 import { Employees } from './fixtures/employees.ts';
@@ -68,7 +69,7 @@ describe('the leader of a replica set on Kubernetes', () => {
     assert.deepEqual(failed, []);
   });
 
-  it('is replaced when its pod is force-deleted', async () => {
+  it('is replaced when its pod is force-deleted', onlyInSoak, async () => {
     await survive('pod deleted by force', async (leader) => {
       await employees.kubectl('delete', 'pod', leader, '--force', '--grace-period=0');
     });

@@ -9,6 +9,7 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdirSync, openSync, readFileSync, rmSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { parseArgs } from 'node:util';
@@ -46,7 +47,8 @@ const { values, positionals } = parseArgs({
   options: {
     nodes: { type: 'string', default: '1' },
     only: { type: 'string', default: '' },
-    jobs: { type: 'string', default: '3' },
+    // With more clusters than cores, pods miss their leases and probes, and the tests fail for lack of CPU.
+    jobs: { type: 'string', default: String(Math.min(3, availableParallelism())) },
     soak: { type: 'boolean', default: false },
   },
   allowPositionals: true,

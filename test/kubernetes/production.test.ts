@@ -64,22 +64,26 @@ describe('the production example', { skip: nodes === undefined && 'needs our own
     assert.deepEqual(await images(), Array(6).fill(otherVersions.next));
   });
 
-  it('stops the rollout of a broken image at one pod, and recovers when the spec is reverted', async () => {
-    const image = (await employees.cluster())?.spec.image;
-    await withTraffic({ kubernetes, employees }, 'broken image', async (traffic) => {
-      let message = '';
-      const { replaced } = await watchPods(employees, async () => {
-        await employees.patch({ image: otherVersions.broken });
-        ({ message } = await employees.condition('Degraded', 'True', 'RolloutFailed'));
-        await traffic.goesOn();
-        await employees.patch({ image });
-        await employees.settled();
+  it(
+    'stops the rollout of a broken image at one pod, and recovers when the spec is reverted',
+    onlyInSoak,
+    async () => {
+      const image = (await employees.cluster())?.spec.image;
+      await withTraffic({ kubernetes, employees }, 'broken image', async (traffic) => {
+        let message = '';
+        const { replaced } = await watchPods(employees, async () => {
+          await employees.patch({ image: otherVersions.broken });
+          ({ message } = await employees.condition('Degraded', 'True', 'RolloutFailed'));
+          await traffic.goesOn();
+          await employees.patch({ image });
+          await employees.settled();
+        });
+        assert.equal(replaced.length, 1, replaced.join());
+        assert.ok(message.includes(replaced[0]!), message);
       });
-      assert.equal(replaced.length, 1, replaced.join());
-      assert.ok(message.includes(replaced[0]!), message);
-    });
-    assert.deepEqual(await images(), Array(6).fill(image));
-  });
+      assert.deepEqual(await images(), Array(6).fill(image));
+    },
+  );
 
   it('updates both storages at once on request, with no failed write', onlyInSoak, async () => {
     await withTraffic({ kubernetes, employees }, 'concurrent rolling update', async () => {

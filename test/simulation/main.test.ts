@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { text } from 'node:stream/consumers';
 import { describe, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { onlyInSoak } from '../support/soak.ts';
 import { scenarios } from './scenarios.ts';
 
 async function simulate(...args: readonly string[]): Promise<readonly string[]> {
@@ -38,7 +39,7 @@ describe('npm run simulate', { concurrency: 4 }, () => {
     assert.deepEqual(names.toSorted(), ['config', 'raft-calm', 'raft-crossed', 'raft-cuts']);
   });
 
-  it('plays all scenarios for a given time', async () => {
+  it('plays all scenarios for a given time', onlyInSoak, async () => {
     const lines = await simulate('--hours=0.0002', '--jobs=2');
     assert.deepEqual(
       lines.slice(0, -1).map((line) => line.split(':')[0]),
