@@ -209,7 +209,9 @@ it('a cluster switches sites and back without loss, and survives the loss of a s
   await promote(timeMs);
   await awaitStates(b, { Ready: 'True Serving', WalArchived: 'True' });
   const cut = { acknowledgedByMs: timeMs - 1, sentByMs: Date.now() };
-  requireMatch('The promoted cluster', a.workload.ledger, await read(b), cut);
+  const survived = await read(b);
+  requireMatch('The promoted cluster', a.workload.ledger, survived, cut);
+  b.workload.ledger = new Ledger(survived);
   assert.deepEqual(await b.workload.writeMany(24, CLIENT_TIMEOUT_MS), []);
 
   assert.ok(await a.cluster.start(manifest(2)), a.cluster.up.output);
