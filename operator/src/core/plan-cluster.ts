@@ -62,6 +62,7 @@ import { keepStandby } from './site/standby.ts';
 import type { ClusterSnapshot } from './snapshot.ts';
 import { buildClusterStatus } from './status/build-cluster-status.ts';
 import { buildReplicaSetStatuses } from './status/build-replica-set-status.ts';
+import { withFirstStartAwaited } from './status/first-start.ts';
 import { explainReplicaSet, isReplicaSetMoving } from './status/replica-set-facts.ts';
 import { awaitTls, keepTls } from './tls/keep-tls.ts';
 import type { Action, Rule, Verdict } from './verdict.ts';
@@ -175,7 +176,10 @@ export function planCluster(snapshot: ClusterSnapshot): ClusterPlan {
   const open = isRefused ? verdicts.filter(({ kind }) => kind !== 'edit') : verdicts;
   const { verdicts: all, retries } = withholdRefused(
     snapshot,
-    separateRemovalsFromCommits(withoutHibernationNoise(open), change),
+    separateRemovalsFromCommits(
+      withFirstStartAwaited(snapshot, withoutHibernationNoise(open)),
+      change,
+    ),
   );
   const status = buildClusterStatus(snapshot, all);
   const told = {

@@ -153,8 +153,10 @@ describe('explainManagedEtcd', () => {
   });
 
   it('advises deleting pods that run an older template, and otherwise describing them', () => {
-    const pod = (revision: string): unknown => ({
+    const pod = (revision: string, spec = {}): unknown => ({
+      spec,
       metadata: {
+        creationTimestamp: '2100-01-01T00:00:00Z',
         name: 'employees-etcd-0',
         labels: { ...selector, 'controller-revision-hash': revision },
       },
@@ -162,6 +164,8 @@ describe('explainManagedEtcd', () => {
     const about = '0 of 3 etcd members of StatefulSet employees-etcd are ready';
     const pods = 'pods -l tonearm.dev/cluster=employees,app.kubernetes.io/component=etcd';
     assert.equal(explain(0, [pod('two')]), `${about}; see kubectl describe sts,${pods}.`);
+    const starting = pod('one', { volumes: [{ name: 'start-gate' }] });
+    assert.equal(explain(0, [starting]), `${about}; see kubectl describe sts,${pods}.`);
     assert.equal(
       explain(0, [pod('one')]),
       `${about}, and pods run an older template: recreate them with kubectl delete ${pods}.`,

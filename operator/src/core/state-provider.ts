@@ -6,6 +6,7 @@
  */
 import type { FailoverConfig, StateProviderConfig } from '@tonearm/runtime/contract';
 import type { Cluster, ClusterStatus } from '../api/v1alpha1/cluster.ts';
+import { isStarting } from './etcd/start-gate.ts';
 import { clusterUuidOf } from './identity.ts';
 import { oldPods } from './old-pods.ts';
 import { etcdEndpoints } from './resources/build-etcd.ts';
@@ -53,10 +54,10 @@ export function explainManagedEtcd(snapshot: ClusterSnapshot): Reason | undefine
   const ready = found?.status?.readyReplicas ?? 0;
   if (ready > provider.managedReplicas / 2) return undefined;
   const pods = `pods -l tonearm.dev/cluster=${name},app.kubernetes.io/component=etcd`;
-  const advice =
-    oldPods(snapshot, found).length > 0
-      ? `, and pods run an older template: recreate them with kubectl delete ${pods}`
-      : `; see kubectl describe sts,${pods}`;
+  // The template of a new etcd changes as soon as its members have met, which is no reason to recreate them.
+  const advice = oldPods(snapshot, found).some((pod) => !isStarting(snapshot.nowMs, pod))
+    ? `, and pods run an older template: recreate them with kubectl delete ${pods}`
+    : `; see kubectl describe sts,${pods}`;
   return {
     reason: 'WaitingForEtcd',
     message: `${ready} of ${provider.managedReplicas} etcd members of StatefulSet ${etcdName(name)} are ready${advice}.`,

@@ -171,3 +171,32 @@ describe('an etcd that has stopped', () => {
     }
   });
 });
+
+describe('an instance that does not respond just after the bootstrap', () => {
+  const conditionsAt = (sinceBootstrapMs: number, hasServed: boolean): readonly string[] => {
+    const world = running();
+    world.silent.add(`${SET}-1`);
+    const snapshot = world.snapshot();
+    const bootstrappedMs = snapshot.nowMs - sinceBootstrapMs;
+    const changed = (atMs: number) => ({ lastTransitionTime: new Date(atMs).toISOString() });
+    const changes: Record<string, object> = {
+      Bootstrapped: changed(bootstrappedMs),
+      Ready: { status: 'False', ...changed(bootstrappedMs + (hasServed ? 1000 : -20_000)) },
+    };
+    const { status } = snapshot.cluster;
+    const conditions = status!.conditions!.map((one) => ({ ...one, ...changes[one.type] }));
+    const cluster = { ...snapshot.cluster, status: { ...status, conditions } };
+    return ['Degraded', 'Progressing'].map(
+      (type) => conditionIn({ ...snapshot, cluster }, type)?.reason ?? '',
+    );
+  };
+
+  it('is awaited, and the cluster is not Degraded', () => {
+    assert.deepEqual(conditionsAt(5000, false), ['Healthy', 'InstanceSilent']);
+  });
+
+  it('makes the cluster Degraded after a minute, or if it has been Ready', () => {
+    assert.equal(conditionsAt(60_000, false)[0], 'InstanceSilent');
+    assert.equal(conditionsAt(5000, true)[0], 'InstanceSilent');
+  });
+});
