@@ -33,6 +33,8 @@ export const ANNOTATIONS = {
   restoreFromBackup: 'tonearm.dev/restore-from-backup',
   /** On a Cluster: lets a sealed cluster accept writes again. The value is the name of the seal. */
   breakSeal: 'tonearm.dev/break-seal',
+  /** On a Cluster: lets a sealed cluster change its backup destination. The value is the name of the seal. */
+  abandonSeal: 'tonearm.dev/abandon-seal',
   /** On a Cluster or a ReplicaSet: each new value restarts its pods in a rolling update. */
   restart: 'tonearm.dev/restart',
   /** On a Cluster: lets a rollout continue past its canary replica set. The value is the rollout's revision. */

@@ -11,7 +11,7 @@ import { sameJson } from '../config/core/canonical-json.ts';
 import { type ClusterConfig, SITE_SECTION } from '../contract/cluster-config.ts';
 import type { Issue, SealBreakView } from '../contract/instance-status.ts';
 import { sealOf } from '../contract/read-only.ts';
-import { siteOf, type Takeover } from '../contract/site.ts';
+import { SUPERSEDED_TOPIC, siteOf, type Takeover } from '../contract/site.ts';
 import type { Clock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
 import type { Random } from '../foundation/random.ts';
@@ -70,7 +70,8 @@ export class SiteWatcher {
     const topic = 'standby';
     const warnings = this.#warnings.map((message): Issue => ({ level: 'warning', topic, message }));
     const message = this.#describeUncommitted();
-    return message === undefined ? warnings : [{ level: 'critical', topic, message }, ...warnings];
+    if (message === undefined) return warnings;
+    return [{ level: 'critical', topic: SUPERSEDED_TOPIC, message }, ...warnings];
   }
 
   /** A takeover cannot enter the config while an instance is down, and nothing else then says why writes fail. */

@@ -126,3 +126,6 @@ export function standbyOfSuccessor(takeover: Takeover, ownName: string): Standby
     without_volume: [],
   };
 }
+
+/** The topic of the issue with which an instance reports a takeover that is not in its cluster's config yet. */
+export const SUPERSEDED_TOPIC = 'superseded';

@@ -14,6 +14,7 @@ import {
   ORIGINS_SECTION,
 } from '@tonearm/runtime/contract';
 import { whyS3OptionsWait } from '../backup/s3-options.ts';
+import { whyDestinationStays } from '../site/read-only.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import type { Verdict } from '../verdict.ts';
 import { sectionOrigins, type WantedSections, wantedSections } from '../wanted-sections.ts';
@@ -26,10 +27,13 @@ export function keepSections(snapshot: ClusterSnapshot): readonly Verdict[] {
   // The backup sections are withheld if an instance is too old for their S3 options. That instance would reject them,
   // and with them every other edit in the same config change.
   const unsupported = whyS3OptionsWait(snapshot);
-  const withheld = unsupported === undefined ? [] : [BACKUP_SECTION, BACKUP_CREDENTIALS_SECTION];
+  const sealed = whyDestinationStays(snapshot, wanted.sections[BACKUP_SECTION]);
+  const withheld = (unsupported ?? sealed) ? [BACKUP_SECTION, BACKUP_CREDENTIALS_SECTION] : [];
   const changed = changedSections(snapshot, wanted).filter(([name]) => !withheld.includes(name));
   const refusals: readonly Verdict[] = [
-    ...(wanted.rejection === undefined ? [] : [{ kind: 'refuse', ...wanted.rejection } as const]),
+    ...[wanted.rejection, sealed].flatMap((why): Verdict[] =>
+      why ? [{ kind: 'refuse', ...why }] : [],
+    ),
     ...(unsupported === undefined ? [] : [{ kind: 'complain', ...unsupported } as const]),
   ];
   const origins = changedOrigins(snapshot, wanted, changed.length > 0);

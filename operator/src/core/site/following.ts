@@ -1,5 +1,5 @@
 /** Reports on a standby in `status.standby` and the condition `Following`, and on a cluster that one has replaced. */
-import { type StandbyView, siteOf, standbyOf } from '@tonearm/runtime/contract';
+import { type StandbyView, SUPERSEDED_TOPIC, siteOf, standbyOf } from '@tonearm/runtime/contract';
 import type { ClusterStatus } from '../../api/v1alpha1/cluster.ts';
 import type { StandbyStatus } from '../../api/v1alpha1/standby.ts';
 import { isBootstrapped } from '../progress.ts';
@@ -77,11 +77,22 @@ export function reportSite(snapshot: ClusterSnapshot): readonly Verdict[] {
 }
 
 /** Returns a reason if a standby has taken over without a seal, so that this cluster may have writes that it lacks. */
-export function whySuperseded({ config }: ClusterSnapshot): Reason | undefined {
-  const { successor } = siteOf(config?.sections);
-  if (successor === undefined || successor.seal !== undefined) return undefined;
+export function whySuperseded(snapshot: ClusterSnapshot): Reason | undefined {
+  const what = describeTakeover(snapshot);
+  if (what === undefined) return undefined;
   return {
     reason: 'Superseded',
-    message: `The standby ${successor.cluster} (${successor.cluster_uuid}) has taken over, so this cluster rejects writes. Writes after ${successor.time} may exist only here. Copy what you need, then delete the Cluster and its PVCs, and create it again with spec.standby.`,
+    message: `${what} Copy what you need, then delete the Cluster and its PVCs, and create it again with spec.standby.`,
   };
+}
+
+/** The instances reject writes before the config has the takeover, which it cannot get while one of them is down. */
+function describeTakeover({ config, instances }: ClusterSnapshot): string | undefined {
+  const { successor } = siteOf(config?.sections);
+  if (successor === undefined) {
+    const issues = instances.flatMap((instance) => statusOf(instance)?.issues ?? []);
+    return issues.find(({ topic }) => topic === SUPERSEDED_TOPIC)?.message;
+  }
+  if (successor.seal !== undefined) return undefined;
+  return `The standby ${successor.cluster} (${successor.cluster_uuid}) has taken over, so this cluster rejects writes. Writes after ${successor.time} may exist only here.`;
 }

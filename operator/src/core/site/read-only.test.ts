@@ -2,10 +2,13 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { hashJson } from '@tonearm/runtime/config';
 import {
+  BACKUP_SECTION,
   capabilities,
+  type Issue,
   isReadOnly,
   SITE_SECTION,
   type StandbyView,
+  SUPERSEDED_TOPIC,
   sealOf,
   standbyOf,
 } from '@tonearm/runtime/contract';
@@ -27,6 +30,7 @@ class Site extends ModelWorld {
   breaking = 'broken';
   standby: StandbyView | undefined;
   preparedChangeId: string | undefined;
+  issues: Issue[] = [];
 
   override snapshot(): ClusterSnapshot {
     const snapshot = super.snapshot();
@@ -48,6 +52,7 @@ class Site extends ModelWorld {
         message: '',
       };
       const site = {
+        issues: this.issues,
         ...(sealBreak && { sealBreak }),
         ...(this.standby && { standby: this.standby }),
         ...(this.preparedChangeId && { preparedChangeId: this.preparedChangeId }),
@@ -65,8 +70,8 @@ class Site extends ModelWorld {
     return this;
   }
 
-  breakSeal(name: string): void {
-    const metadata = { ...this.cluster.metadata, annotations: { [ANNOTATIONS.breakSeal]: name } };
+  breakSeal(name: string, annotation: string = ANNOTATIONS.breakSeal): void {
+    const metadata = { ...this.cluster.metadata, annotations: { [annotation]: name } };
     this.cluster = { ...this.cluster, metadata };
     this.set({});
   }
@@ -186,6 +191,30 @@ describe('spec.seal', () => {
     assert.equal(site.state('Ready'), 'True Serving');
     assert.equal(site.set({ seal: 'move' }).state('SpecValid'), 'False SealNameUsed');
   });
+
+  const elsewhere = { destination: { directory: '/elsewhere' } };
+  const destinationOf = ({ config }: Site): string =>
+    JSON.stringify(config?.sections[BACKUP_SECTION]);
+
+  it('is broken in the destination that has it, before that changes', () => {
+    const site = started({ backup }).set({ seal: 'move' });
+    for (const changed of [undefined, elsewhere]) {
+      assert.equal(site.set({ backup: changed }).state('SpecValid'), 'False SealInDestination');
+      assert.match(destinationOf(site), /backups/);
+    }
+    site.breaking = 'waiting';
+    site.set({ seal: undefined }).breakSeal('move');
+    assert.match(destinationOf(site), /backups/);
+    site.breaking = 'broken';
+    assert.equal(site.set({}).state('SpecValid'), 'True Accepted');
+    assert.match(destinationOf(site), /elsewhere/);
+  });
+
+  it('can be left behind in a lost destination if a person says so', () => {
+    const site = started({ backup }).set({ seal: 'move' }).set({ backup: elsewhere });
+    site.breakSeal('move', ANNOTATIONS.abandonSeal);
+    assert.match(destinationOf(site), /elsewhere/);
+  });
 });
 
 describe('spec.standby', () => {
@@ -251,6 +280,15 @@ describe('spec.standby', () => {
     assert.equal(standbyOf(site.config?.sections)?.promote, undefined);
     site.set({ standby: { promote: { seal: 'back' } } });
     assert.deepEqual(standbyOf(site.config?.sections)?.promote, { seal: 'back' });
+  });
+
+  it('is not Ready once an instance has seen a takeover that the config lacks', () => {
+    const site = started({ backup });
+    site.issues = [{ level: 'critical', topic: SUPERSEDED_TOPIC, message: 'It has taken over.' }];
+    assert.deepEqual(
+      [site.set({}).state('Ready'), site.state('Degraded')],
+      ['False Superseded', 'True Superseded'],
+    );
   });
 
   it('is refused on a cluster that may have writes of its own', () => {

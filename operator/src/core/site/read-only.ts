@@ -6,6 +6,7 @@
  */
 import { sameJson } from '@tonearm/runtime/config';
 import {
+  BACKUP_SECTION,
   type Json,
   READ_ONLY_SECTION,
   type Seal,
@@ -106,6 +107,29 @@ function whySealStays(snapshot: ClusterSnapshot): Reason | undefined {
     reason: 'SealNotBroken',
     message: `The cluster stays read-only, because a standby may take over with the seal ${stored}. Set spec.seal to ${stored} again. Or, to call the switchover off, run kubectl annotate --overwrite tcl/${metadata.name} ${ANNOTATIONS.breakSeal}=${stored}`,
   };
+}
+
+/**
+ * Returns why the backup section may not become `wanted`. A seal must be broken in the destination that has it, or else
+ * a standby could still use it there, and both sites would accept writes.
+ */
+export function whyDestinationStays(
+  { cluster: { metadata }, config }: ClusterSnapshot,
+  wanted: Json | undefined,
+): Reason | undefined {
+  const seal = sealOf(config?.sections)?.name;
+  if (seal === undefined || siteOf(config?.sections).successor !== undefined) return undefined;
+  const stored = destinationOf(config?.sections[BACKUP_SECTION]);
+  if (stored === undefined || sameJson(stored, destinationOf(wanted))) return undefined;
+  if (metadata.annotations?.[ANNOTATIONS.abandonSeal] === seal) return undefined;
+  return {
+    reason: 'SealInDestination',
+    message: `spec.backup.destination changes only after the seal ${seal} is broken, because a standby could still use the seal in the old destination. If that destination is lost for good, make sure that no standby takes over, and run kubectl annotate --overwrite tcl/${metadata.name} ${ANNOTATIONS.abandonSeal}=${seal}`,
+  };
+}
+
+function destinationOf(section: Json | undefined): Json | undefined {
+  return (section as { readonly destination?: Json } | undefined)?.destination;
 }
 
 function whyNoSeal({ cluster: { spec, metadata }, config }: ClusterSnapshot): Reason | undefined {
