@@ -90,7 +90,10 @@ function damageAfter(
  * Whether a replica set came and went after the backup, and has no object in the archive. That is no proof of damage,
  * because nothing shows that the archive ever had its WAL.
  */
-function hasLeftNoTrace({ manifest, configs }: Evidence, { set, hasObjects }: SetEvidence): boolean {
+function hasLeftNoTrace(
+  { manifest, configs }: Evidence,
+  { set, hasObjects }: SetEvidence,
+): boolean {
   const newest = configs.findLast(({ header }) => header !== undefined)?.header;
   const isThis = ({ uuid }: { readonly uuid: string }): boolean => uuid === set.uuid;
   return !hasObjects && !manifest.parts.some(isThis) && newest?.sets.some(isThis) === false;
