@@ -30,7 +30,7 @@ import {
   setsOf,
   takeoverOf,
 } from './core/saved-config.ts';
-import { hasOpenTransfers } from './core/sites.ts';
+import { hasOpenTransfers, siteKeys } from './core/sites.ts';
 import { samePosition } from './core/wal-chain.ts';
 import type { Stores } from './object-store.ts';
 import { hasData, uploadWal } from './upload-wal.ts';
@@ -105,6 +105,8 @@ export class WalArchiver {
   /** The WAL's last sequence number when `#mark` last sampled it. */
   #marked: number | undefined;
   #failures = 0;
+  /** The record that `#sealIfEmpty` wrote last. */
+  #emptyKey: string | undefined;
 
   constructor(options: WalArchiverOptions) {
     this.#options = options;
@@ -180,7 +182,8 @@ export class WalArchiver {
     return this.#work.run(async () => {
       const configured = this.#configured;
       const session = this.#current();
-      if (configured === undefined || session === undefined) return;
+      if (configured === undefined) return;
+      if (session === undefined) return this.#sealIfEmpty(configured, signal);
       try {
         await this.#upload(await Archive.open(stores, configured.location, signal), session);
         if (session.failure !== undefined) onChange();
@@ -192,6 +195,24 @@ export class WalArchiver {
         this.#failures += 1;
       }
     });
+  }
+
+  /** Without this record, a standby could not tell an empty replica set from one whose uploads have all failed. */
+  async #sealIfEmpty({ location }: Configured, signal: AbortSignal): Promise<void> {
+    const { config, storage, stores, clusterUuid, logger } = this.#options;
+    const seal = sealOf(config().sections);
+    if (seal === undefined || !storage.isWritable) return;
+    const key = siteKeys.empty(clusterUuid, storage.replicaSetUuid, seal.version);
+    if (key === this.#emptyKey) return;
+    try {
+      const archive = await Archive.open(stores, location, signal);
+      await storage.copies.store.drained();
+      if (this.#current() !== undefined || !storage.isWritable) return;
+      await archive.write(key, {});
+      this.#emptyKey = key;
+    } catch (error) {
+      if (!signal.aborted) logger.warn({ error }, 'the seal was not written');
+    }
   }
 
   /**

@@ -1,7 +1,7 @@
 /** Two sites of real instances in this process, which share a directory as their backup destination. */
 
 import assert from 'node:assert/strict';
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { it, type TestContext } from 'node:test';
@@ -64,7 +64,7 @@ async function until<T>(check: () => Promise<T> | T): Promise<T> {
   }
 }
 
-/** A cluster of two replica sets with one instance each. The test does the operator's part. */
+/** A cluster of two storages, and perhaps a router, with one instance each. The test does the operator's part. */
 class Site {
   readonly instances: readonly OneInstance[];
   readonly number: number;
@@ -77,14 +77,17 @@ class Site {
   }
 
   /** Starts a new cluster, or a standby of `source`. */
-  static async start(t: TestContext, source?: Site): Promise<Site> {
+  static async start(
+    t: TestContext,
+    source?: Site,
+    count = source?.instances.length ?? 2,
+  ): Promise<Site> {
     const number = (source?.number ?? 0) + 1;
     const folder = source?.folder ?? mkdtempSync(path.join(tmpdir(), 'tonearm-standby-'));
     const options = { cluster_name: 'bank', cluster_uuid: uuidOf(number, 0) };
-    const instances = [
-      await OneInstance.unconfigured([bank], options),
-      await OneInstance.unconfigured([bank], options),
-    ];
+    const instances: OneInstance[] = [];
+    while (instances.length < count)
+      instances.push(await OneInstance.unconfigured([bank], options));
     t.after(async () => {
       for (const one of instances) await one[Symbol.asyncDispose]();
       if (source !== undefined) rmSync(folder, { recursive: true, force: true });
@@ -111,7 +114,8 @@ class Site {
     const { uuid, uri } = await one.status();
     const members = [{ name: `bank-${part}-0`, uuid, uri, httpUri: new URL(one.url).host }];
     const alias = `bank-${part}`;
-    return { uuid: uuidOf(this.number, part), alias, roles: ['bank'], weight: 1, members };
+    const work = part > 2 ? { roles: ['crud-router'], weight: 0 } : { roles: ['bank'], weight: 1 };
+    return { uuid: uuidOf(this.number, part), alias, ...work, members };
   }
 
   async #download(): Promise<object> {
@@ -125,6 +129,7 @@ class Site {
     const { id, sections, standby } = plan;
     for (const [at, one] of this.instances.entries()) {
       const set = plan.sets.find(({ name }) => name === `bank-${at + 1}`);
+      if (set === undefined) continue;
       await until(async () => {
         const { body } = await one.request('POST', '/admin/restore', { id, source, set });
         assert.partialDeepStrictEqual(body, { state: 'complete' });
@@ -328,4 +333,21 @@ it('a standby reports a gap, is promoted only with the loss accepted, and stops 
   for (const one of a.instances) await one.comesTo('RolesConfigured');
   await a.requireReadOnly();
   await until(async () => assert.ok(siteOf(await a.sections()).successor));
+});
+
+it('a standby takes over only once a replica set without a WAL has recorded that it is empty', async (t) => {
+  const a = await Site.start(t, undefined, 3);
+  const b = await Site.start(t, a);
+  const ids = await a.open('first');
+  await b.catchUp();
+  const obstacle = path.join(a.folder, 'sites', uuidOf(1, 0), 'empty');
+  writeFileSync(obstacle, '');
+  await b.askToPromote({ seal: 'move' });
+  await a.seal('move');
+  await until(async () =>
+    assert.match((await b.status()).standby?.promotion ?? '', /not sealed the WAL of bank-3/),
+  );
+  rmSync(obstacle);
+  await b.promoted();
+  await b.requireRows(ids);
 });

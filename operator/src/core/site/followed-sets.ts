@@ -1,4 +1,4 @@
-/** Decides how many replica sets a standby has. Each of the source's sets with data needs one of the same name here. */
+/** Decides how many replica sets a standby has. Each of the source's sets may get data, and so needs one of the same name here. */
 
 import { sealOf, standbyOf, standbySectionSchema } from '@tonearm/runtime/contract';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
@@ -21,9 +21,7 @@ export function followedCount(
   const section = config
     ? standbyOf(config.sections)
     : standbySectionSchema.safeParse(planned).data;
-  const needed = (section?.sets ?? []).filter(
-    (set) => (set.is_storage || set.has_data) && numberOf(set.name) > 0,
-  );
+  const needed = (section?.sets ?? []).filter((set) => numberOf(set.name) > 0);
   const numbers = needed.map(({ name }) => numberOf(name));
   if (config === undefined && cluster.spec.standby !== undefined)
     return Math.max(own.count, ...numbers, ...own.existing().map(numberOf));
@@ -37,15 +35,13 @@ export function holdRemoval(
   replicaSet: ReplicaSet,
 ): Verdict | undefined {
   const { name } = replicaSet.metadata;
-  if (replicaSet.spec.volume === undefined) return undefined;
   const hold = (why: string): Verdict => ({
     kind: 'hold',
     reason: 'RemovalWaits',
     message: `ReplicaSet ${name} is not removed while ${why}.`,
   });
-  if (sealOf(config?.sections) !== undefined) return hold('the cluster is sealed');
-  const isFollowed = standbyOf(config?.sections)?.sets.some(
-    (set) => set.name === name && (set.is_storage || set.has_data),
-  );
+  if (replicaSet.spec.volume !== undefined && sealOf(config?.sections) !== undefined)
+    return hold('the cluster is sealed');
+  const isFollowed = standbyOf(config?.sections)?.sets.some((set) => set.name === name);
   return isFollowed === true ? hold("the standby's source has it") : undefined;
 }

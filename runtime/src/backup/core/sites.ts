@@ -16,6 +16,9 @@ export const siteKeys = {
   of: (source: string): string => `sites/${source}/`,
   standbys: (source: string): string => `sites/${source}/standbys/`,
   standby: (source: string, standby: string): string => `sites/${source}/standbys/${standby}`,
+  /** Says that a replica set had no data when the source was sealed, and so has no WAL that could carry the seal. */
+  empty: (source: string, set: string, seal: number): string =>
+    `sites/${source}/empty/${set}.${seal}`,
   /** The folder for the takeover with this number, and for the claims that decide it. */
   contest: (source: string, number: number): string => `sites/${source}/${number}/`,
   takeover: (source: string, number: number): string => `sites/${source}/${number}/takeover`,

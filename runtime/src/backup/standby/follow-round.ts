@@ -6,6 +6,7 @@ import type { FollowedSet, StandbySection } from '../../contract/site.ts';
 import type { Archive } from '../archive.ts';
 import { bucketChangesIn } from '../core/evidence.ts';
 import type { ChunkHeader, Head } from '../core/layout.ts';
+import { siteKeys } from '../core/sites.ts';
 import { describeBuckets } from '../core/timeline.ts';
 import { inParallel } from '../in-parallel.ts';
 import { positionOf, SeenHeads } from './core/choose-cut.ts';
@@ -23,7 +24,7 @@ export interface FollowRoundsOptions {
 }
 
 export interface Round {
-  /** The sets that have data at the source, with the seals in their heads. */
+  /** The sets that may have data at the source, with the seals in their heads. */
   readonly sealed: readonly SealedSet[];
   /** The next version of the source's config, if the standby is ready for it. */
   readonly config: SourceConfig | undefined;
@@ -96,7 +97,11 @@ export class FollowRounds {
     const plan = await planCut(source, pending, this.#options.hasMutationJobs?.() === true);
     this.#headers = source.headers;
     await this.#apply(pending, plan, next?.atMs ?? NEVER);
-    return conclude(pending, plan, next);
+    const round = conclude(pending, plan, next);
+    const silent = followedSets(standby).filter(({ uuid }) =>
+      active.every(({ set }) => set.uuid !== uuid),
+    );
+    return { ...round, sealed: [...round.sealed, ...(await unproven(archive, standby, silent))] };
   }
 
   /** `limitMs` is the time of the next config version, which may add a replica set whose writes are not here yet. */
@@ -151,6 +156,19 @@ function hasData({ set, position, untilMs }: AppliedSet): boolean {
   return set.is_storage || untilMs > set.since_ms || (set.has_data && position.sequence > 0);
 }
 
+/** Returns those sets without a WAL in the archive that have not recorded that they were empty when the source was sealed. */
+async function unproven(
+  archive: Archive,
+  { source: { uuid, seal } }: StandbySection,
+  sets: readonly FollowedSet[],
+): Promise<readonly SealedSet[]> {
+  if (seal === undefined || sets.length === 0) return [];
+  const listed = await archive.list(siteKeys.of(uuid));
+  return sets
+    .filter((set) => !listed.includes(siteKeys.empty(uuid, set.uuid, seal.version)))
+    .map(({ name, start }) => ({ name, applied: start, seal: undefined }));
+}
+
 async function readPending(
   source: SourceArchive,
   applied: AppliedSet,
@@ -198,7 +216,7 @@ function conclude(pending: readonly Pending[], plan: Steps, next: SourceConfig |
 function obstacleOf(pending: readonly Pending[], { blocked }: Steps): string | undefined {
   const waiting = pending[blocked?.set ?? -1]?.applied.set.name;
   if (blocked !== undefined && waiting !== undefined)
-    return `Replica set ${waiting} waits for the other half of a transfer of bucket ${blocked.bucket}, which the archive does not have.`;
+    return `Replica set ${waiting} waits for the other half of a transfer of bucket ${blocked.bucket}, which the archive does not have. If the source has restored a lost replica set, that half never comes, and the standby must be created again.`;
   const [slowest] = pending.toSorted((a, b) => a.wal.untilMs - b.wal.untilMs);
   return slowest && `The source has archived nothing later for ${slowest.applied.set.name}.`;
 }
