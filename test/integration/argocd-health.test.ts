@@ -47,6 +47,12 @@ describe("Argo CD's health check", { skip: findConnector('net.box') === undefine
     assert.match(healthOf(world.run().cluster), /^Healthy/);
   });
 
+  it('reports a hibernated cluster as suspended', () => {
+    const world = new RolloutWorld(buildCluster()).run().declare({ hibernate: true }).run();
+    assert.match(healthOf(world.cluster), /^Suspended: .*no pods/);
+    assert.match(healthOf(world.replicaSets.get('employees-storage-1')), /^Suspended/);
+  });
+
   it('reports a cluster whose instances are down', () => {
     const world = new RolloutWorld(buildCluster()).run();
     world.silent.add('employees-storage-1-1');

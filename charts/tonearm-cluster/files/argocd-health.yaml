@@ -34,7 +34,7 @@ data:
       return health("Healthy", "Ready")
     end
     if conditions.Ready ~= nil then
-      return health("Degraded", "Ready")
+      return health(conditions.Ready.reason == "Hibernated" and "Suspended" or "Degraded", "Ready")
     end
     return { status = "Progressing", message = "The operator has not reported on this object yet." }
   resource.customizations.health.tonearm.dev_ReplicaSet: *check

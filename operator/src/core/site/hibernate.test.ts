@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { buildCluster, EMPLOYEES } from '../../testing/cluster-objects.ts';
 import { CoordinatedWorld } from '../../testing/coordinated-world.ts';
 import { productionWorld, recover } from '../../testing/mishaps.ts';
+import { hibernate } from './hibernate.ts';
 
 function run(world: CoordinatedWorld, rounds = 12): void {
   for (let round = 0; round < rounds; round++) world.reconcile();
@@ -67,6 +68,26 @@ describe('hibernation', () => {
     assert.equal(world.statefulSets.size, 3);
     run(world, 150);
     assert.equal(stateOf(world, 'Hibernated'), 'True Hibernated');
+  });
+
+  it('names the pause of a rolling update that it waits for', () => {
+    const world = productionWorld();
+    world.declare({ image: 'employees:2', rollout: { paused: true } });
+    run(world, 4);
+    world.declare({ hibernate: true });
+    run(world);
+    assert.equal(stateOf(world, 'UpToDate'), 'False RolloutPaused');
+  });
+
+  it('is rejected for a replica set with buckets and no volume, even if its roles are unknown', () => {
+    const world = productionWorld();
+    world.declare({ hibernate: true });
+    const snapshot = world.snapshot();
+    const replicaSets = snapshot.replicaSets.map((set) =>
+      set.spec.volume ? set : { ...set, status: { ...set.status!, bucketCount: 10 } },
+    );
+    const [verdict] = hibernate({ ...snapshot, replicaSets, roles: undefined });
+    assert.equal(verdict?.reason, 'HibernationLosesData');
   });
 
   it('is rejected if rows would be lost', () => {

@@ -14,7 +14,8 @@ import type { ClusterSnapshot } from '../snapshot.ts';
 import type { Fact } from '../status/conditions.ts';
 import { type Action, act, type Reason, type Verdict, wait } from '../verdict.ts';
 import { memberSets, statefulSetOf } from '../wanted-sets.ts';
-import { awaitReadOnly } from './conditions.ts';
+import { accessConditions } from './conditions.ts';
+import { wantsReadOnly, whyReadOnlyWaits } from './read-only.ts';
 
 const STOPPING: Reason = {
   reason: 'Hibernating',
@@ -107,8 +108,12 @@ function nextWave(snapshot: ClusterSnapshot): Wave | undefined {
 function findObstacle(snapshot: ClusterSnapshot): Verdict | undefined {
   const sets = memberSets(snapshot);
   const bare = sets.filter(({ spec }) => spec.volume === undefined);
+  // The roles are unknown while no instance responds, but the status keeps the number of buckets.
   const storage = bare.find(
-    ({ spec }) => spec.ephemeral || storesBuckets(spec.roles, snapshot.roles ?? []),
+    ({ spec, status }) =>
+      spec.ephemeral ||
+      (status?.bucketCount ?? 0) > 0 ||
+      storesBuckets(spec.roles, snapshot.roles ?? []),
   );
   if (storage !== undefined || bare.length === sets.length) {
     const loss = storage
@@ -120,15 +125,26 @@ function findObstacle(snapshot: ClusterSnapshot): Verdict | undefined {
   if (!isBootstrapped(snapshot))
     return wait('HibernationWaits', 'The cluster will hibernate once it is bootstrapped.');
   // A cluster that stopped before it became read-only would accept writes when it wakes, and would never write its seal.
-  const [access] = awaitReadOnly(snapshot);
+  const access = whyNotReadOnly(snapshot);
   if (access !== undefined)
     return wait(
       'HibernationWaits',
       `The cluster will hibernate once it is read-only. ${access.message}`,
     );
   // The StatefulSets record what a rolling update rolls back to. Without them, all pods would wake with the new spec.
-  if (planRollout(snapshot).status === undefined) return undefined;
+  const rollout = planRollout(snapshot);
+  if (rollout.status === undefined) return undefined;
   const message =
     'The cluster will hibernate once its rolling update has finished or been reverted.';
-  return wait('HibernationWaits', message);
+  const held = rollout.verdicts.find(({ kind }) => kind === 'hold');
+  return held
+    ? { ...held, message: `${message} ${held.message}` }
+    : wait('HibernationWaits', message);
+}
+
+function whyNotReadOnly(snapshot: ClusterSnapshot): Reason | undefined {
+  if (!wantsReadOnly(snapshot)) return undefined;
+  return (
+    whyReadOnlyWaits(snapshot) ?? accessConditions(snapshot).find(({ status }) => status !== 'True')
+  );
 }

@@ -7,6 +7,7 @@ import {
   type Issue,
   isReadOnly,
   SITE_SECTION,
+  STANDBY_SECTION,
   type StandbyView,
   SUPERSEDED_TOPIC,
   sealOf,
@@ -17,6 +18,7 @@ import type { Cluster } from '../../api/v1alpha1/cluster.ts';
 import { buildCluster } from '../../testing/cluster-objects.ts';
 import { ModelWorld } from '../../testing/model-world.ts';
 import { backupSources } from '../backup/places.ts';
+import { toJson } from '../config-draft.ts';
 import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
 
 const backup = { destination: { directory: '/backups' } };
@@ -167,6 +169,14 @@ describe('spec.seal', () => {
     assert.deepEqual([site.set({}).state('Sealed'), site.changes], ['True Sealed', changes]);
   });
 
+  it('holds back hibernation while it is rejected', () => {
+    const site = started().set({ seal: 'move', hibernate: true });
+    assert.deepEqual(
+      [site.state('Hibernated'), site.state('Stalled')],
+      [undefined, 'True SealNeedsArchive'],
+    );
+  });
+
   it('does not stop writes without an archive', () => {
     const site = started().set({ seal: 'move' });
     assert.deepEqual(
@@ -272,6 +282,17 @@ describe('spec.standby', () => {
       [site.set({}).state('ReadOnly'), site.state('Ready')],
       ['False ChangingAccess', 'True Standby'],
     );
+  });
+
+  it('gets a set of routers that its source has added, because routers can have data', () => {
+    const site = demoted().follows('following');
+    const config = site.config!;
+    const standby = standbyOf(config.sections)!;
+    const added = { name: 'employees-router-2', is_storage: false, has_data: false };
+    const section = { ...standby, sets: [...standby.sets, { ...standby.sets[0], ...added }] };
+    const sections = { ...config.sections, [STANDBY_SECTION]: toJson(section) };
+    site.config = { ...config, sections };
+    assert.ok(site.set({}).replicaSets.has(added.name));
   });
 
   it('is promoted only on request', () => {

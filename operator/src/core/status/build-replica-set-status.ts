@@ -102,6 +102,15 @@ function factsOf(
   replicaSet: ReplicaSet,
   clusterStatus: ClusterStatus | undefined,
 ): readonly Fact[] {
+  const hibernated = clusterStatus?.conditions?.find(({ type }) => type === 'Hibernated');
+  if (hibernated?.status === 'True') {
+    const why = { reason: hibernated.reason, message: hibernated.message };
+    return [
+      { type: 'Ready', status: 'False', ...why },
+      { type: 'UpToDate', status: 'True', ...why },
+      leaderElected(snapshot, replicaSet),
+    ];
+  }
   const applied = upToDate(snapshot, replicaSet);
   const facts = [ready(snapshot, replicaSet), applied, leaderElected(snapshot, replicaSet)];
   const progress = drainProgress(snapshot, replicaSet);

@@ -96,7 +96,7 @@ function keepFiles(snapshot: ClusterSnapshot, tls: TlsFacts): readonly Verdict[]
   const present = tls.stored ?? { ...wanted, mode: tlsModeOf(snapshot) };
   const laggard = findLaggard(snapshot) ?? awaitedRollout(snapshot, wanted);
   const isInUse = laggard === undefined && (tls.stored !== undefined || present.mode === 'off');
-  const next = isUntouched(snapshot) ? wanted : nextFiles(present, wanted, isInUse);
+  const next = isUntouched(snapshot) ? wanted : nextFiles(present, wanted, isInUse, snapshot.nowMs);
   const isStored = (files: TlsFiles): boolean =>
     tls.stored !== undefined &&
     revisionOfFiles(cluster, files) === revisionOfFiles(cluster, tls.stored);

@@ -10,9 +10,16 @@ import { type TlsMode, tlsModes } from '@tonearm/runtime/contract';
 import type { Credential, TlsFiles } from './facts.ts';
 import { splitCertificates } from './files.ts';
 
-export function nextFiles(present: TlsFiles, wanted: TlsFiles, isInUse: boolean): TlsFiles {
+export function nextFiles(
+  present: TlsFiles,
+  wanted: TlsFiles,
+  isInUse: boolean,
+  nowMs: number,
+): TlsFiles {
   const step = (owner: 'instance' | 'etcd'): Credential | undefined =>
-    present.mode === 'off' ? wanted[owner] : nextCredential(present[owner], wanted[owner], isInUse);
+    present.mode === 'off'
+      ? wanted[owner]
+      : nextCredential(present[owner], wanted[owner], isInUse, nowMs);
   const mode = isInUse ? nextMode(present.mode, wanted.mode) : present.mode;
   return { ...wanted, mode, instance: step('instance'), etcd: step('etcd') };
 }
@@ -26,6 +33,7 @@ function nextCredential(
   present: Credential | undefined,
   wanted: Credential | undefined,
   isInUse: boolean,
+  nowMs: number,
 ): Credential | undefined {
   if (present === undefined || wanted === undefined) return wanted;
   const trusted = splitCertificates(present.ca);
@@ -35,6 +43,8 @@ function nextCredential(
   // A CA is dropped only after all pods have the wanted certificate. Even with the same root CA, the previous
   // certificate may depend on an intermediate CA that only the previous `ca.crt` has.
   if (isTrusted && present.cert === wanted.cert) return wanted;
+  // No peer accepts an expired certificate, so no pod could report that it has loaded the new CA.
+  if (present.notAfterMs < nowMs) return { ...wanted, ca };
   // A renewed certificate from the same CA is used immediately, without waiting for all pods to load the previous
   // change. Otherwise one instance that is down could block the renewal.
   return { ...(isTrusted || present.issuer === wanted.issuer ? wanted : present), ca };
