@@ -126,7 +126,6 @@ export class FailoverService implements LeadershipPort {
   #raft: RaftFile | undefined;
   #termStarts: TermStarts | undefined;
   #replicaSetUuid: string | undefined;
-  #mode: FailoverMode | undefined;
   readonly #changes: AutomaticChanges;
   #running: Running | undefined;
   /**
@@ -163,7 +162,6 @@ export class FailoverService implements LeadershipPort {
       else {
         await this.#stop();
         this.#replicaSetUuid = replicaSetUuid;
-        this.#mode = mode;
         // Outside mode `raft`, an acknowledged write need not be stored on a majority of the instances. So the saved
         // Raft state is reset to say that this WAL may lack acknowledged writes. If the mode changes back to `raft`,
         // the first election then needs the votes of all instances.
@@ -184,12 +182,9 @@ export class FailoverService implements LeadershipPort {
     return (this.#running?.engine ?? this.#closed)?.leaderOf(replicaSetUuid);
   }
 
-  /**
-   * Returns the last term that may have begun without some acknowledged rows, or 0 if none is known. In mode `eventual`
-   * that is true of every term.
-   */
+  /** Returns the last term that may have begun without some acknowledged rows, or 0 if none is known. */
   lossyTerm(): number {
-    return this.#mode === 'eventual' ? this.current().term : (this.#forced?.lastTerm ?? 0);
+    return Math.max(this.#forced?.lastTerm ?? 0, this.#running?.engine.lossyTerm() ?? 0);
   }
 
   /** Returns the most recent term that this process has led, with the reason why that term began. */

@@ -70,6 +70,8 @@ export interface LeadershipEngine {
   /** Returns the peer methods that only this engine serves. */
   handlers?(): InternalHandlers;
   issues(): readonly Issue[];
+  /** Returns the last term that this engine knows to have possibly begun without some acknowledged rows, or 0. */
+  lossyTerm(): number;
   run(signal: AbortSignal): Promise<void>;
   /**
    * Handles the leader's request for a peer lease, which lets it keep writing during an outage of the state provider.

@@ -29,8 +29,8 @@ const NO_LAYOUT: Layout = [[], []];
 
 export class StreamReader {
   readonly #leases = new Map<number, { readonly id: string; readonly untilMs: number }>();
-  /** The buckets that are known to be in their current epoch. */
-  readonly #started = new Set<number>();
+  /** The buckets that are known to be in their current epoch, each with its generation then. */
+  readonly #started = new Map<number, number | undefined>();
   #origin: number | undefined;
   /** The version of the bucket table in which all buckets had started. */
   #allStartedAt: number | undefined;
@@ -102,11 +102,15 @@ export class StreamReader {
     else if (this.#allStartedAt === buckets.version) return [];
     this.#origin = log.origin;
     this.#allStartedAt = undefined;
-    for (const id of this.#started) if (!buckets.isReadable(id)) this.#started.delete(id);
+    // A bucket with another generation has been away, and may have been lost and remade without its cursor.
+    for (const [id, generation] of this.#started) {
+      if (!buckets.isReadable(id) || buckets.row(id)?.generation !== generation)
+        this.#started.delete(id);
+    }
     const found: number[] = [];
     for (const id of buckets.idsOf('active', 'pinned', 'sending')) {
       if (this.#started.has(id)) continue;
-      if (log.isStarted(id)) this.#started.add(id);
+      if (log.isStarted(id)) this.#started.set(id, buckets.row(id)?.generation);
       else if (buckets.isWritable(id) && found.push(id) >= STARTS_PER_READ) break;
     }
     if (this.#started.size === buckets.cover.count) this.#allStartedAt = buckets.version;

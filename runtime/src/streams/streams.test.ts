@@ -374,6 +374,27 @@ describe('a stream', () => {
     assert.deepEqual(await drain(world), []);
   });
 
+  it('starts a bucket again whose other copy a repair has dropped', async () => {
+    using world = await new JobWorld(appWith({ from: 'now' })).start();
+    await put(world, 0, 'kept');
+    const [first] = await drain(world);
+    await write(world, 0, (rows) => rows.restartStreamsOf(1));
+    const events = await drain(world);
+    assert.deepEqual(shown(events), ['clear 1', 'snapshot 1 0 kept']);
+    assert.ok(events.every(({ epoch }) => epoch > first!.epoch));
+  });
+
+  it('clears a bucket that was lost elsewhere and remade here while nothing was read', async () => {
+    using world = await new JobWorld(appWith()).start();
+    await put(world, 0, 'lost');
+    await drain(world);
+    await world.move(1);
+    const [first, second] = world.sets;
+    await second.write((rows) => rows.replace('_bucket', [1, 'gone', 2, null, null]));
+    await first.write((rows) => rows.replace('_bucket', [1, 'active', 3, null, null]));
+    assert.deepEqual(shown(await drain(world)), ['clear 1']);
+  });
+
   it('raises an issue while a captured space does not exist', async () => {
     using world = await new JobWorld(appWith()).start();
     const [set] = world.sets;

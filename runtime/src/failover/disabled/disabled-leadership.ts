@@ -98,6 +98,7 @@ export class DisabledLeadership implements LeadershipEngine {
   #step: ConfiguredStep = { kind: 'wait', missing: [] };
   #announced = '';
   #isLeaving = false;
+  #lossyTerm = 0;
 
   constructor(options: DisabledLeadershipOptions) {
     this.#options = options;
@@ -191,6 +192,10 @@ export class DisabledLeadership implements LeadershipEngine {
         term: await this.#begin(term, `asked by ${from}`),
       };
     });
+  }
+
+  lossyTerm(): number {
+    return this.#lossyTerm;
   }
 
   issues(): readonly Issue[] {
@@ -311,6 +316,8 @@ export class DisabledLeadership implements LeadershipEngine {
     const kept = this.#view.ledLast ? (last?.inSync ?? []) : [];
     const others = unionOfInSyncSets(kept, equal).filter(({ uuid }) => uuid !== identity.uuid);
     const inSync = [ownEntry, ...others];
+    // Without a switchover, only the last leader knows that it has every acknowledged row, and only with its WAL intact.
+    if (reason === 'configured' && !this.#view.ledLast) this.#lossyTerm = term;
     logger.info({ term, reason }, 'this instance takes leadership');
     await this.#own.begin({ term, inSync }, reason, () => !this.#isLeaving);
     this.#followed = undefined;

@@ -176,6 +176,11 @@ export class EventualLeadership implements LeadershipEngine {
     return { uuid, term: this.#own.led?.term ?? 0 };
   }
 
+  /** This mode cannot tell whether a leader has all the rows of the one before. */
+  lossyTerm(): number {
+    return this.current().term;
+  }
+
   issues(): readonly Issue[] {
     if (this.#own.led === undefined) return this.#waitingIssues();
     return eventualIssues({

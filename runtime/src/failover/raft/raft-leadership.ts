@@ -169,6 +169,10 @@ export class RaftLeadership implements LeadershipEngine {
     return this.#switchover.run(this.#topology, target, this.#closing.signal);
   }
 
+  lossyTerm(): number {
+    return this.#termAfterLoss ?? 0;
+  }
+
   issues(): readonly Issue[] {
     const { voters } = this.#election;
     const leaderlessMs = this.#options.clock.monotonicMs() - this.#leaderlessSinceMs;

@@ -256,6 +256,11 @@ export class StatefulLeadership implements LeadershipEngine {
     this.#lease.takePrepared(appointment.term, nonce, revision);
   }
 
+  lossyTerm(): number {
+    const { reason, term = 0 } = this.#leaders.get(this.#options.replicaSetUuid)?.appointment ?? {};
+    return reason === 'all-seats-lost' ? term : 0;
+  }
+
   issues(): readonly Issue[] {
     const issues: Issue[] = [];
     const { trouble } = this.#leaders;

@@ -63,6 +63,8 @@ async function keepCopy(
     const kept = { ...row, generation: Math.max(row.generation, above) + 1 };
     const other = row.status === 'active' ? 'pinned' : 'active';
     passThrough(storage, transaction, [{ ...kept, status: other }, kept]);
+    // The consumers of change streams may have got the rows and the event numbers of the other copy.
+    transaction.restartStreamsOf(id);
   });
   await awaitCopies?.();
   return {};

@@ -184,6 +184,16 @@ export class ChangeCapture {
     );
   }
 
+  /** Starts a bucket again in every stream, in an epoch above any that another copy of the bucket has had so far. */
+  restartBucket(bucketId: number): void {
+    this.#load();
+    for (const stream of new Set([...(this.#bySpace?.values() ?? [])].flat())) {
+      const cursor = this.#cursor(stream, bucketId);
+      const epoch = Math.max(cursor.epoch + 1, Math.floor(this.#wallMs()));
+      this.#storeCursor(stream, { ...cursor, epoch, isSkipping: true });
+    }
+  }
+
   /** `change` returns undefined for a cursor that stays as it is. */
   #changeAllCursors(name: string, change: (cursor: Cursor) => Cursor | undefined): void {
     const { catalog, buckets } = this.#engine;

@@ -100,6 +100,18 @@ export class MemoryTransaction implements OpenTransaction {
     return this.#engine.memory.budget.withReserve(work);
   }
 
+  /** Whether rows and indexes take more than the limit, which only `withReserve` and replication can cause. */
+  get isBeyondMemoryLimit(): boolean {
+    const { usedBytes, limitBytes } = this.#engine.memory.budget;
+    return usedBytes > limitBytes;
+  }
+
+  /** Gives a bucket a new epoch and a fresh copy in every change stream. */
+  restartStreamsOf(bucketId: number): void {
+    assert(!this.#ended, 'a transaction must not be used after it ends');
+    this.#engine.capture.restartBucket(bucketId);
+  }
+
   /** Marks every bucket of a change stream for a fresh copy. */
   requireStreamCopies(stream: string): void {
     assert(!this.#ended, 'a transaction must not be used after it ends');
