@@ -184,6 +184,12 @@ export class FunctionRouter {
     });
   }
 
+  /** Returns the vshard groups whose replica sets run a role. */
+  groupsOf(role: string): readonly string[] {
+    const topology = this.#options.topology();
+    return this.#groups.get(topology)?.get(role) ?? this.#groupsWith(topology, role);
+  }
+
   #groupsWith({ replicasets }: Topology, role: string): readonly string[] {
     const roles = this.#options.roles();
     const sets = Object.values(replicasets).filter((set) =>

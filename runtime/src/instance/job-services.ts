@@ -83,7 +83,11 @@ export class JobServices implements StorageWork {
       signal: () => this.#signal,
     };
     const groupOf = (role: string): string => options.functionRouter.groupOf(role);
-    const catalog = new JobCatalog(roles, { groupOf, bucketCount: (of) => router.bucketCount(of) });
+    const catalog = new JobCatalog(roles, {
+      groupOf,
+      groupsOf: (role) => options.functionRouter.groupsOf(role),
+      bucketCount: (of) => router.bucketCount(of),
+    });
     const calls = new JobCalls({ clock, callHere, call: (call) => router.call(call) });
     const functions = options.functionStorage;
     this.jobs = new JobService({ host, catalog, calls, functions, nextCronTime });

@@ -9,6 +9,7 @@ import { readInput } from '../functions/core/function-values.ts';
 import type { JobAttempt } from '../roles/api/define-job.ts';
 import type { AnyJob } from '../roles/api/defined-job.ts';
 import type { RoleContext } from '../roles/api/role-context.ts';
+import { BucketBoundContext } from './bucket-bound-context.ts';
 import { type Job, jobId } from './core/job-row.ts';
 import {
   DELIVER,
@@ -132,12 +133,15 @@ export class JobAttempts {
   ): Promise<Report> {
     const { name, attempt, enqueuedAt } = job;
     const info: JobAttempt = { id: jobId(job), attempt, enqueuedAt, signal };
+    const bound = new BucketBoundContext(context, () =>
+      this.#host.storage().buckets.isReadable(job.bucketId),
+    );
     try {
       const input = readInput(definition.input, job.input);
-      await definition.run?.(context as never, input, info as never);
-      return { kind: 'finish', attempt };
+      await definition.run?.(bound.context as never, input, info as never);
+      return { kind: bound.hasMissedBucket ? 'release' : 'finish', attempt };
     } catch (thrown) {
-      if (context.signal.aborted) return { kind: 'release', attempt };
+      if (context.signal.aborted || bound.hasMissedBucket) return { kind: 'release', attempt };
       const { isFinal } = failureOf(thrown);
       const error = scrubError(thrown, this.#host.sections());
       context.logger.warn({ job: name, id: info.id, attempt, error }, 'a job failed');

@@ -10,6 +10,7 @@ import { Declarations, type Declared, type WorkHost } from './work-host.ts';
 export interface JobPlacement {
   /** Returns the vshard group whose replica sets run a role. Throws if there is none, or more than one. */
   readonly groupOf: (role: string) => string;
+  readonly groupsOf: (role: string) => readonly string[];
   readonly bucketCount: (group: string) => number;
 }
 
@@ -37,6 +38,14 @@ export class JobCatalog extends Declarations<AnyJob> {
     throw new ClusterError('ROLE_FAILED', {
       message: `Job "${String(job?.name)}" cannot be enqueued, because no role lists it in "jobs".`,
     });
+  }
+
+  /** Returns the group that a caller has chosen for a role's job, or else the role's only group. */
+  groupFor(role: string, chosen: string | undefined): string {
+    if (chosen === undefined) return this.placement.groupOf(role);
+    if (this.placement.groupsOf(role).includes(chosen)) return chosen;
+    const message = `No replica set of the vshard group "${chosen}" runs the role "${role}".`;
+    throw new ClusterError('REQUEST_INVALID', { field: 'group', message });
   }
 
   bucketOf(key: CallKey, group: string): number {

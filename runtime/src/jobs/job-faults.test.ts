@@ -8,6 +8,7 @@ import { mutation } from '../roles/api/define-function.ts';
 import { job, mutationJob } from '../roles/api/define-job.ts';
 import { defineRole } from '../roles/api/define-role.ts';
 import { defineSpace } from '../roles/api/define-space.ts';
+import type { RoleContext } from '../roles/api/role-context.ts';
 import { bucketIdStrCrc32 } from '../sharding/core/bucket-id.ts';
 import { BUCKETS, JobWorld } from '../test-doubles/storages/job-world.ts';
 import { JOB_SPACE, type Job, jobOf } from './core/job-row.ts';
@@ -25,7 +26,11 @@ const HOUR_MS = 3_600_000;
 
 interface Hooks {
   readonly beforeCredit?: () => void;
-  readonly handle?: (input: z.infer<typeof entry>, signal: AbortSignal) => unknown;
+  readonly handle?: (
+    input: z.infer<typeof entry>,
+    signal: AbortSignal,
+    context: RoleContext,
+  ) => unknown;
 }
 
 function bankWith({ beforeCredit, handle }: Hooks = {}) {
@@ -47,7 +52,7 @@ function bankWith({ beforeCredit, handle }: Hooks = {}) {
     attempts: 1000,
     timeoutMs: 2 * HOUR_MS,
     backoff: { firstMs: 50, maxMs: 50 },
-    run: (_context, input, { signal }) => handle?.(input, signal),
+    run: (context, input, { signal }) => handle?.(input, signal, context),
   });
   const transfer = mutation({
     input: payment,
@@ -241,6 +246,48 @@ describe('a handler', () => {
     await world.move(bucketIdStrCrc32('ada', BUCKETS));
     await world.clock.advance(HOUR_MS + 1);
     assert.deepEqual([starts, await jobsOf(world)], [1, []]);
+  });
+
+  it('starts again at the new owner if it looks for its rows after they have moved', async () => {
+    const found: unknown[] = [];
+    const handle: Hooks['handle'] = async (_input, signal, context) => {
+      await world.clock.sleep(1000, signal);
+      const wallet = context.space('wallet').get(['ada']);
+      found.push(
+        await wallet.then(
+          (row) => row?.['id'],
+          () => 'an error',
+        ),
+      );
+    };
+    using world: JobWorld = await new JobWorld(bankWith({ handle })).start();
+    await world.mutate('transfer', { from: 'ada', to: 'ada', amount: 0 });
+    await world.mutate('record', FIRST);
+    await world.clock.advance(0);
+    await world.move(bucketIdStrCrc32('ada', BUCKETS));
+    await world.clock.advance(HOUR_MS);
+    assert.deepEqual([found, await jobsOf(world)], [['an error', 'ada'], []]);
+  });
+
+  it('does not store its error if that would take more memory than the limit', async () => {
+    const memoryBytes = 16 * 1024 * 1024;
+    const handle = (): never => assert.fail('x'.repeat(1000));
+    using world = await new JobWorld(bankWith({ handle }), { memoryBytes }).start();
+    const [set] = world.sets;
+    const { budget } = set.rows.engine.memory;
+    world.sections = { 'tonearm.restored': { id: 'paused' } };
+    for (let number = 0; budget.usedBytes < 0.9 * memoryBytes; number++) {
+      const key = String(number).padEnd(800, '-');
+      if (world.ownerOf(bucketIdStrCrc32(key, BUCKETS)) === set)
+        await world.mutate('record', { ...FIRST, key });
+    }
+    world.sections = {};
+    world.wake();
+    await world.clock.advance(10);
+    const jobs = await jobsOf(world);
+    assert.ok(jobs.every(({ failures }) => failures === 1));
+    const withError = jobs.filter(({ error }) => error !== null).length;
+    assert.ok(withError > 0 && withError < jobs.length / 2, `${withError} of ${jobs.length}`);
   });
 
   it('is aborted before the next attempt starts if it cannot renew its lease', async () => {

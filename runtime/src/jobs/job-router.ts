@@ -97,7 +97,7 @@ export class JobRouter {
       const message = `Job "${definition.name}" is ordered by key, so it needs "by" to be enqueued outside a mutation.`;
       throw new ClusterError('ROLE_FAILED', { message });
     }
-    const group = chosen ?? catalog.placement.groupOf(role.name);
+    const group = catalog.groupFor(role.name, chosen);
     // A repeat must reach the bucket that has the receipt of the first call.
     const callId = typeof idempotencyKey === 'string' ? idempotencyKey : attempt?.id;
     const key = own ?? [callId ?? random.uuid()];

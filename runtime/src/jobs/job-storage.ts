@@ -162,7 +162,7 @@ export class JobStorage implements TransactionJobs {
       if (job === undefined) return { outcome: 'missing', job: null };
       const next = acted(job, action, table.now, (failures) => this.#backoffMs(job, failures));
       if (next === undefined) return { outcome: 'refused', job };
-      if (next !== job) table.change(job, next);
+      if (next !== job) table.change(job, withinMemory(rows, job, next));
       if (action.kind === 'finish' && action.cause != null)
         recordCause(this.#host, rows, bucketId, action.cause);
       this.tubeCalls.changed(job, next, action.kind);
@@ -227,6 +227,12 @@ export class JobStorage implements TransactionJobs {
     const backoff = this.#catalog.all.get(name)?.definition.backoff ?? {};
     return backoffOf(backoff, failures, this.#host.random.fraction());
   }
+}
+
+/** Each transaction gets the reserve anew, so the errors of a large backlog could otherwise use any amount of memory. */
+function withinMemory(rows: MemoryTransaction, job: Job, next: Job | null): Job | null {
+  if (next?.error == null || !rows.isBeyondMemoryLimit) return next;
+  return { ...next, error: job.error };
 }
 
 function hasJobs(reader: Reader): boolean {

@@ -59,7 +59,7 @@ export class JobWorkers {
       const { id, ...action } = request;
       return (await this.#router.act({ ...readJobId(id), name }, action)).outcome;
     }
-    const group = request.group ?? this.#catalog.placement.groupOf(role.name);
+    const group = this.#catalog.groupFor(role.name, request.group ?? undefined);
     if (request.kind === 'wait')
       return this.#router.waitForJob({ group, name, waitMs: WORKER_WAIT_MS, signal });
     const jobs = await this.#router.take({ group, name, count: request.count, waitMs: 0, signal });

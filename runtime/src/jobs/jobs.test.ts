@@ -234,6 +234,8 @@ describe('jobs', () => {
     await assert.rejects(enqueue('mail', '', { delayMs: -1 }), { field: 'delayMs' });
     await assert.rejects(enqueue('unlisted', ''), /no role lists it/);
     await assert.rejects(context.jobs.enqueue(dated, { day: '2026-01-01' }), { field: 'day' });
+    const elsewhere = context.jobs.enqueue(mail, { key: 'ada', text: '' }, { group: 'cold' });
+    await assert.rejects(elsewhere, /"cold" runs the role "app"/);
     await assert.rejects(context.jobs.cancel('7'), { field: 'id' });
     await time.runDueJobs();
     assert.deepEqual(ran, []);

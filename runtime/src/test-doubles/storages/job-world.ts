@@ -19,7 +19,7 @@ import type { RoleContext } from '../../roles/api/role-context.ts';
 import type { BucketCall } from '../../sharding/buckets/bucket-call.ts';
 import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
 import { bucketIdStrCrc32 } from '../../sharding/core/bucket-id.ts';
-import { createSpaceIn } from '../../sharding/spaces/space-access.ts';
+import { createSpaceIn, openSpace } from '../../sharding/spaces/space-access.ts';
 import {
   BUCKET_SPACE,
   bucketFormat,
@@ -52,7 +52,8 @@ class Leader {
     const { clock, random } = world;
     const { signal } = this.#ended;
     const definitions = new Map([[role.name, role]]);
-    const context = { logger: silentLogger, signal } as RoleContext;
+    const space: RoleContext['space'] = (name) => openSpace(this.storage, name);
+    const context = { logger: silentLogger, signal, space } as RoleContext;
     const roles = {
       definitions,
       appliedAsLeader: true,
@@ -83,7 +84,11 @@ class Leader {
     };
     this.jobs = new JobService({
       ...{ host, nextCronTime, functions: this.functions },
-      catalog: new JobCatalog(host.roles, { groupOf: host.group, bucketCount: () => BUCKETS }),
+      catalog: new JobCatalog(host.roles, {
+        groupOf: host.group,
+        groupsOf: () => [host.group()],
+        bucketCount: () => BUCKETS,
+      }),
       calls: new JobCalls({ clock, call, callHere: () => undefined }),
     });
     this.streams = new StreamService(host, async () => undefined);
