@@ -9,7 +9,7 @@ import { items } from './fixtures/items.ts';
 const PATIENCE_MS = 120_000;
 const IDS = Array.from({ length: 20 }, (_, id) => id);
 
-for (const failover of ['stateful', 'eventual'] as const) {
+for (const failover of ['stateful', 'eventual', 'disabled'] as const) {
   it(`a mirror is exact after a replica set has lost rows in mode ${failover}`, async () => {
     await using cluster = await startCluster({
       main: new URL('fixtures/stream-application.ts', import.meta.url),
@@ -67,15 +67,19 @@ for (const failover of ['stateful', 'eventual'] as const) {
     await write([...IDS, ...added], 'lost');
     await leader.kill();
     follower.start();
-    if (failover === 'stateful') {
-      const force = async (): Promise<true> => {
-        const body = { replicaSetUuid, to, force: true, stopped: [stopped] };
-        const answer = await follower.request('POST', '/admin/promote', body);
-        assert.equal(answer.status, 200, JSON.stringify(answer.body));
-        return true;
-      };
-      await waitUntil('the forced promotion', force, PATIENCE_MS);
-    }
+    const force = { replicaSetUuid, to, force: true, stopped: [stopped] };
+    const replace = {
+      stateful: () => follower.request('POST', '/admin/promote', force),
+      eventual: () => follower.request('GET', '/admin/status'),
+      disabled: () =>
+        follower.request('PATCH', `/admin/topology/instances/${stopped}`, { disabled: true }),
+    }[failover];
+    const isReplaced = async (): Promise<true> => {
+      const answer = await replace();
+      assert.equal(answer.status, 200, JSON.stringify(answer.body));
+      return true;
+    };
+    await waitUntil('the follower to be made leader', isReplaced, PATIENCE_MS);
     const texts = await write(IDS, 'new');
     assert.ok(texts.length < IDS.length + added.length, 'No row was lost.');
   });
