@@ -5,15 +5,15 @@ import { once } from 'node:events';
 import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
 import { describe, it } from 'node:test';
-import { ROWS } from '../soak/crash-rounds.ts';
-import { readRows, spaceIdOf } from '../soak/row-checker.ts';
-import { setUuid } from '../support/first-config.ts';
-import type { LocalInstance } from '../support/local-instance.ts';
-import { endWithTheTest } from '../support/processes.ts';
-import { ReplicaSet } from '../support/replica-set.ts';
-import { sampleOf } from '../support/soak.ts';
-import { waitUntil } from '../support/wait-until.ts';
-import { type Connector, findPool, poolNames } from './connectors/install.ts';
+import { ROWS } from '../../soak/crash-rounds.ts';
+import { readRows, spaceIdOf } from '../../soak/row-checker.ts';
+import { setUuid } from '../../support/first-config.ts';
+import type { LocalInstance } from '../../support/local-instance.ts';
+import { endWithTheTest } from '../../support/processes.ts';
+import { ReplicaSet } from '../../support/replica-set.ts';
+import { sampleOf } from '../../support/soak.ts';
+import { waitUntil } from '../../support/wait-until.ts';
+import { type Connector, findPool, poolNames } from '../connectors/install.ts';
 
 const PATIENCE_MS = 60_000;
 /** The IPROTO error numbers for a write to an instance that is not the leader, and for an unknown outcome. */

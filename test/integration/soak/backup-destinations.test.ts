@@ -16,19 +16,19 @@ import {
 } from '@aws-sdk/client-s3';
 import { type BackupJob, backupOverviewSchema } from '@tonearm/runtime/contract';
 import { stringify } from 'yaml';
-import { rowsAfter } from '../local/fixtures/releases/history.ts';
-import { APPLICATION, Shop } from '../local/fixtures/releases/shop.ts';
-import { spaces } from '../local/fixtures/stored-formats/rows.ts';
-import { hasS3, NO_METADATA, S3_KEYS, type S3Server, startS3 } from '../support/s3.ts';
+import { rowsAfter } from '../../local/fixtures/releases/history.ts';
+import { APPLICATION, Shop } from '../../local/fixtures/releases/shop.ts';
+import { spaces } from '../../local/fixtures/stored-formats/rows.ts';
+import { hasS3, NO_METADATA, S3_KEYS, type S3Server, startS3 } from '../../support/s3.ts';
 import {
   type HttpProxy,
   S3_DOMAIN,
   startHttpProxy,
   startTlsFront,
   type TlsFront,
-} from '../support/s3-network.ts';
+} from '../../support/s3-network.ts';
 
-const root = path.resolve(import.meta.dirname, '../..');
+const root = path.resolve(import.meta.dirname, '../../..');
 const bucket = 'locked';
 const rows = rowsAfter('last');
 

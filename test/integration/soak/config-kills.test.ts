@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
-import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
-import { runConfigKills } from '../soak/config-kills.ts';
-import { findEtcd, type RealEtcd, startEtcd } from '../support/etcd.ts';
-import { LocalCluster } from '../support/local-cluster.ts';
+import { SeededRandom } from '../../../runtime/src/testing/seeded-random.ts';
+import { runConfigKills } from '../../soak/config-kills.ts';
+import { findEtcd, type RealEtcd, startEtcd } from '../../support/etcd.ts';
+import { LocalCluster } from '../../support/local-cluster.ts';
 
 const binary = findEtcd();
 const absent =

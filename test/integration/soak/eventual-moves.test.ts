@@ -6,9 +6,9 @@ import assert from 'node:assert/strict';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { rebalancerOverviewSchema } from '@tonearm/runtime/contract';
-import { LocalCluster } from '../support/local-cluster.ts';
-import { sampleOf } from '../support/soak.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { LocalCluster } from '../../support/local-cluster.ts';
+import { sampleOf } from '../../support/soak.ts';
+import { waitUntil } from '../../support/wait-until.ts';
 
 const BUCKETS = 1200;
 const ROWS = 3000;
@@ -21,7 +21,7 @@ describe('buckets that move in mode eventual', () => {
       provider: undefined,
       storages: [2],
       bucketCount: BUCKETS,
-      application: path.join(import.meta.dirname, '../local/fixtures/calls-application.ts'),
+      application: path.join(import.meta.dirname, '../../local/fixtures/calls-application.ts'),
     });
     await cluster.addStorage(2, 0);
     const objects = Array.from({ length: ROWS }, (_, id) => ({ id }));

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
-import type { Loads } from '../soak/row-writers.ts';
-import type { LocalInstance } from '../support/local-instance.ts';
-import type { ReplicaSet } from '../support/replica-set.ts';
-import { reasonAgainstMounting } from '../support/small-disk.ts';
-import { waitUntil } from '../support/wait-until.ts';
-import { SmallDiskSet } from './small-disk-set.ts';
+import type { Loads } from '../../soak/row-writers.ts';
+import type { LocalInstance } from '../../support/local-instance.ts';
+import type { ReplicaSet } from '../../support/replica-set.ts';
+import { reasonAgainstMounting } from '../../support/small-disk.ts';
+import { waitUntil } from '../../support/wait-until.ts';
+import { SmallDiskSet } from '../small-disk-set.ts';
 
 const LOADS_MAX = 20;
 
