@@ -27,6 +27,9 @@ for (const failover of ['stateful', 'eventual', 'disabled'] as const) {
     const space = client.space(items);
     const mirror = new Map<number, { readonly text: string; readonly bucket: number }>();
     const positions = new Map<number, readonly [epoch: number, number: number]>();
+    const clear = (bucket: number): void => {
+      for (const [id, row] of mirror) if (row.bucket === bucket) mirror.delete(id);
+    };
     const consume = async (): Promise<void> => {
       const batch = await client.stream<typeof items>('feed').read({ waitMs: 200 });
       for (const { bucket, epoch, number, operation, after } of batch?.events ?? []) {
@@ -34,8 +37,7 @@ for (const failover of ['stateful', 'eventual', 'disabled'] as const) {
         if (epoch < lastEpoch || (epoch === lastEpoch && number <= lastNumber)) continue;
         positions.set(bucket, [epoch, number]);
         if (after !== null) mirror.set(after.id, { text: after.text, bucket });
-        if (operation !== 'clear') continue;
-        for (const [id, row] of mirror) if (row.bucket === bucket) mirror.delete(id);
+        if (operation === 'clear') clear(bucket);
       }
       await batch?.acknowledge();
     };

@@ -23,13 +23,14 @@ describe('a cluster with a standby', {
   skip: kubernetes.nodes === undefined && 'needs our own nodes',
 }, () => {
   let s3: S3Server;
+  const sites: Employees[] = [];
   let paris: Employees;
   let berlin: Employees;
   before(async () => {
     [s3] = await Promise.all([startS3(hostAddress), installOperator(kubernetes)]);
   });
   after(async () => {
-    await Promise.all([paris?.close(), berlin?.close()]);
+    await Promise.all(sites.map((site) => site.close()));
     await s3[Symbol.asyncDispose]();
   });
 
@@ -40,6 +41,7 @@ describe('a cluster with a standby', {
     await kubernetes.apply([secret], namespace);
     const bucket = { bucket: S3_BUCKET, endpoint: s3.endpoint, credentialsSecretName: 's3' };
     const employees = new Employees(kubernetes, namespace);
+    sites.push(employees);
     await employees.apply({
       env: Object.entries(NO_METADATA).map(([name, value]) => ({ name, value })),
       backup: { destination: { s3: bucket }, archiveIntervalSeconds: 1 },
