@@ -201,13 +201,13 @@ export class WalArchiver {
   async #sealIfEmpty({ location }: Configured, signal: AbortSignal): Promise<void> {
     const { config, storage, stores, clusterUuid, logger } = this.#options;
     const seal = sealOf(config().sections);
-    if (seal === undefined || !storage.isWritable) return;
+    if (seal === undefined || this.#isStorage || !storage.isWritable) return;
     const key = siteKeys.empty(clusterUuid, storage.replicaSetUuid, seal.version);
     if (key === this.#emptyKey) return;
     try {
       const archive = await Archive.open(stores, location, signal);
       await storage.copies.store.drained();
-      if (this.#current() !== undefined || !storage.isWritable) return;
+      if (hasData(storage.copies.store)) return;
       await archive.write(key, {});
       this.#emptyKey = key;
     } catch (error) {

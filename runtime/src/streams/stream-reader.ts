@@ -102,11 +102,7 @@ export class StreamReader {
     else if (this.#allStartedAt === buckets.version) return [];
     this.#origin = log.origin;
     this.#allStartedAt = undefined;
-    // A bucket with another generation has been away, and may have been lost and remade without its cursor.
-    for (const [id, generation] of this.#started) {
-      if (!buckets.isReadable(id) || buckets.row(id)?.generation !== generation)
-        this.#started.delete(id);
-    }
+    this.#forgetMoved(buckets);
     const found: number[] = [];
     for (const id of buckets.idsOf('active', 'pinned', 'sending')) {
       if (this.#started.has(id)) continue;
@@ -115,6 +111,14 @@ export class StreamReader {
     }
     if (this.#started.size === buckets.cover.count) this.#allStartedAt = buckets.version;
     return found;
+  }
+
+  /** A bucket with another generation has been away, and may have been lost and remade without its cursor. */
+  #forgetMoved(buckets: BucketTable): void {
+    for (const [id, generation] of this.#started) {
+      if (!buckets.isReadable(id) || buckets.row(id)?.generation !== generation)
+        this.#started.delete(id);
+    }
   }
 }
 

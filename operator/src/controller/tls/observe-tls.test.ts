@@ -174,7 +174,9 @@ describe('the TLS Secret of a cluster', () => {
     };
     assert.deepEqual(await after(200), [false, false]);
     assert.deepEqual(await after(50), [true, false]);
-    assert.deepEqual(await after(2300), [true, true]);
+    // Small steps keep the certificates from expiring, after which they would be replaced at once.
+    for (let step = 0; step < 22; step++) await after(100);
+    assert.deepEqual(await after(100), [true, true]);
     assert.equal(splitCertificates(world.files.etcd?.ca ?? '').length, 1);
     assertNeighboursTrust(world);
   });
