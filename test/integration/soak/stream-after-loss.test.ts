@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { connect } from '@tonearm/runtime/client';
 import { startCluster } from '@tonearm/runtime/testing';
+import { runTonearm } from '../../support/tonearm-command.ts';
 import { waitUntil } from '../../support/wait-until.ts';
 import { items } from './fixtures/items.ts';
 
@@ -69,18 +70,22 @@ for (const failover of ['stateful', 'eventual', 'disabled'] as const) {
     await write([...IDS, ...added], 'lost');
     await leader.kill();
     follower.start();
-    const force = { replicaSetUuid, to, force: true, stopped: [stopped] };
-    const replace = {
-      stateful: () => follower.request('POST', '/admin/promote', force),
-      eventual: () => follower.request('GET', '/admin/status'),
-      disabled: () =>
-        follower.request('PATCH', `/admin/topology/instances/${stopped}`, { disabled: true }),
+    const isReplaced = {
+      eventual: async () => true,
+      async stateful() {
+        const force = { replicaSetUuid, to, force: true, stopped: [stopped] };
+        const answer = await follower.request('POST', '/admin/promote', force);
+        assert.equal(answer.status, 200, JSON.stringify(answer.body));
+        return true;
+      },
+      async disabled() {
+        const httpPort = Number(new URL(cluster.url).port);
+        const command = ['repair', 'disable', leader.name, '--yes'];
+        const { exitCode, problems } = await runTonearm({ httpPort }, command, password);
+        assert.equal(exitCode, 0, problems);
+        return true;
+      },
     }[failover];
-    const isReplaced = async (): Promise<true> => {
-      const answer = await replace();
-      assert.equal(answer.status, 200, JSON.stringify(answer.body));
-      return true;
-    };
     await waitUntil('the follower to be made leader', isReplaced, PATIENCE_MS);
     const texts = await write(IDS, 'new');
     assert.ok(texts.length < IDS.length + added.length, 'No row was lost.');
