@@ -72,13 +72,13 @@ for (const failover of ['stateful', 'eventual', 'disabled'] as const) {
     follower.start();
     const isReplaced = {
       eventual: async () => true,
-      async stateful() {
+      stateful: async () => {
         const force = { replicaSetUuid, to, force: true, stopped: [stopped] };
         const answer = await follower.request('POST', '/admin/promote', force);
         assert.equal(answer.status, 200, JSON.stringify(answer.body));
         return true;
       },
-      async disabled() {
+      disabled: async () => {
         const httpPort = Number(new URL(cluster.url).port);
         const command = ['repair', 'disable', leader.name, '--yes'];
         const { exitCode, problems } = await runTonearm({ httpPort }, command, password);
