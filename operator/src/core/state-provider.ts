@@ -54,7 +54,7 @@ export function explainManagedEtcd(snapshot: ClusterSnapshot): Reason | undefine
   const ready = found?.status?.readyReplicas ?? 0;
   if (ready > provider.managedReplicas / 2) return undefined;
   const pods = `pods -l tonearm.dev/cluster=${name},app.kubernetes.io/component=etcd`;
-  // The template of a new etcd changes as soon as its members have met, which is no reason to recreate them.
+  // The pods of a new etcd can count as outdated while they start, which is no reason to recreate them.
   const advice = oldPods(snapshot, found).some((pod) => !isStarting(snapshot.nowMs, pod))
     ? `, and pods run an older template: recreate them with kubectl delete ${pods}`
     : `; see kubectl describe sts,${pods}`;

@@ -29,6 +29,7 @@ export class BucketBoundContext {
       delete: (...args) => this.#whileHere(() => space.delete(...args)),
       get: (...args) => this.#whileHere(() => space.get(...args)),
       select: (...args) => this.#whileHere(() => space.select(...args)),
+      count: () => this.#whileHere(() => space.count()),
     };
   }
 
