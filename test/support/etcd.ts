@@ -7,11 +7,11 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { accessSync, constants, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
 import { freePorts } from '../../runtime/src/testing/free-ports.ts';
 import { installWithApt } from './debian-packages.ts';
 import { killAtExit } from './processes.ts';
+import { despite, UNREACHABLE, waitUntil } from './wait-until.ts';
 
 export interface RealEtcd {
   readonly endpoint: string;
@@ -183,7 +183,7 @@ async function startMember(
     await answering(endpoint, child);
   } catch (error) {
     await ended(child);
-    throw new Error(`etcd did not start: ${String(error)}\n${log}`);
+    throw new Error(`etcd did not start:\n${log}`, { cause: error });
   }
   return child;
 }
@@ -199,16 +199,11 @@ async function compact(endpoint: string): Promise<void> {
 }
 
 async function answering(endpoint: string, child: ChildProcess): Promise<void> {
-  for (let attempt = 0; attempt < 1200; attempt++) {
+  const isHealthy = async (): Promise<boolean> => {
     if (child.exitCode !== null) throw new Error(`it exited with ${child.exitCode}`);
-    const healthy = await fetch(`${endpoint}/health`).then(
-      (response) => response.ok,
-      () => false,
-    );
-    if (healthy) return;
-    await delay(50);
-  }
-  throw new Error('it was not healthy within 60 s');
+    return (await fetch(`${endpoint}/health`)).ok;
+  };
+  await waitUntil('etcd is healthy', despite([UNREACHABLE], isHealthy));
 }
 
 async function ended(child: ChildProcess): Promise<void> {

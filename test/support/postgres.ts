@@ -7,7 +7,7 @@ import path from 'node:path';
 import { promisify } from 'node:util';
 import { installWithApt } from './debian-packages.ts';
 import { killAtExit } from './processes.ts';
-import { waitUntil } from './wait-until.ts';
+import { despite, waitUntil } from './wait-until.ts';
 
 export interface Postgres extends AsyncDisposable {
   /** The environment in which `psql` is on the PATH and connects to this server. */
@@ -17,6 +17,7 @@ export interface Postgres extends AsyncDisposable {
 }
 
 const run = promisify(execFile);
+const STARTING = /No such file or directory|Connection refused|the database system is starting up/;
 
 function findPrograms(): string | undefined {
   const initdb = globSync('/usr/lib/postgresql/*/bin/initdb').toSorted().at(-1);
@@ -43,6 +44,7 @@ export async function startPostgres(): Promise<Postgres> {
     PGUSER: 'postgres',
     PGDATABASE: 'postgres',
     PGCLIENTENCODING: 'UTF8',
+    LC_ALL: 'C',
   };
   const options = { ...owner, cwd: folder, env: environment };
   const data = ['-D', path.join(folder, 'data')];
@@ -67,7 +69,10 @@ export async function startPostgres(): Promise<Postgres> {
     },
   };
   try {
-    await waitUntil('PostgreSQL accepts queries', () => postgres.rows('select 1'));
+    await waitUntil(
+      'PostgreSQL accepts queries',
+      despite([STARTING], () => postgres.rows('select 1')),
+    );
   } catch (error) {
     await postgres[Symbol.asyncDispose]();
     throw error;

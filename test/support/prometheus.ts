@@ -8,7 +8,7 @@ import { freePorts } from '../../runtime/src/testing/free-ports.ts';
 import { installWithApt } from './debian-packages.ts';
 import { isOnPath } from './is-on-path.ts';
 import { endWithTheTest } from './processes.ts';
-import { waitUntil } from './wait-until.ts';
+import { despite, UNREACHABLE, waitUntil } from './wait-until.ts';
 
 export interface Series {
   readonly metric: Readonly<Record<string, string>>;
@@ -54,7 +54,10 @@ export async function startPrometheus(
   );
   const ended = new Promise((resolve) => child.once('exit', resolve));
   endWithTheTest(child);
-  await waitUntil('Prometheus is ready', async () => (await fetch(`http://${address}/-/ready`)).ok);
+  await waitUntil(
+    'Prometheus is ready',
+    despite([UNREACHABLE], async () => (await fetch(`http://${address}/-/ready`)).ok),
+  );
   return {
     async query(query) {
       const response = await fetch(

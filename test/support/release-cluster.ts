@@ -9,7 +9,7 @@ import {
 import { whyUnhealthy } from '../../runtime/src/testing/cluster/judge-health.ts';
 import { OneInstance } from '../../runtime/src/testing/one-instance.ts';
 import { numberedSet } from './first-config.ts';
-import { waitUntil } from './wait-until.ts';
+import { eventually, waitUntil } from './wait-until.ts';
 
 /** One version of the test application. It must have a role named `store`, which the storages run. */
 export interface Release {
@@ -104,7 +104,7 @@ export class ReleaseCluster implements AsyncDisposable {
   }
 
   async healthy(): Promise<void> {
-    const check = async (): Promise<true> => {
+    const check = async (): Promise<void> => {
       const sets = this.#sets.map(
         async (members, set) =>
           [`set-${set}`, await Promise.all(members.map(({ one }) => one.status()))] as const,
@@ -112,11 +112,11 @@ export class ReleaseCluster implements AsyncDisposable {
       assert.equal(whyUnhealthy(new Map(await Promise.all(sets))), undefined);
       for (const { one } of this.#sets.flat()) {
         const { status, body } = await one.request('GET', '/health/ready');
+        if (status !== 200 && status !== 503) throw new Error(JSON.stringify(body));
         assert.equal(status, 200, JSON.stringify(body));
       }
-      return true;
     };
-    await waitUntil('the cluster is healthy', check, LIMIT_MS);
+    await eventually('the cluster is healthy', check, LIMIT_MS);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -9,7 +9,7 @@ import { freePorts } from '../../runtime/src/testing/free-ports.ts';
 import { isOnPath } from './is-on-path.ts';
 import { endWithTheTest } from './processes.ts';
 import { S3_DOMAIN } from './s3-network.ts';
-import { waitUntil } from './wait-until.ts';
+import { despite, ignoring, UNREACHABLE, waitUntil } from './wait-until.ts';
 
 export const S3_BUCKET = 'backups';
 export const S3_KEYS = { AWS_ACCESS_KEY_ID: 'tester', AWS_SECRET_ACCESS_KEY: 'test-secret' };
@@ -25,6 +25,8 @@ export interface S3Server extends AsyncDisposable {
 const PREFIX = path.join(homedir(), '.cache/tonearm/seaweedfs-4');
 const WEED = path.join(PREFIX, 'bin/weed');
 const INSTALLED = path.join(PREFIX, 'installed');
+/** SeaweedFS opens its S3 port before its filer and its volumes are ready. */
+const STARTING = /\b(InternalError|ServiceUnavailable|NoSuchBucket)\b/;
 
 /** Returns whether the S3 server is available, after trying to install it. In CI, it throws if not. */
 export function hasS3(): boolean {
@@ -88,10 +90,12 @@ async function createBucket(endpoint: string): Promise<void> {
   };
   const client = new S3Client({ endpoint, region: 'us-east-1', forcePathStyle: true, credentials });
   const isWritable = async (): Promise<unknown> => {
-    await client.send(new CreateBucketCommand({ Bucket: S3_BUCKET })).catch(() => undefined);
+    await client
+      .send(new CreateBucketCommand({ Bucket: S3_BUCKET }))
+      .catch(ignoring(/BucketAlready(Exists|OwnedByYou)/));
     return client.send(new PutObjectCommand({ Bucket: S3_BUCKET, Key: 'probe', Body: 'probe' }));
   };
-  await waitUntil('the bucket is writable', isWritable, 120_000);
+  await waitUntil('the bucket is writable', despite([UNREACHABLE, STARTING], isWritable), 120_000);
   client.destroy();
 }
 
