@@ -1,10 +1,13 @@
 /**
- * `node scripts/run.mjs test/kubernetes/enter.ts [--only=TEXT,…] [--jobs=N] [--soak] [--nodes=N -- COMMAND …]`
+ * `node scripts/run.mjs test/kubernetes/enter.ts [--only=TEXT,…] [--jobs=N] [--soak] [--prepare] [--nodes=N -- COMMAND …]`
  *
  * Runs the Kubernetes tests, or the given command, on a real cluster. If `KUBECONFIG` and `TONEARM_TEST_IMAGE_REGISTRY`
  * are set, it uses that cluster. Otherwise it creates a cluster for each lane (a group of test files, see `lanes.ts`).
  * A created cluster and its tests run in their own network, mount and PID namespaces, and are removed when this process
  * ends, even if it is killed.
+ *
+ * `--prepare` only installs Kubernetes and builds the images. It writes nothing into the repository, so other tiers can
+ * run meanwhile.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process';
@@ -50,6 +53,7 @@ const { values, positionals } = parseArgs({
     // With more clusters than cores, pods miss their leases and probes, and the tests fail for lack of CPU.
     jobs: { type: 'string', default: String(Math.min(3, availableParallelism())) },
     soak: { type: 'boolean', default: false },
+    prepare: { type: 'boolean', default: false },
   },
   allowPositionals: true,
 });
@@ -66,7 +70,7 @@ if (jobs.length === 0) {
   report(`--jobs must be a number from 1 on, not "${values.jobs}"`);
   process.exitCode = 2;
 } else if (process.env['KUBECONFIG'] !== undefined && process.env['TONEARM_TEST_IMAGE_REGISTRY']) {
-  for (const { name, command } of jobs) {
+  for (const { name, command } of values.prepare ? [] : jobs) {
     const [program = '', ...args] = command;
     const code = await exitOf(spawn(program, args, { cwd: root, stdio: 'inherit' }));
     if (code !== 0) failed.push(name);
@@ -75,8 +79,9 @@ if (jobs.length === 0) {
   mkdirSync(cacheFolder, { recursive: true });
   const binaries = binariesFolder(cacheFolder);
   const missing = await missingNeeds(binaries, report);
-  if (missing === undefined) await runInBoxes(binaries);
-  else skip(missing);
+  if (missing !== undefined) skip(missing);
+  else if (values.prepare) await prepare(binaries);
+  else await runInBoxes(binaries);
 }
 if (failed.length > 0) {
   report(`failed: ${failed.join(', ')} (logs are in ${path.join(cacheFolder, 'logs')})`);
@@ -106,13 +111,18 @@ function skip(missing: string): void {
   if (process.env['CI'] === 'true') process.exitCode = 1;
 }
 
-async function runInBoxes(binaries: string): Promise<void> {
+async function prepare(binaries: string): Promise<void> {
   await ensureBinaries(binaries, report);
-  // `hasS3` installs the S3 server if it is missing. That must happen now, because the clusters have no network access.
-  if (values.soak) hasS3();
   await unpackImages(await buildImages(path.join(cacheFolder, 'images'), binaries, values.soak));
-  if (jobs.some(({ name }) => name === 'packed')) await buildPackedImage();
   report('images ready');
+}
+
+async function runInBoxes(binaries: string): Promise<void> {
+  await prepare(binaries);
+  // `hasS3` installs the S3 server if it is missing. That must happen now, because the clusters have no network access.
+  // `--prepare` leaves it out, because the integration tier may be installing it at the same time.
+  hasS3();
+  if (jobs.some(({ name }) => name === 'packed')) await buildPackedImage();
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
     process.once(signal, () => {
       report(`${signal}: removing the clusters …`);
