@@ -25,6 +25,7 @@ export interface UpOptions extends RestoreOptions {
   readonly stateboard?: boolean;
   readonly etcd?: boolean;
   readonly watch?: boolean;
+  readonly portOffset?: number;
 }
 
 /**
@@ -92,6 +93,7 @@ async function run(parts: Run): Promise<void> {
     state,
     memory,
     namespace: options.namespace,
+    portOffset: options.portOffset,
     prepared: parts.prepared,
     onNotice: (notice) => console.line(`  ${notice}`),
     onFailure: (name, error) => {

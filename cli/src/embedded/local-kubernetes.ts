@@ -36,6 +36,8 @@ export interface LocalKubernetesOptions {
   readonly state: StateDirectory;
   readonly memory: StateMemory;
   readonly namespace: string;
+  /** A number that is added to the local port of every Service. */
+  readonly portOffset?: number | undefined;
   /** Resolves when instances may start. */
   readonly prepared: Promise<void>;
   /** Receives messages for the user. */
@@ -113,6 +115,7 @@ export class LocalKubernetes {
       host,
       images: new ApplicationImages(memory.images),
       ports,
+      portOffset: options.portOffset,
       directory: state.root,
       clock: systemClock,
       logger: logger.child({ part: 'node' }),

@@ -1,7 +1,7 @@
 /** Declares `tonearm up`, `down`, `kubeconfig` and `status`. */
 
 import { requireUnix } from '@tonearm/runtime/platform';
-import { type Command, Option } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import { shareCompileCache } from '../../compile-cache.ts';
 import type { Console } from '../../console.ts';
 import { outputOption } from '../../target-options.ts';
@@ -64,6 +64,14 @@ export function addLocalClusterCommands(
       '-w, --watch',
       "reload the application's code whenever you save it, and apply a manifest whenever you save that",
     )
+    .addOption(
+      new Option(
+        '--port-offset <number>',
+        'add this number to the local ports of the Services, which start at 8081 and 3301, so that clusters with different --state directories keep their addresses',
+      )
+        .env('TONEARM_PORT_OFFSET')
+        .argParser(parsePortOffset),
+    )
     .addOption(stateOption())
     .addHelpText('after', UP_EXAMPLES)
     .action(async (options: UpOptions) => {
@@ -104,6 +112,14 @@ export function addLocalClusterCommands(
       const { printStatus } = await import('../status.ts');
       await printStatus(names, options, console);
     });
+}
+
+/** With a larger offset, Services could take the ports of instances, which start at 21000. */
+const PORT_OFFSET_MAX = 12_000;
+
+function parsePortOffset(text: string): number {
+  if (/^\d+$/.test(text) && Number(text) <= PORT_OFFSET_MAX) return Number(text);
+  throw new InvalidArgumentError(`Use an integer from 0 to ${PORT_OFFSET_MAX}.`);
 }
 
 const UP_EXAMPLES = `

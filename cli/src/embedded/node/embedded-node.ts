@@ -23,6 +23,8 @@ export interface EmbeddedNodeOptions {
   readonly host: ProcessHost;
   readonly images: Images;
   readonly ports: LocalPorts;
+  /** A number that is added to the local port of every Service. */
+  readonly portOffset?: number | undefined;
   /** The directory for volumes, logs and the node's own state. */
   readonly directory: string;
   readonly clock: Clock;
@@ -79,6 +81,7 @@ export class EmbeddedNode {
     this.#services = new ServiceController({
       api,
       nodeName: NODE_NAME,
+      portOffset: options.portOffset ?? 0,
       portsOf: (pod) => this.#portsOf(pod),
       onPortTaken: ({ wanted, given, id }) =>
         options.onNotice(`port ${wanted} is in use: ${id} is on 127.0.0.1:${given}`),

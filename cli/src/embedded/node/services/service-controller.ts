@@ -38,6 +38,7 @@ interface SliceObject extends NodeObject {
 export interface ServiceControllerParts {
   readonly api: NodeApi;
   readonly nodeName: string;
+  readonly portOffset: number;
   portsOf(pod: Pod): LocalPorts;
   /** Called when a Service gets the local port `given` because another program is using the expected port `wanted`. */
   onPortTaken(taken: {
@@ -82,7 +83,8 @@ export class ServiceController {
   }
 
   async #open(forward: Forward): Promise<void> {
-    const { id, preferredPort: wanted } = forward;
+    const { id, preferredPort } = forward;
+    const wanted = preferredPort + this.#parts.portOffset;
     const known = this.#forwarders.get(id);
     const forwarder = known ?? (await TcpForwarder.open(wanted));
     forwarder.lead(forward.targets);
