@@ -69,7 +69,7 @@ const tested: readonly TestedCommand[] = [
     test: CRUD,
     words: ["'POST', '/crud/get'", "space: 'customers'", 'key: 1'],
   },
-  { command: 'npm start', test: LAPTOP, by: UP, words: ["'cli/src/main.ts'", "'up'"] },
+  { command: 'npm start', test: LAPTOP, by: UP, words: ['TONEARM', "'up'"] },
   {
     command: 'curl -d … http://127.0.0.1:8081/employee',
     test: LAPTOP,
@@ -79,7 +79,7 @@ const tested: readonly TestedCommand[] = [
     command: 'export KUBECONFIG=.tonearm/kubeconfig',
     test: LAPTOP,
     by: UP,
-    words: ['KUBECONFIG: path.join(', "'kubeconfig'"],
+    words: ['KUBECONFIG: this.kubeconfig', "'kubeconfig'"],
   },
   { command: 'kubectl get tcl,trs,pods', test: LAPTOP, words: ["'get', 'tcl,trs,pods'"] },
   {

@@ -1,42 +1,41 @@
-/** Runs the real `tonearm up` command in its own folder, and kubectl against it, as a user does. */
+/** Runs the real `tonearm up` command in its own folder, and other commands against it, as a user does. */
 import { type ChildProcess, execFile, spawn } from 'node:child_process';
+import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
-import { accessSync, constants, mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { promisify } from 'node:util';
+import { BaseCluster } from './base-cluster.ts';
+import { EmbeddedApi } from './embedded-api.ts';
+import { isOnPath } from './is-on-path.ts';
 import { killAtExit } from './processes.ts';
-import { waitUntil } from './wait-until.ts';
+import { type Command, TONEARM } from './programs.ts';
 
-const root = path.resolve(import.meta.dirname, '../..');
-const MAIN = path.join(root, 'cli/src/main.ts');
-const PATIENCE_MS = 120_000;
+/** Skips a suite on a machine without kubectl. A suite that only uses `get` and `api` does not need this. */
+export const needsKubectl = { skip: !isOnPath('kubectl') && 'no kubectl on the PATH' };
 
-const hasKubectl = (process.env['PATH'] ?? '')
-  .split(path.delimiter)
-  .some((folder) => isExecutable(path.join(folder, 'kubectl')));
-
-/** Skips a suite if kubectl is missing, because `npm test` must pass on a laptop that has only Node. */
-export const needsKubectl = { skip: !hasKubectl && 'no kubectl on the PATH' };
-
-export class TonearmUp {
-  readonly folder = mkdtempSync(path.join(tmpdir(), 'tonearm-employees-'));
+export class TonearmUp extends BaseCluster {
+  readonly state = path.join(this.folder, 'state');
+  readonly kubeconfig = path.join(this.state, 'kubeconfig');
+  readonly api = new EmbeddedApi(this.kubeconfig);
+  /** Each cluster has its own Service ports, so that no other cluster takes them over while it restarts. */
+  readonly portOffset = 7000 + 10 * randomInt(470);
   #child: ChildProcess | undefined;
   #output = '';
-  readonly #command: readonly [string, ...string[]];
+  readonly #command: Command;
 
-  /** `command` is how `tonearm` is run in `folder`. By default it runs from source. */
-  constructor(
-    command: readonly [string, ...string[]] = [process.execPath, '--conditions=source', MAIN],
-  ) {
+  /** `command` is how `tonearm` is run in `folder`. */
+  constructor(command: Command = TONEARM) {
+    super();
     this.#command = command;
   }
 
   start(...args: readonly string[]): void {
     this.#output = '';
-    const [program, ...flags] = [...this.#command, 'up', '--state', this.#state, ...args];
+    const [program, ...flags] = [...this.#command, 'up', '--state', this.state, ...args];
     const child = spawn(program, flags, {
       cwd: this.folder,
+      // Releases up to 0.3.0 would reject the flag. They ignore the variable, and take the first free ports from 8081.
+      env: { ...process.env, TONEARM_PORT_OFFSET: String(this.portOffset) },
       stdio: ['ignore', 'pipe', 'pipe'],
     });
     for (const stream of [child.stdout, child.stderr]) {
@@ -50,8 +49,8 @@ export class TonearmUp {
 
   /** Returns the address of a Service, which the command prints once the cluster is serving. */
   async address(service: string): Promise<string> {
-    const line = new RegExp(`${service} +(http://\\S+)`);
-    return this.wait(`the address of ${service}`, () => line.exec(this.#output)?.[1]);
+    const [, address = ''] = await this.#printed(new RegExp(`${service} +(http://\\S+)`));
+    return address;
   }
 
   get output(): string {
@@ -66,18 +65,18 @@ export class TonearmUp {
   }
 
   async said(words: RegExp): Promise<void> {
-    await this.wait(`the words ${String(words)}`, () => words.test(this.#output));
+    await this.#printed(words);
   }
 
-  /** Stops the command as Ctrl-C does, and resolves with its exit code. */
-  async stop(): Promise<number | null> {
+  /** Stops the command, by default as Ctrl-C does, and resolves with its exit code. */
+  async stop(signal: NodeJS.Signals = 'SIGINT'): Promise<number | null> {
     const child = this.#child;
     if (child === undefined) return null;
     this.#child = undefined;
     // The command may have exited already, for example by refusing to start.
     if (child.exitCode !== null || child.signalCode !== null) return child.exitCode;
     const closed = once(child, 'close');
-    child.kill('SIGINT');
+    child.kill(signal);
     await closed;
     return child.exitCode;
   }
@@ -86,58 +85,44 @@ export class TonearmUp {
     const { stdout } = await promisify(execFile)('kubectl', args, {
       cwd: this.folder,
       // A separate home keeps kubectl's discovery cache private to this test.
-      env: { ...process.env, KUBECONFIG: path.join(this.#state, 'kubeconfig'), HOME: this.folder },
+      env: { ...process.env, KUBECONFIG: this.kubeconfig, HOME: this.folder },
     });
     return stdout;
   }
 
   /** Runs another `tonearm` command against this cluster. */
   async tonearm(...args: readonly string[]): Promise<string> {
-    const [program, ...flags] = [...this.#command, ...args, '--state', this.#state];
+    const [program, ...flags] = [...this.#command, ...args, '--state', this.state];
     const { stdout } = await promisify(execFile)(program, flags, {
       cwd: this.folder,
       env: {
         ...process.env,
-        KUBECONFIG: path.join(this.#state, 'kubeconfig'),
+        KUBECONFIG: this.kubeconfig,
         KUBECACHEDIR: path.join(this.folder, 'kube-cache'),
       },
     });
     return stdout;
   }
 
-  async get<T>(...args: readonly string[]): Promise<T> {
-    return JSON.parse(await this.kubectl('get', ...args, '-o', 'json')) as T;
+  /** Returns what `kubectl get ARGS -o json` would print. */
+  get<T>(...args: readonly string[]): Promise<T> {
+    return this.api.get(...args);
   }
 
-  /** Works like `waitUntil`, but a timeout error includes everything that the command has printed. */
-  async wait<T>(
-    what: string,
-    probe: () => Promise<T | undefined | false> | T | undefined | false,
-  ): Promise<T> {
-    try {
-      return await waitUntil(what, probe, PATIENCE_MS);
-    } catch (error) {
-      throw new Error(`${(error as Error).message}; "tonearm up" said:\n${this.#output}`, {
-        cause: error,
-      });
-    }
-  }
-
-  remove(): void {
+  override remove(): void {
+    // The command is killed first, so that it cannot restart the instances.
     this.#child?.kill('SIGKILL');
-    rmSync(this.folder, { recursive: true, force: true });
+    super.remove();
   }
 
-  get #state(): string {
-    return path.join(this.folder, 'state');
+  protected override diagnosis(): string {
+    return `"tonearm up" said:\n${this.#output}`;
   }
-}
 
-function isExecutable(file: string): boolean {
-  try {
-    accessSync(file, constants.X_OK);
-    return true;
-  } catch {
-    return false;
+  async #printed(words: RegExp): Promise<RegExpExecArray> {
+    await this.wait(`the words ${String(words)}`, () => words.test(this.#output) || this.hasExited);
+    const found = words.exec(this.#output);
+    if (found !== null) return found;
+    throw new Error(`the command exited before it printed ${String(words)}\n${this.diagnosis()}`);
   }
 }
