@@ -18,6 +18,11 @@ export interface EmployeesCluster {
   readonly allCoordinate: boolean;
 }
 
+/** The default lease TTL of test clusters. Even on a busy machine, a leader renews it in time. */
+export const LONG_LEASE_SECONDS = 10;
+/** The lease TTL for tests of failover, which wait for a lease to expire. */
+export const SHORT_LEASE_SECONDS = 1;
+
 const COORDINATOR_ROLE = 'failover-coordinator';
 export const STORAGE_ROLE = 'app.roles.storage';
 

@@ -1,18 +1,17 @@
 /** A project folder for `tonearm start`, with Cartridge-style config files that use free ports. */
 import assert from 'node:assert/strict';
 import { type ChildProcess, execFile } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { shareCompileCache } from '../../cli/src/compile-cache.ts';
 import { freePorts } from '../../runtime/src/testing/free-ports.ts';
-import { processesIn } from './processes.ts';
+import { BaseCluster } from './base-cluster.ts';
+import { bareEnvironment, TONEARM } from './programs.ts';
 import type { CommandAnswer } from './tonearm-command.ts';
 
 const root = path.resolve(import.meta.dirname, '../..');
+const LOG_LINES = 8;
 
-export class HostProject {
-  readonly folder = mkdtempSync(path.join(tmpdir(), 'tonearm-host-'));
+export class HostProject extends BaseCluster {
   readonly ports = new Map<string, { readonly binary: number; readonly http: number }>();
   stateboard = '';
 
@@ -54,21 +53,15 @@ export class HostProject {
     args: string | readonly string[],
     input = '',
   ): { readonly child: ChildProcess; readonly ended: Promise<CommandAnswer> } {
-    const env = { PATH: process.env['PATH'], HOME: this.folder };
-    shareCompileCache(env);
+    const env = { ...bareEnvironment(), HOME: this.folder };
     const words = typeof args === 'string' ? args.split(' ') : args;
-    const command = [
-      '--conditions=source',
-      '--no-warnings=ExperimentalWarning',
-      path.join(root, 'cli/src/main.ts'),
-      ...words,
-    ];
+    const [program, ...command] = [...TONEARM, ...words];
     let resolve: (answer: CommandAnswer) => void;
     const ended = new Promise<CommandAnswer>((settle) => {
       resolve = settle;
     });
     const child = execFile(
-      process.execPath,
+      program,
       command,
       { env, cwd: this.folder },
       (error, output, problems) =>
@@ -89,14 +82,12 @@ export class HostProject {
     return output;
   }
 
-  remove(): void {
-    for (const pid of processesIn(this.folder)) {
-      try {
-        process.kill(pid, 'SIGKILL');
-      } catch {
-        // The process has already exited with its launcher.
-      }
-    }
-    rmSync(this.folder, { recursive: true, force: true, maxRetries: 5 });
+  protected diagnosis(): string {
+    return globSync('tmp/log/*.log', { cwd: this.folder })
+      .flatMap((file) => [
+        `${file} ends with:`,
+        ...this.read(file).trimEnd().split('\n').slice(-LOG_LINES),
+      ])
+      .join('\n');
   }
 }

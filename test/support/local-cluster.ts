@@ -3,11 +3,9 @@
  * as by the public test helper `startCluster`. Two differences let a test inject more faults: each instance has a real
  * launcher (its parent process), and the test supplies the state provider.
  */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import path from 'node:path';
 import type { StateProviderConfig } from '@tonearm/runtime/contract';
 import { bucketIdStrCrc32 } from '../../runtime/src/sharding/core/bucket-id.ts';
+import { bodyOf } from '../../runtime/src/testing/admin-request.ts';
 import {
   type ClusterLayout,
   firstGroups,
@@ -20,11 +18,17 @@ import {
   type MembersOf,
   startUnconfigured,
 } from '../../runtime/src/testing/cluster/form-cluster.ts';
-import { freePorts } from '../../runtime/src/testing/free-ports.ts';
-import { employeesLayout, numberedSet, STORAGE_ROLE, setUuid } from './first-config.ts';
-import { LocalInstance } from './local-instance.ts';
+import {
+  employeesLayout,
+  LONG_LEASE_SECONDS,
+  numberedSet,
+  STORAGE_ROLE,
+  setUuid,
+} from './first-config.ts';
+import { LaunchedCluster } from './launched-cluster.ts';
+import { type LocalInstance, NOT_SERVING } from './local-instance.ts';
 import { settled } from './settled.ts';
-import { waitUntil } from './wait-until.ts';
+import { despite } from './wait-until.ts';
 
 export interface LocalClusterOptions {
   /** The state provider. If it is undefined, the cluster uses the failover mode `eventual`, which needs none. */
@@ -33,6 +37,7 @@ export interface LocalClusterOptions {
   readonly storages: readonly number[];
   readonly routers?: number;
   readonly bucketCount?: number;
+  /** Default: `LONG_LEASE_SECONDS`. A test of failover passes `SHORT_LEASE_SECONDS`. */
   readonly fencingTtlSeconds?: number;
   /** Whether the storages also run the failover coordinator, in addition to the routers. */
   readonly allCoordinate?: boolean;
@@ -55,10 +60,9 @@ export interface LocalClusterOptions {
 export type EditedTopology = TopologyEntries;
 
 const BUCKET_COUNT_DEFAULT = 300;
-const PATIENCE_MS_DEFAULT = 60_000;
+const NOT_READY = 503;
 
-export class LocalCluster {
-  readonly folder: string;
+export class LocalCluster extends LaunchedCluster {
   readonly routers: LocalInstance[] = [];
   /** The instances of each storage replica set, in failover priority order. */
   readonly storages: LocalInstance[][] = [];
@@ -67,29 +71,14 @@ export class LocalCluster {
   #lastBuckets: readonly number[] = [];
 
   private constructor(options: LocalClusterOptions) {
+    super();
     this.#options = options;
-    this.folder = mkdtempSync(path.join(tmpdir(), 'tonearm-cluster-'));
+    this.patienceMs = options.patienceMs ?? this.patienceMs;
   }
 
-  static async start(options: LocalClusterOptions): Promise<LocalCluster> {
+  static start(options: LocalClusterOptions): Promise<LocalCluster> {
     const cluster = new LocalCluster(options);
-    const routerCount = options.routers ?? 1;
-    const total = routerCount + options.storages.reduce((sum, count) => sum + count, 0);
-    const ports = await freePorts(2 * total);
-    const make = (name: string): LocalInstance => cluster.#build(name, ports);
-    for (let index = 0; index < routerCount; index++) cluster.routers.push(make(`router-${index}`));
-    for (const [set, count] of options.storages.entries()) {
-      cluster.storages.push(
-        Array.from({ length: count }, (_, index) => make(`storage-${set + 1}-${index}`)),
-      );
-    }
-    try {
-      await cluster.#bootstrap();
-    } catch (error) {
-      await cluster.stop();
-      throw error;
-    }
-    return cluster;
+    return cluster.launch(() => cluster.#bootstrap());
   }
 
   get instances(): readonly LocalInstance[] {
@@ -103,37 +92,29 @@ export class LocalCluster {
   }
 
   /** Waits for a writable instance in the storage replica set, and returns it. */
-  async leaderOf(set: number): Promise<LocalInstance> {
-    const probe = async (): Promise<LocalInstance | undefined> => {
-      for (const instance of this.storages[set] ?? []) {
-        const status = await instance.status(2000).catch(() => undefined);
-        if (status?.replicaSet?.writable === true) return instance;
-      }
-      return undefined;
-    };
-    return waitUntil(`storage ${set + 1} has a writable leader`, probe, this.#options.patienceMs);
+  leaderOf(set: number): Promise<LocalInstance> {
+    return this.find(
+      `storage ${set + 1} has a writable leader`,
+      this.storages[set] ?? [],
+      ({ replicaSet }) => replicaSet?.writable === true,
+    );
   }
 
   async ready(): Promise<void> {
-    await waitUntil(
-      'every instance is ready',
-      async () => {
-        const answers = await Promise.all(
-          this.instances.map((instance) => instance.request('GET', '/health/ready')),
-        );
-        return answers.every(({ status }) => status === 200);
-      },
-      this.#patienceMs,
-    );
+    const areReady = async (): Promise<boolean> => {
+      const answers = await Promise.all(
+        this.instances.map((instance) => instance.request('GET', '/health/ready')),
+      );
+      for (const answer of answers) if (answer.status !== NOT_READY) bodyOf(answer);
+      return answers.every(({ status }) => status === 200);
+    };
+    await this.wait('every instance is ready', despite(NOT_SERVING, areReady));
   }
 
   /** Adds a storage replica set to the running cluster. Resolves with its index in `storages` once it has a leader. */
   async addStorage(count: number, weight = 1): Promise<number> {
     const set = this.storages.length;
-    const ports = await freePorts(2 * count);
-    const instances = Array.from({ length: count }, (_, index) =>
-      this.#build(`storage-${set + 1}-${index}`, ports),
-    );
+    const instances = await this.build(`storage-${set + 1}`, count, this.#options);
     this.storages.push(instances);
     const members = (await startUnconfigured(this.#joining(instances)))(instances);
     const joined = topologyEntries([
@@ -193,25 +174,11 @@ export class LocalCluster {
     return this.#options.bucketCount ?? BUCKET_COUNT_DEFAULT;
   }
 
-  async stop(): Promise<void> {
-    await Promise.all(this.instances.map((instance) => instance.crash()));
-    if (process.env['KEEP_LOGS'] === undefined)
-      rmSync(this.folder, { recursive: true, force: true });
-  }
-
-  #build(name: string, ports: number[]): LocalInstance {
-    const { environment = {}, application } = this.#options;
-    return new LocalInstance({
-      name,
-      environment,
-      workdir: path.join(this.folder, name),
-      httpPort: ports.pop() ?? 0,
-      port: ports.pop() ?? 0,
-      ...(application === undefined ? {} : { application }),
-    });
-  }
-
   async #bootstrap(): Promise<void> {
+    const { routers = 1, storages } = this.#options;
+    this.routers.push(...(await this.build('router', routers, this.#options)));
+    for (const [set, count] of storages.entries())
+      this.storages.push(await this.build(`storage-${set + 1}`, count, this.#options));
     const layout = await formCluster({
       ...this.#joining(this.instances),
       layout: (membersOf) => this.#layout(membersOf),
@@ -223,20 +190,16 @@ export class LocalCluster {
   }
 
   #joining(instances: readonly LocalInstance[]): JoinOptions<LocalInstance> {
-    return { instances, timeoutMs: this.#patienceMs, reachedAt: this.#options.reachedAt };
-  }
-
-  get #patienceMs(): number {
-    return this.#options.patienceMs ?? PATIENCE_MS_DEFAULT;
+    return { instances, timeoutMs: this.patienceMs, reachedAt: this.#options.reachedAt };
   }
 
   #layout(membersOf: MembersOf): ClusterLayout {
-    const { provider, fencingTtlSeconds = 1, allCoordinate = false } = this.#options;
+    const { provider, fencingTtlSeconds, allCoordinate = false } = this.#options;
     return employeesLayout({
       routers: membersOf(this.routers),
       storages: this.storages.map(membersOf),
       provider,
-      fencingTtlSeconds,
+      fencingTtlSeconds: fencingTtlSeconds ?? LONG_LEASE_SECONDS,
       allCoordinate,
       bucketCount: this.#bucketCount,
     });

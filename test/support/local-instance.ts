@@ -1,5 +1,5 @@
 /** Runs an instance on loopback with the same processes as in a pod: the launcher, and the application as its child. */
-import { mkdirSync, readFileSync } from 'node:fs';
+import { mkdirSync } from 'node:fs';
 import path from 'node:path';
 import { type Answer, sendAsAdmin } from '../../runtime/src/testing/admin-request.ts';
 import {
@@ -7,10 +7,13 @@ import {
   type InstanceProcessSpec,
 } from '../../runtime/src/testing/cluster/instance-process.ts';
 import { instanceCommand } from './instance-command.ts';
-import { endWithTheTest, isAlive } from './processes.ts';
-import { waitUntil } from './wait-until.ts';
+import { childrenOf, endWithTheTest, isAlive } from './processes.ts';
+import { ignoring, UNANSWERED, UNREACHABLE, waitUntil } from './wait-until.ts';
 
 export { COOKIE } from '../../runtime/src/testing/admin-request.ts';
+
+/** The errors of a request to an instance that is dead, frozen or still starting. */
+export const NOT_SERVING: readonly RegExp[] = [UNREACHABLE, UNANSWERED, /The instance is starting/];
 
 const root = path.resolve(import.meta.dirname, '../..');
 const CLUSTER_UUID = '00000000-0000-4000-8000-0000000000cc';
@@ -100,7 +103,12 @@ export class LocalInstance extends InstanceProcess {
     const dataPid = childrenOf(this.pid)[0];
     await this.stop('SIGKILL');
     if (dataPid === undefined) return;
-    if (isAlive(dataPid)) process.kill(dataPid, 'SIGKILL');
+    try {
+      process.kill(dataPid, 'SIGKILL');
+    } catch (error) {
+      // The data process exits by itself when it notices that its launcher is gone.
+      ignoring(/ESRCH/)(error);
+    }
     await waitUntil(`${this.name} is dead`, () => !isAlive(dataPid));
   }
 
@@ -117,9 +125,4 @@ export class LocalInstance extends InstanceProcess {
     const request = { text: content, mediaType: 'application/yaml' };
     return sendAsAdmin('PUT', `${this.url}${route}`, request);
   }
-}
-
-function childrenOf(pid: number): readonly number[] {
-  const text = readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8').trim();
-  return text === '' ? [] : text.split(' ').map(Number);
 }

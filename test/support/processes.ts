@@ -1,39 +1,33 @@
 import type { ChildProcess } from 'node:child_process';
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import type { Socket } from 'node:net';
+import { type Environment, procfsTable, psTable } from './process-table.ts';
+
+const table = existsSync('/proc/self/stat') ? procfsTable : psTable;
 
 /** Returns whether the process exists and is not a zombie. */
 export function isAlive(pid: number): boolean {
-  const state = stateOf(pid);
+  const state = table.stateOf(pid);
   return state !== undefined && state !== 'Z';
 }
 
 /** Returns whether the process has been stopped by a signal. */
 export function isStopped(pid: number): boolean {
-  return stateOf(pid) === 'T';
+  return table.stateOf(pid) === 'T';
 }
 
-/** Returns the process's state letter from procfs. */
-function stateOf(pid: number): string | undefined {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
-    return stat.slice(stat.lastIndexOf(')') + 2)[0];
-  } catch {
-    return undefined;
-  }
+export function childrenOf(pid: number): readonly number[] {
+  return table.childrenOf(pid);
+}
+
+/** Returns the variables with which the process was started, or none if it has exited. */
+export function environmentOf(pid: number): Environment {
+  return table.environmentOf(pid);
 }
 
 /** Finds the processes that were started for a folder, by looking for its path in their environment or arguments. */
 export function processesIn(folder: string): readonly number[] {
-  const pids = readdirSync('/proc').filter((name) => /^\d+$/.test(name));
-  return pids.map(Number).filter((pid) => {
-    try {
-      const texts = ['environ', 'cmdline'].map((file) => readFileSync(`/proc/${pid}/${file}`));
-      return pid !== process.pid && texts.some((text) => text.includes(folder));
-    } catch {
-      return false;
-    }
-  });
+  return table.mentioning(folder).filter((pid) => pid !== process.pid);
 }
 
 /**

@@ -2,20 +2,16 @@
  * Runs one replica set of real instances, each with a launcher and a data process. A single instance needs no failover,
  * and leads again after a kill. Several instances use a stateboard, and host their own coordinators.
  */
-import { mkdtempSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import path from 'node:path';
 import type { StateProviderConfig } from '@tonearm/runtime/contract';
 import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
 import type { ClusterLayout, Member } from '../../runtime/src/testing/cluster/first-config.ts';
 import { formCluster } from '../../runtime/src/testing/cluster/form-cluster.ts';
-import { freePorts } from '../../runtime/src/testing/free-ports.ts';
-import { setUuid } from './first-config.ts';
+import { LONG_LEASE_SECONDS, setUuid } from './first-config.ts';
 import { IprotoClient } from './iproto-client.ts';
-import { COOKIE, LocalInstance } from './local-instance.ts';
+import { LaunchedCluster } from './launched-cluster.ts';
+import { COOKIE, type LocalInstance } from './local-instance.ts';
 import { settled } from './settled.ts';
-import { type Stateboard, startStateboard } from './stateboard.ts';
-import { waitUntil } from './wait-until.ts';
+import { startStateboard } from './stateboard.ts';
 
 export interface ReplicaSetOptions {
   readonly instances: number;
@@ -26,68 +22,41 @@ export interface ReplicaSetOptions {
   readonly failover?: unknown;
   /** A state provider to use instead of the stateboard. */
   readonly provider?: StateProviderConfig;
-  /** The lease TTL. Default: one second with the stateboard, and otherwise the product's default. */
+  /** The lease TTL. Default: `LONG_LEASE_SECONDS`. A test of failover passes `SHORT_LEASE_SECONDS`. */
   readonly ttlSeconds?: number;
   readonly environment?: Readonly<Record<string, string>>;
   /** A folder for the instances' data, which the caller must remove. */
   readonly folder?: string;
 }
 
-const PATIENCE_MS = 60_000;
 const ITERATE_ALL = 2;
 const LIMIT = 1_000_000;
 
-export class ReplicaSet {
-  readonly folder: string;
-  readonly instances: readonly LocalInstance[];
+export class ReplicaSet extends LaunchedCluster {
   readonly #options: ReplicaSetOptions;
-  #stateboard: Stateboard | undefined;
+  #instances: readonly LocalInstance[] = [];
 
-  private constructor(options: ReplicaSetOptions, ports: readonly number[]) {
+  private constructor(options: ReplicaSetOptions) {
+    super();
     this.#options = options;
-    this.folder = options.folder ?? mkdtempSync(path.join(tmpdir(), 'tonearm-set-'));
-    const { application, environment = {} } = options;
-    this.instances = Array.from({ length: options.instances }, (_, index) => {
-      const name = `row-${index}`;
-      const [port = 0, httpPort = 0] = ports.slice(2 * index);
-      const workdir = path.join(this.folder, name);
-      return new LocalInstance({ name, port, httpPort, workdir, application, environment });
-    });
   }
 
   /** Starts the replica set, and resolves once its leader is writable. */
-  static async start(options: ReplicaSetOptions): Promise<ReplicaSet> {
-    const set = new ReplicaSet(options, await freePorts(2 * options.instances));
-    try {
-      const isGiven = options.failover !== undefined || options.provider !== undefined;
-      const needsProvider = options.instances > 1 && !isGiven;
-      if (needsProvider) set.#stateboard = await startStateboard();
-      await formCluster({
-        instances: set.instances,
-        timeoutMs: PATIENCE_MS,
-        layout: (membersOf) => set.#layout(membersOf(set.instances)),
-      });
-      await set.leader();
-      return set;
-    } catch (error) {
-      await set.stop();
-      throw error;
-    }
+  static start(options: ReplicaSetOptions): Promise<ReplicaSet> {
+    const set = new ReplicaSet(options);
+    return set.launch(() => set.#bootstrap());
+  }
+
+  get instances(): readonly LocalInstance[] {
+    return this.#instances;
   }
 
   /** Waits for a writable instance, and returns it. */
-  async leader(): Promise<LocalInstance> {
-    return waitUntil(
+  leader(): Promise<LocalInstance> {
+    return this.find(
       `${this.#options.role} has a writable leader`,
-      async () => {
-        for (const instance of this.instances) {
-          const status = await instance.status(2000).catch(() => undefined);
-          if (status?.replicaSet?.writable === true && status.state === 'RolesConfigured')
-            return instance;
-        }
-        return undefined;
-      },
-      PATIENCE_MS,
+      this.instances,
+      ({ replicaSet, state }) => replicaSet?.writable === true && state === 'RolesConfigured',
     );
   }
 
@@ -114,17 +83,26 @@ export class ReplicaSet {
     return rows as readonly (readonly unknown[])[];
   }
 
-  async stop(): Promise<void> {
-    await Promise.all(this.instances.map((instance) => instance.crash()));
-    await this.#stateboard?.stop('SIGKILL');
-    if (process.env['KEEP_LOGS'] === undefined && this.#options.folder === undefined)
-      rmSync(this.folder, { recursive: true, force: true });
+  async #bootstrap(): Promise<void> {
+    this.#instances = await this.build('row', this.#options.instances, this.#options);
+    const provider = this.#options.provider ?? (await this.#ownProvider());
+    await formCluster({
+      instances: this.instances,
+      timeoutMs: this.patienceMs,
+      layout: (membersOf) => this.#layout(membersOf(this.instances), provider),
+    });
+    await this.leader();
   }
 
-  #layout(members: readonly Member[]): ClusterLayout {
+  async #ownProvider(): Promise<StateProviderConfig | undefined> {
+    if (this.instances.length === 1 || this.#options.failover !== undefined) return undefined;
+    const stateboard = await startStateboard();
+    this.services.defer(() => stateboard.stop('SIGKILL'));
+    return stateboard.provider('/rows');
+  }
+
+  #layout(members: readonly Member[], provider: StateProviderConfig | undefined): ClusterLayout {
     const { role, failover = { mode: 'disabled' } } = this.#options;
-    const ttlDefault = this.#options.provider === undefined ? 1 : 2;
-    const provider = this.#options.provider ?? this.#stateboard?.provider('/rows');
     const roles = provider === undefined ? [role] : ['failover-coordinator', role];
     return {
       replicaSets: [{ uuid: setUuid(0), alias: 'rows', roles, members }],
@@ -134,7 +112,7 @@ export class ReplicaSet {
           : {
               mode: 'stateful',
               state_provider: provider,
-              fencing_ttl: this.#options.ttlSeconds ?? ttlDefault,
+              fencing_ttl: this.#options.ttlSeconds ?? LONG_LEASE_SECONDS,
             },
     };
   }

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
-import type { LocalInstance } from './local-instance.ts';
-import { waitUntil } from './wait-until.ts';
+import { type LocalInstance, NOT_SERVING } from './local-instance.ts';
+import { despite, waitUntil } from './wait-until.ts';
 
 /** Waits until the replica set has one leader, and all members are in sync and have its rows. Returns the leader. */
 export async function settled(
@@ -21,7 +21,7 @@ export async function settled(
     return isSettled ? instances[views.indexOf(leader)] : undefined;
   };
   try {
-    return await waitUntil(`all instances of ${name} are equal`, probe);
+    return await waitUntil(`all instances of ${name} are equal`, despite(NOT_SERVING, probe));
   } catch (error) {
     throw new Error(`${name} does not settle: ${JSON.stringify(last)}`, { cause: error });
   }

@@ -8,9 +8,8 @@ import path from 'node:path';
 import type { StateProviderConfig } from '@tonearm/runtime/contract';
 import { freePorts } from '../../runtime/src/testing/free-ports.ts';
 import { endWithTheTest } from './processes.ts';
-import { waitUntil } from './wait-until.ts';
-
-const root = path.resolve(import.meta.dirname, '../..');
+import { STATEBOARD } from './programs.ts';
+import { despite, UNREACHABLE, waitUntil } from './wait-until.ts';
 
 export interface Stateboard {
   provider(prefix: string): StateProviderConfig;
@@ -27,18 +26,19 @@ export async function startStateboardIn(
   readonly kill: (signal?: NodeJS.Signals) => Promise<void>;
 }> {
   const [port] = await freePorts(1);
-  const main = path.join(root, 'runtime/src/stateboard/main.ts');
+  const [program, ...args] = STATEBOARD;
   const child: ChildProcess = spawn(
-    process.execPath,
-    ['--conditions=source', main, '--listen', `127.0.0.1:${port}`, '--workdir', folder],
+    program,
+    [...args, '--listen', `127.0.0.1:${port}`, '--workdir', folder],
     { stdio: 'ignore', env: { ...process.env, TONEARM_STATEBOARD_TLS_DIR: tlsDir } },
   );
   endWithTheTest(child);
-  await waitUntil('the stateboard answers', async () => {
+  const accepts = async (): Promise<boolean> => {
     const socket = connect({ host: '127.0.0.1', port: port ?? 0 });
     await once(socket, 'connect').finally(() => socket.destroy());
     return true;
-  });
+  };
+  await waitUntil('the stateboard answers', despite([UNREACHABLE], accepts));
   const kill = async (signal: NodeJS.Signals = 'SIGKILL'): Promise<void> => {
     if (child.exitCode !== null || child.signalCode !== null) return;
     const ended = new Promise((resolve) => child.once('exit', resolve));

@@ -1,0 +1,84 @@
+/**
+ * Starts, finds and kills the instances of a cluster whose launchers are children of the test. `LocalCluster` and
+ * `ReplicaSet` add their layouts.
+ */
+import { existsSync } from 'node:fs';
+import path from 'node:path';
+import type { InstanceStatus } from '@tonearm/runtime/contract';
+import { freePorts } from '../../runtime/src/testing/free-ports.ts';
+import { BaseCluster } from './base-cluster.ts';
+import { LocalInstance, type LocalInstanceOptions, NOT_SERVING } from './local-instance.ts';
+import { ignoring } from './wait-until.ts';
+
+const LOG_LINES = 8;
+
+export abstract class LaunchedCluster extends BaseCluster {
+  protected override patienceMs = 60_000;
+  /** What the instances depend on, such as their own stateboard. It is stopped after them. */
+  protected readonly services = new AsyncDisposableStack();
+
+  abstract get instances(): readonly LocalInstance[];
+
+  /** Kills the instances, and resolves when they have exited and the folder is deleted. */
+  async stop(): Promise<void> {
+    await Promise.all(this.instances.map((instance) => instance.crash()));
+    await this.services.disposeAsync();
+    this.remove();
+  }
+
+  override [Symbol.asyncDispose](): Promise<void> {
+    return this.stop();
+  }
+
+  /** Runs `bootstrap`, and leaves no process behind if it fails. */
+  protected async launch(bootstrap: () => Promise<void>): Promise<this> {
+    try {
+      await bootstrap();
+    } catch (error) {
+      await this.stop();
+      throw error;
+    }
+    return this;
+  }
+
+  /** Returns the instances `prefix-0`, `prefix-1` and so on. They have free ports, and have not been started. */
+  protected async build(
+    prefix: string,
+    count: number,
+    options: Pick<LocalInstanceOptions, 'application' | 'environment'> & { folder?: string },
+  ): Promise<LocalInstance[]> {
+    const ports = await freePorts(2 * count);
+    return Array.from({ length: count }, (_, index) => {
+      const name = `${prefix}-${index}`;
+      const [port = 0, httpPort = 0] = ports.slice(2 * index);
+      const workdir = path.join(options.folder ?? this.folder, name);
+      return new LocalInstance({ ...options, name, port, httpPort, workdir });
+    });
+  }
+
+  /** Waits for an instance whose status matches. The others may be dead, frozen or starting. */
+  protected find(
+    what: string,
+    instances: readonly LocalInstance[],
+    matches: (status: InstanceStatus) => boolean,
+  ): Promise<LocalInstance> {
+    const probe = async (): Promise<LocalInstance | undefined> => {
+      for (const instance of instances) {
+        const status = await instance.status(2000).catch(ignoring(...NOT_SERVING));
+        if (status !== undefined && matches(status)) return instance;
+      }
+      return undefined;
+    };
+    return this.wait(what, probe, 50);
+  }
+
+  protected diagnosis(): string {
+    return this.instances
+      .filter(({ workdir }) => existsSync(`${workdir}.log`))
+      .flatMap((instance) => [
+        `The log of ${instance.name} ends with:`,
+        ...instance.log().trimEnd().split('\n').slice(-LOG_LINES),
+      ])
+      .join('\n');
+  }
+}
