@@ -2,20 +2,23 @@
  * Runs one test tier (a group of test files) in several worker processes. `test/runner/tiers.ts` defines the files of
  * each tier, and which of them may run at the same time.
  */
-import { globSync } from 'node:fs';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { shareCompileCache } from '../cli/src/compile-cache.ts';
-import { closingLine, type FileResult, fileLine } from './runner/results.ts';
+import { recordResults } from './runner/record.ts';
+import { closingLine, type FileResult, fileLine, slowestLines } from './runner/results.ts';
 import { runJob } from './runner/run-job.ts';
 import { runJobs } from './runner/schedule.ts';
-import { defaultSlots, tiers } from './runner/tiers.ts';
+import { failUnexpectedSkips } from './runner/skips.ts';
+import { defaultSlots, filesOf, tiers } from './runner/tiers.ts';
 
-const USAGE = `npm test                           the tier that needs only Node
+const USAGE = `npm test                           the quick tier
 npm test -- --only=crud,failover   files whose path contains one of the texts (--only may be repeated)
 npm test -- --jobs=1               one worker process at a time (default here: ${defaultSlots})
 npm test -- --verbose              list every test, not only every file
 npm test -- --tier=NAME            one of ${Object.keys(tiers).join(', ')}
+npm test -- --label=NAME           record the times in test-results/TIER-NAME.json
+npm test -- --prepare              only install and build what the tier needs
 npm run test:integration -- --soak also test/integration/soak/ and the variants that CI leaves out
 `;
 const root = path.resolve(import.meta.dirname, '..');
@@ -32,6 +35,8 @@ function readArguments() {
         tier: { type: 'string', default: 'fast' },
         only: { type: 'string', multiple: true, default: [] },
         jobs: { type: 'string', default: String(defaultSlots) },
+        label: { type: 'string' },
+        prepare: { type: 'boolean', default: false },
         soak: { type: 'boolean', default: false },
         verbose: { type: 'boolean', default: false },
         help: { type: 'boolean', default: false },
@@ -58,22 +63,27 @@ if (!Number.isInteger(slots) || slots < 1)
   refuse(`--jobs must be a whole number from 1 on, not "${values.jobs}"`);
 
 const only = [...values.only, ...positionals].flatMap((texts) => texts.split(',')).filter(Boolean);
-const files = globSync([...tier.patterns], { cwd: root })
-  .map((file) => file.replaceAll(path.sep, '/'))
-  .filter((file) => !/(^|\/)(node_modules|dist)\//.test(file))
-  .filter((file) => values.soak || !file.startsWith('test/integration/soak/'))
-  .filter((file) => only.length === 0 || only.some((text) => file.includes(text)))
-  .sort();
+const files = filesOf(tier, root)
+  .filter((file) => values.soak || !/^test\/\w+\/soak\//.test(file))
+  .filter((file) => only.length === 0 || only.some((text) => file.includes(text)));
 const unmatched = only.filter((text) => !files.some((file) => file.includes(text)));
 if (files.length === 0 || unmatched.length > 0) {
   const wanted = unmatched.length > 0 ? unmatched : tier.patterns;
-  process.stderr.write(`no test file matches ${wanted.join(' ')}\n`);
+  process.stderr.write(`No test file of the tier "${values.tier}" matches ${wanted.join(' ')}.\n`);
+  for (const [name, other] of Object.entries(tiers)) {
+    const found = filesOf(other, root).find((file) => wanted.some((text) => file.includes(text)));
+    const script = name === 'fast' ? 'test' : `test:${name}`;
+    const soak = found?.includes('/soak/') === true ? ' --soak' : '';
+    if (found !== undefined)
+      process.stderr.write(`Try: npm run ${script} --${soak} --only=${found}\n`);
+  }
   process.exit(1);
 }
 
 if (values.soak) process.env['TONEARM_SOAK'] = 'true';
 shareCompileCache(process.env);
 await tier.prepare?.(files);
+if (values.prepare) process.exit(0);
 const jobs = tier.plan(files);
 const isLive = jobs.length === 1;
 const results: FileResult[] = [];
@@ -81,15 +91,18 @@ await runJobs(jobs, slots, async (job) => {
   // A suite's soak variant takes several times as long as the variant that CI runs.
   const limitMs = tier.limitMinutes * 60_000 * (values.soak ? 3 : 1);
   const outcome = await runJob(job, { root, limitMs, isLive });
-  results.push(...outcome.results);
+  const judged =
+    process.env['CI'] === 'true' ? outcome.results.map(failUnexpectedSkips) : outcome.results;
+  results.push(...judged);
   if (values.verbose) process.stdout.write(outcome.output);
   else if (outcome.results.some(({ failures }) => failures.length > 0))
     process.stdout.write(outcome.output.replaceAll(/^ *[✔▶] .*\n/gm, ''));
-  for (const result of outcome.results) print(fileLine(result, root));
+  for (const result of judged) print(fileLine(result));
 });
 
 const failures = results.flatMap(({ file, failures: names }) =>
-  names.map((name) => `✖ ${path.relative(root, file)}: ${name}`),
+  names.map((name) => `✖ ${file}: ${name}`),
 );
-print(['', ...failures, closingLine(results)].join('\n'));
+recordResults([values.tier, values.label ?? []].flat().join('-'), results);
+print(['', ...slowestLines(results), '', ...failures, closingLine(results)].join('\n'));
 if (failures.length > 0) process.exitCode = 1;

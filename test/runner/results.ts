@@ -1,27 +1,60 @@
-/** Formats the report of a test run, which has one line for each test file and a summary line. */
-import path from 'node:path';
+/** Formats the report of a test run: one line for each test file, the slowest files, and a summary line. */
 
-export interface FileResult {
-  readonly file: string;
-  readonly passed: number;
-  readonly skipped: number;
-  /** The names of the tests that failed. */
-  readonly failures: readonly string[];
-  readonly durationMs: number;
+export interface Skip {
+  readonly name: string;
+  readonly reason: string;
 }
 
-export function fileLine(result: FileResult, root: string): string {
+export interface FileResult {
+  /** The path from the repository's root. */
+  readonly file: string;
+  readonly passed: number;
+  readonly skips: readonly Skip[];
+  /** The names of the tests that failed. */
+  readonly failures: readonly string[];
+  readonly wallMs: number;
+  /** The CPU time of the worker and of every process that it started. */
+  readonly cpuMs: number;
+}
+
+const SLOWEST = 10;
+
+export function emptyResult(file: string): FileResult {
+  return { file, passed: 0, skips: [], failures: [], wallMs: 0, cpuMs: 0 };
+}
+
+function times({ wallMs, cpuMs }: Pick<FileResult, 'wallMs' | 'cpuMs'>): string {
+  const seconds = (ms: number): string => (ms / 1000).toFixed(1).padStart(6);
+  return `${seconds(wallMs)} s ${seconds(cpuMs)} s CPU`;
+}
+
+function sum(results: readonly FileResult[], count: (result: FileResult) => number): number {
+  return results.reduce((total, result) => total + count(result), 0);
+}
+
+export function fileLine(result: FileResult): string {
   const mark = result.failures.length === 0 ? '✔' : '✖';
-  const seconds = (result.durationMs / 1000).toFixed(1).padStart(6);
-  const skipped = result.skipped === 0 ? '' : `, ${result.skipped} skipped`;
+  const skipped = result.skips.length === 0 ? '' : `, ${result.skips.length} skipped`;
   const tests = result.passed + result.failures.length;
-  return `${mark} ${seconds} s  ${path.relative(root, result.file)} (${tests} run${skipped})`;
+  return `${mark} ${times(result)}  ${result.file} (${tests} run${skipped})`;
+}
+
+export function slowestLines(results: readonly FileResult[]): readonly string[] {
+  if (results.length < 2) return [];
+  const slowest = results.toSorted((a, b) => b.wallMs - a.wallMs).slice(0, SLOWEST);
+  const all = {
+    wallMs: sum(results, ({ wallMs }) => wallMs),
+    cpuMs: sum(results, ({ cpuMs }) => cpuMs),
+  };
+  return [
+    'The slowest:',
+    ...slowest.map((result) => `  ${times(result)}  ${result.file}`),
+    `  ${times(all)}  the sum of all ${results.length}`,
+  ];
 }
 
 export function closingLine(results: readonly FileResult[]): string {
-  const sum = (count: (result: FileResult) => number): number =>
-    results.reduce((total, result) => total + count(result), 0);
-  const passed = sum((result) => result.passed);
-  const failed = sum((result) => result.failures.length);
-  return `${passed} passed, ${failed} failed, ${sum((result) => result.skipped)} skipped`;
+  const passed = sum(results, (result) => result.passed);
+  const failed = sum(results, (result) => result.failures.length);
+  return `${passed} passed, ${failed} failed, ${sum(results, ({ skips }) => skips.length)} skipped`;
 }

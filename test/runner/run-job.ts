@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { constants, setPriority } from 'node:os';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { FileResult } from './results.ts';
+import { emptyResult, type FileResult } from './results.ts';
 import type { Job } from './schedule.ts';
 
 export interface JobOptions {
@@ -26,7 +26,8 @@ export async function runJob(job: Job, { root, limitMs, isLive }: JobOptions): P
   const startedMs = performance.now();
   const files = job.files.map((file) => path.resolve(root, file));
   const stdio = isLive ? 'inherit' : 'pipe';
-  const child = fork(WORKER, files, { cwd: root, stdio: ['ignore', stdio, stdio, 'ipc'] });
+  const env = { ...process.env, TONEARM_FORCE_EXIT: String(job.isForcedToExit === true) };
+  const child = fork(WORKER, files, { cwd: root, env, stdio: ['ignore', stdio, stdio, 'ipc'] });
   if (job.isBackground === true && child.pid !== undefined)
     setPriority(child.pid, constants.priority.PRIORITY_LOW);
 
@@ -54,11 +55,9 @@ export async function runJob(job: Job, { root, limitMs, isLive }: JobOptions): P
   if (ending === undefined) return { results: reported, output };
   const others = files.length > 1 ? ` of this file and ${files.length - 1} more` : '';
   const broken: FileResult = {
-    file: files[0] ?? root,
-    passed: 0,
-    skipped: 0,
+    ...emptyResult(job.files[0] ?? ''),
     failures: [`the worker process${others} ${ending}`],
-    durationMs: performance.now() - startedMs,
+    wallMs: performance.now() - startedMs,
   };
   return { results: [...reported, broken], output };
 }

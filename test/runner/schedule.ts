@@ -10,6 +10,8 @@ export interface Job {
   readonly isBackground?: boolean;
   /** How many parallel slots the job occupies. Default: 1. A job that needs more slots than the run has runs alone. */
   readonly slots?: number;
+  /** Whether the worker exits after its last test even if connections are still open. */
+  readonly isForcedToExit?: boolean;
   /** Jobs that name the same lock never overlap. */
   readonly lock?: string;
 }

@@ -1,9 +1,12 @@
 /** Defines the test tiers: which files each has, and how the files are divided among worker processes (jobs). */
+import { globSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import type { Job } from './schedule.ts';
 
 export interface Tier {
   readonly patterns: readonly string[];
+  /** Files that match these patterns belong to another tier. */
+  readonly exclude?: readonly string[];
   /** A worker process that runs for more than this many minutes counts as hung. */
   readonly limitMinutes: number;
   /** Installs what the tests need, once, so that workers do not race to do it. */
@@ -66,7 +69,7 @@ function inParallel(files: readonly string[]): readonly Job[] {
 
 /** Puts all files into one job, for suites that share one cluster. */
 function inOneProcess(files: readonly string[]): readonly Job[] {
-  return [{ files }];
+  return [{ files, isForcedToExit: true }];
 }
 
 async function installServersAndConnectors(files: readonly string[]): Promise<void> {
@@ -93,6 +96,21 @@ async function installServersAndConnectors(files: readonly string[]): Promise<vo
   installConnectors();
 }
 
+/** These files need only Node, but start clusters or compute for too long to be in `npm test`. */
+const LOCAL = [
+  'test/local/**/!(up-employees).test.ts',
+  'test/simulation/{simulation,main}.test.ts',
+  'test/bench/client.test.ts',
+  'examples/*/test/*.test.ts',
+];
+
+export function filesOf({ patterns, exclude = [] }: Tier, root: string): readonly string[] {
+  const others = new Set(globSync([...exclude], { cwd: root }));
+  return globSync([...patterns], { cwd: root })
+    .filter((file) => !others.has(file) && !/(^|\/)(node_modules|dist)\//.test(file))
+    .sort();
+}
+
 export const tiers: Readonly<Record<string, Tier>> = {
   fast: {
     patterns: [
@@ -100,9 +118,11 @@ export const tiers: Readonly<Record<string, Tier>> = {
       'examples/*/**/*.test.ts',
       'test/!(integration|kubernetes|containers|node_modules)/**/*.test.ts',
     ],
-    limitMinutes: 30,
+    exclude: LOCAL,
+    limitMinutes: 15,
     plan: inParallel,
   },
+  local: { patterns: LOCAL, limitMinutes: 30, plan: inParallel },
   integration: {
     patterns: ['test/integration/**/*.test.ts'],
     limitMinutes: 15,

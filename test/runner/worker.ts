@@ -1,29 +1,48 @@
 /** Runs the given test files one after the other in this process, and reports their results to the runner. */
+import { once } from 'node:events';
+import path from 'node:path';
 import { finished } from 'node:stream/promises';
-import { type EventData, run } from 'node:test';
+import { after, type EventData, run } from 'node:test';
 import { spec } from 'node:test/reporters';
-import type { FileResult } from './results.ts';
+import { pathToFileURL } from 'node:url';
+import { processTable } from '../support/process-table.ts';
+import { CpuMeter } from './cpu-meter.ts';
+import { emptyResult, type FileResult } from './results.ts';
 
+const SAMPLE_EVERY_MS = 1000;
+
+const root = process.cwd();
 const files = process.argv.slice(2);
 const results = new Map<string, FileResult>();
-/**
- * Collects the results of subtests until their top-level test ends. They cannot be assigned to a test file sooner,
- * because only the top-level test's event reliably names the file.
- */
-let pending = { passed: 0, skipped: 0, failures: [] as string[] };
+// Pods and containers do not descend from this process. Where a test run has its own PID namespace, all of it counts.
+const { TONEARM_KUBERNETES_BOX: box, TONEARM_CONTAINERS: containers = '{}' } = process.env;
+const ownsNamespace =
+  box !== undefined || (JSON.parse(containers) as { startsEngine?: boolean }).startsEngine === true;
+const meter = new CpuMeter(ownsNamespace ? 1 : process.pid);
+/** Node imports all files before it runs a test, so the first file's times include those imports. */
+let current = files[0] ?? '';
+let charged = { wallMs: 0, cpuMs: meter.observe(processTable.times()) };
 
-function closeTopLevel({ nesting, file, details }: EventData.TestPass | EventData.TestFail): void {
-  if (nesting > 0) return;
-  const owner = (files.length === 1 ? files[0] : file) ?? 'unknown file';
-  const earlier = results.get(owner);
-  results.set(owner, {
-    file: owner,
-    passed: (earlier?.passed ?? 0) + pending.passed,
-    skipped: (earlier?.skipped ?? 0) + pending.skipped,
-    failures: [...(earlier?.failures ?? []), ...pending.failures],
-    durationMs: (earlier?.durationMs ?? 0) + details.duration_ms,
-  });
-  pending = { passed: 0, skipped: 0, failures: [] };
+function update(change: (result: FileResult) => Partial<FileResult>): void {
+  const result = results.get(current) ?? emptyResult(path.relative(root, current));
+  results.set(current, { ...result, ...change(result) });
+}
+
+/** Adds the time since the previous call to the current file. */
+function charge(): void {
+  const now = { wallMs: performance.now(), cpuMs: meter.observe(processTable.times()) };
+  update(({ wallMs, cpuMs }) => ({
+    wallMs: Math.round(wallMs + now.wallMs - charged.wallMs),
+    cpuMs: Math.max(0, cpuMs + now.cpuMs - charged.cpuMs),
+  }));
+  charged = now;
+}
+
+/** Only the events of top-level tests reliably name a test file, because helper modules declare subtests. */
+function enter({ nesting, file }: EventData.TestDequeue): void {
+  if (nesting > 0 || files.length === 1 || file === undefined || file === current) return;
+  charge();
+  current = file;
 }
 
 // Exit handlers kill the servers that tests have started. They do not run if a signal ends the process directly, so
@@ -31,20 +50,39 @@ function closeTopLevel({ nesting, file, details }: EventData.TestPass | EventDat
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => process.exit(1));
 process.on('disconnect', () => process.exit(1));
 process.channel?.unref();
+setInterval(charge, SAMPLE_EVERY_MS).unref();
 
 const stream = run({ files, isolation: 'none', concurrency: 1 });
-stream.on('test:pass', (event) => {
-  if (event.skip !== undefined && event.skip !== false) pending.skipped++;
-  else if (event.details.type !== 'suite') pending.passed++;
-  closeTopLevel(event);
+stream.on('test:dequeue', enter);
+stream.on('test:pass', ({ name, skip = false, details }) => {
+  const reason = typeof skip === 'string' ? skip : 'no reason was given';
+  if (skip !== false) update(({ skips }) => ({ skips: [...skips, { name, reason }] }));
+  else if (details.type !== 'suite') update(({ passed }) => ({ passed: passed + 1 }));
 });
-stream.on('test:fail', (event) => {
-  const { failureType } = event.details.error as { failureType?: string };
-  if (failureType !== 'subtestsFailed' || pending.failures.length === 0)
-    pending.failures.push(event.name);
-  closeTopLevel(event);
+stream.on('test:fail', ({ name, details }) => {
+  const { failureType } = details.error as { failureType?: string };
+  update(({ failures }) =>
+    failureType === 'subtestsFailed' && failures.length > 0
+      ? {}
+      : { failures: [...failures, name] },
+  );
 });
 const report = stream.compose<NodeJS.ReadableStream>(spec);
 report.pipe(process.stdout);
+const isForcedToExit = process.env['TONEARM_FORCE_EXIT'] === 'true';
+if (isForcedToExit) {
+  // Node ends a run at `beforeExit`, which an open connection postpones. Its own `forceExit` would cut the report off.
+  await once(stream, 'test:dequeue');
+  after(() => void setImmediate(() => process.emit('beforeExit', 0)));
+}
 await finished(report);
-process.send?.([...results.values()]);
+charge();
+for (current of files) {
+  // Node ignores an error at the top level of a file that has already declared a test. A second import rethrows it.
+  await import(pathToFileURL(current).href).catch((error: unknown) => {
+    update(({ failures }) => ({ failures: [...failures, `it did not load: ${String(error)}`] }));
+  });
+}
+process.send?.([...results.values()], () => {
+  if (isForcedToExit) process.stdout.write('', () => process.exit());
+});

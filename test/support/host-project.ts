@@ -60,12 +60,8 @@ export class HostProject extends BaseCluster {
     const ended = new Promise<CommandAnswer>((settle) => {
       resolve = settle;
     });
-    const child = execFile(
-      program,
-      command,
-      { env, cwd: this.folder },
-      (error, output, problems) =>
-        resolve({ exitCode: error === null ? 0 : Number(error.code ?? -1), output, problems }),
+    const child = execFile(program, command, { env, cwd: this.folder }, (error, output, problems) =>
+      resolve({ exitCode: error === null ? 0 : Number(error.code ?? -1), output, problems }),
     );
     child.stdin?.end(input);
     return { child, ended };

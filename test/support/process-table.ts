@@ -1,8 +1,16 @@
 /** Reads the system's process table in two ways, because macOS has no procfs and slim Linux images have no `ps`. */
 import { spawnSync } from 'node:child_process';
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 
 export type Environment = Readonly<Record<string, string>>;
+
+export interface ProcessTimes {
+  readonly pid: number;
+  readonly parent: number;
+  readonly cpuMs: number;
+  /** The CPU time of the children that the process has reaped, or 0 if the system does not report it. */
+  readonly reapedMs: number;
+}
 
 export interface ProcessTable {
   /** Returns the process's state letter, or undefined if there is no such process. */
@@ -11,17 +19,27 @@ export interface ProcessTable {
   environmentOf(pid: number): Environment;
   /** Returns the processes that have the text in their environment or arguments. */
   mentioning(text: string): readonly number[];
+  times(): readonly ProcessTimes[];
 }
+
+/** Linux reports CPU time in ticks of this length, whatever the kernel's own tick rate is. */
+const TICK_MS = 10;
 
 export const procfsTable: ProcessTable = {
   stateOf: (pid) => /^.*\) (\S)/s.exec(readProcfs(pid, 'stat'))?.[1],
   childrenOf: (pid) => (readProcfs(pid, `task/${pid}/children`).match(/\d+/g) ?? []).map(Number),
   environmentOf: (pid) => parseVariables(readProcfs(pid, 'environ').split('\0')),
   mentioning: (text) =>
-    readdirSync('/proc')
-      .filter((name) => /^\d+$/.test(name))
-      .map(Number)
-      .filter((pid) => ['environ', 'cmdline'].some((file) => readProcfs(pid, file).includes(text))),
+    procfsPids().filter((pid) =>
+      ['environ', 'cmdline'].some((file) => readProcfs(pid, file).includes(text)),
+    ),
+  times: () =>
+    procfsPids().flatMap((pid) => {
+      const fields = /^.*\) (.*)/s.exec(readProcfs(pid, 'stat'))?.[1]?.split(' ');
+      if (fields === undefined) return [];
+      const ms = (at: number): number => (Number(fields[at]) + Number(fields[at + 1])) * TICK_MS;
+      return { pid, parent: Number(fields[1]), cpuMs: ms(11), reapedMs: ms(13) };
+    }),
 };
 
 /** The options have no dash, because only then does `e` mean "with the environment" to both macOS and procps. */
@@ -40,7 +58,27 @@ export const psTable: ProcessTable = {
     ps('axeww', 'command')
       .filter(({ value }) => value.includes(text))
       .map(({ pid }) => pid),
+  times: () => {
+    const parents = new Map(ps('ax', 'ppid').map(({ pid, value }) => [pid, Number(value)]));
+    return ps('ax', 'time').map(({ pid, value }) => {
+      // The format is `MM:SS.ss` on macOS, and `[DD-]HH:MM:SS` on Linux.
+      const [seconds = 0, minutes = 0, hours = 0, days = 0] = value
+        .split(/[-:]/)
+        .map(Number)
+        .reverse();
+      const cpuMs = Math.round(1000 * (seconds + 60 * (minutes + 60 * (hours + 24 * days))));
+      return { pid, parent: parents.get(pid) ?? 0, cpuMs, reapedMs: 0 };
+    });
+  },
 };
+
+export const processTable = existsSync('/proc/self/stat') ? procfsTable : psTable;
+
+function procfsPids(): readonly number[] {
+  return readdirSync('/proc')
+    .filter((name) => /^\d+$/.test(name))
+    .map(Number);
+}
 
 /** Returns an empty string if the process has exited or belongs to another user. */
 function readProcfs(pid: number, file: string): string {

@@ -1,9 +1,6 @@
 import type { ChildProcess } from 'node:child_process';
-import { existsSync } from 'node:fs';
 import type { Socket } from 'node:net';
-import { type Environment, procfsTable, psTable } from './process-table.ts';
-
-const table = existsSync('/proc/self/stat') ? procfsTable : psTable;
+import { type Environment, processTable as table } from './process-table.ts';
 
 /** Returns whether the process exists and is not a zombie. */
 export function isAlive(pid: number): boolean {

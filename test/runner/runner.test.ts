@@ -1,0 +1,98 @@
+import assert from 'node:assert/strict';
+import { globSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { describe, it } from 'node:test';
+import { SOAK_ONLY } from '../support/soak.ts';
+import { CpuMeter } from './cpu-meter.ts';
+import { emptyResult, slowestLines } from './results.ts';
+import { runJob } from './run-job.ts';
+import { failUnexpectedSkips } from './skips.ts';
+import { filesOf, tiers } from './tiers.ts';
+
+async function run(sources: readonly string[], isForcedToExit = false) {
+  const root = realpathSync(mkdtempSync(path.join(tmpdir(), 'tonearm-runner-')));
+  const files = sources.map((source, at) => {
+    const imports = "import { after, describe, it } from 'node:test';";
+    writeFileSync(path.join(root, `${at}.mjs`), `${imports}\n${source}`);
+    return `${at}.mjs`;
+  });
+  try {
+    return await runJob({ files, isForcedToExit }, { root, limitMs: 60_000, isLive: false });
+  } finally {
+    rmSync(root, { recursive: true });
+  }
+}
+
+describe('the test runner', () => {
+  it('reports each file, and in CI fails a skip that is not expected', async () => {
+    const { results } = await run([
+      `it('a', () => {}); it('b', { skip: '${SOAK_ONLY}' }, () => {});`,
+      "describe('c', { skip: 'no etcd' }, () => {}); it('d', (t) => t.skip());",
+      "describe('e', () => { it('f', () => { throw 1; }); it('g', () => {}); });",
+      "it('h', () => {}); throw new Error('late');",
+    ]);
+    const refused = 'was skipped, which CI does not allow:';
+    assert.deepEqual(
+      results
+        .map(failUnexpectedSkips)
+        .map((one) => [one.file, one.passed, one.skips.length, ...one.failures]),
+      [
+        ['0.mjs', 1, 1],
+        ['1.mjs', 0, 0, `"c" ${refused} no etcd`, `"d" ${refused} no reason was given`],
+        ['2.mjs', 1, 0, 'f'],
+        ['3.mjs', 1, 0, 'it did not load: Error: late'],
+      ],
+    );
+  });
+
+  it('can end a job that leaves a handle open, after its hooks and its report', async () => {
+    const pause = 'new Promise((resolve) => setTimeout(resolve, 50))';
+    const { results, output } = await run(
+      [
+        "setInterval(() => {}, 1000); it('a', () => {});",
+        `await ${pause}; after(() => ${pause}.then(() => console.log('cleaned up')));
+         it('b', async () => { await ${pause}; throw new Error('the cause'); });`,
+      ],
+      true,
+    );
+    assert.deepEqual(
+      results.map(({ passed, failures }) => [passed, ...failures]),
+      [[1], [0, 'b']],
+    );
+    assert.match(output, /cleaned up.*the cause/s);
+  });
+
+  it('counts the CPU time of reaped commands and of orphans once, and not that of strangers', () => {
+    const meter = new CpuMeter(10);
+    const observe = (...rows: readonly (readonly [number, number, number, number])[]) =>
+      meter.observe(
+        rows.map(([pid, parent, cpuMs, reapedMs]) => ({ pid, parent, cpuMs, reapedMs })),
+      );
+    assert.equal(observe([12, 11, 300, 0], [11, 10, 20, 0], [10, 1, 1, 0], [9, 1, 999, 0]), 321);
+    assert.equal(observe([12, 1, 400, 0], [10, 1, 1, 20]), 421);
+    assert.equal(observe([10, 1, 1, 20]), 421);
+    assert.equal(observe([10, 1, 1, 5000]), 5001);
+  });
+
+  it('lists the slowest files first', () => {
+    const results = [1, 3].map((n) => ({ ...emptyResult(`f${n}`), wallMs: n * 1000, cpuMs: 500 }));
+    assert.deepEqual(
+      slowestLines(results).map((line) => line.trim().replaceAll(/ +/g, ' ')),
+      [
+        'The slowest:',
+        '3.0 s 0.5 s CPU f3',
+        '1.0 s 0.5 s CPU f1',
+        '4.0 s 1.0 s CPU the sum of all 2',
+      ],
+    );
+  });
+
+  it('plans every test file in exactly one tier', () => {
+    const root = path.resolve(import.meta.dirname, '../..');
+    const exclude = ['**/node_modules', '**/dist', 'cli/template'];
+    const all = globSync('**/*.test.ts', { cwd: root, exclude });
+    const jobs = Object.values(tiers).flatMap((tier) => tier.plan(filesOf(tier, root)));
+    assert.deepEqual(jobs.flatMap(({ files }) => files).toSorted(), all.toSorted());
+  });
+});
