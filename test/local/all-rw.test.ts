@@ -6,13 +6,16 @@ import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts'
 import type { Value } from '../../runtime/src/net/core/values/values.ts';
 import type { Fields } from '../../runtime/src/test-doubles/protocol/iproto-frames.ts';
 import { IprotoClient } from '../support/iproto-client.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { despite, waitUntil } from '../support/wait-until.ts';
 
 const { SELECT, INSERT, REPLACE, UPDATE, UPSERT, DELETE, CALL, BEGIN } = requestType;
 const NOTE: Fields = [[key.SPACE_NAME, 'note']];
 const READ_ONLY = 7;
 const DUPLICATE = 3;
 const DENIED = 42;
+const TIMEOUT = 78;
+/** The follower has no such space, or is still loading its leader's data. */
+const NOT_THERE_YET = /error (36|116):/;
 
 const row = (...tuple: Value[]): Fields => [...NOTE, [key.TUPLE, tuple]];
 const byId = (id: number): Fields => [...NOTE, [key.KEY, [id]]];
@@ -68,7 +71,7 @@ describe('a replica set with all_rw', () => {
     client = await connect(follower);
     await waitUntil(
       'the follower has the space',
-      async () => (await errorOf(client, SELECT, get(1))) === 0,
+      despite([NOT_THERE_YET], () => client.request(SELECT, get(1))),
     );
   });
   after(async () => {
@@ -138,7 +141,12 @@ describe('a replica set with all_rw', () => {
     await leader.kill();
     await waitUntil(
       'a write is rejected',
-      async () => (await errorOf(client, INSERT, row(7, 0))) === READ_ONLY,
+      async () => {
+        const error = await errorOf(client, INSERT, row(7, 0));
+        // The outcome is unknown if the follower forwards the write before it sees the connection close.
+        if (error !== TIMEOUT) assert.equal(error, READ_ONLY);
+        return error === READ_ONLY;
+      },
     );
     assert.deepEqual(await client.request(SELECT, get(6)), [[6, 'kept']]);
     assert.deepEqual(await client.request(SELECT, get(7)), []);

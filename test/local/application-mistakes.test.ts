@@ -4,7 +4,7 @@ import path from 'node:path';
 import { describe, it } from 'node:test';
 import { startInstance } from '@tonearm/runtime/testing';
 import { ReplicaSet } from '../support/replica-set.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { NO_SPACE_YET, untilAccepted } from '../support/until-accepted.ts';
 
 describe('PUT /admin/config', () => {
   it('lists the sections that it removed', async () => {
@@ -24,10 +24,7 @@ describe('a role that creates its space in init', () => {
     test.after(() => set.stop());
     const leader = await set.settled();
     for (const instance of set.instances) {
-      const body = await waitUntil('the space exists', async () => {
-        const answer = await instance.request('GET', '/notes');
-        return answer.status === 200 && answer.body;
-      });
+      const { body } = await untilAccepted('the space exists', [NO_SPACE_YET], () => instance.request('GET', '/notes'));
       assert.deepEqual(body, { isLeader: instance === leader, count: 0 });
     }
   });

@@ -25,6 +25,7 @@ import {
   type ThreadData,
   ThreadMemory,
 } from '../../runtime/src/failover/lease/adapters/thread-data.ts';
+import { bareEnvironment } from '../support/programs.ts';
 import { startStateboard } from '../support/stateboard.ts';
 import type * as Probe from './fixtures/bundled/probe.ts';
 
@@ -42,6 +43,7 @@ describe('the bundled runtime', () => {
   const read = (file: string): string => readFileSync(path.join(dist, file), 'utf8');
   const save = (file: string, text: string): void => writeFileSync(path.join(project, file), text);
   const node = async (...args: readonly string[]): Promise<string> => {
+    // A compile cache would hide whether the type stripper is needed.
     const env = { PATH: process.env['PATH'] };
     return (await promisify(execFile)(process.execPath, args, { cwd: project, env })).stdout;
   };
@@ -71,8 +73,11 @@ describe('the bundled runtime', () => {
   it('exports what the sources do, with the same names and one copy of each class', async () => {
     const entries = Object.keys(manifest.exports).map((key) => path.join('@tonearm/runtime', key));
     const script = 'describe-exports.ts';
-    const bundled = await node(script, ...entries);
-    const sources = await node('--conditions=source', path.join(fixtures, script), ...entries);
+    const fromSources = ['--conditions=source', path.join(fixtures, script), ...entries];
+    const [bundled, { stdout: sources }] = await Promise.all([
+      node(script, ...entries),
+      promisify(execFile)(process.execPath, fromSources, { env: bareEnvironment() }),
+    ]);
     assert.deepEqual(bundled.split('\n'), sources.split('\n'));
     assert.match(bundled, /client ClusterError: function ClusterError, first seen as \S+\/role /);
   });
@@ -164,7 +169,7 @@ describe('the bundled runtime', () => {
 
   it('has a lease thread that reaches the state provider', async (test) => {
     const stateboard = await startStateboard();
-    test.after(() => stateboard.stop());
+    test.after(() => stateboard.stop('SIGKILL'));
     const { port1, port2 } = new MessageChannel();
     test.after(() => port1.close());
     const workerData: ThreadData = {

@@ -7,9 +7,10 @@ import { after, before, describe, it } from 'node:test';
 import { promisify } from 'node:util';
 import { type Client, ClusterError, connect, type NewRowOf } from '@tonearm/runtime/client';
 import { employees } from '../../examples/employees/roles/employee-space.ts';
+import { freePorts } from '../../runtime/src/testing/free-ports.ts';
+import { MEDIUM_LEASE_SECONDS } from '../support/first-config.ts';
 import { LocalCluster } from '../support/local-cluster.ts';
 import { COOKIE } from '../support/local-instance.ts';
-import { startStateboard } from '../support/stateboard.ts';
 import { waitUntil } from '../support/wait-until.ts';
 
 const root = path.resolve(import.meta.dirname, '../..');
@@ -26,10 +27,8 @@ describe('the typed client', () => {
   let cluster: LocalCluster;
   let client: Client;
   before(async () => {
-    const stateboard = running.adopt(await startStateboard(), (started) => started.stop());
-    const provider = stateboard.provider('/test');
-    const starting = LocalCluster.start({ provider, storages: [2, 1], routers: 2 });
-    cluster = running.adopt(await starting, (started) => started.stop());
+    const starting = LocalCluster.start({ provider: 'stateboard', storages: [2, 1], routers: 2, fencingTtlSeconds: MEDIUM_LEASE_SECONDS });
+    cluster = running.use(await starting);
     client = running.use(await connect({ addresses: addresses(), password: COOKIE }));
   });
   after(() => running.disposeAsync());
@@ -173,7 +172,7 @@ describe('the typed client', () => {
   });
 
   it('connects even if one address is unreachable', async () => {
-    const some = ['127.0.0.1:1', addresses()[1]!];
+    const some = [`127.0.0.1:${(await freePorts(1)).join()}`, addresses()[1]!];
     await using other = await connect({ addresses: some, password: COOKIE });
     assert.ok((await other.space(employees).len()) > 0);
   });

@@ -1,16 +1,17 @@
 /** Tests the completion script in a real bash. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import path from 'node:path';
 import { it } from 'node:test';
 import { HostProject } from '../support/host-project.ts';
+import { isOnPath } from '../support/is-on-path.ts';
+import { TONEARM } from '../support/programs.ts';
 
-const main = path.resolve(import.meta.dirname, '../../cli/src/main.ts');
+const needsBash = { skip: !isOnPath('bash') && 'no bash on the PATH' };
 
-it('completes commands, flags, choices and instances in bash', async (context) => {
-  const project = await HostProject.create(['router', 's1-master']);
-  context.after(() => project.remove());
-  const script = `tonearm() { "${process.execPath}" --conditions=source "${main}" "$@"; }
+it('completes commands, flags, choices and instances in bash', needsBash, async () => {
+  await using project = await HostProject.create(['router', 's1-master']);
+  const command = TONEARM.map((word) => `"${word}"`).join(' ');
+  const script = `tonearm() { ${command} "$@"; }
 ${await project.run('completion bash')}
 try() { COMP_WORDS=(tonearm "$@"); COMP_CWORD=$#; _tonearm; echo "\${COMPREPLY[*]}"; }
 try replicasets set-w; try start --daem; try failover set -o json st; try stop router s`;

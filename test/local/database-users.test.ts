@@ -14,7 +14,8 @@ import type { Value } from '../../runtime/src/net/core/values/values.ts';
 import type { Fields } from '../../runtime/src/test-doubles/protocol/iproto-frames.ts';
 import { COOKIE, OneInstance } from '../../runtime/src/testing/one-instance.ts';
 import { IprotoClient, type IprotoReply } from '../support/iproto-client.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { NO_SPACE_YET, UNROUTED, untilAccepted } from '../support/until-accepted.ts';
+import { ignoring, waitUntil } from '../support/wait-until.ts';
 
 const SPACES = ['orders', 'prices', 'inbox', 'salaries'];
 const USERS = '/admin/database-users';
@@ -104,12 +105,11 @@ describe('database users', () => {
   before(async () => {
     one = await OneInstance.start([shop], ['shop'], { guest_access: 'write' });
     admin = await logIn('admin', COOKIE);
-    // These calls also fill the router's caches. The router's fast path, which must be tested too, needs those caches.
+    for (const space of SPACES)
+      await untilAccepted(space, [NO_SPACE_YET, UNROUTED], () => one.request('POST', '/crud/get', { space, key: 1 }));
+    // These calls fill the router's caches. The router's fast path, which must be tested too, needs those caches.
     for (const space of [...SPACES, ...SPACES])
-      await waitUntil(
-        space,
-        async () => (await call(admin, 'crud.get', space, 1)).data()[0] != null,
-      );
+      assert.equal((await call(admin, 'crud.get', space, 1)).data()[1], null);
     await add('app', { read: ALLOWED.read, write: ALLOWED.write, execute: ['shop.open'] });
     app = await logIn('app');
   });
@@ -264,12 +264,7 @@ describe('database users', () => {
     await edit({ graceSeconds: 0 });
     await assert.rejects(logIn('rotating'), /error 47/);
     await edit({ password: 'third', graceSeconds: 1 });
-    await waitUntil('the end of the grace period', () =>
-      logIn('rotating', 'second').then(
-        () => false,
-        () => true,
-      ),
-    );
+    await waitUntil('the end of the grace period', async () => (await logIn('rotating', 'second').catch(ignoring(/error 47/))) === undefined);
     await edit({ graceSeconds: 600 });
     await assert.rejects(logIn('rotating', 'second'), /error 47/);
     assert.equal((await call(open, 'crud.len', 'orders')).error, 0);

@@ -6,10 +6,14 @@ import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { connect } from '@tonearm/runtime/client';
 import { employees } from '../../examples/employees/roles/employee-space.ts';
-import { LocalCluster } from '../support/local-cluster.ts';
 import { COOKIE, type LocalInstance } from '../support/local-instance.ts';
-import { startStateboard } from '../support/stateboard.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { ignoring, waitUntil } from '../support/wait-until.ts';
+import { shareCluster } from './steps/shared-cluster.ts';
+
+/** The errors of a read whose deadline passes while it waits for a frozen instance, or follows a bucket. */
+const TIMED_OUT = /\b(OUTCOME_UNKNOWN|NO_LEADER|PEER_UNREACHABLE|WRONG_BUCKET|BUCKET_MOVING)\b/;
+
+const shared = shareCluster({ storages: [3, 1], bucketCount: 20 });
 
 async function whileFrozen<T>(
   instances: readonly LocalInstance[],
@@ -25,10 +29,7 @@ async function whileFrozen<T>(
 
 it('a direct client needs only the leader of a row, also after its bucket has moved', async () => {
   await using running = new AsyncDisposableStack();
-  const board = running.adopt(await startStateboard(), (started) => started.stop());
-  const layout = { storages: [1, 1], bucketCount: 20, fencingTtlSeconds: 10 };
-  const starting = LocalCluster.start({ provider: board.provider('/direct'), ...layout });
-  const cluster = running.adopt(await starting, (started) => started.stop());
+  const cluster = shared();
   const addresses = `127.0.0.1:${cluster.router.port}`;
   const client = await connect({ addresses, password: COOKIE, direct: true, timeoutMs: 20_000 });
   const staff = running.use(client).space(employees);
@@ -36,12 +37,10 @@ it('a direct client needs only the leader of a row, also after its bucket has mo
   await staff.insert({ employee_id: id, name: 'Ann', department: '', position: '', salary: 0 });
 
   let raises = 0;
-  const isAnsweredWithout = async (others: readonly LocalInstance[]): Promise<boolean> => {
-    // `waitUntil` ignores errors, so it would hide a failed update. Each update is therefore counted before it is sent.
-    // If one fails, the final salary will not match `raises`.
+  const isAnsweredWithout = async (others: readonly LocalInstance[]): Promise<boolean | undefined> => {
     raises += 1;
     await staff.update(id, [['+', 'salary', 1]]);
-    return whileFrozen(others, () => staff.get(id, { timeoutMs: 300 }).then(Boolean, () => false));
+    return whileFrozen(others, () => staff.get(id, { timeoutMs: 300 }).then(Boolean, ignoring(TIMED_OUT)));
   };
   const [first = [], second = []] = cluster.storages;
   await waitUntil(
@@ -60,13 +59,8 @@ it('a direct client needs only the leader of a row, also after its bucket has mo
 
 it('a direct client fails no write while leaders are stopped, one after the other', async () => {
   await using running = new AsyncDisposableStack();
-  const board = running.adopt(await startStateboard(), (started) => started.stop());
-  const starting = LocalCluster.start({
-    provider: board.provider('/direct'),
-    storages: [3],
-    fencingTtlSeconds: 10,
-  });
-  const cluster = running.adopt(await starting, (started) => started.stop());
+  const cluster = shared();
+  await cluster.holds(20, 0);
   await cluster.settled(0);
   const addresses = `127.0.0.1:${cluster.router.port}`;
   const client = await connect({ addresses, password: COOKIE, direct: true, timeoutMs: 20_000 });

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
-import { setUuid } from '../support/first-config.ts';
+import { SHORT_LEASE_SECONDS, setUuid } from '../support/first-config.ts';
 import type { LocalInstance } from '../support/local-instance.ts';
 import { ReplicaSet } from '../support/replica-set.ts';
 import { type Stateboard, startStateboard } from '../support/stateboard.ts';
@@ -32,7 +32,7 @@ describe('a replica set with failover disabled', () => {
 
   before(async () => {
     stateboard = await startStateboard();
-    const failover = { mode: 'disabled', fencing_ttl: 1, state_provider: stateboard.provider('/') };
+    const failover = { mode: 'disabled', fencing_ttl: SHORT_LEASE_SECONDS, state_provider: stateboard.provider('/') };
     set = await ReplicaSet.start({ instances: 2, application, role: 'rows', failover });
     [first, second] = set.instances as [LocalInstance, LocalInstance];
   });

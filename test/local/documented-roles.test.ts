@@ -6,6 +6,7 @@ import path from 'node:path';
 import { after, before, it } from 'node:test';
 import { type Client, connect } from '@tonearm/runtime/client';
 import { startCluster, type TestCluster } from '@tonearm/runtime/testing';
+import { bodyOf } from '../../runtime/src/testing/admin-request.ts';
 import { typeErrors, writeDocumentedApplication } from '../support/documented-roles.ts';
 import { waitUntil } from '../support/wait-until.ts';
 
@@ -46,10 +47,10 @@ const insert = (space: string, object: object): Promise<unknown> =>
 function rowsOnEachSet(space: string): Promise<readonly number[]> {
   return Promise.all(
     cluster.instances.map(async (one) => {
-      const { body } = await one.request('POST', '/admin/functions/count_rows', {
+      const answer = await one.request('POST', '/admin/functions/count_rows', {
         args: { space },
       });
-      return (body as { readonly result: number }).result;
+      return (bodyOf(answer) as { readonly result: number }).result;
     }),
   );
 }

@@ -6,7 +6,6 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
 import {
   type ContainerStatus,
   EmbeddedNode,
@@ -22,6 +21,7 @@ import {
   startKubernetesApi,
 } from '@tonearm/cli/embedded';
 import { silentLogger, systemClock } from '@tonearm/runtime/foundation';
+import { ignoring, UNREACHABLE, waitUntil } from '../support/wait-until.ts';
 
 const application = path.join(import.meta.dirname, 'fixtures/node-application/main.ts');
 const IMAGE = 'localhost/test/application:dev';
@@ -131,14 +131,9 @@ function containerOf(pod: Pod | undefined): ContainerStatus | undefined {
   return pod?.status?.containerStatuses?.[0];
 }
 
-async function until<T>(what: string, observe: () => Promise<T | undefined>): Promise<T> {
-  const deadlineMs = performance.now() + 60_000;
-  while (performance.now() < deadlineMs) {
-    const found = await observe();
-    if (found !== undefined) return found;
-    await delay(25);
-  }
-  throw new Error(`timed out waiting for: ${what}`);
+/** Polls often, because one test must see the short time for which a pod's name is unused. */
+function until<T>(what: string, observe: () => Promise<T | undefined>): Promise<T> {
+  return waitUntil(what, observe, 60_000, 25);
 }
 
 const HTTP_ADDRESS = 'tonearm.dev/http-address';
@@ -367,7 +362,7 @@ describe('the embedded node', () => {
     const pod = await machine.readyPod('app-0');
     const pid = await ask(pod, 'pid');
     const answer = await until('an answer', async () => {
-      const response = await fetch(`http://${address}/pid`).catch(() => undefined);
+      const response = await fetch(`http://${address}/pid`).catch(ignoring(UNREACHABLE));
       return response?.text();
     });
     assert.equal(answer, pid);

@@ -8,10 +8,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '@tonearm/runtime/client';
 import type { RebalancerOverview } from '@tonearm/runtime/contract';
 import { startCluster, type TestCluster } from '@tonearm/runtime/testing';
+import { bodyOf } from '../../runtime/src/testing/admin-request.ts';
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { BadWire, GOOD_WIRE } from '../support/bad-wire.ts';
 import { isSoak } from '../support/soak.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { CONFIG_BUSY } from '../support/until-accepted.ts';
+import { despite, UNANSWERED, waitUntil } from '../support/wait-until.ts';
 import type { counting } from './fixtures/counters-role.ts';
 
 const CLIENTS = 16;
@@ -78,13 +80,11 @@ describe('sixteen clients that increment counters', () => {
     const isSet = async (): Promise<boolean> => {
       const b = (await storages()).find(({ name }) => name === 'b')!;
       if (b.weight === weight) return true;
-      const change = `replicasets: [{uuid: "${b.uuid}", weight: ${weight}}]`;
-      await cluster.main.graphql(
-        `mutation { cluster { edit_topology(${change}) { servers { uuid } } } }`,
-      );
+      bodyOf(await cluster.request('PATCH', '/admin/topology', { replicaSets: [{ uuid: b.uuid, weight }] }));
       return false;
     };
-    await waitUntil('the weight has changed', isSet, 180_000, 250);
+    const expected = [CONFIG_BUSY, /\bCONFIG_(ABORTED|UNDECIDED)\b/, UNANSWERED];
+    await waitUntil('the weight has changed', despite(expected, isSet), 180_000, 250);
   }
 
   /**

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { setUuid } from '../support/first-config.ts';
+import { SHORT_LEASE_SECONDS, setUuid } from '../support/first-config.ts';
 import { LocalCluster } from '../support/local-cluster.ts';
-import type { LocalInstance } from '../support/local-instance.ts';
-import { startStateboard } from '../support/stateboard.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { type LocalInstance, NOT_SERVING } from '../support/local-instance.ts';
+import { FAILING_OVER, NO_SPACE_YET, UNROUTED, untilAccepted } from '../support/until-accepted.ts';
+import { despite, waitUntil } from '../support/wait-until.ts';
 
 describe('the last in-sync member of a replica set', () => {
   const running = new AsyncDisposableStack();
@@ -16,22 +16,20 @@ describe('the last in-sync member of a replica set', () => {
   let leaderUuid = '';
 
   before(async () => {
-    const stateboard = running.adopt(await startStateboard(), (started) => started.stop());
     const starting = LocalCluster.start({
-      provider: stateboard.provider('/expel'),
+      provider: 'stateboard',
       storages: [2],
       bucketCount: 10,
+      fencingTtlSeconds: SHORT_LEASE_SECONDS,
       application: path.join(import.meta.dirname, 'fixtures/calls-application.ts'),
     });
-    cluster = running.adopt(await starting, (started) => started.stop());
+    cluster = running.use(await starting);
     leader = await cluster.settled(0);
     leaderUuid = (await leader.status()).uuid;
     behind = cluster.storages[0]?.find((one) => one !== leader) ?? assert.fail();
     await behind.crash();
-    await waitUntil('a row is acknowledged without the follower', async () => {
-      const row = { space: 'notes', object: { id: 1 } };
-      return (await cluster.router.request('POST', '/crud/replace_object', row)).status === 200;
-    });
+    await untilAccepted('a row is acknowledged without the follower', [FAILING_OVER, NO_SPACE_YET, UNROUTED], () =>
+      cluster.router.request('POST', '/crud/replace_object', { space: 'notes', object: { id: 1 } }));
   });
   after(() => running.disposeAsync());
 
@@ -63,9 +61,7 @@ describe('the last in-sync member of a replica set', () => {
   it('can be expelled once it is lost, and an issue reports the data loss', async () => {
     await leader.crash();
     behind.start();
-    await waitUntil('the follower is back', async () => {
-      return (await behind.status()).state === 'RolesConfigured';
-    });
+    await waitUntil('the follower is back', despite(NOT_SERVING, async () => (await behind.status()).state === 'RolesConfigured'));
     await expelLeader(false);
     assert.equal(await cluster.leaderOf(0), behind);
     const { level, message } = await waitUntil(

@@ -4,11 +4,10 @@ import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { failoverOverviewSchema, type LedReplicaSet } from '@tonearm/runtime/contract';
-import { setUuid } from '../support/first-config.ts';
+import { SHORT_LEASE_SECONDS, setUuid } from '../support/first-config.ts';
 import { LocalCluster } from '../support/local-cluster.ts';
 import { COOKIE } from '../support/local-instance.ts';
-import { startStateboard } from '../support/stateboard.ts';
-import { type CommandAnswer, runTonearm } from '../support/tonearm-command.ts';
+import { type CommandAnswer, outputOf, runTonearm } from '../support/tonearm-command.ts';
 import { eventually } from '../support/wait-until.ts';
 
 describe('tonearm failover', () => {
@@ -16,9 +15,8 @@ describe('tonearm failover', () => {
   let cluster: LocalCluster;
 
   before(async () => {
-    const stateboard = running.adopt(await startStateboard(), (started) => started.stop());
-    const starting = LocalCluster.start({ provider: stateboard.provider('/test'), storages: [2] });
-    cluster = running.adopt(await starting, (started) => started.stop());
+    const starting = LocalCluster.start({ provider: 'stateboard', storages: [2], fencingTtlSeconds: SHORT_LEASE_SECONDS });
+    cluster = running.use(await starting);
     await cluster.settled(0);
   });
   after(() => running.disposeAsync());
@@ -27,7 +25,7 @@ describe('tonearm failover', () => {
     runTonearm(cluster.router, ['failover', ...args], cookie);
 
   async function storage(): Promise<LedReplicaSet> {
-    const { output } = await tonearm(['status', '--output', 'json']);
+    const output = outputOf(await tonearm(['status', '--output', 'json']));
     const { replicaSets } = failoverOverviewSchema.parse(JSON.parse(output));
     return replicaSets[1] ?? assert.fail('there is no second replica set');
   }
@@ -36,11 +34,7 @@ describe('tonearm failover', () => {
     const cookieFile = path.join(cluster.folder, 'cookie');
     writeFileSync(cookieFile, `${COOKIE}\n`);
     await eventually('the status shows the leader', async () => {
-      const { exitCode, output, problems } = await tonearm(
-        ['status', '--cookie-file', cookieFile],
-        '',
-      );
-      assert.equal(exitCode, 0, problems);
+      const output = outputOf(await tonearm(['status', '--cookie-file', cookieFile], ''));
       assert.match(output, /^Mode +stateful, with stateboard\nCoordinator +router-0\n/);
       assert.match(output, /^set-1 +storage-1-0 +\d+ +writable +2\/2$/m);
     });

@@ -3,9 +3,11 @@ import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { defineRole } from '@tonearm/runtime/role';
 import { OneInstance } from '../../runtime/src/testing/one-instance.ts';
+import { LONG_LEASE_SECONDS } from '../support/first-config.ts';
 import { GraphqlClient } from '../support/graphql-client.ts';
 import { type Stateboard, startStateboard } from '../support/stateboard.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { CONFIG_BUSY } from '../support/until-accepted.ts';
+import { despite, waitUntil } from '../support/wait-until.ts';
 
 interface ReplicaSet {
   uuid: string;
@@ -90,7 +92,7 @@ describe('a cluster managed through GraphQL', () => {
 
   after(async () => {
     await Promise.all(Object.values(instances).map((one) => one[Symbol.asyncDispose]()));
-    await board.stop();
+    await board.stop('SIGKILL');
   });
 
   it('lists probed instances as unconfigured', async () => {
@@ -145,7 +147,7 @@ describe('a cluster managed through GraphQL', () => {
     const provider = board.provider('/');
     assert.ok(provider.kind === 'stateboard');
     await api.run(`mutation { cluster { failover_params(mode: "stateful", state_provider: "tarantool",
-      fencing_ttl: 5, tarantool_params: { uri: "${provider.uri}", password: "" }) { mode } } }`);
+      fencing_ttl: ${LONG_LEASE_SECONDS}, tarantool_params: { uri: "${provider.uri}", password: "" }) { mode } } }`);
     await settled();
     assert.deepEqual(
       await api.run(`{ cluster { can_bootstrap_vshard vshard_bucket_count
@@ -253,7 +255,11 @@ describe('a cluster managed through GraphQL', () => {
     assert.match((await api.fail(expel)).message, /b may still hold buckets/);
     await api.run(`mutation { edit_replicaset(uuid: "${(await set('b')).uuid}", weight: 0) }`);
     await waitUntil('the buckets have moved', async () => (await set('a')).bucket_count === 30);
-    await waitUntil('the expulsion', async () => (await api.send(expel)).errors === undefined);
+    await waitUntil('the expulsion', despite([/STATE_FORBIDS.* still hold/, CONFIG_BUSY], async () => {
+      const [error] = (await api.send(expel)).errors ?? [];
+      if (error !== undefined) throw new Error(`${error.extensions.code}: ${error.message}`);
+      return true;
+    }));
     await api.run(`mutation { expel_server(uuid: "${uuids['a-1']}") }`);
     await waitUntil('the expelled instances have ended', () =>
       (['a-1', 'b-1', 'b-2'] as const).every((name) => instances[name].ended.length > 0),

@@ -8,6 +8,7 @@ import { freePorts } from '../../runtime/src/testing/free-ports.ts';
 import { HostProject } from '../support/host-project.ts';
 import { IprotoClient } from '../support/iproto-client.ts';
 import { processesIn } from '../support/processes.ts';
+import { FAILING_OVER, UNROUTED, untilAccepted } from '../support/until-accepted.ts';
 import { waitUntil } from '../support/wait-until.ts';
 
 const REPLICA_SETS = `router:
@@ -42,11 +43,11 @@ describe('a cluster of tonearm start', () => {
   });
   after(() => project.remove());
 
-  const servesEmployee = (): Promise<boolean> =>
-    waitUntil(
-      'the employee is read',
-      async () => (await fetch(`${project.urlOf('router')}/employee/e1`)).ok,
-    );
+  const servesEmployee = (): Promise<unknown> =>
+    untilAccepted('the employee is read', [FAILING_OVER, UNROUTED], async () => {
+      const response = await fetch(`${project.urlOf('router')}/employee/e1`);
+      return { status: response.status, body: await response.json() };
+    });
 
   it('starts the instances and the stateboard in the background, once', async () => {
     const started = await project.run('start -d');

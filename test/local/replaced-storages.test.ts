@@ -8,11 +8,12 @@ import { after, before, beforeEach, describe, it } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import { rebalancerOverviewSchema } from '@tonearm/runtime/contract';
 import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
+import { bodyOf } from '../../runtime/src/testing/admin-request.ts';
 import { setUuid } from '../support/first-config.ts';
 import { IprotoClient } from '../support/iproto-client.ts';
 import { type EditedTopology, LocalCluster } from '../support/local-cluster.ts';
 import { COOKIE } from '../support/local-instance.ts';
-import { startStateboard } from '../support/stateboard.ts';
+import { FAILING_OVER, NO_SPACE_YET, UNROUTED, untilAccepted } from '../support/until-accepted.ts';
 import { waitUntil } from '../support/wait-until.ts';
 
 const BUCKETS = 10;
@@ -30,34 +31,19 @@ describe('a router that starts after the first storage was drained', () => {
   async function restart(): Promise<void> {
     await cluster.router.stop();
     cluster.router.start();
-    await waitUntil(
-      'the router is ready',
-      async () => (await cluster.router.request('GET', '/health/ready')).status === 200,
-      60_000,
-    );
+    await cluster.ready([cluster.router]);
   }
 
   before(async () => {
-    const stateboard = running.adopt(await startStateboard(), (started) => started.stop());
     const starting = LocalCluster.start({
-      provider: stateboard.provider('/replaced'),
+      provider: 'stateboard',
       storages: [1],
       bucketCount: BUCKETS,
-      fencingTtlSeconds: 10,
       application: path.join(import.meta.dirname, 'fixtures/calls-application.ts'),
     });
-    cluster = running.adopt(await starting, (started) => started.stop());
+    cluster = running.use(await starting);
     first = (await (await cluster.leaderOf(0)).status()).uuid;
-    await waitUntil(
-      'a row is written',
-      async () =>
-        (
-          await cluster.router.request('POST', '/crud/replace_object', {
-            space: 'notes',
-            object: { id: 1 },
-          })
-        ).status === 200,
-    );
+    await untilAccepted('a row is written', [NO_SPACE_YET, UNROUTED], () => cluster.router.request('POST', '/crud/replace_object', { space: 'notes', object: { id: 1 } }));
     second = (await (await cluster.leaderOf(await cluster.addStorage(1))).status()).uuid;
     await cluster.weigh(0, 0);
     await waitUntil(
@@ -82,7 +68,7 @@ describe('a router that starts after the first storage was drained', () => {
     await waitUntil(
       'it knows the owner',
       async () => {
-        const { body } = await cluster.router.request('GET', '/routes');
+        const body = bodyOf(await cluster.router.request('GET', '/routes'));
         return isDeepStrictEqual(body, { [setUuid(2)]: BUCKETS });
       },
       60_000,
@@ -117,14 +103,8 @@ describe('a router that starts after the first storage was drained', () => {
   it('serves crud while that storage is down', async () => {
     await cluster.storages[0]?.[0]?.crash();
     await restart();
-    await waitUntil(
-      'the row is counted',
-      async () => {
-        const answer = await post('/crud/len', { space: 'notes', opts: { timeout: 0.3 } });
-        return isDeepStrictEqual(answer, { value: 1 });
-      },
-      60_000,
-    );
+    const { body } = await untilAccepted('the row is counted', [FAILING_OVER, UNROUTED], () => cluster.router.request('POST', '/crud/len', { space: 'notes', opts: { timeout: 0.3 } }));
+    assert.deepEqual(body, { value: 1 });
   });
 
   describe('and has left the cluster', () => {

@@ -16,9 +16,11 @@ import {
 import { startCluster } from '@tonearm/runtime/testing';
 import { bodyOf } from '../../runtime/src/testing/admin-request.ts';
 import { bucketsOf, idsIn, LedgerWriter, readIds } from '../support/ledger-writer.ts';
+import { NOT_SERVING } from '../support/local-instance.ts';
 import { onlyInSoak, sampleOf } from '../support/soak.ts';
 import { runTonearm } from '../support/tonearm-command.ts';
-import { eventually, waitUntil } from '../support/wait-until.ts';
+import { CONFIG_BUSY, untilAccepted } from '../support/until-accepted.ts';
+import { despite, eventually, waitUntil } from '../support/wait-until.ts';
 
 const BUCKETS = 30;
 const WAIT_MS = 60_000;
@@ -98,8 +100,7 @@ async function open(t: TestContext, failover: (typeof MODES)[number], sizes: rea
         one.start();
       }
       for (const one of lost) {
-        const state = () => one.status().then((status) => status.state, String);
-        await waitUntil(one.name, async () => (await state()) === 'Unconfigured');
+        await waitUntil(one.name, despite(NOT_SERVING, async () => (await one.status()).state === 'Unconfigured'));
       }
     },
     /**
@@ -174,7 +175,7 @@ for (const mode of sampleOf(MODES)) {
     });
     assert.equal(outcome!.movedBuckets, before.filter((bucket) => !after.includes(bucket)).length);
     assert.equal((await step('s2')).restoredAt, restoredAt);
-    await waitUntil('the lost buckets', () => admin('POST', '/admin/rebalancer/remake', {}));
+    await untilAccepted('the lost buckets', [/not certain which buckets are lost/, CONFIG_BUSY], () => cluster.request('POST', '/admin/rebalancer/remake', {}));
     await writer.reaches(ALL);
 
     if (mode !== 'disabled') {

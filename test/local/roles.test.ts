@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { defineRole } from '@tonearm/runtime/role';
 import { OneInstance } from '../../runtime/src/testing/one-instance.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { CONFIG_BUSY, untilAccepted } from '../support/until-accepted.ts';
+import { ignoring, UNREACHABLE, waitUntil } from '../support/wait-until.ts';
 
 const hello = defineRole({
   name: 'hello',
@@ -175,7 +176,7 @@ describe('a role whose applyConfig waits for the role to stop', () => {
       init: () => void happened.push('later starts'),
     });
     await using one = await OneInstance.start([hello, waiting, later], ['hello']);
-    const changing = one.enable(['later']).catch(() => undefined);
+    const changing = one.enable(['later']).catch(ignoring(UNREACHABLE));
     await waitUntil('it is applied', () => happened.length > 0);
     await one.stop();
     await changing;
@@ -196,10 +197,7 @@ describe('a role whose applyConfig waits for the role to stop', () => {
     const changing = one.enable(['hello', 'waiting']);
     await waitUntil('it is applied', () => isApplied);
     // The request is retried, because a config change is accepted only once the previous one is committed everywhere.
-    await waitUntil(
-      'the next change is taken',
-      async () => (await one.enable(['hello'])).status === 200,
-    );
+    await untilAccepted('the next change is taken', [CONFIG_BUSY], () => one.enable(['hello']));
     assert.equal((await changing).status, 200);
     assert.equal((await one.comesTo('RolesConfigured')).roles.includes('waiting'), false);
   });
@@ -215,7 +213,7 @@ describe('a role whose applyConfig waits for the role to stop', () => {
       stop: () => new Promise(() => undefined),
     });
     await using one = await OneInstance.start([hello, forever], ['hello']);
-    const changing = one.enable(['forever']).catch(() => undefined);
+    const changing = one.enable(['forever']).catch(ignoring(UNREACHABLE));
     await waitUntil('it is applied', () => isApplied);
     await one.stop();
     await changing;

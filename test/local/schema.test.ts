@@ -1,5 +1,4 @@
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { mkdtempDisposable } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -9,10 +8,11 @@ import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts'
 import type { Value } from '../../runtime/src/net/core/values/values.ts';
 import { COOKIE, OneInstance } from '../../runtime/src/testing/one-instance.ts';
 import { IprotoClient } from '../support/iproto-client.ts';
+import { type CommandAnswer, runTonearm } from '../support/tonearm-command.ts';
 import { waitUntil } from '../support/wait-until.ts';
 
 const root = path.resolve(import.meta.dirname, '../..');
-const main = path.join(root, 'cli/src/main.ts');
+
 
 /** The example schema from the documentation. */
 const CUSTOMER = /```yaml\n([^`]+)```/.exec(
@@ -37,22 +37,6 @@ async function call(port: number, name: string, args: readonly Value[]): Promise
   }
 }
 
-interface Answer {
-  readonly exitCode: number;
-  readonly output: string;
-  readonly problems: string;
-}
-
-function runSchema(url: string, args: readonly string[]): Promise<Answer> {
-  const command = ['--conditions=source', main, 'schema', ...args, '--url', url];
-  const env = { PATH: process.env['PATH'], TONEARM_CLUSTER_COOKIE: COOKIE };
-  return new Promise((resolve) => {
-    execFile(process.execPath, command, { env }, (error, output, problems) => {
-      resolve({ exitCode: Number(error?.code ?? 0), output, problems });
-    });
-  });
-}
-
 function leads(one: OneInstance): Promise<true> {
   return waitUntil('it leads', async () => {
     return (await one.status()).replicaSet?.writable === true ? true : undefined;
@@ -63,7 +47,7 @@ describe('tonearm schema', () => {
   it('prints an example, checks a file, applies it, and prints the applied schema', async () => {
     await using one = await OneInstance.start([], []);
     await leads(one);
-    const tonearm = (...args: readonly string[]): Promise<Answer> => runSchema(one.url, args);
+    const tonearm = (...args: readonly string[]): Promise<CommandAnswer> => runTonearm({ httpPort: Number(new URL(one.url).port) }, ['schema', ...args]);
     assert.match((await tonearm('get')).output, /^# The spaces of this cluster\. For example:\n/);
     await using folder = await mkdtempDisposable(path.join(tmpdir(), 'tonearm-schema-'));
     const file = path.join(folder.path, 'schema.yml');

@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import { defineRole } from '@tonearm/runtime/role';
 import { OneInstance } from '../../runtime/src/testing/one-instance.ts';
+import { NO_SPACE_YET, untilAccepted } from '../support/until-accepted.ts';
 import { waitUntil } from '../support/wait-until.ts';
 
 const notes = defineRole({
@@ -40,7 +41,7 @@ const WRITTEN = { all: 500, third: 71 };
 
 function hasRows(one: OneInstance): Promise<boolean> {
   return waitUntil('the rows exist', async () => {
-    const { body } = await one.request('GET', '/notes');
+    const { body } = await untilAccepted('the space exists', [NO_SPACE_YET], () => one.request('GET', '/notes'));
     return isDeepStrictEqual(body, WRITTEN) ? true : undefined;
   });
 }
@@ -57,6 +58,7 @@ describe('an instance that has taken a snapshot', () => {
     assert.equal((leading.body as { code: string }).code, 'STATE_FORBIDS');
     await one.stop();
     await one.run();
+    await one.comesTo('RolesConfigured');
     assert.equal(await hasRows(one), true);
   });
 });

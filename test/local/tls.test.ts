@@ -17,6 +17,7 @@ import {
 import { LocalCluster } from '../support/local-cluster.ts';
 import { COOKIE } from '../support/local-instance.ts';
 import { startStateboardIn } from '../support/stateboard.ts';
+import { FAILING_OVER, NO_SPACE_YET, UNROUTED, untilAccepted } from '../support/until-accepted.ts';
 import { waitUntil } from '../support/wait-until.ts';
 
 const PEER_NAME = 'shop.example';
@@ -33,9 +34,14 @@ describe('instances with tls_dir', () => {
 
   const router = (): string => `127.0.0.1:${cluster.router.httpPort}`;
 
-  async function write(): Promise<number> {
+  function send(): Promise<{ status: number; body: unknown }> {
     const row = { employee_id: `e${rows++}`, name: 'n', department: 'd', position: 'p', salary: 1 };
-    return (await cluster.router.request('POST', '/employee', row)).status;
+    return cluster.router.request('POST', '/employee', row);
+  }
+
+  /** Returns the status of a write, which is repeated only after the expected errors. */
+  async function write(...expected: readonly RegExp[]): Promise<number> {
+    return (await untilAccepted('a write', expected, send)).status;
   }
 
   async function securityIssues(): Promise<string> {
@@ -60,7 +66,7 @@ describe('instances with tls_dir', () => {
       environment: { TONEARM_TLS_DIR: dir, TONEARM_TLS_PEER_NAME: PEER_NAME },
     });
     running.defer(() => cluster.stop());
-    await waitUntil('the first write', async () => (await write()) === 201);
+    assert.equal(await write(NO_SPACE_YET, UNROUTED), 201);
   });
   after(() => running.disposeAsync());
 
@@ -107,6 +113,6 @@ describe('instances with tls_dir', () => {
     const leader = await cluster.settled(0);
     await leader.killDataProcess();
     assert.doesNotMatch(leader.log(), /not released yet/);
-    await waitUntil('a write', async () => (await write()) === 201);
+    assert.equal(await write(FAILING_OVER), 201);
   });
 });

@@ -8,6 +8,7 @@ import { describe, it } from 'node:test';
 import { promisify } from 'node:util';
 import { type KubernetesApi, startKubernetesApi } from '@tonearm/cli/embedded';
 import { crds } from '@tonearm/operator/api';
+import { TONEARM } from '../support/programs.ts';
 import { needsKubectl } from '../support/tonearm-up.ts';
 import { waitUntil } from '../support/wait-until.ts';
 
@@ -72,8 +73,12 @@ describe('a cluster that is deleted after its operator', needsKubectl, () => {
     const left = (): Promise<string> => run('get', 'tcl,trs,statefulsets', '-o', 'name');
 
     await run('delete', 'tcl', 'employees');
-    const deleted = ['get', 'trs', '-o', 'jsonpath={.items[*].metadata.deletionTimestamp}'];
-    await waitUntil('the deletion of the replica set', () => run(...deleted));
+    const list = async (group: string, plural: string): Promise<string> => {
+      const response = await fetch(`${api.url}/apis/${group}/namespaces/default/${plural}`);
+      assert.equal(response.status, 200);
+      return JSON.stringify(((await response.json()) as { items: unknown }).items);
+    };
+    await waitUntil('the deletion of the replica set', async () => (await list('tonearm.dev/v1alpha1', 'replicasets')).includes('"deletionTimestamp"'));
     assert.equal(
       await left(),
       'replicaset.tonearm.dev/employees-storage-1\nstatefulset.apps/employees-storage-1\n',
@@ -81,6 +86,7 @@ describe('a cluster that is deleted after its operator', needsKubectl, () => {
 
     const none = '{"metadata":{"finalizers":null}}';
     await run('patch', 'trs', 'employees-storage-1', '--type=merge', '-p', none);
-    await waitUntil('the end of the processes', async () => (await left()) === '');
+    await waitUntil('the end of the processes', async () => (await list('apps/v1', 'statefulsets')) === '[]');
+    assert.equal(await left(), '');
   });
 });

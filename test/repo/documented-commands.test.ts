@@ -47,7 +47,7 @@ const SNAPSHOT = 'test/local/snapshot.test.ts';
 const FAILOVER = 'test/local/failover-command.test.ts';
 const CRUD = 'test/integration/crud-connectors.test.ts';
 const SCHEMA = 'test/local/schema.test.ts';
-const REBALANCE = 'test/local/rebalance-command.test.ts';
+const REBALANCE = 'test/local/steps/rebalance-command.ts';
 const UP = 'test/support/tonearm-up.ts';
 const SIMULATE = 'test/simulation/main.test.ts';
 
@@ -89,7 +89,7 @@ const tested: readonly TestedCommand[] = [
   },
   {
     command: "curl 'http://127.0.0.1:8081/employees?salary=15000'",
-    test: 'test/local/instances.test.ts',
+    test: 'test/local/steps/serving-and-stopping.ts',
     words: ["'GET', '/employees?salary=15000'"],
   },
   {

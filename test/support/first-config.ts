@@ -20,6 +20,8 @@ export interface EmployeesCluster {
 
 /** The default lease TTL of test clusters. Even on a busy machine, a leader renews it in time. */
 export const LONG_LEASE_SECONDS = 10;
+/** The lease TTL for a cluster on which one test waits for a lease to expire, while the others need stable leaders. */
+export const MEDIUM_LEASE_SECONDS = 4;
 /** The lease TTL for tests of failover, which wait for a lease to expire. */
 export const SHORT_LEASE_SECONDS = 1;
 

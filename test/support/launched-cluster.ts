@@ -4,25 +4,25 @@
  */
 import { existsSync } from 'node:fs';
 import path from 'node:path';
-import type { InstanceStatus } from '@tonearm/runtime/contract';
+import type { InstanceStatus, StateProviderConfig } from '@tonearm/runtime/contract';
 import { freePorts } from '../../runtime/src/testing/free-ports.ts';
 import { BaseCluster } from './base-cluster.ts';
 import { LocalInstance, type LocalInstanceOptions, NOT_SERVING } from './local-instance.ts';
+import { type Stateboard, startStateboard } from './stateboard.ts';
 import { ignoring } from './wait-until.ts';
 
 const LOG_LINES = 8;
 
 export abstract class LaunchedCluster extends BaseCluster {
   protected override patienceMs = 60_000;
-  /** What the instances depend on, such as their own stateboard. It is stopped after them. */
-  protected readonly services = new AsyncDisposableStack();
+  #stateboard: Stateboard | undefined;
 
   abstract get instances(): readonly LocalInstance[];
 
   /** Kills the instances, and resolves when they have exited and the folder is deleted. */
   async stop(): Promise<void> {
     await Promise.all(this.instances.map((instance) => instance.crash()));
-    await this.services.disposeAsync();
+    await this.#stateboard?.stop('SIGKILL');
     this.remove();
   }
 
@@ -39,6 +39,12 @@ export abstract class LaunchedCluster extends BaseCluster {
       throw error;
     }
     return this;
+  }
+
+  /** Starts a stateboard that stops with the cluster. */
+  protected async ownStateboard(prefix: string): Promise<StateProviderConfig> {
+    this.#stateboard = await startStateboard();
+    return this.#stateboard.provider(prefix);
   }
 
   /** Returns the instances `prefix-0`, `prefix-1` and so on. They have free ports, and have not been started. */

@@ -31,8 +31,11 @@ import { settled } from './settled.ts';
 import { despite } from './wait-until.ts';
 
 export interface LocalClusterOptions {
-  /** The state provider. If it is undefined, the cluster uses the failover mode `eventual`, which needs none. */
-  readonly provider: StateProviderConfig | undefined;
+  /**
+   * The state provider, or `stateboard` for one that starts and stops with the cluster. If it is undefined, the cluster
+   * uses the failover mode `eventual`, which needs none.
+   */
+  readonly provider: StateProviderConfig | 'stateboard' | undefined;
   /** The number of instances in each storage replica set. */
   readonly storages: readonly number[];
   readonly routers?: number;
@@ -100,10 +103,10 @@ export class LocalCluster extends LaunchedCluster {
     );
   }
 
-  async ready(): Promise<void> {
+  async ready(instances = this.instances): Promise<void> {
     const areReady = async (): Promise<boolean> => {
       const answers = await Promise.all(
-        this.instances.map((instance) => instance.request('GET', '/health/ready')),
+        instances.map((instance) => instance.request('GET', '/health/ready')),
       );
       for (const answer of answers) if (answer.status !== NOT_READY) bodyOf(answer);
       return answers.every(({ status }) => status === 200);
@@ -132,6 +135,15 @@ export class LocalCluster extends LaunchedCluster {
     await this.editTopology(({ replicasets }) => {
       Object.assign(replicasets[setUuid(set + 1)] ?? {}, { weight });
     });
+  }
+
+  /** Waits until the storage replica sets have these numbers of buckets, and no transfer is left to clean up. */
+  async holds(...wanted: readonly number[]): Promise<void> {
+    for (const [set, count] of wanted.entries()) {
+      await this.find(`storage ${set + 1} has ${count} buckets`, this.storages[set] ?? [], ({ replicaSet }) =>
+        replicaSet?.writable === true && replicaSet.bucketCount === count &&
+        Object.keys(replicaSet.buckets.counts).every((kind) => kind === 'active'));
+    }
   }
 
   /** Fetches the topology, lets `edit` modify it in place, and sends it to the router. `by` is the path to PATCH. */
@@ -175,13 +187,14 @@ export class LocalCluster extends LaunchedCluster {
   }
 
   async #bootstrap(): Promise<void> {
-    const { routers = 1, storages } = this.#options;
+    const { routers = 1, storages, provider: given } = this.#options;
+    const provider = given === 'stateboard' ? await this.ownStateboard('/test') : given;
     this.routers.push(...(await this.build('router', routers, this.#options)));
     for (const [set, count] of storages.entries())
       this.storages.push(await this.build(`storage-${set + 1}`, count, this.#options));
     const layout = await formCluster({
       ...this.#joining(this.instances),
-      layout: (membersOf) => this.#layout(membersOf),
+      layout: (membersOf) => this.#layout(membersOf, provider),
       resendsOnConflict: this.#options.patienceMs !== undefined,
     });
     this.#lastBuckets = firstGroups(layout)['default']?.assignment.map(({ last }) => last) ?? [];
@@ -193,8 +206,8 @@ export class LocalCluster extends LaunchedCluster {
     return { instances, timeoutMs: this.patienceMs, reachedAt: this.#options.reachedAt };
   }
 
-  #layout(membersOf: MembersOf): ClusterLayout {
-    const { provider, fencingTtlSeconds, allCoordinate = false } = this.#options;
+  #layout(membersOf: MembersOf, provider: StateProviderConfig | undefined): ClusterLayout {
+    const { fencingTtlSeconds, allCoordinate = false } = this.#options;
     return employeesLayout({
       routers: membersOf(this.routers),
       storages: this.storages.map(membersOf),

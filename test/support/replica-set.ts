@@ -11,7 +11,6 @@ import { IprotoClient } from './iproto-client.ts';
 import { LaunchedCluster } from './launched-cluster.ts';
 import { COOKIE, type LocalInstance } from './local-instance.ts';
 import { settled } from './settled.ts';
-import { startStateboard } from './stateboard.ts';
 
 export interface ReplicaSetOptions {
   readonly instances: number;
@@ -96,9 +95,7 @@ export class ReplicaSet extends LaunchedCluster {
 
   async #ownProvider(): Promise<StateProviderConfig | undefined> {
     if (this.instances.length === 1 || this.#options.failover !== undefined) return undefined;
-    const stateboard = await startStateboard();
-    this.services.defer(() => stateboard.stop('SIGKILL'));
-    return stateboard.provider('/rows');
+    return this.ownStateboard('/rows');
   }
 
   #layout(members: readonly Member[], provider: StateProviderConfig | undefined): ClusterLayout {

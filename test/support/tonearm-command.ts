@@ -24,3 +24,9 @@ export function runTonearm(
     child.stdin?.end();
   });
 }
+
+/** Returns the output of a command that must succeed. Its failure is no assertion error, which `eventually` would retry. */
+export function outputOf({ exitCode, output, problems }: CommandAnswer): string {
+  if (exitCode !== 0) throw new Error(`The command exited with code ${exitCode}: ${problems}`);
+  return output;
+}

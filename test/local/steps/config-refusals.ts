@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
-import { after, before, describe, it } from 'node:test';
+import { before, describe, it } from 'node:test';
 import type { ClusterConfig } from '@tonearm/runtime/contract';
-import { setUuid } from '../support/first-config.ts';
-import { LocalCluster } from '../support/local-cluster.ts';
-import { startStateboard } from '../support/stateboard.ts';
+import { setUuid } from '../../support/first-config.ts';
+import type { LocalCluster } from '../../support/local-cluster.ts';
+import type { SharedCluster } from './shared-cluster.ts';
 
 const STORAGE = setUuid(1);
 const STRANGER = '00000000-0000-4000-8000-0000000000ff';
@@ -200,20 +200,16 @@ const REFUSED: readonly Refused[] = [
   },
 ];
 
+export function configRefusals(shared: SharedCluster): void {
 describe('an invalid config', () => {
-  const running = new AsyncDisposableStack();
   let cluster: LocalCluster;
   let uuids: readonly string[];
 
   before(async () => {
-    const stateboard = running.adopt(await startStateboard(), (started) => started.stop());
-    const provider = stateboard.provider('/test');
-    const starting = LocalCluster.start({ provider, storages: [2] });
-    cluster = running.adopt(await starting, (started) => started.stop());
+    cluster = shared();
     const statuses = await Promise.all(cluster.instances.map((instance) => instance.status()));
     uuids = statuses.map(({ uuid }) => uuid);
   });
-  after(() => running.disposeAsync());
 
   async function config(): Promise<ClusterConfig> {
     const answer = await cluster.router.request('GET', '/admin/cluster-config');
@@ -262,3 +258,4 @@ describe('an invalid config', () => {
     assert.equal((await config()).sections['note'], 'first');
   });
 });
+}

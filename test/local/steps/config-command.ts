@@ -2,31 +2,27 @@
 import assert from 'node:assert/strict';
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { after, before, describe, it } from 'node:test';
+import { before, describe, it } from 'node:test';
 import { configHistorySchema, eventPageSchema } from '@tonearm/runtime/contract';
-import { LocalCluster } from '../support/local-cluster.ts';
-import type { LocalInstance } from '../support/local-instance.ts';
-import { startStateboard } from '../support/stateboard.ts';
-import { runTonearm } from '../support/tonearm-command.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import type { LocalCluster } from '../../support/local-cluster.ts';
+import type { LocalInstance } from '../../support/local-instance.ts';
+import { runTonearm } from '../../support/tonearm-command.ts';
+import { waitUntil } from '../../support/wait-until.ts';
+import type { SharedCluster } from './shared-cluster.ts';
 
+export function configCommand(shared: SharedCluster): void {
 describe('tonearm config and tonearm events', () => {
-  const running = new AsyncDisposableStack();
   let cluster: LocalCluster;
   let folder: string;
+  /** The config version from which this suite starts. */
+  let base: number;
 
   before(async () => {
-    const stateboard = running.adopt(await startStateboard(), (started) => started.stop());
-    const starting = LocalCluster.start({
-      provider: stateboard.provider('/test'),
-      storages: [2],
-      bucketCount: 30,
-    });
-    cluster = running.adopt(await starting, (started) => started.stop());
+    cluster = shared();
+    base = (await cluster.router.status()).config!.version;
     folder = path.join(cluster.folder, 'files');
     mkdirSync(path.join(folder, 'mail'), { recursive: true });
   });
-  after(() => running.disposeAsync());
 
   async function tonearm(...args: readonly string[]): Promise<string> {
     const { exitCode, output, problems } = await runTonearm(cluster.router, args);
@@ -42,6 +38,7 @@ describe('tonearm config and tonearm events', () => {
         return eventPageSchema.parse(body).events.some(({ message }) => pattern.test(message));
       },
       60_000,
+      200,
     );
 
   it('validates a dry run with roles that run only on other instances', async () => {
@@ -62,7 +59,7 @@ describe('tonearm config and tonearm events', () => {
     writeFileSync(path.join(folder, '.DS_Store'), Uint8Array.of(0, 0, 0, 0));
     assert.match(
       await tonearm('config', 'apply', folder, '-m', 'first files'),
-      /^\+Hello\nApplied as version 2/m,
+      new RegExp(`^\\+Hello\\nApplied as version ${base + 1}`, 'm'),
     );
     const copy = path.join(cluster.folder, 'copy');
     await tonearm('config', 'get', '--dir', copy);
@@ -70,9 +67,9 @@ describe('tonearm config and tonearm events', () => {
       assert.deepEqual(readFileSync(path.join(copy, file)), readFileSync(path.join(folder, file)));
     assert.match(
       await tonearm('config', 'history'),
-      /^2 +\S+ +admin +.*welcome.txt +first files$/m,
+      new RegExp(`^${base + 1} +\\S+ +admin +.*welcome.txt +first files$`, 'm'),
     );
-    await tonearm('config', 'rollback', '1');
+    await tonearm('config', 'rollback', String(base));
     assert.match(await tonearm('config', 'diff'), /^-maxSalary: 900 # agreed$/m);
     assert.equal(
       await tonearm('config', 'reapply'),
@@ -85,7 +82,7 @@ describe('tonearm config and tonearm events', () => {
     const { body } = await late!.request('GET', '/admin/config/history');
     assert.deepEqual(
       configHistorySchema.parse(body).versions.map(({ version }) => version),
-      [4, 3, 2, 1],
+      Array.from({ length: base + 3 }, (_, at) => at + 1).toReversed(),
     );
     await hears(late!, /first files/);
     await hears(late!, /^storage-2-0 joined/);
@@ -118,3 +115,4 @@ describe('tonearm config and tonearm events', () => {
     await hears(successor, /^POST \/admin\/snapshot$/);
   });
 });
+}

@@ -1,48 +1,51 @@
 /** Tests `tonearm rebalance` as a user runs it, against real instances and a stateboard. */
 import assert from 'node:assert/strict';
-import { after, before, describe, it } from 'node:test';
-import { rebalancePreviewSchema, rebalancerOverviewSchema } from '@tonearm/runtime/contract';
-import { LocalCluster } from '../support/local-cluster.ts';
-import { startStateboard } from '../support/stateboard.ts';
-import { type CommandAnswer, runTonearm } from '../support/tonearm-command.ts';
-import { eventually, waitUntil } from '../support/wait-until.ts';
+import { before, describe, it } from 'node:test';
+import { type RebalancerOverview, rebalancePreviewSchema, rebalancerOverviewSchema } from '@tonearm/runtime/contract';
+import { bodyOf } from '../../../runtime/src/testing/admin-request.ts';
+import type { LocalCluster } from '../../support/local-cluster.ts';
+import { type CommandAnswer, outputOf, runTonearm } from '../../support/tonearm-command.ts';
+import { eventually } from '../../support/wait-until.ts';
+import type { SharedCluster } from './shared-cluster.ts';
 
+export function rebalanceCommand(shared: SharedCluster): void {
 describe('tonearm rebalance', () => {
-  const running = new AsyncDisposableStack();
   let cluster: LocalCluster;
 
-  before(async () => {
-    const stateboard = running.adopt(await startStateboard(), (started) => started.stop());
-    const starting = LocalCluster.start({
-      provider: stateboard.provider('/test'),
-      storages: [1, 1],
-      bucketCount: 300,
-    });
-    cluster = running.adopt(await starting, (started) => started.stop());
+  before(() => {
+    cluster = shared();
   });
-  after(() => running.disposeAsync());
 
   const tonearm = (args: readonly string[]): Promise<CommandAnswer> =>
     runTonearm(cluster.router, ['rebalance', ...args]);
 
-  async function stateOf(): Promise<string | undefined> {
-    const { output } = await tonearm(['status', '-o', 'json']);
-    return rebalancerOverviewSchema.parse(JSON.parse(output)).groups[0]?.view?.state;
+  async function group(): Promise<RebalancerOverview['groups'][number] | undefined> {
+    const answer = await cluster.router.request('GET', '/admin/rebalancer');
+    return rebalancerOverviewSchema.parse(bodyOf(answer)).groups[0];
   }
 
-  async function countsAre(...wanted: readonly number[]): Promise<void> {
-    await waitUntil(`buckets are ${wanted.join()}`, async () => {
-      const { body } = await cluster.router.request('GET', '/admin/rebalancer');
-      const [group] = rebalancerOverviewSchema.parse(body).groups;
-      return group?.replicaSets.map(({ buckets }) => buckets).join() === wanted.join();
+  async function status(): Promise<string> {
+    return outputOf(await tonearm(['status']));
+  }
+
+  /** Waits over HTTP first, because each attempt with the command starts a process. */
+  async function stateIs(state: string): Promise<void> {
+    await cluster.wait(`the group is ${state}`, async () => (await group())?.view?.state === state);
+    await cluster.wait(`the command reports the group as ${state}`, async () => {
+      const output = outputOf(await tonearm(['status', '-o', 'json']));
+      return rebalancerOverviewSchema.parse(JSON.parse(output)).groups[0]?.view?.state === state;
     });
   }
 
+  async function countsAre(...wanted: readonly number[]): Promise<void> {
+    await cluster.wait(`buckets are ${wanted.join()}`, async () =>
+      (await group())?.replicaSets.map(({ buckets }) => buckets).join() === wanted.join());
+  }
+
   it("shows each replica set's buckets, and which instance rebalances them", async () => {
-    await waitUntil('all have told', async () => (await stateOf()) === 'balanced');
+    await stateIs('balanced');
     await eventually('the status shows the balance', async () => {
-      const { exitCode, output, problems } = await tonearm(['status']);
-      assert.equal(exitCode, 0, problems);
+      const output = await status();
       assert.match(output, /^Group +default, 300 buckets\nState +balanced\nRebalancer +set-1\n/);
       assert.match(output, /^set-2 +1 +150 +150$/m);
     });
@@ -70,7 +73,7 @@ describe('tonearm rebalance', () => {
     assert.equal(pinned.output, 'Buckets 1, 300 of group default are pinned.\n', pinned.problems);
     await eventually('the status shows the pins', async () => {
       assert.match(
-        (await tonearm(['status'])).output,
+        await status(),
         /^set-1 .* \(1 pinned\) .*\nset-2 .* \(1 pinned\)/m,
       );
     });
@@ -78,7 +81,7 @@ describe('tonearm rebalance', () => {
     const answer: unknown = JSON.parse(json.output);
     assert.deepEqual(answer, { group: 'default', buckets: [1, 300], isPinned: false });
     await eventually('the status shows no pin', async () => {
-      assert.doesNotMatch((await tonearm(['status'])).output, /pinned/);
+      assert.doesNotMatch(await status(), /pinned/);
     });
     await tonearm(['pin', '7']);
     const all = await tonearm(['unpin']);
@@ -96,10 +99,11 @@ describe('tonearm rebalance', () => {
       /^Rebalancing of default is paused\. No new bucket transfers start until/,
     );
     await cluster.weigh(1, 2);
-    await waitUntil('it is paused', async () => (await stateOf()) === 'paused');
+    await stateIs('paused');
     await countsAre(150, 150);
     const resumed = await tonearm(['resume']);
     assert.equal(resumed.output, 'Rebalancing of default is resumed.\n');
     await countsAre(100, 200);
   });
 });
+}

@@ -1,32 +1,24 @@
 /** Tests every way to call a bucket, with real processes of which some are frozen or dead. */
 import assert from 'node:assert/strict';
-import path from 'node:path';
-import { after, before, describe, it } from 'node:test';
-import { setUuid } from '../support/first-config.ts';
-import { LocalCluster } from '../support/local-cluster.ts';
-import { startStateboard } from '../support/stateboard.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { before, describe, it } from 'node:test';
+import { setUuid } from '../../support/first-config.ts';
+import type { LocalCluster } from '../../support/local-cluster.ts';
+import { waitUntil } from '../../support/wait-until.ts';
+import type { SharedCluster } from './shared-cluster.ts';
 
 const LEADER = 'storage-1-0';
 const FOLLOWER = 'storage-1-1';
 /** One bucket of the first replica set, and one of the second. */
 const [FIRST, SECOND] = [1, 300];
 
+export function vshardCalls(shared: SharedCluster): void {
 describe('calls for buckets', () => {
-  const running = new AsyncDisposableStack();
   let cluster: LocalCluster;
 
   before(async () => {
-    const stateboard = running.adopt(await startStateboard(), (started) => started.stop());
-    const starting = LocalCluster.start({
-      provider: stateboard.provider('/calls'),
-      storages: [2, 1],
-      application: path.join(import.meta.dirname, 'fixtures/calls-application.ts'),
-    });
-    cluster = running.adopt(await starting, (started) => started.stop());
+    cluster = shared();
     await cluster.settled(0);
   });
-  after(() => running.disposeAsync());
 
   const post = async (url: string, body: object): Promise<unknown> => {
     const { status, body: answer } = await cluster.router.request('POST', url, body);
@@ -36,12 +28,15 @@ describe('calls for buckets', () => {
     const answer = await post(`/call/${how}`, { bucketId, fn: 'whoAmI', timeoutMs });
     return typeof answer === 'object' ? (answer as { answer: unknown }).answer : answer;
   };
+  /** The leader must respond for as long as the follower does not. */
+  const reachesFollower = async (): Promise<boolean> => {
+    const name = await ask('callre', FIRST);
+    if (name !== FOLLOWER) assert.equal(name, LEADER);
+    return name === FOLLOWER;
+  };
 
   it('go to the leader, to a follower, or to both', async () => {
-    await waitUntil(
-      "the follower's roles are running",
-      async () => (await ask('callre', FIRST)) === FOLLOWER,
-    );
+    await waitUntil("the follower's roles are running", reachesFollower);
     for (const how of ['callrw', 'callro']) assert.equal(await ask(how, FIRST), LEADER);
     for (const how of ['callre', 'callbre']) assert.equal(await ask(how, FIRST), FOLLOWER);
     const both = [await ask('callbro', FIRST), await ask('callbro', FIRST)];
@@ -66,7 +61,7 @@ describe('calls for buckets', () => {
     follower?.pause();
     assert.equal(await ask('callre', FIRST, 1000), LEADER);
     follower?.resume();
-    await waitUntil('it answers again', async () => (await ask('callre', FIRST)) === FOLLOWER);
+    await waitUntil('it answers again', reachesFollower);
   });
 
   it('fail at their own deadline without a leader, and still work for other replica sets', async () => {
@@ -79,3 +74,4 @@ describe('calls for buckets', () => {
     assert.deepEqual([unreachable, alerts.length], [150, 1]);
   });
 });
+}

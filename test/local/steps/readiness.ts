@@ -1,25 +1,13 @@
 import assert from 'node:assert/strict';
-import { after, before, describe, it } from 'node:test';
-import { LocalCluster } from '../support/local-cluster.ts';
-import { LocalInstance } from '../support/local-instance.ts';
-import { startStateboard } from '../support/stateboard.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { after, describe, it } from 'node:test';
+import { LocalInstance, NOT_SERVING } from '../../support/local-instance.ts';
+import { despite, waitUntil } from '../../support/wait-until.ts';
+import type { SharedCluster } from './shared-cluster.ts';
 
+export function readiness(shared: SharedCluster): void {
 describe('the readiness of a storage follower', () => {
-  let stateboard: Awaited<ReturnType<typeof startStateboard>>;
-  let cluster: LocalCluster;
-
-  before(async () => {
-    stateboard = await startStateboard();
-    const provider = stateboard.provider('/readiness');
-    cluster = await LocalCluster.start({ provider, storages: [2] });
-  });
-  after(async () => {
-    await cluster.stop();
-    await stateboard.stop();
-  });
-
   it('is lost while it cannot replicate, and returns when it is in sync', async (t) => {
+    const cluster = shared();
     const leader = await cluster.leaderOf(0);
     const follower = cluster.storages[0]?.find((instance) => instance !== leader);
     assert.ok(follower !== undefined);
@@ -27,15 +15,14 @@ describe('the readiness of a storage follower', () => {
     const { name, httpPort, port, workdir } = follower;
     const environment = { TONEARM_CLUSTER_COOKIE: 'another-cookie' };
     const stranger = new LocalInstance({ name, httpPort, port, workdir, environment });
-    t.after(() => stranger.stop());
+    t.after(() => stranger.crash());
     stranger.start();
     const answer = await waitUntil(
       'the follower runs its roles',
-      async () => {
+      despite(NOT_SERVING, async () => {
         const found = await stranger.request('GET', '/health/ready');
         return (found.body as { state: string }).state === 'RolesConfigured' && found;
-      },
-      60_000,
+      }),
     );
     assert.equal(answer.status, 503);
     assert.match((answer.body as { reason: string }).reason, /in sync/);
@@ -45,3 +32,4 @@ describe('the readiness of a storage follower', () => {
     await cluster.ready();
   });
 });
+}

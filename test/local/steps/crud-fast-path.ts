@@ -3,16 +3,14 @@
  * the general path by passing a call option. It uses real processes, with rows on two replica sets.
  */
 import assert from 'node:assert/strict';
-import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
-import type { Value } from '../../runtime/src/net/core/values/values.ts';
-import type { Fields } from '../../runtime/src/test-doubles/protocol/iproto-frames.ts';
-import { IprotoClient } from '../support/iproto-client.ts';
-import { LocalCluster } from '../support/local-cluster.ts';
-import { COOKIE } from '../support/local-instance.ts';
-import { startStateboard } from '../support/stateboard.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { key, requestType } from '../../../runtime/src/net/core/iproto/protocol.ts';
+import type { Value } from '../../../runtime/src/net/core/values/values.ts';
+import type { Fields } from '../../../runtime/src/test-doubles/protocol/iproto-frames.ts';
+import { IprotoClient } from '../../support/iproto-client.ts';
+import { COOKIE } from '../../support/local-instance.ts';
+import { NO_SPACE_YET, UNROUTED, untilAccepted } from '../../support/until-accepted.ts';
+import type { SharedCluster } from './shared-cluster.ts';
 
 type Call = readonly [name: string, ...args: readonly Value[]];
 
@@ -61,28 +59,21 @@ const calls: readonly Call[] = [
   ['delete', [2, 3]],
 ];
 
+export function crudFastPath(shared: SharedCluster): void {
 describe('crud over the binary port', () => {
   const running = new AsyncDisposableStack();
   let client: IprotoClient;
 
   before(async () => {
-    const stateboard = running.adopt(await startStateboard(), (started) => started.stop());
-    const starting = LocalCluster.start({
-      provider: stateboard.provider('/lane'),
-      storages: [1, 1],
-      application: path.join(import.meta.dirname, 'fixtures/crud-application.ts'),
-    });
-    const cluster = running.adopt(await starting, (started) => started.stop());
+    const cluster = shared();
     const login = { user: 'admin', password: COOKIE };
     client = await IprotoClient.connect(cluster.router.port, login);
     running.defer(() => client.close());
-    for (const space of ['here', 'there']) {
-      // The keys 1 to 4 are spread over both replica sets, so this waits until the space exists on both.
-      await waitUntil(`${space} is there`, async () => {
-        const answers = await Promise.all([1, 2, 3, 4].map((id) => ask('get', space, id)));
-        return answers.every(([, error]) => error === null);
-      });
-    }
+    // The role creates `notes` last, and `len` asks both replica sets.
+    await untilAccepted('the spaces exist', [NO_SPACE_YET, UNROUTED], () => cluster.router.request('POST', '/crud/len', { space: 'notes' }));
+    // These calls fill the caches that the fast path needs. The keys 1 to 4 are spread over both replica sets.
+    for (const space of ['here', 'there'])
+      for (const id of [1, 2, 3, 4]) assert.equal((await ask('get', space, id))[1], null);
   });
   after(() => running.disposeAsync());
 
@@ -160,3 +151,4 @@ describe('crud over the binary port', () => {
     }
   });
 });
+}

@@ -1,47 +1,38 @@
 /** Tests expelling a storage whose only instance is permanently lost, in a cluster that has no operator. */
 import assert from 'node:assert/strict';
-import { after, before, describe, it } from 'node:test';
-import { setUuid } from '../support/first-config.ts';
-import { LocalCluster } from '../support/local-cluster.ts';
-import type { LocalInstance } from '../support/local-instance.ts';
-import { startStateboard } from '../support/stateboard.ts';
-import { runTonearm } from '../support/tonearm-command.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { before, describe, it } from 'node:test';
+import { setUuid } from '../../support/first-config.ts';
+import type { LocalCluster } from '../../support/local-cluster.ts';
+import type { LocalInstance } from '../../support/local-instance.ts';
+import { runTonearm } from '../../support/tonearm-command.ts';
+import { CONFIG_BUSY, UNROUTED, untilAccepted } from '../../support/until-accepted.ts';
+import { waitUntil } from '../../support/wait-until.ts';
+import type { SharedCluster } from './shared-cluster.ts';
 
+/** Needs a cluster whose two storages have the weights 1 and 2. */
+export function expelLostStorage(shared: SharedCluster): void {
 describe('a storage that is permanently lost', () => {
-  const running = new AsyncDisposableStack();
   let cluster: LocalCluster;
   let lost: LocalInstance;
   let servers: readonly object[];
 
   before(async () => {
-    const stateboard = running.adopt(await startStateboard(), (started) => started.stop());
-    const provider = stateboard.provider('/lost');
-    const options = { provider, storages: [1, 1], bucketCount: 10, fencingTtlSeconds: 8 };
-    cluster = running.adopt(
-      await LocalCluster.start({ ...options, patienceMs: 180_000 }),
-      (started) => started.stop(),
-    );
-    await cluster.ready();
+    cluster = shared();
     lost = await cluster.leaderOf(1);
     servers = [{ uuid: (await lost.status()).uuid, expelled: true }];
   });
-  after(() => running.disposeAsync());
 
   const admin = async (method: string, url: string, body: object): Promise<string> =>
     JSON.stringify((await cluster.router.request(method, `/admin/${url}`, body)).body);
 
   it('cannot be removed while it runs and has buckets, even with weight 0', async () => {
-    await waitUntil(
-      'its buckets exist',
-      async () => (await lost.status()).replicaSet?.bucketCount === 5,
-    );
+    await cluster.holds(100, 200);
     assert.match(await admin('PATCH', 'topology', { servers }), /Set its weight to 0/);
     await admin('POST', 'rebalancer/pause', {});
     await cluster.weigh(1, 0);
     const answer = await admin('PATCH', 'topology', { servers, acceptDataLoss: true });
-    assert.match(answer, /STATE_FORBIDS.*set-2 still holds 5 buckets/);
-    await cluster.weigh(1, 1);
+    assert.match(answer, /STATE_FORBIDS.*set-2 still holds 200 buckets/);
+    await cluster.weigh(1, 2);
     await admin('POST', 'rebalancer/resume', {});
   });
 
@@ -59,7 +50,7 @@ describe('a storage that is permanently lost', () => {
 
   it('stays until the loss is accepted, and the error offers a restore', async () => {
     const answer = await admin('PATCH', 'topology', { servers });
-    assert.match(answer, /up to \d+ of 10 buckets.*restore-replica-set set-2.*expel --force/);
+    assert.match(answer, /up to \d+ of 300 buckets.*restore-replica-set set-2.*expel --force/);
     const unconfirmed = ['replicasets', 'expel', 'storage-2-0', '--force'];
     const { exitCode, problems } = await runTonearm(cluster.router, unconfirmed);
     assert.equal(exitCode, 2, problems);
@@ -74,12 +65,10 @@ describe('a storage that is permanently lost', () => {
     const read = async (url: string) => JSON.stringify(await cluster.router.request('GET', url));
     assert.ok(!(await read('/admin/topology')).includes(setUuid(2)));
     assert.match(await read('/admin/config/history'), /gave up replica set set-2 with up to/);
-    await waitUntil('the lost buckets are remade', async () =>
-      (await admin('POST', 'rebalancer/remake', {})).includes('"buckets":5'),
-    );
-    await waitUntil(
-      'a query over all buckets succeeds',
-      async () => (await cluster.router.request('GET', '/employees?salary=0')).status === 200,
-    );
+    const remade = await untilAccepted('the lost buckets are remade', [/not certain which buckets are lost/, CONFIG_BUSY], () =>
+      cluster.router.request('POST', '/admin/rebalancer/remake', {}));
+    assert.partialDeepStrictEqual(remade.body, { buckets: 200 });
+    await untilAccepted('a query over all buckets succeeds', [UNROUTED], () => cluster.router.request('GET', '/employees?salary=0'));
   });
 });
+}

@@ -1,0 +1,15 @@
+/** Tests how the router of one cluster accepts clients and routes their calls. The last suite kills a replica set. */
+import path from 'node:path';
+import { CONNECTIONS_LIMIT, connectionsLimit } from './steps/connections-limit.ts';
+import { crudFastPath } from './steps/crud-fast-path.ts';
+import { shareCluster } from './steps/shared-cluster.ts';
+import { vshardCalls } from './steps/vshard-calls.ts';
+
+const cluster = shareCluster({
+  storages: [2, 1],
+  application: path.join(import.meta.dirname, 'fixtures/calls-application.ts'),
+  environment: { TONEARM_CONNECTIONS_LIMIT: String(CONNECTIONS_LIMIT) },
+});
+crudFastPath(cluster);
+connectionsLimit(cluster);
+vshardCalls(cluster);
