@@ -1,11 +1,7 @@
-/**
- * Runs all static checks of the repository: `npm run check`. It runs every step, and fails at the end if any failed.
- * `--no-lint` leaves out eslint, which `.ci/run` runs in the background.
- */
+/** Runs all static checks of the repository: `npm run check`. It runs every step, and fails at the end if any failed. */
 import { execFile } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import path from 'node:path';
-import { parseArgs } from 'node:util';
 
 type Step = readonly [name: string, command: string, ...args: string[]];
 
@@ -13,15 +9,10 @@ const root = path.resolve(import.meta.dirname, '..');
 const node = [process.execPath, '--conditions=source'] as const;
 const sources = ['runtime/src', 'operator/src', 'cli/src', 'ui/src'];
 
-const { values } = parseArgs({ options: { 'no-lint': { type: 'boolean', default: false } } });
-const lint: Step = ['lint (eslint)', 'npm', 'run', '--silent', 'lint'];
-
 /** The longest steps come first. Steps run in parallel, so none may read what another writes. */
 const steps: Step[] = [
-  ...(values['no-lint'] ? [] : [lint]),
   ['types (tsc)', 'tsc', '-b'],
-  ['types of the tests (tsc)', 'tsc', '-p', 'test'],
-  ['types of the scripts (tsc)', 'tsc', '-p', 'scripts'],
+  ['lint, and types of the tests and scripts (oxlint)', 'npm', 'run', '--silent', 'lint'],
   ['types of the Web UI (tsc)', 'tsc', '-p', 'ui'],
   ['imports (dependency-cruiser)', 'depcruise', '--config', '.dependency-cruiser.cjs', ...sources],
   ['dead code (knip)', 'knip'],

@@ -1,4 +1,4 @@
-# Runs the soak with new seeds, and the long suites that .ci/run leaves out. A failure prints the command that replays it.
+# Runs the soak with new seeds, and the repetitions and variants that .ci/run leaves out. A failure prints the command that replays it.
 name: Nightly
 
 on:
@@ -32,8 +32,8 @@ jobs:
             script: soak -- --minutes=120
           - name: integration
             script: test:integration -- --soak
-          - name: test
-            script: test -- --soak
+          - name: local
+            script: test:local -- --soak
     steps:
       - uses: actions/checkout@v5
         with:

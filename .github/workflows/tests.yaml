@@ -27,7 +27,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        step: [check, test, integration, soak]
+        step: [check, test, local, integration, soak]
     steps:
       - uses: actions/checkout@v5
         with:

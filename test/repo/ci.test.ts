@@ -14,8 +14,7 @@ interface Job {
 }
 
 const root = path.resolve(import.meta.dirname, '../..');
-const CHECK = 'npm run --silent check -- --no-lint';
-const LINT = 'npm run --silent lint';
+const CHECK = 'npm run --silent check';
 
 function jobsOf(workflow: string): Readonly<Record<string, Job>> {
   const text = readFileSync(path.join(root, '.github/workflows', workflow), 'utf8');
@@ -38,12 +37,7 @@ describe('.ci/run', () => {
   it('runs only the steps that it is given', () => {
     const { status, commands } = run(['test:integration', 'check']);
     assert.equal(status, 0);
-    // Lint runs in the background, so its line may appear anywhere and is checked separately.
-    assert.deepEqual(
-      commands.filter((one) => one !== LINT),
-      [CHECK, 'npm run --silent test:integration'],
-    );
-    assert.equal(commands.filter((one) => one === LINT).length, 1);
+    assert.deepEqual(commands, [CHECK, 'npm run --silent test:integration']);
     assert.deepEqual(run(['test']), { status: 0, commands: ['npm test --silent'] });
   });
 
@@ -58,10 +52,8 @@ describe('.ci/run', () => {
     assert.deepEqual([status, commands.at(-1)], [1, 'npm run --silent test:integration']);
   });
 
-  it('fails if lint fails in the background, and shows its output', () => {
-    assert.deepEqual(run(['check'], 'lint'), { status: 1, commands: [CHECK, LINT] });
-    const { status, commands } = run([], 'lint');
-    assert.deepEqual([status, commands.at(-1)], [1, LINT]);
+  it('runs every step with --keep-going, and still fails', () => {
+    assert.deepEqual(run(['--keep-going'], 'check'), { ...run([]), status: 1 });
   });
 
   it('is divided among the jobs for pull requests, with each step in one of them', () => {

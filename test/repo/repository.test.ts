@@ -54,6 +54,10 @@ describe('the repository', () => {
     assert.deepEqual(linesWith(tests, /\b(it|describe|test)\.(only|todo)\(/), []);
   });
 
+  it('has no download address in its lock file', () => {
+    assert.deepEqual(linesWith(['package-lock.json'], /"resolved": "[\w+]+:/), []);
+  });
+
   it('has no default exports', () => {
     const product = sources.filter((file) => !file.startsWith('test/'));
     assert.deepEqual(linesWith(product, /^export default /), []);
