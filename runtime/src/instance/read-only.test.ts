@@ -1,7 +1,6 @@
 /** Read-only mode on two real instances in this process, through a restart and a drain. */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { z } from 'zod';
 import { connect } from '../client/connect.ts';
 import { READ_ONLY_SECTION } from '../contract/cluster-config.ts';
@@ -10,6 +9,7 @@ import { externalJob } from '../roles/api/define-job.ts';
 import { defineRole } from '../roles/api/define-role.ts';
 import { defineSpace } from '../roles/api/define-space.ts';
 import type { RoleContext } from '../roles/api/role-context.ts';
+import { despite, eventually } from '../test-doubles/wait-until.ts';
 import { firstSections } from '../testing/cluster/first-config.ts';
 import { COOKIE, OneInstance } from '../testing/one-instance.ts';
 
@@ -44,17 +44,8 @@ const A = '00000000-0000-4000-8000-00000000000a';
 const B = '00000000-0000-4000-8000-00000000000b';
 const PATIENT = { timeoutMs: 60_000 };
 
-async function until(check: () => unknown): Promise<void> {
-  const endMs = performance.now() + PATIENT.timeoutMs;
-  for (;;) {
-    try {
-      await check();
-      return;
-    } catch (error) {
-      if (performance.now() > endMs) throw error;
-      await sleep(50);
-    }
-  }
+function until<T>(check: () => Promise<T> | T, ...errors: readonly RegExp[]): Promise<T> {
+  return eventually(String(check), despite(errors, check), PATIENT.timeoutMs, 50);
 }
 
 async function setOf(one: OneInstance, uuid: string, alias: string) {

@@ -5,7 +5,6 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { it, type TestContext } from 'node:test';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { z } from 'zod';
 import { NodeStores } from '../backup/adapters/node-stores.ts';
 import { Archive } from '../backup/archive.ts';
@@ -25,6 +24,7 @@ import { mutation, query } from '../roles/api/define-function.ts';
 import { defineRole } from '../roles/api/define-role.ts';
 import { defineSpace } from '../roles/api/define-space.ts';
 import type { RoleContext } from '../roles/api/role-context.ts';
+import { despite, eventually } from '../test-doubles/wait-until.ts';
 import { firstGroups, firstSections } from '../testing/cluster/first-config.ts';
 import { OneInstance } from '../testing/one-instance.ts';
 
@@ -52,16 +52,8 @@ const PATIENT = { timeoutMs: 60_000 };
 const uuidOf = (site: number, part: number): string =>
   `00000000-0000-4000-8000-0000000000${site}${part}`;
 
-async function until<T>(check: () => Promise<T> | T): Promise<T> {
-  const endMs = performance.now() + PATIENT.timeoutMs;
-  for (;;) {
-    try {
-      return await check();
-    } catch (error) {
-      if (performance.now() > endMs) throw error;
-      await sleep(50);
-    }
-  }
+function until<T>(check: () => Promise<T> | T, ...errors: readonly RegExp[]): Promise<T> {
+  return eventually(String(check), despite(errors, check), PATIENT.timeoutMs, 50);
 }
 
 /** A cluster of two storages, and perhaps a router, with one instance each. The test does the operator's part. */

@@ -1,0 +1,38 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { despite, eventually, ignoring, UNREACHABLE, waitUntil } from './wait-until.ts';
+
+const refused = new Error('fetch failed', {
+  cause: Object.assign(new Error(), { code: 'ECONNREFUSED' }),
+});
+const fault = new Error('status 500');
+const unequal = new assert.AssertionError({ message: 'not yet' });
+
+function failingWith(...errors: Error[]): () => string {
+  return () => {
+    const error = errors.shift();
+    if (error !== undefined) throw error;
+    return 'done';
+  };
+}
+
+describe('a wait', () => {
+  it('retries the errors that it names, and no others', async () => {
+    assert.equal(await waitUntil('it', despite([UNREACHABLE], failingWith(refused))), 'done');
+    const probe = despite([UNREACHABLE], failingWith(refused, fault));
+    await assert.rejects(waitUntil('it', probe), { cause: fault });
+    assert.throws(() => ignoring(UNREACHABLE)(fault), fault);
+  });
+
+  it('retries a failed assertion only in `eventually`', async () => {
+    await assert.rejects(waitUntil('it', failingWith(unequal)), { cause: unequal });
+    const check = despite([UNREACHABLE], failingWith(refused, unequal));
+    assert.equal(await eventually('it', check, undefined, 1), 'done');
+    await assert.rejects(eventually('it', failingWith(fault)), { cause: fault });
+  });
+
+  it('reports the last named error after the timeout', async () => {
+    const probe = despite([UNREACHABLE], () => Promise.reject(refused));
+    await assert.rejects(waitUntil('it', probe, 1, 1), { message: /^not within/, cause: refused });
+  });
+});

@@ -1,0 +1,103 @@
+/**
+ * Waits for a condition. An error ends a wait at once unless the test has named it with `despite`, because a wait that
+ * retried every error would let an intermittent fault pass.
+ */
+import { AssertionError } from 'node:assert';
+import { setTimeout as sleep } from 'node:timers/promises';
+
+export type Probe<T> = () => Promise<T | undefined | false> | T | undefined | false;
+
+/** Nothing listens on the port, or the process ended while it had the request. */
+export const UNREACHABLE = /\b(ECONNREFUSED|ECONNRESET|EPIPE|UND_ERR_SOCKET)\b/;
+/** The test's own request timed out, as it does when the process is frozen or cut off. */
+export const UNANSWERED = /\b(TimeoutError|ETIMEDOUT|UND_ERR_(CONNECT|HEADERS)_TIMEOUT)\b/;
+/** The file or the Kubernetes object does not exist. */
+export const NOT_FOUND = /\b(ENOENT|NotFound)\b/;
+
+/** Carries an error that the test expects from a probe to the wait that called it. */
+class Expected extends Error {}
+
+/** Returns whether a pattern matches the name, code or message of the error or of one of its causes. */
+export function isOneOf(patterns: readonly RegExp[], error: unknown): boolean {
+  if (!(error instanceof Error)) return false;
+  const { code = '' } = error as NodeJS.ErrnoException;
+  const text = `${error.name} ${code} ${error.message}`;
+  return patterns.some((pattern) => pattern.test(text)) || isOneOf(patterns, error.cause);
+}
+
+/** Wraps the probe of a wait, so that the wait retries it after the named errors. */
+export function despite<T>(
+  patterns: readonly RegExp[],
+  probe: () => Promise<T> | T,
+): () => Promise<T> {
+  return expecting((error) => isOneOf(patterns, error), probe);
+}
+
+/** Returns a handler for `catch` that turns the named errors into undefined, and throws all others. */
+export function ignoring(...patterns: readonly RegExp[]): (error: unknown) => undefined {
+  return (error) => {
+    if (!isOneOf(patterns, error)) throw error;
+    return undefined;
+  };
+}
+
+function expecting<T>(
+  isExpected: (error: unknown) => boolean,
+  probe: () => Promise<T> | T,
+): () => Promise<T> {
+  return async () => {
+    try {
+      return await probe();
+    } catch (error) {
+      throw isExpected(error) ? new Expected(String(error), { cause: error }) : error;
+    }
+  };
+}
+
+/** Resolves with the first value of `probe` that is neither undefined nor false. */
+export async function waitUntil<T>(
+  what: string,
+  probe: Probe<T>,
+  timeoutMs = 60_000,
+  everyMs = 50,
+): Promise<T> {
+  const deadline = Date.now() + timeoutMs;
+  let last: unknown;
+  for (;;) {
+    try {
+      const value = await probe();
+      if (value !== undefined && value !== false) return value;
+    } catch (error) {
+      if (!(error instanceof Expected)) unexpected(what, error);
+      last = error instanceof Expected ? error.cause : error;
+    }
+    if (Date.now() > deadline)
+      throw new Error(`not within ${timeoutMs} ms: ${what}`, { cause: last });
+    await sleep(everyMs);
+  }
+}
+
+function unexpected(what: string, error: unknown): void {
+  const file = process.env['LIST_UNNAMED'];
+  if (file === undefined)
+    throw new Error(`an unexpected error in the wait: ${what}`, { cause: error });
+  const text = `${String(error)} < ${String((error as Error).cause)}`.replaceAll('\n', ' ');
+  const line = `${process.argv.at(-1)?.split('/test/').at(-1)} | ${what} | ${text.slice(0, 300)}\n`;
+  process.getBuiltinModule('node:fs').appendFileSync(file, line);
+}
+
+/**
+ * Repeats `check` until its assertions hold, and reports the last failure after the timeout. Use it for effects that
+ * appear some time after the request that causes them, such as a change in a resource's status. `check` must have no
+ * side effects, and must not assert what has to hold on every attempt, such as the status of a response.
+ */
+export async function eventually<T = void>(
+  what: string,
+  check: () => Promise<T> | T,
+  timeoutMs?: number,
+  everyMs = 200,
+): Promise<T> {
+  const holds = async (): Promise<{ value: T }> => ({ value: await check() });
+  const probe = expecting((error) => error instanceof AssertionError, holds);
+  return (await waitUntil(what, probe, timeoutMs, everyMs)).value;
+}
