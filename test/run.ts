@@ -4,7 +4,7 @@
  */
 import path from 'node:path';
 import { parseArgs } from 'node:util';
-import { shareCompileCache } from '../cli/src/compile-cache.ts';
+import { useBundles } from './runner/bundles.ts';
 import { recordResults } from './runner/record.ts';
 import { closingLine, type FileResult, fileLine, slowestLines } from './runner/results.ts';
 import { runJob } from './runner/run-job.ts';
@@ -81,7 +81,7 @@ if (files.length === 0 || unmatched.length > 0) {
 }
 
 if (values.soak) process.env['TONEARM_SOAK'] = 'true';
-shareCompileCache(process.env);
+useBundles();
 await tier.prepare?.(files);
 if (values.prepare) process.exit(0);
 const jobs = tier.plan(files);

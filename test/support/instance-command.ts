@@ -2,6 +2,7 @@
 import { execFileSync } from 'node:child_process';
 import path from 'node:path';
 import { shareCompileCache } from '../../cli/src/compile-cache.ts';
+import { runsSources } from '../../runtime/src/testing/cluster/runs-sources.ts';
 
 export interface InstanceCommand {
   /** Node's arguments. */
@@ -24,15 +25,18 @@ export function usePackedRuntime(folders: readonly string[]): void {
 }
 
 export function instanceCommand(application: string): InstanceCommand {
-  if (isPacked) {
-    const args = [path.join(root, 'runtime/dist/launcher/main.js'), application];
-    return { args, environment: { NODE_COMPILE_CACHE: undefined } };
-  }
+  const bundled = [path.join(root, 'runtime/dist/launcher/main.js'), application];
+  if (isPacked) return { args: bundled, environment: { NODE_COMPILE_CACHE: undefined } };
+  const sources = [
+    '--conditions=source',
+    path.join(root, 'runtime/src/launcher/main.ts'),
+    application,
+  ];
   // Without a shared cache, every process of every cluster would compile the same code again.
   const shared: NodeJS.ProcessEnv = { ...process.env };
   shareCompileCache(shared);
   return {
-    args: ['--conditions=source', path.join(root, 'runtime/src/launcher/main.ts'), application],
+    args: runsSources(application) ? sources : bundled,
     environment: { NODE_COMPILE_CACHE: shared['NODE_COMPILE_CACHE'] },
   };
 }

@@ -140,9 +140,14 @@ export class LocalCluster extends LaunchedCluster {
   /** Waits until the storage replica sets have these numbers of buckets, and no transfer is left to clean up. */
   async holds(...wanted: readonly number[]): Promise<void> {
     for (const [set, count] of wanted.entries()) {
-      await this.find(`storage ${set + 1} has ${count} buckets`, this.storages[set] ?? [], ({ replicaSet }) =>
-        replicaSet?.writable === true && replicaSet.bucketCount === count &&
-        Object.keys(replicaSet.buckets.counts).every((kind) => kind === 'active'));
+      await this.find(
+        `storage ${set + 1} has ${count} buckets`,
+        this.storages[set] ?? [],
+        ({ replicaSet }) =>
+          replicaSet?.writable === true &&
+          replicaSet.bucketCount === count &&
+          Object.keys(replicaSet.buckets.counts).every((kind) => kind === 'active'),
+      );
     }
   }
 

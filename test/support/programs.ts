@@ -1,18 +1,26 @@
-/** Says how tests start the product's commands. */
+/**
+ * Says how tests start the product's commands: from the bundles if the runner has just built them, and otherwise from
+ * the sources. A bundle starts with about half the CPU time.
+ */
 import path from 'node:path';
 
 export type Command = readonly [program: string, ...args: string[]];
 
 const root = path.resolve(import.meta.dirname, '../..');
 
-function commandFor(file: string): Command {
-  const flags = ['--conditions=source', '--no-warnings=ExperimentalWarning'];
-  return [process.execPath, ...flags, path.join(root, file)];
+function commandFor(source: string, bundled: string): Command {
+  const node = [process.execPath, '--no-warnings=ExperimentalWarning'] as const;
+  return process.env['TONEARM_TEST_BUNDLE'] === 'true'
+    ? [...node, path.join(root, bundled)]
+    : [...node, '--conditions=source', path.join(root, source)];
 }
 
-export const TONEARM = commandFor('cli/src/main.ts');
-export const KUBECTL_PLUGIN = commandFor('cli/src/kubectl/bin.ts');
-export const STATEBOARD = commandFor('runtime/src/stateboard/main.ts');
+export const TONEARM = commandFor('cli/src/main.ts', '.tools/cli/main.js');
+export const KUBECTL_PLUGIN = commandFor('cli/src/kubectl/bin.ts', '.tools/cli/kubectl/bin.js');
+export const STATEBOARD = commandFor(
+  'runtime/src/stateboard/main.ts',
+  'runtime/dist/stateboard/main.js',
+);
 
 /** The environment for a command that must not inherit the user's settings. */
 export function bareEnvironment(): NodeJS.ProcessEnv {

@@ -10,6 +10,7 @@ import { type Held, readHeld } from '../../launcher/held.ts';
 import { openRecords } from '../../launcher/open-records.ts';
 import { releaseHeld } from '../../launcher/release.ts';
 import { InstanceProcess } from './instance-process.ts';
+import { runsSources } from './runs-sources.ts';
 
 export interface TestInstanceSpec {
   readonly name: string;
@@ -23,9 +24,6 @@ export interface TestInstanceSpec {
 
 const RELEASE_LIMIT_MS = 5000;
 const STOP_LIMIT_MS = 15_000;
-
-/** In a checkout of Tonearm, instances run from the TypeScript sources, as the test does. */
-const NODE_FLAGS = import.meta.url.endsWith('.ts') ? ['--conditions=source'] : [];
 
 export class TestInstance extends InstanceProcess {
   readonly replicaSet: string;
@@ -48,7 +46,8 @@ export class TestInstance extends InstanceProcess {
       TONEARM_WORKDIR: this.workdir,
       TONEARM_ADVERTISE_URI: this.addresses,
     };
-    this.#ended = releaseAfterExit(this.spawn([...NODE_FLAGS, this.#spec.main], env, 'ipc'));
+    const flags = runsSources(this.#spec.main) ? ['--conditions=source'] : [];
+    this.#ended = releaseAfterExit(this.spawn([...flags, this.#spec.main], env, 'ipc'));
   }
 
   /** Stops the process gracefully with SIGTERM. A leader performs a switchover first. */
