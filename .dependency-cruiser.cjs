@@ -1,6 +1,7 @@
 /** The allowed arrows: `runtime/README.md` lists the subsystems. */
 const tests = '\\.test\\.ts$|^test/';
 const core = '^(runtime|operator)/src.*/core/';
+const internal = '^runtime/src/internal\\.ts$';
 
 /** The folders of `runtime/src`. Each may import only from those before it. */
 const subsystems = [
@@ -63,10 +64,11 @@ module.exports = {
     {
       name: 'core-is-pure',
       severity: 'error',
-      from: { path: core, pathNot: tests },
+      from: { path: [core, internal], pathNot: tests },
       to: {
         pathNot: [
           core,
+          internal,
           '^runtime/src/contract/',
           '^runtime/src/foundation/(app-error|assert|errors|error-numbers|index|suggest)\\.ts$',
           '^operator/src/api/',
@@ -79,7 +81,12 @@ module.exports = {
       severity: 'error',
       from: { path: '^operator/src/ports/' },
       to: {
-        pathNot: [core, '^runtime/src/(contract|foundation)/', '^operator/src/(api|ports)/'],
+        pathNot: [
+          core,
+          internal,
+          '^runtime/src/(contract|foundation)/',
+          '^operator/src/(api|ports)/',
+        ],
       },
     },
     {
@@ -106,7 +113,11 @@ module.exports = {
       from: { path: '^operator/src/', pathNot: tests },
       to: {
         path: '^runtime/src/',
-        pathNot: '^runtime/src/(contract|foundation)/|^runtime/src/config/core/index\\.ts$',
+        pathNot: [
+          '^runtime/src/(contract|foundation)/',
+          '^runtime/src/config/core/index\\.ts$',
+          '^runtime/src/internal[a-z-]*\\.ts$',
+        ],
       },
     },
     {

@@ -1,10 +1,11 @@
 /**
- * Maintains `api-report.txt`, which lists everything that the packages export. It adds new exports and never removes a
- * line, so a removed export is an error. With `--check` it writes nothing, and an unlisted export is an error too.
+ * Maintains `api-report.txt`, which lists the exports that every release must keep. It adds new public exports and never
+ * removes a line. With `--check` it writes nothing, and an unlisted public export is an error too.
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import ts from 'typescript';
+import { listExports } from './api-report/list-exports.ts';
+import { reviewExports } from './api-report/review-exports.ts';
 
 interface Manifest {
   readonly name: string;
@@ -29,47 +30,18 @@ function currentLines(): readonly string[] {
       file: path.join(folder, source),
     })),
   );
-  const program = ts.createProgram(
-    entries.map(({ file }) => file),
-    { module: ts.ModuleKind.NodeNext, customConditions: ['source'], noLib: true, types: [] },
-  );
-  const checker = program.getTypeChecker();
-  const exported = entries.flatMap(({ specifier, file }) => {
-    const source = program.getSourceFile(file);
-    const module = source && checker.getSymbolAtLocation(source);
-    if (module === undefined) throw new Error(`${file} is not a module`);
-    return checker
-      .getExportsOfModule(module)
-      .map((symbol) => `${specifier} ${kindOf(checker, symbol)} ${symbol.name}`);
-  });
   const commands = packages.flatMap(({ name, bin = {} }) =>
     Object.keys(bin).map((command) => `${name} command ${command}`),
   );
-  return [...exported, ...commands];
+  return [...listExports(entries), ...commands];
 }
 
-function kindOf(checker: ts.TypeChecker, symbol: ts.Symbol): 'type' | 'value' {
-  if (symbol.declarations?.some(ts.isTypeOnlyImportOrExportDeclaration) === true) return 'type';
-  const target = symbol.flags & ts.SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol;
-  return target.flags & ts.SymbolFlags.Value ? 'value' : 'type';
-}
-
-function fail(heading: string, lines: readonly string[]): void {
-  if (lines.length === 0) return;
-  process.stderr.write(`${heading}\n${lines.map((line) => `  ${line}\n`).join('')}`);
-  process.exitCode = 1;
-}
-
-const current = new Set(currentLines());
+const isCheck = process.argv.includes('--check');
 const reported = readFileSync(reportFile, 'utf8')
   .split(/\r?\n/)
   .filter((line) => line !== '' && !line.startsWith('#'));
-const added = [...current].filter((line) => !reported.includes(line));
+const { report, errors } = reviewExports(currentLines(), reported, { isCheck });
 
-fail(
-  'These exports are gone, which breaks programs that use them:',
-  reported.filter((line) => !current.has(line)),
-);
-if (process.argv.includes('--check'))
-  fail('Run `npm run generate` to report these exports:', added);
-else writeFileSync(reportFile, `${[HEADER, ...[...reported, ...added].sort()].join('\n')}\n`);
+for (const error of errors) process.stderr.write(`${error}\n`);
+if (errors.length > 0) process.exitCode = 1;
+if (!isCheck) writeFileSync(reportFile, `${[HEADER, ...report].join('\n')}\n`);

@@ -21,6 +21,7 @@ import { Archive } from './archive.ts';
 import { messageOf } from './core/failure.ts';
 import { type Configured, configuredBackup, setsOf, takeoverOf } from './core/saved-config.ts';
 import { describeStale, siteKeys } from './core/sites.ts';
+import { describeUnsealedTakeover } from './core/takeover-message.ts';
 import type { Stores } from './object-store.ts';
 import { findTakeover, makeClaim, readStandbyNotes } from './site-records.ts';
 import { toJson } from './standby/core/follow-config.ts';
@@ -77,9 +78,9 @@ export class SiteWatcher {
   /** A takeover cannot enter the config while an instance is down, and nothing else then says why writes fail. */
   #describeUncommitted(): string | undefined {
     const successor = this.isReplaced ? this.#successor : undefined;
-    if (successor === undefined || successor.seal !== undefined) return undefined;
+    if (successor === undefined) return undefined;
     if (siteOf(this.#options.config().sections).successor !== undefined) return undefined;
-    return `The standby ${successor.cluster} (${successor.cluster_uuid}) has taken over, so this cluster rejects writes. Writes after ${successor.time} may exist only here.`;
+    return describeUnsealedTakeover(successor);
   }
 
   /** Call it after the config or the leadership has changed. */

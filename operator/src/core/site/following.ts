@@ -1,5 +1,6 @@
 /** Reports on a standby in `status.standby` and the condition `Following`, and on a cluster that one has replaced. */
 import { type StandbyView, SUPERSEDED_TOPIC, siteOf, standbyOf } from '@tonearm/runtime/contract';
+import { describeUnsealedTakeover } from '@tonearm/runtime/internal';
 import type { ClusterStatus } from '../../api/v1alpha1/cluster.ts';
 import type { StandbyStatus } from '../../api/v1alpha1/standby.ts';
 import { isBootstrapped } from '../progress.ts';
@@ -93,6 +94,5 @@ function describeTakeover({ config, instances }: ClusterSnapshot): string | unde
     const issues = instances.flatMap((instance) => statusOf(instance)?.issues ?? []);
     return issues.find(({ topic }) => topic === SUPERSEDED_TOPIC)?.message;
   }
-  if (successor.seal !== undefined) return undefined;
-  return `The standby ${successor.cluster} (${successor.cluster_uuid}) has taken over, so this cluster rejects writes. Writes after ${successor.time} may exist only here.`;
+  return describeUnsealedTakeover(successor);
 }

@@ -1,0 +1,7 @@
+/**
+ * `@tonearm/runtime/internal`: code that the runtime shares with the operator and the CLI of the same version. It is not
+ * for applications, and any release may change or remove its names.
+ *
+ * The operator's core imports this entry point, so it exports only code without I/O.
+ */
+export { describeUnsealedTakeover } from './backup/core/takeover-message.ts';
