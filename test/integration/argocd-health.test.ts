@@ -8,6 +8,7 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe, it } from 'node:test';
 import { parse } from 'yaml';
+import { REFERENCE_GRACE_MS } from '../../operator/src/core/references/grace.ts';
 import { buildCluster } from '../../operator/src/testing/cluster-objects.ts';
 import { BROKEN_IMAGE, RolloutWorld } from '../../operator/src/testing/rollout-world.ts';
 import { findConnector } from './connectors/install.ts';
@@ -45,6 +46,14 @@ describe("Argo CD's health check", { skip: findConnector('net.box') === undefine
     world.declare({ image: 'employees:1' }).reconcile();
     assert.match(healthOf(world.cluster), /^Progressing/);
     assert.match(healthOf(world.run().cluster), /^Healthy/);
+  });
+
+  it('waits for a missing Secret, and fails after the grace period', () => {
+    const world = new RolloutWorld(buildCluster()).run();
+    world.cookie = undefined;
+    assert.match(healthOf(world.run().cluster), /^Progressing: Secret employees-cookie/);
+    world.nowMs += REFERENCE_GRACE_MS;
+    assert.match(healthOf(world.run().cluster), /^Degraded: Secret employees-cookie/);
   });
 
   it('reports a hibernated cluster as suspended', () => {

@@ -96,9 +96,16 @@ export interface Container {
   readonly securityContext?: Readonly<Record<string, unknown>> | undefined;
 }
 
+interface VolumeSource {
+  readonly name?: string;
+  readonly optional?: boolean;
+}
+
 export interface PodVolume {
   readonly name: string;
-  readonly secret?: { readonly secretName: string; readonly defaultMode?: number } | undefined;
+  readonly secret?: { readonly secretName: string; readonly defaultMode?: number; readonly optional?: boolean } | undefined;
+  readonly configMap?: VolumeSource | undefined;
+  readonly projected?: { readonly sources?: readonly { secret?: VolumeSource; configMap?: VolumeSource }[] } | undefined;
   readonly emptyDir?: Readonly<Record<string, unknown>> | undefined;
   readonly persistentVolumeClaim?: { readonly claimName: string } | undefined;
 }

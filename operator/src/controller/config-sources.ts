@@ -38,13 +38,14 @@ export class ConfigSourceReader {
   async readCredentials(
     cluster: Cluster,
     namespace: string,
-  ): Promise<ProviderCredentials | undefined> {
+  ): Promise<ProviderCredentials | 'incomplete' | undefined> {
     const name = cluster.spec.failover.stateProvider?.etcd?.credentialsSecretName;
     if (name === undefined) return undefined;
     const secret = await this.#kube.get(RESOURCES.secrets, { name, namespace });
-    const username = decodeBase64(secret?.data?.['username']);
-    const password = decodeBase64(secret?.data?.['password']);
-    if (username === undefined || password === undefined) return undefined;
+    if (secret === undefined) return undefined;
+    const username = decodeBase64(secret.data?.['username']);
+    const password = decodeBase64(secret.data?.['password']);
+    if (username === undefined || password === undefined) return 'incomplete';
     return { username, password };
   }
 
@@ -82,7 +83,7 @@ export class ConfigSourceReader {
     const name = nameOf(source);
     const texts = await this.#readTexts(source, namespace);
     if (texts === undefined)
-      return { kind: 'unusable', name, reason: 'does not exist: create it.' };
+      return { kind: 'unusable', name, reason: 'does not exist: create it.', isMissing: true };
     return parseSource(name, texts);
   }
 

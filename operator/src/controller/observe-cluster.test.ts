@@ -137,7 +137,7 @@ describe('ClusterObserver', () => {
           { hasCookie: true, operatorKeys: 'k' },
           { username: 'u', password: 'p' },
         ],
-        [{ hasCookie: false, operatorKeys: '' }, undefined],
+        [{ hasCookie: false, operatorKeys: '' }, 'incomplete'],
       ],
     );
   });
@@ -162,7 +162,7 @@ describe('ClusterObserver', () => {
     assert.deepEqual(sources.slice(0, 3), [
       { kind: 'read', name: 'ConfigMap map', sections: { greeting: { text: 'hi' }, limit: 5 } },
       { kind: 'read', name: 'Secret secret', sections: { key: { a: [1] } } },
-      { kind: 'unusable', name: 'Secret none', reason: 'does not exist: create it.' },
+      { kind: 'unusable', name: 'Secret none', reason: 'does not exist: create it.', isMissing: true },
     ]);
     const broken = sources[3];
     assert.match(

@@ -32,6 +32,7 @@ import type { NodeCordons } from './node-cordons.ts';
 import type { NodeZones } from './node-zones.ts';
 import { observeEtcd } from './observe-etcd.ts';
 import { InstanceObserver, isInstance } from './observe-instances.ts';
+import { observePodReferences } from './observe-pod-references.ts';
 import { RestoreObserver } from './observe-restore.ts';
 import { etcdAccess, instanceAccess } from './tls/access.ts';
 import type { TlsObserver } from './tls/observe-tls.ts';
@@ -128,6 +129,7 @@ export class ClusterObserver {
       providerCredentials: await this.#sources.readCredentials(cluster, namespace),
       configSources: await this.#sources.readSections(cluster, namespace),
       userPasswords: await readUserPasswords(kube, cluster, namespace),
+      podReferences: await observePodReferences(kube, cluster, pods),
       ...view,
       managedInstances: caches.pods.list().filter(isInstance).length,
       restore: await this.#restores?.observe({ cluster, ...view }, clusterUuid),

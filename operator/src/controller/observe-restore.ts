@@ -79,7 +79,7 @@ export class RestoreObserver {
     const location = locationOf(source, purpose, await this.#sources.readPlace(cluster, source));
     if ('reason' in location) {
       const message = `${fieldOf(target)}: ${location.name} ${location.reason}`;
-      return { kind: 'failed', message };
+      return { kind: 'failed', message, ...(location.isMissing && { missing: location.name }) };
     }
     return {
       source: location,

@@ -7,8 +7,8 @@ import type { UserPassword } from '../core/snapshot.ts';
 import type { Kube } from '../ports/kube.ts';
 import { bytesOfBase64 } from './secret-data.ts';
 
-/** The data of a Secret, or why it cannot be read. */
-type Found = Readonly<Record<string, string>> | string;
+/** The data of a Secret, or `missing` if it does not exist. */
+type Found = Readonly<Record<string, string>> | 'missing';
 
 /** Returns the password hashes by user name. */
 export async function readUserPasswords(
@@ -29,11 +29,11 @@ export async function readUserPasswords(
 
 async function readSecret(kube: Kube, name: string, namespace: string): Promise<Found> {
   const secret = await kube.get(RESOURCES.secrets, { name, namespace });
-  return secret === undefined ? 'does not exist: create it' : (secret.data ?? {});
+  return secret === undefined ? 'missing' : (secret.data ?? {});
 }
 
 function passwordIn(found: Found, key: string): UserPassword {
-  if (typeof found === 'string') return { problem: found };
+  if (found === 'missing') return { problem: 'does not exist: create it', isMissing: true };
   if (!Object.hasOwn(found, key)) return { problem: `has no key "${key}"` };
   let password: string;
   try {

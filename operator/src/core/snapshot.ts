@@ -92,6 +92,7 @@ export type ConfigSource =
       readonly field?: string;
       readonly name: string;
       readonly reason: string;
+      readonly isMissing?: true;
       /**
        * Present if the source is invalid now, but operator 0.1.0 accepted it. It keeps such a source from blocking an
        * upgraded cluster. `sections` is the whole source as 0.1.0 read it, and `rejected` names the invalid sections.
@@ -104,7 +105,7 @@ export type ConfigSource =
 
 /** The state of `spec.bootstrap.restore`: the plan made from the backup, and the instances' download progress. */
 export type RestoreFacts =
-  | { readonly kind: 'failed'; readonly message: string }
+  | { readonly kind: 'failed'; readonly message: string; readonly missing?: string }
   | {
       readonly kind: 'planned';
       readonly plan: RestorePlan;
@@ -131,7 +132,9 @@ export interface CookieSecret {
 }
 
 /** A password's hash, or why it cannot be read. `problem` continues a sentence that begins with the Secret's name. */
-export type UserPassword = { readonly hash: string } | { readonly problem: string };
+export type UserPassword = { readonly hash: string } | { readonly problem: string; readonly isMissing?: true };
+
+export type PodReference = 'missing' | { readonly createdMs: number };
 
 export interface ProviderCredentials {
   readonly username: string;
@@ -184,8 +187,13 @@ export interface ClusterSnapshot {
   readonly claims: readonly PersistentVolumeClaim[];
   readonly cookie: CookieSecret | undefined;
   readonly tls?: TlsFacts;
-  /** The credentials for the state provider, or undefined if the spec names no Secret for them or it is missing. */
-  readonly providerCredentials: ProviderCredentials | undefined;
+  /**
+   * The credentials for the state provider, or undefined if the spec names no Secret for them or it is missing. They are
+   * `incomplete` if the Secret lacks a key.
+   */
+  readonly providerCredentials: ProviderCredentials | 'incomplete' | undefined;
+  /** The objects that may keep a pod from starting, by kind and name, as in "Secret app". */
+  readonly podReferences?: ReadonlyMap<string, PodReference>;
   readonly configSources: readonly ConfigSource[];
   /** The passwords of `spec.users`, by user name. */
   readonly userPasswords?: ReadonlyMap<string, UserPassword>;

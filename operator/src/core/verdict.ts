@@ -15,6 +15,8 @@ import type { ClusterSnapshot } from './snapshot.ts';
 export interface Reason<Word extends string = string> {
   readonly reason: Word;
   readonly message: string;
+  /** The Secret or ConfigMap whose absence is the cause, as in "Secret app". It may be about to be created. */
+  readonly missing?: string;
 }
 
 /**

@@ -2,6 +2,8 @@
 import assert from 'node:assert/strict';
 import fc from 'fast-check';
 import type { ReplicaSetTemplate } from '../api/v1alpha1/cluster.ts';
+import { REFERENCE_GRACE_MS } from '../core/references/grace.ts';
+import { timeOf } from '../core/status/conditions.ts';
 import { buildCluster, EMPLOYEES } from './cluster-objects.ts';
 import { CoordinatedWorld, LEADER_FAILING_IMAGE } from './coordinated-world.ts';
 import { kstatusOf } from './kstatus.ts';
@@ -89,6 +91,9 @@ export function recover(world: CoordinatedWorld): readonly string[] {
       assertWorks(world);
       return decisions;
     }
+    // Nothing in this model brings a deleted Secret back, so the wait for it is skipped.
+    const waiting = world.condition('ReferenceMissing');
+    if (waiting !== undefined) waiting.lastTransitionTime = timeOf(world.nowMs - REFERENCE_GRACE_MS);
     stalled = status === 'Failed' ? stalled + 1 : 0;
     if (stalled < PATIENCE_ROUNDS) continue;
     const { reason = '', message = '' } = world.condition('Stalled') ?? {};

@@ -187,7 +187,7 @@ describe('the production example', { skip }, () => {
     await recovers('cookie deleted', async () => {
       await employees.kubectl('delete', 'secret', 'employees-cookie');
       await obey(
-        await employees.condition('Stalled', 'True', 'CookieLost'),
+        await employees.condition('Reconciling', 'True', 'CookieLost'),
         /(kubectl delete .*), which/,
       );
       employees.forgetCookie();

@@ -23,6 +23,7 @@ export const CONDITION_TYPES = [
   'Sealed',
   'Following',
   'Hibernated',
+  'ReferenceMissing',
   'Reconciling',
   'Stalled',
 ] as const;

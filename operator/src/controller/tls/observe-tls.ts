@@ -107,6 +107,7 @@ export class TlsObserver {
       const message = `Waiting for cert-manager to create Secret ${name}; see kubectl describe certificate ${name}.`;
       return { certificate, problem: { kind: 'wait', reason: 'WaitingForCertificate', message } };
     }
+    if (texts === undefined) return absent(name);
     const offer = await checking(name, () => {
       const given = this.#certificates.inspect({ ...NONE, ...bundleIn(texts) });
       checkInstanceCertificate(given, peerName(cluster), nowMs);
@@ -120,6 +121,7 @@ export class TlsObserver {
     const name = providerSecretName(cluster);
     if (name === undefined) return {};
     const texts = await this.#read(cluster, name);
+    if (texts === undefined) return absent(name);
     return checking(name, () => ({ provider: this.#certificates.normalize(bundleIn(texts)) }));
   }
 
@@ -167,8 +169,13 @@ function textOf(base64: string): string {
   }
 }
 
-function bundleIn(texts: Texts | undefined): Partial<TlsBundle> {
-  if (texts === undefined) throw new Error('it does not exist');
+function absent(name: string): TlsOffer {
+  const missing = `Secret ${name}`;
+  const message = `${missing} cannot be used for TLS: it does not exist.`;
+  return { problem: { kind: 'refuse', reason: 'TlsSecretInvalid', message, missing } };
+}
+
+function bundleIn(texts: Texts): Partial<TlsBundle> {
   const bundle = pickBundle(texts, TLS_FILES.instance);
   if (bundle === undefined) throw new Error('it has none of ca.crt, tls.crt and tls.key');
   return bundle;

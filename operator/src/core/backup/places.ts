@@ -24,7 +24,7 @@ export type BackupPvcs = Partial<Record<Purpose, string>>;
  */
 export type Credentials =
   | { readonly secret: string; readonly value: BackupCredentials }
-  | { readonly secret: string; readonly problem: string }
+  | { readonly secret: string; readonly problem: string; readonly isMissing?: true }
   | undefined;
 
 /**
@@ -33,7 +33,7 @@ export type Credentials =
  */
 export type Ca =
   | { readonly source: string; readonly pem: string }
-  | { readonly source: string; readonly problem: string }
+  | { readonly source: string; readonly problem: string; readonly isMissing?: true }
   | undefined;
 
 /** The contents of the Secrets and ConfigMaps that a destination refers to. */
@@ -49,6 +49,7 @@ export interface UnusablePlace {
   readonly field: string;
   readonly name: string;
   readonly reason: string;
+  readonly isMissing?: true;
 }
 
 const ADDRESSING_STYLES = { Path: 'path', Virtual: 'virtual' } as const;
@@ -62,11 +63,13 @@ export function locationOf(
     return { destination: { kind: 'directory', path: place.directory } };
   if (place.s3 === undefined) return { destination: { kind: 'volume', name: purpose } };
   if (credentials !== undefined && 'problem' in credentials) {
-    const name = `Secret ${credentials.secret}`;
-    return { field: 's3.credentialsSecretName', name, reason: credentials.problem };
+    const { secret, problem, ...absence } = credentials;
+    return { field: 's3.credentialsSecretName', name: `Secret ${secret}`, reason: problem, ...absence };
   }
-  if (ca !== undefined && 'problem' in ca)
-    return { field: 's3.ca', name: ca.source, reason: ca.problem };
+  if (ca !== undefined && 'problem' in ca) {
+    const { source, problem, ...absence } = ca;
+    return { field: 's3.ca', name: source, reason: problem, ...absence };
+  }
   const { credentialsSecretName: _secret, ca: _ca, addressingStyle, ...bucket } = place.s3;
   const destination = {
     ...({ kind: 's3', ...bucket } as const),
@@ -89,7 +92,7 @@ export function caOf(
   data: Readonly<Record<string, string | undefined>> | undefined,
   key = 'ca.crt',
 ): Ca {
-  if (data === undefined) return { source, problem: 'does not exist: create it.' };
+  if (data === undefined) return { source, problem: 'does not exist: create it.', isMissing: true };
   if (!Object.hasOwn(data, key)) return { source, problem: `has no key ${key}.` };
   const certificates = certificatesIn(data[key] ?? '');
   if (certificates.length > 0) return { source, pem: `${certificates.join('\n')}\n` };
@@ -104,7 +107,7 @@ export function credentialsOf(
   secret: string,
   data: Readonly<Record<string, string | undefined>> | undefined,
 ): Credentials {
-  if (data === undefined) return { secret, problem: 'does not exist: create it.' };
+  if (data === undefined) return { secret, problem: 'does not exist: create it.', isMissing: true };
   const read = (key: string): string => data[key]?.trim() ?? '';
   const missing = ['AWS_ACCESS_KEY_ID', 'AWS_SECRET_ACCESS_KEY'].find((key) => read(key) === '');
   if (missing !== undefined) return { secret, problem: `has no key ${missing}.` };

@@ -57,7 +57,7 @@ function mostUrgent(set: Target): Unhealthy | undefined {
 
 /** The failure of an outdated pod says nothing about the update, which may be what repairs it. */
 function failsUpdate({ outdated }: Target, member: Member): boolean {
-  return member.hasFailed && !outdated.includes(member);
+  return member.hasFailed && !member.awaitsReference && !outdated.includes(member);
 }
 
 function stopAt(set: Target, member: Member, deadlineSeconds: number): Step {

@@ -10,6 +10,8 @@ import { replicaSetUuidOf } from '../identity.ts';
 import { isInSync, leaderAmong } from '../in-sync.ts';
 import { ofReplicaSet } from '../lookup.ts';
 import { BROKEN_STATES, isPresent, type PodSlot, podSlotsOf } from '../pod-slots.ts';
+import { REFERENCE_GRACE_MS } from '../references/grace.ts';
+import { awaitedByPod } from '../references/pod-references.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { mountsTls } from '../tls/state.ts';
 import { memberSets, statefulSetOf } from '../wanted-sets.ts';
@@ -35,6 +37,8 @@ export interface Member {
   readonly problem: string | undefined;
   /** Whether the problem is one that waiting will not solve. */
   readonly hasFailed: boolean;
+  /** Whether the pod lacks a Secret or ConfigMap that may still be on its way. Its failure then stops no update. */
+  readonly awaitsReference: boolean;
 }
 
 export interface RolloutSet {
@@ -68,17 +72,23 @@ function readSet(
   const members = slots.map((slot): Member => {
     const pod = pods.find(({ metadata }) => metadata.name === slot.name);
     const failure = pod === undefined ? undefined : failureOf(pod, slot);
+    const missing = pod && awaitedByPod(snapshot, pod);
     return {
       slot,
       pod,
       revision: pod === undefined ? undefined : revisionOfPod(pod, revisions),
-      problem: failure ?? problemOfPod(pod) ?? problemOfInstance(slot, leader),
+      problem: (missing && `cannot start without ${missing}`) ?? failure ?? problemOfPod(pod) ?? problemOfInstance(slot, leader),
       hasFailed: failure !== undefined,
+      awaitsReference: missing !== undefined && ageMs(snapshot, pod) < REFERENCE_GRACE_MS,
     };
   });
   const isStorage = mayHaveBuckets(snapshot, replicaSetUuidOf(snapshot, replicaSet));
   const { name } = replicaSet.metadata;
   return { name, replicaSet, statefulSet, revisions, isStorage, members, leader };
+}
+
+function ageMs({ nowMs }: ClusterSnapshot, pod: Pod | undefined): number {
+  return nowMs - Date.parse(pod?.metadata.creationTimestamp ?? '');
 }
 
 function failureOf(pod: Pod, slot: PodSlot): string | undefined {

@@ -77,9 +77,10 @@ function lost(secret: string, cluster: string): readonly Verdict[] {
   const message =
     `Secret ${secret} is gone, but running instances still use its cookie: restore it. Or get a ` +
     `new cookie with kubectl delete pods -l ${selector}, which briefly stops the whole cluster.`;
+  const missing = `Secret ${secret}`;
   return [
-    { kind: 'complain', reason, message },
-    { kind: 'stop', refused: false, reason, message },
+    { kind: 'complain', reason, message, missing },
+    { kind: 'stop', refused: false, reason, message, missing },
   ];
 }
 

@@ -21,9 +21,7 @@ import { sectionOrigins, type WantedSections, wantedSections } from '../wanted-s
 
 export function keepSections(snapshot: ClusterSnapshot): readonly Verdict[] {
   const wanted = wantedSections(snapshot);
-  if (wanted.kind === 'unusable') {
-    return [{ kind: 'refuse', reason: wanted.reason, message: wanted.message }];
-  }
+  if (wanted.kind === 'unusable') return [{ ...wanted, kind: 'refuse' }];
   // The backup sections are withheld if an instance is too old for their S3 options. That instance would reject them,
   // and with them every other edit in the same config change.
   const unsupported = whyS3OptionsWait(snapshot);

@@ -116,8 +116,9 @@ function passwordProblems({ cluster, userPasswords }: ClusterSnapshot): readonly
   return (cluster.spec.users ?? []).flatMap(({ name, passwordSecret }): readonly Verdict[] => {
     const password = userPasswords?.get(name);
     if (password === undefined || 'hash' in password) return [];
-    const message = `spec.users[${name}].passwordSecret: Secret ${passwordSecret.name} ${password.problem}.`;
-    return [{ kind: 'refuse', reason: 'UserSecretUnusable', message }];
+    const secret = `Secret ${passwordSecret.name}`;
+    const message = `spec.users[${name}].passwordSecret: ${secret} ${password.problem}.`;
+    return [{ kind: 'refuse', reason: 'UserSecretUnusable', message, ...(password.isMissing && { missing: secret }) }];
   });
 }
 

@@ -52,9 +52,9 @@ function refuseFencing(failover: Cluster['spec']['failover']): Reason | undefine
 
 function refuseProvider(snapshot: ClusterSnapshot): Reason | undefined {
   const wanted = wantedProvider(snapshot);
-  return wanted.kind === 'unusable'
-    ? { reason: wanted.reason, message: wanted.message }
-    : undefined;
+  if (wanted.kind !== 'unusable') return undefined;
+  const { kind: _, ...why } = wanted;
+  return why;
 }
 
 /**

@@ -8,6 +8,7 @@ import { explainProviderOutage } from '../etcd/report.ts';
 import { recordMembers } from '../etcd/view.ts';
 import { clusterUuidOf } from '../identity.ts';
 import { isBootstrapped } from '../progress.ts';
+import { findMissingReferences, type MissingReferences } from '../references/missing-references.ts';
 import { planRollout } from '../rollout/plan-rollout.ts';
 import { balanceProgress } from '../rules/await-balance.ts';
 import { accessConditions } from '../site/conditions.ts';
@@ -106,12 +107,13 @@ function factsOf(snapshot: ClusterSnapshot, verdicts: readonly Verdict[]): reado
     hibernated === undefined
       ? readiness(snapshot, verdicts)
       : { ...hibernated, type: 'Ready', status: 'False' };
+  const missing = findMissingReferences(snapshot, verdicts);
   // A hibernated cluster does not serve, but it has reached the state that its spec asks for.
-  const kstatus = clusterKstatus(snapshot, verdicts, hibernated ?? serving);
+  const kstatus = clusterKstatus(snapshot, verdicts, hibernated ?? serving, missing);
   return [
     serving,
     upToDate(verdicts, outage),
-    progressing(verdicts),
+    progressing(verdicts, missing),
     degraded(verdicts),
     specValid(verdicts),
     bootstrapped(snapshot),
@@ -121,6 +123,7 @@ function factsOf(snapshot: ClusterSnapshot, verdicts: readonly Verdict[]): reado
     ...accessConditions(snapshot),
     ...followingCondition(snapshot),
     ...(hibernated === undefined ? [] : [hibernated]),
+    ...(missing === undefined ? [] : [missing.condition]),
     ...(kstatus === undefined ? [] : [kstatus]),
   ].map((fact) => withOutage(fact, outage));
 }
@@ -151,8 +154,9 @@ function upToDate(verdicts: readonly Verdict[], outage: Reason | undefined): Fac
   return { type: 'UpToDate', status: 'True', reason: 'Realised', message };
 }
 
-function progressing(verdicts: readonly Verdict[]): Fact {
-  const open = verdicts.find(({ kind }) => kind === 'act' || kind === 'edit' || kind === 'wait');
+/** The wait for a Secret or ConfigMap counts as progress, because Argo CD would otherwise fail on `Degraded`. */
+function progressing(verdicts: readonly Verdict[], missing: MissingReferences | undefined): Fact {
+  const open = verdicts.find(({ kind }) => kind === 'act' || kind === 'edit' || kind === 'wait') ?? (missing?.isOverdue === false ? missing.cause : undefined);
   if (open !== undefined) {
     return { type: 'Progressing', status: 'True', reason: open.reason, message: open.message };
   }

@@ -10,6 +10,8 @@ export interface Fact {
   readonly status: Condition['status'];
   readonly reason: string;
   readonly message: string;
+  /** Gives the condition a new `lastTransitionTime` even if its status is unchanged. */
+  readonly isRestarted?: boolean;
 }
 
 export interface ConditionContext {
@@ -28,7 +30,7 @@ export function buildConditions(facts: readonly Fact[], context: ConditionContex
   return facts.map((fact) => {
     const before = context.before?.find(({ type }) => type === fact.type);
     const lastTransitionTime =
-      before?.status === fact.status ? before.lastTransitionTime : timeOf(context.nowMs);
+      before?.status === fact.status && fact.isRestarted !== true ? before.lastTransitionTime : timeOf(context.nowMs);
     return {
       type: fact.type,
       status: fact.status,

@@ -10,6 +10,8 @@ import { LABELS } from '../../api/names.ts';
 import type { ClusterStatus } from '../../api/v1alpha1/cluster.ts';
 import type { Condition } from '../../api/v1alpha1/conditions.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
+import type { MissingReferences } from '../references/missing-references.ts';
+import { awaitedByPod } from '../references/pod-references.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import type { Reason, Verdict } from '../verdict.ts';
 import type { Fact } from './conditions.ts';
@@ -19,7 +21,6 @@ const NEEDS_PERSON = new Set([
   'BucketsWithoutOwner',
   'CannotFollow',
   'ClaimsUnused',
-  'CookieLost',
   'DataLost',
   'InstanceLostData',
   'NoCoordinator',
@@ -52,6 +53,9 @@ const ROLLING = new Set([
   'RolloutPaused',
 ]);
 
+/** An application may cause these only because it has not got its config sections yet. */
+const NEEDS_SECTIONS = new Set(['ConfigRefused', 'InstanceBroken', 'RolloutFailed']);
+
 /** The kubelet reports these once it has failed to get an image, and they seldom end without an edit. */
 const NO_IMAGE = new Set(['ErrImageNeverPull', 'ImagePullBackOff', 'InvalidImageName']);
 
@@ -64,29 +68,44 @@ export function clusterKstatus(
   snapshot: ClusterSnapshot,
   verdicts: readonly Verdict[],
   ready: Fact,
+  missing: MissingReferences | undefined,
 ): Fact | undefined {
-  const cause = findStall(snapshot, verdicts);
+  const cause = findStall(snapshot, verdicts, missing);
   if (cause !== undefined) return stalled(cause);
   const open =
+    missing?.cause ??
     verdicts.find(({ kind }) => kind !== 'complain' && kind !== 'refuse') ??
     verdicts.find(({ kind, reason }) => kind === 'refuse' || !ADVISORY.has(reason)) ??
     (ready.status === 'True' ? undefined : ready);
   return open && reconciling(open);
 }
 
-function findStall(snapshot: ClusterSnapshot, verdicts: readonly Verdict[]): Reason | undefined {
+/** Leaves out the problems that may end when a missing Secret or ConfigMap is created. */
+function withoutAwaited(verdicts: readonly Verdict[]): readonly Verdict[] {
+  const lacksSections = verdicts.some(({ reason, missing }) => reason === 'ConfigSourceUnusable' && missing !== undefined);
+  return verdicts.filter(({ reason, missing }) => missing === undefined && !(lacksSections && NEEDS_SECTIONS.has(reason)));
+}
+
+function findStall(snapshot: ClusterSnapshot, all: readonly Verdict[], missing: MissingReferences | undefined): Reason | undefined {
+  const verdicts = withoutAwaited(all);
   // The other verdicts may describe objects that this round replaces, such as ReplicaSets of the previous spec.
   if (verdicts.some(({ kind }) => kind === 'act' || kind === 'edit')) return undefined;
-  const lasting = verdicts.filter(({ reason }) => NEEDS_PERSON.has(reason));
+  const overdue = missing?.isOverdue === true ? missing.cause : undefined;
   // What stops the reconcile comes first, because the other problems may only follow from that.
+  if (all.some((one) => one.kind === 'stop' && one.missing !== undefined)) return overdue ?? verdicts.find(isUnapplied);
+  const lasting = verdicts.filter(({ reason }) => NEEDS_PERSON.has(reason));
   if (lasting.length > 0) return lasting.find(({ kind }) => kind === 'stop') ?? lasting[0];
+  return overdue ?? findFailedChange(snapshot, verdicts);
+}
+
+function findFailedChange(snapshot: ClusterSnapshot, verdicts: readonly Verdict[]): Reason | undefined {
   // New pods may accept what the old ones reject, and a rollback is finished before it is reported.
   if (verdicts.some(({ reason }) => ROLLING.has(reason))) return undefined;
   return (
     verdicts.find(({ reason }) => STOPPED_ROLLOUT.has(reason)) ??
     verdicts.find(isUnapplied) ??
     verdicts.find(({ reason }) => reason === 'InstanceBroken' && hasLasted(snapshot)) ??
-    snapshot.pods.flatMap(explainFailedPod)[0]
+    snapshot.pods.filter((pod) => awaitedByPod(snapshot, pod) === undefined).flatMap(explainFailedPod)[0]
   );
 }
 

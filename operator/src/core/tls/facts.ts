@@ -37,6 +37,7 @@ interface TlsProblem {
   readonly kind: 'wait' | 'refuse';
   readonly reason: string;
   readonly message: string;
+  readonly missing?: string;
 }
 
 /**
