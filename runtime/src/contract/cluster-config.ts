@@ -190,7 +190,7 @@ export const failoverSchema = z
   })
   .refine((failover) => failover.mode !== 'stateful' || failover.state_provider !== undefined, {
     path: ['state_provider'],
-    message: 'is required by mode "stateful": name the etcd or stateboard that keeps leadership',
+    error: 'is required by mode "stateful": name the etcd or stateboard that keeps leadership',
   });
 export type FailoverConfig = z.infer<typeof failoverSchema>;
 

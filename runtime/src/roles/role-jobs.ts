@@ -25,7 +25,7 @@ const common = {
   name: workNameSchema,
   input: z
     .custom((value) => typeof (value as Partial<z.ZodType> | null)?.safeParse === 'function', {
-      message: 'must be a zod schema',
+      error: 'must be a zod schema',
     })
     .optional(),
   by: callback.optional(),

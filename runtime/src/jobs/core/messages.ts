@@ -29,7 +29,7 @@ export const newJobSchema = z.object({
   name: workNameSchema,
   key,
   input: bytes.refine(({ length }) => length <= INPUT_BYTES_MAX, {
-    message: `must take at most ${INPUT_BYTES_MAX} bytes`,
+    error: `must take at most ${INPUT_BYTES_MAX} bytes`,
   }),
   priority: z.int(),
   delayMs: duration,

@@ -22,7 +22,7 @@ export const transactRequestSchema = z
   })
   .refine(({ writes }) => new Set(writes.map((write) => write.key)).size === writes.length, {
     path: ['writes'],
-    message: 'must not write one key twice',
+    error: 'must not write one key twice',
   });
 
 const entrySchema = z.strictObject({ key, value: z.string(), revision: z.int() });

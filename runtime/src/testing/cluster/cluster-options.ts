@@ -43,7 +43,7 @@ const optionsSchema = z.strictObject({
     )
     .min(1)
     .refine((sets) => new Set(sets.map(({ name }) => name)).size === sets.length, {
-      message: 'two replica sets have the same name',
+      error: 'two replica sets have the same name',
     }),
   config: z.record(z.string(), z.unknown()).default({}),
   failover: z.enum(['stateful', 'raft', 'eventual', 'disabled']).default('stateful'),
