@@ -139,15 +139,12 @@ describe('a replica set with all_rw', () => {
   it('rejects writes, and serves reads, while the leader is unreachable', async () => {
     await client.request(INSERT, row(6, 'kept'));
     await leader.kill();
-    await waitUntil(
-      'a write is rejected',
-      async () => {
-        const error = await errorOf(client, INSERT, row(7, 0));
-        // The outcome is unknown if the follower forwards the write before it sees the connection close.
-        if (error !== TIMEOUT) assert.equal(error, READ_ONLY);
-        return error === READ_ONLY;
-      },
-    );
+    await waitUntil('a write is rejected', async () => {
+      const error = await errorOf(client, INSERT, row(7, 0));
+      // The outcome is unknown if the follower forwards the write before it sees the connection close.
+      if (error !== TIMEOUT) assert.equal(error, READ_ONLY);
+      return error === READ_ONLY;
+    });
     assert.deepEqual(await client.request(SELECT, get(6)), [[6, 'kept']]);
     assert.deepEqual(await client.request(SELECT, get(7)), []);
   });

@@ -24,7 +24,9 @@ describe('a role that creates its space in init', () => {
     test.after(() => set.stop());
     const leader = await set.settled();
     for (const instance of set.instances) {
-      const { body } = await untilAccepted('the space exists', [NO_SPACE_YET], () => instance.request('GET', '/notes'));
+      const { body } = await untilAccepted('the space exists', [NO_SPACE_YET], () =>
+        instance.request('GET', '/notes'),
+      );
       assert.deepEqual(body, { isLeader: instance === leader, count: 0 });
     }
   });

@@ -27,7 +27,12 @@ describe('the typed client', () => {
   let cluster: LocalCluster;
   let client: Client;
   before(async () => {
-    const starting = LocalCluster.start({ provider: 'stateboard', storages: [2, 1], routers: 2, fencingTtlSeconds: MEDIUM_LEASE_SECONDS });
+    const starting = LocalCluster.start({
+      provider: 'stateboard',
+      storages: [2, 1],
+      routers: 2,
+      fencingTtlSeconds: MEDIUM_LEASE_SECONDS,
+    });
     cluster = running.use(await starting);
     client = running.use(await connect({ addresses: addresses(), password: COOKIE }));
   });

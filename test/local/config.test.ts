@@ -4,6 +4,10 @@ import { configCommand } from './steps/config-command.ts';
 import { configRefusals } from './steps/config-refusals.ts';
 import { shareCluster } from './steps/shared-cluster.ts';
 
-const cluster = shareCluster({ storages: [2], bucketCount: 30, fencingTtlSeconds: MEDIUM_LEASE_SECONDS });
+const cluster = shareCluster({
+  storages: [2],
+  bucketCount: 30,
+  fencingTtlSeconds: MEDIUM_LEASE_SECONDS,
+});
 configRefusals(cluster);
 configCommand(cluster);

@@ -106,7 +106,9 @@ describe('database users', () => {
     one = await OneInstance.start([shop], ['shop'], { guest_access: 'write' });
     admin = await logIn('admin', COOKIE);
     for (const space of SPACES)
-      await untilAccepted(space, [NO_SPACE_YET, UNROUTED], () => one.request('POST', '/crud/get', { space, key: 1 }));
+      await untilAccepted(space, [NO_SPACE_YET, UNROUTED], () =>
+        one.request('POST', '/crud/get', { space, key: 1 }),
+      );
     // These calls fill the router's caches. The router's fast path, which must be tested too, needs those caches.
     for (const space of [...SPACES, ...SPACES])
       assert.equal((await call(admin, 'crud.get', space, 1)).data()[1], null);
@@ -264,7 +266,10 @@ describe('database users', () => {
     await edit({ graceSeconds: 0 });
     await assert.rejects(logIn('rotating'), /error 47/);
     await edit({ password: 'third', graceSeconds: 1 });
-    await waitUntil('the end of the grace period', async () => (await logIn('rotating', 'second').catch(ignoring(/error 47/))) === undefined);
+    await waitUntil(
+      'the end of the grace period',
+      async () => (await logIn('rotating', 'second').catch(ignoring(/error 47/))) === undefined,
+    );
     await edit({ graceSeconds: 600 });
     await assert.rejects(logIn('rotating', 'second'), /error 47/);
     assert.equal((await call(open, 'crud.len', 'orders')).error, 0);

@@ -37,10 +37,14 @@ it('a direct client needs only the leader of a row, also after its bucket has mo
   await staff.insert({ employee_id: id, name: 'Ann', department: '', position: '', salary: 0 });
 
   let raises = 0;
-  const isAnsweredWithout = async (others: readonly LocalInstance[]): Promise<boolean | undefined> => {
+  const isAnsweredWithout = async (
+    others: readonly LocalInstance[],
+  ): Promise<boolean | undefined> => {
     raises += 1;
     await staff.update(id, [['+', 'salary', 1]]);
-    return whileFrozen(others, () => staff.get(id, { timeoutMs: 300 }).then(Boolean, ignoring(TIMED_OUT)));
+    return whileFrozen(others, () =>
+      staff.get(id, { timeoutMs: 300 }).then(Boolean, ignoring(TIMED_OUT)),
+    );
   };
   const [first = [], second = []] = cluster.storages;
   await waitUntil(

@@ -32,7 +32,11 @@ describe('a replica set with failover disabled', () => {
 
   before(async () => {
     stateboard = await startStateboard();
-    const failover = { mode: 'disabled', fencing_ttl: SHORT_LEASE_SECONDS, state_provider: stateboard.provider('/') };
+    const failover = {
+      mode: 'disabled',
+      fencing_ttl: SHORT_LEASE_SECONDS,
+      state_provider: stateboard.provider('/'),
+    };
     set = await ReplicaSet.start({ instances: 2, application, role: 'rows', failover });
     [first, second] = set.instances as [LocalInstance, LocalInstance];
   });

@@ -80,7 +80,11 @@ describe('sixteen clients that increment counters', () => {
     const isSet = async (): Promise<boolean> => {
       const b = (await storages()).find(({ name }) => name === 'b')!;
       if (b.weight === weight) return true;
-      bodyOf(await cluster.request('PATCH', '/admin/topology', { replicaSets: [{ uuid: b.uuid, weight }] }));
+      bodyOf(
+        await cluster.request('PATCH', '/admin/topology', {
+          replicaSets: [{ uuid: b.uuid, weight }],
+        }),
+      );
       return false;
     };
     const expected = [CONFIG_BUSY, /\bCONFIG_(ABORTED|UNDECIDED)\b/, UNANSWERED];

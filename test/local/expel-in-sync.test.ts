@@ -28,8 +28,15 @@ describe('the last in-sync member of a replica set', () => {
     leaderUuid = (await leader.status()).uuid;
     behind = cluster.storages[0]?.find((one) => one !== leader) ?? assert.fail();
     await behind.crash();
-    await untilAccepted('a row is acknowledged without the follower', [FAILING_OVER, NO_SPACE_YET, UNROUTED], () =>
-      cluster.router.request('POST', '/crud/replace_object', { space: 'notes', object: { id: 1 } }));
+    await untilAccepted(
+      'a row is acknowledged without the follower',
+      [FAILING_OVER, NO_SPACE_YET, UNROUTED],
+      () =>
+        cluster.router.request('POST', '/crud/replace_object', {
+          space: 'notes',
+          object: { id: 1 },
+        }),
+    );
   });
   after(() => running.disposeAsync());
 
@@ -61,7 +68,10 @@ describe('the last in-sync member of a replica set', () => {
   it('can be expelled once it is lost, and an issue reports the data loss', async () => {
     await leader.crash();
     behind.start();
-    await waitUntil('the follower is back', despite(NOT_SERVING, async () => (await behind.status()).state === 'RolesConfigured'));
+    await waitUntil(
+      'the follower is back',
+      despite(NOT_SERVING, async () => (await behind.status()).state === 'RolesConfigured'),
+    );
     await expelLeader(false);
     assert.equal(await cluster.leaderOf(0), behind);
     const { level, message } = await waitUntil(

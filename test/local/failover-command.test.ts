@@ -15,7 +15,11 @@ describe('tonearm failover', () => {
   let cluster: LocalCluster;
 
   before(async () => {
-    const starting = LocalCluster.start({ provider: 'stateboard', storages: [2], fencingTtlSeconds: SHORT_LEASE_SECONDS });
+    const starting = LocalCluster.start({
+      provider: 'stateboard',
+      storages: [2],
+      fencingTtlSeconds: SHORT_LEASE_SECONDS,
+    });
     cluster = running.use(await starting);
     await cluster.settled(0);
   });

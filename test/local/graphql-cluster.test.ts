@@ -255,11 +255,14 @@ describe('a cluster managed through GraphQL', () => {
     assert.match((await api.fail(expel)).message, /b may still hold buckets/);
     await api.run(`mutation { edit_replicaset(uuid: "${(await set('b')).uuid}", weight: 0) }`);
     await waitUntil('the buckets have moved', async () => (await set('a')).bucket_count === 30);
-    await waitUntil('the expulsion', despite([/STATE_FORBIDS.* still hold/, CONFIG_BUSY], async () => {
-      const [error] = (await api.send(expel)).errors ?? [];
-      if (error !== undefined) throw new Error(`${error.extensions.code}: ${error.message}`);
-      return true;
-    }));
+    await waitUntil(
+      'the expulsion',
+      despite([/STATE_FORBIDS.* still hold/, CONFIG_BUSY], async () => {
+        const [error] = (await api.send(expel)).errors ?? [];
+        if (error !== undefined) throw new Error(`${error.extensions.code}: ${error.message}`);
+        return true;
+      }),
+    );
     await api.run(`mutation { expel_server(uuid: "${uuids['a-1']}") }`);
     await waitUntil('the expelled instances have ended', () =>
       (['a-1', 'b-1', 'b-2'] as const).every((name) => instances[name].ended.length > 0),

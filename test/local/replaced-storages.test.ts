@@ -43,7 +43,9 @@ describe('a router that starts after the first storage was drained', () => {
     });
     cluster = running.use(await starting);
     first = (await (await cluster.leaderOf(0)).status()).uuid;
-    await untilAccepted('a row is written', [NO_SPACE_YET, UNROUTED], () => cluster.router.request('POST', '/crud/replace_object', { space: 'notes', object: { id: 1 } }));
+    await untilAccepted('a row is written', [NO_SPACE_YET, UNROUTED], () =>
+      cluster.router.request('POST', '/crud/replace_object', { space: 'notes', object: { id: 1 } }),
+    );
     second = (await (await cluster.leaderOf(await cluster.addStorage(1))).status()).uuid;
     await cluster.weigh(0, 0);
     await waitUntil(
@@ -103,7 +105,9 @@ describe('a router that starts after the first storage was drained', () => {
   it('serves crud while that storage is down', async () => {
     await cluster.storages[0]?.[0]?.crash();
     await restart();
-    const { body } = await untilAccepted('the row is counted', [FAILING_OVER, UNROUTED], () => cluster.router.request('POST', '/crud/len', { space: 'notes', opts: { timeout: 0.3 } }));
+    const { body } = await untilAccepted('the row is counted', [FAILING_OVER, UNROUTED], () =>
+      cluster.router.request('POST', '/crud/len', { space: 'notes', opts: { timeout: 0.3 } }),
+    );
     assert.deepEqual(body, { value: 1 });
   });
 

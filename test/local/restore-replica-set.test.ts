@@ -100,7 +100,10 @@ async function open(t: TestContext, failover: (typeof MODES)[number], sizes: rea
         one.start();
       }
       for (const one of lost) {
-        await waitUntil(one.name, despite(NOT_SERVING, async () => (await one.status()).state === 'Unconfigured'));
+        await waitUntil(
+          one.name,
+          despite(NOT_SERVING, async () => (await one.status()).state === 'Unconfigured'),
+        );
       }
     },
     /**
@@ -175,7 +178,11 @@ for (const mode of sampleOf(MODES)) {
     });
     assert.equal(outcome!.movedBuckets, before.filter((bucket) => !after.includes(bucket)).length);
     assert.equal((await step('s2')).restoredAt, restoredAt);
-    await untilAccepted('the lost buckets', [/not certain which buckets are lost/, CONFIG_BUSY], () => cluster.request('POST', '/admin/rebalancer/remake', {}));
+    await untilAccepted(
+      'the lost buckets',
+      [/not certain which buckets are lost/, CONFIG_BUSY],
+      () => cluster.request('POST', '/admin/rebalancer/remake', {}),
+    );
     await writer.reaches(ALL);
 
     if (mode !== 'disabled') {

@@ -13,7 +13,6 @@ import { waitUntil } from '../support/wait-until.ts';
 
 const root = path.resolve(import.meta.dirname, '../..');
 
-
 /** The example schema from the documentation. */
 const CUSTOMER = /```yaml\n([^`]+)```/.exec(
   readFileSync(path.join(root, 'docs/reference/schema.md'), 'utf8'),
@@ -47,7 +46,8 @@ describe('tonearm schema', () => {
   it('prints an example, checks a file, applies it, and prints the applied schema', async () => {
     await using one = await OneInstance.start([], []);
     await leads(one);
-    const tonearm = (...args: readonly string[]): Promise<CommandAnswer> => runTonearm({ httpPort: Number(new URL(one.url).port) }, ['schema', ...args]);
+    const tonearm = (...args: readonly string[]): Promise<CommandAnswer> =>
+      runTonearm({ httpPort: Number(new URL(one.url).port) }, ['schema', ...args]);
     assert.match((await tonearm('get')).output, /^# The spaces of this cluster\. For example:\n/);
     await using folder = await mkdtempDisposable(path.join(tmpdir(), 'tonearm-schema-'));
     const file = path.join(folder.path, 'schema.yml');

@@ -41,7 +41,9 @@ const WRITTEN = { all: 500, third: 71 };
 
 function hasRows(one: OneInstance): Promise<boolean> {
   return waitUntil('the rows exist', async () => {
-    const { body } = await untilAccepted('the space exists', [NO_SPACE_YET], () => one.request('GET', '/notes'));
+    const { body } = await untilAccepted('the space exists', [NO_SPACE_YET], () =>
+      one.request('GET', '/notes'),
+    );
     return isDeepStrictEqual(body, WRITTEN) ? true : undefined;
   });
 }

@@ -78,7 +78,9 @@ describe('a cluster that is deleted after its operator', needsKubectl, () => {
       assert.equal(response.status, 200);
       return JSON.stringify(((await response.json()) as { items: unknown }).items);
     };
-    await waitUntil('the deletion of the replica set', async () => (await list('tonearm.dev/v1alpha1', 'replicasets')).includes('"deletionTimestamp"'));
+    await waitUntil('the deletion of the replica set', async () =>
+      (await list('tonearm.dev/v1alpha1', 'replicasets')).includes('"deletionTimestamp"'),
+    );
     assert.equal(
       await left(),
       'replicaset.tonearm.dev/employees-storage-1\nstatefulset.apps/employees-storage-1\n',
@@ -86,7 +88,10 @@ describe('a cluster that is deleted after its operator', needsKubectl, () => {
 
     const none = '{"metadata":{"finalizers":null}}';
     await run('patch', 'trs', 'employees-storage-1', '--type=merge', '-p', none);
-    await waitUntil('the end of the processes', async () => (await list('apps/v1', 'statefulsets')) === '[]');
+    await waitUntil(
+      'the end of the processes',
+      async () => (await list('apps/v1', 'statefulsets')) === '[]',
+    );
     assert.equal(await left(), '');
   });
 });

@@ -201,61 +201,61 @@ const REFUSED: readonly Refused[] = [
 ];
 
 export function configRefusals(shared: SharedCluster): void {
-describe('an invalid config', () => {
-  let cluster: LocalCluster;
-  let uuids: readonly string[];
+  describe('an invalid config', () => {
+    let cluster: LocalCluster;
+    let uuids: readonly string[];
 
-  before(async () => {
-    cluster = shared();
-    const statuses = await Promise.all(cluster.instances.map((instance) => instance.status()));
-    uuids = statuses.map(({ uuid }) => uuid);
-  });
-
-  async function config(): Promise<ClusterConfig> {
-    const answer = await cluster.router.request('GET', '/admin/cluster-config');
-    return answer.body as ClusterConfig;
-  }
-
-  async function send(bad: Refused): Promise<{ status: number; body: unknown }> {
-    if (bad.put !== undefined) {
-      const answer = await cluster.router.put('/admin/config', bad.put);
-      return answer;
-    }
-    const sections = structuredClone((await config()).sections) as unknown as Editable;
-    return cluster.patch(cluster.router, bad.patch?.(sections, uuids) ?? {});
-  }
-
-  for (const bad of REFUSED) {
-    it(`is rejected: ${bad.what}`, async () => {
-      const before = await config();
-      const { status, body } = await send(bad);
-      const { field, message } = body as { field?: string; message: string };
-      const own = uuids.reduce(
-        (text, uuid, index) => text.replaceAll(uuid, `#${index}`),
-        field ?? '',
-      );
-      assert.deepEqual({ status, field: own }, { status: bad.status, field: bad.field }, message);
-      assert.match(message, bad.rule);
-      assert.deepEqual(await config(), before);
+    before(async () => {
+      cluster = shared();
       const statuses = await Promise.all(cluster.instances.map((instance) => instance.status()));
-      const { version, checksum } = before.meta;
-      assert.deepEqual(
-        statuses.map((one) => ({ config: one.config, lock: one.preparedChangeId })),
-        statuses.map(() => ({ config: { version, checksum }, lock: null })),
-      );
+      uuids = statuses.map(({ uuid }) => uuid);
     });
-  }
 
-  it('is rejected if it declares an outdated base config', async () => {
-    const { version, checksum } = (await config()).meta;
-    const patch = (note: string): Promise<{ status: number; body: unknown }> => {
-      const body = { sections: { note }, base: { version, checksum } };
-      return cluster.router.request('PATCH', '/admin/config', body);
-    };
-    assert.equal((await patch('first')).status, 200);
-    const { status, body } = await patch('second');
-    assert.deepEqual([status, (body as { code: string }).code], [409, 'CONFIG_STALE_BASE']);
-    assert.equal((await config()).sections['note'], 'first');
+    async function config(): Promise<ClusterConfig> {
+      const answer = await cluster.router.request('GET', '/admin/cluster-config');
+      return answer.body as ClusterConfig;
+    }
+
+    async function send(bad: Refused): Promise<{ status: number; body: unknown }> {
+      if (bad.put !== undefined) {
+        const answer = await cluster.router.put('/admin/config', bad.put);
+        return answer;
+      }
+      const sections = structuredClone((await config()).sections) as unknown as Editable;
+      return cluster.patch(cluster.router, bad.patch?.(sections, uuids) ?? {});
+    }
+
+    for (const bad of REFUSED) {
+      it(`is rejected: ${bad.what}`, async () => {
+        const before = await config();
+        const { status, body } = await send(bad);
+        const { field, message } = body as { field?: string; message: string };
+        const own = uuids.reduce(
+          (text, uuid, index) => text.replaceAll(uuid, `#${index}`),
+          field ?? '',
+        );
+        assert.deepEqual({ status, field: own }, { status: bad.status, field: bad.field }, message);
+        assert.match(message, bad.rule);
+        assert.deepEqual(await config(), before);
+        const statuses = await Promise.all(cluster.instances.map((instance) => instance.status()));
+        const { version, checksum } = before.meta;
+        assert.deepEqual(
+          statuses.map((one) => ({ config: one.config, lock: one.preparedChangeId })),
+          statuses.map(() => ({ config: { version, checksum }, lock: null })),
+        );
+      });
+    }
+
+    it('is rejected if it declares an outdated base config', async () => {
+      const { version, checksum } = (await config()).meta;
+      const patch = (note: string): Promise<{ status: number; body: unknown }> => {
+        const body = { sections: { note }, base: { version, checksum } };
+        return cluster.router.request('PATCH', '/admin/config', body);
+      };
+      assert.equal((await patch('first')).status, 200);
+      const { status, body } = await patch('second');
+      assert.deepEqual([status, (body as { code: string }).code], [409, 'CONFIG_STALE_BASE']);
+      assert.equal((await config()).sections['note'], 'first');
+    });
   });
-});
 }

@@ -9,18 +9,18 @@ export const CONNECTIONS_LIMIT = 10;
 const TURNED_AWAY = /there is no greeting|the connection has ended without an answer/;
 
 export function connectionsLimit(shared: SharedCluster): void {
-it('a router accepts up to connections_limit clients, and another when one disconnects', async () => {
-  await using running = new AsyncDisposableStack();
-  const { router } = shared();
-  const connect = (): Promise<IprotoClient | undefined> =>
-    IprotoClient.connect(router.port, { user: 'admin', password: COOKIE }).then(
-      (client) => running.adopt(client, () => client.close()),
-      ignoring(TURNED_AWAY),
-    );
-  const taken: IprotoClient[] = [];
-  while (taken.length < CONNECTIONS_LIMIT) taken.push(await waitUntil('it is taken', connect));
-  assert.equal(await connect(), undefined);
-  taken[0]?.close();
-  await waitUntil('another is taken', async () => (await connect()) !== undefined);
-});
+  it('a router accepts up to connections_limit clients, and another when one disconnects', async () => {
+    await using running = new AsyncDisposableStack();
+    const { router } = shared();
+    const connect = (): Promise<IprotoClient | undefined> =>
+      IprotoClient.connect(router.port, { user: 'admin', password: COOKIE }).then(
+        (client) => running.adopt(client, () => client.close()),
+        ignoring(TURNED_AWAY),
+      );
+    const taken: IprotoClient[] = [];
+    while (taken.length < CONNECTIONS_LIMIT) taken.push(await waitUntil('it is taken', connect));
+    assert.equal(await connect(), undefined);
+    taken[0]?.close();
+    await waitUntil('another is taken', async () => (await connect()) !== undefined);
+  });
 }

@@ -60,95 +60,97 @@ const calls: readonly Call[] = [
 ];
 
 export function crudFastPath(shared: SharedCluster): void {
-describe('crud over the binary port', () => {
-  const running = new AsyncDisposableStack();
-  let client: IprotoClient;
+  describe('crud over the binary port', () => {
+    const running = new AsyncDisposableStack();
+    let client: IprotoClient;
 
-  before(async () => {
-    const cluster = shared();
-    const login = { user: 'admin', password: COOKIE };
-    client = await IprotoClient.connect(cluster.router.port, login);
-    running.defer(() => client.close());
-    // The role creates `notes` last, and `len` asks both replica sets.
-    await untilAccepted('the spaces exist', [NO_SPACE_YET, UNROUTED], () => cluster.router.request('POST', '/crud/len', { space: 'notes' }));
-    // These calls fill the caches that the fast path needs. The keys 1 to 4 are spread over both replica sets.
-    for (const space of ['here', 'there'])
-      for (const id of [1, 2, 3, 4]) assert.equal((await ask('get', space, id))[1], null);
-  });
-  after(() => running.disposeAsync());
-
-  /** Returns a call's result and error. A failure of the call itself is returned as its message. */
-  const ask = async (name: string, ...args: readonly Value[]): Promise<readonly Value[]> => {
-    const call: Fields = [
-      [key.FUNCTION_NAME, `crud.${name}`],
-      [key.TUPLE, args],
-    ];
-    return client.request(requestType.CALL, call).catch((error: unknown) => [String(error)]);
-  };
-
-  it('counts both fast path and general path calls when statistics are on', async () => {
-    await ask('cfg', { stats: true });
-    await ask('get', 'here', 1);
-    await ask('get', 'here', 1, { timeout: 2 });
-    const [counted] = await ask('stats', 'here');
-    await ask('cfg', { stats: false });
-    const { get } = counted as { get: { ok: { count: number } } };
-    assert.equal(get.ok.count, 2);
-  });
-
-  for (const [name, ...args] of calls) {
-    it(`${name} ${JSON.stringify(args)} returns the same on both paths`, async () => {
-      const fast = await ask(name, 'here', ...args);
-      const general = await ask(name, 'there', ...args, { timeout: 2 });
-      const renamed = JSON.parse(JSON.stringify(general).replaceAll('there', 'here')) as unknown;
-      assert.deepEqual(JSON.parse(JSON.stringify(fast)), renamed);
+    before(async () => {
+      const cluster = shared();
+      const login = { user: 'admin', password: COOKIE };
+      client = await IprotoClient.connect(cluster.router.port, login);
+      running.defer(() => client.close());
+      // The role creates `notes` last, and `len` asks both replica sets.
+      await untilAccepted('the spaces exist', [NO_SPACE_YET, UNROUTED], () =>
+        cluster.router.request('POST', '/crud/len', { space: 'notes' }),
+      );
+      // These calls fill the caches that the fast path needs. The keys 1 to 4 are spread over both replica sets.
+      for (const space of ['here', 'there'])
+        for (const id of [1, 2, 3, 4]) assert.equal((await ask('get', space, id))[1], null);
     });
-  }
+    after(() => running.disposeAsync());
 
-  it('responds to each of several concurrent gets with its own result', async () => {
-    const rowsOf = ([result]: readonly Value[]): unknown =>
-      (result as { rows: Value[][] } | null)?.rows.map(([id]) => id);
-    const ids = Array.from({ length: 600 }, (_, index) => 1000 + index);
-    await Promise.all(ids.map((id) => ask('replace', 'here', [id, null, `many ${id}`])));
-    const asked = ids.flatMap((id) => [
-      ask('get', 'here', id),
-      ...(id % 7 === 0 ? [ask('get', 'there', id), ask('get', 'here', String(id))] : []),
-    ]);
-    const wanted = ids.flatMap((id) => [[id], ...(id % 7 === 0 ? [[], undefined] : [])]);
-    assert.deepEqual((await Promise.all(asked)).map(rowsOf), wanted);
-  });
-
-  it('pages through a select in the same way on both paths', async () => {
-    const rows = Array.from({ length: 30 }, (_, id) => [id, null, `name ${id % 4}`, id % 7]);
-    assert.equal((await ask('insert_many', 'customers', rows))[1], null);
-    const pages = async (options: Readonly<Record<string, Value>>): Promise<readonly Value[]> => {
-      const all: Value[] = [];
-      for (;;) {
-        const page = { ...options, first: 4, fields: ['name'], after: all.at(-1) ?? null };
-        const [found] = await ask('select', 'customers', [['>=', 'age', 2]], page);
-        const { rows: more } = found as { rows: Value[] };
-        if (more.length === 0) return all;
-        all.push(...more);
-      }
+    /** Returns a call's result and error. A failure of the call itself is returned as its message. */
+    const ask = async (name: string, ...args: readonly Value[]): Promise<readonly Value[]> => {
+      const call: Fields = [
+        [key.FUNCTION_NAME, `crud.${name}`],
+        [key.TUPLE, args],
+      ];
+      return client.request(requestType.CALL, call).catch((error: unknown) => [String(error)]);
     };
-    const general = await pages({ mode: 'write' });
-    assert.equal(general.length, 20);
-    assert.deepEqual(await pages({}), general);
-  });
 
-  it('applies every operation of an upsert to the same field, on both paths', async () => {
-    const counting = [
-      ['=', 'age', 1],
-      ['+', 'age', 2],
-      ['+', 'age', 4],
-    ];
-    const row = [20, null, 'Tom'];
-    for (const args of [[], [{ timeout: 2 }]]) {
-      await ask('replace', 'here', row);
-      assert.deepEqual((await ask('upsert', 'here', row, counting, ...args))[1], null);
-      const [found] = await ask('get', 'here', 20);
-      assert.equal((found as { rows: Value[][] }).rows[0]?.[3], 7);
+    it('counts both fast path and general path calls when statistics are on', async () => {
+      await ask('cfg', { stats: true });
+      await ask('get', 'here', 1);
+      await ask('get', 'here', 1, { timeout: 2 });
+      const [counted] = await ask('stats', 'here');
+      await ask('cfg', { stats: false });
+      const { get } = counted as { get: { ok: { count: number } } };
+      assert.equal(get.ok.count, 2);
+    });
+
+    for (const [name, ...args] of calls) {
+      it(`${name} ${JSON.stringify(args)} returns the same on both paths`, async () => {
+        const fast = await ask(name, 'here', ...args);
+        const general = await ask(name, 'there', ...args, { timeout: 2 });
+        const renamed = JSON.parse(JSON.stringify(general).replaceAll('there', 'here')) as unknown;
+        assert.deepEqual(JSON.parse(JSON.stringify(fast)), renamed);
+      });
     }
+
+    it('responds to each of several concurrent gets with its own result', async () => {
+      const rowsOf = ([result]: readonly Value[]): unknown =>
+        (result as { rows: Value[][] } | null)?.rows.map(([id]) => id);
+      const ids = Array.from({ length: 600 }, (_, index) => 1000 + index);
+      await Promise.all(ids.map((id) => ask('replace', 'here', [id, null, `many ${id}`])));
+      const asked = ids.flatMap((id) => [
+        ask('get', 'here', id),
+        ...(id % 7 === 0 ? [ask('get', 'there', id), ask('get', 'here', String(id))] : []),
+      ]);
+      const wanted = ids.flatMap((id) => [[id], ...(id % 7 === 0 ? [[], undefined] : [])]);
+      assert.deepEqual((await Promise.all(asked)).map(rowsOf), wanted);
+    });
+
+    it('pages through a select in the same way on both paths', async () => {
+      const rows = Array.from({ length: 30 }, (_, id) => [id, null, `name ${id % 4}`, id % 7]);
+      assert.equal((await ask('insert_many', 'customers', rows))[1], null);
+      const pages = async (options: Readonly<Record<string, Value>>): Promise<readonly Value[]> => {
+        const all: Value[] = [];
+        for (;;) {
+          const page = { ...options, first: 4, fields: ['name'], after: all.at(-1) ?? null };
+          const [found] = await ask('select', 'customers', [['>=', 'age', 2]], page);
+          const { rows: more } = found as { rows: Value[] };
+          if (more.length === 0) return all;
+          all.push(...more);
+        }
+      };
+      const general = await pages({ mode: 'write' });
+      assert.equal(general.length, 20);
+      assert.deepEqual(await pages({}), general);
+    });
+
+    it('applies every operation of an upsert to the same field, on both paths', async () => {
+      const counting = [
+        ['=', 'age', 1],
+        ['+', 'age', 2],
+        ['+', 'age', 4],
+      ];
+      const row = [20, null, 'Tom'];
+      for (const args of [[], [{ timeout: 2 }]]) {
+        await ask('replace', 'here', row);
+        assert.deepEqual((await ask('upsert', 'here', row, counting, ...args))[1], null);
+        const [found] = await ask('get', 'here', 20);
+        assert.equal((found as { rows: Value[][] }).rows[0]?.[3], 7);
+      }
+    });
   });
-});
 }
