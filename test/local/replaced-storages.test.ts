@@ -29,7 +29,8 @@ describe('a router that starts after the first storage was drained', () => {
     (await cluster.router.request('POST', url, body)).body;
 
   async function restart(): Promise<void> {
-    await cluster.router.stop();
+    // A graceful stop would wait for the idle HTTP connections of the test to close.
+    await cluster.router.killDataProcess();
     cluster.router.start();
     await cluster.ready([cluster.router]);
   }

@@ -132,7 +132,7 @@ async function open(t: TestContext, failover: (typeof MODES)[number], sizes: rea
 for (const mode of sampleOf(MODES)) {
   it(`${mode}: a lost replica set is restored, and buckets that moved in later are named as lost`, async (t) => {
     const world = await open(t, mode, [1, mode === 'raft' ? 3 : 2]);
-    const { cluster, client, writer, directory, restore, step, owned, admin } = world;
+    const { cluster, client, writer, directory, restore, step, owned } = world;
     writer.start();
     await writer.reaches(ALL);
     await world.backUp();

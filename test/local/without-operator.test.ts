@@ -8,7 +8,6 @@ import { describe, it } from 'node:test';
 import { promisify } from 'node:util';
 import { type KubernetesApi, startKubernetesApi } from '@tonearm/cli/embedded';
 import { crds } from '@tonearm/operator/api';
-import { TONEARM } from '../support/programs.ts';
 import { needsKubectl } from '../support/tonearm-up.ts';
 import { waitUntil } from '../support/wait-until.ts';
 

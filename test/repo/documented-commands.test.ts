@@ -43,10 +43,10 @@ const FIRST = 'test/integration/up/first-application.test.ts';
 const SCALE = 'test/kubernetes/employees-scale.test.ts';
 const EMPLOYEES = 'test/kubernetes/fixtures/employees.ts';
 const LOG = 'cli/src/commands/log.test.ts';
-const SNAPSHOT = 'test/local/snapshot.test.ts';
+const SNAPSHOT = 'test/local/in-process/snapshot.ts';
 const FAILOVER = 'test/local/failover-command.test.ts';
 const CRUD = 'test/integration/crud-connectors.test.ts';
-const SCHEMA = 'test/local/schema.test.ts';
+const SCHEMA = 'test/local/in-process/schema.ts';
 const REBALANCE = 'test/local/steps/rebalance-command.ts';
 const UP = 'test/support/tonearm-up.ts';
 const SIMULATE = 'test/simulation/main.test.ts';
@@ -209,7 +209,7 @@ const tested: readonly TestedCommand[] = [
   })),
   {
     command: 'tonearm repair buckets…',
-    test: 'test/local/repair-buckets.test.ts',
+    test: 'test/local/in-process/repair-buckets.ts',
     words: ['await repairBuckets(', 'keep:', 'save:'],
   },
   {

@@ -6,8 +6,8 @@ import { despite, waitUntil } from './wait-until.ts';
 export const FAILING_OVER = /\b(NO_LEADER|NOT_LEADER|NOT_READY|PEER_UNREACHABLE|OUTCOME_UNKNOWN)\b/;
 /** The router has not yet learned where a bucket is. */
 export const UNROUTED = /\b(NO_LEADER|WRONG_BUCKET|NO_ROUTE_TO_BUCKET|BUCKET_MOVING)\b/;
-/** A new leader has not yet created the spaces of its roles, or a follower has not yet received them. */
-export const NO_SPACE_YET = /\b(NOT_READY|SCHEMA_MISSING|SCHEMA_STALE)\b/;
+/** A new leader has not yet begun its term and created its spaces, or a follower has not yet received them. */
+export const NO_SPACE_YET = /\b(NOT_READY|NO_LEADER|SCHEMA_MISSING|SCHEMA_STALE)\b/;
 /** The previous config change has not yet been committed on every instance. */
 export const CONFIG_BUSY = /\b(CONFIG_LOCKED|CONFIG_STALE_BASE)\b/;
 

@@ -19,7 +19,7 @@ export function configCommand(shared: SharedCluster): void {
 
     before(async () => {
       cluster = shared();
-      base = (await cluster.router.status()).config!.version;
+      base = (await cluster.router.status()).config.version;
       folder = path.join(cluster.folder, 'files');
       mkdirSync(path.join(folder, 'mail'), { recursive: true });
     });

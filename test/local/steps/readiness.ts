@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { after, describe, it } from 'node:test';
+import { describe, it } from 'node:test';
 import { LocalInstance, NOT_SERVING } from '../../support/local-instance.ts';
 import { despite, waitUntil } from '../../support/wait-until.ts';
 import type { SharedCluster } from './shared-cluster.ts';

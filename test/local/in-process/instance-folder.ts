@@ -3,8 +3,8 @@ import { appendFileSync, readdirSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { describe, it } from 'node:test';
 import type { ClusterConfig } from '@tonearm/runtime/contract';
-import { OneInstance } from '../../runtime/src/testing/one-instance.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { OneInstance } from '../../../runtime/src/testing/one-instance.ts';
+import { waitUntil } from '../../support/wait-until.ts';
 
 describe('the folder of an instance', () => {
   it('is closed to other users of the machine, as are the passwords in it', async () => {

@@ -3,19 +3,19 @@ import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { connect } from '@tonearm/runtime/client';
 import { defineRole, defineSpace } from '@tonearm/runtime/role';
-import { clusterFunctions } from '../../runtime/src/crud/router/crud-calls.ts';
+import { clusterFunctions } from '../../../runtime/src/crud/router/crud-calls.ts';
 import {
   INTERNAL_FUNCTION,
   key,
   PEER_CONNECTION_FEATURE,
   requestType,
-} from '../../runtime/src/net/core/iproto/protocol.ts';
-import type { Value } from '../../runtime/src/net/core/values/values.ts';
-import type { Fields } from '../../runtime/src/test-doubles/protocol/iproto-frames.ts';
-import { COOKIE, OneInstance } from '../../runtime/src/testing/one-instance.ts';
-import { IprotoClient, type IprotoReply } from '../support/iproto-client.ts';
-import { NO_SPACE_YET, UNROUTED, untilAccepted } from '../support/until-accepted.ts';
-import { ignoring, waitUntil } from '../support/wait-until.ts';
+} from '../../../runtime/src/net/core/iproto/protocol.ts';
+import type { Value } from '../../../runtime/src/net/core/values/values.ts';
+import type { Fields } from '../../../runtime/src/test-doubles/protocol/iproto-frames.ts';
+import { COOKIE, OneInstance } from '../../../runtime/src/testing/one-instance.ts';
+import { IprotoClient, type IprotoReply } from '../../support/iproto-client.ts';
+import { NO_SPACE_YET, UNROUTED, untilAccepted } from '../../support/until-accepted.ts';
+import { ignoring, waitUntil } from '../../support/wait-until.ts';
 
 const SPACES = ['orders', 'prices', 'inbox', 'salaries'];
 const USERS = '/admin/database-users';

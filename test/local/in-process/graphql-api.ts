@@ -21,9 +21,9 @@ import {
   isObjectType,
   isRequiredArgument,
 } from 'graphql';
-import { COOKIE, OneInstance } from '../../runtime/src/testing/one-instance.ts';
-import { GraphqlClient } from '../support/graphql-client.ts';
-import { isOnPath } from '../support/is-on-path.ts';
+import { COOKIE, OneInstance } from '../../../runtime/src/testing/one-instance.ts';
+import { GraphqlClient } from '../../support/graphql-client.ts';
+import { isOnPath } from '../../support/is-on-path.ts';
 
 const CALLERS = ['anonymous', 'viewer', 'editor', 'admin'] as const;
 /** The least privileged user role that may run each mutation. Mutations that are not listed need `editor`. */

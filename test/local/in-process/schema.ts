@@ -4,14 +4,14 @@ import { mkdtempDisposable } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { describe, it } from 'node:test';
-import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
-import type { Value } from '../../runtime/src/net/core/values/values.ts';
-import { COOKIE, OneInstance } from '../../runtime/src/testing/one-instance.ts';
-import { IprotoClient } from '../support/iproto-client.ts';
-import { type CommandAnswer, runTonearm } from '../support/tonearm-command.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { key, requestType } from '../../../runtime/src/net/core/iproto/protocol.ts';
+import type { Value } from '../../../runtime/src/net/core/values/values.ts';
+import { COOKIE, OneInstance } from '../../../runtime/src/testing/one-instance.ts';
+import { IprotoClient } from '../../support/iproto-client.ts';
+import { type CommandAnswer, runTonearm } from '../../support/tonearm-command.ts';
+import { waitUntil } from '../../support/wait-until.ts';
 
-const root = path.resolve(import.meta.dirname, '../..');
+const root = path.resolve(import.meta.dirname, '../../..');
 
 /** The example schema from the documentation. */
 const CUSTOMER = /```yaml\n([^`]+)```/.exec(

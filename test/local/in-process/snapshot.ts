@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
 import { defineRole } from '@tonearm/runtime/role';
-import { OneInstance } from '../../runtime/src/testing/one-instance.ts';
-import { NO_SPACE_YET, untilAccepted } from '../support/until-accepted.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { OneInstance } from '../../../runtime/src/testing/one-instance.ts';
+import { NO_SPACE_YET, untilAccepted } from '../../support/until-accepted.ts';
+import { waitUntil } from '../../support/wait-until.ts';
 
 const notes = defineRole({
   name: 'notes',

@@ -8,8 +8,8 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { before, describe, it } from 'node:test';
 import { adminOperations } from '@tonearm/runtime/contract';
-import { OneInstance } from '../../runtime/src/testing/one-instance.ts';
-import { incompatibilities, type Schema } from '../support/schema-changes.ts';
+import { OneInstance } from '../../../runtime/src/testing/one-instance.ts';
+import { incompatibilities, type Schema } from '../../support/schema-changes.ts';
 
 type Content = Readonly<Record<string, { readonly schema: Schema } | undefined>>;
 
@@ -32,7 +32,7 @@ interface Released {
   readonly result: Readonly<Record<string, number>>;
 }
 
-const lines = readFileSync(new URL('fixtures/openapi-0.2.0.jsonl', import.meta.url), 'utf8')
+const lines = readFileSync(new URL('../fixtures/openapi-0.2.0.jsonl', import.meta.url), 'utf8')
   .trim()
   .split('\n')
   .map((line) => JSON.parse(line) as Released | { schema: Schema });

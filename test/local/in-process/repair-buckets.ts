@@ -4,20 +4,20 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'n
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { it } from 'node:test';
-import { type BucketsOptions, repairBuckets } from '../../cli/src/commands/repair.ts';
-import type { AdminApi } from '../../runtime/src/admin/admin-service.ts';
-import { COOKIE_HOLDER } from '../../runtime/src/auth/core/identity.ts';
-import { silentLogger } from '../../runtime/src/foundation/logger.ts';
-import { buildHttpApp } from '../../runtime/src/server/http/http-app.ts';
-import { changeBuckets } from '../../runtime/src/sharding/buckets/bucket-storage.ts';
+import { type BucketsOptions, repairBuckets } from '../../../cli/src/commands/repair.ts';
+import type { AdminApi } from '../../../runtime/src/admin/admin-service.ts';
+import { COOKIE_HOLDER } from '../../../runtime/src/auth/core/identity.ts';
+import { silentLogger } from '../../../runtime/src/foundation/logger.ts';
+import { buildHttpApp } from '../../../runtime/src/server/http/http-app.ts';
+import { changeBuckets } from '../../../runtime/src/sharding/buckets/bucket-storage.ts';
 import {
   type GroupKeeper,
   type RebalancerApiOptions,
   rebalancerApi,
-} from '../../runtime/src/sharding/rebalancer/rebalancer-api.ts';
-import { adminRoutes } from '../../runtime/src/test-doubles/protocol/admin-routes.ts';
-import { typedCalls } from '../../runtime/src/test-doubles/protocol/typed-calls.ts';
-import { MovingBuckets } from '../../runtime/src/test-doubles/storages/moving-buckets.ts';
+} from '../../../runtime/src/sharding/rebalancer/rebalancer-api.ts';
+import { adminRoutes } from '../../../runtime/src/test-doubles/protocol/admin-routes.ts';
+import { typedCalls } from '../../../runtime/src/test-doubles/protocol/typed-calls.ts';
+import { MovingBuckets } from '../../../runtime/src/test-doubles/storages/moving-buckets.ts';
 
 function adminOf(world: MovingBuckets): AdminApi {
   const survey: GroupKeeper['survey'] = {
