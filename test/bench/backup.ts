@@ -14,7 +14,8 @@ import {
   restoreProgressSchema,
 } from '@tonearm/runtime/contract';
 import { freePorts } from '../../runtime/src/testing/free-ports.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { NOT_SERVING } from '../support/local-instance.ts';
+import { despite, waitUntil } from '../support/wait-until.ts';
 import { rowsMaxOf } from './build-target.ts';
 import { buildComparison, type Comparison, type SuiteResult } from './comparison.ts';
 import type { Session } from './session.ts';
@@ -123,7 +124,7 @@ async function restore(
     await clone.start();
     const asked = () => clone.request('POST', '/admin/restore/plan', { source, target: {} });
     const { id, sets } = restorePlanSchema.parse(
-      await waitUntil('the plan', asked, 60_000, POLL_MS),
+      await waitUntil('the plan', despite(NOT_SERVING, asked), 60_000, POLL_MS),
     );
     await clone.request('POST', '/admin/restore', { id, source, set: sets[0] });
     const hasEnded = async () => {

@@ -4,8 +4,8 @@ import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { homedir } from 'node:os';
 import path from 'node:path';
-import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
+import { despite, waitUntil } from '../support/wait-until.ts';
 
 const run = promisify(execFile);
 
@@ -70,6 +70,8 @@ export interface LoadResult {
 
 /** The retry interval while waiting for a server. It is short because recovery times are reported to 0.01 s. */
 const ASK_EVERY_MS = 5;
+/** What the load generator reports while a server is starting, or is still loading its rows. */
+const STARTING = /no connection|the server closed|AUTH|no answer for|answers to .* are wrong/;
 
 export class Client {
   readonly #binary: string;
@@ -126,19 +128,7 @@ export class Client {
 
   /** Repeats the load until it completes without errors. */
   async untilAnswered(address: Address, load: Load, patienceMs = 120_000): Promise<void> {
-    const endMs = Date.now() + patienceMs;
-    let last: unknown;
-    while (Date.now() < endMs) {
-      try {
-        await this.run(address, load);
-        return;
-      } catch (error) {
-        last = error;
-      }
-      await delay(ASK_EVERY_MS);
-    }
-    throw new Error(`no answer from port ${address.port} in ${patienceMs / 1000} s`, {
-      cause: last,
-    });
+    const probe = despite([STARTING], () => this.run(address, load));
+    await waitUntil(`port ${address.port} responds`, probe, patienceMs, ASK_EVERY_MS);
   }
 }

@@ -7,7 +7,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { createInstalledProject } from '../support/new-project.ts';
 import { TonearmUp } from '../support/tonearm-up.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { despite, UNREACHABLE, waitUntil } from '../support/wait-until.ts';
 import type { BenchOptions } from './arguments.ts';
 import { median } from './statistics.ts';
 
@@ -81,7 +81,7 @@ async function measureSaves(up: TonearmUp, rounds: number): Promise<readonly num
     writeFileSync(file, source.replace('Hello', `Round ${round}`));
     const isNew = async (): Promise<boolean> =>
       (await (await fetch(url)).text()).startsWith(`Round ${round} `);
-    await waitUntil('the new response', isNew, undefined, POLL_MS);
+    await waitUntil('the new response', despite([UNREACHABLE], isNew), undefined, POLL_MS);
     samples.push(performance.now() - began);
     await up.wait('all instances', () => up.output.match(/Reloaded/g)?.length === round);
   }

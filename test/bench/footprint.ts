@@ -10,7 +10,7 @@ import { findEtcd, startEtcd } from '../support/etcd.ts';
 import { LocalCluster } from '../support/local-cluster.ts';
 import type { LocalInstance } from '../support/local-instance.ts';
 import { startStateboard } from '../support/stateboard.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { despite, UNREACHABLE, waitUntil } from '../support/wait-until.ts';
 import { buildComparison, type SuiteResult } from './comparison.ts';
 import type { Session } from './session.ts';
 import { atMost } from './storage-plan.ts';
@@ -96,7 +96,7 @@ async function restart(instance: LocalInstance): Promise<number> {
   instance.start();
   const isReady = async (): Promise<boolean> =>
     (await instance.request('GET', '/health/ready')).status === 200;
-  await waitUntil('the instance is ready again', isReady);
+  await waitUntil('the instance is ready again', despite([UNREACHABLE], isReady));
   return cpuSecondsOf(instance.pid) + cpuSecondsOf(instance.dataPid);
 }
 

@@ -1,8 +1,10 @@
 /** Starts the example application with a router and one storage, and runs the suites' loads against it. */
+
+import { SHORT_LEASE_SECONDS } from '../support/first-config.ts';
 import { LocalCluster, type LocalClusterOptions } from '../support/local-cluster.ts';
 import { COOKIE } from '../support/local-instance.ts';
 import { startStateboard } from '../support/stateboard.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { despite, waitUntil } from '../support/wait-until.ts';
 import type { Address, Operation } from './client.ts';
 import { HttpLoad, type HttpOperation } from './http-load.ts';
 import type { Session } from './session.ts';
@@ -44,6 +46,7 @@ export class Router {
     const starting = LocalCluster.start({
       provider: stateboard.provider('/sharding'),
       storages: [1],
+      fencingTtlSeconds: SHORT_LEASE_SECONDS,
       bucketCount: BUCKETS,
       ...(application === undefined ? {} : { application }),
       environment: { TONEARM_MEMTX_MEMORY: String(4 * 1024 ** 3), ...environment },
@@ -51,11 +54,9 @@ export class Router {
     const cluster = running.adopt(await starting, (started) => started.stop());
     await cluster.settled(0);
     const router = new Router(session, cluster);
-    await waitUntil('the router knows the space', () =>
-      router.#insert(1).then(
-        () => true,
-        () => false,
-      ),
+    await waitUntil(
+      'the router knows the space',
+      despite([/answers to .* are wrong/], () => router.#insert(1).then(() => true)),
     );
     await router.#insert(session.options.rows - router.#next);
     return router;

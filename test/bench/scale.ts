@@ -133,7 +133,7 @@ async function failOver(cluster: LargeCluster, step: Step): Promise<void> {
     });
   });
   await step('restart the old leader', () => {
-    cluster.launch(leader);
+    cluster.startNiced(leader);
     return cluster.untilInSync([set]);
   });
 }
@@ -187,7 +187,7 @@ async function writeRows(
       const { status, body } = await router.request('POST', '/employee', employee(id));
       if (status === 201 || (status === 409 && attempt > 1)) return;
       assert.ok(
-        status >= 500 && attempt < WRITE_ATTEMPTS,
+        [503, 504].includes(status) && attempt < WRITE_ATTEMPTS,
         `${id} was not written: ${JSON.stringify(body)}`,
       );
       repeated += 1;

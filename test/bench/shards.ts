@@ -11,7 +11,7 @@ import { isOnPath } from '../support/is-on-path.ts';
 import { LocalCluster } from '../support/local-cluster.ts';
 import { COOKIE } from '../support/local-instance.ts';
 import { startStateboard } from '../support/stateboard.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { ignoring, UNREACHABLE, waitUntil } from '../support/wait-until.ts';
 import type { Address, Load } from './client.ts';
 import { HttpLoad, type HttpSample } from './http-load.ts';
 import { describe, type Session } from './session.ts';
@@ -104,7 +104,7 @@ async function measure({ client, options }: Session, shards: number): Promise<Sh
 }
 
 async function isSearched(url: string): Promise<boolean> {
-  const response = await fetch(`${url}/employees`).catch(() => undefined);
+  const response = await fetch(`${url}/employees`).catch(ignoring(UNREACHABLE));
   await response?.body?.cancel();
   return response?.ok === true;
 }

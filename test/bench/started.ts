@@ -4,6 +4,7 @@ import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
+import { ignoring, UNREACHABLE } from '../support/wait-until.ts';
 
 const root = path.resolve(import.meta.dirname, '../..');
 /** The poll interval: frequent enough for accurate figures, and rare enough not to distort them. */
@@ -67,7 +68,7 @@ export class Started {
     const server = existsSync(file) && /server: (\S+)/.exec(readFileSync(file, 'utf8'))?.[1];
     if (!server) return undefined;
     const url = `${server}/api/v1/namespaces/default/services/employees-router`;
-    const answer = await fetch(url).catch(() => undefined);
+    const answer = await fetch(url).catch(ignoring(UNREACHABLE));
     const service = (await answer?.json()) as
       | { metadata?: { annotations?: Record<string, string> } }
       | undefined;

@@ -13,7 +13,8 @@ import { findEtcd, type RealEtcd, startEtcd } from '../support/etcd.ts';
 import { LeaderWatch } from '../support/leader-watch.ts';
 import { LocalCluster } from '../support/local-cluster.ts';
 import type { LocalInstance } from '../support/local-instance.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { NOT_SERVING } from '../support/local-instance.ts';
+import { despite, waitUntil } from '../support/wait-until.ts';
 
 const binary = findEtcd();
 const absent =
@@ -113,10 +114,13 @@ describe('a cluster of real processes with a real etcd', { skip: absent }, () =>
       ]);
       etcd.resume();
       follower.start();
-      await waitUntil('the follower leads', async () => {
-        const { replicaSet } = await follower.status();
-        return replicaSet?.writable === true;
-      });
+      await waitUntil(
+        'the follower leads',
+        despite(NOT_SERVING, async () => {
+          const { replicaSet } = await follower.status();
+          return replicaSet?.writable === true;
+        }),
+      );
       leader.start();
       await assertFollows(leader);
       // The write should end with 504 (outcome unknown). On a slow machine, the leader's lease can expire before the

@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { it } from 'node:test';
 import { freePorts } from '../../runtime/src/testing/free-ports.ts';
-import { LocalInstance } from '../support/local-instance.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { LocalInstance, NOT_SERVING } from '../support/local-instance.ts';
+import { despite, waitUntil } from '../support/wait-until.ts';
 
 it('the compile caches of the launcher and the instance survive kill -9', async () => {
   await using running = new AsyncDisposableStack();
@@ -23,7 +23,10 @@ it('the compile caches of the launcher and the instance survive kill -9', async 
   });
   running.defer(() => instance.crash());
   instance.start();
-  await waitUntil('it answers', () => instance.status());
+  await waitUntil(
+    'it answers',
+    despite(NOT_SERVING, () => instance.status()),
+  );
   await instance.crash();
 
   // The cache must have two non-empty folders. Node keeps one folder per set of V8 flags, and the launcher runs with

@@ -4,8 +4,9 @@ import { execFile } from 'node:child_process';
 import path from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import { HttpPeers } from '../../runtime/src/net/adapters/http-peers.ts';
-import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
 import { bucketRowsSchema } from '../../runtime/src/sharding/core/transfer-messages.ts';
+import { bodyOf } from '../../runtime/src/testing/admin-request.ts';
+import { LEADER_PENDING, untilSpaceExists } from '../support/crud-calls.ts';
 import { setUuid } from '../support/first-config.ts';
 import { IprotoClient } from '../support/iproto-client.ts';
 import {
@@ -15,7 +16,7 @@ import {
 } from '../support/local-cluster.ts';
 import { COOKIE, type LocalInstance } from '../support/local-instance.ts';
 import { type Stateboard, startStateboard } from '../support/stateboard.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { despite, waitUntil } from '../support/wait-until.ts';
 import {
   type CrudCase,
   crudCases,
@@ -24,6 +25,7 @@ import {
   type Outcome,
 } from './connectors/crud-cases.ts';
 import { type Connector, callerNames, findCaller } from './connectors/install.ts';
+import { describeTarantoolClients } from './connectors/tarantool-clients.ts';
 
 interface Answer {
   readonly returned?: readonly unknown[];
@@ -105,7 +107,7 @@ describe('clients of crud', () => {
   const start = async (
     shape: Pick<LocalClusterOptions, 'storages' | 'fencingTtlSeconds'>,
   ): Promise<Stateboard> => {
-    const stateboard = running.adopt(await startStateboard(), (started) => started.stop());
+    const stateboard = running.adopt(await startStateboard(), (started) => started.stop('SIGKILL'));
     const starting = LocalCluster.start({
       ...shape,
       provider: stateboard.provider('/crud'),
@@ -116,13 +118,7 @@ describe('clients of crud', () => {
     const login = { user: 'admin', password: COOKIE };
     const client = await IprotoClient.connect(cluster.router.port, login);
     running.defer(() => client.close());
-    await waitUntil('the space exists', async () => {
-      const [, error] = await client.request(requestType.CALL, [
-        [key.FUNCTION_NAME, 'crud.truncate'],
-        [key.TUPLE, ['customers']],
-      ]);
-      return error === null;
-    });
+    await untilSpaceExists(client, 'customers');
     return stateboard;
   };
 
@@ -133,6 +129,8 @@ describe('clients of crud', () => {
     await start({ storages: [1, 1], fencingTtlSeconds: 5 });
   });
   after(() => running.disposeAsync());
+
+  describeTarantoolClients(() => cluster);
 
   it('are also served over HTTP', async () => {
     const { router } = cluster;
@@ -166,12 +164,14 @@ describe('clients of crud', () => {
       });
     }
   };
-  const crud = (name: string, args: object = {}): Promise<{ readonly status: number }> =>
+  const crud = (name: string, args: object = {}): ReturnType<LocalInstance['request']> =>
     cluster.router.request('POST', `/crud/${name}`, { space: 'customers', ...args });
   const answers = (bucketId: number): Promise<unknown> =>
     waitUntil(
       `bucket ${bucketId} is read`,
-      async () => (await crud('get', { key: 0, opts: { bucket_id: bucketId } })).status === 200,
+      despite([LEADER_PENDING], async () =>
+        bodyOf(await crud('get', { key: 0, opts: { bucket_id: bucketId } })),
+      ),
     );
 
   for (const name of callerNames) {
@@ -206,6 +206,7 @@ describe('clients of crud', () => {
     await giveUp(cluster, setUuid(2));
     await waitUntil('the router has looked for it everywhere', async () => {
       const answer = await crud('get', { key: 0, opts: { bucket_id: 300 } });
+      assert.equal(answer.status, 503, JSON.stringify(answer));
       return JSON.stringify(answer).includes('NO_ROUTE_TO_BUCKET');
     });
     for (const name of callerNames) await seeIn(test, name, faultCases.lost);

@@ -5,7 +5,7 @@ import type { Loads } from '../soak/row-writers.ts';
 import type { LocalInstance } from '../support/local-instance.ts';
 import { reasonAgainstMounting } from '../support/small-disk.ts';
 import { waitUntil } from '../support/wait-until.ts';
-import { SmallDiskSet } from './small-disk-set.ts';
+import { type SmallDiskSet, startOnSmallDisk } from './small-disk-set.ts';
 
 const WHY =
   /The disk is full \(ENOSPC\): disk-rows in the working directory could not be written\./;
@@ -29,7 +29,7 @@ describe('a full disk for disk spaces', { skip: reasonAgainstMounting() }, () =>
   let instance: LocalInstance;
 
   before(async () => {
-    world = running.use(await SmallDiskSet.start(1, environment, small));
+    world = running.use(await startOnSmallDisk(1, environment, small));
     instance = world.first;
   });
   after(() => running.disposeAsync());
@@ -75,7 +75,7 @@ describe('a full disk for disk spaces on one of three instances', {
   let world: SmallDiskSet;
 
   before(async () => {
-    world = running.use(await SmallDiskSet.start(3, environment, small));
+    world = running.use(await startOnSmallDisk(3, environment, small));
     await world.set.settled();
   });
   after(() => running.disposeAsync());

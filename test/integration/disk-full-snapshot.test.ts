@@ -4,14 +4,14 @@ import path from 'node:path';
 import { describe, it } from 'node:test';
 import { reasonAgainstMounting } from '../support/small-disk.ts';
 import { waitUntil } from '../support/wait-until.ts';
-import { SmallDiskSet } from './small-disk-set.ts';
+import { startOnSmallDisk } from './small-disk-set.ts';
 
 /** The space to leave free, which is an eighth of the small disk. */
 const RESERVE_BYTES = 3 * 1024 ** 2;
 
 describe('a disk that is too full for another snapshot', { skip: reasonAgainstMounting() }, () => {
   it('does not stop writes, and is reported until there is free space', async () => {
-    await using full = await SmallDiskSet.start(1, { TONEARM_CHECKPOINT_INTERVAL: '1' });
+    await using full = await startOnSmallDisk(1, { TONEARM_CHECKPOINT_INTERVAL: '1' });
     const { first: instance, writers } = full;
     const writeRows = async (count: number): Promise<void> => {
       const load = await writers.load(instance);

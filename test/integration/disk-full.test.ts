@@ -6,7 +6,7 @@ import type { LocalInstance } from '../support/local-instance.ts';
 import { reasonAgainstMounting } from '../support/small-disk.ts';
 import { sampleOf } from '../support/soak.ts';
 import { waitUntil } from '../support/wait-until.ts';
-import { SmallDiskSet } from './small-disk-set.ts';
+import { type SmallDiskSet, startOnSmallDisk } from './small-disk-set.ts';
 
 for (const mode of sampleOf(['write', 'fsync'])) {
   describe(`a full disk in mode ${mode}`, { skip: reasonAgainstMounting() }, () => {
@@ -23,7 +23,7 @@ for (const mode of sampleOf(['write', 'fsync'])) {
     };
 
     before(async () => {
-      full = running.use(await SmallDiskSet.start(1, { TONEARM_WAL_MODE: mode }));
+      full = running.use(await startOnSmallDisk(1, { TONEARM_WAL_MODE: mode }));
       instance = full.first;
     });
     after(() => running.disposeAsync());

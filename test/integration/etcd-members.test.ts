@@ -9,7 +9,7 @@ import {
   type StateProvider,
 } from '../../runtime/src/state-provider/state-provider.ts';
 import { type EtcdCluster, findEtcd, startEtcd, startEtcdCluster } from '../support/etcd.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { despite, waitUntil } from '../support/wait-until.ts';
 
 const binary = findEtcd();
 const absent =
@@ -23,14 +23,17 @@ function put(provider: StateProvider, key: string, value: string, options = pati
   return provider.transact({ compare: [], writes: [{ kind: 'put', key, value }] }, options);
 }
 
-/** Retries a call until it succeeds, as the runtime's services do with their etcd calls. */
-function eventually<T>(what: string, call: () => Promise<T>): Promise<boolean> {
-  return waitUntil(what, () => call().then(() => true));
+/** Retries a call while etcd is unavailable, as the runtime's services do with their etcd calls. */
+function retried<T>(what: string, call: () => Promise<T>): Promise<boolean> {
+  return waitUntil(
+    what,
+    despite([/^ProviderError /], () => call().then(() => true)),
+  );
 }
 
 /** Writes with retries, because on a busy machine etcd may hold an election at any time. */
 function stored(provider: StateProvider, key: string, value: string): Promise<boolean> {
-  return eventually('it is stored', () => put(provider, key, value));
+  return retried('it is stored', () => put(provider, key, value));
 }
 
 /** A watcher that lists the keys again whenever its watch is lost, and counts those listings. */
@@ -122,7 +125,7 @@ describe('EtcdStateProvider with three members', { skip: absent }, () => {
     first!.pause();
     await delay(200);
     await assert.rejects(put(provider, 'a', 'lost', renewal), /no answer in time/);
-    await eventually('another member leads', () =>
+    await retried('another member leads', () =>
       put(clientOf([second!.endpoint]), 'b', '2', renewal),
     );
     await stored(provider, 'a', '3');
@@ -149,7 +152,7 @@ describe('EtcdStateProvider with three members', { skip: absent }, () => {
     const provider = clientOf(others);
     await stored(provider, 'a', '1');
     etcd.members[leader]!.pause();
-    await eventually('a write goes through again', () => put(provider, 'a', '2', renewal));
+    await retried('a write goes through again', () => put(provider, 'a', '2', renewal));
     assert.equal((await provider.get('a', patient))?.value, '2');
   });
 
@@ -174,7 +177,7 @@ describe('EtcdStateProvider with three members', { skip: absent }, () => {
     );
     second!.resume();
     third!.resume();
-    await eventually('it answers again', () => provider.get('a', renewal));
+    await retried('it answers again', () => provider.get('a', renewal));
   });
 
   it('never trusts a member of another cluster, and reports it', async () => {
@@ -208,7 +211,7 @@ describe('EtcdStateProvider with three members', { skip: absent }, () => {
       const provider = clientOf(slow.map(({ endpoint }) => endpoint));
       await stored(provider, 'a', '1');
       await assert.rejects(provider.get('a', { timeoutMs: 50 }), /no answer in time/);
-      await eventually('it answers again', () => provider.get('a', renewal));
+      await retried('it answers again', () => provider.get('a', renewal));
     } finally {
       for (const link of slow) link.close();
     }
@@ -223,7 +226,7 @@ describe('EtcdStateProvider with three members', { skip: absent }, () => {
       // used.
       const silence = () => provider.get('a', { timeoutMs: 0 }).then(() => '', String);
       await waitUntil('it is silent', async () => (await silence()).includes(etcd.endpoints[0]!));
-      await eventually('it answers again', () => provider.get('a', patient));
+      await retried('it answers again', () => provider.get('a', patient));
       await waitUntil('another is silent', async () => {
         const said = await silence();
         return slow.some(({ endpoint }) => said.includes(endpoint));

@@ -10,6 +10,7 @@ import { failoverSchema } from '../../runtime/src/contract/cluster-config.ts';
 import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
 import type { LocalInstance } from '../support/local-instance.ts';
 import { ReplicaSet } from '../support/replica-set.ts';
+import { runTonearm } from '../support/tonearm-command.ts';
 import { waitUntil } from '../support/wait-until.ts';
 
 const application = path.join(
@@ -113,5 +114,24 @@ describe('a replica set in mode eventual', () => {
     });
     assert.equal(answer.status, 409);
     assert.match(JSON.stringify(answer.body), /failover priority/);
+  });
+
+  it('gets a role, loses an instance and changes its failover through the commands', async () => {
+    const leader = await set.settled();
+    const run = async (command: string): Promise<string> => {
+      const { exitCode, output, problems } = await runTonearm(leader, command.split(' '));
+      assert.equal(exitCode, 0, `${command}: ${output}${problems}`);
+      return output;
+    };
+    const changed = await run('failover set eventual --params {"failover_timeout":20} -o json');
+    assert.match(changed, /"failover_timeout": 20/);
+    await run('replicasets add-roles --replicaset rows failover-coordinator');
+    await run('replicasets expel row-2');
+    const listed = await run('replicasets list');
+    assert.match(listed, /^rows +row-0 .*failover-coordinator/m);
+    assert.doesNotMatch(listed, /row-2/);
+    await run('failover disable');
+    const { body } = await leader.request('GET', '/admin/failover');
+    assert.equal(failoverSchema.parse(body).mode, 'disabled');
   });
 });

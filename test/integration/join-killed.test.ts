@@ -8,10 +8,11 @@ import { commitJoin, JOIN_FOLDER } from '../../runtime/src/storage/snapshot/snap
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { ROWS } from '../soak/crash-rounds.ts';
 import { type Loads, RowWriters } from '../soak/row-writers.ts';
+import { SHORT_LEASE_SECONDS } from '../support/first-config.ts';
 import type { LocalInstance } from '../support/local-instance.ts';
+import { NOT_SERVING } from '../support/local-instance.ts';
 import { ReplicaSet } from '../support/replica-set.ts';
-import { sampleOf } from '../support/soak.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { despite, waitUntil } from '../support/wait-until.ts';
 
 interface Snapshot {
   readonly name: string;
@@ -21,7 +22,7 @@ interface Snapshot {
 
 const dataOf = (instance: LocalInstance): string => path.join(instance.workdir, 'data');
 
-for (const engine of sampleOf(['disk', 'memory'])) {
+for (const engine of ['memory', 'disk']) {
   describe(`an instance that was killed while joining, with rows of engine ${engine}`, () => {
     const running = new AsyncDisposableStack();
     let set: ReplicaSet;
@@ -30,7 +31,10 @@ for (const engine of sampleOf(['disk', 'memory'])) {
     before(async () => {
       const environment = { SOAK_ENGINE: engine, TONEARM_LOG_LEVEL: 'info' };
       const options = { instances: 3, application: ROWS, role: 'soak.rows', environment };
-      set = running.adopt(await ReplicaSet.start(options), (started) => started.stop());
+      set = running.adopt(
+        await ReplicaSet.start({ ...options, ttlSeconds: SHORT_LEASE_SECONDS }),
+        (started) => started.stop(),
+      );
       writers = new RowWriters(set, new SeededRandom(1));
     });
     after(() => running.disposeAsync());
@@ -66,7 +70,9 @@ for (const engine of sampleOf(['disk', 'memory'])) {
         const leader = await set.leader();
         const { status, body } = await leader.request('POST', '/admin/snapshot', {});
         await finish(load);
-        if (status !== 200) continue;
+        // The snapshot is rejected or abandoned if the leader's lease expires in the meantime.
+        if (status === 409 || status === 503) continue;
+        assert.equal(status, 200, JSON.stringify(body));
         const { name, position: end } = body as { name: string; position: Position };
         const file = path.join(dataOf(leader), 'snapshot', name);
         if (end.sequence > Number.parseInt(name, 10)) return { name, end, file };
@@ -89,10 +95,13 @@ for (const engine of sampleOf(['disk', 'memory'])) {
 
       for (let time = 0; time < 2; time++) {
         follower.start();
-        const status = await waitUntil('it has booted', async () => {
-          const now = await follower.status();
-          return now.state === 'RolesConfigured' ? now : undefined;
-        });
+        const status = await waitUntil(
+          'it has booted',
+          despite(NOT_SERVING, async () => {
+            const now = await follower.status();
+            return now.state === 'RolesConfigured' ? now : undefined;
+          }),
+        );
         const { position, writable } = status.replicaSet!;
         assert.deepEqual([position.sequence, writable], [Number.parseInt(name, 10), false]);
         await follower.crash();

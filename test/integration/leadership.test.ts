@@ -13,6 +13,7 @@ import { SimulatedNetwork } from '../../runtime/src/test-doubles/simulated/simul
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { findEtcd, type RealEtcd, startEtcd } from '../support/etcd.ts';
 import { ModelStorage } from '../support/model-storage.ts';
+import { waitUntil } from '../support/wait-until.ts';
 
 const binary = findEtcd();
 const absent =
@@ -110,11 +111,8 @@ class Instance {
   }
 }
 
-async function until(condition: () => boolean): Promise<void> {
-  for (let attempt = 0; !condition(); attempt++) {
-    assert.ok(attempt < 1500, 'it did not become true within 15 s');
-    await systemClock.sleep(10);
-  }
+function until(condition: () => boolean): Promise<boolean> {
+  return waitUntil(String(condition), condition, 15_000, 10);
 }
 
 describe('leadership on a real etcd', { skip: absent }, () => {

@@ -1,21 +1,24 @@
 /** Tests migrations and schema changes on real processes that are killed in the middle of them. */
 import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { promisify } from 'node:util';
 import type { MigrationView } from '@tonearm/runtime/contract';
 import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
 import type { Value } from '../../runtime/src/net/core/values/values.ts';
-import { COOKIE, type LocalInstance } from '../support/local-instance.ts';
+import { bodyOf } from '../../runtime/src/testing/admin-request.ts';
+import { LEADER_PENDING } from '../support/crud-calls.ts';
+import { type LocalInstance, NOT_SERVING } from '../support/local-instance.ts';
 import { ReplicaSet } from '../support/replica-set.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { runTonearm } from '../support/tonearm-command.ts';
+import { despite, ignoring, UNANSWERED, UNREACHABLE, waitUntil } from '../support/wait-until.ts';
 
 const application = path.join(import.meta.dirname, 'fixtures/migrated-application.ts');
-const main = path.resolve(import.meta.dirname, '../../cli/src/main.ts');
 const PEOPLE = 500;
 /** The number of parts in the fixture's migration. Each part scans all rows. */
 const PARTS = 50;
+/** The config change that a kill interrupted is still being committed or aborted. */
+const CHANGE_PENDING =
+  /\b(CONFIG_(LOCKED|STALE_BASE|ABORTED|UNDECIDED)|PARTLY_DONE|STATE_FORBIDS)\b/;
 
 describe('a replica set whose leaders are killed', () => {
   /** The environment of the processes that are started from now on. */
@@ -47,9 +50,9 @@ describe('a replica set whose leaders are killed', () => {
 
   /** Returns the migration's state, as reported by any running instance. */
   async function migration(): Promise<MigrationView | undefined> {
-    const through = set.instances.find((instance) => instance.isRunning);
-    const answer = await through?.request('GET', '/admin/migrations', undefined, 2000);
-    const { replicaSets } = answer?.body as { replicaSets: { migrations: MigrationView[] }[] };
+    const through = set.instances.find((instance) => instance.isRunning)!;
+    const answer = await through.request('GET', '/admin/migrations', undefined, 2000);
+    const { replicaSets } = bodyOf(answer) as { replicaSets: { migrations: MigrationView[] }[] };
     return replicaSets[0]?.migrations[0];
   }
 
@@ -59,21 +62,27 @@ describe('a replica set whose leaders are killed', () => {
     environment.RELEASE = release;
     await instance.stop();
     instance.start();
-    await waitUntil('both are in sync', async () => {
-      // The in-sync set alone is not enough, because it may still list the instance from before its restart, and drop
-      // it a moment later. So the instance must also have begun to replicate again.
-      const hasAsked = ((await instance.status()).replicaSet?.acknowledged.sequence ?? 0) > 0;
-      return hasAsked && (await other.status()).replicaSet?.inSync.length === 2;
-    });
+    await waitUntil(
+      'both are in sync',
+      despite(NOT_SERVING, async () => {
+        // The in-sync set alone is not enough, because it may still list the instance from before its restart, and drop
+        // it a moment later. So the instance must also have begun to replicate again.
+        const hasAsked = ((await instance.status()).replicaSet?.acknowledged.sequence ?? 0) > 0;
+        return hasAsked && (await other.status()).replicaSet?.inSync.length === 2;
+      }),
+    );
     await other.killDataProcess();
     await waitUntil('it leads', async () => (await instance.status()).replicaSet?.writable);
   }
 
   async function looksAt(rows: number): Promise<number> {
-    const view = await waitUntil(`${rows} rows were looked at`, async () => {
-      const { state, rows: looked } = (await migration()) ?? { state: 'pending', rows: 0 };
-      return looked >= rows ? { state, looked } : undefined;
-    });
+    const view = await waitUntil(
+      `${rows} rows were looked at`,
+      despite([UNANSWERED], async () => {
+        const { state, rows: looked } = (await migration()) ?? { state: 'pending', rows: 0 };
+        return looked >= rows ? { state, looked } : undefined;
+      }),
+    );
     assert.equal(view.state, 'running', 'a migration that nobody interrupts proves nothing');
     return view.looked;
   }
@@ -91,7 +100,10 @@ describe('a replica set whose leaders are killed', () => {
     await lead(other, '2');
     await looksAt(looked + 100);
     await lead(one, '2');
-    await waitUntil('the migration is done', async () => (await migration())?.state === 'done');
+    await waitUntil(
+      'the migration is done',
+      despite([UNANSWERED], async () => (await migration())?.state === 'done'),
+    );
     other.start();
     const rows = await set.rowsAt(await set.settled(), 'people');
     assert.equal(rows.length, PEOPLE);
@@ -103,11 +115,12 @@ describe('a replica set whose leaders are killed', () => {
   });
 
   it('is shown by tonearm migrations status', async () => {
-    const url = `http://127.0.0.1:${set.instances[0]!.httpPort}`;
-    const command = ['--conditions=source', main, 'migrations', 'status', '--url', url];
-    const env = { PATH: process.env['PATH'], TONEARM_CLUSTER_COOKIE: COOKIE };
-    const { stdout } = await promisify(execFile)(process.execPath, command, { env });
-    assert.match(stdout, /^MIGRATION +DONE +REMAINING\n0002-raise +1\/1\n$/);
+    const { exitCode, output, problems } = await runTonearm(set.instances[0]!, [
+      'migrations',
+      'status',
+    ]);
+    assert.equal(exitCode, 0, problems);
+    assert.match(output, /^MIGRATION +DONE +REMAINING\n0002-raise +1\/1\n$/);
   });
 
   it('applies a schema atomically, and completely in the end', async () => {
@@ -121,7 +134,9 @@ describe('a replica set whose leaders are killed', () => {
         };
       }
       const leader = await set.settled();
-      const applying = leader.put('/admin/schema', JSON.stringify({ spaces })).catch(() => null);
+      const applying = leader
+        .put('/admin/schema', JSON.stringify({ spaces }))
+        .catch(ignoring(UNREACHABLE));
       await new Promise((resolve) => setTimeout(resolve, 25 * round));
       await leader.killDataProcess();
       await applying;
@@ -138,7 +153,10 @@ describe('a replica set whose leaders are killed', () => {
       // The request is repeated, because a schema change that the kill interrupted may be aborted instead of completed.
       await waitUntil('the schema is applied', async () => {
         if (await isWhole(await set.leader())) return true;
-        await next.put('/admin/schema', schema);
+        await next
+          .put('/admin/schema', schema)
+          .then(bodyOf)
+          .catch(ignoring(CHANGE_PENDING, LEADER_PENDING, UNANSWERED));
         return false;
       });
     }

@@ -379,7 +379,7 @@ describe('the example under a real Prometheus', { skip: absent }, () => {
   }
 
   before(async () => {
-    const stateboard = running.adopt(await startStateboard(), (started) => started.stop());
+    const stateboard = running.adopt(await startStateboard(), (started) => started.stop('SIGKILL'));
     const starting = LocalCluster.start({
       provider: stateboard.provider('/monitoring/'),
       storages: [2, 1],

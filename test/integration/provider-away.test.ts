@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { after, afterEach, describe, it } from 'node:test';
+import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { StateProviderConfig } from '@tonearm/runtime/contract';
 import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
@@ -31,19 +31,14 @@ const absent =
   binary === undefined && 'no etcd: install etcd-server, or set ETCD_BIN to its binary';
 
 const running = new AsyncDisposableStack();
-const started: ReplicaSet[] = [];
-afterEach(async () => {
-  await Promise.all(started.splice(0).map((set) => set.stop()));
-});
 
 async function startSet(
   provider: StateProviderConfig,
   more: Partial<ReplicaSetOptions> = {},
 ): Promise<ReplicaSet> {
   const environment = { TONEARM_LOG_LEVEL: 'info', ...more.environment };
-  const options = { instances: 2, application: ROWS, role: 'soak.rows', provider };
-  const set = await ReplicaSet.start({ ...options, ...more, environment });
-  started.push(set);
+  const options = { instances: 2, application: ROWS, role: 'soak.rows', provider, ttlSeconds: 2 };
+  const set = running.use(await ReplicaSet.start({ ...options, ...more, environment }));
   await set.settled();
   return set;
 }
@@ -75,20 +70,20 @@ const byPeerLeases = async (instance: LocalInstance): Promise<boolean> =>
 /** Takes the provider down for several lease TTLs, and asserts that no write fails and the leader does not change. */
 async function writesThrough(
   set: ReplicaSet,
+  writers: RowWriters,
   away: () => Promise<void> | void,
   back: () => Promise<void> | void,
 ): Promise<void> {
-  const writers = new RowWriters(set, new SeededRandom(1));
   const leader = await set.leader();
-  const load: Loads = await writers.load(leader);
+  const load: Loads = await writers.load(leader, 'steady');
   await waitUntil('it writes', () => load.acknowledgements > 100);
   await away();
   await waitUntil('it leads by peer leases', () => byPeerLeases(leader));
   const { issues } = await leader.status();
   assert.match(issues.map(({ message }) => message).join(), /continue under peer leases/);
   await sleep(4000);
-  const before = load.acknowledgements;
-  await waitUntil('writes continue', () => load.acknowledgements > before + 100);
+  const earlier = load.acknowledgements;
+  await waitUntil('writes continue', () => load.acknowledgements > earlier + 100);
   await back();
   await waitUntil('it leads by its lease again', async () => !(await byPeerLeases(leader)));
   await load.finish();
@@ -99,77 +94,96 @@ async function writesThrough(
 describe('a leader whose state provider is unavailable', () => {
   after(() => running.disposeAsync());
 
-  it('keeps writing while etcd is frozen', { skip: absent }, async () => {
-    const etcd = await startOneEtcd();
-    const set = await startSet(etcdProvider(etcd));
-    await writesThrough(
-      set,
-      () => etcd.pause(),
-      () => etcd.resume(),
-    );
-  });
+  describe('for all instances', { skip: absent }, () => {
+    let etcd: EtcdMember;
+    let set: ReplicaSet;
+    let writers: RowWriters;
 
-  it('keeps writing while etcd is down, and is replaced only once etcd is back', {
-    skip: absent,
-  }, async () => {
-    const etcd = await startOneEtcd();
-    const set = await startSet(etcdProvider(etcd));
-    await writesThrough(
-      set,
-      () => etcd.kill(),
-      () => etcd.start(),
-    );
-    const leader = await set.leader();
-    const [follower] = set.instances.filter((instance) => instance !== leader);
-    await etcd.kill();
-    await waitUntil('it leads by peer leases', () => byPeerLeases(leader));
-    process.kill(leader.dataPid, 'SIGKILL');
-    await sleep(3000);
-    assert.equal((await follower!.status()).replicaSet?.writable, false);
-    await etcd.start();
-    await waitUntil('the follower leads', async () => {
-      const status = await follower!.status();
-      return status.replicaSet?.writable === true;
+    before(async () => {
+      etcd = await startOneEtcd();
+      set = await startSet(etcdProvider(etcd));
+      writers = new RowWriters(set, new SeededRandom(1));
     });
-    await leader.ended();
+    after(() => set.stop());
+
+    it('keeps writing while etcd is frozen', async () => {
+      await writesThrough(
+        set,
+        writers,
+        () => etcd.pause(),
+        () => etcd.resume(),
+      );
+    });
+
+    it('keeps writing while etcd is down, and is replaced only once etcd is back', async () => {
+      await writesThrough(
+        set,
+        writers,
+        () => etcd.kill(),
+        () => etcd.start(),
+      );
+      const leader = await set.leader();
+      const [follower] = set.instances.filter((instance) => instance !== leader);
+      await etcd.kill();
+      await waitUntil('it leads by peer leases', () => byPeerLeases(leader));
+      process.kill(leader.dataPid, 'SIGKILL');
+      await sleep(3000);
+      assert.equal((await follower!.status()).replicaSet?.writable, false);
+      await etcd.start();
+      await waitUntil('the follower leads', async () => {
+        const status = await follower!.status();
+        return status.replicaSet?.writable === true;
+      });
+      await leader.ended();
+    });
   });
 
-  it('is replaced if it alone is cut off, and follows the new leader', {
-    skip: absent,
-  }, async () => {
-    const { link, provider } = await startEtcdBehindLink();
-    const set = await startSet(provider);
-    const leader = await set.leader();
-    link.cut([leader.pid, leader.dataPid]);
-    await waitUntil('another leads', async () => (await set.leader()) !== leader);
-    // The old leader cannot reach the state provider, but must still become an in-sync follower of the new leader.
-    assert.notEqual(await set.settled(), leader);
-    link.heal();
-  });
+  describe('for one instance', { skip: absent }, () => {
+    let etcd: RealEtcd;
+    let link: ProcessLink;
+    let set: ReplicaSet;
 
-  it('is replaced by a follower that missed revisions which have since been compacted', {
-    skip: absent,
-  }, async () => {
-    const { etcd, link, provider } = await startEtcdBehindLink();
-    const set = await startSet(provider);
-    const leader = await set.leader();
-    const follower = set.instances.find((instance) => instance !== leader)!;
-    link.cut([follower.dataPid]);
-    // During this wait, lease renewals create revisions that the follower misses and that are then compacted.
-    await sleep(3000);
-    await etcd.compact();
-    link.heal();
-    await set.settled();
-    await (await set.leader()).killDataProcess();
-    const { replicaSet } = await (await set.leader()).status();
-    assert.ok((replicaSet?.term ?? 0) > 1);
+    before(async () => {
+      const started = await startEtcdBehindLink();
+      ({ etcd, link } = started);
+      set = await startSet(started.provider);
+    });
+    after(() => set.stop());
+
+    it('is replaced by a follower that missed revisions which have since been compacted', async () => {
+      const leader = await set.settled();
+      const { term } = (await leader.status()).replicaSet!;
+      const follower = set.instances.find((instance) => instance !== leader)!;
+      link.cut([follower.dataPid]);
+      // During this wait, lease renewals create revisions that the follower misses and that are then compacted.
+      await sleep(3000);
+      await etcd.compact();
+      link.heal();
+      await set.settled();
+      await (await set.leader()).killDataProcess();
+      const { replicaSet } = await (await set.leader()).status();
+      assert.ok((replicaSet?.term ?? 0) > term);
+    });
+
+    it('is replaced if it alone is cut off, and follows the new leader', async () => {
+      for (const instance of set.instances) if (!instance.isRunning) instance.start();
+      const leader = await set.settled();
+      link.cut([leader.pid, leader.dataPid]);
+      await waitUntil('another leads', async () => (await set.leader()) !== leader);
+      // The old leader cannot reach the state provider, but must still become an in-sync follower of the new leader.
+      assert.notEqual(await set.settled(), leader);
+      link.heal();
+    });
   });
 
   it('loses only those rows of a local space that no other instance had, and counts them', {
     skip: absent,
   }, async () => {
     const { link, provider } = await startEtcdBehindLink();
-    const set = await startSet(provider, { environment: { SOAK_ACK: 'local' }, ttlSeconds: 10 });
+    await using set = await startSet(provider, {
+      environment: { SOAK_ACK: 'local' },
+      ttlSeconds: 10,
+    });
     const leader = await set.leader();
     const follower = set.instances.find((instance) => instance !== leader)!;
     const client = running.adopt(await set.connect(leader), (opened) => opened.close());
@@ -209,6 +223,7 @@ describe('a leader whose state provider is unavailable', () => {
     running.defer(() => kill());
     const set = await startSet({ kind: 'stateboard', uri, prefix: '/away', password: '' });
     const signal = (name: NodeJS.Signals) => (): void => void child.kill(name);
-    await writesThrough(set, signal('SIGSTOP'), signal('SIGCONT'));
+    const writers = new RowWriters(set, new SeededRandom(1));
+    await writesThrough(set, writers, signal('SIGSTOP'), signal('SIGCONT'));
   });
 });

@@ -13,13 +13,15 @@ import { type EtcdCluster, findEtcd, startEtcdCluster } from '../support/etcd.ts
 import { ReplicaSet } from '../support/replica-set.ts';
 import { isSoak } from '../support/soak.ts';
 import { startStateboard } from '../support/stateboard.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { despite, waitUntil } from '../support/wait-until.ts';
 
 const binary = findEtcd();
 const skip = binary === undefined && 'etcd is not installed';
 const PREFIX = '/live/';
 /** Nothing listens on this port. */
 const NOWHERE = 'http://127.0.0.1:1';
+/** The IPROTO errors of an instance that is no longer the leader, or lost leadership during the request. */
+const DEPOSED = /\berror (7|78|116):/;
 
 const userOf = (username: string): object => ({ username, password: 'secret' });
 
@@ -44,7 +46,9 @@ describe('a running cluster', { skip }, () => {
     // The instances get a proxy that does not exist, so the test would fail if they used it to reach etcd.
     const environment = { https_proxy: NOWHERE, no_proxy: '' };
     const options = { instances: 3, application: ROWS, role: 'soak.rows', provider, environment };
-    set = running.adopt(await ReplicaSet.start(options), (started) => started.stop());
+    set = running.adopt(await ReplicaSet.start({ ...options, ttlSeconds: 2 }), (started) =>
+      started.stop(),
+    );
     writers = new RowWriters(set, new SeededRandom(1));
     await waitUntil('all know that all can change the provider', async () => {
       const replies = await Promise.all(
@@ -68,12 +72,15 @@ describe('a running cluster', { skip }, () => {
   }
 
   async function underWrites(work: () => Promise<void>): Promise<Loads> {
-    const load = await writers.load(await set.settled());
+    const load = await writers.load(await set.settled(), 'steady');
     await waitUntil('it writes', () => load.acknowledgements > 20);
     await work();
     await load.finish();
     // The check is retried, because a new failover mode may cause a switchover, during which reads are rejected.
-    const { violations } = await waitUntil('the rows can be read', () => writers.check());
+    const { violations } = await waitUntil(
+      'the rows can be read',
+      despite([DEPOSED], () => writers.check()),
+    );
     assert.deepEqual(violations, []);
     return load;
   }

@@ -10,8 +10,9 @@ import type { Topology } from '@tonearm/runtime/contract';
 import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
 import type { IprotoClient } from '../support/iproto-client.ts';
 import type { LocalInstance } from '../support/local-instance.ts';
+import { NOT_SERVING } from '../support/local-instance.ts';
 import { ReplicaSet } from '../support/replica-set.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { ignoring, isOneOf, waitUntil } from '../support/wait-until.ts';
 
 const application = path.join(
   import.meta.dirname,
@@ -19,10 +20,16 @@ const application = path.join(
 );
 const SPACE = 'usual';
 const PATIENCE_MS = 2000;
+/** The leader is dead or frozen, has been deposed, or has not created the space yet. */
+const LEADER_LOST = [
+  /no answer|nobody is writable|no greeting|the connection has ended/,
+  /\berror (6|7|36|78|116):/,
+];
 
 /** Writes rows one at a time to whichever instance accepts them, and retries each until it is acknowledged. */
 class RowWriter {
   readonly acknowledged: number[] = [];
+  readonly surprises: string[] = [];
   readonly #set: ReplicaSet;
   readonly #running: Promise<void>;
   #client: IprotoClient | undefined;
@@ -48,7 +55,7 @@ class RowWriter {
   async #run(): Promise<void> {
     for (let id = 1; !this.#isStopping; ) {
       if (await this.#isWritten(id)) this.acknowledged.push(id++);
-      else await sleep(20);
+      await sleep(10);
     }
   }
 
@@ -63,7 +70,8 @@ class RowWriter {
       const late = sleep(PATIENCE_MS).then(() => Promise.reject(new Error('no answer')));
       await Promise.race([answer, late]);
       return true;
-    } catch {
+    } catch (error) {
+      if (!isOneOf(LEADER_LOST, error)) this.surprises.push(String(error));
       this.#client?.close();
       this.#client = undefined;
       return false;
@@ -73,7 +81,7 @@ class RowWriter {
   /** Finds the writable instance. The timeout is short, because a frozen instance never responds. */
   async #writable(): Promise<LocalInstance> {
     for (const instance of this.#set.instances) {
-      const status = await instance.status(300).catch(() => undefined);
+      const status = await instance.status(300).catch(ignoring(...NOT_SERVING));
       if (status?.replicaSet?.writable === true) return instance;
     }
     throw new Error('nobody is writable');
@@ -116,6 +124,7 @@ describe('a replica set in mode raft', () => {
     await writer.acknowledges(20);
     second.resume();
     await writer.stop();
+    assert.deepEqual(writer.surprises, []);
     const leader = await set.settled();
     const rows = await set.rowsAt(leader, SPACE);
     const ids = new Set(rows.map(([id]) => Number(id)));

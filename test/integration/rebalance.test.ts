@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { rebalancerOverviewSchema } from '@tonearm/runtime/contract';
+import { bodyOf } from '../../runtime/src/testing/admin-request.ts';
 import { missingOf } from '../bench/failover/rounds.ts';
 import { WriteLoad } from '../bench/failover/write-load.ts';
 import { OwnerWatch } from '../bench/rebalance/owner-watch.ts';
@@ -30,7 +31,6 @@ describe('buckets', { skip: absent }, () => {
     cluster = await LocalCluster.start({
       provider: { kind: 'etcd', endpoints: [etcd.endpoint], prefix: '/rebalance/' },
       storages: [1],
-      fencingTtlSeconds: 2,
       bucketCount: BUCKETS,
     });
     load = new WriteLoad({
@@ -67,8 +67,8 @@ describe('buckets', { skip: absent }, () => {
   async function balanced(wanted: readonly number[]): Promise<void> {
     let last: unknown;
     const isBalanced = async (): Promise<boolean> => {
-      const { body } = await cluster.router.request('GET', '/admin/rebalancer');
-      const [group] = rebalancerOverviewSchema.parse(body).groups;
+      const answer = await cluster.router.request('GET', '/admin/rebalancer');
+      const [group] = rebalancerOverviewSchema.parse(bodyOf(answer)).groups;
       last = group;
       const counts = group?.replicaSets.map(({ buckets }) => buckets);
       return group?.view?.state === 'balanced' && counts?.join() === wanted.join();

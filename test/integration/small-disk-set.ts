@@ -5,50 +5,46 @@ import path from 'node:path';
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { ROWS } from '../soak/crash-rounds.ts';
 import { RowWriters } from '../soak/row-writers.ts';
+import { SHORT_LEASE_SECONDS } from '../support/first-config.ts';
 import type { LocalInstance } from '../support/local-instance.ts';
 import { ReplicaSet } from '../support/replica-set.ts';
 import { SmallDisk } from '../support/small-disk.ts';
 
 const SEED = 1;
 
-export class SmallDiskSet implements AsyncDisposable {
+export interface SmallDiskSet extends AsyncDisposable {
   readonly disk: SmallDisk;
   readonly set: ReplicaSet;
   /** The instance with the small disk. */
   readonly first: LocalInstance;
   readonly writers: RowWriters;
-  readonly #running: AsyncDisposableStack;
+}
 
-  private constructor(disk: SmallDisk, set: ReplicaSet, running: AsyncDisposableStack) {
-    this.disk = disk;
-    this.set = set;
-    this.first = set.instances[0]!;
-    this.writers = new RowWriters(set, new SeededRandom(SEED));
-    this.#running = running;
-  }
-
-  static async start(
-    instances: number,
-    environment: Readonly<Record<string, string>>,
-    { below = '', size }: { readonly below?: string; readonly size?: string } = {},
-  ): Promise<SmallDiskSet> {
-    await using starting = new AsyncDisposableStack();
-    const folder = mkdtempSync(path.join(tmpdir(), 'tonearm-full-'));
-    starting.defer(() => rmSync(folder, { recursive: true }));
-    // The small disk holds the instance's working directory or a subfolder. The instance's log is outside it.
-    const disk = new SmallDisk(path.join(folder, 'row-0', below), size);
-    disk.mount();
-    starting.defer(() => disk.unmount());
-    const options = { instances, application: ROWS, role: 'soak.rows', folder };
-    const set = await ReplicaSet.start({
-      ...options,
-      environment: { TONEARM_LOG_LEVEL: 'info', ...environment },
-    });
-    starting.adopt(set, (started) => started.stop());
-    return new SmallDiskSet(disk, set, starting.move());
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.#running.disposeAsync();
-  }
+export async function startOnSmallDisk(
+  instances: number,
+  environment: Readonly<Record<string, string>>,
+  { below = '', size }: { readonly below?: string; readonly size?: string } = {},
+): Promise<SmallDiskSet> {
+  await using starting = new AsyncDisposableStack();
+  const folder = mkdtempSync(path.join(tmpdir(), 'tonearm-full-'));
+  starting.defer(() => rmSync(folder, { recursive: true }));
+  // The small disk holds the instance's working directory or a subfolder. The instance's log is outside it.
+  const disk = new SmallDisk(path.join(folder, 'row-0', below), size);
+  disk.mount();
+  starting.defer(() => disk.unmount());
+  const options = { instances, application: ROWS, role: 'soak.rows', folder };
+  const set = await ReplicaSet.start({
+    ...options,
+    ttlSeconds: SHORT_LEASE_SECONDS,
+    environment: { TONEARM_LOG_LEVEL: 'info', ...environment },
+  });
+  starting.use(set);
+  const running = starting.move();
+  return {
+    disk,
+    set,
+    first: set.instances[0]!,
+    writers: new RowWriters(set, new SeededRandom(SEED)),
+    [Symbol.asyncDispose]: () => running.disposeAsync(),
+  };
 }

@@ -8,10 +8,11 @@ import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import { StateboardStateProvider } from '../../runtime/src/state-provider/adapters/stateboard/stateboard-state-provider.ts';
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
+import { STATEBOARD } from '../support/programs.ts';
 import { reasonAgainstMounting, SmallDisk } from '../support/small-disk.ts';
 import { startStateboardIn } from '../support/stateboard.ts';
 import { runStateboardKills } from '../support/stateboard-kills.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { ignoring } from '../support/wait-until.ts';
 
 const folder = mkdtempSync(path.join(tmpdir(), 'tonearm-stateboard-'));
 after(() => rmSync(folder, { recursive: true, force: true }));
@@ -29,8 +30,8 @@ describe('a stateboard', () => {
   });
 
   it('prints its usage', () => {
-    const main = path.resolve(import.meta.dirname, '../../runtime/src/stateboard/main.ts');
-    const help = execFileSync(process.execPath, ['--conditions=source', main, '--help']);
+    const [program, ...args] = STATEBOARD;
+    const help = execFileSync(program, [...args, '--help']);
     assert.match(help.toString(), /Usage: tonearm-stateboard --workdir DIR/);
   });
 
@@ -74,7 +75,7 @@ describe('a stateboard', () => {
         const key = `k${value}`;
         const outcome = await provider
           .transact(put(key, 'x'.repeat(100_000)), options)
-          .catch(() => undefined);
+          .catch(ignoring(/^ProviderError /));
         if (outcome === undefined) break;
         answered = value;
       }
@@ -85,9 +86,7 @@ describe('a stateboard', () => {
       const reader = new StateboardStateProvider({ uri: again.uri, prefix: '/f/', password: '' });
       const { entries } = await reader.list('', options);
       assert.ok(entries.length >= answered, `${entries.length} of ${answered}`);
-      await waitUntil('it writes', () =>
-        reader.transact(put('later', ''), options).then(() => true),
-      );
+      assert.equal((await reader.transact(put('later', ''), options)).kind, 'applied');
       await reader.close();
       await again.kill();
     } finally {

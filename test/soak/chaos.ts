@@ -10,7 +10,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { startEtcd } from '../support/etcd.ts';
-import { setUuid } from '../support/first-config.ts';
+import { SHORT_LEASE_SECONDS, setUuid } from '../support/first-config.ts';
 import { IprotoClient } from '../support/iproto-client.ts';
 import { LeaderWatch } from '../support/leader-watch.ts';
 import { LocalCluster } from '../support/local-cluster.ts';
@@ -72,6 +72,7 @@ async function prepare(
     storages: [INSTANCES],
     application,
     allCoordinate: true,
+    fencingTtlSeconds: SHORT_LEASE_SECONDS,
     environment: { SOAK_SYNCHRONOUS: String(isSynchronous) },
     reachedAt: async ({ name, httpPort }) => {
       const link = await open(`http://127.0.0.1:${httpPort}`);

@@ -11,7 +11,8 @@ import { isDeepStrictEqual } from 'node:util';
 import type { ClusterConfig, InstanceStatus } from '@tonearm/runtime/contract';
 import type { LocalCluster } from '../support/local-cluster.ts';
 import type { LocalInstance } from '../support/local-instance.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { NOT_SERVING } from '../support/local-instance.ts';
+import { despite, ignoring, isOneOf, waitUntil } from '../support/wait-until.ts';
 import { count, type RealReport, type RealRounds } from './kill-round.ts';
 
 /** The config section that the rounds change. No role reads it, so any value is valid. */
@@ -80,7 +81,7 @@ class Checksums {
     for (let time = 0; time < times; time++) {
       await Promise.all(
         cluster.instances.map(async (instance) => {
-          const status = await instance.status(1000).catch(() => undefined);
+          const status = await instance.status(1000).catch(ignoring(...NOT_SERVING));
           if (status !== undefined) this.see(status);
         }),
       );
@@ -120,7 +121,8 @@ async function change(through: LocalInstance, value: string): Promise<Attempt> {
     const { status, body } = await through.request('PATCH', '/admin/config', { sections }, 60_000);
     const { version, message = '' } = body as { version?: number; message?: string };
     return { value, status, version, message };
-  } catch {
+  } catch (error) {
+    if (!isOneOf(NOT_SERVING, error)) throw error;
     return { value, status: 0, version: undefined, message: '' };
   }
 }
@@ -141,7 +143,7 @@ async function settle(cluster: LocalCluster, seen: Checksums): Promise<ClusterCo
   try {
     await waitUntil(
       'one config, and no lock',
-      async () => {
+      despite(NOT_SERVING, async () => {
         last = await Promise.all(cluster.instances.map((instance) => instance.status(2000)));
         for (const status of last) seen.see(status);
         const [first] = last;
@@ -151,7 +153,7 @@ async function settle(cluster: LocalCluster, seen: Checksums): Promise<ClusterCo
             state === 'RolesConfigured' &&
             isDeepStrictEqual(config, first?.config),
         );
-      },
+      }),
       SETTLE_MS,
     );
   } catch (error) {

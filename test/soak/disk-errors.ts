@@ -9,6 +9,7 @@ import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
+import { SHORT_LEASE_SECONDS } from '../support/first-config.ts';
 import type { LocalInstance } from '../support/local-instance.ts';
 import { ReplicaSet } from '../support/replica-set.ts';
 import { waitUntil } from '../support/wait-until.ts';
@@ -46,6 +47,7 @@ export async function runDiskErrors(
     instances,
     application: FAILING,
     role: 'soak.rows',
+    ttlSeconds: SHORT_LEASE_SECONDS,
     environment: { ...OFTEN, TONEARM_WAL_MODE: mode },
   });
   const set = running.adopt(await starting, (started) => started.stop());

@@ -8,12 +8,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
+import { LEADER_PENDING } from '../support/crud-calls.ts';
 import { EmployeeWriter } from '../support/employee-writer.ts';
 import type { RealEtcd } from '../support/etcd.ts';
 import { LeaderWatch } from '../support/leader-watch.ts';
 import type { LocalCluster } from '../support/local-cluster.ts';
 import type { LocalInstance } from '../support/local-instance.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { NOT_SERVING } from '../support/local-instance.ts';
+import { despite, waitUntil } from '../support/wait-until.ts';
 import { count, type RealReport, type RealRounds } from './kill-round.ts';
 
 type Fault = 'kill' | 'crash' | 'stop' | 'freeze' | 'freeze-etcd';
@@ -123,7 +125,10 @@ async function inflict({ kind, victim, lastsMs }: PlannedFault, etcd: RealEtcd):
 
 async function differences(writer: EmployeeWriter): Promise<readonly string[]> {
   const wanted = writer.acknowledged.toSorted();
-  const stored = await waitUntil('the rows can be listed', () => writer.stored());
+  const stored = await waitUntil(
+    'the rows can be listed',
+    despite([...NOT_SERVING, LEADER_PENDING], () => writer.stored()),
+  );
   if (isDeepStrictEqual(stored, wanted)) return [];
   const missing = wanted.filter((id) => !stored.includes(id));
   const strange = stored.filter((id) => !wanted.includes(id));

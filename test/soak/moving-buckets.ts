@@ -12,10 +12,12 @@ import { ClusterError, type ErrorCode } from '../../runtime/src/foundation/error
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { BankClients, type BankRouter } from '../bank/bank-clients.ts';
 import { startEtcd } from '../support/etcd.ts';
+import { SHORT_LEASE_SECONDS } from '../support/first-config.ts';
 import { LeaderWatch } from '../support/leader-watch.ts';
 import { LocalCluster } from '../support/local-cluster.ts';
 import type { LocalInstance } from '../support/local-instance.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { NOT_SERVING } from '../support/local-instance.ts';
+import { ignoring, waitUntil } from '../support/wait-until.ts';
 import { count, type RealReport, type RealRounds } from './kill-round.ts';
 
 export interface MovingBucketsOptions {
@@ -50,6 +52,7 @@ export async function runMovingBuckets(
     provider: { kind: 'etcd', endpoints: [etcd.endpoint], prefix: '/bank/' },
     storages: [2, 2],
     routers: 2,
+    fencingTtlSeconds: SHORT_LEASE_SECONDS,
     bucketCount: BUCKETS,
     application: APPLICATION,
   });
@@ -145,7 +148,7 @@ class MovingBank {
 
   async #bucketsOf(set: number): Promise<number | undefined> {
     const leader = await this.#cluster.leaderOf(set);
-    const status = await leader.status(2000).catch(() => undefined);
+    const status = await leader.status(2000).catch(ignoring(...NOT_SERVING));
     return status?.replicaSet?.bucketCount;
   }
 }

@@ -2,6 +2,7 @@
 import path from 'node:path';
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { type RealEtcd, startEtcd } from '../support/etcd.ts';
+import { SHORT_LEASE_SECONDS } from '../support/first-config.ts';
 import { LocalCluster } from '../support/local-cluster.ts';
 import { runChaos } from './chaos.ts';
 import { runConfigKills } from './config-kills.ts';
@@ -177,6 +178,7 @@ function onCluster(
       provider: { kind: 'etcd', endpoints: [etcd.endpoint], prefix: '/soak/' },
       routers,
       storages: [2, 1],
+      fencingTtlSeconds: SHORT_LEASE_SECONDS,
     });
     const cluster = running.adopt(await starting, (started) => started.stop());
     return run({ cluster, etcd }, rounds);

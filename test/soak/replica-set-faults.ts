@@ -7,6 +7,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
+import { SHORT_LEASE_SECONDS } from '../support/first-config.ts';
 import type { LocalInstance } from '../support/local-instance.ts';
 import { ReplicaSet } from '../support/replica-set.ts';
 import { OFTEN, ROWS } from './crash-rounds.ts';
@@ -35,6 +36,7 @@ export async function runReplicaSetFaults(
     instances: 3,
     application: ROWS,
     role: 'soak.rows',
+    ttlSeconds: SHORT_LEASE_SECONDS,
     environment: OFTEN,
   });
   const set = running.adopt(await starting, (started) => started.stop());

@@ -1,7 +1,6 @@
 /** Checks an instance after each crash: its rows as seen through every index, and its WAL on disk. */
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
 import type { Value } from '../../runtime/src/net/core/values/values.ts';
@@ -12,6 +11,7 @@ import {
   readSegment,
 } from '../../runtime/src/storage/wal/core/log-format.ts';
 import type { IprotoClient } from '../support/iproto-client.ts';
+import { waitUntil } from '../support/wait-until.ts';
 import type { Tuple } from './write-ledger.ts';
 
 const ALL = 2;
@@ -40,14 +40,8 @@ const indexes: readonly IndexShape[] = [
  * Waits until the space exists, and returns its ID. A leader creates the space when it applies its roles, which may be
  * after it has become the leader.
  */
-export async function spaceIdOf(client: IprotoClient, name = 'row'): Promise<number> {
-  const deadlineMs = performance.now() + SPACE_MS;
-  for (;;) {
-    const id = await findSpace(client, name);
-    if (id !== undefined) return id;
-    if (performance.now() > deadlineMs) throw new Error(`there is no space "${name}"`);
-    await sleep(50);
-  }
+export function spaceIdOf(client: IprotoClient, name = 'row'): Promise<number> {
+  return waitUntil(`there is a space "${name}"`, () => findSpace(client, name), SPACE_MS);
 }
 
 async function findSpace(client: IprotoClient, name: string): Promise<number | undefined> {

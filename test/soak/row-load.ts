@@ -13,6 +13,9 @@ import type { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import type { IprotoClient, IprotoReply } from '../support/iproto-client.ts';
 import type { Change, Tuple, WriteLedger } from './write-ledger.ts';
 
+/** A `full` load keeps the instance as busy as it can. A `steady` one sends a few hundred requests per second. */
+export type Pace = 'full' | 'steady';
+
 export interface RowLoadOptions {
   readonly client: IprotoClient;
   readonly ledger: WriteLedger;
@@ -21,6 +24,7 @@ export interface RowLoadOptions {
   /** The writer's number, which is stored in each of its rows. No other writer changes those rows. */
   readonly writer: number;
   readonly versions: Versions;
+  readonly pace: Pace;
 }
 
 /** Gives every written value a unique version, across all loads of a writer. */
@@ -41,6 +45,8 @@ interface Statement {
 const KEYS = 1200;
 const OUTSTANDING_MAX = 320;
 const BURST = 64;
+const STEADY_BURST = 2;
+const STEADY_EVERY_MS = 10;
 const GROUPS = 20;
 const TRANSACTION_MAX = 6;
 const { TUPLE_FOUND, TIMEOUT, WAL_IO } = errorNumber;
@@ -92,9 +98,11 @@ export class RowLoad {
   }
 
   #fill(): void {
-    const { client, random } = this.#options;
+    const { client, random, pace } = this.#options;
     if (!this.isRunning) return;
-    for (let sent = 0; sent < BURST && client.outstanding < OUTSTANDING_MAX; sent++) {
+    if (pace === 'steady') setTimeout(() => this.#fill(), STEADY_EVERY_MS);
+    const burst = pace === 'steady' ? STEADY_BURST : BURST;
+    for (let sent = 0; sent < burst && client.outstanding < OUTSTANDING_MAX; sent++) {
       if (random.chance(0.1)) this.#transaction();
       else this.#single();
     }
@@ -216,14 +224,14 @@ export class RowLoad {
   }
 
   #answered(reply: IprotoReply, step: number): void {
-    const { client, ledger } = this.#options;
+    const { client, ledger, pace } = this.#options;
     const outcome = this.#judge(reply);
     if (outcome === 'refused') ledger.refuse(step);
     if (outcome === 'done') {
       ledger.acknowledge(step);
       this.#acknowledgements += 1;
     }
-    if (client.outstanding < OUTSTANDING_MAX - BURST) this.#fill();
+    if (pace === 'full' && client.outstanding < OUTSTANDING_MAX - BURST) this.#fill();
   }
 
   #judge({ error, message }: IprotoReply): 'done' | 'open' | 'refused' {

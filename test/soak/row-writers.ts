@@ -2,15 +2,14 @@
  * Runs the clients that write rows in each soak round, and checks their rows. Each round continues from the rows that
  * the previous round left.
  */
-import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import type { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import type { IprotoClient } from '../support/iproto-client.ts';
 import type { LocalInstance } from '../support/local-instance.ts';
 import type { ReplicaSet } from '../support/replica-set.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { despite, waitUntil } from '../support/wait-until.ts';
 import { readRows, spaceIdOf } from './row-checker.ts';
-import { RowLoad, Versions } from './row-load.ts';
+import { type Pace, RowLoad, Versions } from './row-load.ts';
 import { type Tuple, WriteLedger } from './write-ledger.ts';
 
 const LEASE_EXPIRED = /error 7: .* it does not lead now/;
@@ -79,7 +78,7 @@ export class RowWriters {
     this.#random = random;
   }
 
-  async load(instance: LocalInstance): Promise<Loads> {
+  async load(instance: LocalInstance, pace: Pace = 'full'): Promise<Loads> {
     const clients: IprotoClient[] = [];
     const loads: RowLoad[] = [];
     for (const [writer, ledger] of this.#ledgers.entries()) {
@@ -87,7 +86,9 @@ export class RowWriters {
       const space = await spaceIdOf(client);
       const versions = this.#versions[writer]!;
       clients.push(client);
-      loads.push(new RowLoad({ client, ledger, random: this.#random, space, writer, versions }));
+      loads.push(
+        new RowLoad({ client, ledger, random: this.#random, space, writer, versions, pace }),
+      );
     }
     return new Loads(clients, loads);
   }
@@ -96,15 +97,9 @@ export class RowWriters {
    * Reads the rows of an instance, and checks that all its indexes agree. A leader whose short lease has expired on a
    * slow machine rejects reads and asks the client to repeat them. That one error is repeated, for a limited time.
    */
-  async read(instance: LocalInstance): Promise<{ rows: Rows; violations: readonly string[] }> {
-    for (const untilMs = performance.now() + LEASE_PATIENCE_MS; ; ) {
-      try {
-        return await this.#readOnce(instance);
-      } catch (error) {
-        if (!LEASE_EXPIRED.test(String(error)) || performance.now() > untilMs) throw error;
-      }
-      await sleep(100);
-    }
+  read(instance: LocalInstance): Promise<{ rows: Rows; violations: readonly string[] }> {
+    const probe = despite([LEASE_EXPIRED], () => this.#readOnce(instance));
+    return waitUntil(`${instance.name} serves reads`, probe, LEASE_PATIENCE_MS, 100);
   }
 
   async #readOnce(instance: LocalInstance): Promise<{ rows: Rows; violations: readonly string[] }> {

@@ -1,12 +1,11 @@
 /** Runs one `crud.insert_many` of a million small rows, while another client writes single rows. */
 import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
-import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
 import type { Value } from '../../runtime/src/net/core/values/values.ts';
+import { call, untilSpaceExists } from './crud-calls.ts';
 import { IprotoClient } from './iproto-client.ts';
 import type { LocalCluster } from './local-cluster.ts';
 import { COOKIE } from './local-instance.ts';
-import { waitUntil } from './wait-until.ts';
 
 export interface BatchOutcome {
   /** The number of rows in the space afterwards, excluding those of the other client. */
@@ -36,10 +35,7 @@ export async function writeLargeBatch({ router }: LocalCluster): Promise<BatchOu
     );
   const [loader, other] = [await connect(), await connect()];
   assert.deepEqual(await call(loader, 'ddl.set_schema', SCHEMA), [true]);
-  await waitUntil(
-    'all storages have the space',
-    async () => (await call(loader, 'crud.truncate', 'bulk'))[0] === true,
-  );
+  await untilSpaceExists(loader, 'bulk');
   const rows = Array.from({ length: BATCH_ROWS }, (_, id) => [id, null, 'abcd']);
   const ended = new AbortController();
   const batch = call(loader, 'crud.insert_many', 'bulk', rows, { noreturn: true }).finally(() =>
@@ -75,11 +71,4 @@ async function writeUntil(
     await delay(WRITE_EVERY_MS);
   } while (!ended.aborted);
   return { waitsMs, errors };
-}
-
-function call(client: IprotoClient, name: string, ...args: Value[]): Promise<readonly Value[]> {
-  return client.request(requestType.CALL, [
-    [key.FUNCTION_NAME, name],
-    [key.TUPLE, args],
-  ]);
 }

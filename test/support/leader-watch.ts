@@ -7,6 +7,7 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { InstanceStatus } from '@tonearm/runtime/contract';
+import { isOneOf } from './wait-until.ts';
 
 interface Watched {
   readonly name: string;
@@ -21,6 +22,8 @@ export interface Leadership {
 }
 
 const EVERY_MS = 40;
+/** An injected fault can keep an instance from responding in many ways, but none may cause an internal error. */
+const INTERNAL_ERROR = /INTERNAL/;
 
 export class LeaderWatch {
   readonly violations: string[] = [];
@@ -49,7 +52,11 @@ export class LeaderWatch {
   async #follow(instance: Watched): Promise<void> {
     while (!this.#ended.signal.aborted) {
       const askedMs = performance.now();
-      const status = await instance.status(2000).catch(() => undefined);
+      const status = await instance.status(2000).catch((error: unknown) => {
+        if (isOneOf([INTERNAL_ERROR], error))
+          this.violations.push(`${instance.name}: ${String(error)}`);
+        return undefined;
+      });
       const view = status?.replicaSet;
       if (view?.writable === true) {
         const { uuid: set, term } = view;

@@ -8,8 +8,8 @@ import {
 } from '../../runtime/src/testing/cluster/first-config.ts';
 import { whyUnhealthy } from '../../runtime/src/testing/cluster/judge-health.ts';
 import { OneInstance } from '../../runtime/src/testing/one-instance.ts';
+import { BaseCluster } from './base-cluster.ts';
 import { numberedSet } from './first-config.ts';
-import { eventually, waitUntil } from './wait-until.ts';
 
 /** One version of the test application. It must have a role named `store`, which the storages run. */
 export interface Release {
@@ -23,16 +23,16 @@ interface Member {
 }
 
 const BUCKETS = 12;
-const LIMIT_MS = 60_000;
 
 /**
  * A cluster whose replica sets are addressed by index: 0 is the router, and 1 and 2 are the initial storages. The first
  * member of each replica set is its leader.
  */
-export class ReleaseCluster implements AsyncDisposable {
+export class ReleaseCluster extends BaseCluster {
   readonly #sets: Member[][] = [];
   readonly #weights = [0];
   readonly #contexts = new Map<string, RoleContext>();
+  #problem: string | undefined;
 
   static async start(
     release: Release,
@@ -95,32 +95,42 @@ export class ReleaseCluster implements AsyncDisposable {
   async switchOver(set: number): Promise<void> {
     this.#sets[set]!.reverse();
     await this.#configure();
-    await waitUntil(
+    await this.wait(
       'the follower leads',
       async () => (await this.instance(set).status()).replicaSet?.writable,
-      LIMIT_MS,
     );
     await this.healthy();
   }
 
   async healthy(): Promise<void> {
-    const check = async (): Promise<void> => {
-      const sets = this.#sets.map(
-        async (members, set) =>
-          [`set-${set}`, await Promise.all(members.map(({ one }) => one.status()))] as const,
-      );
-      assert.equal(whyUnhealthy(new Map(await Promise.all(sets))), undefined);
-      for (const { one } of this.#sets.flat()) {
-        const { status, body } = await one.request('GET', '/health/ready');
-        if (status !== 200 && status !== 503) throw new Error(JSON.stringify(body));
-        assert.equal(status, 200, JSON.stringify(body));
-      }
-    };
-    await eventually('the cluster is healthy', check, LIMIT_MS);
+    await this.wait('the cluster is healthy', async () => {
+      this.#problem = await this.#findProblem();
+      return this.#problem === undefined;
+    });
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
+  override async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.#sets.flat().map(({ one }) => one[Symbol.asyncDispose]()));
+    this.remove();
+  }
+
+  protected diagnosis(): string {
+    return this.#problem ?? '';
+  }
+
+  async #findProblem(): Promise<string | undefined> {
+    const sets = this.#sets.map(
+      async (members, set) =>
+        [`set-${set}`, await Promise.all(members.map(({ one }) => one.status()))] as const,
+    );
+    const problem = whyUnhealthy(new Map(await Promise.all(sets)));
+    if (problem !== undefined) return problem;
+    for (const { one } of this.#sets.flat()) {
+      const { status, body } = await one.request('GET', '/health/ready');
+      if (status === 503) return JSON.stringify(body);
+      assert.equal(status, 200, JSON.stringify(body));
+    }
+    return undefined;
   }
 
   #observed({ roles, migrations = [] }: Release): Required<Release> {

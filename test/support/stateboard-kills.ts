@@ -8,6 +8,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { StateboardStateProvider } from '../../runtime/src/state-provider/adapters/stateboard/stateboard-state-provider.ts';
 import type { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { startStateboardIn } from './stateboard.ts';
+import { ignoring } from './wait-until.ts';
 
 export async function runStateboardKills(
   workdir: string,
@@ -36,7 +37,7 @@ export async function runStateboardKills(
         );
         const outcome = await provider
           .transact({ compare: [], writes }, options)
-          .catch(() => undefined);
+          .catch(ignoring(/^ProviderError /));
         if (outcome?.kind !== 'applied') return;
         answered.set(`a${pair}`, value);
         count += 1;

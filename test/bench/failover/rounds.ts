@@ -3,10 +3,11 @@
  * leader accepts a write, the writes that failed, and the acknowledged writes that are missing afterwards.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-
+import { LEADER_PENDING } from '../../support/crud-calls.ts';
 import type { LocalCluster } from '../../support/local-cluster.ts';
 import type { LocalInstance } from '../../support/local-instance.ts';
-import { waitUntil } from '../../support/wait-until.ts';
+import { NOT_SERVING } from '../../support/local-instance.ts';
+import { despite, waitUntil } from '../../support/wait-until.ts';
 import { type Bed, type Fault, type FaultName, faults } from './faults.ts';
 import { RouterLoad } from './router-load.ts';
 import { firstAcceptedMs, type Load, longestSilence, WriteLoad } from './write-load.ts';
@@ -122,11 +123,14 @@ export class Rounds {
     if (first === undefined) return;
     await faults[name].undo(this.#bed, first.victim);
     this.#undone.add(first.victim);
-    await waitUntil('all are in sync again', async () => {
-      const leader = await this.#bed.cluster.leaderOf(first.set);
-      const status = await leader.status(2000);
-      return status.replicaSet?.inSync.length === this.#bed.cluster.storages[first.set]?.length;
-    });
+    await waitUntil(
+      'all are in sync again',
+      despite(NOT_SERVING, async () => {
+        const leader = await this.#bed.cluster.leaderOf(first.set);
+        const status = await leader.status(2000);
+        return status.replicaSet?.inSync.length === this.#bed.cluster.storages[first.set]?.length;
+      }),
+    );
     const again = await this.#strike(name, first.set);
     this.#undone.delete(again.victim);
     struck.push(again);
@@ -139,7 +143,7 @@ export class Rounds {
       const others = (this.#bed.cluster.storages[set] ?? []).filter((other) => other !== victim);
       await waitUntil(
         `storage ${set + 1} has another leader`,
-        async () => {
+        despite(NOT_SERVING, async () => {
           for (const other of others) {
             const status = await other.status(1000);
             const inSync = status.replicaSet?.inSync ?? [];
@@ -147,7 +151,7 @@ export class Rounds {
             if (!isOfFollower || inSync.length === others.length) return true;
           }
           return false;
-        },
+        }),
         RECOVERY_LIMIT_MS,
       );
     }
@@ -161,11 +165,14 @@ export async function missingOf(
   load: Load,
   salary: number,
 ): Promise<number> {
-  const stored = await waitUntil('the rows can be listed', async () => {
-    const answer = await cluster.router.request('GET', `/employees?salary=${salary}`);
-    if (answer.status !== 200) throw new Error(JSON.stringify(answer.body));
-    return new Set((answer.body as { employee_id: string }[]).map((row) => row.employee_id));
-  });
+  const stored = await waitUntil(
+    'the rows can be listed',
+    despite([LEADER_PENDING], async () => {
+      const answer = await cluster.router.request('GET', `/employees?salary=${salary}`);
+      if (answer.status !== 200) throw new Error(JSON.stringify(answer.body));
+      return new Set((answer.body as { employee_id: string }[]).map((row) => row.employee_id));
+    }),
+  );
   return load.acknowledged.filter(({ id }) => !stored.has(id)).length;
 }
 

@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { RealEtcd } from '../../support/etcd.ts';
 import { LocalCluster } from '../../support/local-cluster.ts';
 import type { LocalInstance } from '../../support/local-instance.ts';
-import { waitUntil } from '../../support/wait-until.ts';
+import { ignoring, UNANSWERED, UNREACHABLE, waitUntil } from '../../support/wait-until.ts';
 import { faults } from './faults.ts';
 import { missingOf, type Round } from './rounds.ts';
 import { firstAcceptedMs, longestSilence, WriteLoad } from './write-load.ts';
@@ -98,7 +98,7 @@ async function firstRead({ endpoint }: RealEtcd): Promise<number> {
     const init = { method: 'POST', body: JSON.stringify({ key }) };
     const signal = AbortSignal.timeout(1000);
     const answer = await fetch(`${endpoint}/v3/kv/range`, { ...init, signal }).catch(
-      () => undefined,
+      ignoring(UNREACHABLE, UNANSWERED),
     );
     if (answer?.ok === true) return performance.now();
     await delay(5);

@@ -17,6 +17,7 @@ import { freePorts } from '../../../runtime/src/testing/free-ports.ts';
 import { binariesFolder, ensureBinaries } from '../../kubernetes/box/binaries.ts';
 import { cacheFolder } from '../../kubernetes/box/layout.ts';
 import { waitUntil } from '../../kubernetes/box/processes.ts';
+import { despite, NOT_FOUND, UNREACHABLE } from '../../support/wait-until.ts';
 import type { Session } from '../session.ts';
 import { ServerProcess } from '../targets/server-process.ts';
 
@@ -95,7 +96,7 @@ export async function startApiServer(
     await Promise.all([kube.list(RESOURCES.clusters, {}), kube.list(RESOURCES.replicaSets, {})]);
     return true;
   };
-  await waitUntil('the CRDs to be served', areServed, 60_000);
+  await waitUntil('the CRDs to be served', despite([/^KubeError /], areServed), 60_000);
   const environment = {
     KUBERNETES_SERVICE_HOST: '127.0.0.1',
     KUBERNETES_SERVICE_PORT: new URL(source.url).port,
@@ -122,6 +123,10 @@ async function connect(source: KubeConfigSource, running: AsyncDisposableStack):
   };
   const hasNamespace = async (): Promise<boolean> =>
     (await open().get(RESOURCES.namespaces, { name: 'default' })) !== undefined;
-  await waitUntil('the API server', hasNamespace, 180_000);
+  await waitUntil(
+    'the API server',
+    despite([UNREACHABLE, NOT_FOUND, /^KubeError /], hasNamespace),
+    180_000,
+  );
   return open();
 }

@@ -17,8 +17,10 @@ import {
 } from '../../../runtime/src/testing/cluster/first-config.ts';
 import { freePorts } from '../../../runtime/src/testing/free-ports.ts';
 import { employeesLayout, numberedSet, STORAGE_ROLE } from '../../support/first-config.ts';
+import { LaunchedCluster } from '../../support/launched-cluster.ts';
 import type { EditedTopology } from '../../support/local-cluster.ts';
-import { LocalInstance } from '../../support/local-instance.ts';
+import { LocalInstance, NOT_SERVING } from '../../support/local-instance.ts';
+import { isOneOf } from '../../support/wait-until.ts';
 import { describe, type Session } from '../session.ts';
 import { keepLog, profileEnvironment, reportWarnings, saveProfiles } from './evidence.ts';
 
@@ -45,7 +47,7 @@ const RETRY_MS = 5000;
 const REPEATED = [409, 503, 504];
 const REQUESTS_AT_ONCE = 4;
 
-export class LargeCluster implements AsyncDisposable {
+export class LargeCluster extends LaunchedCluster {
   readonly routers: LocalInstance[] = [];
   readonly storages: LocalInstance[][] = [];
   readonly #session: Session;
@@ -55,8 +57,13 @@ export class LargeCluster implements AsyncDisposable {
   #isStopped = false;
 
   constructor(session: Session) {
+    super();
     this.#session = session;
     this.#folder = session.newFolder();
+  }
+
+  get instances(): readonly LocalInstance[] {
+    return this.#all;
   }
 
   get running(): readonly LocalInstance[] {
@@ -196,6 +203,7 @@ export class LargeCluster implements AsyncDisposable {
       hasPassed(item).then(
         (passed) => !passed,
         (error: unknown) => {
+          if (!isOneOf(NOT_SERVING, error)) throw error;
           failure = `; the last error was: ${describe(error)}`;
           return true;
         },
@@ -216,15 +224,15 @@ export class LargeCluster implements AsyncDisposable {
     }
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
+  override async stop(): Promise<void> {
     this.#isStopped = true;
     await saveProfiles(this.#session, this.running);
-    await Promise.allSettled(this.#all.map((instance) => instance.crash()));
+    await super.stop();
     reportWarnings(this.#session, this.#all);
   }
 
   /** Starts the instance's processes, which inherit the priority of its launcher. */
-  launch(instance: LocalInstance): void {
+  startNiced(instance: LocalInstance): void {
     instance.start();
     setPriority(instance.pid, Math.min(NICENESS_MAX, getPriority() + NICENESS));
   }
@@ -248,7 +256,7 @@ export class LargeCluster implements AsyncDisposable {
       const instance = new LocalInstance({ name, port, httpPort, workdir, environment });
       this.#all.push(instance);
       keepLog(instance, this.#session.options.keep);
-      this.launch(instance);
+      this.startNiced(instance);
       await this.untilEach(`instances have started (${name})`, [instance], async () => {
         const { state, uuid } = await statusOf(instance);
         this.#uuids.set(instance, uuid);
@@ -288,6 +296,7 @@ async function statusOf(instance: LocalInstance): Promise<InstanceStatus> {
     undefined,
     PATIENCE_MS,
   );
-  if (status !== 200) throw new Error(`${instance.name} responded with ${status}`);
+  if (status !== 200)
+    throw new Error(`${instance.name} responded with ${status}: ${JSON.stringify(body)}`);
   return body as InstanceStatus;
 }

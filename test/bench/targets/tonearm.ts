@@ -7,9 +7,10 @@ import path from 'node:path';
 import type { InstanceStatus } from '@tonearm/runtime/contract';
 import { asJson, sendAsAdmin } from '../../../runtime/src/testing/admin-request.ts';
 import { instanceCommand } from '../../support/instance-command.ts';
+import { NOT_SERVING } from '../../support/local-instance.ts';
 import { isAlive } from '../../support/processes.ts';
 import { type Stateboard, startStateboard } from '../../support/stateboard.ts';
-import { waitUntil } from '../../support/wait-until.ts';
+import { despite, waitUntil } from '../../support/wait-until.ts';
 import type { Address } from '../client.ts';
 import { childrenOf, cpuSecondsOf, residentBytesOf, ServerProcess } from './server-process.ts';
 import type { Target } from './target.ts';
@@ -241,7 +242,11 @@ class TonearmInstance {
       const status = await this.status();
       return isThere(status) || status.error !== null ? status : undefined;
     };
-    const last = await waitUntil(`${this.options.name} is ${what}`, probe, PATIENCE_MS);
+    const last = await waitUntil(
+      `${this.options.name} is ${what}`,
+      despite(NOT_SERVING, probe),
+      PATIENCE_MS,
+    );
     this.#running.assertRunning();
     if (last !== 'ended' && !isThere(last))
       throw new Error(`${this.options.name} is in state ${last.state}: ${String(last.error)}`);

@@ -107,11 +107,14 @@ function goTarantool(): Connector | undefined {
   return isOnPath('go') ? goProgram('.', 'go-tarantool-v2.3.0') : undefined;
 }
 
-/** Builds a Go program. The module's files pin the versions, and Go caches the build itself. */
+const built = new Set<string>();
+
+/** Builds a Go program, once per process. The module's files pin the versions, and Go caches the build itself. */
 function goProgram(folder: string, name: string): Connector {
   mkdirSync(cache, { recursive: true });
   const program = path.join(cache, name);
-  run('go', ['build', '-o', program, folder], path.join(here, 'go'));
+  if (!built.has(name)) run('go', ['build', '-o', program, folder], path.join(here, 'go'));
+  built.add(name);
   return { command: program, args: [] };
 }
 

@@ -3,8 +3,10 @@ import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { EmployeeWriter } from '../../support/employee-writer.ts';
 import { findEtcd, type RealEtcd, startEtcd } from '../../support/etcd.ts';
+import { SHORT_LEASE_SECONDS } from '../../support/first-config.ts';
 import { LocalCluster } from '../../support/local-cluster.ts';
-import { waitUntil } from '../../support/wait-until.ts';
+import { NOT_SERVING } from '../../support/local-instance.ts';
+import { ignoring, waitUntil } from '../../support/wait-until.ts';
 
 const binary = findEtcd();
 const absent =
@@ -22,6 +24,7 @@ describe('buckets that move when a leader is killed', { skip: absent }, () => {
     cluster = await LocalCluster.start({
       provider: { kind: 'etcd', endpoints: [etcd.endpoint], prefix: '/buckets/' },
       storages: [2, 2],
+      fencingTtlSeconds: SHORT_LEASE_SECONDS,
       bucketCount: BUCKETS,
     });
     writers = [0, 1].map((set) => {
@@ -43,7 +46,7 @@ describe('buckets that move when a leader is killed', { skip: absent }, () => {
   /** Returns the replica set's bucket count, or undefined while it has no responsive leader. */
   async function bucketsOf(set: number): Promise<number | undefined> {
     for (const instance of cluster.storages[set] ?? []) {
-      const status = await instance.status(2000).catch(() => undefined);
+      const status = await instance.status(2000).catch(ignoring(...NOT_SERVING));
       if (status?.replicaSet?.writable === true) return status.replicaSet.bucketCount;
     }
     return undefined;

@@ -3,6 +3,7 @@ import { after, before, describe, it } from 'node:test';
 import { SeededRandom } from '../../../runtime/src/testing/seeded-random.ts';
 import { runConfigKills } from '../../soak/config-kills.ts';
 import { findEtcd, type RealEtcd, startEtcd } from '../../support/etcd.ts';
+import { SHORT_LEASE_SECONDS } from '../../support/first-config.ts';
 import { LocalCluster } from '../../support/local-cluster.ts';
 
 const binary = findEtcd();
@@ -27,6 +28,7 @@ describe('a config change under kill -9', { skip: absent }, () => {
     const starting = LocalCluster.start({
       provider: { kind: 'etcd', endpoints: [etcd.endpoint], prefix: '/kills/' },
       storages: [2, 1],
+      fencingTtlSeconds: SHORT_LEASE_SECONDS,
     });
     cluster = running.adopt(await starting, (started) => started.stop());
   });

@@ -5,7 +5,7 @@ import type { LocalInstance } from '../../support/local-instance.ts';
 import type { ReplicaSet } from '../../support/replica-set.ts';
 import { reasonAgainstMounting } from '../../support/small-disk.ts';
 import { waitUntil } from '../../support/wait-until.ts';
-import { SmallDiskSet } from '../small-disk-set.ts';
+import { type SmallDiskSet, startOnSmallDisk } from '../small-disk-set.ts';
 
 const LOADS_MAX = 20;
 
@@ -27,7 +27,7 @@ describe('a full disk on one of three instances', { skip: reasonAgainstMounting(
   };
 
   before(async () => {
-    world = running.use(await SmallDiskSet.start(3, {}));
+    world = running.use(await startOnSmallDisk(3, {}));
     set = world.set;
     full = world.first;
     await set.settled();

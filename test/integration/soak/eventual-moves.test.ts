@@ -6,9 +6,9 @@ import assert from 'node:assert/strict';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { rebalancerOverviewSchema } from '@tonearm/runtime/contract';
+import { LEADER_PENDING, SPACE_PENDING } from '../../support/crud-calls.ts';
 import { LocalCluster } from '../../support/local-cluster.ts';
-import { sampleOf } from '../../support/soak.ts';
-import { waitUntil } from '../../support/wait-until.ts';
+import { despite, waitUntil } from '../../support/wait-until.ts';
 
 const BUCKETS = 1200;
 const ROWS = 3000;
@@ -25,12 +25,15 @@ describe('buckets that move in mode eventual', () => {
     });
     await cluster.addStorage(2, 0);
     const objects = Array.from({ length: ROWS }, (_, id) => ({ id }));
-    await waitUntil('the rows are written', async () => {
-      const body = { space: 'notes', objects };
-      return (
-        (await cluster.router.request('POST', '/crud/replace_object_many', body)).status === 200
-      );
-    });
+    await waitUntil(
+      'the rows are written',
+      despite([SPACE_PENDING, LEADER_PENDING], async () => {
+        const body = { space: 'notes', objects };
+        const answer = await cluster.router.request('POST', '/crud/replace_object_many', body);
+        if (answer.status !== 200) throw new Error(JSON.stringify(answer.body));
+        return true;
+      }),
+    );
   });
   after(() => cluster.stop());
 
@@ -43,10 +46,10 @@ describe('buckets that move in mode eventual', () => {
   }
 
   // With weight 1, the second replica set receives buckets. With weight 0, it sends them back.
-  for (const [side, weight] of sampleOf([
+  for (const [side, weight] of [
     ['destination', 1],
     ['source', 0],
-  ] as const)) {
+  ] as const) {
     it(`keep their rows and a single owner when a previously frozen follower of the ${side} takes over`, async () => {
       const leader = await cluster.settled(1);
       const follower = cluster.storages[1]?.find((one) => one !== leader) ?? assert.fail();

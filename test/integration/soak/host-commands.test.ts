@@ -2,13 +2,11 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { HostProject } from '../../support/host-project.ts';
 import { killAtExit, processesIn } from '../../support/processes.ts';
-import { waitUntil } from '../../support/wait-until.ts';
-
-const main = path.resolve(import.meta.dirname, '../../../cli/src/main.ts');
+import { bareEnvironment, TONEARM } from '../../support/programs.ts';
+import { despite, eventually, UNREACHABLE, waitUntil } from '../../support/wait-until.ts';
 
 describe('a cluster that is built command by command', () => {
   let project: HostProject;
@@ -28,7 +26,10 @@ describe('a cluster that is built command by command', () => {
     const { child, ended } = project.spawn('start router');
     await waitUntil(
       'it to answer',
-      async () => (await fetch(`${project.urlOf('router')}/health/live`)).ok,
+      despite(
+        [UNREACHABLE],
+        async () => (await fetch(`${project.urlOf('router')}/health/live`)).ok,
+      ),
     );
     await project.run('status router');
     child.kill('SIGINT');
@@ -58,8 +59,9 @@ describe('a cluster that is built command by command', () => {
   });
 
   it('has a console with completion, several lines and a history on a terminal', async () => {
-    const command = `stty cols 120; "${process.execPath}" --conditions=source "${main}" enter router`;
-    const env = { PATH: process.env['PATH'], HOME: project.folder, TERM: 'xterm', NO_COLOR: '1' };
+    const tonearm = TONEARM.map((word) => `"${word}"`).join(' ');
+    const command = `stty cols 120; ${tonearm} enter router`;
+    const env = { ...bareEnvironment(), HOME: project.folder, TERM: 'xterm', NO_COLOR: '1' };
     const terminal = spawn('script', ['-qec', command, '/dev/null'], { cwd: project.folder, env });
     killAtExit(terminal);
     let screen = '';
@@ -69,9 +71,9 @@ describe('a cluster that is built command by command', () => {
     const type = async (keys: string, expected: string): Promise<void> => {
       const from = screen.length;
       terminal.stdin.write(keys);
-      await waitUntil(
+      await eventually(
         expected,
-        () => screen.includes(expected, from) || assert.fail(screen),
+        async () => assert.ok(screen.includes(expected, from), screen),
         20_000,
       );
     };

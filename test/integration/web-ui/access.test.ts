@@ -76,10 +76,11 @@ describe('access to the Web UI', { skip: !prepareBrowser() && 'needs chromium' }
       }),
       launchBrowser(),
     ]);
-    await waitUntil(
-      'the instance is ready',
-      async () => (await fetch(`${instance.url}/health/ready`)).ok,
-    );
+    await waitUntil('the instance is ready', async () => {
+      const { status } = await fetch(`${instance.url}/health/ready`);
+      if (status !== 503) assert.equal(status, 200);
+      return status === 200;
+    });
   });
 
   after(async () => {

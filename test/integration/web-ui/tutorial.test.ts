@@ -5,11 +5,12 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe } from 'node:test';
 import type { Browser, Locator } from 'playwright-core';
+import { bodyOf } from '../../../runtime/src/testing/admin-request.ts';
 import { freePorts } from '../../../runtime/src/testing/free-ports.ts';
 import { launchBrowser, prepareBrowser, stepsIn, Tab } from '../../support/browser.ts';
-import { COOKIE, LocalInstance } from '../../support/local-instance.ts';
+import { COOKIE, LocalInstance, NOT_SERVING } from '../../support/local-instance.ts';
 import { startStateboardIn } from '../../support/stateboard.ts';
-import { waitUntil } from '../../support/wait-until.ts';
+import { despite, waitUntil } from '../../support/wait-until.ts';
 
 const NAMES = ['router', 's1-master', 's1-replica', 's2-master', 's2-replica'] as const;
 const STORAGE_FILE = 'app.roles.storage.yml';
@@ -72,7 +73,7 @@ describe('the tutorial in the Web UI', { skip: !prepareBrowser() && 'needs chrom
     for (const name of NAMES)
       await waitUntil(
         `${name} runs`,
-        async () => (await instances[name].status()).state === 'Unconfigured',
+        despite(NOT_SERVING, async () => (await instances[name].status()).state === 'Unconfigured'),
       );
     tab = await Tab.open(browser, `http://127.0.0.1:${instances.router.httpPort}/admin`);
   });
@@ -118,7 +119,12 @@ describe('the tutorial in the Web UI', { skip: !prepareBrowser() && 'needs chrom
     await tab.fill('Buckets of group default', '3000');
     await tab.submit('Bootstrap');
     await tab.sees('1,500 buckets', tab.field('Replica set s-2'));
-    await waitUntil('a write succeeds', async () => (await hire('e00', 0)) === 201);
+    await waitUntil('a write succeeds', async () => {
+      const status = await hire('e00', 0);
+      // The router responds with 503 until the storages have created their buckets.
+      if (status !== 503) assert.equal(status, 201);
+      return status === 201;
+    });
     for (let id = 1; id < EMPLOYEES; id++)
       assert.equal(await hire(`e${String(id).padStart(2, '0')}`, 1000 * id), 201);
   });
@@ -220,7 +226,9 @@ describe('the tutorial in the Web UI', { skip: !prepareBrowser() && 'needs chrom
     await apply();
     await waitUntil(
       'the endpoint is served',
-      async () => (await instances['s2-replica'].request('GET', '/metrics/json')).status === 200,
+      despite([/\b(NOT_FOUND|NOT_READY)\b/], async () =>
+        bodyOf(await instances['s2-replica'].request('GET', '/metrics/json')),
+      ),
     );
   });
 

@@ -3,17 +3,16 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { describe, it } from 'node:test';
-import { GREETING_SIZE } from '../../runtime/src/net/core/iproto/greeting.ts';
-import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
+import { GREETING_SIZE } from '../../../runtime/src/net/core/iproto/greeting.ts';
+import { key, requestType } from '../../../runtime/src/net/core/iproto/protocol.ts';
 import {
   readReplies,
   requestFrame,
-} from '../../runtime/src/test-doubles/protocol/iproto-frames.ts';
-import { setUuid } from '../support/first-config.ts';
-import { LocalCluster } from '../support/local-cluster.ts';
-import type { LocalInstance } from '../support/local-instance.ts';
-import { startStateboard } from '../support/stateboard.ts';
-import { waitUntil } from '../support/wait-until.ts';
+} from '../../../runtime/src/test-doubles/protocol/iproto-frames.ts';
+import { setUuid } from '../../support/first-config.ts';
+import type { LocalCluster } from '../../support/local-cluster.ts';
+import type { LocalInstance } from '../../support/local-instance.ts';
+import { waitUntil } from '../../support/wait-until.ts';
 
 /** Watches `box.status` as connectors do: it acknowledges each event, so that the server sends the next one. */
 class Watcher {
@@ -83,15 +82,8 @@ async function followsPromotion(cluster: LocalCluster): Promise<void> {
   for (const watcher of watchers) watcher.close();
 }
 
-describe('watchers of box.status', () => {
-  it('are notified by both the new leader and the old one', async () => {
-    const stateboard = await startStateboard();
-    try {
-      const provider = stateboard.provider('/t/');
-      const cluster = await LocalCluster.start({ provider, storages: [2] });
-      await followsPromotion(cluster).finally(() => cluster.stop());
-    } finally {
-      await stateboard.stop();
-    }
+export function describeStatusWatchers(started: () => LocalCluster): void {
+  describe('watchers of box.status', () => {
+    it('are notified by both the new leader and the old one', () => followsPromotion(started()));
   });
-});
+}

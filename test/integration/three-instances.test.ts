@@ -1,0 +1,22 @@
+/** Runs the suites that need a replica set of three. The last one loses data on purpose. */
+import { after, before, describe } from 'node:test';
+import { ROWS } from '../soak/crash-rounds.ts';
+import { SHORT_LEASE_SECONDS } from '../support/first-config.ts';
+import { ReplicaSet } from '../support/replica-set.ts';
+import { describeConnectorPools } from './three-instances/connector-pools.ts';
+import { describeGossip } from './three-instances/gossip.ts';
+import { describePromotion } from './three-instances/promotion.ts';
+
+describe('a replica set of three', () => {
+  let set: ReplicaSet;
+
+  before(async () => {
+    const options = { instances: 3, application: ROWS, role: 'soak.rows' };
+    set = await ReplicaSet.start({ ...options, ttlSeconds: SHORT_LEASE_SECONDS });
+  });
+  after(() => set.stop());
+
+  describeGossip(() => set);
+  describeConnectorPools(() => set);
+  describePromotion(() => set);
+});
