@@ -27,7 +27,8 @@ export function reviewExports(
 ): Review {
   const removed = reported.filter((line) => !current.includes(line));
   const added = current.filter((line) => !reported.includes(line));
-  const { public: published = [], closed = [] } = Object.groupBy(added, visibilityOf);
+  const published = added.filter((line) => visibilityOf(line) === 'public');
+  const closed = added.filter((line) => visibilityOf(line) === 'closed');
   return {
     report: [...reported, ...published].sort(),
     errors: [
