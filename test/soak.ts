@@ -1,10 +1,14 @@
 /**
- * Runs long versions of what `npm test` runs briefly: every simulation scenario with new seeds, every planted bug (a
+ * Runs long versions of what CI runs briefly: every simulation scenario with new seeds, every planted bug (a
  * deliberate defect that the simulation must detect), the fuzzers, and fault injection against real processes.
  */
 import { availableParallelism } from 'node:os';
 import { parseArgs } from 'node:util';
 import { fuzz, PARSERS } from './fuzz/fuzz.ts';
+import { useBundles } from './runner/bundles.ts';
+import { recordResults } from './runner/record.ts';
+import { type FileResult, slowestLines } from './runner/results.ts';
+import { runProgram } from './runner/run-program.ts';
 import { type PlantedBug, plantedBugs, SEEDS_FOR_A_BUG } from './simulation/planted-bugs.ts';
 import { findBug } from './simulation/scenario.ts';
 import { scenarios } from './simulation/scenarios.ts';
@@ -148,12 +152,22 @@ async function runAll(jobs: readonly (() => Promise<void>)[]): Promise<void> {
   await Promise.all(Array.from({ length: availableParallelism() }, worker));
 }
 
-/** Runs one real-process suite for each kind of fault, briefly. Other test commands run the simulation. */
+/** Runs one real-process suite for each kind of fault, briefly. Each has its own process, so that it can be timed. */
 async function runSample(): Promise<void> {
-  const etcdBinary = findEtcd();
-  const suites = realSuites.filter(({ name }) => SAMPLED.includes(name));
+  findEtcd();
+  const results: FileResult[] = [];
   // The longest suites are listed last, so the order is reversed to start them first.
-  await runAll(suites.toReversed().map((suite) => () => soakReal(suite, etcdBinary)));
+  const suites = realSuites.filter(({ name }) => SAMPLED.includes(name)).toReversed();
+  await runAll(
+    suites.map(({ name }, at) => async () => {
+      const args = [import.meta.filename, '--sample', `--real=${name}`, `--seed=${seed + at}`];
+      results.push(await runProgram(name, args));
+    }),
+  );
+  recordResults('soak', results);
+  for (const line of slowestLines(results)) print(line);
+  failed = results.filter(({ failures }) => failures.length > 0).length;
+  passed = results.length - failed;
 }
 
 async function runSweep(): Promise<void> {
@@ -200,6 +214,7 @@ async function main(): Promise<void> {
   } while (performance.now() < untilMs);
 }
 
+useBundles();
 await main();
 pool.close();
 print(`${passed} passed, ${failed} failed`);

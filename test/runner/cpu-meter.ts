@@ -6,6 +6,8 @@
  */
 import type { ProcessTimes } from '../support/process-table.ts';
 
+export const SAMPLE_EVERY_MS = 1000;
+
 interface Tracked {
   cpuMs: number;
   reapedMs: number;

@@ -100,6 +100,9 @@ async function installServersAndConnectors(files: readonly string[]): Promise<vo
 const LOCAL = [
   'test/local/**/!(up-employees).test.ts',
   'test/simulation/{simulation,main}.test.ts',
+  'test/fuzz/*.test.ts',
+  'runtime/src/server/iproto/fuzzed-frames.test.ts',
+  'cli/src/commands/up.test.ts',
   'test/bench/client.test.ts',
   'examples/*/test/*.test.ts',
 ];

@@ -6,10 +6,8 @@ import { after, type EventData, run } from 'node:test';
 import { spec } from 'node:test/reporters';
 import { pathToFileURL } from 'node:url';
 import { processTable } from '../support/process-table.ts';
-import { CpuMeter } from './cpu-meter.ts';
+import { CpuMeter, SAMPLE_EVERY_MS } from './cpu-meter.ts';
 import { emptyResult, type FileResult } from './results.ts';
-
-const SAMPLE_EVERY_MS = 1000;
 
 const root = process.cwd();
 const files = process.argv.slice(2);

@@ -1,6 +1,6 @@
 /**
  * Lists how many fixed seeds each scenario runs, and which events must occur across those runs. `npm run soak` runs all
- * the seeds. `npm test` runs the first few, and continues until every event in `least` has occurred once.
+ * the seeds. `npm run test:local` runs the first few, and continues until every event in `least` has occurred.
  */
 
 export interface SampledSeeds {

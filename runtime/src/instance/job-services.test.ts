@@ -10,6 +10,7 @@ import { defineRole } from '../roles/api/define-role.ts';
 import { defineSpace } from '../roles/api/define-space.ts';
 import { stream } from '../roles/api/define-stream.ts';
 import type { RoleContext } from '../roles/api/role-context.ts';
+import { despite, NOT_RUN, waitUntil } from '../test-doubles/wait-until.ts';
 import { firstSections } from '../testing/cluster/first-config.ts';
 import { COOKIE, OneInstance } from '../testing/one-instance.ts';
 
@@ -76,11 +77,7 @@ const B = '00000000-0000-4000-8000-00000000000b';
 const PATIENT = { timeoutMs: 120_000 };
 
 async function until(isMet: () => Promise<boolean>): Promise<void> {
-  const endMs = performance.now() + PATIENT.timeoutMs;
-  while (!(await isMet().catch(() => false))) {
-    assert.ok(performance.now() < endMs, `timed out: ${isMet.toString()}`);
-    await sleep(20);
-  }
+  await waitUntil(String(isMet), despite([NOT_RUN], isMet), PATIENT.timeoutMs, 20);
 }
 
 async function memberOf(one: OneInstance, name: string) {

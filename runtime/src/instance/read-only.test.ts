@@ -9,7 +9,7 @@ import { externalJob } from '../roles/api/define-job.ts';
 import { defineRole } from '../roles/api/define-role.ts';
 import { defineSpace } from '../roles/api/define-space.ts';
 import type { RoleContext } from '../roles/api/role-context.ts';
-import { despite, eventually } from '../test-doubles/wait-until.ts';
+import { despite, eventually, NOT_RUN } from '../test-doubles/wait-until.ts';
 import { firstSections } from '../testing/cluster/first-config.ts';
 import { COOKIE, OneInstance } from '../testing/one-instance.ts';
 
@@ -110,7 +110,7 @@ it('a read-only cluster rejects every kind of write, runs no tasks and moves buc
   await a.stop();
   await a.run();
   await a.comesTo('RolesConfigured');
-  await until(() => space.count([]));
+  await until(() => space.count([]), NOT_RUN);
   await rejectsWrites();
   await context.admin.editReplicaSet(A, { weight: 0 });
   await until(async () => assert.equal((await b.status()).replicaSet?.buckets.counts.active, 12));

@@ -24,7 +24,7 @@ import { mutation, query } from '../roles/api/define-function.ts';
 import { defineRole } from '../roles/api/define-role.ts';
 import { defineSpace } from '../roles/api/define-space.ts';
 import type { RoleContext } from '../roles/api/role-context.ts';
-import { despite, eventually } from '../test-doubles/wait-until.ts';
+import { despite, eventually, NOT_FOUND } from '../test-doubles/wait-until.ts';
 import { firstGroups, firstSections } from '../testing/cluster/first-config.ts';
 import { OneInstance } from '../testing/one-instance.ts';
 
@@ -51,6 +51,9 @@ const BUCKETS = 12;
 const PATIENT = { timeoutMs: 60_000 };
 const uuidOf = (site: number, part: number): string =>
   `00000000-0000-4000-8000-0000000000${site}${part}`;
+
+/** Instances change the config too, for example to record a standby. */
+const OVERLAPPING_CHANGE = /CONFIG_(LOCKED|STALE_BASE|ABORTED)|STATE_FORBIDS/;
 
 function until<T>(check: () => Promise<T> | T, ...errors: readonly RegExp[]): Promise<T> {
   return eventually(String(check), despite(errors, check), PATIENT.timeoutMs, 50);
@@ -133,8 +136,8 @@ class Site {
   async patch(sections: Readonly<Record<string, unknown>>): Promise<void> {
     await until(async () => {
       const { status, body } = await this.instances[0]!.patch(sections);
-      assert.equal(status, 200, JSON.stringify(body));
-    });
+      if (status !== 200) throw new Error(JSON.stringify(body));
+    }, OVERLAPPING_CHANGE);
     await this.#agreed();
   }
 
@@ -166,7 +169,7 @@ class Site {
 
   async weighFirst(weight: number): Promise<void> {
     const { admin } = await this.context();
-    await until(() => admin.editReplicaSet(uuidOf(this.number, 1), { weight }));
+    await until(() => admin.editReplicaSet(uuidOf(this.number, 1), { weight }), OVERLAPPING_CHANGE);
   }
 
   archive(): Promise<Archive> {
@@ -277,7 +280,10 @@ it('a standby follows rows, config and buckets, takes over with a seal, and is f
   ids.push(...(await a.open('back')));
   await a.requireRows(ids);
   await until(async () => assert.equal((await a.status()).archive?.verdict?.state, 'restorable'));
-  const plan = await until(async () => planRestore(await a.archive(), {}));
+  const plan = await until(
+    async () => planRestore(await a.archive(), {}),
+    /BACKUP_DAMAGED|REQUEST_INVALID/,
+  );
   assert.equal(plan.clusterUuid, uuidOf(1, 0));
 });
 
@@ -313,7 +319,10 @@ it('a standby reports a gap, is promoted only with the loss accepted, and stops 
   await b.askToPromote({ accept_loss_after: time, ignore_destination: true });
   await b.promoted();
   await b.useDestination(a.folder);
-  await until(() => readFileSync(path.join(a.folder, 'sites', uuidOf(1, 0), '1', 'takeover')));
+  await until(
+    () => readFileSync(path.join(a.folder, 'sites', uuidOf(1, 0), '1', 'takeover')),
+    NOT_FOUND,
+  );
   await b.requireRows([...ids, ...(await b.open('promoted'))]);
   assert.equal(pausedBy(await b.sections(), 'jobs'), 'restore');
 

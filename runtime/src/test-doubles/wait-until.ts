@@ -11,6 +11,9 @@ export type Probe<T> = () => Promise<T | undefined | false> | T | undefined | fa
 export const UNREACHABLE = /\b(ECONNREFUSED|ECONNRESET|EPIPE|UND_ERR_SOCKET)\b/;
 /** The test's own request timed out, as it does when the process is frozen or cut off. */
 export const UNANSWERED = /\b(TimeoutError|ETIMEDOUT|UND_ERR_(CONNECT|HEADERS)_TIMEOUT)\b/;
+/** The instance is starting or changing its role, so it did not run the request. */
+export const NOT_RUN =
+  /\b(NOT_READY|NO_LEADER|NOT_LEADER|PEER_UNREACHABLE|WRONG_BUCKET|BUCKET_MOVING)\b/;
 /** The file or the Kubernetes object does not exist. */
 export const NOT_FOUND = /\b(ENOENT|NotFound)\b/;
 
