@@ -67,7 +67,7 @@ export function addLocalClusterCommands(
     .addOption(
       new Option(
         '--port-offset <number>',
-        'add this number to the local ports of the Services, which start at 8081 and 3301, so that clusters with different --state directories keep their addresses',
+        'add this number to the local ports of the Services, which start at 8081 and 3301, so that clusters with different --state directories keep their addresses; default: $TONEARM_PORT_OFFSET, or else 0',
       )
         .env('TONEARM_PORT_OFFSET')
         .argParser(parsePortOffset),
