@@ -9,7 +9,7 @@ import {
   type SpaceDefinition,
 } from '@tonearm/runtime/role';
 import { type Release, ReleaseCluster } from '../support/release-cluster.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { eventually, waitUntil } from '../support/wait-until.ts';
 
 const id = { name: 'id', type: 'string' } as const;
 const phone = { name: 'phone', type: 'string', isNullable: true } as const;
@@ -81,7 +81,8 @@ describe('the schema of a cluster', () => {
 
   const migrated = (): Promise<unknown> =>
     waitUntil('all migrations are done', async () => {
-      const { body } = await cluster.instance(0).request('GET', '/admin/migrations');
+      const { status, body } = await cluster.instance(0).request('GET', '/admin/migrations');
+      assert.equal(status, 200, JSON.stringify(body));
       const { replicaSets } = body as { replicaSets: { migrations: { state: string }[] }[] };
       return replicaSets.every(
         ({ migrations }) =>
@@ -146,9 +147,8 @@ describe('the schema of a cluster', () => {
     );
     await router.schema.set(section({ name: 'phone', type: 'string', is_nullable: true }));
     const wanted = (await cluster.spaces(1))['described'];
-    await waitUntil('the router follows', async () => {
+    await eventually('the router follows', async () => {
       assert.deepEqual((await cluster.spaces(0))['described'], wanted);
-      return true;
     });
   });
 });

@@ -38,6 +38,8 @@ interface TestedCommand {
 }
 
 const LAPTOP = 'test/local/up-employees.test.ts';
+const KUBECTL = 'test/integration/up/kubectl.test.ts';
+const KUBECTL_STEPS = 'test/integration/up/steps/kubectl.ts';
 const BOOTSTRAP = 'test/kubernetes/employees-bootstrap.test.ts';
 const FIRST = 'test/integration/up/first-application.test.ts';
 const SCALE = 'test/kubernetes/employees-scale.test.ts';
@@ -77,14 +79,20 @@ const tested: readonly TestedCommand[] = [
   },
   {
     command: 'export KUBECONFIG=.tonearm/kubeconfig',
-    test: LAPTOP,
+    test: KUBECTL,
     by: UP,
     words: ['KUBECONFIG: this.kubeconfig', "'kubeconfig'"],
   },
-  { command: 'kubectl get tcl,trs,pods', test: LAPTOP, words: ["'get', 'tcl,trs,pods'"] },
+  {
+    command: 'kubectl get tcl,trs,pods',
+    test: KUBECTL,
+    by: KUBECTL_STEPS,
+    words: ["'get', 'tcl,trs,pods'"],
+  },
   {
     command: 'kubectl scale trs/employees-storage-1 --replicas=3',
-    test: LAPTOP,
+    test: KUBECTL,
+    by: KUBECTL_STEPS,
     words: ["'scale', 'trs/employees-storage-1', `--replicas=", 'scaled(3)'],
   },
   {
@@ -100,13 +108,15 @@ const tested: readonly TestedCommand[] = [
   },
   {
     command: 'kubectl apply -f examples/employees/cluster.yaml',
-    test: LAPTOP,
+    test: KUBECTL,
+    by: KUBECTL_STEPS,
     words: ["'apply', '-f', manifest", 'examples/employees/cluster.yaml'],
   },
   { command: 'kubectl get tcl,trs', test: BOOTSTRAP, words: ["'get', 'tcl'", "'get', 'trs'"] },
   {
     command: 'kubectl describe tcl employees',
-    test: LAPTOP,
+    test: KUBECTL,
+    by: KUBECTL_STEPS,
     words: ["'describe', 'tcl', 'employees'"],
   },
   { command: 'tonearm failover status', test: FAILOVER, words: ["tonearm(['status'])"] },
@@ -155,6 +165,7 @@ const tested: readonly TestedCommand[] = [
   {
     command: 'curl -u "admin:$COOKIE" http://127.0.0.1:8081/admin/status',
     test: LAPTOP,
+    by: 'test/support/operated-cluster.ts',
     words: ['/admin/status', 'admin:'],
   },
   { command: 'tonearm log verify DIRECTORY', test: LOG, words: ["'log', 'verify', root"] },

@@ -7,11 +7,11 @@
  * - A 504 or a broken connection leaves the outcome unknown. The row is sent again.
  * - A 409 means that the row exists. It counts as an acknowledgement, but only after an unknown outcome for that row.
  *
- * Any other response is recorded in `surprises`.
+ * Any other response or error is recorded in `surprises`.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Answer } from '../../runtime/src/testing/admin-request.ts';
-import { waitUntil } from './wait-until.ts';
+import { isOneOf, UNANSWERED, UNREACHABLE, waitUntil } from './wait-until.ts';
 
 interface Answering {
   request(method: string, url: string, body?: unknown): Promise<Answer>;
@@ -27,11 +27,14 @@ export interface EmployeeWriterOptions {
   readonly set: number;
   /** The first of 1000 values of the `salary` field that only this writer uses. It lists its rows by these values. */
   readonly salaryFrom: number;
+  /** The pause between two rows. */
+  readonly pauseMs?: number;
 }
 
 /** The number of rows that share one salary. It is low enough for one listing by salary to return all of them. */
 const ROWS_PER_SALARY = 400;
 const PAUSE_MS = 10;
+const NO_RESPONSE = [UNREACHABLE, UNANSWERED, /\bE(HOST|NET)UNREACH\b/];
 const ROW = { name: 'Jane Doe', department: 'Delivery', position: 'Developer' };
 
 export class EmployeeWriter {
@@ -91,7 +94,7 @@ export class EmployeeWriter {
   async #run(): Promise<void> {
     while (!this.#isStopping) {
       await this.#write(this.#nextId(), this.#salary);
-      await sleep(PAUSE_MS);
+      await sleep(this.#options.pauseMs ?? PAUSE_MS);
     }
   }
 
@@ -116,7 +119,9 @@ export class EmployeeWriter {
   async #post(employee: unknown): Promise<number> {
     try {
       return (await this.#options.through().request('POST', '/employee', employee)).status;
-    } catch {
+    } catch (error) {
+      if (!isOneOf(NO_RESPONSE, error))
+        this.surprises.push(`${String(error)}: ${String((error as Error).cause)}`);
       return 0;
     }
   }

@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, it } from 'node:test';
-import { shareCompileCache } from '../../cli/src/compile-cache.ts';
+import { bareEnvironment, KUBECTL_PLUGIN } from './programs.ts';
 import { waitUntil } from './wait-until.ts';
 
 export interface PluginWorld {
@@ -19,21 +19,19 @@ interface Running {
   readonly output: () => string;
 }
 
-const SOURCE = path.resolve(import.meta.dirname, '../../cli/src/kubectl');
+const COMPLETION = path.resolve(import.meta.dirname, '../../cli/src/kubectl/complete-bin.ts');
 const SET = 'employees-storage-1';
 
 /** Declares the tests. `restarted` lists the targets on which the restart command is tested. */
 export function itOperatesTheCluster(world: () => PluginWorld, restarted: readonly string[]): void {
   const folder = mkdtempSync(path.join(tmpdir(), 'tonearm-plugin-'));
   const children: ChildProcess[] = [];
-  for (const [name, file] of [
-    ['kubectl-tonearm', 'bin.ts'],
-    ['kubectl_complete-tonearm', 'complete-bin.ts'],
+  for (const [name, command] of [
+    ['kubectl-tonearm', KUBECTL_PLUGIN],
+    ['kubectl_complete-tonearm', [process.execPath, '--conditions=source', COMPLETION]],
   ] as const) {
-    const node = `'${process.execPath}' --conditions=source --no-warnings=ExperimentalWarning`;
-    writeFileSync(path.join(folder, name), `#!/bin/sh\nexec ${node} '${SOURCE}/${file}' "$@"\n`, {
-      mode: 0o755,
-    });
+    const words = command.map((word) => `'${word}'`).join(' ');
+    writeFileSync(path.join(folder, name), `#!/bin/sh\nexec ${words} "$@"\n`, { mode: 0o755 });
   }
   after(() => {
     for (const child of children) child.kill();
@@ -42,11 +40,11 @@ export function itOperatesTheCluster(world: () => PluginWorld, restarted: readon
 
   function start(args: readonly string[], input = ''): Running {
     const env = {
+      ...bareEnvironment(),
       PATH: `${folder}:${process.env['PATH'] ?? ''}`,
       HOME: folder,
       KUBECONFIG: world().kubeconfig,
     };
-    shareCompileCache(env);
     let output = '';
     const ended = new Promise<string>((resolve, reject) => {
       const child = execFile('kubectl', args, { env, cwd: folder }, (error, stdout) => {

@@ -3,56 +3,34 @@
  * needs every instance to take part.
  */
 import assert from 'node:assert/strict';
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
-import type { Cluster, ReplicaSet } from '@tonearm/operator/api';
+import type { ReplicaSet } from '@tonearm/operator/api';
 import { topologySchema, vshardGroupsSchema } from '@tonearm/runtime/contract';
-import { needsKubectl, TonearmUp } from '../../support/tonearm-up.ts';
+import { EXAMPLE, OperatedCluster } from '../../support/operated-cluster.ts';
+import { needsKubectl } from '../../support/tonearm-up.ts';
 
-const example = path.resolve(import.meta.dirname, '../../../examples/employees');
 const LOST = 'employees-storage-2';
 
 describe('a storage of a cluster without a state provider', needsKubectl, () => {
-  const up = new TonearmUp();
+  const up = new OperatedCluster();
   let uuid = '';
-  after(async () => {
-    await up.stop();
-    up.remove();
-  });
-
-  async function condition(type: string): Promise<string> {
-    const { status } = await up.get<Cluster>('tcl/employees');
-    const found = status?.conditions?.find((one) => one.type === type);
-    return `${found?.reason}: ${found?.message}`;
-  }
+  after(() => up.remove());
 
   /** Runs the `kubectl annotate` command that the message of the given status condition suggests. */
   async function obey(type: string): Promise<void> {
     const command = await up.wait(
       'the command',
-      async () => /kubectl (annotate (?:\S+ ){4,5})to /.exec(await condition(type))?.[1],
+      async () => /kubectl (annotate (?:\S+ ){4,5})to /.exec(await up.condition(type))?.[1],
     );
     await up.kubectl(...command.trim().split(' '));
   }
 
-  async function loseDisks(...pods: readonly string[]): Promise<void> {
-    const claims = await Promise.all(
-      pods.map((pod) => up.get<{ spec: { volumeName: string } }>(`pvc/data-${pod}`)),
-    );
-    await up.stop();
-    for (const { spec } of claims)
-      rmSync(path.join(up.folder, 'state', 'volumes', spec.volumeName, 'data'), {
-        recursive: true,
-      });
-    up.start();
-  }
-
   /** Expels the storage as an administrator would, by editing the config manually. */
   async function expelByHand(router: string): Promise<Response> {
-    const { data } = await up.get<{ data: { cookie: string } }>('secret', 'employees-cookie');
     const headers = {
-      authorization: `Basic ${btoa(`admin:${atob(data.cookie)}`)}`,
+      authorization: `Basic ${btoa(`admin:${await up.cookie()}`)}`,
       'content-type': 'application/json',
     };
     const config = await fetch(`${router}/admin/cluster-config?secrets=shown`, { headers });
@@ -71,15 +49,12 @@ describe('a storage of a cluster without a state provider', needsKubectl, () => 
   }
 
   it('cannot be expelled manually, because the operator owns the topology', async () => {
-    const file = path.join(up.folder, 'raft.yaml');
-    const text = readFileSync(path.join(example, 'cluster.yaml'), 'utf8')
+    const text = readFileSync(path.join(EXAMPLE, 'cluster.yaml'), 'utf8')
       .replace(/mode: Stateful[^]*ttlSeconds: 2/, 'mode: Raft')
       .replace('failover-coordinator, ', '');
-    writeFileSync(file, text);
-    up.start('-f', file, '--app', example);
+    await up.launch(text);
     const router = await up.address('employees-router');
     uuid = (await up.get<ReplicaSet>(`trs/${LOST}`)).status?.uuid ?? '';
-    await up.wait('all is done', async () => (await condition('UpToDate')).startsWith('Realised'));
     const answer = await expelByHand(router);
     assert.match(await answer.text(), /OPERATOR_OWNED/);
     assert.equal(answer.ok, false);
@@ -95,11 +70,12 @@ describe('a storage of a cluster without a state provider', needsKubectl, () => 
       const answer = await fetch(`${before}/employee`, { method: 'POST', headers, body });
       assert.equal(answer.status, 201);
     }
-    await loseDisks(`${LOST}-0`);
+    await up.loseDisks(`${LOST}-0`);
     await obey('Degraded');
     const router = await up.address('employees-router');
     const found = await up.wait('the list', async () => {
       const answer = await fetch(`${router}/employees?salary=0`);
+      assert.ok([200, 503, 504].includes(answer.status), `status ${answer.status}`);
       return answer.ok && ((await answer.json()) as readonly unknown[]);
     });
     assert.equal(found.length, ids.length);
@@ -107,34 +83,25 @@ describe('a storage of a cluster without a state provider', needsKubectl, () => 
       const { metadata } = await up.get<ReplicaSet>(`trs/${LOST}`);
       return metadata.annotations?.['tonearm.dev/accept-data-loss'] === undefined;
     });
-    await up.wait('the instance has joined again', async () =>
-      (await condition('UpToDate')).startsWith('Realised'),
-    );
+    await up.reaches('Realised');
   });
 
   it('is removed after losing all its disks, using the command that the condition suggests', async () => {
-    await loseDisks(`${LOST}-0`, `${LOST}-1`);
-    await up.wait('the loss is reported', async () =>
-      (await condition('Degraded')).startsWith('InstanceLostData'),
-    );
+    await up.loseDisks(`${LOST}-0`, `${LOST}-1`);
+    await up.reaches('InstanceLostData', 'Degraded');
     const lower = [{ op: 'replace', path: '/spec/replicaSets/1/count', value: 1 }];
     await up.kubectl('patch', 'tcl/employees', '--type=json', '-p', JSON.stringify(lower));
     await obey('UpToDate');
     await up.wait(
       'the ReplicaSet to be deleted',
-      async () => !(await up.kubectl('get', 'trs')).includes(LOST),
+      async () => !(await up.buckets()).has('storage-2'),
     );
     const command = await up.wait(
       'the advice',
       async () =>
-        /^BucketsWithoutOwner: 1500 .* run: tonearm (.*)$/.exec(await condition('Ready'))?.[1],
+        /^BucketsWithoutOwner: 1500 .* run: tonearm (.*)$/.exec(await up.condition('Ready'))?.[1],
     );
-    const made = await up.wait('the buckets to be recreated', () =>
-      up.tonearm(...command.split(' ')),
-    );
-    assert.match(made, /^Recreated 1500 buckets of default as empty/);
-    await up.wait('the cluster to be ready', async () =>
-      (await condition('Ready')).startsWith('Serving'),
-    );
+    assert.match(await up.remakeBuckets(command), /^Recreated 1500 buckets of default as empty/);
+    await up.reaches('Serving', 'Ready');
   });
 });

@@ -3,10 +3,9 @@ import assert from 'node:assert/strict';
 import { symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, it } from 'node:test';
-import { isSoak } from '../../support/soak.ts';
 import { TonearmUp } from '../../support/tonearm-up.ts';
 
-const REPLICAS = isSoak ? 2 : 1;
+const REPLICAS = 2;
 const INSTANCES = 1 + 2 * REPLICAS;
 const IDS = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'];
 
@@ -77,10 +76,7 @@ before(async () => {
   for (const id of IDS) await request('PUT', '/notes', { id, text: '1' });
 });
 
-after(async () => {
-  await up.stop();
-  up.remove();
-});
+after(() => up.remove());
 
 async function request(method: string, route: string, body?: object): Promise<unknown> {
   const headers = { 'content-type': 'application/json' };

@@ -1,14 +1,20 @@
-/** Tests that the operator rolls out changed space declarations to real processes, while a client keeps writing. */
+/**
+ * Tests that the operator rolls out changed space declarations to real processes, while a client keeps writing. The
+ * first rollout has a canary and is supervised, and the test continues it with the commands that the operator suggests.
+ */
 import assert from 'node:assert/strict';
-import { writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { after, describe, it } from 'node:test';
+import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Cluster } from '@tonearm/operator/api';
-import { onlyInSoak } from '../../support/soak.ts';
-import { needsKubectl, TonearmUp } from '../../support/tonearm-up.ts';
-import { waitUntil } from '../../support/wait-until.ts';
+import type { ReplicaSet } from '@tonearm/operator/api';
+import { LONG_LEASE, OperatedCluster } from '../../support/operated-cluster.ts';
+import { needsKubectl } from '../../support/tonearm-up.ts';
 
+const APPLICATION = path.join(import.meta.dirname, '../../local/fixtures/declared');
+/** Without a canary, the rollout would begin with `wallets-storage-1`. */
+const CANARY = 'wallets-storage-2';
+
+const release = (value: string): object => ({ env: [{ name: 'RELEASE', value }] });
 const manifest = {
   apiVersion: 'tonearm.dev/v1alpha1',
   kind: 'Cluster',
@@ -16,7 +22,7 @@ const manifest = {
   spec: {
     image: 'localhost/wallets',
     bucketCount: 30,
-    failover: { failoverTimeoutSeconds: 10, fencing: { mode: 'Lease', ttlSeconds: 10 } },
+    failover: LONG_LEASE,
     replicaSets: [
       { name: 'router', initialReplicas: 2, roles: ['failover-coordinator', 'api'] },
       { name: 'storage', count: 2, initialReplicas: 2, roles: ['store'], volume: { size: '1Gi' } },
@@ -24,83 +30,94 @@ const manifest = {
   },
 };
 
-describe('the operator with declared spaces', {
-  skip: onlyInSoak.skip || needsKubectl.skip,
-}, () => {
+describe('the operator with declared spaces', needsKubectl, () => {
+  const up = new OperatedCluster('wallets');
+  const failures: string[] = [];
+  let written = 0;
+  let isLoading = true;
+  let load = Promise.resolve();
+
+  async function keepWriting(): Promise<void> {
+    while (isLoading) {
+      const outcome = await up.request('POST', '/wallets', { id: written++ }).then(
+        ({ status, body }) => `${status} ${JSON.stringify(body)}`,
+        (error: unknown) => `${String(error)}: ${String((error as Error).cause)}`,
+      );
+      if (!outcome.startsWith('200 ')) failures.push(outcome);
+      await sleep(50);
+    }
+  }
+
+  /** Waits until the rollout stops, and the cluster has served writes for longer than the operator's polling interval. */
+  async function stopsWith(reason: string): Promise<string> {
+    const message = await up.reaches(reason);
+    const from = written;
+    await up.wait('more writes are served', () => written > from + 60);
+    return message;
+  }
+
+  async function podsOf(wanted: string): Promise<readonly string[]> {
+    const pods = (await up.pods()).filter(({ spec }) =>
+      spec.containers[0]?.env.some(({ name, value }) => name === 'RELEASE' && value === wanted),
+    );
+    return pods.map(({ metadata }) => metadata.name).toSorted();
+  }
+
+  async function leaderOf(set: string): Promise<string | undefined> {
+    return (await up.get<ReplicaSet>(`trs/${set}`)).status?.leader;
+  }
+
+  async function obey(program: 'kubectl' | 'tonearm', message: string): Promise<void> {
+    const command = new RegExp(`${program} ([^,]+)`).exec(message)?.[1] ?? assert.fail(message);
+    await up[program](...command.split(' '));
+  }
+
+  before(async () => {
+    await up.launch(JSON.stringify(manifest), APPLICATION);
+    load = keepWriting();
+  });
+  after(() => {
+    isLoading = false;
+    up.remove();
+  });
+
+  it('updates only the follower in the mode Supervised, until it is promoted', async () => {
+    const leader = await up.wait('the leader of the canary', () => leaderOf(CANARY));
+    await up.editSpec({ ...release('2'), rollout: { canary: CANARY, mode: 'Supervised' } });
+    const message = await stopsWith('AwaitingSwitchover');
+    const follower = `${CANARY}-${leader.endsWith('0') ? 1 : 0}`;
+    assert.deepEqual(await podsOf('2'), [follower]);
+    assert.equal(await leaderOf(CANARY), leader);
+    await obey('tonearm', message);
+    await up.wait('the old leader is updated', async () => (await podsOf('2')).includes(leader));
+  });
+
+  it('updates only the canary, until it is approved', async () => {
+    const message = await stopsWith('AwaitingCanaryApproval');
+    assert.deepEqual(await podsOf('2'), [`${CANARY}-0`, `${CANARY}-1`]);
+    await obey('kubectl', message);
+    assert.match(await up.reaches('AwaitingSwitchover'), /ReplicaSet wallets-storage-1 /);
+    assert.equal((await podsOf('2')).length, 3);
+  });
+
+  it('switches over by itself once all switchovers are approved', async () => {
+    await obey('kubectl', await up.reaches('AwaitingSwitchover'));
+    await up.reaches('Realised');
+    assert.equal((await podsOf('2')).length, 6);
+  });
+
   it('rolls out a field and an index, and stops an incompatible change at one follower', async (t) => {
-    const up = new TonearmUp();
-    const loading = new AbortController();
-    after(async () => {
-      loading.abort('the test has ended');
-      await up.stop();
-      up.remove();
-    });
-    const reaches = (reason: string): Promise<string> =>
-      waitUntil(
-        `the cluster reports ${reason}`,
-        async () => {
-          const { metadata, status } = await up.get<Cluster>('tcl/wallets');
-          const condition = status?.conditions?.find(({ type }) => type === 'UpToDate');
-          return (
-            condition?.observedGeneration === metadata.generation &&
-            condition?.reason === reason &&
-            condition.message
-          );
-        },
-        300_000,
-        1000,
-      );
-    const release = (value: string): Promise<string> =>
-      up.kubectl(
-        'patch',
-        'tcl/wallets',
-        '--type=merge',
-        '-p',
-        JSON.stringify({ spec: { env: [{ name: 'RELEASE', value }] } }),
-      );
-
-    writeFileSync(path.join(up.folder, 'cluster.yaml'), JSON.stringify(manifest));
-    up.start('--app', path.join(import.meta.dirname, '../../local/fixtures/declared'));
-    const url = `${await up.address('wallets-router')}/wallets`;
-    await reaches('Realised');
-    let written = 0;
-    const failures: string[] = [];
-    const load = (async () => {
-      while (!loading.signal.aborted) {
-        await sleep(20);
-        const request = {
-          method: 'POST',
-          headers: { 'content-type': 'application/json' },
-          body: JSON.stringify({ id: written++ }),
-        };
-        const outcome = await fetch(url, request).then(
-          async (response) => `${response.status} ${await response.text()}`,
-          String,
-        );
-        if (!outcome.startsWith('200 ')) failures.push(outcome);
-      }
-    })();
-
-    await release('2');
-    await reaches('Realised');
-    await release('3');
+    await up.editSpec({ ...release('3'), rollout: null });
     assert.match(
-      await reaches('RolloutFailed'),
+      await stopsWith('RolloutFailed'),
       /wallets-storage-1-\d.*field "currency" is absent/,
     );
-    const from = written;
-    await up.wait('the old code has served more writes', () => written > from + 50);
-    const pods = await up.kubectl(
-      'get',
-      'pods',
-      '-o',
-      'jsonpath={.items[*].spec.containers[0].env[?(@.name=="RELEASE")].value}',
-    );
-    assert.equal(pods.split(' ').toSorted().join(''), '222223');
-    loading.abort('enough was written');
+    assert.deepEqual([(await podsOf('2')).length, (await podsOf('3')).length], [5, 1]);
+    isLoading = false;
     await load;
     t.diagnostic(`${written} writes`);
     assert.deepEqual(failures, []);
-    assert.equal(await (await fetch(url)).json(), written);
+    // The application counts the rows with the index that the second release added.
+    assert.deepEqual(await up.request('GET', '/wallets'), { status: 200, body: written });
   });
 });

@@ -5,18 +5,16 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { promisify } from 'node:util';
+import { LONG_LEASE } from '../../support/operated-cluster.ts';
 import { needsKubectl, TonearmUp } from '../../support/tonearm-up.ts';
-import { eventually } from '../../support/wait-until.ts';
+import { despite, eventually, UNREACHABLE } from '../../support/wait-until.ts';
 
 const root = path.resolve(import.meta.dirname, '../../..');
 
 describe("a user's first application", needsKubectl, () => {
   const up = new TonearmUp();
   let router = '';
-  after(async () => {
-    await up.stop();
-    up.remove();
-  });
+  after(() => up.remove());
 
   async function npm(...args: readonly string[]): Promise<string> {
     return (await promisify(execFile)('npm', args, { cwd: up.folder })).stdout;
@@ -39,6 +37,7 @@ describe("a user's first application", needsKubectl, () => {
     assert.equal(files.length, 3);
     for (const [, name = '', text = ''] of files)
       writeFileSync(path.join(up.folder, name), text.replaceAll('../tonearm', root));
+    edit('cluster.yaml', 'spec:\n', `spec:\n  failover: ${JSON.stringify(LONG_LEASE)}\n`);
   });
 
   it('starts, and stores a row', async () => {
@@ -71,9 +70,8 @@ describe("a user's first application", needsKubectl, () => {
   it('runs changed code when its pods are deleted, and reports the location of a syntax error', async () => {
     edit('main.ts', 'store.find(params.id)', '({ changed: params.id })');
     await up.kubectl('delete', 'pod', '--all');
-    await up.wait('the new code', async () => {
-      return JSON.stringify(await find().catch(() => '')) === '{"changed":"en"}';
-    });
+    // kubectl has waited for the old pods to go, so the first response comes from the new code.
+    assert.deepEqual(await up.wait('the router', despite([UNREACHABLE], find)), { changed: 'en' });
     edit('main.ts', 'const storage =', 'const storage = ;');
     await up.kubectl('delete', 'pod', '--all');
     const mistake = /greetings-\S+ has exited: \S+main\.ts:\d+: SyntaxError/;

@@ -11,10 +11,7 @@ const application = path.join(import.meta.dirname, '../../local/fixtures/mistake
 describe('tonearm up with a faulty application', () => {
   const up = new TonearmUp();
   const fixed = path.join(up.folder, 'fixed');
-  after(async () => {
-    await up.stop();
-    up.remove();
-  });
+  after(() => up.remove());
 
   it('prints the error of a role that fails on the leader only, and is not ready', async () => {
     const storage = {

@@ -8,11 +8,11 @@ import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { promisify } from 'node:util';
-import type { Cluster } from '@tonearm/operator/api';
 import { hashDatabasePassword } from '@tonearm/runtime/config';
-import { needsKubectl, TonearmUp } from '../../support/tonearm-up.ts';
+import { LONG_LEASE, OperatedCluster } from '../../support/operated-cluster.ts';
+import { KUBECTL_PLUGIN } from '../../support/programs.ts';
+import { needsKubectl } from '../../support/tonearm-up.ts';
 
-const root = path.resolve(import.meta.dirname, '../../..');
 const run = promisify(execFile);
 
 /** The secrets of this test contain this string, so that a leak can be found by searching for it. */
@@ -43,6 +43,7 @@ const manifest = [
     spec: {
       image: 'localhost/tonearm/employees:dev',
       bucketCount: 30,
+      failover: LONG_LEASE,
       env: [{ name: 'TONEARM_LOG_LEVEL', value: 'debug' }],
       users: [user],
       configFrom: [{ secretName: 'sections' }],
@@ -61,7 +62,7 @@ const manifest = [
 ];
 
 describe('secrets of a cluster', needsKubectl, () => {
-  const up = new TonearmUp();
+  const up = new OperatedCluster('shop');
   /** The strings that must not appear in any output. Base64 forms are listed too, as they do not contain `CANARY`. */
   const secrets = [
     CANARY,
@@ -86,14 +87,10 @@ describe('secrets of a cluster', needsKubectl, () => {
     writeFileSync(path.join(up.folder, 'edit.json'), JSON.stringify(object));
     await up.kubectl('apply', '-f', 'edit.json');
   };
-  /** Patches the Cluster's spec, which also makes the operator reread the Secrets immediately. */
-  const editSpec = (spec: object): Promise<string> =>
-    up.kubectl('patch', 'tcl/shop', '--type=merge', '-p', JSON.stringify({ spec }));
   const reported = (words: RegExp): Promise<string> =>
     up.wait(`a condition with ${String(words)}`, async () => {
-      const conditions = JSON.stringify((await up.get<Cluster>('tcl/shop')).status?.conditions);
-      if (words.test(conditions)) return conditions;
-      throw new Error(conditions);
+      const conditions = JSON.stringify((await up.resource()).status?.conditions);
+      return words.test(conditions) && conditions;
     });
   const assertClean = (where: string, text: string): void => {
     assert.notEqual(text, '', where);
@@ -103,27 +100,30 @@ describe('secrets of a cluster', needsKubectl, () => {
 
   before(async () => {
     const documents = manifest.map((object) => JSON.stringify(object));
-    writeFileSync(path.join(up.folder, 'cluster.yaml'), documents.join('\n---\n'));
-    up.start('-f', 'cluster.yaml', '--app', path.join(root, 'examples/employees'));
+    await up.launch(documents.join('\n---\n'));
     url = await up.address('shop-all');
-    await reported(/Realised/);
   });
-  after(async () => {
-    await up.stop();
-    up.remove();
-  });
+  after(() => up.remove());
 
   it("logs a manifest's user in, and rotates the password when its Secret is edited", async () => {
     assert.equal(await selects(FIRST), 200);
     assert.equal((await send('/crud/truncate', `app:${FIRST}`, { space: 'employee' })).status, 403);
-    const listed = async (): Promise<string> => (await send('/admin/database-users', ADMIN)).text();
+    const listed = async (): Promise<string> => {
+      const response = await send('/admin/database-users', ADMIN);
+      assert.equal(response.status, 200);
+      return response.text();
+    };
     await apply(secret('app', { password: SECOND }));
     await up.wait('the rotation', async () =>
       (await listed()).includes('"previousPasswordUntil":"'),
     );
     assert.deepEqual([await selects(FIRST), await selects(SECOND)], [200, 200]);
-    await editSpec({ users: [{ ...user, passwordGraceSeconds: 0 }] });
-    await up.wait('the end of the grace period', async () => (await selects(FIRST)) === 401);
+    await up.editSpec({ users: [{ ...user, passwordGraceSeconds: 0 }] });
+    await up.wait('the end of the grace period', async () => {
+      const status = await selects(FIRST);
+      assert.ok([200, 401].includes(status), `status ${status}`);
+      return status === 401;
+    });
     assert.equal(await selects(SECOND), 200);
   });
 
@@ -140,7 +140,7 @@ describe('secrets of a cluster', needsKubectl, () => {
       ] as const
     ).entries()) {
       await apply(secret(`bad-${at}`, sections));
-      await editSpec({ configFrom: [{ secretName: 'sections' }, { secretName: `bad-${at}` }] });
+      await up.editSpec({ configFrom: [{ secretName: 'sections' }, { secretName: `bad-${at}` }] });
       assertClean('conditions', await reported(words));
     }
   });
@@ -169,11 +169,11 @@ describe('secrets of a cluster', needsKubectl, () => {
   });
 
   it('reveals none in logs, events, conditions, metrics, the config or a support bundle', async () => {
-    const state = path.join(up.folder, 'state');
-    const plugin = ['--conditions=source', path.join(root, 'cli/src/kubectl/bin.ts')];
-    await run(process.execPath, [...plugin, 'report', '-f', 'report.tar.gz'], {
+    const { state } = up;
+    const [program, ...flags] = KUBECTL_PLUGIN;
+    await run(program, [...flags, 'report', '-f', 'report.tar.gz'], {
       cwd: up.folder,
-      env: { ...process.env, KUBECONFIG: path.join(state, 'kubeconfig'), HOME: up.folder },
+      env: { ...process.env, KUBECONFIG: up.kubeconfig, HOME: up.folder },
     });
     const options = { cwd: up.folder, maxBuffer: 2 ** 28 };
     assertClean('the bundle', (await run('tar', ['-xzOf', 'report.tar.gz'], options)).stdout);

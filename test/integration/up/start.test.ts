@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { execFile } from 'node:child_process';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
-import { setTimeout as delay } from 'node:timers/promises';
 import { processStartTime } from '@tonearm/cli/embedded';
+import { TONEARM } from '../../support/programs.ts';
+import { TonearmUp } from '../../support/tonearm-up.ts';
+import { despite, NOT_FOUND, UNREACHABLE } from '../../support/wait-until.ts';
 
 const root = path.resolve(import.meta.dirname, '../../..');
 const application = path.join(import.meta.dirname, '../../local/fixtures/node-application/main.ts');
@@ -16,59 +16,6 @@ interface Run {
   readonly output: string;
 }
 
-class Tonearm {
-  readonly folder = mkdtempSync(path.join(tmpdir(), 'tonearm-up-'));
-  readonly state = path.join(this.folder, 'state');
-  #up: ChildProcess | undefined;
-
-  start(...args: readonly string[]): Promise<Run> {
-    const child = this.#spawn('up', ...args);
-    this.#up = child;
-    return finished(child);
-  }
-
-  run(command: string, ...args: readonly string[]): Promise<Run> {
-    return finished(this.#spawn(command, ...args));
-  }
-
-  signal(signal: NodeJS.Signals): void {
-    this.#up?.kill(signal);
-  }
-
-  remove(): void {
-    this.#up?.kill('SIGKILL');
-    rmSync(this.folder, { recursive: true });
-  }
-
-  /** Waits until the pod is ready, and returns the PID of its process. */
-  async pidOf(pod: string): Promise<number> {
-    return until(`${pod} to be ready`, async () => {
-      const found = await this.#get(`/api/v1/namespaces/default/pods/${pod}`);
-      const conditions = found?.status?.conditions ?? [];
-      if (!conditions.some(({ type, status }) => type === 'Ready' && status === 'True')) return;
-      const address = found?.metadata.annotations?.['tonearm.dev/http-address'] ?? '';
-      return Number(await (await fetch(`http://${address}/pid`)).text());
-    });
-  }
-
-  async #get(resource: string): Promise<PodAnswer | undefined> {
-    const file = path.join(this.state, 'kubeconfig');
-    if (!existsSync(file)) return undefined;
-    const server = /server: (\S+)/.exec(readFileSync(file, 'utf8'))?.[1] ?? '';
-    const response = await fetch(server + resource).catch(() => undefined);
-    return response?.ok === true ? ((await response.json()) as PodAnswer) : undefined;
-  }
-
-  #spawn(command: string, ...args: readonly string[]): ChildProcess {
-    const main = path.join(root, 'cli/src/main.ts');
-    const flags = ['--conditions=source', main, command, '--state', this.state, ...args];
-    return spawn(process.execPath, flags, {
-      cwd: this.folder,
-      stdio: ['ignore', 'pipe', 'pipe'],
-    });
-  }
-}
-
 interface PodAnswer {
   readonly metadata: { readonly annotations?: Readonly<Record<string, string>> };
   readonly status?: {
@@ -76,25 +23,13 @@ interface PodAnswer {
   };
 }
 
-async function finished(child: ChildProcess): Promise<Run> {
-  let output = '';
-  const collect = (chunk: Buffer): void => {
-    output += chunk.toString();
-  };
-  child.stdout?.on('data', collect);
-  child.stderr?.on('data', collect);
-  await once(child, 'close');
-  return { exitCode: child.exitCode, output };
-}
-
-async function until<T>(what: string, observe: () => Promise<T | undefined>): Promise<T> {
-  const deadlineMs = performance.now() + 60_000;
-  while (performance.now() < deadlineMs) {
-    const found = await observe();
-    if (found !== undefined) return found;
-    await delay(50);
-  }
-  throw new Error(`timed out waiting for: ${what}`);
+function runTonearm(args: readonly string[], cwd?: string): Promise<Run> {
+  const [program, ...flags] = TONEARM;
+  return new Promise((resolve) => {
+    const child = execFile(program, [...flags, ...args], { cwd }, (_error, stdout, stderr) =>
+      resolve({ exitCode: child.exitCode, output: stdout + stderr }),
+    );
+  });
 }
 
 function manifest(replicas: number): string {
@@ -126,7 +61,7 @@ spec: { image: 'localhost/test/application:dev', replicaSets: [] }
 }
 
 describe('tonearm up', () => {
-  const tonearm = new Tonearm();
+  const tonearm = new TonearmUp();
   const file = path.join(tonearm.folder, 'app.yaml');
   writeFileSync(
     file,
@@ -138,36 +73,50 @@ describe('tonearm up', () => {
   writeFileSync(path.join(tonearm.folder, 'main.ts'), '');
   after(() => tonearm.remove());
 
+  const run = (command: string, ...args: readonly string[]): Promise<Run> =>
+    runTonearm([command, '--state', tonearm.state, ...args], tonearm.folder);
+
+  /** Waits until the pod is ready, and returns the PID of its process. */
+  async function pidOf(pod: string): Promise<number> {
+    const ready = despite([NOT_FOUND, UNREACHABLE], async () => {
+      const { metadata, status } = await tonearm.get<PodAnswer>('pod', pod);
+      const condition = status?.conditions?.find(({ type }) => type === 'Ready');
+      return condition?.status === 'True' && metadata.annotations?.['tonearm.dev/http-address'];
+    });
+    const address = await tonearm.wait(`${pod} to be ready`, ready);
+    return Number(await (await fetch(`http://${address}/pid`)).text());
+  }
+
+  async function exitCodeOfUp(): Promise<number | null> {
+    await tonearm.wait('the command to exit', () => tonearm.hasExited);
+    return tonearm.stop();
+  }
+
   it('runs until it is told to stop, and leaves no process', async () => {
-    const up = tonearm.start('-f', file);
-    const pid = await tonearm.pidOf('app-0');
-    const second = await tonearm.run('up');
+    tonearm.start('-f', file);
+    const pid = await pidOf('app-0');
+    const second = await run('up');
     assert.equal(second.exitCode, 1);
     assert.match(second.output, /is in use by process \d+: stop it with "tonearm down"/);
-    const status = await tonearm.run('status');
+    const status = await run('status');
     assert.match(status.output, /app-0 +1\/1 +Running/);
-    tonearm.signal('SIGINT');
-    const { exitCode, output } = await up;
-    assert.equal(exitCode, 0, output);
+    assert.equal(await tonearm.stop(), 0, tonearm.output);
     assert.equal(processStartTime(pid), undefined);
   });
 
   it('reloads its objects, ends its processes when it is killed, and starts again afterwards', async () => {
-    const killed = tonearm.start('-f', file);
-    const pid = await tonearm.pidOf('app-0');
-    tonearm.signal('SIGKILL');
-    await killed;
-    await until('the pod to end', async () =>
-      processStartTime(pid) === undefined ? true : undefined,
-    );
-    const up = tonearm.start('-f', file);
-    assert.notEqual(await tonearm.pidOf('app-0'), pid);
-    const down = await tonearm.run('down');
+    tonearm.start('-f', file);
+    const pid = await pidOf('app-0');
+    await tonearm.stop('SIGKILL');
+    await tonearm.wait('the pod to end', () => processStartTime(pid) === undefined);
+    tonearm.start('-f', file);
+    assert.notEqual(await pidOf('app-0'), pid);
+    const down = await run('down');
     assert.deepEqual(down, {
       exitCode: 0,
       output: `Stopped everything that was running in ${tonearm.state}.\n`,
     });
-    assert.equal((await up).exitCode, 0);
+    assert.equal(await exitCodeOfUp(), 0);
   });
 
   it('kills a pod that refuses to stop, before "tonearm down" has to', async () => {
@@ -178,20 +127,20 @@ describe('tonearm up', () => {
       stubborn,
       text.replace('name: instance\n', `name: instance\n          ${environment}\n`),
     );
-    assert.equal((await tonearm.run('down', '--purge')).exitCode, 0);
-    const up = tonearm.start('-f', stubborn);
-    const pid = await tonearm.pidOf('app-0');
-    const down = await tonearm.run('down');
+    assert.equal((await run('down', '--purge')).exitCode, 0);
+    tonearm.start('-f', stubborn);
+    const pid = await pidOf('app-0');
+    const down = await run('down');
     assert.deepEqual(down, {
       exitCode: 0,
       output: `Stopped everything that was running in ${tonearm.state}.\n`,
     });
     assert.equal(processStartTime(pid), undefined);
-    assert.equal((await up).exitCode, 0);
+    assert.equal(await exitCodeOfUp(), 0);
   });
 
   it('keeps the state provider that it first started with', async () => {
-    const { exitCode, output } = await tonearm.run('up', '--etcd', '-f', file);
+    const { exitCode, output } = await run('up', '--etcd', '-f', file);
     assert.equal(exitCode, 1);
     assert.match(output, /this state directory was created with stateboard/);
   });
@@ -199,34 +148,33 @@ describe('tonearm up', () => {
   it('stops if the API rejects its manifest', async () => {
     const bad = path.join(tonearm.folder, 'bad.yaml');
     writeFileSync(bad, manifest(-1));
-    const { exitCode, output } = await tonearm.run('up', '-f', bad);
+    const { exitCode, output } = await run('up', '-f', bad);
     assert.equal(exitCode, 1);
     assert.match(output, /bad.yaml was rejected: .*spec.replicas/);
   });
 
   it('deletes its own data on request, and nothing else', async () => {
     const strange = path.join(tonearm.folder, 'strange');
-    const foreign = await tonearm.run('down', '--purge', '--state', tonearm.folder);
+    const foreign = await run('down', '--purge', '--state', tonearm.folder);
     assert.equal(foreign.exitCode, 1);
     assert.match(foreign.output, /is not a state directory of tonearm/);
     assert.equal(existsSync(strange), false);
-    assert.equal((await tonearm.run('down', '--purge')).exitCode, 0);
+    assert.equal((await run('down', '--purge')).exitCode, 0);
     assert.equal(existsSync(tonearm.state), false);
   });
 
   it('exits with code 2 on a usage error', async () => {
-    assert.equal((await tonearm.run('up', '--nonsense')).exitCode, 2);
-    assert.equal((await tonearm.run('up', '--etcd', '--stateboard')).exitCode, 2);
+    assert.equal((await run('up', '--nonsense')).exitCode, 2);
+    assert.equal((await run('up', '--etcd', '--stateboard')).exitCode, 2);
+    assert.equal((await run('up', '--port-offset', '12001')).exitCode, 2);
   });
 });
 
 describe('the tonearm command', () => {
   it('prints its version, which all packages share', async () => {
-    const main = path.join(root, 'cli/src/main.ts');
-    const child = spawn(process.execPath, ['--conditions=source', main, '--version']);
     const { version } = JSON.parse(
       readFileSync(path.join(root, 'runtime/package.json'), 'utf8'),
     ) as { readonly version: string };
-    assert.deepEqual(await finished(child), { exitCode: 0, output: `${version}\n` });
+    assert.deepEqual(await runTonearm(['--version']), { exitCode: 0, output: `${version}\n` });
   });
 });

@@ -3,10 +3,8 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
-import type { Cluster } from '@tonearm/operator/api';
 import { kstatusOf } from '../../../operator/src/testing/kstatus.ts';
-import { onlyInSoak } from '../../support/soak.ts';
-import { needsKubectl, TonearmUp } from '../../support/tonearm-up.ts';
+import { LONG_LEASE, OperatedCluster } from '../../support/operated-cluster.ts';
 import { waitUntil } from '../../support/wait-until.ts';
 
 const manifest = {
@@ -16,7 +14,7 @@ const manifest = {
   spec: {
     image: 'localhost/failing',
     bucketCount: 30,
-    failover: { failoverTimeoutSeconds: 10, fencing: { mode: 'Lease', ttlSeconds: 10 } },
+    failover: LONG_LEASE,
     replicaSets: [
       { name: 'router', roles: ['failover-coordinator', 'crud-router'] },
       { name: 'storage', initialReplicas: 2, roles: ['store'], volume: { size: '1Gi' } },
@@ -24,28 +22,22 @@ const manifest = {
   },
 };
 
-describe('a role that fails only on a leader', {
-  skip: onlyInSoak.skip || needsKubectl.skip,
-}, () => {
-  const up = new TonearmUp();
-  after(async () => {
-    await up.stop();
-    up.remove();
-  });
+describe('a role that fails only on a leader', () => {
+  const up = new OperatedCluster('failing');
+  after(() => up.remove());
 
   it('is repaired by a rolling update', async () => {
     writeFileSync(path.join(up.folder, 'cluster.yaml'), JSON.stringify(manifest));
     up.start('--app', path.join(import.meta.dirname, '../../local/fixtures/leader-fails'));
-    const cluster = (): Promise<Cluster> => up.get<Cluster>('tcl/failing');
+    await up.exists();
     await up.wait('the role to fail', async () =>
-      (await cluster()).status?.conditions?.some(({ reason }) => reason === 'InstanceBroken'),
+      (await up.resource()).status?.conditions?.some(({ reason }) => reason === 'InstanceBroken'),
     );
-    const patch = JSON.stringify({ spec: { env: [{ name: 'FIXED', value: 'yes' }] } });
-    await up.kubectl('patch', 'tcl/failing', '--type=merge', '-p', patch);
+    await up.editSpec({ env: [{ name: 'FIXED', value: 'yes' }] });
     const result = await waitUntil(
       'the update to end',
       async () => {
-        const found = await cluster();
+        const found = await up.resource();
         return kstatusOf(found) !== 'InProgress' && found;
       },
       300_000,

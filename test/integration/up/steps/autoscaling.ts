@@ -1,0 +1,62 @@
+/**
+ * Tests autoscaling with real instances under a small memory limit. Storage replica sets are added automatically. Once
+ * their number reaches the maximum, they must fill up safely. The group `default` must have 100 buckets and no storage.
+ */
+import assert from 'node:assert/strict';
+import { before, it } from 'node:test';
+import type { Answer } from '../../../../runtime/src/testing/admin-request.ts';
+import type { OperatedCluster } from '../../../support/operated-cluster.ts';
+
+/** The name is so long that a row takes 10 KiB. The memory limit leaves only 32 MiB for rows, so storages fill fast. */
+const ROW = { name: 'n'.repeat(10_000), department: 'd', position: 'p', salary: 1 };
+const WRITERS = 10;
+const TEMPLATE = {
+  name: 'storage',
+  initialReplicas: 1,
+  roles: ['app.roles.storage'],
+  volume: { size: '1Gi' },
+  resources: { limits: { memory: '192Mi' } },
+  autoscaling: { maxCount: 2, memoryThresholdPercent: 40 },
+};
+
+export function itAutoscales(up: OperatedCluster): void {
+  let written = 0;
+  const insert = (): Promise<Answer> =>
+    up.request('POST', '/employee', { employee_id: `e${written++}`, ...ROW });
+
+  /** Inserts rows until there are `count` of them, or returns the first response that is not a success. */
+  async function fillTo(count: number): Promise<string | undefined> {
+    while (written < count) {
+      const answers = await Promise.all(Array.from({ length: WRITERS }, insert));
+      const refusal = answers.find(({ status }) => status !== 201);
+      if (refusal !== undefined) return JSON.stringify(refusal);
+    }
+    return undefined;
+  }
+
+  async function buckets(): Promise<string> {
+    const storages = [...(await up.buckets())].filter(([name]) => name.startsWith('storage-'));
+    return storages.map(([, count]) => count).join();
+  }
+
+  before(async () => {
+    const { spec } = await up.resource();
+    await up.editSpec({ replicaSets: [...spec.replicaSets, TEMPLATE] });
+    await up.hasBuckets({ 'storage-1': 100 });
+  });
+
+  it('adds one replica set above the threshold, which then relieves the first', async () => {
+    assert.equal(await buckets(), '100');
+    assert.equal(await fillTo(1800), undefined);
+    await up.wait('two storages share the buckets', async () => (await buckets()) === '50,50');
+    await up.reaches('Realised');
+    await up.reaches('Healthy', 'Degraded');
+  });
+
+  it('reports the maximum, rejects writes when memory is full, and still reads', async () => {
+    assert.match((await fillTo(8000)) ?? '', /MEMORY_FULL/);
+    assert.equal((await up.request('GET', '/employee/e0')).status, 200);
+    await up.reaches('AutoscalingLimitReached', 'Degraded');
+    assert.equal(await buckets(), '50,50');
+  });
+}

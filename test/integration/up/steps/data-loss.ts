@@ -1,0 +1,54 @@
+/** Tests the annotation `accept-data-loss` on a third storage of the group `hot`, which has 3000 buckets. */
+import assert from 'node:assert/strict';
+import { before, it } from 'node:test';
+import type { ReplicaSet } from '@tonearm/operator/api';
+import type { OperatedCluster } from '../../../support/operated-cluster.ts';
+
+const NAME = 'employees-spare';
+const TARGET = `trs/${NAME}`;
+const ANNOTATION = 'tonearm.dev/accept-data-loss';
+
+export function itAcceptsDataLoss(up: OperatedCluster): void {
+  async function acceptLoss(): Promise<void> {
+    const { status } = await up.get<ReplicaSet>(TARGET);
+    assert.ok(status?.uuid !== undefined);
+    await up.api.patch(TARGET, { metadata: { annotations: { [ANNOTATION]: status.uuid } } });
+  }
+
+  before(async () => {
+    await up.api.apply({
+      apiVersion: 'tonearm.dev/v1alpha1',
+      kind: 'ReplicaSet',
+      metadata: { name: NAME },
+      spec: {
+        clusterName: 'employees',
+        replicas: 1,
+        vshardGroup: 'hot',
+        roles: ['app.roles.storage'],
+        volume: { size: '1Gi' },
+      },
+    });
+    await up.hasBuckets({ 'hot-1': 1000, 'hot-2': 1000, spare: 1000 });
+  });
+
+  it('ignore accept-data-loss while they still have their rows', async () => {
+    await acceptLoss();
+    await up.wait('the annotation is removed', async () => {
+      const { metadata } = await up.get<ReplicaSet>(TARGET);
+      return metadata.annotations?.[ANNOTATION] === undefined;
+    });
+    await up.wait('the event', () => up.hasEvent('DataNotLost'));
+  });
+
+  it('are removed with their lost rows after accept-data-loss, and their buckets are recreated', async () => {
+    await up.loseDisks(`${NAME}-0`);
+    await up.reaches('InstanceLostData', 'Degraded');
+    await up.api.delete(TARGET);
+    await up.reaches('BucketsUnknown');
+    await acceptLoss();
+    await up.wait('the ReplicaSet is deleted', async () => !(await up.buckets()).has('spare'));
+    const made = await up.remakeBuckets('rebalance remake --group hot');
+    assert.match(made, /^Recreated 1000 buckets of hot as empty/);
+    await up.hasBuckets({ 'hot-1': 1500, 'hot-2': 1500, 'cold-1': 300 });
+  });
+}

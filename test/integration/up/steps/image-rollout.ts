@@ -1,0 +1,63 @@
+/** Rolling updates under `tonearm up`: real processes restart one at a time while writes flow through the Service. */
+import assert from 'node:assert/strict';
+import { after, before, it } from 'node:test';
+import { kstatusOf } from '../../../../operator/src/testing/kstatus.ts';
+import type { EmployeeWriter } from '../../../support/employee-writer.ts';
+import type { OperatedCluster } from '../../../support/operated-cluster.ts';
+
+const NEW_IMAGE = 'localhost/tonearm/employees:new';
+const BROKEN_IMAGE = 'localhost/tonearm/missing:1';
+
+export function itRollsOutImages(up: OperatedCluster): void {
+  let writer: EmployeeWriter;
+  before(() => {
+    writer = up.startWriter('rolling', 1000);
+  });
+  after(() => writer.stop());
+
+  async function images(): Promise<readonly (string | undefined)[]> {
+    return (await up.pods()).map(({ spec }) => spec.containers[0]?.image).toSorted();
+  }
+
+  it('replaces two routers and two storages', async () => {
+    await writer.acknowledges(20);
+    await up.editSpec({ image: NEW_IMAGE });
+    await up.reaches('Realised');
+    assert.deepEqual(await images(), [NEW_IMAGE, NEW_IMAGE, NEW_IMAGE, NEW_IMAGE]);
+  });
+
+  it('stops at one pod when the image is broken, and recovers when the spec is reverted', async () => {
+    await up.editSpec({ image: BROKEN_IMAGE });
+    assert.match(await up.reaches('RolloutFailed'), /Pod employees-storage-1-\d .*ErrImagePull/);
+    assert.deepEqual(await images(), [NEW_IMAGE, NEW_IMAGE, NEW_IMAGE, BROKEN_IMAGE]);
+    await up.editSpec({ image: NEW_IMAGE });
+    await up.reaches('Realised');
+    assert.deepEqual(await images(), [NEW_IMAGE, NEW_IMAGE, NEW_IMAGE, NEW_IMAGE]);
+  });
+
+  it('returns the failed pod to the last working image with autoRollback, and keeps the spec', async () => {
+    const uids = new Set((await up.pods()).map(({ metadata }) => metadata.uid));
+    await up.editSpec({ image: BROKEN_IMAGE, rollout: { autoRollback: true } });
+    const { spec, status } = await up.wait('the rollback is complete', async () => {
+      const cluster = await up.resource();
+      const { rollout, readyInstances } = cluster.status ?? {};
+      const isBack = rollout?.rolledBack !== undefined && rollout.outdatedInstances === 0;
+      return isBack && readyInstances === 4 && kstatusOf(cluster) === 'Failed' && cluster;
+    });
+    assert.equal(spec.image, BROKEN_IMAGE);
+    assert.equal(status?.rollout?.rolledBack?.replicaSet, 'employees-storage-1');
+    assert.match(await up.reaches('RolledBack'), /Pod employees-storage-1-\d .*ErrImagePull/);
+    assert.deepEqual(await images(), [NEW_IMAGE, NEW_IMAGE, NEW_IMAGE, NEW_IMAGE]);
+    assert.equal((await up.pods()).filter(({ metadata }) => !uids.has(metadata.uid)).length, 1);
+    await up.editSpec({ image: NEW_IMAGE, rollout: null });
+    await up.reaches('Realised');
+  });
+
+  it('has failed no write and lost none', async (t) => {
+    await writer.acknowledges(20);
+    t.diagnostic(`${writer.acknowledged.length} writes, longest gap ${writer.longestGapMs} ms`);
+    await writer.stop();
+    assert.deepEqual([...writer.answers], [[201, writer.acknowledged.length]]);
+    assert.deepEqual(await writer.stored(), writer.acknowledged.toSorted());
+  });
+}
