@@ -10,7 +10,7 @@ import { putEtcdOnPath } from '../support/etcd.ts';
 
 const STEPS = `
   destination-down sets:3 write config destination-up restore:after-3
-  import replicas:1=2 sets:2 kill:leader-1 read-only hibernate freeze:2
+  import replicas:1=2 sets:2 kill:leader-1 read-only hibernate freeze:2 switch-site
 `;
 
 const skip = !putEtcdOnPath() && 'no etcd';
@@ -23,5 +23,6 @@ it('restores to a time between two config changes during an outage, and keeps wo
   const { failure, counts } = await play({ seed: 1, plan: parsePlan(STEPS), tell });
   assert.ok(failure === undefined, [...lines, failure].join('\n'));
   assert.equal(counts['exact restores'], 1);
+  assert.equal(counts['site switchovers'], 1);
   assert.equal(counts['refused restores'], undefined, lines.join('\n'));
 });

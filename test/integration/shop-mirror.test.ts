@@ -1,7 +1,6 @@
 /** Runs the example that mirrors the shop against a real PostgreSQL, with the shop on one instance in this process. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
-import path from 'node:path';
 import { it } from 'node:test';
 import { promisify } from 'node:util';
 import { connect } from '@tonearm/runtime/client';
@@ -10,10 +9,10 @@ import { mirror as mirrorRole } from '../../examples/shop/mirror/role.ts';
 import { shop } from '../../examples/shop/roles/shop.ts';
 import { customers, orders, wallets } from '../../examples/shop/roles/spaces.ts';
 import { hasPostgres, startPostgres } from '../support/postgres.ts';
+import { TONEARM } from '../support/programs.ts';
 import { MIRROR_USER, ShopMirror } from '../support/shop-mirror.ts';
 import { eventually } from '../support/wait-until.ts';
 
-const CLI = path.resolve(import.meta.dirname, '../../cli/src/main.ts');
 const skip = !hasPostgres() && 'no PostgreSQL';
 
 it('the mirror has the rows of the shop, also after a kill and a new copy', { skip }, async () => {
@@ -38,21 +37,28 @@ it('the mirror has the rows of the shop, also after a kill and a new copy', { sk
     return client.space(customers).select([], { first: 100 });
   };
   const catchUp = async (): Promise<void> => {
-    await eventually('the mirror to catch up', () => mirror.requireEqual(rowsOf));
-    await eventually('the backlog to be acknowledged', async () => {
-      const { body } = await one.request('GET', '/admin/streams');
+    const isAcknowledged = async (): Promise<void> => {
+      mirror.requireRunning();
+      const { status, body } = await one.request('GET', '/admin/streams');
+      if (status !== 200) throw new Error(JSON.stringify(body));
       assert.partialDeepStrictEqual(body, { streams: [{ events: 0, copyingBuckets: 0 }] });
+    };
+    await eventually('the mirror to catch up and acknowledge the backlog', async () => {
+      // The backlog is read first, because each comparison starts several `psql` processes.
+      await isAcknowledged();
+      await mirror.requireEqual(rowsOf);
+      await isAcknowledged();
     });
   };
 
   await buy('ada', "O'Ada \\ $$ ; Ж");
   await buy('bob', 'Bob');
   const tail = ['stream', 'tail', 'mirror', '--url', one.url, '--limit', '2'];
-  const { stdout } = await promisify(execFile)(
-    process.execPath,
-    ['--conditions=source', CLI, ...tail],
-    { env: { ...process.env, TONEARM_CLUSTER_COOKIE: one.password }, timeout: 60_000 },
-  );
+  const [program, ...flags] = TONEARM;
+  const { stdout } = await promisify(execFile)(program, [...flags, ...tail], {
+    env: { ...process.env, TONEARM_CLUSTER_COOKIE: one.password },
+    timeout: 60_000,
+  });
   assert.match(stdout, /^\S+Z {2}\d+\/1 {2}insert {2}wallet .*\n.* {2}insert {2}customer .*\n$/);
   mirror.start(one.addresses);
   await catchUp();

@@ -1,27 +1,20 @@
-import { setTimeout as sleep } from 'node:timers/promises';
+import { despite, waitUntil } from '../support/wait-until.ts';
 
 /** How long the cluster may take to complete a change. The limit only detects hangs, and does not measure speed. */
 export const SETTLE_MS = 180_000;
 /** How long a resource's status may lag behind the cluster's real state. The operator polls every 3 to 5 seconds. */
 export const STATUS_LAG_MS = 30_000;
 const POLL_MS = 300;
+const NOT_YET = /^AssertionError /;
 
-/** Repeats `attempt` until it does not throw. After `limitMs`, it fails with the last error. */
-export async function eventually<T>(
+/** Works like `eventually`, but has the time limit of a cluster change, and returns the result of `attempt`. */
+export async function untilPasses<T>(
   what: string,
   attempt: () => Promise<T> | T,
   limitMs = SETTLE_MS,
 ): Promise<T> {
-  const deadlineMs = performance.now() + limitMs;
-  for (;;) {
-    const isLast = performance.now() > deadlineMs;
-    try {
-      return await attempt();
-    } catch (error) {
-      if (isLast) throw new Error(`Waited ${limitMs / 1000} s for ${what}: ${messageOf(error)}`);
-    }
-    await sleep(POLL_MS);
-  }
+  const probe = despite([NOT_YET], async () => ({ result: await attempt() }));
+  return (await waitUntil(what, probe, limitMs, POLL_MS)).result;
 }
 
 export function messageOf(error: unknown): string {

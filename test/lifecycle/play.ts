@@ -61,14 +61,16 @@ export async function play({ seed, plan, tell }: PlayOptions): Promise<PlayRepor
     await saveEvidence(world);
   }
   ended.abort();
-  await Promise.all([world.stop(), Promise.allSettled(watchers)]);
-  if (failure === undefined) world.remove();
+  await Promise.all([
+    failure === undefined ? world.remove() : world.stop(),
+    Promise.allSettled(watchers),
+  ]);
   return { failure, counts: countsOf(world) };
 }
 
 async function begin(world: World): Promise<void> {
   const { cluster } = world;
-  assert.ok(await cluster.start(world.manifest), cluster.up.output);
+  await cluster.serve(world.manifest);
   await awaitSettled(world);
   const rows = Array.from({ length: COUNTER_ROWS }, (_, id) => ({ id, value: 0 }));
   const space = (await cluster.client()).space(counters);
@@ -113,10 +115,10 @@ async function settleAndCheck(world: World): Promise<void> {
  */
 async function saveEvidence({ cluster }: World): Promise<void> {
   const save = (name: string, text: string): void =>
-    writeFileSync(path.join(cluster.up.folder, name), text);
-  save('up.log', cluster.up.output);
+    writeFileSync(path.join(cluster.folder, name), text);
+  save('up.log', cluster.output);
   for (const plural of ['clusters', 'replicasets', 'pods']) {
-    const items = await cluster.list(plural).catch(messageOf);
+    const items = await cluster.api.list(plural).catch(messageOf);
     save(`${plural}.json`, JSON.stringify(items, null, 2));
   }
 }

@@ -1,15 +1,15 @@
-/**
- * Runs the lifecycle test's cluster with `tonearm up` and a real etcd. The test reaches the cluster through the
- * Kubernetes API, the admin API and the client library.
- */
+/** Adds what a test needs to use the cluster `shop` under `tonearm up`: its conditions, its admin API and a client. */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { Cluster } from '@tonearm/operator/api';
 import { type Client, connect } from '@tonearm/runtime/client';
+import { environmentOf, processesIn } from '../support/processes.ts';
 import { TonearmUp } from '../support/tonearm-up.ts';
-import { API_VERSION, CLUSTER, ROUTER_POD } from './manifest.ts';
-import { eventually } from './patience.ts';
+import { despite, ignoring } from '../support/wait-until.ts';
+import { FAILING_OVER, POD_DOWN } from './expected-errors.ts';
+import { CLUSTER, ROUTER_POD } from './manifest.ts';
+import { SETTLE_MS, untilPasses } from './patience.ts';
 
 export type Condition = NonNullable<NonNullable<Cluster['status']>['conditions']>[number];
 
@@ -18,27 +18,36 @@ export interface AdminResponse {
   readonly body: unknown;
 }
 
+interface Options {
+  /** The folder of the application that the cluster runs. */
+  readonly application?: string;
+  readonly provider?: 'etcd' | 'stateboard';
+  /** The default timeout of the client's calls. */
+  readonly timeoutMs?: number;
+}
+
 const APPLICATION = path.join(import.meta.dirname, 'fixtures');
 /** The timeout for requests that may go to a replica set without a leader. */
 export const SHORT_TIMEOUT_MS = 3000;
 const REQUEST_MS = 60_000;
-const CORE_RESOURCES = /^(pods|secrets|persistentvolumeclaims|events)\b/;
 
-export class RunningCluster {
-  readonly up = new TonearmUp();
-  readonly #application: string;
+export class RunningCluster extends TonearmUp {
+  protected override patienceMs = SETTLE_MS;
+  readonly #flags: readonly string[];
+  readonly #timeoutMs: number | undefined;
   #cookie = '';
   #uuid = '';
   #isRunning = false;
   #connection: { readonly port: number; readonly client: Promise<Client> } | undefined;
 
-  /** `application` is the folder of the application that the cluster runs. */
-  constructor(application = APPLICATION) {
-    this.#application = application;
+  constructor({ application = APPLICATION, provider = 'etcd', timeoutMs }: Options = {}) {
+    super();
+    this.#flags = [`--${provider}`, '--app', application];
+    this.#timeoutMs = timeoutMs;
   }
 
   /** The address of the router's binary port. */
-  get address(): string {
+  get routerAddress(): string {
     return `127.0.0.1:${this.#routerPort('iproto')}`;
   }
 
@@ -51,18 +60,16 @@ export class RunningCluster {
     return this.#isRunning;
   }
 
-  get state(): string {
-    return path.join(this.up.folder, 'state');
+  async serve(manifest: object, ...flags: readonly string[]): Promise<void> {
+    assert.ok(await this.tryToServe(manifest, ...flags), this.output);
   }
 
   /** Starts `tonearm up`. Resolves with true once the cluster serves requests, or with false if the command exits. */
-  async start(manifest: object, ...flags: readonly string[]): Promise<boolean> {
-    writeFileSync(path.join(this.up.folder, 'cluster.yaml'), JSON.stringify(manifest));
-    this.up.start('--etcd', '--app', this.#application, ...flags);
-    await eventually('"tonearm up" to serve', () => {
-      assert.ok(this.up.hasExited || /-router +http:/.test(this.up.output), this.up.output);
-    });
-    if (this.up.hasExited) return false;
+  async tryToServe(manifest: object, ...flags: readonly string[]): Promise<boolean> {
+    writeFileSync(path.join(this.folder, 'cluster.yaml'), JSON.stringify(manifest));
+    this.start(...this.#flags, ...flags);
+    await this.wait('the router', () => this.hasExited || /-router +http:/.test(this.output));
+    if (this.hasExited) return false;
     const secret = await this.get<{ data: { cookie: string } }>(`secrets/${CLUSTER}-cookie`);
     this.#cookie = atob(secret.data.cookie);
     this.#uuid = (await this.resource()).status?.uuid ?? '';
@@ -70,42 +77,16 @@ export class RunningCluster {
     return true;
   }
 
-  async stop(): Promise<void> {
+  override async stop(signal?: NodeJS.Signals): Promise<number | null> {
     this.#isRunning = false;
     await this.#disconnect();
-    await this.up.stop();
+    return super.stop(signal);
   }
 
-  /** Sends a request to the Kubernetes API. `resource` is a path such as `pods` or `replicasets/shop-storage-1`. */
-  async kubernetes<T>(method: string, resource: string, body?: object, type = 'json'): Promise<T> {
-    const server = /server: "?([^"\s]+)/.exec(this.#read('kubeconfig'))?.[1] ?? '';
-    const group = CORE_RESOURCES.test(resource) ? 'api/v1' : `apis/${API_VERSION}`;
-    const response = await fetch(`${server}/${group}/namespaces/default/${resource}`, {
-      method,
-      headers: { 'content-type': `application/${type}` },
-      body: JSON.stringify(body),
-      signal: AbortSignal.timeout(REQUEST_MS),
-    });
-    const text = await response.text();
-    assert.ok(response.ok, `${method} ${resource}: ${text}`);
-    return JSON.parse(text) as T;
-  }
-
-  get<T>(resource: string): Promise<T> {
-    return this.kubernetes('GET', resource);
-  }
-
-  async list<T>(plural: string): Promise<readonly T[]> {
-    return (await this.get<{ items: readonly T[] }>(plural)).items;
-  }
-
-  async patch(resource: string, body: object): Promise<void> {
-    await this.kubernetes('PATCH', resource, body, 'merge-patch+json');
-  }
-
-  async apply(manifest: object): Promise<void> {
-    const resource = `clusters/${CLUSTER}?fieldManager=tonearm-up&force=true`;
-    await this.kubernetes('PATCH', resource, manifest, 'apply-patch+yaml');
+  override async [Symbol.asyncDispose](): Promise<void> {
+    this.#isRunning = false;
+    await this.#disconnect();
+    this.remove();
   }
 
   resource(): Promise<Cluster> {
@@ -115,6 +96,20 @@ export class RunningCluster {
   /** Returns a condition of the Cluster, or undefined until the operator has reported it for the current spec. */
   async condition(type: string): Promise<Condition | undefined> {
     return conditionOf(await this.resource(), type);
+  }
+
+  /** Waits until all conditions have the given status and, if one is given, the reason, as in `True Serving`. */
+  async awaitConditions(wanted: Readonly<Record<string, string>>): Promise<void> {
+    await untilPasses(JSON.stringify(wanted), () => this.requireConditions(wanted));
+  }
+
+  async requireConditions(wanted: Readonly<Record<string, string>>): Promise<void> {
+    const resource = await this.resource();
+    for (const [type, state] of Object.entries(wanted)) {
+      const found = conditionOf(resource, type);
+      const isMet = [found?.status, `${found?.status} ${found?.reason}`].includes(state);
+      assert.ok(isMet, `${type}: ${describeCondition(found)}`);
+    }
   }
 
   async adminResponse(method: string, url: string, body?: object): Promise<AdminResponse> {
@@ -128,9 +123,11 @@ export class RunningCluster {
     return { status: response.status, body: await response.json() };
   }
 
+  /** Returns the body of the response. A rejection is not a failed assertion, so a wait retries it only if it is named. */
   async admin(method: string, url: string, body?: object): Promise<unknown> {
     const response = await this.adminResponse(method, url, body);
-    assert.ok(response.status < 300, `${method} ${url}: ${JSON.stringify(response.body)}`);
+    if (response.status >= 300)
+      throw new Error(`${method} ${url}: ${JSON.stringify(response.body)}`);
     return response.body;
   }
 
@@ -141,7 +138,11 @@ export class RunningCluster {
     const port = this.#routerPort('iproto');
     if (this.#connection?.port === port) return this.#connection.client;
     void this.#disconnect();
-    const client = connect({ addresses: `127.0.0.1:${port}`, password: this.#cookie });
+    const client = connect({
+      addresses: `127.0.0.1:${port}`,
+      password: this.#cookie,
+      timeoutMs: this.#timeoutMs,
+    });
     client.catch(() => {
       if (this.#connection?.client === client) this.#connection = undefined;
     });
@@ -157,23 +158,32 @@ export class RunningCluster {
     const records = JSON.parse(this.#read('node/processes.json')) as readonly { pid: number }[];
     const found = records.find(({ pid }) =>
       name === 'etcd'
-        ? readProcess(pid, 'comm').trim() === 'etcd'
-        : readProcess(pid, 'environ').split('\0').includes(`TONEARM_INSTANCE_NAME=${name}`),
+        ? processesIn(path.join(this.state, 'etcd/data')).includes(pid)
+        : environmentOf(pid)['TONEARM_INSTANCE_NAME'] === name,
     );
-    assert.ok(found !== undefined, `${name} has no process.`);
+    if (found === undefined) throw new Error(`${name} has no process.`);
     return found.pid;
+  }
+
+  /** Waits until the pod has another process than `pid`. */
+  async awaitRestart(pod: string, pid: number): Promise<void> {
+    await this.wait(
+      `${pod} to restart`,
+      despite([POD_DOWN], () => this.pidOf(pod) !== pid),
+    );
   }
 
   async #disconnect(): Promise<void> {
     const connection = this.#connection;
     this.#connection = undefined;
-    await connection?.client.then((client) => client.close()).catch(() => undefined);
+    const client = await connection?.client.catch(ignoring(FAILING_OVER));
+    await client?.close();
   }
 
   #routerPort(name: string): number {
     const ports = JSON.parse(this.#read('node/ports.json')) as Record<string, number>;
     const port = ports[`default/${ROUTER_POD}/${name}`];
-    assert.ok(port !== undefined, `${ROUTER_POD} has no port.`);
+    if (port === undefined) throw new Error(`${ROUTER_POD} has no port.`);
     return port;
   }
 
@@ -182,7 +192,7 @@ export class RunningCluster {
   }
 }
 
-export function conditionOf({ metadata, status }: Cluster, wanted: string): Condition | undefined {
+function conditionOf({ metadata, status }: Cluster, wanted: string): Condition | undefined {
   return status?.conditions?.find(
     ({ type, observedGeneration }) => type === wanted && observedGeneration === metadata.generation,
   );
@@ -191,13 +201,4 @@ export function conditionOf({ metadata, status }: Cluster, wanted: string): Cond
 export function describeCondition(condition: Condition | undefined): string {
   if (condition === undefined) return 'The condition is not reported for this generation.';
   return `${condition.type} is ${condition.status} (${condition.reason}): ${condition.message}`;
-}
-
-function readProcess(pid: number, file: string): string {
-  try {
-    return readFileSync(`/proc/${pid}/${file}`, 'utf8');
-  } catch {
-    // The process has just ended.
-    return '';
-  }
 }

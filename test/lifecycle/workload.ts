@@ -7,6 +7,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type Client, ClusterError } from '@tonearm/runtime/client';
 import type { SeededRandom } from '@tonearm/runtime/testing';
 import { parse } from 'yaml';
+import { ignoring } from '../support/wait-until.ts';
+import { DISRUPTIONS, POD_DOWN } from './expected-errors.ts';
 import type { storage } from './fixtures/accounts.ts';
 import { ledgerSpaces, rowSpace } from './fixtures/spaces.ts';
 import { type Contents, Ledger } from './ledger.ts';
@@ -26,7 +28,7 @@ export const ACCOUNTS = 'account';
 /** The key range is small, so that writes often replace or delete an existing row. */
 const IDS = 300;
 const DELETE_CHANCE = 0.25;
-const LOAD = { writers: 2, pauseMs: 100 };
+const LOAD = { writers: 2, pauseMs: 100, consumerPauseMs: 300 };
 export const CLIENT_TIMEOUT_MS = 30_000;
 /**
  * The number of writes to different keys that it takes to reach all replica sets. With three of them, the chance that one
@@ -38,6 +40,14 @@ const UNUSED_ID = 1_000_000;
 
 const WRITTEN = [...ledgerSpaces.map(({ name }) => name), ACCOUNTS];
 const REPEATS = 30;
+/** Steps also make the cluster read-only, destroy a replica set, and stop the router, which may then get another port. */
+const EXPECTED = [
+  ...DISRUPTIONS,
+  POD_DOWN,
+  /\b(READ_ONLY|NO_ROUTE_TO_BUCKET)\b/,
+  /The client was closed/,
+];
+const requireExpected = ignoring(...EXPECTED);
 
 export class Workload {
   ledger = new Ledger();
@@ -196,15 +206,10 @@ export class Workload {
 
   /** Reads the change stream while the load runs. A read may fail during a fault, and its events then come again. */
   async #consume(signal: AbortSignal): Promise<void> {
-    const connect = async (): Promise<Client> => this.#cluster.client();
+    const pull = async (): Promise<boolean> => this.mirror.pull(await this.#cluster.client());
     while (!signal.aborted) {
-      const client = await connect().catch(() => undefined);
-      try {
-        if (client !== undefined) await this.mirror.pull(client);
-      } catch (error) {
-        if (!(error instanceof ClusterError)) throw error;
-      }
-      await sleep(LOAD.pauseMs);
+      await pull().catch(requireExpected);
+      await sleep(LOAD.consumerPauseMs);
     }
   }
 
@@ -242,6 +247,7 @@ export class Workload {
     try {
       client = await this.#cluster.client();
     } catch (error) {
+      requireExpected(error);
       return error as Error;
     }
     const { ledger, counts } = this;
@@ -257,6 +263,7 @@ export class Workload {
       else await writeRow(client, spaceName, { id, value }, timeoutMs);
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
+      requireExpected(error);
       const isUnknown = error.code === 'OUTCOME_UNKNOWN';
       if (!isUnknown) ledger.reject(key);
       counts[isUnknown ? 'unknown' : 'rejected'] += 1;

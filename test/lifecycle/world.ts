@@ -6,6 +6,7 @@ import { SeededRandom } from '@tonearm/runtime/testing';
 import { Agreement } from './agreement.ts';
 import { Destination, type Range } from './destination.ts';
 import { manifestOf } from './manifest.ts';
+import { messageOf } from './patience.ts';
 import { RunningCluster } from './running-cluster.ts';
 import { FIRST_SHAPE, type Shape } from './shape.ts';
 import { Workload } from './workload.ts';
@@ -91,13 +92,16 @@ export class World {
     this.outageSinceMs = isAvailable ? undefined : Date.now();
   }
 
+  /** Ends a run that has failed, and keeps its folders. A further failure of the load is only printed. */
   async stop(): Promise<void> {
-    await this.workload.stopLoad().catch(() => undefined);
-    await this.cluster.stop();
+    for (const { cluster, workload } of this.#incarnations) {
+      await workload.stopLoad().catch((error: unknown) => this.tell(messageOf(error)));
+      await cluster.stop();
+    }
   }
 
-  remove(): void {
-    for (const { cluster } of this.#incarnations) cluster.up.remove();
-    rmSync(this.folder, { recursive: true, force: true });
+  async remove(): Promise<void> {
+    for (const { cluster } of this.#incarnations) await cluster[Symbol.asyncDispose]();
+    rmSync(this.folder, { recursive: true, force: true, maxRetries: 5 });
   }
 }

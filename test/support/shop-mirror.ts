@@ -47,7 +47,7 @@ export class ShopMirror implements AsyncDisposable {
 
   /** The mirror exits by itself only after an error, such as a gap in the event numbers. */
   requireRunning(): void {
-    assert.equal(this.#child?.exitCode, null, `The mirror has exited: ${this.#errors}`);
+    if (this.#child?.exitCode !== null) throw new Error(`The mirror has exited: ${this.#errors}`);
   }
 
   /** Checks that each table has exactly the rows that `rowsOf` returns for the space of the same name. */

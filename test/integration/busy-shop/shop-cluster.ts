@@ -9,6 +9,7 @@ import {
   type StreamsOverview,
   streamsOverviewSchema,
 } from '@tonearm/runtime/contract';
+import { wallets } from '../../../examples/shop/roles/spaces.ts';
 import {
   API_VERSION,
   BUCKETS,
@@ -16,39 +17,41 @@ import {
   LEASE_SECONDS,
   storageName,
 } from '../../lifecycle/manifest.ts';
-import { eventually, SETTLE_MS } from '../../lifecycle/patience.ts';
-import { describeCondition, RunningCluster } from '../../lifecycle/running-cluster.ts';
+import { SETTLE_MS, untilPasses } from '../../lifecycle/patience.ts';
+import { RunningCluster } from '../../lifecycle/running-cluster.ts';
 
 const APPLICATION = path.resolve(import.meta.dirname, '../fixtures/busy-shop');
 
 export class ShopCluster extends RunningCluster {
   readonly #ledgerUrl: string;
-  readonly #backups = path.join(this.up.folder, 'backups');
-  #sets: number;
+  readonly #backups = path.join(this.folder, 'backups');
+  readonly #replicas: number;
+  #sets = 2;
   #imageTag = 1;
 
-  constructor(ledgerUrl: string, sets: number) {
-    super(APPLICATION);
+  /** The cluster starts with two storage replica sets of `replicas` instances each. */
+  constructor(ledgerUrl: string, replicas: number) {
+    super({ application: APPLICATION });
     this.#ledgerUrl = ledgerUrl;
-    this.#sets = sets;
+    this.#replicas = replicas;
   }
 
   /** With `from`, this cluster is a restore of another one to a time. */
   async open(from?: { readonly original: ShopCluster; readonly time: string }): Promise<void> {
     const flags = from ? ['--restore', from.original.#backups, '--restore-time', from.time] : [];
-    assert.ok(await this.start(this.#manifest(), ...flags), this.up.output);
+    await this.serve(this.#manifest(), ...flags);
     await this.#settle();
   }
 
   async scale(sets: number): Promise<void> {
     this.#sets = sets;
-    await this.apply(this.#manifest());
+    await this.api.apply(this.#manifest());
     await this.#settle();
   }
 
   async rollOut(): Promise<void> {
     this.#imageTag += 1;
-    await this.apply(this.#manifest());
+    await this.api.apply(this.#manifest());
     await this.#settle();
   }
 
@@ -57,7 +60,7 @@ export class ShopCluster extends RunningCluster {
     const leader = await this.#leaderOf(set);
     const pid = this.pidOf(leader);
     process.kill(-pid, 'SIGKILL');
-    await eventually(`${leader} to restart`, () => assert.notEqual(this.pidOf(leader), pid));
+    await this.awaitRestart(leader, pid);
     await this.#settle();
   }
 
@@ -67,7 +70,7 @@ export class ShopCluster extends RunningCluster {
     const pid = this.pidOf(leader);
     process.kill(-pid, 'SIGSTOP');
     try {
-      await eventually(`a successor of ${leader}`, async () =>
+      await untilPasses(`a successor of ${leader}`, async () =>
         assert.notEqual(await this.#leaderOf(set), leader),
       );
     } finally {
@@ -77,7 +80,7 @@ export class ShopCluster extends RunningCluster {
   }
 
   async archivedUpTo(time: string): Promise<void> {
-    await eventually(`the archive to reach ${time}`, async () => {
+    await untilPasses(`the archive to reach ${time}`, async () => {
       const { recoverable } = backupOverviewSchema.parse(await this.admin('GET', '/admin/backups'));
       const isListed = recoverable.some(({ from, to }) => from <= time && time <= to);
       assert.ok(isListed, JSON.stringify(recoverable));
@@ -85,13 +88,15 @@ export class ShopCluster extends RunningCluster {
   }
 
   /**
-   * Returns the number of stored jobs in all states, of one name or of all. The replica sets are not counted at the same
-   * instant, and can both miss a job that is enqueueing another. So a count of zero is read twice.
+   * Returns the number of stored jobs in all states, of one name or of all but the recurring one. The replica sets are
+   * not counted at the same instant, and can both miss a job that is enqueueing another. So a count of zero is read twice.
    */
   async jobCount(name?: string): Promise<number> {
     const count = async (): Promise<number> => {
       const { jobs } = jobsOverviewSchema.parse(await this.admin('GET', '/admin/jobs'));
-      const wanted = jobs.filter((job) => job.name === (name ?? job.name));
+      const wanted = jobs.filter((job) =>
+        name === undefined ? job.name !== 'tick' : job.name === name,
+      );
       return wanted.flatMap(({ counts }) => Object.values(counts)).reduce((sum, n) => sum + n, 0);
     };
     return (await count()) || count();
@@ -104,11 +109,17 @@ export class ShopCluster extends RunningCluster {
     return found;
   }
 
+  async balances(): Promise<ReadonlyMap<string, number>> {
+    const options = { first: 1000, mode: 'write', timeoutMs: 30_000 } as const;
+    const rows = await (await this.client()).space(wallets).select([], options);
+    return new Map(rows.map(({ customer_id, balance }) => [customer_id, balance]));
+  }
+
   /** Returns the rows that `tonearm export` writes for a space. */
   async exported(space: string): Promise<readonly Record<string, unknown>[]> {
-    const file = path.join(this.up.folder, `${space}.jsonl`);
+    const file = path.join(this.folder, `${space}.jsonl`);
     rmSync(file, { force: true });
-    await this.up.tonearm('export', space, file);
+    await this.tonearm('export', space, file);
     const lines = readFileSync(file, 'utf8').split('\n').filter(Boolean);
     return lines.map((line) => JSON.parse(line) as Record<string, unknown>);
   }
@@ -121,28 +132,27 @@ export class ShopCluster extends RunningCluster {
 
   async #settle(): Promise<void> {
     const isSettled = async (): Promise<void> => {
-      const wanted = { Ready: 'True', UpToDate: 'True', Degraded: 'False' };
-      for (const [type, status] of Object.entries(wanted)) {
-        const condition = await this.condition(type);
-        assert.ok(condition?.status === status, describeCondition(condition));
-      }
-      const storages = (await this.list<ReplicaSet>('replicasets'))
+      await this.requireConditions({ Ready: 'True', UpToDate: 'True', Degraded: 'False' });
+      const storages = (await this.api.list<ReplicaSet>('replicasets'))
         .filter(({ metadata }) => metadata.name.includes('-storage-'))
         .map(({ status }) => [status?.readyReplicas, status?.bucketCount]);
-      assert.deepEqual(storages, Array(this.#sets).fill([2, BUCKETS / this.#sets]));
+      assert.deepEqual(storages, Array(this.#sets).fill([this.#replicas, BUCKETS / this.#sets]));
     };
-    await eventually('the cluster to settle', isSettled, this.#sets * SETTLE_MS);
+    await untilPasses('the cluster to settle', isSettled, this.#sets * SETTLE_MS);
   }
 
   #manifest(): object {
     const storage = {
       name: 'storage',
       count: this.#sets,
-      initialReplicas: 2,
-      roles: ['app.roles.shop', 'app.roles.mirror', 'books'],
+      initialReplicas: this.#replicas,
+      roles: ['app.roles.shop', 'app.roles.mirror', 'books', 'sharded_queue.storage'],
       volume: { size: '1Gi' },
     };
-    const router = { initialReplicas: 1, roles: ['failover-coordinator', 'crud-router'] };
+    const router = {
+      initialReplicas: 1,
+      roles: ['failover-coordinator', 'crud-router', 'sharded_queue.api'],
+    };
     return {
       apiVersion: API_VERSION,
       kind: 'Cluster',
@@ -155,7 +165,7 @@ export class ShopCluster extends RunningCluster {
           failoverTimeoutSeconds: LEASE_SECONDS,
           fencing: { mode: 'Lease', ttlSeconds: LEASE_SECONDS },
         },
-        config: { 'app.roles.shop': { prices: { tea: 450 } } },
+        config: { 'app.roles.shop': { prices: { tea: 450 } }, tubes: { mail: { ttr: 5 } } },
         backup: { destination: { directory: this.#backups }, archiveIntervalSeconds: 1 },
         replicaSets: [{ name: 'router', ...router }, storage],
       },

@@ -4,10 +4,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { AppError } from '@tonearm/runtime/client';
 import { SeededRandom } from '@tonearm/runtime/testing';
 import type { shop } from '../../../examples/shop/roles/shop.ts';
-import { eventually } from '../../lifecycle/patience.ts';
+import { DISRUPTIONS } from '../../lifecycle/expected-errors.ts';
+import { untilPasses } from '../../lifecycle/patience.ts';
 import type { RunningCluster } from '../../lifecycle/running-cluster.ts';
 import { isSoak } from '../../support/soak.ts';
+import { despite } from '../../support/wait-until.ts';
 import type { books } from '../fixtures/busy-shop/books.ts';
+import type { OutsideWorkers } from './outside-workers.ts';
 
 const CUSTOMERS = 60;
 const WRITERS = isSoak ? 36 : 12;
@@ -43,8 +46,12 @@ export class ShopLoad {
     await Promise.all(registrations);
   }
 
-  /** Plays `count` rounds. They start before `fault`, and this resolves when both have ended. */
-  async playDuring(count: number, fault: () => Promise<void>): Promise<void> {
+  /** Plays `count` rounds, which also feed `workers`. They start before `fault`, and this resolves when both have ended. */
+  async playDuring(
+    count: number,
+    workers: OutsideWorkers,
+    fault: () => Promise<void>,
+  ): Promise<void> {
     const last = this.rounds + count;
     const state = { isFaultOver: false };
     const writers = Array.from({ length: WRITERS }, async (_, writer) => {
@@ -52,7 +59,11 @@ export class ShopLoad {
         const number = ++this.rounds;
         // Each account belongs to one writer, which makes the order of its commits known.
         const account = `account-${writer}-${this.#random.integer(5)}`;
-        await Promise.all([this.#transfer(number), this.post(account, number, number % 10 === 0)]);
+        await Promise.all([
+          this.#transfer(number),
+          this.post(account, number, number % 10 === 0),
+          workers.produce(number),
+        ]);
         if (!state.isFaultOver) await sleep(PAUSE_MS);
       }
     });
@@ -78,9 +89,9 @@ export class ShopLoad {
 
   /** Runs a transaction that enqueues a job for the ledger, and then either commits or rolls back. */
   async post(account: string, number: number, rollsBack: boolean): Promise<void> {
-    const outcome = await eventually(`the outcome of entry ${number}`, async () => {
+    const outcome = await outcomeOf(`entry ${number}`, async () => {
       const role = (await this.#cluster.client()).role<typeof books>('books');
-      return outcomeOf(role.post({ account, number, rollsBack }, { idempotencyKey: `e${number}` }));
+      return role.post({ account, number, rollsBack }, { idempotencyKey: `e${number}` });
     });
     assert.equal(outcome, rollsBack ? 'ROLLED_BACK' : 'committed');
     if (!rollsBack) this.entries.set(account, [...(this.entries.get(account) ?? []), number]);
@@ -91,9 +102,9 @@ export class ShopLoad {
     const pick = (): string => `customer-${this.#random.integer(CUSTOMERS)}`;
     const [from, to] = [pick(), this.#random.chance(0.05) ? 'nobody' : pick()];
     const amount = 1 + this.#random.integer(10_000);
-    const outcome = await eventually(`the outcome of transfer ${number}`, async () => {
+    const outcome = await outcomeOf(`transfer ${number}`, async () => {
       const store = (await this.#cluster.client()).role<typeof shop>('app.roles.shop');
-      return outcomeOf(store.transfer({ from, to, amount }, { idempotencyKey: `t${number}` }));
+      return store.transfer({ from, to, amount }, { idempotencyKey: `t${number}` });
     });
     assert.equal(outcome, 'committed');
     if (to === 'nobody') return;
@@ -102,13 +113,16 @@ export class ShopLoad {
   }
 }
 
-/** Returns `committed` or the code of the application's error. Any other error is thrown, so that the call is repeated. */
-async function outcomeOf(call: Promise<unknown>): Promise<string> {
-  try {
-    await call;
-    return 'committed';
-  } catch (error) {
-    if (error instanceof AppError) return (error as AppError).code;
-    throw error;
-  }
+/** Repeats a call that a fault has interrupted, and returns `committed` or the code of the application's error. */
+function outcomeOf(what: string, call: () => Promise<unknown>): Promise<string> {
+  const attempt = async (): Promise<string> => {
+    try {
+      await call();
+      return 'committed';
+    } catch (error) {
+      if (error instanceof AppError) return (error as AppError).code;
+      throw error;
+    }
+  };
+  return untilPasses(`the outcome of ${what}`, despite(DISRUPTIONS, attempt));
 }

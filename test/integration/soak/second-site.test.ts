@@ -7,15 +7,17 @@ import { it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SeededRandom } from '@tonearm/runtime/testing';
 import { requireMatch } from '../../lifecycle/checks/rows.ts';
+import { DISRUPTIONS } from '../../lifecycle/expected-errors.ts';
 import { ledgerSpaces, rowSpace } from '../../lifecycle/fixtures/spaces.ts';
 import { type Contents, Ledger } from '../../lifecycle/ledger.ts';
 import { CLUSTER, manifestOf, storageName } from '../../lifecycle/manifest.ts';
-import { eventually } from '../../lifecycle/patience.ts';
+import { untilPasses } from '../../lifecycle/patience.ts';
 import { describeCondition, RunningCluster } from '../../lifecycle/running-cluster.ts';
 import { FIRST_SHAPE } from '../../lifecycle/shape.ts';
 import { CLIENT_TIMEOUT_MS, CONFIG_KEY, NOTE_SECTION, Workload } from '../../lifecycle/workload.ts';
 import type { Incarnation } from '../../lifecycle/world.ts';
 import { hasS3, NO_METADATA, S3_BUCKET, S3_KEYS, startS3 } from '../../support/s3.ts';
+import { despite, ignoring, NOT_FOUND } from '../../support/wait-until.ts';
 
 /** Enough for a rebalancing to be under way when the cluster is sealed. */
 const BUCKETS = 900;
@@ -25,19 +27,6 @@ interface Probe {
   readonly site: Incarnation;
   readonly sentMs: number;
   readonly acknowledgedMs: number;
-}
-
-/** Waits until each condition has the given status and reason, such as `True Following`. */
-async function awaitStates(
-  { cluster }: Incarnation,
-  wanted: Record<string, string>,
-): Promise<void> {
-  await eventually(JSON.stringify(wanted), async () => {
-    for (const [type, state] of Object.entries(wanted)) {
-      const found = await cluster.condition(type);
-      assert.ok(`${found?.status} ${found?.reason}`.startsWith(state), describeCondition(found));
-    }
-  });
 }
 
 async function timeOf({ cluster }: Incarnation): Promise<number> {
@@ -53,7 +42,7 @@ async function read({ workload }: Incarnation): Promise<Contents> {
 /** Checks that the standby has every write that the source acknowledged before the time in the standby's status. */
 async function requireFollowing(source: Incarnation, standby: Incarnation): Promise<void> {
   const sinceMs = Date.now();
-  const timeMs = await eventually('the standby to catch up', async () => {
+  const timeMs = await untilPasses('the standby to catch up', async () => {
     const reportedMs = await timeOf(standby);
     assert.ok(
       reportedMs > sinceMs,
@@ -61,7 +50,11 @@ async function requireFollowing(source: Incarnation, standby: Incarnation): Prom
     );
     return reportedMs;
   });
-  const found = await eventually('a read that no change overlaps', () => read(standby), 30_000);
+  const found = await untilPasses(
+    'a read that no change overlaps',
+    despite(DISRUPTIONS, () => read(standby)),
+    30_000,
+  );
   const cut = { acknowledgedByMs: timeMs - 1, sentByMs: Date.now() };
   requireMatch('The standby', source.workload.ledger, found, cut);
 }
@@ -71,16 +64,18 @@ async function probe(site: Incarnation, probes: Probe[], signal: AbortSignal): P
   const space = (await site.cluster.client()).space(rowSpace(PROBED.space));
   while (!signal.aborted) {
     const sentMs = Date.now();
-    await space.replace({ id: PROBED.id, value: sentMs }).then(
-      () => probes.push({ site, sentMs, acknowledgedMs: Date.now() }),
-      () => undefined,
-    );
+    await space
+      .replace({ id: PROBED.id, value: sentMs })
+      .then(
+        () => probes.push({ site, sentMs, acknowledgedMs: Date.now() }),
+        ignoring(/\bREAD_ONLY\b/, ...DISRUPTIONS),
+      );
     await sleep(50);
   }
 }
 
 async function bucketsOf({ cluster }: Incarnation): Promise<readonly number[]> {
-  const sets = await cluster.list<{ status?: { bucketCount?: number } }>('replicasets');
+  const sets = await cluster.api.list<{ status?: { bucketCount?: number } }>('replicasets');
   return sets.slice(1).map(({ status }) => status?.bucketCount ?? 0);
 }
 
@@ -103,10 +98,9 @@ it('a cluster switches sites and back without loss, and survives the loss of a s
   t.after(async () => {
     ended.abort();
     for (const { cluster, workload } of [a, b]) {
-      await workload.stopLoad().catch(() => undefined);
-      await cluster.stop();
-      if (hasPassed) cluster.up.remove();
-      else process.stdout.write(`Kept ${cluster.up.folder}:\n${cluster.up.output}\n`);
+      await workload.stopLoad().catch((error: unknown) => t.diagnostic(String(error)));
+      await (hasPassed ? cluster[Symbol.asyncDispose]() : cluster.stop());
+      if (!hasPassed) process.stdout.write(`Kept ${cluster.folder}:\n${cluster.output}\n`);
     }
     await s3[Symbol.asyncDispose]();
   });
@@ -126,20 +120,21 @@ it('a cluster switches sites and back without loss, and survives the loss of a s
     const [seal, probes, stop] = [`with-${sets}`, [] as Probe[], new AbortController()];
     const signal = AbortSignal.any([stop.signal, ended.signal]);
     const probing = Promise.all([from, to].map((site) => probe(site, probes, signal)));
-    await to.cluster.apply(manifest(sets, { standby: { promote: { seal } } }));
+    await to.cluster.api.apply(manifest(sets, { standby: { promote: { seal } } }));
     const [before] = await bucketsOf(from);
-    await from.cluster.apply(manifest(sets));
-    await eventually('buckets to move', async () =>
+    await from.cluster.api.apply(manifest(sets));
+    await untilPasses('buckets to move', async () =>
       assert.notEqual((await bucketsOf(from))[0], before),
     );
     if (sets === 3)
-      await eventually('the standby to add the set', async () => {
-        await to.cluster.get(`replicasets/${storageName(sets)}`);
-      });
-    await from.cluster.apply(manifest(sets, { seal }));
-    await awaitStates(to, { Ready: 'True Serving' });
-    await eventually('a write', () => assert.ok(probes.some(({ site }) => site === to)));
-    await awaitStates(from, { Sealed: 'True TakenOver' });
+      await untilPasses(
+        'the standby to add the set',
+        despite([NOT_FOUND], () => to.cluster.get(`replicasets/${storageName(sets)}`)),
+      );
+    await from.cluster.api.apply(manifest(sets, { seal }));
+    await to.cluster.awaitConditions({ Ready: 'True Serving' });
+    await untilPasses('a write', () => assert.ok(probes.some(({ site }) => site === to)));
+    await from.cluster.awaitConditions({ Sealed: 'True TakenOver' });
     stop.abort();
     await Promise.all([probing, from.workload.stopLoad()]);
     const last = probes.findLast(({ site }) => site === from)!;
@@ -153,34 +148,38 @@ it('a cluster switches sites and back without loss, and survives the loss of a s
     requireMatch('The promoted cluster', from.workload.ledger, found, now);
     to.workload.ledger = new Ledger(found);
     to.workload.startLoad();
-    await from.cluster.patch(`clusters/${CLUSTER}`, {
+    await from.cluster.api.patch(`clusters/${CLUSTER}`, {
       metadata: { annotations: { 'tonearm.dev/break-seal': seal } },
     });
-    await from.cluster.apply(manifest(sets));
-    await awaitStates(from, { SpecValid: 'False SealUsed', ReadOnly: 'True' });
-    await from.cluster.apply(manifest(sets, { standby: {} }));
-    await awaitStates(to, { WalArchived: 'True', UpToDate: 'True' });
-    await awaitStates(from, { Following: 'True', Ready: 'True Standby', UpToDate: 'True' });
+    await from.cluster.api.apply(manifest(sets));
+    await from.cluster.awaitConditions({ SpecValid: 'False SealUsed', ReadOnly: 'True' });
+    await from.cluster.api.apply(manifest(sets, { standby: {} }));
+    await to.cluster.awaitConditions({ WalArchived: 'True', UpToDate: 'True' });
+    await from.cluster.awaitConditions({
+      Following: 'True',
+      Ready: 'True Standby',
+      UpToDate: 'True',
+    });
     await requireFollowing(to, from);
-    await eventually('both sites to have the same buckets', async () => {
+    await untilPasses('both sites to have the same buckets', async () => {
       assert.deepEqual(await bucketsOf(from), await bucketsOf(to));
       assert.equal((await bucketsOf(from)).length, sets);
     });
   };
 
-  assert.ok(await a.cluster.start(manifest(2)), a.cluster.up.output);
-  await awaitStates(a, { WalArchived: 'True' });
+  await a.cluster.serve(manifest(2));
+  await a.cluster.awaitConditions({ WalArchived: 'True' });
   assert.deepEqual(await a.workload.writeMany(200, CLIENT_TIMEOUT_MS), []);
   a.workload.startLoad();
-  assert.ok(await b.cluster.start(manifest(2, { standby: {} })), b.cluster.up.output);
-  await awaitStates(b, { Following: 'True', Ready: 'True Standby' });
+  await b.cluster.serve(manifest(2, { standby: {} }));
+  await b.cluster.awaitConditions({ Following: 'True', Ready: 'True Standby' });
   for (const { cluster } of [a, b])
-    await cluster.patch(`replicasets/${storageName(1)}`, { spec: { replicas: 2 } });
+    await cluster.api.patch(`replicasets/${storageName(1)}`, { spec: { replicas: 2 } });
   for (const site of [a, b]) {
-    await eventually('the second replica', async () =>
+    await untilPasses('the second replica', async () =>
       assert.equal((await site.cluster.resource()).status?.readyInstances, 4),
     );
-    await awaitStates(site, { UpToDate: 'True' });
+    await site.cluster.awaitConditions({ UpToDate: 'True' });
   }
   const note = a.workload.ledger.send(`${CONFIG_KEY}${NOTE_SECTION}1`, 1, Date.now());
   await a.cluster.admin('PATCH', '/admin/config', {
@@ -199,27 +198,28 @@ it('a cluster switches sites and back without loss, and survives the loss of a s
     process.kill(-a.cluster.pidOf(name), 'SIGKILL');
   await Promise.all([a.workload.stopLoad(), a.cluster.stop()]);
   const promote = (ms: number): Promise<void> =>
-    b.cluster.apply(
+    b.cluster.api.apply(
       manifest(2, { standby: { promote: { acceptLossAfter: new Date(ms).toISOString() } } }),
     );
   await promote(Date.now());
-  await eventually('the promotion to be refused', async () =>
+  await untilPasses('the promotion to be refused', async () =>
     assert.match((await b.cluster.condition('UpToDate'))?.message ?? '', /is only known to have/),
   );
   await promote(timeMs);
-  await awaitStates(b, { Ready: 'True Serving', WalArchived: 'True' });
+  await b.cluster.awaitConditions({ Ready: 'True Serving', WalArchived: 'True' });
   const cut = { acknowledgedByMs: timeMs - 1, sentByMs: Date.now() };
   const survived = await read(b);
   requireMatch('The promoted cluster', a.workload.ledger, survived, cut);
   b.workload.ledger = new Ledger(survived);
   assert.deepEqual(await b.workload.writeMany(24, CLIENT_TIMEOUT_MS), []);
 
-  assert.ok(await a.cluster.start(manifest(2)), a.cluster.up.output);
-  await awaitStates(a, { Ready: 'False Superseded', Degraded: 'True' });
+  await a.cluster.serve(manifest(2));
+  await a.cluster.awaitConditions({ Ready: 'False Superseded', Degraded: 'True' });
   const space = (await a.cluster.client()).space(rowSpace(PROBED.space));
-  await eventually('a rejected write', () =>
-    assert.rejects(space.replace({ id: PROBED.id, value: 1 }), { code: 'READ_ONLY' }),
+  const write = despite(DISRUPTIONS, () =>
+    space.replace({ id: PROBED.id, value: 1 }).then(() => 'accepted', ignoring(/\bREAD_ONLY\b/)),
   );
+  assert.equal(await untilPasses('the outcome of a write', write), undefined);
   assert.notEqual((await space.get(PROBED.id))?.value, 1);
   hasPassed = true;
 });

@@ -1,23 +1,24 @@
 /**
  * Runs jobs and change streams on a real cluster, through faults and changes of its size.
  *
- * A soak makes 20,000 transfers and 20,000 ledger transactions, through every kind of fault. Otherwise there are 600 of
- * each, through a leader kill, a freeze and the removal of a replica set.
+ * A soak makes 20,000 each of transfers, ledger transactions, external jobs and tasks, through every kind of fault.
+ * Otherwise there are 600 of each, through a leader kill, a freeze and the removal of a replica set.
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClusterError } from '@tonearm/runtime/client';
 import { BUCKETS } from '../../lifecycle/manifest.ts';
-import { eventually } from '../../lifecycle/patience.ts';
+import { untilPasses } from '../../lifecycle/patience.ts';
 import { putEtcdOnPath } from '../../support/etcd.ts';
-import { hasPostgres, type Postgres, startPostgres } from '../../support/postgres.ts';
+import { hasPostgres, startPostgres } from '../../support/postgres.ts';
 import { MIRROR_USER, ShopMirror } from '../../support/shop-mirror.ts';
 import { isSoak } from '../../support/soak.ts';
 import { OutsideLedger } from '../busy-shop/outside-ledger.ts';
+import { OutsideWorkers } from '../busy-shop/outside-workers.ts';
 import { ShopCluster } from '../busy-shop/shop-cluster.ts';
 import { ShopLoad } from '../busy-shop/shop-load.ts';
-import { BACKLOG_BYTES, notes } from '../fixtures/busy-shop/books.ts';
+import { BACKLOG_BYTES, notes, ticks } from '../fixtures/busy-shop/books.ts';
 
 type Positions = Awaited<ReturnType<ShopMirror['positions']>>;
 
@@ -28,31 +29,28 @@ function sumOf(rows: readonly Readonly<Record<string, unknown>>[], field: string
   return rows.reduce((sum, row) => sum + Number(row[field]), 0);
 }
 
+function totalOf(balances: ReadonlyMap<string, number>): number {
+  return [...balances.values()].reduce((sum, balance) => sum + balance, 0);
+}
+
 describe('jobs and streams on a real cluster', { skip }, () => {
   const running = new AsyncDisposableStack();
   const ledger = new OutsideLedger();
   let cluster: ShopCluster;
   let load: ShopLoad;
-  let postgres: Postgres;
+  let workers: OutsideWorkers;
   let mirror: ShopMirror;
   let firstPositions: Positions;
-
-  function newCluster(sets: number): ShopCluster {
-    return running.adopt(new ShopCluster(ledger.url, sets), async (one) => {
-      await one.stop();
-      one.up.remove();
-    });
-  }
 
   async function restartMirror(): Promise<void> {
     mirror.requireRunning();
     await mirror.kill();
-    mirror.start(cluster.address);
+    mirror.start(cluster.routerAddress);
   }
 
   async function drain(): Promise<void> {
-    await eventually('all jobs to finish', async () => assert.equal(await cluster.jobCount(), 0));
-    await eventually('the mirror to catch up', async () => {
+    await untilPasses('all jobs to finish', async () => assert.equal(await cluster.jobCount(), 0));
+    await untilPasses('the mirror to catch up', async () => {
       mirror.requireRunning();
       const { events, copyingBuckets } = await cluster.stream('mirror');
       assert.deepEqual([events, copyingBuckets], [0, 0]);
@@ -64,25 +62,41 @@ describe('jobs and streams on a real cluster', { skip }, () => {
     assert.deepEqual(new Map(received), load.entries);
   }
 
+  /** Waits for three ticks, of which one is later than `sinceMs`, and checks that no tick has taken effect twice. */
+  async function requireTicks(sinceMs: number): Promise<void> {
+    const space = (await cluster.client()).space(ticks);
+    const rows = await cluster.wait('the ticks', async () => {
+      const all = await space.select([], { first: 100_000, mode: 'write', timeoutMs: 30_000 });
+      return all.length >= 3 && all.some(({ second }) => 1000 * second > sinceMs) && all;
+    });
+    assert.deepEqual(
+      rows.filter(({ runs }) => runs !== 1),
+      [],
+    );
+  }
+
   before(async () => {
     await ledger.start();
     running.defer(() => ledger.stop());
-    postgres = running.use(await startPostgres());
-    cluster = newCluster(2);
+    const postgres = running.use(await startPostgres());
+    cluster = running.use(new ShopCluster(ledger.url, 2));
     await cluster.open();
     await cluster.admin('POST', '/admin/database-users', MIRROR_USER);
     load = new ShopLoad(cluster);
     await load.register();
     mirror = running.use(new ShopMirror(postgres));
-    mirror.start(cluster.address);
-    await eventually('the copy of every bucket', async () => {
-      mirror.requireRunning();
-      assert.equal((await mirror.positions()).length, BUCKETS);
-    });
+    mirror.start(cluster.routerAddress);
+    await drain();
+    const isCopied = async (): Promise<boolean> => (await mirror.positions()).length === BUCKETS;
+    await cluster.wait('the copy of every bucket', isCopied);
     await drain();
     firstPositions = await mirror.positions();
+    workers = running.use(new OutsideWorkers(await cluster.client()));
   });
   after(() => running.disposeAsync());
+
+  it('run each tick of a cron job once, although two replica sets have the job', () =>
+    requireTicks(0));
 
   it('keep working through faults, while the mirror is killed in each of them', async () => {
     // Each fault has a percentage of the rounds, which is larger for those that take longer.
@@ -101,7 +115,7 @@ describe('jobs and streams on a real cluster', { skip }, () => {
           [40, () => cluster.scale(1)],
         ];
     for (const [percent, fault] of faults) {
-      await load.playDuring((ROUNDS * percent) / 100, async () => {
+      await load.playDuring((ROUNDS * percent) / 100, workers, async () => {
         // The pause lets the load build up, so that the fault and the kill interrupt jobs and batches.
         await sleep(1500);
         await Promise.all([fault(), restartMirror()]);
@@ -111,10 +125,22 @@ describe('jobs and streams on a real cluster', { skip }, () => {
     await drain();
   });
 
+  it('outside workers lose no job and no task when leaders die', async () => {
+    await workers[Symbol.asyncDispose]();
+    const { jobIds, stored, taken, errors } = workers;
+    assert.deepEqual(errors, []);
+    assert.ok(stored.size > 0);
+    const missing = [...stored].filter((number) => !taken.has(number));
+    assert.deepEqual([jobIds.size, missing], [ROUNDS, []]);
+    const enqueuedTwice = [...jobIds].filter(([, ids]) => ids.size > 1);
+    assert.deepEqual(enqueuedTwice, []);
+  });
+
+  it('keep the cron job going after the faults, and have repeated no tick in them', () =>
+    requireTicks(Date.now()));
+
   it('leave every customer with exactly the balance that the transfers add up to', async () => {
-    const rows = await cluster.exported('wallet');
-    const balances = new Map(rows.map((row) => [row['customer_id'], row['balance']]));
-    assert.deepEqual(balances, load.balances);
+    assert.deepEqual(await cluster.balances(), load.balances);
   });
 
   it('bring every committed job and no other to the ledger, in order for each key', () => {
@@ -168,7 +194,7 @@ describe('jobs and streams on a real cluster', { skip }, () => {
   it('run no job in a clone until it is resumed, and keep the total of the transfers that its restore cuts through', async () => {
     ledger.isDown = true;
     for (let at = 1; at <= 20; at++) await load.post(`late-${at}`, ROUNDS + at, false);
-    await cluster.up.tonearm('backup', 'create');
+    await cluster.tonearm('backup', 'create');
     const time = await load.transferAroundOneMoment(300);
     await cluster.archivedUpTo(time);
     await mirror.kill();
@@ -176,16 +202,15 @@ describe('jobs and streams on a real cluster', { skip }, () => {
 
     ledger.isDown = false;
     const { requests } = ledger;
-    const clone = newCluster(2);
+    const clone = running.use(new ShopCluster(ledger.url, 1));
     await clone.open({ original: cluster, time });
     assert.partialDeepStrictEqual(await clone.admin('GET', '/admin/jobs'), { pausedBy: 'restore' });
     assert.equal(await (await clone.client()).stream('mirror').read({ waitMs: 2000 }), undefined);
     assert.deepEqual([await clone.jobCount('report'), ledger.requests], [20, requests]);
 
     await clone.admin('POST', '/admin/jobs/resume', {});
-    await eventually('the jobs to run', async () => assert.equal(await clone.jobCount(), 0));
+    await untilPasses('the jobs to run', async () => assert.equal(await clone.jobCount(), 0));
     requireLedger();
-    const total = [...load.balances.values()].reduce((sum, balance) => sum + balance, 0);
-    assert.equal(sumOf(await clone.exported('wallet'), 'balance'), total);
+    assert.equal(totalOf(await clone.balances()), totalOf(load.balances));
   });
 });

@@ -3,84 +3,64 @@
  * command that a status condition suggests.
  */
 import assert from 'node:assert/strict';
-import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { describe, it, type TestContext } from 'node:test';
-import type { Cluster, ReplicaSet } from '@tonearm/operator/api';
-import { connect } from '@tonearm/runtime/client';
+import { describe, it } from 'node:test';
+import type { ReplicaSet } from '@tonearm/operator/api';
 import { backupOverviewSchema, bucketMapSchema } from '@tonearm/runtime/contract';
+import { RunningCluster } from '../../lifecycle/running-cluster.ts';
 import { bucketsOf, idsIn, LedgerWriter, readIds } from '../../support/ledger-writer.ts';
 import { onlyInSoak } from '../../support/soak.ts';
-import { needsKubectl, TonearmUp } from '../../support/tonearm-up.ts';
-import { eventually } from '../../support/wait-until.ts';
+import { needsKubectl } from '../../support/tonearm-up.ts';
+import { eventually, isOneOf } from '../../support/wait-until.ts';
 
 const fixtures = path.join(import.meta.dirname, '../../local/fixtures/backup');
+/** Each listing of the backups reads the whole archive. */
+const POLL_MS = 500;
+const OPTIONS = { application: fixtures, provider: 'stateboard', timeoutMs: 60_000 } as const;
 const BUCKETS = 30;
 const ALL = idsIn([1, BUCKETS]);
 const LOST = 'shop-storage-2';
 const PODS = [`${LOST}-0`, `${LOST}-1`];
+/** A write was sent to a leader, and a busy machine has delayed the reply beyond the writer's two seconds. */
+const SLOW_REPLY =
+  /\b(OUTCOME_UNKNOWN|PEER_UNREACHABLE|NO_LEADER) .*(no answer|not replicated to all required instances) in time/;
 
-async function start(
-  t: TestContext,
-  up: TonearmUp,
-  backup: object | undefined,
-  ...args: readonly string[]
-) {
+function manifestWith(backup?: object): object {
   const replicaSets = [
     { name: 'router', initialReplicas: 1, roles: ['failover-coordinator', 'crud-router'] },
     { name: 'storage', count: 2, initialReplicas: 2, roles: ['storage'], volume: { size: '1Gi' } },
   ];
-  const failover = { fencing: { ttlSeconds: 6 } };
+  const failover = { fencing: { ttlSeconds: 10 } };
   const spec = { image: 'localhost/formats', bucketCount: BUCKETS, replicaSets, failover, backup };
-  const manifest = {
+  return {
     apiVersion: 'tonearm.dev/v1alpha1',
     kind: 'Cluster',
     metadata: { name: 'shop' },
     spec,
   };
-  writeFileSync(path.join(up.folder, 'cluster.yaml'), JSON.stringify(manifest));
-  up.start('--app', fixtures, ...args);
-  const router = await up.address('shop-router');
-  const password = atob(
-    (await up.get<{ data: { cookie: string } }>('secret/shop-cookie')).data.cookie,
-  );
-  const ports = JSON.parse(
-    readFileSync(path.join(up.folder, 'state/node/ports.json'), 'utf8'),
-  ) as Record<string, number>;
-  const addresses = `127.0.0.1:${ports['default/shop-router-1-0/iproto']!}`;
-  const client = await connect({ addresses, password, timeoutMs: 60_000 });
-  t.after(() => client.close());
-  const headers = { authorization: `Basic ${btoa(`admin:${password}`)}` };
-  const get = async (route: string): Promise<unknown> =>
-    (await fetch(`${router}${route}`, { headers })).json();
-  return { client, get };
-}
-
-async function end(up: TonearmUp): Promise<void> {
-  await up.stop();
-  up.remove();
 }
 
 describe('a storage replica set that loses both volumes under load', needsKubectl, () => {
   it('gets back every archived write, while the other one serves', async (t) => {
-    const up = new TonearmUp();
-    t.after(() => end(up));
+    await using up = new RunningCluster(OPTIONS);
     const directory = path.join(up.folder, 'backups');
-    const { client, get } = await start(t, up, {
-      destination: { directory },
-      archiveIntervalSeconds: 1,
-    });
+    await up.serve(manifestWith({ destination: { directory }, archiveIntervalSeconds: 1 }));
+    const client = await up.client();
+    const get = (route: string): Promise<unknown> => up.admin('GET', route);
     const condition = async (type: string): Promise<string> => {
-      const { status } = await up.get<Cluster>('tcl/shop');
-      const found = status?.conditions?.find((one) => one.type === type);
+      const found = await up.condition(type);
       return `${found?.reason}: ${found?.message}`;
     };
     const archived = (): Promise<string> => {
       const now = new Date().toISOString();
-      return up.wait('the archive', async () => {
-        const { recoverable } = backupOverviewSchema.parse(await get('/admin/backups'));
-        return recoverable.find(({ to }) => to > now)?.to;
-      });
+      return up.wait(
+        'the archive',
+        async () => {
+          const { recoverable } = backupOverviewSchema.parse(await get('/admin/backups'));
+          return recoverable.find(({ to }) => to > now)?.to;
+        },
+        POLL_MS,
+      );
     };
     const writer = new LedgerWriter(client, BUCKETS);
     t.after(() => writer.stop());
@@ -107,7 +87,7 @@ describe('a storage replica set that loses both volumes under load', needsKubect
       'the event',
       async () =>
         /was restored at \S+, with 15 buckets and its writes up to (\S+)\. No bucket is lost/.exec(
-          await up.kubectl('get', 'events', '-o', 'json'),
+          JSON.stringify(await up.get('events')),
         )?.[1],
     );
     assert.ok(time >= archivedUntil);
@@ -132,10 +112,10 @@ describe('a storage replica set that loses both volumes under load', needsKubect
       needed.filter(({ id }) => !found.has(id)),
       [],
     );
-    // Writes to the surviving replica sets must not fail. Timeouts are ignored, because a busy machine causes them.
+    // Writes to the surviving replica sets must not fail.
     const refused = writer.failures.filter(({ bucket }) => others.includes(bucket));
     assert.deepEqual(
-      refused.map(({ error }) => String(error)).filter((text) => !/time/i.test(text)),
+      refused.filter(({ error }) => !isOneOf([SLOW_REPLY], error)),
       [],
     );
     await archived();
@@ -154,12 +134,11 @@ describe('a storage replica set that loses both volumes under load', needsKubect
     await t.test(
       'and the whole cluster is restored from the same archive',
       onlyInSoak,
-      async (inner) => {
+      async () => {
         await up.stop();
-        const clone = new TonearmUp();
-        inner.after(() => end(clone));
-        const restored = await start(inner, clone, undefined, '--restore', directory);
-        assert.deepEqual(await readIds(restored.client), ids);
+        await using clone = new RunningCluster(OPTIONS);
+        await clone.serve(manifestWith(), '--restore', directory);
+        assert.deepEqual(await readIds(await clone.client()), ids);
       },
     );
   });

@@ -2,8 +2,9 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { planRestore } from '@tonearm/runtime/data';
+import { ignoring, NOT_FOUND, UNREACHABLE } from '../../support/wait-until.ts';
 import { rangesOf } from '../destination.ts';
-import { eventually, isoTime, messageOf, STATUS_LAG_MS } from '../patience.ts';
+import { isoTime, messageOf, STATUS_LAG_MS, untilPasses } from '../patience.ts';
 import { describeCondition } from '../running-cluster.ts';
 import type { World } from '../world.ts';
 
@@ -19,7 +20,7 @@ export async function checkArchive(world: World): Promise<void> {
         describeCondition(condition),
       );
     };
-    await eventually('the outage to be reported', isReported, STATUS_LAG_MS);
+    await untilPasses('the outage to be reported', isReported, STATUS_LAG_MS);
     return;
   }
   if (shape.isStalled) {
@@ -27,16 +28,13 @@ export async function checkArchive(world: World): Promise<void> {
     const isHonest = async (): Promise<void> => {
       if ((await cluster.condition('WalArchived'))?.status === 'True') await reach(world, sinceMs);
     };
-    await eventually('WalArchived to agree with the archive', isHonest, 2 * STATUS_LAG_MS);
+    await untilPasses('WalArchived to agree with the archive', isHonest, 2 * STATUS_LAG_MS);
     return;
   }
-  await eventually('WalArchived', async () => {
-    const condition = await cluster.condition('WalArchived');
-    assert.ok(condition?.status === 'True', describeCondition(condition));
-  });
+  await cluster.awaitConditions({ WalArchived: 'True' });
   const sinceMs = Date.now();
   const what = 'the recoverable range to reach the time when WalArchived was True';
-  await eventually(what, () => reach(world, sinceMs), STATUS_LAG_MS);
+  await untilPasses(what, () => reach(world, sinceMs), STATUS_LAG_MS);
 }
 
 /**
@@ -71,13 +69,13 @@ export async function checkListedTimes(world: World): Promise<void> {
   }
 }
 
-async function reach(world: World, wantedMs: number): Promise<void> {
-  const reachMs = await world.destination.reachMs(world.cluster.uuid);
-  if (reachMs < wantedMs) {
-    const { recoverable, gaps } = await world.destination.list();
-    const listed = JSON.stringify({ recoverable, gaps });
-    assert.fail(`${isoTime(wantedMs)} of cluster ${world.cluster.uuid} is not in ${listed}.`);
-  }
+async function reach({ destination, cluster }: World, wantedMs: number): Promise<void> {
+  const overview = await destination.list();
+  const listed = JSON.stringify({ recoverable: overview.recoverable, gaps: overview.gaps });
+  assert.ok(
+    rangesOf(overview, cluster.uuid).some(({ toMs }) => toMs >= wantedMs),
+    `${isoTime(wantedMs)} of cluster ${cluster.uuid} is not in ${listed}.`,
+  );
 }
 
 /**
@@ -89,8 +87,10 @@ export async function watchOutages(world: World, signal: AbortSignal): Promise<v
     await sleep(WATCH_MS);
     const sinceMs = world.outageSinceMs;
     if (sinceMs === undefined || Date.now() - sinceMs < STATUS_LAG_MS) continue;
-    // Errors are ignored, because the Kubernetes API is unavailable while `tonearm up` restarts.
-    const condition = await world.cluster.condition('WalArchived').catch(() => undefined);
+    // The Kubernetes API is unavailable while `tonearm up` restarts.
+    const condition = await world.cluster
+      .condition('WalArchived')
+      .catch(ignoring(UNREACHABLE, NOT_FOUND));
     const message = `The destination has been down since ${isoTime(sinceMs)}, but ${describeCondition(condition)}`;
     assert.ok(condition?.status !== 'True' || world.outageSinceMs !== sinceMs, message);
   }

@@ -1,14 +1,16 @@
 /** Checks that each job has taken effect once, and that the events of the change stream add up to the stored rows. */
 import assert from 'node:assert/strict';
 import { jobsOverviewSchema, streamsOverviewSchema } from '@tonearm/runtime/contract';
-import { eventually } from '../patience.ts';
+import { despite } from '../../support/wait-until.ts';
+import { FAILING_OVER } from '../expected-errors.ts';
+import { untilPasses } from '../patience.ts';
 import { ACCOUNTS } from '../workload.ts';
 import type { World } from '../world.ts';
 
 /** Every change of an account enqueues a job that makes the same change to the account's tally, on another key. */
 export async function checkJobs({ cluster, workload, shape }: World): Promise<void> {
   if (shape.isStalled) return;
-  await eventually('the tallies to match the accounts', async () => {
+  await untilPasses('the tallies to match the accounts', async () => {
     const { jobs } = jobsOverviewSchema.parse(await cluster.admin('GET', '/admin/jobs'));
     const left = jobs.filter(({ counts }) => Object.values(counts).some((count) => count > 0));
     assert.deepEqual(left, []);
@@ -26,8 +28,10 @@ export async function checkJobs({ cluster, workload, shape }: World): Promise<vo
 export async function checkStream({ cluster, workload, shape }: World): Promise<void> {
   if (shape.isStalled) return;
   const { mirror } = workload;
-  await eventually('the events to add up to the rows', async () => {
-    while (await mirror.pull(await cluster.client()));
+  // A new leader accepts writes a moment before it serves streams.
+  const pull = despite([FAILING_OVER], async () => mirror.pull(await cluster.client()));
+  await untilPasses('the events to add up to the rows', async () => {
+    while (await pull());
     const { streams } = streamsOverviewSchema.parse(await cluster.admin('GET', '/admin/streams'));
     assert.partialDeepStrictEqual(streams, [{ events: 0, copyingBuckets: 0 }]);
     const stored = [

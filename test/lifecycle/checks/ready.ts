@@ -1,8 +1,9 @@
 /** Checks that the conditions `Ready` and `Degraded` agree with what a client sees, both after a step and during it. */
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { ignoring, NOT_FOUND, UNREACHABLE } from '../../support/wait-until.ts';
 import type { Sample } from '../agreement.ts';
-import { eventually, messageOf, STATUS_LAG_MS } from '../patience.ts';
+import { messageOf, STATUS_LAG_MS, untilPasses } from '../patience.ts';
 import { describeCondition, SHORT_TIMEOUT_MS } from '../running-cluster.ts';
 import { CLIENT_TIMEOUT_MS, PROBES } from '../workload.ts';
 import type { World } from '../world.ts';
@@ -12,11 +13,8 @@ const WATCH_MS = 1000;
 
 export async function checkReady({ cluster, workload, shape, tell }: World): Promise<void> {
   if (shape.isEtcdDown) {
-    const isReported = async (): Promise<void> => {
-      const degraded = await cluster.condition('Degraded');
-      assert.ok(degraded?.status === 'True', describeCondition(degraded));
-    };
-    await eventually('the outage of etcd to be reported', isReported, 2 * STATUS_LAG_MS);
+    const isReported = (): Promise<void> => cluster.requireConditions({ Degraded: 'True' });
+    await untilPasses('the outage of etcd to be reported', isReported, 2 * STATUS_LAG_MS);
   }
   if (!shape.isStalled) {
     const [error] = await workload.writeMany(PROBES, CLIENT_TIMEOUT_MS);
@@ -31,15 +29,17 @@ export async function checkReady({ cluster, workload, shape, tell }: World): Pro
     assert.ok(isAgreed, `${seen}, but ${describeCondition(ready)}`);
     tell(`${seen}, and Ready has the reason ${ready?.reason}.`);
   };
-  await eventually('Ready to agree with the client', agree, 2 * STATUS_LAG_MS);
+  await untilPasses('Ready to agree with the client', agree, 2 * STATUS_LAG_MS);
 }
 
 /** Compares the conditions with a client every second, and rejects if they disagree for too long. */
 export async function watchConditions(world: World, signal: AbortSignal): Promise<void> {
   while (!signal.aborted) {
     const { cluster } = world;
-    // Errors are ignored, because the Kubernetes API is unavailable while `tonearm up` restarts.
-    const seen = await observe(world).catch(() => undefined);
+    // A step may stop `tonearm up`, and with it the Kubernetes API, during the observation.
+    const seen = cluster.isRunning
+      ? await observe(world).catch(ignoring(UNREACHABLE, NOT_FOUND))
+      : undefined;
     if (seen === undefined || !cluster.isRunning || cluster !== world.cluster) {
       world.agreement.interrupt();
     } else {
@@ -56,7 +56,6 @@ async function observe({
   workload,
   shape,
 }: World): Promise<{ readonly sample: Sample; readonly details: string }> {
-  assert.ok(cluster.isRunning);
   const error = await workload.probe();
   const { status } = await cluster.resource();
   const find = (wanted: string) => status?.conditions?.find(({ type }) => type === wanted);

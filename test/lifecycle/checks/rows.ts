@@ -4,9 +4,11 @@
  */
 import assert from 'node:assert/strict';
 import { migrationsOverviewSchema } from '@tonearm/runtime/contract';
+import { ignoring, UNREACHABLE } from '../../support/wait-until.ts';
+import { DISRUPTIONS, POD_DOWN } from '../expected-errors.ts';
 import { COUNTER_ROWS, counters } from '../fixtures/spaces.ts';
 import { type Contents, type Cut, type Ledger, PRESENT } from '../ledger.ts';
-import { eventually } from '../patience.ts';
+import { untilPasses } from '../patience.ts';
 import type { World } from '../world.ts';
 
 const DIFFERENCES_SHOWN = 8;
@@ -14,9 +16,8 @@ const DIFFERENCES_SHOWN = 8;
 export async function checkRows({ workload, shape }: World): Promise<void> {
   // A cluster that is waiting for etcd is allowed to reject the read, and the check is then skipped. If it does return
   // rows, they are checked as usual.
-  const found = await workload.read(shape.isStalled).catch((error: unknown) => {
-    if (!shape.isStalled || error instanceof assert.AssertionError) throw error;
-  });
+  const expected = shape.isStalled ? [...DISRUPTIONS, UNREACHABLE, POD_DOWN] : [];
+  const found = await workload.read(shape.isStalled).catch(ignoring(...expected));
   if (found === undefined) return;
   requireMatch('The cluster', workload.ledger, found, PRESENT);
   workload.ledger.observe(found, Date.now());
@@ -39,7 +40,7 @@ export async function checkDeclared({ workload, shape }: World): Promise<void> {
 
 export async function checkMigrations({ cluster, workload, shape }: World): Promise<void> {
   if (shape.isStalled) return;
-  await eventually('the migrations', async () => {
+  await untilPasses('the migrations', async () => {
     const overview = await cluster.admin('GET', '/admin/migrations');
     for (const set of migrationsOverviewSchema.parse(overview).replicaSets) {
       if (!set.name.includes('-storage-')) continue;

@@ -1,9 +1,11 @@
 /** Waits until the cluster reports that it is ready and up to date, and then checks that it really matches its spec. */
 import assert from 'node:assert/strict';
 import type { ReplicaSet } from '@tonearm/operator/api';
+import { despite, UNREACHABLE, waitUntil } from '../../support/wait-until.ts';
+import { FAILING_OVER } from '../expected-errors.ts';
 import { BUCKETS, imageOf, storageName } from '../manifest.ts';
-import { eventually, SETTLE_MS, STATUS_LAG_MS } from '../patience.ts';
-import { conditionOf, describeCondition, type RunningCluster } from '../running-cluster.ts';
+import { SETTLE_MS, STATUS_LAG_MS, untilPasses } from '../patience.ts';
+import type { RunningCluster } from '../running-cluster.ts';
 import type { World } from '../world.ts';
 
 interface Pod {
@@ -26,34 +28,30 @@ export async function awaitSettled(world: World): Promise<void> {
     assert.ok(unready === undefined, `Pod ${unready} is not ready.`);
     // Each ReplicaSet is checked too. Scaling one does not change the Cluster's generation, so the Cluster's conditions
     // may be stale and still look current.
-    for (const { metadata, spec, status } of await cluster.list<ReplicaSet>('replicasets')) {
+    for (const { metadata, spec, status } of await cluster.api.list<ReplicaSet>('replicasets')) {
       const isDone =
         status?.observedGeneration === metadata.generation &&
         status?.readyReplicas === spec.replicas &&
         status.replicas === spec.replicas;
       assert.ok(isDone, `ReplicaSet ${metadata.name} has the status ${JSON.stringify(status)}.`);
     }
-    const resource = await cluster.resource();
-    for (const [type, status] of Object.entries(wanted)) {
-      const condition = conditionOf(resource, type);
-      assert.ok(condition?.status === status, describeCondition(condition));
-    }
+    await cluster.requireConditions(wanted);
   };
   // The timeout grows with the number of instances, because a rollout restarts them one at a time.
   const instances = 1 + shape.sets + shape.replicated.length;
-  await eventually('the cluster to settle', isSettled, (instances * SETTLE_MS) / 2);
+  await untilPasses('the cluster to settle', isSettled, (instances * SETTLE_MS) / 2);
   await requireSpec(world);
-  await eventually('the bucket counts', () => requireBalance(world), STATUS_LAG_MS);
+  await untilPasses('the bucket counts', () => requireBalance(world), STATUS_LAG_MS);
 }
 
 export async function findUnreadyPod(cluster: RunningCluster): Promise<string | undefined> {
-  return (await cluster.list<Pod>('pods')).find(
+  return (await cluster.api.list<Pod>('pods')).find(
     ({ status }) => status?.conditions?.find(({ type }) => type === 'Ready')?.status !== 'True',
   )?.metadata.name;
 }
 
 async function requireSpec({ cluster, shape, workload }: World): Promise<void> {
-  const pods = (await cluster.list<Pod>('pods')).filter(
+  const pods = (await cluster.api.list<Pod>('pods')).filter(
     ({ metadata }) => metadata.name.includes('-storage-') && !metadata.deletionTimestamp,
   );
   const expected = Array.from({ length: shape.sets }, (_, index) => index + 1).flatMap((set) =>
@@ -63,13 +61,15 @@ async function requireSpec({ cluster, shape, workload }: World): Promise<void> {
   );
   const found = pods.map(({ metadata, spec }) => `${metadata.name} ${spec.containers[0]?.image}`);
   assert.deepEqual(found.toSorted(), expected, `The cluster has settled with ${found.join(', ')}.`);
-  const { setting } = await eventually('the config', () => workload.sections(), STATUS_LAG_MS);
+  // The status may not show yet that the router was killed.
+  const read = despite([UNREACHABLE, FAILING_OVER], () => workload.sections());
+  const { setting } = await waitUntil('the config', read, STATUS_LAG_MS);
   const message = `The cluster has settled with the setting ${JSON.stringify(setting)}.`;
   assert.deepEqual(setting, { value: shape.setting }, message);
 }
 
 async function requireBalance({ cluster, shape }: World): Promise<void> {
-  const counts = (await cluster.list<ReplicaSet>('replicasets'))
+  const counts = (await cluster.api.list<ReplicaSet>('replicasets'))
     .filter(({ metadata }) => metadata.name.includes('-storage-'))
     .map(({ status }) => status?.bucketCount);
   assert.deepEqual(counts, Array<number>(shape.sets).fill(BUCKETS / shape.sets));

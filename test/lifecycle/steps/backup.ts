@@ -1,12 +1,17 @@
 import assert from 'node:assert/strict';
 import type { Backup } from '@tonearm/operator/api';
 import { backupJobSchema } from '@tonearm/runtime/contract';
+import { isOneOf, UNREACHABLE } from '../../support/wait-until.ts';
+import { DISRUPTIONS, POD_DOWN } from '../expected-errors.ts';
 import { API_VERSION, CLUSTER } from '../manifest.ts';
-import { eventually, messageOf } from '../patience.ts';
+import { messageOf, untilPasses } from '../patience.ts';
 import { onlyIf, type Step } from '../step.ts';
 import type { World } from '../world.ts';
 
 type Outcome = { readonly id: string } | { readonly error: string };
+
+/** The destination is down, another backup is running, or the router has restarted and forgotten the job. */
+const BACKUP_LOST = /\b(BACKUP_FAILED|STATE_FORBIDS|NOT_FOUND)\b/;
 
 /** Takes a backup. `backup` creates a Backup resource, and `backup:keep-2` runs `tonearm backup create --keep 2`. */
 export const backup: Step = {
@@ -40,12 +45,12 @@ export const backup: Step = {
 async function throughOperator({ cluster, shape }: World): Promise<Outcome> {
   const name = `step-${shape.steps}`;
   const resource = { metadata: { name }, spec: { clusterName: CLUSTER } };
-  await cluster.kubernetes('POST', 'backups', {
+  await cluster.api.request('POST', 'backups', {
     apiVersion: API_VERSION,
     kind: 'Backup',
     ...resource,
   });
-  return eventually('the Backup to end', async () => {
+  return untilPasses('the Backup to end', async () => {
     const { status } = await cluster.get<Backup>(`backups/${name}`);
     if (status?.phase === 'Failed') return { error: status.message ?? '' };
     assert.ok(status?.phase === 'Completed', JSON.stringify(status));
@@ -57,14 +62,13 @@ async function throughAdmin({ cluster }: World, count: number): Promise<Outcome>
   try {
     const started = await cluster.admin('POST', '/admin/backups', { retention: { count } });
     const { id } = backupJobSchema.parse(started);
-    return await eventually('the backup to end', async () => {
-      const { status, body } = await cluster.adminResponse('GET', `/admin/backups/${id}`);
-      if (status === 404) return { error: JSON.stringify(body) };
-      const job = backupJobSchema.parse(body);
+    return await untilPasses('the backup to end', async () => {
+      const job = backupJobSchema.parse(await cluster.admin('GET', `/admin/backups/${id}`));
       assert.notEqual(job.state, 'running');
       return job.state === 'complete' ? { id } : { error: job.error ?? '' };
     });
   } catch (error) {
+    if (!isOneOf([BACKUP_LOST, UNREACHABLE, POD_DOWN, ...DISRUPTIONS], error)) throw error;
     return { error: messageOf(error) };
   }
 }

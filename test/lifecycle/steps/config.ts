@@ -3,10 +3,22 @@
  * must contain the changes made before its target time.
  */
 import assert from 'node:assert/strict';
+import { isOneOf, UNANSWERED, UNREACHABLE } from '../../support/wait-until.ts';
+import { CONFIG_BUSY, FAILING_OVER, POD_DOWN } from '../expected-errors.ts';
 import { messageOf } from '../patience.ts';
 import { onlyIf, type Step } from '../step.ts';
 import { CLIENT_TIMEOUT_MS, CONFIG_KEY, NOTE_SECTION } from '../workload.ts';
 import type { World } from '../world.ts';
+
+/** A change can meet an outage of etcd, another change, or an instance that is restarting. */
+const INTERRUPTED = [
+  /\b(PROVIDER_UNAVAILABLE|STATE_FORBIDS)\b/,
+  CONFIG_BUSY,
+  FAILING_OVER,
+  POD_DOWN,
+  UNREACHABLE,
+  UNANSWERED,
+];
 
 /** Adds a section to the cluster config. */
 export const config: Step = {
@@ -85,7 +97,7 @@ async function change(
     await request();
     ledger.acknowledge(write, Date.now());
   } catch (error) {
-    if (!shape.isEtcdDown && !wasBusy) throw error;
+    if ((!shape.isEtcdDown && !wasBusy) || !isOneOf(INTERRUPTED, error)) throw error;
     tell(`The change failed: ${messageOf(error)}`);
   }
 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { storageName } from '../manifest.ts';
-import { eventually, STATUS_LAG_MS } from '../patience.ts';
+import { STATUS_LAG_MS, untilPasses } from '../patience.ts';
 import { describeCondition } from '../running-cluster.ts';
 import { isCalm } from '../shape.ts';
 import { onlyIf, type Step } from '../step.ts';
@@ -30,7 +30,7 @@ export const freeze: Step = {
     try {
       const [error] = await Promise.all([
         workload.probe(),
-        eventually(`the outage of ${name} to be reported`, isReported, STATUS_LAG_MS),
+        untilPasses(`the outage of ${name} to be reported`, isReported, STATUS_LAG_MS),
       ]);
       assert.ok(error !== undefined, `${name} is frozen, but all writes succeed.`);
     } finally {

@@ -14,7 +14,6 @@ export const importRows: Step = {
   isQuiet: true,
   choices: ({ isStalled, isBusy }) => onlyIf(!isStalled && !isBusy),
   async run({ cluster, workload }) {
-    const { up } = cluster;
     const { ledger } = workload;
     const ids = Array.from({ length: ROWS }, (_, id) => id);
     const rows = ids
@@ -24,8 +23,8 @@ export const importRows: Step = {
     await importFile(cluster, rows);
     for (const write of writes) ledger.acknowledge(write, Date.now());
 
-    await up.tonearm('export', SPACE, 'rows.jsonl');
-    const exported = readFileSync(path.join(up.folder, 'rows.jsonl'), 'utf8')
+    await cluster.tonearm('export', SPACE, 'rows.jsonl');
+    const exported = readFileSync(path.join(cluster.folder, 'rows.jsonl'), 'utf8')
       .trimEnd()
       .split('\n')
       .map((line) => JSON.parse(line) as Row);
@@ -33,10 +32,10 @@ export const importRows: Step = {
   },
 };
 
-export async function importFile({ up }: RunningCluster, rows: readonly Row[]): Promise<void> {
+export async function importFile(cluster: RunningCluster, rows: readonly Row[]): Promise<void> {
   const lines = rows.map(({ id, value }) => `${id},${value}\n`);
-  writeFileSync(path.join(up.folder, 'rows.csv'), `id,value\n${lines.join('')}`);
-  await up.tonearm('import', SPACE, 'rows.csv', '--on-conflict', 'replace');
+  writeFileSync(path.join(cluster.folder, 'rows.csv'), `id,value\n${lines.join('')}`);
+  await cluster.tonearm('import', SPACE, 'rows.csv', '--on-conflict', 'replace');
 }
 
 interface Row {

@@ -1,8 +1,8 @@
-import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
 import type { ReplicaSet } from '@tonearm/operator/api';
+import { childrenOf } from '../../support/processes.ts';
+import { despite } from '../../support/wait-until.ts';
+import { POD_DOWN } from '../expected-errors.ts';
 import { ROUTER_POD, storageName } from '../manifest.ts';
-import { eventually } from '../patience.ts';
 import { onlyIf, type Step } from '../step.ts';
 import type { World } from '../world.ts';
 
@@ -21,16 +21,19 @@ export const kill: Step = {
     // The instance's launcher (its parent process) normally releases the lease of a dead instance. It is sometimes
     // killed too, so that the lease has to expire instead.
     const withLauncher = world.random.chance(0.3);
-    const { pod, launcher } = await eventually(`the process of ${target}`, async () => {
+    const killOnce = despite([POD_DOWN], async () => {
       const name = await podOf(world, target);
       const pid = cluster.pidOf(name);
-      process.kill(withLauncher ? -pid : childOf(pid), 'SIGKILL');
+      const victim = withLauncher ? -pid : childrenOf(pid)[0];
+      if (victim === undefined) return undefined;
+      process.kill(victim, 'SIGKILL');
       return { pod: name, launcher: pid };
     });
+    const { pod, launcher } = await cluster.wait(`the process of ${target}`, killOnce);
     world.tell(`Killed ${pod}${withLauncher ? ' with its launcher' : ''}.`);
     if (world.shape.isEtcdDown || world.shape.isBusy || world.wasBusy) return;
     // The step waits for the restart, because until then the pod's status may still be the one from before the kill.
-    await eventually(`${pod} to restart`, () => assert.notEqual(cluster.pidOf(pod), launcher));
+    await cluster.awaitRestart(pod, launcher);
   },
 };
 
@@ -42,7 +45,7 @@ export const restart: Step = {
   choices: ({ isEtcdDown }) => onlyIf(!isEtcdDown),
   async run(world) {
     await world.cluster.stop();
-    assert.ok(await world.cluster.start(world.manifest), world.cluster.up.output);
+    await world.cluster.serve(world.manifest);
   },
 };
 
@@ -54,10 +57,4 @@ async function podOf({ cluster }: World, target: string): Promise<string> {
   const leader = status?.leader ?? `${name}-0`;
   if (role === 'leader') return leader;
   return leader === `${name}-0` ? `${name}-1` : `${name}-0`;
-}
-
-function childOf(pid: number): number {
-  const child = Number.parseInt(readFileSync(`/proc/${pid}/task/${pid}/children`, 'utf8'), 10);
-  assert.ok(child > 0, `Process ${pid} has no child.`);
-  return child;
 }

@@ -3,7 +3,7 @@ import { rmSync } from 'node:fs';
 import path from 'node:path';
 import { ANNOTATIONS, type ReplicaSet } from '@tonearm/operator/api';
 import { storageName } from '../manifest.ts';
-import { eventually } from '../patience.ts';
+import { untilPasses } from '../patience.ts';
 import { describeCondition, type RunningCluster } from '../running-cluster.ts';
 import { onlyIf, type Step } from '../step.ts';
 
@@ -29,7 +29,7 @@ export const loseSet: Step = {
       ordinals.map((ordinal) => `${name}-${ordinal}`),
     );
     workload.startLoad();
-    await eventually('the status to offer the restore', async () => {
+    await untilPasses('the status to offer the restore', async () => {
       const degraded = await cluster.condition('Degraded');
       assert.ok(
         degraded?.message.includes(ANNOTATIONS.restoreFromBackup),
@@ -43,8 +43,8 @@ export const loseSet: Step = {
       `${name} has no data, but all writes succeed.`,
     );
     const annotations = { [ANNOTATIONS.restoreFromBackup]: status?.uuid };
-    await cluster.patch(resource, { metadata: { annotations } });
-    await eventually(`the restore of ${name}`, async () => {
+    await cluster.api.patch(resource, { metadata: { annotations } });
+    await untilPasses(`the restore of ${name}`, async () => {
       const { metadata } = await cluster.get<ReplicaSet>(resource);
       const isDone = metadata.annotations?.[ANNOTATIONS.restoreFromBackup] === undefined;
       assert.ok(isDone, describeCondition(await cluster.condition('Degraded')));

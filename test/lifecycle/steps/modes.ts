@@ -8,7 +8,7 @@ import { onlyIf, type Step } from '../step.ts';
 import type { World } from '../world.ts';
 import { importFile } from './import.ts';
 import { kill } from './kill.ts';
-import { awaitConditions, requireReadOnly, withSpec } from './site.ts';
+import { requireReadOnly, withSpec } from './site.ts';
 import { migrate, setting } from './spec.ts';
 
 /** Returns the change of the spec that the step's argument names, if any. */
@@ -29,17 +29,17 @@ export const readOnly: Step = {
       await workload.tallies(),
       (await workload.rowsOf(counters.name)).map(({ value }) => value),
     ];
-    await cluster.apply(withSpec(world.earlierManifest, { readOnly: true }));
-    await awaitConditions(cluster, { ReadOnly: 'True' });
+    await cluster.api.apply(withSpec(world.earlierManifest, { readOnly: true }));
+    await cluster.awaitConditions({ ReadOnly: 'True' });
     // The load goes on, so any write that is accepted from now on changes the contents.
     const before = await contents();
     await whileReadOnly(world, meanwhile);
     await awaitSettled(world);
-    await awaitConditions(cluster, { ReadOnly: 'True' });
+    await cluster.awaitConditions({ ReadOnly: 'True' });
     await workload.stopLoad();
     await requireReadOnly(world);
     assert.deepEqual(await contents(), before, 'A read-only cluster has changed.');
-    await cluster.apply(manifest);
+    await cluster.api.apply(manifest);
   },
 };
 
@@ -53,9 +53,9 @@ async function whileReadOnly(world: World, meanwhile: string): Promise<void> {
   } else if (meanwhile === 'restart') {
     await workload.stopLoad();
     await cluster.stop();
-    assert.ok(await cluster.start(manifest), cluster.up.output);
+    await cluster.serve(manifest);
   } else {
-    await cluster.apply(manifest);
+    await cluster.api.apply(manifest);
   }
 }
 
@@ -67,22 +67,22 @@ export const hibernate: Step = {
   async run(world, meanwhile) {
     const { cluster, workload, manifest } = world;
     const asleep = { Hibernated: 'True', Ready: 'False', Degraded: 'False' } as const;
-    await cluster.apply(withSpec(world.earlierManifest, { hibernate: true }));
-    await awaitConditions(cluster, asleep);
-    await cluster.apply(withSpec(manifest, { hibernate: true }));
-    await awaitConditions(cluster, asleep);
-    assert.deepEqual(await cluster.list('pods'), []);
+    await cluster.api.apply(withSpec(world.earlierManifest, { hibernate: true }));
+    await cluster.awaitConditions(asleep);
+    await cluster.api.apply(withSpec(manifest, { hibernate: true }));
+    await cluster.awaitConditions(asleep);
+    assert.deepEqual(await cluster.api.list('pods'), []);
     assert.ok((await workload.probe()) !== undefined, 'A hibernated cluster has accepted a write.');
     await requireArchived(world);
     if (meanwhile === 'restart') {
       await workload.stopLoad();
       await cluster.stop();
       // Without `--file`, `tonearm up` would keep the stored Cluster, which is hibernated.
-      assert.ok(await cluster.start(manifest, '--file', 'cluster.yaml'), cluster.up.output);
+      await cluster.serve(manifest, '--file', 'cluster.yaml');
     } else {
-      await cluster.apply(manifest);
+      await cluster.api.apply(manifest);
     }
-    await awaitConditions(cluster, { Ready: 'True' });
+    await cluster.awaitConditions({ Ready: 'True' });
   },
 };
 

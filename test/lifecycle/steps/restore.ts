@@ -5,10 +5,12 @@
  * data of that time. A restore to any other time must be rejected, and the step then restores the latest point instead.
  */
 import assert from 'node:assert/strict';
+import { despite } from '../../support/wait-until.ts';
 import { requireMatch } from '../checks/rows.ts';
 import { type Destination, rangesOf } from '../destination.ts';
+import { CONFIG_BUSY, FAILING_OVER, REBALANCING } from '../expected-errors.ts';
 import { type Cut, Ledger } from '../ledger.ts';
-import { eventually, isoTime } from '../patience.ts';
+import { isoTime, untilPasses } from '../patience.ts';
 import type { Step } from '../step.ts';
 import type { Incarnation, World } from '../world.ts';
 
@@ -55,16 +57,20 @@ export const restore: Step = {
     if (!isRestored) await restoreLatest(world, current, archivedMs);
     await resumeWork(world);
     // `up --restore` may have added replica sets to match the backup. Applying the manifest undoes that.
-    await world.cluster.apply(world.manifest);
+    await world.cluster.api.apply(world.manifest);
   },
 };
 
 /** Checks that the restored cluster has paused its jobs and streams, and then resumes them. */
 async function resumeWork({ cluster }: World): Promise<void> {
   for (const route of ['/admin/jobs', '/admin/streams']) {
-    const overview = await eventually(route, () => cluster.admin('GET', route));
-    assert.partialDeepStrictEqual(overview, { pausedBy: 'restore' });
-    await eventually(`${route}/resume`, () => cluster.admin('POST', `${route}/resume`, {}));
+    const read = despite([FAILING_OVER, REBALANCING], () => cluster.admin('GET', route));
+    assert.partialDeepStrictEqual(await untilPasses(route, read), { pausedBy: 'restore' });
+    // The operator may still be changing the config of the new cluster.
+    const resume = despite([CONFIG_BUSY, FAILING_OVER], () =>
+      cluster.admin('POST', `${route}/resume`, {}),
+    );
+    await untilPasses(`${route}/resume`, resume);
   }
 }
 
@@ -85,7 +91,7 @@ async function restoreTime(world: World, current: Source, target: string): Promi
   ];
   const restoredMs = await start(world, source, flags);
   if (restoredMs === undefined) {
-    assert.ok(!isListed, `${isoTime(atMs)} is listed, but was refused: ${world.cluster.up.output}`);
+    assert.ok(!isListed, `${isoTime(atMs)} is listed, but was refused: ${world.cluster.output}`);
     world.count('refused restores');
     return false;
   }
@@ -104,7 +110,7 @@ async function restoreBackup(world: World, source: Source): Promise<boolean> {
   );
   assert.ok(newest !== undefined, 'The cluster has no complete backup.');
   const restoredMs = await start(world, source, ['--restore-backup', newest.id]);
-  assert.ok(restoredMs !== undefined, `A listed backup was refused: ${world.cluster.up.output}`);
+  assert.ok(restoredMs !== undefined, `A listed backup was refused: ${world.cluster.output}`);
   const acknowledgedByMs = Date.parse(newest.startedAt) - 1;
   await requireExact(world, source, { acknowledgedByMs, sentByMs: restoredMs });
   return true;
@@ -115,7 +121,7 @@ async function restoreLatest(world: World, source: Source, archivedMs: number): 
   const lost = `The archive reached ${isoTime(archivedMs)}, and now ends at ${isoTime(reachMs)}.`;
   assert.ok(reachMs >= archivedMs, lost);
   const restoredMs = await start(world, source, []);
-  assert.ok(restoredMs !== undefined, `The latest point was refused: ${world.cluster.up.output}`);
+  assert.ok(restoredMs !== undefined, `The latest point was refused: ${world.cluster.output}`);
   assert.equal(
     isoTime(restoredMs),
     isoTime(reachMs),
@@ -130,8 +136,8 @@ async function start(
   { destination }: Source,
   flags: readonly string[],
 ): Promise<number | undefined> {
-  const isServing = await cluster.start(manifest, '--restore', destination.path, ...flags);
-  const { output } = cluster.up;
+  const isServing = await cluster.tryToServe(manifest, '--restore', destination.path, ...flags);
+  const { output } = cluster;
   const [line, time = ''] = /Restoring backup \S+ of \S+ to (\S+Z)/.exec(output) ?? [];
   assert.equal(isServing, line !== undefined, output);
   tell(isServing ? `${line}.` : `Refused: ${output.trim()}`);
@@ -148,7 +154,7 @@ async function requireExact(world: World, source: Source, cut: Cut): Promise<voi
   const subject = `The restored cluster (verify reports ${problems.length} problems)`;
   requireMatch(subject, source.workload.ledger, found, cut);
   // `verify` correctly reports a problem until the restored cluster has taken its first backup, so it is retried.
-  await eventually('verify to pass', async () => {
+  await untilPasses('verify to pass', async () => {
     const left = await source.destination.verify();
     assert.deepEqual(left, [], `The restore is exact, but verify reports: ${left.join(' ')}`);
   });

@@ -3,26 +3,12 @@ import assert from 'node:assert/strict';
 import { ClusterError } from '@tonearm/runtime/client';
 import { requireMatch } from '../checks/rows.ts';
 import { Ledger } from '../ledger.ts';
-import { eventually } from '../patience.ts';
-import { describeCondition, type RunningCluster } from '../running-cluster.ts';
 import { onlyIf, type Step } from '../step.ts';
 import { CLIENT_TIMEOUT_MS, PROBES } from '../workload.ts';
 import type { Incarnation } from '../world.ts';
 
 export function withSpec(manifest: object, changes: object): object {
   return { ...manifest, spec: { ...(manifest as { spec: object }).spec, ...changes } };
-}
-
-export async function awaitConditions(
-  cluster: RunningCluster,
-  wanted: Readonly<Record<string, 'True' | 'False'>>,
-): Promise<void> {
-  await eventually(JSON.stringify(wanted), async () => {
-    for (const [type, status] of Object.entries(wanted)) {
-      const condition = await cluster.condition(type);
-      assert.ok(condition?.status === status, `${type}: ${describeCondition(condition)}`);
-    }
-  });
 }
 
 /** Not every write fails, because deleting a row that does not exist changes nothing. */
@@ -60,22 +46,21 @@ export const switchSite: Step = {
   async run(world) {
     const { cluster, workload, manifest } = world;
     const seal = `step-${world.shape.steps}`;
-    await awaitConditions(cluster, { WalArchived: 'True' });
+    await cluster.awaitConditions({ WalArchived: 'True' });
     world.replaceCluster();
-    try {
-      const standby = withSpec(manifest, { standby: { cluster: cluster.uuid } });
-      assert.ok(await world.cluster.start(standby), world.cluster.up.output);
-      if (!world.wasBusy) await requireRejected(world);
-      await world.cluster.apply(withSpec(manifest, { standby: { promote: { seal } } }));
-      await cluster.apply(withSpec(manifest, { seal }));
-      await awaitConditions(world.cluster, { WalArchived: 'True', Ready: 'True' });
-      await workload.stopLoad();
-      await requireTakenOver({ cluster, workload }, world);
-    } finally {
-      await workload.stopLoad().catch(() => undefined);
-      await cluster.stop();
+    await world.cluster.serve(withSpec(manifest, { standby: { cluster: cluster.uuid } }));
+    if (!world.wasBusy) {
+      await requireRejected(world);
+      await world.cluster.awaitConditions({ Following: 'True', Ready: 'True Standby' });
     }
-    await world.cluster.apply(manifest);
+    await world.cluster.api.apply(withSpec(manifest, { standby: { promote: { seal } } }));
+    await cluster.api.apply(withSpec(manifest, { seal }));
+    await world.cluster.awaitConditions({ WalArchived: 'True', Ready: 'True Serving' });
+    await cluster.awaitConditions({ Sealed: 'True TakenOver' });
+    await workload.stopLoad();
+    await requireTakenOver({ cluster, workload }, world);
+    await cluster.stop('SIGKILL');
+    await world.cluster.api.apply(manifest);
     world.count('site switchovers');
   },
 };

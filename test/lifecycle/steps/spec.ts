@@ -4,7 +4,7 @@ import { onlyIf, type Step } from '../step.ts';
 import type { World } from '../world.ts';
 
 function applyManifest({ cluster, manifest }: World): Promise<void> {
-  return cluster.apply(manifest);
+  return cluster.api.apply(manifest);
 }
 
 /** `sets:3` sets the number of storage replica sets. */
@@ -29,7 +29,7 @@ export const replicas: Step = {
   },
   async run(world, argument) {
     const [set = 0, count] = argument.split('=').map(Number);
-    await world.cluster.patch(`replicasets/${storageName(set)}`, { spec: { replicas: count } });
+    await world.cluster.api.patch(`replicasets/${storageName(set)}`, { spec: { replicas: count } });
   },
 };
 
