@@ -64,7 +64,7 @@ export async function importFile(
   if (unused.length > 0) notes.warn(`JSON Lines ignores the CSV settings: ${unused.join(', ')}`);
   const source =
     layout === undefined
-      ? readJsonLines(input, space, notes)
+      ? readJsonLines(input, space, notes, options.strict)
       : readCsv(input, space, layout, notes);
   const rejectedPath = options.rejected ?? RejectedFile.nameFor(name, format.value);
   const load = new Load(space, { ...options, rejectedPath }, notes);

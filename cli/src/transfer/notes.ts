@@ -5,8 +5,9 @@ export interface Setting<Value extends string | number = string | number> {
   readonly value: Value;
   /**
    * Where the value came from. `recorded` means the header of a file to which an earlier import wrote rejected rows.
+   * `assumed` means the usual one of several readings that fit the input.
    */
-  readonly source: 'option' | 'detected' | 'recorded' | 'default';
+  readonly source: 'option' | 'detected' | 'assumed' | 'recorded' | 'default';
   readonly note?: string;
 }
 

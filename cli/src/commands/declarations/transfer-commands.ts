@@ -17,6 +17,7 @@ const FILE_OPTIONS = [
   'null',
   'dateOrder',
   'headerLine',
+  'strict',
 ];
 
 export function addTransferCommands(
@@ -68,6 +69,10 @@ export function addTransferCommands(
     .option(
       '--resume',
       'continue an interrupted import where it stopped; run it in the same directory, with the same input and options',
+    )
+    .option(
+      '--strict',
+      'reject the rows with an ambiguous number, such as 1,200, and a file whose quoting, delimiter or header is ambiguous; default: use the usual reading and warn, unless the file contradicts it',
     )
     .addOption(format("detected from the file's extension, or else from its first line"))
     .option('--delimiter <character>', 'CSV: the field separator, or "tab"; default: detected')

@@ -5,6 +5,7 @@ import { didYouMean } from '@tonearm/runtime/wire';
 import { CommandError } from '../../command-error.ts';
 import { ERROR_KEY, findField, isRequired, namesOf, quoted, type SpaceShape } from '../fields.ts';
 import {
+  type Cell,
   type CsvRecord,
   CsvSyntaxError,
   type Dialect,
@@ -13,6 +14,7 @@ import {
   RecordSplitter,
   unguard,
 } from './csv-records.ts';
+import { clueOf, NUMERIC_TYPES } from './numbers.ts';
 
 export interface HeaderOptions {
   readonly delimiter?: string | undefined;
@@ -23,10 +25,14 @@ export interface HeaderOptions {
    */
   readonly columns?: string | undefined;
   readonly headerLine?: number | undefined;
+  /** Rejects what has two readings, instead of taking the usual one with a warning. */
+  readonly strict?: boolean | undefined;
 }
 
 export interface Header {
   readonly delimiter: string;
+  /** Whether another delimiter splits the file equally well. */
+  readonly isDelimiterAssumed: boolean;
   /** The line on which the header starts, or 0 if the file has none. */
   readonly line: number;
   readonly names: readonly string[];
@@ -36,6 +42,8 @@ export interface Header {
   readonly above: readonly CsvRecord[];
   readonly warnings: readonly string[];
 }
+
+type SearchOptions = HeaderOptions & { readonly usualDelimiter?: string | undefined };
 
 interface Candidate extends Pick<Header, 'delimiter' | 'line' | 'names'> {
   readonly records: readonly CsvRecord[];
@@ -49,29 +57,19 @@ const HEADER_RECORDS_MAX = 50;
  * Finds the delimiter and the header in `sample`, the start of a CSV file. `usualDelimiter` is the delimiter that the
  * file's extension suggests, such as a tab for `.tsv`.
  */
-export function findHeader(
-  sample: string,
-  space: SpaceShape,
-  options: HeaderOptions & { readonly usualDelimiter?: string | undefined },
-): Header {
+export function findHeader(sample: string, space: SpaceShape, options: SearchOptions): Header {
   const declared = options.delimiter ?? /^"?sep=([^"\r\n])"?\s*[\r\n]/i.exec(sample)?.[1];
-  const { usualDelimiter } = options;
   const candidates = (declared === undefined ? DELIMITERS : [declared])
     .map((delimiter) => candidateOf(sample, delimiter, space, options))
     .toSorted((a, b) => b.score - a.score);
   const tied = candidates.filter(({ score }) => score === candidates[0]?.score);
-  const best = tied.find(({ delimiter }) => delimiter === usualDelimiter) ?? tied[0];
+  const { best, warning } = breakTie(tied, space, options);
   if (sample.trim() === '') throw new CommandError('is empty');
   if (best === undefined || (best.score === 0 && options.columns === undefined))
     throw new CommandError(
       `has no header with the fields of ${space.name} (${namesOf(space.fields).join(', ')}). Add one, or name the columns with --columns.`,
     );
   const { delimiter, line, names, records } = best;
-  const rivals = tied.filter((one) => one.names.length > 1 && one.score > 0);
-  if (rivals.length > 1 && delimiter !== usualDelimiter)
-    throw new CommandError(
-      `can be split at ${rivals.map((one) => quoted(one.delimiter)).join(' or ')}: give --delimiter`,
-    );
   const columns = names.map((name) =>
     isErrorColumn(name) ? undefined : findField(space.fields, name),
   );
@@ -89,13 +87,47 @@ export function findHeader(
   );
   requireColumns(space, columns, ignored);
   const warnings = [
+    ...(warning === undefined ? [] : [warning]),
     ...above.map(
       ({ cells }) => `a row above the header is ignored: ${quoted(cells.join(' ').trim())}`,
     ),
     ...ignored,
     ...(options.columns === undefined ? unnamedColumns(best) : []),
   ];
-  return { delimiter, line, names, columns, above, warnings };
+  const isDelimiterAssumed = warning !== undefined;
+  return { delimiter, isDelimiterAssumed, line, names, columns, above, warnings };
+}
+
+/** Chooses among the delimiters with the best score: by the file's extension, then by the fields' types. */
+function breakTie(
+  tied: readonly Candidate[],
+  space: SpaceShape,
+  { usualDelimiter, strict = false }: SearchOptions,
+): { readonly best: Candidate | undefined; readonly warning?: string } {
+  const usual = tied.find(({ delimiter }) => delimiter === usualDelimiter);
+  const rivals = tied.filter((one) => one.names.length > 1 && one.score > 0);
+  if (usual !== undefined || rivals.length < 2) return { best: usual ?? tied[0] };
+  const doubt = `can be split at ${rivals.map((one) => quoted(one.delimiter)).join(' or ')}`;
+  if (strict) throw new CommandError(`${doubt}: give --delimiter`);
+  const [best] = rivals.toSorted(
+    (a, b) => countNumbers(b, space) - countNumbers(a, space) || rankOf(a) - rankOf(b),
+  );
+  const warning = `the file ${doubt}, and is split at ${quoted(best?.delimiter ?? '')}. Give --delimiter to change or confirm that.`;
+  return { best, warning };
+}
+
+/** Counts the cells that are numbers and belong to a numeric field. */
+function countNumbers({ names, records }: Candidate, { fields }: SpaceShape): number {
+  const types = names.map((name) => fields[findField(fields, name) ?? -1]?.type ?? '');
+  const fits = (cell: Cell, at: number): boolean =>
+    NUMERIC_TYPES.includes(types[at] ?? '') && clueOf(cell ?? '') !== undefined;
+  return records.flatMap(({ cells }) => cells.filter(fits)).length;
+}
+
+/** A tab comes first, because values rarely have one. Commas that all stand between digits may be decimal marks. */
+function rankOf({ delimiter, records }: Candidate): number {
+  if (delimiter === '\t') return -1;
+  return delimiter === ',' && !records.some(({ cells }) => /\D,|,\D/.test(cells.join())) ? 1 : 0;
 }
 
 /**

@@ -1,8 +1,8 @@
 /**
  * Decides the settings with which a CSV file is read, such as its delimiter and decimal mark. Each setting comes from a
  * command-line option, or is detected from the file's content. A file of rows that an earlier import rejected has its
- * settings in its header. If detection is ambiguous, the file or the row is rejected with an error that names the
- * option to pass.
+ * settings in its header. Where the file has two readings, the usual one is taken, with a warning that names the option
+ * to pass. If the file contradicts that reading, or with `--strict`, the file or the row is rejected.
  */
 import { z } from 'zod';
 import { CommandError } from '../../command-error.ts';
@@ -17,10 +17,10 @@ import {
   isBlank,
   type Quoting,
   quotings,
-  RecordSplitter,
-  recordsOf,
 } from './csv-records.ts';
-import { type DecimalMark, decimalMarks, MarkEvidence } from './numbers.ts';
+import type { MarkEvidence } from './mark-evidence.ts';
+import { NumberSurvey } from './number-survey.ts';
+import { type DecimalMark, decimalMarks, NUMERIC_TYPES } from './numbers.ts';
 import { type DateOrder, dateOrders, type Notation } from './scalars.ts';
 import type { TextInput } from './text-input.ts';
 import { detectQuoting } from './tsv-quoting.ts';
@@ -34,6 +34,8 @@ export interface CsvOptions extends HeaderOptions {
 export interface CsvLayout {
   readonly header: Header;
   readonly dialect: Dialect;
+  /** Yields the input's text, once. For a pipe, it settles `notation` before it yields a number that depends on it. */
+  readonly chunks: () => AsyncIterable<string>;
   readonly notation: Notation;
   /**
    * The header of the error column in the file to which rejected rows are written. It also encodes the CSV settings
@@ -43,7 +45,7 @@ export interface CsvLayout {
   readonly settings: Readonly<Record<string, Setting>>;
 }
 
-const NUMERIC = ['unsigned', 'integer', 'number', 'double', 'decimal'];
+const TEXT_TYPES = ['string', 'any', 'scalar'];
 const RECORDED = /^"?\$error(?:\?([\w=&%*.+-]*))?"?([^\w"])/u;
 const recordedSchema = z.object({
   quoting: z.enum(quotings).optional(),
@@ -142,6 +144,7 @@ class Detection {
     return {
       header,
       dialect,
+      chunks: () => this.#chunks(dialect, notation),
       notation,
       errorColumn: this.#errorColumn(dialect, notation),
       settings,
@@ -149,12 +152,50 @@ class Detection {
   }
 
   async #decimalMark(dialect: Dialect): Promise<Setting<DecimalMark>> {
-    const evidence = await this.#survey(dialect);
-    const given = this.#given('decimal');
-    if (given !== undefined) return given;
+    const input = this.#input;
+    let evidence = await this.#newSurvey(dialect).read(input);
+    const known = this.#given('decimal') ?? this.#knownMark(evidence, dialect);
+    if (!this.#mayAssumeMark()) return known;
+    if (!input.isRereadable()) {
+      if (!evidence.needsRest(known.value)) return known;
+      await input.makeRereadable('--decimal');
+      evidence = await this.#newSurvey(dialect).read(input);
+    }
+    return this.#assumeMark(evidence, known.value) ?? known;
+  }
+
+  #knownMark(evidence: MarkEvidence, dialect: Dialect): Setting<DecimalMark> {
     const found = this.#recorded === undefined ? evidence.mark() : undefined;
-    if (found === undefined) return { value: this.#usualMark(dialect), source: 'default' };
+    if (found === undefined) return { value: this.#defaultMark(dialect), source: 'default' };
     return { value: found, source: 'detected' };
+  }
+
+  /** A file of rejected rows may lack the rows that contradicted the usual mark, so nothing is assumed for it. */
+  #mayAssumeMark(): boolean {
+    const { decimal, strict = false } = this.#options;
+    return decimal === undefined && !strict && this.#recorded === undefined;
+  }
+
+  #assumeMark(evidence: MarkEvidence, known: DecimalMark): Setting<DecimalMark> | undefined {
+    const { mark, warning } = evidence.judge(known, this.#header.delimiter) ?? {};
+    if (warning !== undefined) this.#notes.warn(warning);
+    return mark && { value: mark, source: 'assumed' };
+  }
+
+  #chunks(dialect: Dialect, notation: { mark: DecimalMark }): AsyncIterable<string> {
+    const input = this.#input;
+    if (input.isRereadable() || !this.#mayAssumeMark()) return input.chunks();
+    const survey = this.#newSurvey(dialect);
+    return survey.watch(input, notation.mark, () => {
+      const assumed = this.#assumeMark(survey.evidence, notation.mark);
+      if (assumed === undefined) return;
+      notation.mark = assumed.value;
+      this.#notes.settings['decimal'] = this.#markSetting(assumed);
+    });
+  }
+
+  #newSurvey(dialect: Dialect): NumberSurvey {
+    return new NumberSurvey(this.#space, this.#header, dialect);
   }
 
   /**
@@ -162,11 +203,12 @@ class Detection {
    * defaults.
    */
   #errorColumn(dialect: Dialect, { mark, dateOrder }: Notation): string {
-    const isUsualMark = mark === this.#usualMark(dialect) && this.#options.columns === undefined;
+    const isDefaultMark =
+      mark === this.#defaultMark(dialect) && this.#options.columns === undefined;
     const recorded = Object.entries({
       quoting: dialect.quoting === 'csv' ? undefined : dialect.quoting,
       null: dialect.nullText,
-      decimal: isUsualMark ? undefined : mark,
+      decimal: isDefaultMark ? undefined : mark,
       dateOrder,
     }).flatMap(([name, value]): [string, string][] => (value === undefined ? [] : [[name, value]]));
     const query = new URLSearchParams(recorded).toString();
@@ -191,47 +233,24 @@ class Detection {
     if (this.#recorded !== undefined) return { value: 'csv', source: 'recorded' };
     if (this.#header.delimiter !== '\t') return { value: 'csv', source: 'default' };
     const input = this.#input;
-    await input.makeRereadable();
-    const { setting, warning } = await detectQuoting(
-      () => input.chunks(),
-      this.#header,
-      this.#isExport,
-    );
+    await input.makeRereadable('--quoting');
+    const { setting, warning } = await detectQuoting(() => input.chunks(), this.#header, {
+      isExport: this.#isExport,
+      isStrict: this.#options.strict === true,
+    });
     if (warning !== undefined) this.#notes.warn(warning);
     return setting;
   }
 
   /**
-   * Returns the decimal mark to assume if no number in the file reveals it. A point is assumed for a file from a
+   * Returns the decimal mark that holds if no number in the file reveals one. It is a point for a file from a
    * database (backslash quoting), from `tonearm export`, or with commas between its cells. Any other file may come from
    * a spreadsheet that writes decimal commas, so its mark is unknown.
    */
-  #usualMark({ delimiter, quoting }: Dialect): DecimalMark {
+  #defaultMark({ delimiter, quoting }: Dialect): DecimalMark {
     return delimiter === ',' || quoting === 'backslash' || this.#isExport
       ? 'bare-point'
       : 'unknown';
-  }
-
-  /**
-   * Collects evidence about the decimal mark from the numeric columns. For a pipe, only the initial sample is read. A
-   * file is parsed to its end, which has a second purpose: a CSV syntax error is found before anything is imported.
-   */
-  async #survey(dialect: Dialect): Promise<MarkEvidence> {
-    const evidence = new MarkEvidence();
-    const numeric = this.#columnsOf(NUMERIC);
-    const note = (records: readonly CsvRecord[]): void => {
-      for (const { cells, line } of records)
-        if (line > this.#header.line)
-          for (const column of numeric) evidence.add(cells[column] ?? '');
-    };
-    if (this.#input.isRereadable()) {
-      for await (const records of recordsOf(this.#input.chunks(), dialect)) note(records);
-    } else {
-      const records: CsvRecord[] = [];
-      new RecordSplitter(dialect).push(this.#input.sample, false, records);
-      note(records);
-    }
-    return evidence;
   }
 
   #columnsOf(types: readonly string[]): number[] {
@@ -242,10 +261,11 @@ class Detection {
 
   /**
    * Throws if a line above the header looks like a row of data, because the import would skip that row. Other lines
-   * above the header, such as a title, are allowed.
+   * above the header, such as a title, are allowed. Any title fits fields that take text, so a line that fills only
+   * those gets a warning, provided that the header names more than one field.
    */
   #requireNoRowsAbove(dialect: Dialect, notation: Notation): void {
-    const { above, line, names } = this.#header;
+    const { above, line, names, columns } = this.#header;
     const reader = new CellReader(this.#space.fields, this.#header, dialect, notation);
     const isRow = ({ cells }: CsvRecord): boolean => {
       try {
@@ -256,22 +276,37 @@ class Detection {
         throw error;
       }
     };
-    const row = above.find(isRow);
-    if (row === undefined) return;
+    const texts = this.#columnsOf(TEXT_TYPES);
+    const mayBeTitle = ({ cells }: CsvRecord): boolean =>
+      this.#options.strict !== true &&
+      columns.filter((field) => field !== undefined).length > 1 &&
+      cells.every((cell, at) => isBlank(cell) || columns[at] === undefined || texts.includes(at));
+    const rows = above.filter(isRow);
+    const row = rows.find((one) => !mayBeTitle(one));
+    if (row === undefined) {
+      if (rows.length > 0)
+        this.#notes.warn(
+          `the lines above line ${line} are taken for titles. Give --columns if they are rows, or --header-line ${line} to confirm it.`,
+        );
+      return;
+    }
     throw new CommandError(
       `seems to have its header on line ${line} (${quoted(names.join(', '))}), but line ${row.line} looks like a row. Give --header-line ${line} to ignore the lines above it, or --columns if the file has no header.`,
     );
   }
 
   #headerSettings(): Record<string, Setting> {
-    const { delimiter, line } = this.#header;
+    const { delimiter, isDelimiterAssumed, line } = this.#header;
     const sourceOf = (option: unknown): Setting['source'] => {
       if (this.#recorded !== undefined) return 'recorded';
       return option === undefined ? 'detected' : 'option';
     };
     const { headerLine, columns } = this.#options;
     return {
-      delimiter: { value: delimiter, source: sourceOf(this.#options.delimiter) },
+      delimiter: {
+        value: delimiter,
+        source: isDelimiterAssumed ? 'assumed' : sourceOf(this.#options.delimiter),
+      },
       headerLine:
         line === 0
           ? { value: 'none', source: sourceOf(columns) }
@@ -279,17 +314,23 @@ class Detection {
     };
   }
 
+  #markSetting(mark: Setting<DecimalMark>): Setting {
+    const [value, note] = MARKS[mark.value];
+    // The other notes say which numbers are rejected, which is not certain while a mark may still be assumed.
+    const hasNote = mark.value === 'point' || mark.value === 'comma' || !this.#mayAssumeMark();
+    return { ...mark, value, ...(hasNote && { note }) };
+  }
+
   #notationSettings(
     mark: Setting<DecimalMark>,
     dateOrder: Setting | undefined,
   ): Record<string, Setting> {
-    const [value, note] = MARKS[mark.value];
     const dates: Record<string, Setting> = {
       dateOrder: dateOrder ?? { value: 'ymd', source: 'default' },
       timeZone: { value: 'UTC', source: 'default', note: 'for times without an offset' },
     };
     return {
-      ...(this.#columnsOf(NUMERIC).length > 0 && { decimal: { ...mark, value, note } }),
+      ...(this.#columnsOf(NUMERIC_TYPES).length > 0 && { decimal: this.#markSetting(mark) }),
       ...(this.#columnsOf(['datetime']).length > 0 && dates),
     };
   }

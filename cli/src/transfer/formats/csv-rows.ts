@@ -53,7 +53,7 @@ export function readCsv(
   };
   async function* rows(): AsyncGenerator<readonly SourceRow[]> {
     try {
-      for await (const records of recordsOf(input.chunks(), dialect))
+      for await (const records of recordsOf(layout.chunks(), dialect))
         yield records.filter((record) => isRow(record, layout)).map(rowOf);
     } catch (error) {
       throw error instanceof CsvSyntaxError ? syntaxError(input, error) : error;

@@ -2,7 +2,8 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { after, describe, it } from 'node:test';
+import { Readable } from 'node:stream';
+import { after, describe, it, mock } from 'node:test';
 import {
   DateTime,
   Decimal,
@@ -49,12 +50,16 @@ class QuietNotes extends Notes {
  * why the row was rejected.
  */
 async function read(
-  content: string | Buffer,
+  content: string | Buffer | Readable,
   options: CsvOptions & { encoding?: string } = {},
   space = ITEM,
 ) {
-  const file = path.join(folder, 'items.txt');
-  writeFileSync(file, content);
+  using cleanUp = new DisposableStack();
+  const file = content instanceof Readable ? '-' : path.join(folder, 'items.txt');
+  if (content instanceof Readable) {
+    const stdin = mock.getter(process, 'stdin', () => content);
+    cleanUp.defer(() => stdin.mock.restore());
+  } else writeFileSync(file, content);
   const notes = new QuietNotes();
   await using input = await TextInput.open(file, options.encoding, notes);
   const layout = await detectLayout(input, space, options, notes);
@@ -93,12 +98,14 @@ const prices = async (
     )
   ).rows.flat();
 
+const STRICT = { strict: true };
+
 describe('reading CSV', () => {
   after(() => rmSync(folder, { recursive: true }));
 
   it('reads 1,459 only where the file proves its meaning', async () => {
-    assert.deepEqual(await prices(['1,459', '1.5']), ['--decimal', '1.5']);
-    assert.deepEqual(await prices(['1.459', '1,5']), ['--decimal', '1.5']);
+    assert.deepEqual(await prices(['1,459', '1.5'], STRICT), ['--decimal', '1.5']);
+    assert.deepEqual(await prices(['1.459', '1,5'], STRICT), ['--decimal', '1.5']);
     assert.deepEqual(await prices(['1,459', '1,5']), ['1.459', '1.5']);
     assert.deepEqual(await prices(['1,459', '2,000.5']), ['1459', '2000.5']);
     assert.deepEqual(await prices(['1.459', '2.000.000']), ['1459', '2000000']);
@@ -107,15 +114,98 @@ describe('reading CSV', () => {
       '2000.5',
       '--decimal',
     ]);
-    assert.deepEqual(await prices(['1.459'], {}, '\t'), ['--decimal']);
+    assert.deepEqual(await prices(['1.459'], STRICT, '\t'), ['--decimal']);
     assert.deepEqual(await prices(['1.459'], {}, ','), ['1.459']);
     assert.deepEqual(await prices(['1,459', '1.5'], { decimal: 'comma' }), ['1.459', '--decimal']);
-    assert.deepEqual((await read('id,qty\n1,2.000\n2,2.0\n')).rows, ['--decimal', ['2']]);
+    assert.deepEqual((await read('id,qty\n1,2.000\n2,2.0\n', STRICT)).rows, ['--decimal', ['2']]);
   });
 
   it('looks for evidence in the whole file', async () => {
     const cells = ['1,459', '2,000.5', ...Array.from({ length: 50_000 }, () => '1000'), '1,5'];
     assert.equal((await prices(cells))[0], '--decimal');
+  });
+
+  it('takes the usual reading, with one warning that names the option', async () => {
+    const files: readonly (readonly [string, 'decimal' | 'quoting', ...string[]])[] = [
+      ['id\tprice\n1\t1.250\n2\t12.375\n', 'decimal', '1.250', '12.375'],
+      ['id,price\n1,4.50\n2,"1,200"\n', 'decimal', '4.50', '1200'],
+      ['id,qty\n1,"1,200"\n2,7\n', 'decimal', '1200', '7'],
+      ['id;price\n1;1.200\n2;4,50\n', 'decimal', '1200', '4.50'],
+      ['id;price\n1;1,459\n', 'decimal', '1.459'],
+      ['id,qty\n1,2.000\n2,15.000\n', 'decimal', '2', '15'],
+      ['id\ta\n1\tC:\\temp\n2\tD:\\new\n', 'quoting', 'C:\\temp', 'D:\\new'],
+      ['id\ta\n1\t"Hello"\n2\tC:\\temp\n', 'quoting', 'Hello', 'C:\\temp'],
+      ['id\ta\n1\t"a, b"\n2\t5" disk\n', 'quoting', 'a, b', '5" disk'],
+      ['id\ta\n1\t"a\nb\tc"\n2\t"d""e"\n', 'quoting', 'a\nb\tc', 'd"e'],
+    ];
+    for (const [content, option, ...values] of files) {
+      const { rows, warnings, settings } = await read(content);
+      assert.deepEqual(rows.flat(), values, content);
+      assert.equal(warnings.length, 1, content);
+      const { value, source } = settings[option]!;
+      assert.equal(source, 'assumed');
+      assert.match(warnings.join(), new RegExp(`on line \\d.*--${option} ${value}`));
+      const confirmed = await read(content, { [option]: value, ...STRICT });
+      assert.deepEqual([confirmed.rows, confirmed.warnings], [rows, []]);
+      if (option === 'quoting') await assert.rejects(read(content, STRICT), /Give --quoting/);
+      else assert.ok((await read(content, STRICT)).rows.includes('--decimal'), content);
+    }
+  });
+
+  it('assumes nothing that the file contradicts, also for its rejected rows', async () => {
+    const files = [
+      ['id\tprice\n1\t1.250\n2\t4.5\n3\t4,5\n', /both "4.5" on line 3 and "4,5" on line 4/],
+      ['id\tprice\tqty\n1\t1.250\t1\n2\t3\t1.500\n', /integer "1.500" on line 3/],
+      ['id\tqty\n1\t2.000\n2\t500\n', /integer "2.000" on line 2/],
+      ['id,qty,price\n1,2.000,4.5\n2,1.500,1\n', /integer "1.500" on line 3/],
+      ['id;price\n1;1.250\n', /semicolons suggest a decimal comma/],
+    ] as const;
+    for (const [content, reason] of files) {
+      const { rows, warnings, rejected } = await read(content);
+      assert.equal(rows[0], '--decimal', content);
+      assert.match(warnings.join(), reason);
+      assert.equal((await read(rejected)).rows[0], '--decimal', rejected);
+    }
+    for (const cell of ['C:\\Users', '"a""b"'])
+      await assert.rejects(read(`id\ta\n1\t\\N\n2\t${cell}\n`), /has both .* Give --quoting/);
+  });
+
+  it('reads a pipe to its end before it settles an ambiguous number', async () => {
+    const longerThanSample = `0||${'ë'.repeat(300_000)}\n`;
+    const endings = [
+      ['7', ['1.250', '7']],
+      ['4,5', ['1250', '4.5']],
+      ['4,5|\n3|4.5', ['--decimal', '--decimal', '4.5']],
+    ] as const;
+    for (const start of ['', longerThanSample])
+      for (const [last, values] of endings) {
+        const parts = ['id|price|a\n', start, '1|1.250|\n', longerThanSample, `2|${last}|`];
+        const pipe = Readable.from(parts.map((part) => Buffer.from(part)));
+        const { rows, warnings } = await read(pipe);
+        assert.deepEqual(
+          rows.flat().filter((cell) => cell !== null && cell.length < 10),
+          values,
+        );
+        assert.deepEqual(rows, (await read(parts.join(''))).rows);
+        assert.equal(warnings.length, 1);
+      }
+  });
+
+  it('chooses between two delimiters, and skips a title that fits text fields', async () => {
+    const space = spaceOf({ key: 'string', a: 'string', price: 'decimal' });
+    const files = [
+      ['k,x;y\n', 'key,a', 'x;y', /--delimiter/],
+      ['Doe, Jo\tUlm\n', 'key,a', 'Ulm', /--delimiter/],
+      ['Doe, Jo;7\n', 'key,price', '7', /--delimiter/],
+      ['Tea;4,50\n', 'key,price', '4.50', /--delimiter/],
+      ['Exported by,Jo\nkey,a\nk,x\n', undefined, 'x', /--header-line 2/],
+    ] as const;
+    for (const [content, columns, value, option] of files) {
+      const { rows, warnings } = await read(content, { columns }, space);
+      assert.deepEqual(rows, [[value]]);
+      assert.match(warnings.join(), option);
+      await assert.rejects(read(content, { columns, ...STRICT }, space), option);
+    }
   });
 
   it('reports each setting with its source', async () => {
@@ -146,6 +236,7 @@ describe('reading CSV', () => {
   it('gives rejected rows the meaning that they had in their file', async () => {
     const files: readonly (readonly [string | Buffer, CsvOptions & { encoding?: string }])[] = [
       ['id\tprice\tqty\n1\t2.400,50\t1\n2\t1.250\tbad\n', {}],
+      ['id\tprice\ta\tqty\n1\t1.250\tC:\\temp\tbad\n', {}],
       ['id;price;qty\n1;1.5;1\n2;1.250;bad\n', {}],
       ['id,price,qty\n1,1.5,1\n1,"1,5",1\n2,1.250,bad\n', {}],
       ['id;price;qty\n1;1.5;1\n2;1,5;bad\n3;1,459;bad\n', {}],
@@ -190,7 +281,7 @@ describe('reading CSV', () => {
     assert.deepEqual(await tsv('1\t"say ""hi"""\t"a\nb"\n'), [['say "hi"', 'a\nb']]);
     assert.deepEqual((await read('id\ta\r\n1\t\\N\r\n2\tx\r\n')).rows, [[null], ['x']]);
     for (const unclear of ['1\t"Hello"\tb\n', '1\tC:\\temp\tb\n', '1\t\\N\tC:\\Users\n'])
-      await assert.rejects(tsv(unclear), /on line 2. Give --quoting/);
+      await assert.rejects(tsv(unclear, STRICT), /on line 2. Give --quoting/);
     assert.deepEqual(await tsv('1\ta\\tb\tc\n', { quoting: 'backslash' }), [['a\tb', 'c']]);
   });
 
@@ -202,7 +293,10 @@ describe('reading CSV', () => {
       ['x'],
     ]);
     assert.deepEqual((await read('id,a\n1,x\nid,a\n')).rows, [['x'], 'the row repeats the header']);
-    await assert.rejects(read('1,x;y\n', { columns: 'id,a' }), /"," or ";": give --delimiter/);
+    await assert.rejects(
+      read('1,x;y\n', { columns: 'id,a', ...STRICT }),
+      /"," or ";": give --delimiter/,
+    );
   });
 
   it('warns about what it ignores or may misread, and continues', async () => {

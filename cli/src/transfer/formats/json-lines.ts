@@ -2,12 +2,21 @@
 import { didYouMean, type Value } from '@tonearm/runtime/wire';
 import { CommandError } from '../../command-error.ts';
 import { ROW_BYTES_MAX } from '../check-row.ts';
-import { ERROR_KEY, findField, namesOf, quoted, RowFault, type SpaceShape } from '../fields.ts';
+import {
+  ERROR_KEY,
+  type Field,
+  findField,
+  namesOf,
+  quoted,
+  RowFault,
+  type SpaceShape,
+} from '../fields.ts';
 import type { RowSource, SourceRow } from '../load/batches.ts';
 import type { Notes } from '../notes.ts';
 import { EXTRA_KEY, OWN_BUCKET_KEY } from './json-text.ts';
 import { isJsonObject, parseJson, valueOfJson } from './json-values.ts';
-import { inField } from './scalars.ts';
+import { clueOf, INTEGER_TYPES } from './numbers.ts';
+import { inField, readScalar } from './scalars.ts';
 import type { TextInput } from './text-input.ts';
 
 /**
@@ -21,9 +30,14 @@ const NO_ROW = /^(?:$|\/\/|#|```)/;
 const UNKNOWN_KEYS_NAMED = 20;
 const KEYS_REMEMBERED = 10_000;
 
-export function readJsonLines(input: TextInput, space: SpaceShape, notes: Notes): RowSource {
+export function readJsonLines(
+  input: TextInput,
+  space: SpaceShape,
+  notes: Notes,
+  isStrict = false,
+): RowSource {
   requireLines(input);
-  const objects = new ObjectReader(space, notes);
+  const objects = new ObjectReader(space, notes, isStrict);
   async function* rows(): AsyncGenerator<readonly SourceRow[]> {
     let number = 0;
     for await (const lines of linesOf(input)) {
@@ -81,9 +95,11 @@ class ObjectReader {
   readonly #space: SpaceShape;
   readonly #notes: Notes;
   readonly #positions = new Map<string, number | undefined>();
+  readonly #isStrict: boolean;
   #unknownKeys = 0;
 
-  constructor(space: SpaceShape, notes: Notes) {
+  constructor(space: SpaceShape, notes: Notes, isStrict: boolean) {
+    this.#isStrict = isStrict;
     this.#space = space;
     this.#notes = notes;
   }
@@ -97,7 +113,7 @@ class ObjectReader {
       const field = at === undefined ? undefined : fields[at];
       if (at === undefined || field === undefined) continue;
       if (values[at] !== undefined) throw new RowFault(`two keys name the field "${field.name}"`);
-      values[at] = inField(field.name, () => valueOfJson(object[key], field.type));
+      values[at] = inField(field.name, () => this.#valueOf(object[key], field));
     }
     const hasOwnBucket = object[OWN_BUCKET_KEY] === true;
     for (let at = 0; at < values.length; at++) values[at] ??= null;
@@ -106,6 +122,15 @@ class ObjectReader {
     if (!Array.isArray(extra)) throw new RowFault(`"${EXTRA_KEY}" must be an array`);
     while (extra.length > 0 && values.length < fields.length) values.push(null);
     return { tuple: [...(values as Value[]), ...(extra as readonly Value[])], hasOwnBucket };
+  }
+
+  #valueOf(json: unknown, { name, type }: Field): Value {
+    const mayAssume = typeof json === 'string' && !this.#isStrict && INTEGER_TYPES.includes(type);
+    if (!mayAssume || clueOf(json) !== 'point-zeros') return valueOfJson(json, type);
+    this.#notes.warn(
+      `strings in the field "${name}" are read with a decimal point, so "2.000" is 2. Give --strict to reject such rows.`,
+    );
+    return readScalar(type, json, { mark: 'point' }) ?? null;
   }
 
   #positionOf(key: string): number | undefined {

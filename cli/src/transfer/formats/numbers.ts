@@ -16,6 +16,18 @@ import { RowFault } from '../fields.ts';
 export const decimalMarks = ['point', 'comma', 'bare-point', 'bare-comma', 'unknown'] as const;
 export type DecimalMark = (typeof decimalMarks)[number];
 
+/**
+ * What one number shows about its file. Most clues are the mark that the number proves. `1.250` is `point-digits` and
+ * `2,000` is `comma-zeros`; both fit either mark. An `integer` has no separator.
+ */
+export type MarkClue =
+  | Exclude<DecimalMark, 'unknown'>
+  | `${'point' | 'comma'}-${'digits' | 'zeros'}`
+  | 'integer';
+
+export const INTEGER_TYPES = ['unsigned', 'integer'];
+export const NUMERIC_TYPES = [...INTEGER_TYPES, 'number', 'double', 'decimal'];
+
 const PLAIN = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i;
 const SMALL_INTEGER = /^-?\d{1,15}$/;
 const AMBIGUOUS = /^[+-]?[1-9]\d{0,2}[.,]\d{3}$/;
@@ -28,7 +40,8 @@ const SPECIAL = /^(?:[+-]?inf(?:inity)?|nan)$/i;
 const DOUBLE_DIGITS = 17;
 
 /** Returns the number with a decimal point and no separators, or undefined if it is not a number in that notation. */
-function plainText(given: string, mark: 'point' | 'comma'): string | undefined {
+export function plainText(written: string, mark: 'point' | 'comma'): string | undefined {
+  const given = ascii(written);
   const separator = GROUPED[mark].exec(given)?.[1];
   const text = separator === undefined ? given : given.replaceAll(separator, '');
   if (mark === 'comma' && text.includes('.')) return undefined;
@@ -41,40 +54,42 @@ function plainText(given: string, mark: 'point' | 'comma'): string | undefined {
  * left unchanged, because converting them would change the number.
  */
 function ascii(text: string): string {
+  if (!/[\u00a0-\uffff]/.test(text)) return text;
   return text
     .replaceAll(/[\uff01-\uff5e\u00a0\u202f\u2009]/g, (sign) => sign.normalize('NFKC'))
     .replace('\u2212', '-');
 }
 
+export function clueOf(cell: string): MarkClue | undefined {
+  if (SMALL_INTEGER.test(cell)) return 'integer';
+  const text = ascii(cell.trim());
+  if (!AMBIGUOUS.test(text)) return markProvenBy(text);
+  return `${text.includes('.') ? 'point' : 'comma'}-${text.endsWith('000') ? 'zeros' : 'digits'}`;
+}
+
+/** A decimal point does not prove that commas separate thousands. Only a number such as `1,234.5` does. */
+function markProvenBy(text: string): MarkClue | undefined {
+  if (PLAIN.test(text)) return text.includes('.') ? 'bare-point' : undefined;
+  const [point, comma] = [plainText(text, 'point'), plainText(text, 'comma')];
+  if ((point === undefined) === (comma === undefined)) return undefined;
+  if (comma === undefined) return text.includes(',') ? 'point' : 'bare-point';
+  return text.includes('.') ? 'comma' : 'bare-comma';
+}
+
+/** Whether `given` is a number in some notation, but is rejected with `mark`. */
+export function isUnclear(given: string, mark: DecimalMark, isInteger: boolean): boolean {
+  if (clearText(given, isInteger ? integerMark(given, mark) : mark) !== undefined) return false;
+  return (plainText(given, 'point') ?? plainText(given, 'comma')) !== undefined;
+}
+
 /**
- * Collects what a file's numbers prove about its decimal mark. A decimal point in one cell does not prove that a comma
- * in another separates thousands, because the file may mix notations. Only a cell with both, such as `1,234.5`, proves
- * that.
+ * `2.000` in an integer field could be 2 with decimals, or 2000 with a thousands separator. A `bare-` mark does not say
+ * how the file separates thousands, so it does not settle that.
  */
-export class MarkEvidence {
-  readonly #proven = new Set<DecimalMark>();
-
-  add(cell: string): void {
-    if (SMALL_INTEGER.test(cell)) return;
-    if (PLAIN.test(cell)) {
-      if (cell.includes('.') && !AMBIGUOUS.test(cell)) this.#proven.add('bare-point');
-      return;
-    }
-    const text = ascii(cell.trim());
-    const [point, comma] = [plainText(text, 'point'), plainText(text, 'comma')];
-    if ((point === undefined) === (comma === undefined)) return;
-    if (comma === undefined) this.#proven.add(text.includes(',') ? 'point' : 'bare-point');
-    else this.#proven.add(text.includes('.') ? 'comma' : 'bare-comma');
-  }
-
-  /**
-   * Returns the file's decimal mark, `unknown` if its numbers contradict each other, or undefined if none reveals it.
-   */
-  mark(): DecimalMark | undefined {
-    const point = (['point', 'bare-point'] as const).find((mark) => this.#proven.has(mark));
-    const comma = (['comma', 'bare-comma'] as const).find((mark) => this.#proven.has(mark));
-    return point !== undefined && comma !== undefined ? 'unknown' : (point ?? comma);
-  }
+function integerMark(given: string, mark: DecimalMark): DecimalMark {
+  return mark.startsWith('bare') && AMBIGUOUS.test(given) && given.endsWith('000')
+    ? 'unknown'
+    : mark;
 }
 
 function isDoubtful(text: string, mark: DecimalMark): boolean {
@@ -82,16 +97,17 @@ function isDoubtful(text: string, mark: DecimalMark): boolean {
   return mark === 'unknown' || text.includes(mark === 'bare-point' ? ',' : '.');
 }
 
-function normalize(given: string, mark: DecimalMark): string {
+function clearText(given: string, mark: DecimalMark): string | undefined {
   if ((mark === 'bare-point' || mark === 'point') && PLAIN.test(given)) return given;
-  const text = ascii(given);
-  const plain = isDoubtful(text, mark)
-    ? undefined
-    : plainText(text, mark.endsWith('comma') ? 'comma' : 'point');
+  if (isDoubtful(ascii(given), mark)) return undefined;
+  return plainText(given, mark.endsWith('comma') ? 'comma' : 'point');
+}
+
+function normalize(given: string, mark: DecimalMark): string {
+  const plain = clearText(given, mark);
   if (plain !== undefined) return plain;
-  const isOtherNotation = (plainText(text, 'point') ?? plainText(text, 'comma')) !== undefined;
   throw new RowFault(
-    isOtherNotation
+    isUnclear(given, mark, false)
       ? 'has an unclear decimal mark; for CSV, give --decimal point or --decimal comma'
       : 'is not a number',
   );
@@ -99,10 +115,7 @@ function normalize(given: string, mark: DecimalMark): string {
 
 export function readInteger(given: string, mark: DecimalMark): number | bigint {
   if (SMALL_INTEGER.test(given)) return Number(given) + 0;
-  // `2.000` in an integer field could be 2 with decimals, or 2000 with a thousands separator. A `bare-` mark does not
-  // say how the file separates thousands, so such a number is rejected as ambiguous.
-  const isBare = mark.startsWith('bare') && AMBIGUOUS.test(given) && given.endsWith('000');
-  const text = normalize(given, isBare ? 'unknown' : mark);
+  const text = normalize(given, integerMark(given, mark));
   const exact = Decimal.parse(text);
   const whole = exact?.floor();
   if (exact === undefined || whole === undefined || !has64Bits(whole))

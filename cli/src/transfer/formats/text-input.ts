@@ -4,11 +4,9 @@
  */
 import { isAscii, isUtf8 } from 'node:buffer';
 import { createReadStream, statSync } from 'node:fs';
-import { type FileHandle, mkdtemp, open, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import path from 'node:path';
 import { CommandError } from '../../command-error.ts';
 import type { Notes, Setting } from '../notes.ts';
+import { Spool } from './spool.ts';
 
 const SAMPLE_LENGTH = 256 * 1024;
 const HEAD_BYTES = 16;
@@ -37,7 +35,7 @@ export class TextInput implements AsyncDisposable {
    */
   #again: (() => AsyncIterable<string>) | undefined;
   #rest: AsyncIterable<string> | undefined;
-  #spool: FileHandle | undefined;
+  #spool: Spool | undefined;
   #share: (() => number) | undefined;
 
   private constructor(name: string) {
@@ -78,22 +76,13 @@ export class TextInput implements AsyncDisposable {
     return this.#again !== undefined;
   }
 
-  /** Copies a pipe to a temporary file, which has no name and so disappears with the process. */
-  async makeRereadable(): Promise<void> {
+  /** Copies a pipe to a temporary file. `option` is the command-line option that makes the copy unnecessary. */
+  async makeRereadable(option: string): Promise<void> {
     if (this.#again !== undefined) return;
-    try {
-      const folder = await mkdtemp(path.join(tmpdir(), 'tonearm-import-'));
-      const spool = await open(path.join(folder, 'input'), 'w+', 0o600);
-      this.#spool = spool;
-      await rm(folder, { recursive: true });
-      for await (const chunk of this.#fromSample()) await spool.appendFile(chunk);
-      this.#again = () => decoded(this.name, bytesOf(spool), () => 'utf-8');
-    } catch (error) {
-      if (error instanceof CommandError) throw error;
-      throw new CommandError(
-        `${this.name} cannot be copied to a temporary file (${(error as Error).message}). With --quoting, no copy is needed.`,
-      );
-    }
+    const spool = new Spool(this.name, option);
+    this.#spool = spool;
+    for await (const chunk of this.#fromSample()) await spool.append(chunk);
+    this.#again = () => spool.chunks();
   }
 
   /** How much has been read, from 0 to 1, if that is known. */
@@ -102,7 +91,7 @@ export class TextInput implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await this.#spool?.close();
+    await this.#spool?.[Symbol.asyncDispose]();
     // An open pipe would keep the process alive after an error.
     if (this.#rest !== undefined && this.name === 'stdin') process.stdin.destroy();
   }
@@ -110,15 +99,6 @@ export class TextInput implements AsyncDisposable {
   async *#fromSample(): AsyncGenerator<string> {
     yield this.sample;
     yield* this.#rest ?? [];
-  }
-}
-
-async function* bytesOf(file: FileHandle): AsyncGenerator<Buffer> {
-  for (let position = 0; ; ) {
-    const { buffer, bytesRead } = await file.read({ position, buffer: Buffer.allocUnsafe(65_536) });
-    if (bytesRead === 0) return;
-    position += bytesRead;
-    yield buffer.subarray(0, bytesRead);
   }
 }
 

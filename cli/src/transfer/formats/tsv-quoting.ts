@@ -1,7 +1,7 @@
 /**
  * Detects the quoting style of a TSV file. Spreadsheets put cells in quotes, databases write backslash escapes, and
  * other tools do neither. The whole file is parsed in each style that it may have. If two plausible styles would give
- * different rows, the import stops and asks for `--quoting`.
+ * different rows, the spreadsheet's is taken with a warning. A file with the marks of both stops the import.
  */
 import { CommandError } from '../../command-error.ts';
 import type { Setting } from '../notes.ts';
@@ -46,9 +46,27 @@ const NOTES: Readonly<Record<Quoting, string>> = {
   none: 'quotes and backslashes are data, and an empty cell is null',
 };
 
+/** Something in the file that has two readings. `taken` says which one the import uses. */
+interface Doubt {
+  readonly line: number | undefined;
+  readonly what: string;
+  readonly taken: string;
+}
+
+interface Verdict {
+  readonly value: Quoting;
+  readonly doubts?: readonly Doubt[];
+}
+
+const BACKSLASH = 'a backslash that may start an escape';
+const QUOTES = 'quotes that may be part of a value';
+const QUOTES_REMOVED = 'the quotes around cells are removed';
+const ADVICE =
+  'Give --quoting backslash if PostgreSQL, MySQL or ClickHouse wrote it, --quoting csv if a spreadsheet did, or --quoting none to keep every character.';
+
 export interface DetectedQuoting {
   readonly setting: Setting<Quoting>;
-  readonly warning?: string;
+  readonly warning?: string | undefined;
 }
 
 /**
@@ -58,7 +76,7 @@ export interface DetectedQuoting {
 export async function detectQuoting(
   chunks: () => AsyncIterable<string>,
   header: Header,
-  isExport: boolean,
+  { isExport, isStrict }: { readonly isExport: boolean; readonly isStrict: boolean },
 ): Promise<DetectedQuoting> {
   const csv = await read(chunks(), header, 'csv');
   const marks = Object.keys(csv.marks);
@@ -73,13 +91,28 @@ export async function detectQuoting(
         misfits < none.misfits &&
         (csv.isBroken || misfits < csv.misfits || csv.marks.null !== undefined),
     ));
-  const value = hasEscapedBreaks ? 'backslash' : judge(csv, none, isExport);
-  const setting = { value, source: 'detected', note: NOTES[value] } as const;
-  const line = csv.marks.neededQuotes;
-  if (value !== 'csv' || line === undefined || isExport || isProvenCsv(csv, none))
-    return { setting };
-  const warning = `the quotes around a cell of line ${line} are removed, as for a spreadsheet. If a database wrote the file, give --quoting backslash.`;
-  return { setting, warning };
+  const verdict: Verdict = hasEscapedBreaks ? { value: 'backslash' } : judge(csv, none, isExport);
+  const { value, doubts = [] } = verdict;
+  const [doubt] = doubts;
+  if (doubt !== undefined && isStrict) throw unclear(doubt.line, doubt.what);
+  const remarks = [...doubts, ...remarksOn(verdict, csv, isExport || isProvenCsv(csv, none))];
+  const source = doubt === undefined ? 'detected' : 'assumed';
+  return { setting: { value, source, note: NOTES[value] }, warning: warningOf(remarks) };
+}
+
+/** Returns the quotes whose reading is likely enough for `--strict`, but not proven. */
+function remarksOn({ value, doubts }: Verdict, csv: Reading, isCsv: boolean): readonly Doubt[] {
+  const { neededQuotes, needlessQuotes, quotedLines } = csv.marks;
+  const line = neededQuotes ?? needlessQuotes ?? quotedLines;
+  if (line === undefined || doubts?.some(({ what }) => what !== BACKSLASH) === true) return [];
+  if (value === 'none' && !csv.isBroken) return [{ line, what: QUOTES, taken: 'quotes are kept' }];
+  return value === 'csv' && !isCsv ? [{ line, what: QUOTES, taken: QUOTES_REMOVED }] : [];
+}
+
+function warningOf(doubts: readonly Doubt[]): string | undefined {
+  if (doubts.length === 0) return undefined;
+  const parts = doubts.map(({ line, what, taken }) => `${what} on line ${line} (${taken})`);
+  return `the file has ${parts.join(', and ')}. ${ADVICE}`;
 }
 
 function isProvenCsv({ marks, isBroken, misfits }: Reading, none: Reading): boolean {
@@ -89,15 +122,27 @@ function isProvenCsv({ marks, isBroken, misfits }: Reading, none: Reading): bool
   );
 }
 
-function judge(csv: Reading, none: Reading, isExport: boolean): Quoting {
+function judge(csv: Reading, none: Reading, isExport: boolean): Verdict {
   const fitsCsv = !csv.isBroken && csv.misfits <= none.misfits && !mergesRows(csv, none);
   if (fitsCsv && isProvenCsv(csv, none)) {
-    if (csv.marks.null === undefined) return 'csv';
+    if (csv.marks.null === undefined) return { value: 'csv' };
     throw unclear(csv.marks.null, 'both cells in quotes and \\N');
   }
   // If the file parses as quoted CSV, only backslashes outside quotes count as escapes, because those inside are data.
-  if (usesEscapes(fitsCsv ? csv : none)) return 'backslash';
-  return fitsCsv ? judgeQuotes(csv, isExport) : judgeMisfit(csv, none, isExport);
+  const { marks } = fitsCsv ? csv : none;
+  const isLiteral = (marks.noEscape ?? marks.lastBackslash) !== undefined;
+  if (marks.null !== undefined) {
+    if (isLiteral) throw unclear(marks.null, 'both a backslash that is not an escape and \\N');
+    return { value: 'backslash' };
+  }
+  const verdict = fitsCsv ? judgeQuotes(csv, isExport) : judgeMisfit(csv, none, isExport);
+  return isLiteral ? verdict : withEscapeDoubt(verdict, marks.escape);
+}
+
+function withEscapeDoubt(verdict: Verdict, line: number | undefined): Verdict {
+  if (line === undefined) return verdict;
+  const doubt = { line, what: BACKSLASH, taken: 'backslashes are kept' };
+  return { ...verdict, doubts: [doubt, ...(verdict.doubts ?? [])] };
 }
 
 /**
@@ -108,37 +153,34 @@ function mergesRows(csv: Reading, none: Reading): boolean {
   return csv.marks.quotedLines !== undefined && none.misfits === 0;
 }
 
-function usesEscapes({ marks }: Reading): boolean {
-  const isLiteral = (marks.noEscape ?? marks.lastBackslash) !== undefined;
-  if (marks.null !== undefined && !isLiteral) return true;
-  const doubtful = marks.null ?? (isLiteral ? undefined : marks.escape);
-  if (doubtful !== undefined) throw unclear(doubtful, 'a backslash that may start an escape');
-  return false;
-}
-
 /** Chooses the quoting of a file that does not parse cleanly as quoted CSV. */
-function judgeMisfit(csv: Reading, none: Reading, isExport: boolean): Quoting {
+function judgeMisfit(csv: Reading, none: Reading, isExport: boolean): Verdict {
+  const isProven = isProvenCsv(csv, none);
   // For a CSV file with a syntax error, `csv` is still returned, so that the import reports that error.
-  if (csv.isBroken && (isProvenCsv(csv, none) || none.misfits > 0)) return 'csv';
-  const mayHaveQuotes = isExport || isProvenCsv(csv, none) || csv.marks.neededQuotes !== undefined;
-  if (mergesRows(csv, none) && mayHaveQuotes)
-    throw unclear(csv.marks.quotedLines, 'a quote that may start a cell of several lines');
-  return isProvenCsv(csv, none) ? 'csv' : 'none';
+  if (csv.isBroken && (isProven || none.misfits > 0)) return { value: 'csv' };
+  const mayHaveQuotes = isExport || isProven || csv.marks.neededQuotes !== undefined;
+  if (mergesRows(csv, none) && mayHaveQuotes) return judgeQuotedLines(csv);
+  return { value: isProven ? 'csv' : 'none' };
 }
 
-function judgeQuotes({ marks }: Reading, isExport: boolean): Quoting {
+function judgeQuotedLines({ marks, isBroken, misfits }: Reading): Verdict {
+  const [line, what] = [marks.quotedLines, 'a quote that may start a cell of several lines'];
+  if (isBroken || misfits > 0 || marks.strayQuote !== undefined) throw unclear(line, what);
+  return { value: 'csv', doubts: [{ line, what, taken: 'these lines are read as one row' }] };
+}
+
+function judgeQuotes({ marks }: Reading, isExport: boolean): Verdict {
   const { neededQuotes, needlessQuotes, strayQuote } = marks;
-  const quotes = needlessQuotes ?? neededQuotes;
-  if (quotes === undefined) return 'csv';
-  if (strayQuote === undefined && (needlessQuotes === undefined || isExport)) return 'csv';
-  if (strayQuote !== undefined && neededQuotes === undefined) return 'none';
-  throw unclear(quotes, 'a cell in quotes, which may be part of its value');
+  const line = needlessQuotes ?? neededQuotes;
+  if (line === undefined) return { value: 'csv' };
+  if (strayQuote === undefined && (needlessQuotes === undefined || isExport))
+    return { value: 'csv' };
+  if (strayQuote !== undefined && neededQuotes === undefined) return { value: 'none' };
+  return { value: 'csv', doubts: [{ line, what: QUOTES, taken: QUOTES_REMOVED }] };
 }
 
 function unclear(line: number | undefined, what: string): CommandError {
-  return new CommandError(
-    `has ${what} on line ${line}. Give --quoting backslash if PostgreSQL, MySQL or ClickHouse wrote it, --quoting csv if a spreadsheet did, or --quoting none to keep every character.`,
-  );
+  return new CommandError(`has ${what} on line ${line}. ${ADVICE}`);
 }
 
 async function read(
