@@ -14,6 +14,7 @@ import {
   verifyArchive,
   verifyPlan,
 } from '@tonearm/runtime/data';
+import type { ObjectStore } from '../../runtime/src/backup/object-store.ts';
 import { readFolder } from './packed-folder.ts';
 
 const TIMES = 3;
@@ -43,14 +44,51 @@ function assertUnchanged(
   assert.deepEqual(actual, expected, `${key} changed a restore`);
 }
 
+function cached<T>(cache: Map<string, T>, key: string, make: () => T): T {
+  if (!cache.has(key)) cache.set(key, make());
+  return cache.get(key)!;
+}
+
+function byContent<T>(compute: (bytes: Uint8Array) => T): (bytes: Uint8Array) => T {
+  const cache = new Map<string, T>();
+  return (bytes) => cached(cache, Buffer.from(bytes).toString('latin1'), () => compute(bytes));
+}
+
+/**
+ * Opens the archive with caches, because a sweep reads each object thousands of times. Call `forget` after changing an
+ * object's file.
+ */
+async function openCached(
+  folder: string,
+): Promise<{ archive: Archive; forget: (key: string) => void }> {
+  const stores = new NodeStores();
+  const directory = await stores.open({ destination: { kind: 'directory', path: folder } });
+  const objects = new Map<string, ReturnType<ObjectStore['get']>>();
+  const listings = new Map<string, ReturnType<ObjectStore['list']>>();
+  const readOnly = (): never => assert.fail('A check has tried to change the archive.');
+  const store: ObjectStore = {
+    ...{ name: directory.name, put: readOnly, remove: readOnly },
+    get: (key) => cached(objects, key, () => directory.get(key)),
+    list: (...args) => cached(listings, JSON.stringify(args), () => directory.list(...args)),
+  };
+  const archive = new Archive(store, {
+    compress: readOnly,
+    decompress: byContent((bytes) => stores.codec.decompress(bytes)),
+    sha256: byContent((bytes) => stores.codec.sha256(bytes)),
+  });
+  const forget = (key: string): void => {
+    objects.delete(key);
+    listings.clear();
+  };
+  return { archive, forget };
+}
+
 /**
  * Damages each object of the archive in `folder` in turn, and checks the restores. Returns how many of the damages made
  * some restore fail (`refused`), and how many did not (`harmless`).
  */
 export async function sweepDamage(folder: string): Promise<{ refused: number; harmless: number }> {
-  const archive = await Archive.open(new NodeStores(), {
-    destination: { kind: 'directory', path: folder },
-  });
+  const { archive, forget } = await openCached(folder);
   const restore = async (target: RestoreTarget) => {
     const plan = await planRestore(archive, target);
     await verifyPlan(archive, plan, undefined);
@@ -69,6 +107,7 @@ export async function sweepDamage(folder: string): Promise<{ refused: number; ha
     const flipped = bytes.map((byte, at) => (at === bytes.length - 9 ? byte ^ 1 : byte));
     for (const damage of [() => writeFileSync(file, flipped), () => rmSync(file)]) {
       damage();
+      forget(key);
       const outcomes = await Promise.allSettled(targets.map(restore));
       const { problems } = await verifyArchive(archive);
       outcomes.forEach((outcome, index) => assertUnchanged(outcome, whole[index]!, key));
@@ -83,6 +122,7 @@ export async function sweepDamage(folder: string): Promise<{ refused: number; ha
       counts[refusal === undefined ? 'harmless' : 'refused'] += 1;
     }
     writeFileSync(file, bytes);
+    forget(key);
   }
   return counts;
 }
