@@ -1,7 +1,8 @@
 /** Extracts the runtime of a release from the repository's history, to run with this tree's libraries. */
 import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdirSync, symlinkSync } from 'node:fs';
+import { existsSync, globSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { transformSync } from 'rolldown/utils';
 
 const root = path.resolve(import.meta.dirname, '../..');
 
@@ -20,12 +21,44 @@ export function hasCommit(commit: string): boolean {
 export function extractRuntime(commit: string, folder: string, paths: readonly string[]): string {
   const tree = path.join(folder, 'release');
   mkdirSync(path.join(tree, 'node_modules/@tonearm'), { recursive: true });
-  const input = execFileSync('git', ['archive', commit, 'package.json', 'runtime', ...paths], {
-    cwd: root,
-    maxBuffer: 2 ** 28,
-  });
+  const input = execFileSync(
+    'git',
+    ['archive', commit, 'package.json', 'tsconfig.base.json', 'runtime', 'scripts', ...paths],
+    {
+      cwd: root,
+      maxBuffer: 2 ** 28,
+    },
+  );
   execFileSync('tar', ['-x', '-C', tree], { input });
   symlinkSync(path.join(tree, 'runtime'), path.join(tree, 'node_modules/@tonearm/runtime'));
   symlinkSync(path.join(root, 'node_modules'), path.join(folder, 'node_modules'));
+  build(tree);
   return tree;
+}
+
+/** Builds `runtime/dist`, and makes every import resolve to it. Otherwise each instance would strip the types again. */
+function build(tree: string): void {
+  const runtime = path.join(tree, 'runtime');
+  const bundler = path.join(tree, 'scripts/bundle.mjs');
+  if (existsSync(bundler)) execFileSync(process.execPath, [bundler], { cwd: tree });
+  else stripTypes(runtime);
+  const file = path.join(runtime, 'package.json');
+  const manifest: unknown = JSON.parse(readFileSync(file, 'utf8'), (key, value: unknown) =>
+    key === 'source' ? undefined : value,
+  );
+  writeFileSync(file, JSON.stringify(manifest));
+}
+
+/** Releases before 0.3.0 had no bundle, and shipped one JavaScript file for each source file. */
+function stripTypes(runtime: string): void {
+  const cwd = path.join(runtime, 'src');
+  const typescript = { rewriteImportExtensions: true, onlyRemoveTypeImports: true };
+  for (const name of globSync('**/!(*.test|*.d).ts', { cwd })) {
+    const source = readFileSync(path.join(cwd, name), 'utf8');
+    const { code, errors } = transformSync(name, source, { typescript, tsconfig: false });
+    if (errors.length > 0) throw new AggregateError(errors, `${name} cannot be compiled.`);
+    const file = path.join(runtime, 'dist', name.replace(/ts$/, 'js'));
+    mkdirSync(path.dirname(file), { recursive: true });
+    writeFileSync(file, code);
+  }
 }

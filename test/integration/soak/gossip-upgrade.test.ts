@@ -8,9 +8,10 @@ import path from 'node:path';
 import { it } from 'node:test';
 import { INCARNATION_MAX } from '../../../runtime/src/membership/core/entry.ts';
 import { encodePacket } from '../../../runtime/src/membership/core/packet.ts';
+import { NOT_SERVING } from '../../support/local-instance.ts';
 import { extractRuntime } from '../../support/released-runtime.ts';
 import { ReplicaSet } from '../../support/replica-set.ts';
-import { waitUntil } from '../../support/wait-until.ts';
+import { despite, waitUntil } from '../../support/wait-until.ts';
 
 const root = path.resolve(import.meta.dirname, '../../..');
 const APPLICATION = 'test/soak/fixtures/rows-application.ts';
@@ -34,7 +35,7 @@ it('declares no instance dead during an upgrade and a rollback, and then ignores
   const agreed = () =>
     waitUntil(
       'every instance has had a response from every other',
-      async () => {
+      despite(NOT_SERVING, async () => {
         const views = await Promise.all(instances.map((instance) => instance.status()));
         return views.every(({ uri: own, membership }) =>
           membership.every(
@@ -46,7 +47,7 @@ it('declares no instance dead during an upgrade and a rollback, and then ignores
               (uri === own || clockDeltaMs !== null),
           ),
         );
-      },
+      }),
       60_000,
     );
   await agreed();
