@@ -8,7 +8,6 @@ import { after, before, describe, it } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { PRINT_IF_BUNDLED } from '../support/bundled.ts';
-import { sampleOf } from '../support/soak.ts';
 import { TonearmUp } from '../support/tonearm-up.ts';
 import { describeJourney } from './journey/journey.ts';
 
@@ -39,10 +38,10 @@ async function commitWorkingTree(folder: string): Promise<readonly string[]> {
   return [`git+${pathToFileURL(folder).href}`];
 }
 
-for (const [source, publish] of sampleOf([
+for (const [source, publish] of [
   ['packed tarballs', packTarballs],
   ['a git URL', commitWorkingTree],
-] as const)) {
+] as const) {
   describe(`an installation from ${source}`, () => {
     const published = mkdtempSync(path.join(tmpdir(), 'tonearm-published-'));
     const up = new TonearmUp(['node_modules/.bin/tonearm']);
@@ -55,8 +54,7 @@ for (const [source, publish] of sampleOf([
       writeFileSync(path.join(folder, 'package.json'), '{ "type": "module" }');
       await run(folder, 'npm', 'install', ...(await publish(published)));
     });
-    after(async () => {
-      await up.stop();
+    after(() => {
       up.remove();
       rmSync(published, { recursive: true, force: true });
     });

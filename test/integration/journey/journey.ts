@@ -7,11 +7,12 @@ import { mkdirSync, readdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import { freePorts } from '../../../runtime/src/testing/free-ports.ts';
-import { waitUntil } from '../../support/wait-until.ts';
+import { despite, UNREACHABLE, waitUntil } from '../../support/wait-until.ts';
 import { Tutorial } from './tutorial.ts';
 import { UnpackedDeb } from './unpacked-deb.ts';
 
 const PATIENCE_MS = 60_000;
+const STARTING = 503;
 
 export function describeJourney(bin: string): void {
   describe('the tutorial', () => {
@@ -121,9 +122,12 @@ export function describeJourney(bin: string): void {
       host.start('shop@.service', 'one');
       tutorial.url = `http://127.0.0.1:${http}`;
       for (const url of [`http://127.0.0.1:${board}/health`, `${tutorial.url}/health/startup`]) {
-        const isUp = async (): Promise<boolean> =>
-          (await fetch(url).catch(() => undefined))?.ok === true;
-        await waitUntil(url, isUp, PATIENCE_MS);
+        const isUp = async (): Promise<boolean> => {
+          const { ok, status } = await fetch(url);
+          assert.ok(ok || status === STARTING, `${url} returned ${status}`);
+          return ok;
+        };
+        await waitUntil(url, despite([UNREACHABLE], isUp), PATIENCE_MS);
       }
       await tutorial.save(
         'one.yml',
