@@ -2,27 +2,31 @@
 import assert from 'node:assert/strict';
 import { globSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { after, before, describe, it, type TestContext } from 'node:test';
+import { after, before, describe, it } from 'node:test';
 import {
   ARCHIVE_FAILING,
   BACKUP_CREDENTIALS_SECTION,
   BACKUP_SECTION,
   type BackupJob,
   type BackupOverview,
+  rebalancerOverviewSchema,
 } from '@tonearm/runtime/contract';
 import { NodeStores } from '@tonearm/runtime/data';
 import { key, requestType } from '../../runtime/src/net/core/iproto/protocol.ts';
 import { WriteLoad } from '../bench/failover/write-load.ts';
+import { Shop } from '../local/fixtures/releases/shop.ts';
 import { IprotoClient } from '../support/iproto-client.ts';
 import { LocalCluster } from '../support/local-cluster.ts';
 import { hasS3, NO_METADATA, S3_BUCKET, S3_KEYS, type S3Server, startS3 } from '../support/s3.ts';
 import { type Stateboard, startStateboard } from '../support/stateboard.ts';
-import { TonearmUp } from '../support/tonearm-up.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { despite, waitUntil } from '../support/wait-until.ts';
 
 const example = path.resolve(import.meta.dirname, '../../examples/employees');
 const BUCKETS = 3000;
 const PATIENCE_MS = 120_000;
+const POLL_MS = 250;
+/** A config change can fail in these ways while an instance that has just restarted is taking part again. */
+const CONFIG_BUSY = /\b(CONFIG_(LOCKED|STALE_BASE|ABORTED|UNDECIDED)|PEER_UNREACHABLE)\b/;
 const ITERATE_ALL = 2;
 const place = `s3://${S3_BUCKET}/shop`;
 const credentials = {
@@ -74,27 +78,28 @@ describe('backups in S3', { skip: !hasS3() && 'no SeaweedFS: install micromamba'
   }
 
   /** Restores into a new cluster, and checks its rows against `wanted` once no bucket is being transferred. */
-  async function assertRestores(
-    t: TestContext,
-    wanted: readonly string[],
-    ...args: string[]
-  ): Promise<void> {
-    const up = new TonearmUp();
-    t.after(async () => {
-      await up.stop();
-      up.remove();
-    });
+  async function assertRestores(wanted: readonly string[], ...args: string[]): Promise<void> {
+    await using up = new Shop('employees');
     const manifest = readFileSync(path.join(example, 'cluster.yaml'), 'utf8')
       .replace('initialReplicas: 2', 'initialReplicas: 1')
+      .replaceAll('Seconds: 2', 'Seconds: 10')
       .replace('spec:', "spec:\n  env: [{ name: AWS_EC2_METADATA_DISABLED, value: 'true' }]");
     writeFileSync(path.join(up.folder, 'cluster.yaml'), manifest);
     up.start('--app', example, '--restore', place, ...args);
-    const router = await up.address('employees-router');
-    await up.wait('balance', async () => /balanced/.test(await up.tonearm('rebalance', 'status')));
-    const buckets = await up.wait('the garbage to be collected', async () => {
-      const rows = (await selectAll(up, '_bucket')).filter(([, status]) => status !== 'gone');
-      return rows.every(([, status]) => status === 'active') && rows.map(([id]) => id);
-    });
+    const router = await up.served();
+    const isBalanced = async (): Promise<boolean> => {
+      const { groups } = rebalancerOverviewSchema.parse(await up.admin('rebalancer'));
+      return groups[0]?.view?.state === 'balanced';
+    };
+    await up.wait('balance', isBalanced, POLL_MS);
+    const buckets = await up.wait(
+      'the garbage to be collected',
+      async () => {
+        const rows = (await selectAll(up, '_bucket')).filter(([, status]) => status !== 'gone');
+        return rows.every(([, status]) => status === 'active') && rows.map(([id]) => id);
+      },
+      POLL_MS,
+    );
     assert.deepEqual([buckets.length, new Set(buckets).size], [BUCKETS, BUCKETS]);
     const stored = (await selectAll(up, 'employee')).map(([, id]) => id);
     const served = (await (await fetch(`${router}/employees?salary=0`)).json()) as {
@@ -138,7 +143,10 @@ describe('backups in S3', { skip: !hasS3() && 'no SeaweedFS: install micromamba'
     await cluster.leaderOf(0);
     leader.start();
     await cluster.ready();
-    await waitUntil('the weights are reversed', () => cluster.weigh(1, 81).then(() => true));
+    await waitUntil(
+      'the weights are reversed',
+      despite([CONFIG_BUSY], () => cluster.weigh(1, 81).then(() => true)),
+    );
     const bucketsOfSecond = async (): Promise<string> =>
       JSON.stringify((await (await cluster.leaderOf(1)).status()).replicaSet?.buckets.counts);
     const still = await bucketsOfSecond();
@@ -151,6 +159,7 @@ describe('backups in S3', { skip: !hasS3() && 'no SeaweedFS: install micromamba'
         return found.state !== 'running' && found;
       },
       PATIENCE_MS,
+      POLL_MS,
     );
     assert.equal(job.state, 'complete', job.error ?? '');
     first = { id, rows };
@@ -169,10 +178,10 @@ describe('backups in S3', { skip: !hasS3() && 'no SeaweedFS: install micromamba'
         ({ topic }) => topic === ARCHIVE_FAILING,
       );
     s3.set('down');
-    await waitUntil('the issue', isFailing, PATIENCE_MS);
+    await waitUntil('the issue', isFailing, PATIENCE_MS, POLL_MS);
     await writesGoOn(50);
     s3.set('up');
-    await waitUntil('the issue to end', async () => !(await isFailing()), PATIENCE_MS);
+    await waitUntil('the issue to end', async () => !(await isFailing()), PATIENCE_MS, POLL_MS);
   });
 
   it('never lists an interrupted backup as complete', async () => {
@@ -195,30 +204,27 @@ describe('backups in S3', { skip: !hasS3() && 'no SeaweedFS: install micromamba'
       async () => {
         // The leader's crash during the S3 outage may have left a gap in the WAL archive, so only the last recoverable
         // time range is checked.
-        const { recoverable, gaps } = await admin<BackupOverview>('GET', '/admin/backups');
-        assert.ok((recoverable.at(-1)?.to ?? '') > now, JSON.stringify({ recoverable, gaps }));
-        return true;
+        const { recoverable } = await admin<BackupOverview>('GET', '/admin/backups');
+        return (recoverable.at(-1)?.to ?? '') > now;
       },
       PATIENCE_MS,
+      POLL_MS,
     );
     await cluster.stop();
   });
 
-  it('restores the backup with one owner per bucket, and every earlier row once', async (t) => {
-    await assertRestores(t, first.rows, '--restore-backup', first.id);
+  it('restores the backup with one owner per bucket, and every earlier row once', async () => {
+    await assertRestores(first.rows, '--restore-backup', first.id);
   });
 
-  it('restores every acknowledged row from the WAL of both leaders', async (t) => {
-    await assertRestores(
-      t,
-      load.acknowledged.map(({ id }) => id),
-    );
+  it('restores every acknowledged row from the WAL of both leaders', async () => {
+    await assertRestores(load.acknowledged.map(({ id }) => id));
   });
 });
 
-async function selectAll(up: TonearmUp, space: string): Promise<readonly (readonly unknown[])[]> {
+async function selectAll(up: Shop, space: string): Promise<readonly (readonly unknown[])[]> {
   const read = (pattern: string): string =>
-    readFileSync(globSync(path.join(up.folder, 'state', pattern))[0]!, 'utf8');
+    readFileSync(globSync(path.join(up.state, pattern))[0]!, 'utf8');
   const ports = JSON.parse(read('node/ports.json')) as Record<string, number>;
   const login = { user: 'admin', password: read('pods/*/volumes/secrets/cookie') };
   const parts = [1, 2].map(async (set) => {

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { after, before, describe, it, type TestContext } from 'node:test';
+import { after, before, describe, it } from 'node:test';
 import { promisify } from 'node:util';
 import {
   CreateBucketCommand,
@@ -15,10 +15,10 @@ import {
   S3Client,
 } from '@aws-sdk/client-s3';
 import { type BackupJob, backupOverviewSchema } from '@tonearm/runtime/contract';
-import { stringify } from 'yaml';
 import { rowsAfter } from '../../local/fixtures/releases/history.ts';
-import { APPLICATION, Shop } from '../../local/fixtures/releases/shop.ts';
+import { ROWS_APPLICATION, Shop } from '../../local/fixtures/releases/shop.ts';
 import { spaces } from '../../local/fixtures/stored-formats/rows.ts';
+import { TONEARM } from '../../support/programs.ts';
 import { hasS3, NO_METADATA, S3_KEYS, type S3Server, startS3 } from '../../support/s3.ts';
 import {
   type HttpProxy,
@@ -72,8 +72,7 @@ describe('a locked bucket behind a proxy', { skip: !hasS3() && 'no SeaweedFS' },
     });
   });
   after(async () => {
-    await source.stop();
-    source.remove();
+    await source[Symbol.asyncDispose]();
     direct.destroy();
     for (const server of [proxy, front]) server[Symbol.dispose]();
     await s3[Symbol.asyncDispose]();
@@ -81,31 +80,28 @@ describe('a locked bucket behind a proxy', { skip: !hasS3() && 'no SeaweedFS' },
 
   function start(shop: Shop, spec: object, others: readonly object[], ...args: string[]): void {
     const env = Object.entries(NO_METADATA).map(([name, value]) => ({ name, value }));
-    shop.writeManifest({ count: 2, initialReplicas: 1 }, { backup: undefined, env, ...spec });
-    const more = others.map((one) => `---\n${stringify(one)}`).join('');
-    writeFileSync(path.join(shop.folder, 'cluster.yaml'), more, { flag: 'a' });
-    shop.start('--app', path.join(root, APPLICATION), ...args);
+    shop.writeManifest({
+      storage: { count: 2 },
+      spec: { backup: undefined, env, ...spec },
+      others,
+    });
+    shop.start('--app', path.join(root, ROWS_APPLICATION), ...args);
   }
 
-  async function assertRestores(t: TestContext, ...args: string[]): Promise<void> {
-    const shop = new Shop();
-    t.after(async () => {
-      await shop.stop();
-      shop.remove();
-    });
+  async function assertRestores(...args: string[]): Promise<void> {
+    await using shop = new Shop();
     start(shop, {}, [], '--restore', ...args);
     const client = await shop.connect();
-    t.after(() => client.close());
     for (const space of spaces) assert.equal(await client.space(space).len(), rows.length);
   }
 
   async function verify(folder: string): Promise<unknown> {
     const command = ['backup', 'verify', `s3://${bucket}/${folder}`, '--output', 'json'];
-    const main = ['--conditions=source', path.join(root, 'cli/src/main.ts')];
-    return JSON.parse((await promisify(execFile)(process.execPath, [...main, ...command])).stdout);
+    const [program, ...args] = [...TONEARM, ...command];
+    return JSON.parse((await promisify(execFile)(program, args)).stdout);
   }
 
-  it("stores a Cluster's backups and WAL, and retention hides what it deletes", async (t) => {
+  it("stores a Cluster's backups and WAL, and retention hides what it deletes", async () => {
     const place = {
       ...{ bucket, path: 'shop', endpoint: `https://${S3_DOMAIN}`, addressingStyle: 'Virtual' },
       ...{ ca: { configMapName: 'ca' }, proxy: proxy.url, credentialsSecretName: 's3' },
@@ -122,7 +118,6 @@ describe('a locked bucket behind a proxy', { skip: !hasS3() && 'no SeaweedFS' },
       },
     ]);
     const client = await source.connect();
-    t.after(() => client.close());
     // The cluster takes a first backup by itself. The test expects `--keep 1` below to delete it, but a running backup
     // is never deleted. So the test first waits for that backup to end.
     await source.wait('the first backup', async () => {
@@ -140,11 +135,7 @@ describe('a locked bucket behind a proxy', { skip: !hasS3() && 'no SeaweedFS' },
 
     const backups = await source.wait('retention to leave only the new backup', async () => {
       const listed = backupOverviewSchema.parse(await source.admin('backups')).backups;
-      assert.deepEqual(
-        listed.map((one) => one.id),
-        [id],
-      );
-      return listed;
+      return listed.length === 1 && listed[0]?.id === id && listed;
     });
     const Key = `shop/manifests/${backups[0]?.clusterUuid}/${id}`;
     const { ObjectLockMode } = await direct.send(new HeadObjectCommand({ Bucket: bucket, Key }));
@@ -159,8 +150,8 @@ describe('a locked bucket behind a proxy', { skip: !hasS3() && 'no SeaweedFS' },
     assert.partialDeepStrictEqual(await verify('manual'), { backups: [id], problems: [] });
   });
 
-  it('is restored by the CLI, which passes those settings to the new Cluster', async (t) => {
-    await assertRestores(t, `s3://${bucket}/shop`);
+  it('is restored by the CLI, which passes those settings to the new Cluster', async () => {
+    await assertRestores(`s3://${bucket}/shop`);
     assert.deepEqual(new Set(proxy.targets), new Set([`${bucket}.${S3_DOMAIN}:443`]));
   });
 });

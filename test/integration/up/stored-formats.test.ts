@@ -1,35 +1,22 @@
 /** Tests that the current code opens everything that earlier releases stored. */
 import assert from 'node:assert/strict';
-import { globSync, readFileSync } from 'node:fs';
+import { globSync } from 'node:fs';
 import path from 'node:path';
 import { describe, it } from 'node:test';
-import { connect } from '@tonearm/runtime/client';
+import { Shop } from '../../local/fixtures/releases/shop.ts';
 import { rows, spaces } from '../../local/fixtures/stored-formats/rows.ts';
 import { unpack } from '../../support/packed-folder.ts';
-import { TonearmUp } from '../../support/tonearm-up.ts';
+import { startRecorded } from '../releases/recorded-ports.ts';
 
 const fixtures = path.join(import.meta.dirname, '../../local/fixtures/stored-formats');
 
 describe('the state of an earlier release', () => {
   for (const archive of globSync('format-*.json.br', { cwd: fixtures })) {
-    it(`${archive}: has every row in its bucket, keeps its config, and accepts writes`, async (t) => {
-      const up = new TonearmUp();
-      t.after(async () => {
-        await up.stop();
-        up.remove();
-      });
-      const state = path.join(up.folder, 'state');
-      unpack(path.join(fixtures, archive), state);
-      const read = (pattern: string): string =>
-        readFileSync(globSync(path.join(state, pattern))[0]!, 'utf8');
-      const password = read('pods/*/volumes/secrets/cookie');
-
-      up.start('-f', path.join(fixtures, 'cluster.yaml'), '--app', fixtures);
-      const router = await up.address('formats-router');
-      const ports = JSON.parse(read('node/ports.json')) as Record<string, number>;
-      const addresses = `127.0.0.1:${ports['default/formats-router-1-0/iproto']!}`;
-      const client = await connect({ addresses, password, timeoutMs: 60_000 });
-      t.after(() => client.close());
+    it(`${archive}: has every row in its bucket, keeps its config, and accepts writes`, async () => {
+      await using shop = new Shop('formats');
+      unpack(path.join(fixtures, archive), shop.state);
+      await startRecorded(shop, '-f', path.join(fixtures, 'cluster.yaml'), '--app', fixtures);
+      const client = await shop.connect();
 
       const fields = ['id', 'key', 'group', 'value'] as const;
       for (const definition of spaces) {
@@ -42,9 +29,9 @@ describe('the state of an earlier release', () => {
         await space.insert({ id: 1000, key: 'new', group: 'new', value: 1 });
         assert.equal(await space.len(), rows.length + 1);
       }
-      const headers = { authorization: `Basic ${btoa(`admin:${password}`)}` };
-      const config = await fetch(`${router}/admin/cluster-config`, { headers });
-      const { sections } = (await config.json()) as { sections: Record<string, unknown> };
+      const { sections } = (await shop.admin('cluster-config')) as {
+        sections: Record<string, unknown>;
+      };
       assert.deepEqual(sections['greeting'], { city: 'Köln' });
     });
   }

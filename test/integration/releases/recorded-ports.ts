@@ -1,0 +1,28 @@
+/**
+ * A recorded state folder has fixed ports, and its stateboard cannot move to another one. All tests that start one
+ * folder are therefore in one file, so that they never overlap.
+ */
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import path from 'node:path';
+import type { TonearmUp } from '../../support/tonearm-up.ts';
+import { despite, waitUntil } from '../../support/wait-until.ts';
+
+/** Another suite can have chosen one of the ports at random, and may keep it until it ends. */
+const OTHER_SUITE_MS = 480_000;
+
+/** Starts a recorded state folder once its ports are free. */
+export async function startRecorded(up: TonearmUp, ...args: readonly string[]): Promise<void> {
+  const text = readFileSync(path.join(up.state, 'node/ports.json'), 'utf8');
+  const areFree = async (): Promise<boolean> => {
+    for (const port of Object.values(JSON.parse(text) as Record<string, number>)) {
+      const server = createServer((socket) => socket.destroy()).listen(port, '127.0.0.1');
+      await once(server, 'listening');
+      await once(server.close(), 'close');
+    }
+    return true;
+  };
+  await waitUntil('the recorded ports', despite([/EADDRINUSE/], areFree), OTHER_SUITE_MS, 500);
+  up.start(...args);
+}

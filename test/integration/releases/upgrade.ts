@@ -1,0 +1,68 @@
+/**
+ * Tests an upgrade from a release. The current operator starts that release's instances on a state folder that the
+ * release wrote, and then replaces them with current ones under writes. The test needs the Git history.
+ */
+import assert from 'node:assert/strict';
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { it } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { RUNTIME_VERSION } from '../../../runtime/src/instance/runtime-version.ts';
+import { LONG_LEASE, type Shop } from '../../local/fixtures/releases/shop.ts';
+import { extractRuntime, hasCommit } from '../../support/released-runtime.ts';
+import { startRecorded } from './recorded-ports.ts';
+import { assertArchiveContinues, type Release, root, unpackRelease } from './release.ts';
+import { type Load, rowLoad, tradeLoad } from './upgrade-loads.ts';
+
+const NEW_IMAGE = 'localhost/next';
+const PAUSE_MS = 200;
+
+/** Starts the release's instances, and maps `NEW_IMAGE` to the same application in this tree. */
+async function startRelease(shop: Shop, { commit, application }: Release): Promise<void> {
+  const paths = ['examples', 'test/local/fixtures/stored-formats'];
+  const tree = extractRuntime(commit, path.join(shop.folder, 'extracted'), paths);
+  const [released, current] = [path.join(tree, application), path.join(root, application)];
+  cpSync(current, released, { recursive: true });
+  const file = path.join(shop.state, 'memory.json');
+  const memory = JSON.parse(readFileSync(file, 'utf8')) as object;
+  writeFileSync(file, JSON.stringify({ ...memory, images: { [NEW_IMAGE]: current } }));
+  await startRecorded(shop, '--app', released);
+}
+
+/** Repeats the step of each load until the rollout has ended, and then until one more has succeeded. */
+async function rollOutUnder(shop: Shop, loads: readonly Load[]): Promise<void> {
+  const state = { isRolling: true };
+  const run = async ({ step }: Load): Promise<void> => {
+    let steps = 0;
+    while (state.isRolling) {
+      if (await step()) steps++;
+      await sleep(PAUSE_MS);
+    }
+    assert.ok(steps > 10, `${steps} writes during the rollout`);
+    await shop.wait('a write after the rollout', step);
+  };
+  await shop.change({ image: NEW_IMAGE, failover: LONG_LEASE });
+  const rollout = shop.reaches('UpToDate', 'True Realised').finally(() => {
+    state.isRolling = false;
+  });
+  await Promise.all([rollout, ...loads.map(run)]);
+}
+
+export function testUpgrade(release: Release): void {
+  const { name, commit, reports } = release;
+  const skip = !hasCommit(commit) && `this clone lacks ${commit}: run git fetch --unshallow`;
+
+  it(`upgrades ${name} without losing a write or the archive`, { skip }, async (t) => {
+    const unpacked = unpackRelease(t, release);
+    const { shop, recorded } = unpacked;
+    await startRelease(shop, release);
+    const client = await shop.connect();
+    assert.partialDeepStrictEqual(await shop.admin('status'), { runtimeVersion: reports });
+    const loads = [rowLoad(client)];
+    if (recorded.trade !== undefined) loads.push(await tradeLoad(shop, client, recorded.trade));
+    await rollOutUnder(shop, loads);
+    assert.partialDeepStrictEqual(await shop.admin('status'), { runtimeVersion: RUNTIME_VERSION });
+    for (const load of loads) await load.check();
+    await assertArchiveContinues(unpacked);
+  });
+}

@@ -1,0 +1,27 @@
+/** Tests the current code with the data and the instances of release 0.2.0. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { ROWS_APPLICATION } from '../../local/fixtures/releases/shop.ts';
+import { sweepDamage } from '../../support/damage-sweep.ts';
+import { type Release, unpackRelease } from '../releases/release.ts';
+import { testStoredData } from '../releases/stored-data.ts';
+import { testUpgrade } from '../releases/upgrade.ts';
+
+const release: Release = {
+  name: '0.2.0',
+  commit: '100db96',
+  reports: '0.1.0',
+  application: ROWS_APPLICATION,
+};
+
+describe('the data that release 0.2.0 wrote', () => {
+  // Restoring this stage covers the most, because it replays a scale-out from the WAL archive.
+  testStoredData(release, 'scaled-out');
+
+  it('is restored exactly or rejected, whichever object is deleted or corrupt', async (t) => {
+    const { refused } = await sweepDamage(unpackRelease(t, release).backups);
+    assert.ok(refused > 30, `${refused} damages were refused`);
+  });
+});
+
+testUpgrade(release);
