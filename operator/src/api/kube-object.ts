@@ -103,9 +103,13 @@ interface VolumeSource {
 
 export interface PodVolume {
   readonly name: string;
-  readonly secret?: { readonly secretName: string; readonly defaultMode?: number; readonly optional?: boolean } | undefined;
+  readonly secret?:
+    | { readonly secretName: string; readonly defaultMode?: number; readonly optional?: boolean }
+    | undefined;
   readonly configMap?: VolumeSource | undefined;
-  readonly projected?: { readonly sources?: readonly { secret?: VolumeSource; configMap?: VolumeSource }[] } | undefined;
+  readonly projected?:
+    | { readonly sources?: readonly { secret?: VolumeSource; configMap?: VolumeSource }[] }
+    | undefined;
   readonly emptyDir?: Readonly<Record<string, unknown>> | undefined;
   readonly persistentVolumeClaim?: { readonly claimName: string } | undefined;
 }

@@ -61,10 +61,16 @@ class World extends RolloutWorld {
 
   override snapshot(): ClusterSnapshot {
     const plain = super.snapshot();
-    const snapshot = plain.instances.filter(statusOf).reduce(
-      (edited, { podName }) => editStatus(edited, podName, (status) => ({ ...status, capabilities: [...(status.capabilities ?? []), 'database-users'] })),
-      plain,
-    );
+    const snapshot = plain.instances
+      .filter(statusOf)
+      .reduce(
+        (edited, { podName }) =>
+          editStatus(edited, podName, (status) => ({
+            ...status,
+            capabilities: [...(status.capabilities ?? []), 'database-users'],
+          })),
+        plain,
+      );
     return { ...snapshot, pods: snapshot.pods.map((pod) => this.#show(pod)), ...this.#read };
   }
 
@@ -126,23 +132,36 @@ const SPECS: Readonly<Record<string, Spec>> = {
   TLS: { tls: { secretName: 'late' } },
   etcd: { failover: { stateProvider: { etcd } } },
   backups: { backup: { destination: { s3 } } },
-  'the CA of backups': { backup: { destination: { s3: { bucket: 'b', ca: { secretName: 'late' } } } } },
+  'the CA of backups': {
+    backup: { destination: { s3: { bucket: 'b', ca: { secretName: 'late' } } } },
+  },
 };
 
 const creating = { reason: 'ContainerCreating' };
-const ENV = { waiting: { reason: 'CreateContainerConfigError', message: 'secret "late" not found' } };
-const PULL = { spec: { imagePullSecrets: [{ name: 'late' }] }, waiting: { reason: 'ImagePullBackOff' } };
+const ENV = {
+  waiting: { reason: 'CreateContainerConfigError', message: 'secret "late" not found' },
+};
+const PULL = {
+  spec: { imagePullSecrets: [{ name: 'late' }] },
+  waiting: { reason: 'ImagePullBackOff' },
+};
 const PODS: Readonly<Record<string, StuckPod>> = {
   'a variable': ENV,
   'an image pull': PULL,
-  'a volume': { spec: { volumes: [{ name: 'v', secret: { secretName: 'late' } }] }, waiting: creating },
+  'a volume': {
+    spec: { volumes: [{ name: 'v', secret: { secretName: 'late' } }] },
+    waiting: creating,
+  },
   'a projected volume': {
     spec: { volumes: [{ name: 'v', projected: { sources: [{ configMap: { name: 'late' } }] } }] },
     waiting: creating,
   },
 };
 
-for (const [kind, deploy] of Object.entries({ 'an installation': install, 'an upgrade': upgrade })) {
+for (const [kind, deploy] of Object.entries({
+  'an installation': install,
+  'an upgrade': upgrade,
+})) {
   describe(`${kind} with a late Secret or ConfigMap`, () => {
     for (const [subject, spec] of Object.entries(SPECS)) {
       it(`waits for that of ${subject}, and fails after the grace period`, async () => {

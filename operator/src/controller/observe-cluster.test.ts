@@ -162,7 +162,12 @@ describe('ClusterObserver', () => {
     assert.deepEqual(sources.slice(0, 3), [
       { kind: 'read', name: 'ConfigMap map', sections: { greeting: { text: 'hi' }, limit: 5 } },
       { kind: 'read', name: 'Secret secret', sections: { key: { a: [1] } } },
-      { kind: 'unusable', name: 'Secret none', reason: 'does not exist: create it.', isMissing: true },
+      {
+        kind: 'unusable',
+        name: 'Secret none',
+        reason: 'does not exist: create it.',
+        isMissing: true,
+      },
     ]);
     const broken = sources[3];
     assert.match(

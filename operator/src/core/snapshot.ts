@@ -132,7 +132,9 @@ export interface CookieSecret {
 }
 
 /** A password's hash, or why it cannot be read. `problem` continues a sentence that begins with the Secret's name. */
-export type UserPassword = { readonly hash: string } | { readonly problem: string; readonly isMissing?: true };
+export type UserPassword =
+  | { readonly hash: string }
+  | { readonly problem: string; readonly isMissing?: true };
 
 export type PodReference = 'missing' | { readonly createdMs: number };
 

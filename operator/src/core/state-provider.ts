@@ -124,7 +124,10 @@ function externalEtcd(snapshot: ClusterSnapshot, endpoints: readonly string[]): 
   const secret = etcd?.credentialsSecretName;
   const credentials = snapshot.providerCredentials;
   if (credentials === 'incomplete')
-    return unusable('CredentialsMissing', `Secret ${secret ?? ''} must have the keys username and password.`);
+    return unusable(
+      'CredentialsMissing',
+      `Secret ${secret ?? ''} must have the keys username and password.`,
+    );
   if (secret !== undefined && credentials === undefined) {
     const missing = `Secret ${secret}`;
     const message = `${missing} with the keys username and password does not exist: create it.`;

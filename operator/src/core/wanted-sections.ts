@@ -61,11 +61,18 @@ function mergeSources(
   const own = { kind: 'read', name: 'spec.config', sections: cluster.spec.config ?? {} } as const;
   const sections = new Map<string, Json>();
   // Missing sources go last, so that the wait for them does not hide a mistake in another one.
-  const sources = [...configSources, own].toSorted((a, b) => Number('isMissing' in a) - Number('isMissing' in b));
+  const sources = [...configSources, own].toSorted(
+    (a, b) => Number('isMissing' in a) - Number('isMissing' in b),
+  );
   for (const source of sources) {
     if (source.kind === 'unusable') {
       const message = `${source.field ?? 'spec.configFrom'}: ${source.name} ${source.reason}`;
-      return { kind: 'unusable', reason: 'ConfigSourceUnusable', message, ...(source.isMissing && { missing: source.name }) };
+      return {
+        kind: 'unusable',
+        reason: 'ConfigSourceUnusable',
+        message,
+        ...(source.isMissing && { missing: source.name }),
+      };
     }
     for (const [key, value] of Object.entries(source.sections)) {
       const name = sectionOf(key);

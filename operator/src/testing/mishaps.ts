@@ -93,7 +93,8 @@ export function recover(world: CoordinatedWorld): readonly string[] {
     }
     // Nothing in this model brings a deleted Secret back, so the wait for it is skipped.
     const waiting = world.condition('ReferenceMissing');
-    if (waiting !== undefined) waiting.lastTransitionTime = timeOf(world.nowMs - REFERENCE_GRACE_MS);
+    if (waiting !== undefined)
+      waiting.lastTransitionTime = timeOf(world.nowMs - REFERENCE_GRACE_MS);
     stalled = status === 'Failed' ? stalled + 1 : 0;
     if (stalled < PATIENCE_ROUNDS) continue;
     const { reason = '', message = '' } = world.condition('Stalled') ?? {};

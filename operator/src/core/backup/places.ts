@@ -64,7 +64,12 @@ export function locationOf(
   if (place.s3 === undefined) return { destination: { kind: 'volume', name: purpose } };
   if (credentials !== undefined && 'problem' in credentials) {
     const { secret, problem, ...absence } = credentials;
-    return { field: 's3.credentialsSecretName', name: `Secret ${secret}`, reason: problem, ...absence };
+    return {
+      field: 's3.credentialsSecretName',
+      name: `Secret ${secret}`,
+      reason: problem,
+      ...absence,
+    };
   }
   if (ca !== undefined && 'problem' in ca) {
     const { source, problem, ...absence } = ca;

@@ -42,7 +42,8 @@ export function restoreData(snapshot: ClusterSnapshot): readonly Verdict[] {
     return fail('StandbyNotStarted', message);
   }
   if (restore === undefined) return waitFor('Looking up the backup.');
-  if (restore.kind === 'failed') return [{ ...restore, kind: 'stop', refused: true, reason: 'RestoreFailed' }];
+  if (restore.kind === 'failed')
+    return [{ ...restore, kind: 'stop', refused: true, reason: 'RestoreFailed' }];
   if (standby === undefined) return download(snapshot, restore);
   if (restore.plan.standby === undefined)
     return fail(

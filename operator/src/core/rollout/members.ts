@@ -77,7 +77,11 @@ function readSet(
       slot,
       pod,
       revision: pod === undefined ? undefined : revisionOfPod(pod, revisions),
-      problem: (missing && `cannot start without ${missing}`) ?? failure ?? problemOfPod(pod) ?? problemOfInstance(slot, leader),
+      problem:
+        (missing && `cannot start without ${missing}`) ??
+        failure ??
+        problemOfPod(pod) ??
+        problemOfInstance(slot, leader),
       hasFailed: failure !== undefined,
       awaitsReference: missing !== undefined && ageMs(snapshot, pod) < REFERENCE_GRACE_MS,
     };

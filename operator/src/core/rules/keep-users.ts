@@ -118,7 +118,14 @@ function passwordProblems({ cluster, userPasswords }: ClusterSnapshot): readonly
     if (password === undefined || 'hash' in password) return [];
     const secret = `Secret ${passwordSecret.name}`;
     const message = `spec.users[${name}].passwordSecret: ${secret} ${password.problem}.`;
-    return [{ kind: 'refuse', reason: 'UserSecretUnusable', message, ...(password.isMissing && { missing: secret }) }];
+    return [
+      {
+        kind: 'refuse',
+        reason: 'UserSecretUnusable',
+        message,
+        ...(password.isMissing && { missing: secret }),
+      },
+    ];
   });
 }
 

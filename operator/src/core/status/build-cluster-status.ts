@@ -156,7 +156,9 @@ function upToDate(verdicts: readonly Verdict[], outage: Reason | undefined): Fac
 
 /** The wait for a Secret or ConfigMap counts as progress, because Argo CD would otherwise fail on `Degraded`. */
 function progressing(verdicts: readonly Verdict[], missing: MissingReferences | undefined): Fact {
-  const open = verdicts.find(({ kind }) => kind === 'act' || kind === 'edit' || kind === 'wait') ?? (missing?.isOverdue === false ? missing.cause : undefined);
+  const open =
+    verdicts.find(({ kind }) => kind === 'act' || kind === 'edit' || kind === 'wait') ??
+    (missing?.isOverdue === false ? missing.cause : undefined);
   if (open !== undefined) {
     return { type: 'Progressing', status: 'True', reason: open.reason, message: open.message };
   }

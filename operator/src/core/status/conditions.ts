@@ -30,7 +30,9 @@ export function buildConditions(facts: readonly Fact[], context: ConditionContex
   return facts.map((fact) => {
     const before = context.before?.find(({ type }) => type === fact.type);
     const lastTransitionTime =
-      before?.status === fact.status && fact.isRestarted !== true ? before.lastTransitionTime : timeOf(context.nowMs);
+      before?.status === fact.status && fact.isRestarted !== true
+        ? before.lastTransitionTime
+        : timeOf(context.nowMs);
     return {
       type: fact.type,
       status: fact.status,

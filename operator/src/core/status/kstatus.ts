@@ -82,30 +82,45 @@ export function clusterKstatus(
 
 /** Leaves out the problems that may end when a missing Secret or ConfigMap is created. */
 function withoutAwaited(verdicts: readonly Verdict[]): readonly Verdict[] {
-  const lacksSections = verdicts.some(({ reason, missing }) => reason === 'ConfigSourceUnusable' && missing !== undefined);
-  return verdicts.filter(({ reason, missing }) => missing === undefined && !(lacksSections && NEEDS_SECTIONS.has(reason)));
+  const lacksSections = verdicts.some(
+    ({ reason, missing }) => reason === 'ConfigSourceUnusable' && missing !== undefined,
+  );
+  return verdicts.filter(
+    ({ reason, missing }) =>
+      missing === undefined && !(lacksSections && NEEDS_SECTIONS.has(reason)),
+  );
 }
 
-function findStall(snapshot: ClusterSnapshot, all: readonly Verdict[], missing: MissingReferences | undefined): Reason | undefined {
+function findStall(
+  snapshot: ClusterSnapshot,
+  all: readonly Verdict[],
+  missing: MissingReferences | undefined,
+): Reason | undefined {
   const verdicts = withoutAwaited(all);
   // The other verdicts may describe objects that this round replaces, such as ReplicaSets of the previous spec.
   if (verdicts.some(({ kind }) => kind === 'act' || kind === 'edit')) return undefined;
   const overdue = missing?.isOverdue === true ? missing.cause : undefined;
   // What stops the reconcile comes first, because the other problems may only follow from that.
-  if (all.some((one) => one.kind === 'stop' && one.missing !== undefined)) return overdue ?? verdicts.find(isUnapplied);
+  if (all.some((one) => one.kind === 'stop' && one.missing !== undefined))
+    return overdue ?? verdicts.find(isUnapplied);
   const lasting = verdicts.filter(({ reason }) => NEEDS_PERSON.has(reason));
   if (lasting.length > 0) return lasting.find(({ kind }) => kind === 'stop') ?? lasting[0];
   return overdue ?? findFailedChange(snapshot, verdicts);
 }
 
-function findFailedChange(snapshot: ClusterSnapshot, verdicts: readonly Verdict[]): Reason | undefined {
+function findFailedChange(
+  snapshot: ClusterSnapshot,
+  verdicts: readonly Verdict[],
+): Reason | undefined {
   // New pods may accept what the old ones reject, and a rollback is finished before it is reported.
   if (verdicts.some(({ reason }) => ROLLING.has(reason))) return undefined;
   return (
     verdicts.find(({ reason }) => STOPPED_ROLLOUT.has(reason)) ??
     verdicts.find(isUnapplied) ??
     verdicts.find(({ reason }) => reason === 'InstanceBroken' && hasLasted(snapshot)) ??
-    snapshot.pods.filter((pod) => awaitedByPod(snapshot, pod) === undefined).flatMap(explainFailedPod)[0]
+    snapshot.pods
+      .filter((pod) => awaitedByPod(snapshot, pod) === undefined)
+      .flatMap(explainFailedPod)[0]
   );
 }
 
