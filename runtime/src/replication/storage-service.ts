@@ -165,7 +165,7 @@ export class StorageService {
       isWritable: () => this.isWritable,
       requireWritable: () => this.#requireWritable(),
     });
-    this.requests = new RequestStorage(this.#rows);
+    this.requests = new RequestStorage(this.#rows, options.logger);
     this.copies = new StorageCopies({
       ...options,
       store: this.#store,

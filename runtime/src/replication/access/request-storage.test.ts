@@ -4,6 +4,7 @@ import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { errorNumber } from '../../foundation/error-numbers.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import { silentLogger } from '../../foundation/logger.ts';
 import { describeError } from '../../net/core/iproto/describe-error.ts';
 import { decode } from '../../net/core/msgpack/decode.ts';
 import { encode } from '../../net/core/msgpack/encode.ts';
@@ -293,7 +294,7 @@ const onRows: fc.Arbitrary<Step> = fc
  */
 function asHash(asked: Step): Step {
   if (asked.key.length === rowIndexes[HASH]?.parts.length) return { ...asked, iterator: 0 };
-  return { ...asked, key: [], iterator: 2 };
+  return { ...asked, key: [], iterator: asked.iterator === 0 ? 0 : 2 };
 }
 
 const onNumbered: fc.Arbitrary<Step> = fc
@@ -383,6 +384,16 @@ describe('requests on the memory engine', () => {
       numberOf(storage, { ...nothing, index: HASH, key: ['a', 1], iterator }),
     );
     assert.deepEqual(found, [0, 112, 112, 112, 112, 112]);
+  });
+
+  it('warn once about EQ without a key on a hash index', (t) => {
+    const warn = t.mock.fn();
+    const storage = new RequestStorage(new TickPerRequest(), { ...silentLogger, warn });
+    const warnings = [2, 0, 0].map((iterator) => {
+      assert.equal(numberOf(storage, { ...nothing, index: HASH, key: [], iterator }), 0);
+      return warn.mock.callCount();
+    });
+    assert.deepEqual(warnings, [0, 1, 1]);
   });
 
   it('limit the offset on a disk space', () => {

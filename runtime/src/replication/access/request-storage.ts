@@ -8,6 +8,7 @@
 
 import { errorNumber } from '../../foundation/error-numbers.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import type { Logger } from '../../foundation/logger.ts';
 import {
   type AwaitedRow,
   inOwnWal,
@@ -46,6 +47,7 @@ import type {
 } from '../../storage/iproto-storage.ts';
 import { findVisible, give, giveOfMany } from '../../storage/stored-row.ts';
 import { areLocal } from '../acknowledgement/local-spaces.ts';
+import { EmptyKeyWarnings } from './empty-key-warnings.ts';
 import { selectCovered } from './select-covered.ts';
 import { selectEach } from './select-each.ts';
 
@@ -95,8 +97,10 @@ export class RequestStorage implements IprotoStorage {
   /** The spaces that the open transaction has read or written. It is undefined outside a transaction. */
   #touched: Set<number> | undefined;
   readonly #one = [0];
+  readonly #emptyKeys: EmptyKeyWarnings;
 
-  constructor(access: RowAccess) {
+  constructor(access: RowAccess, logger?: Logger) {
+    this.#emptyKeys = new EmptyKeyWarnings(logger);
     this.#access = access;
   }
 
@@ -318,7 +322,7 @@ export class RequestStorage implements IprotoStorage {
   ): void {
     const { space, index, keyParts } = where;
     if (index.definition.type === 'hash' && request.iterator === iterators.EQ && keyParts === 0)
-      refuseEmptyKey(space, index);
+      this.#emptyKeys.note(space.name, index.definition.name);
     const range = this.#range;
     range.bytes = request.bytes;
     range.iterator = request.iterator;
@@ -421,16 +425,6 @@ export class RequestStorage implements IprotoStorage {
     space.check.check(writer.bytes, 0, writer.length);
     return { bytes: writer.bytes, start: 0, end: writer.length };
   }
-}
-
-/** Throws the error for an EQ select without a key on a hash index, which Tarantool rejects too. */
-function refuseEmptyKey(space: MemorySpace, { definition }: MemoryIndex): never {
-  const name = `${space.name}.${definition.name}`;
-  throw new ClusterError('TUPLE_INVALID', {
-    field: name,
-    message: `"${name}" is a hash index, where EQ needs the full key. Use the iterator ALL to read every row.`,
-    protocolNumber: errorNumber.UNSUPPORTED_INDEX_FEATURE,
-  });
 }
 
 function refuseOffset(space: string): never {
