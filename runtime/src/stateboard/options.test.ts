@@ -94,10 +94,11 @@ shop-stateboard: { listen: "127.0.0.1:1", workdir: of-file }`,
   });
 
   it('come from the section that cartridge-cli names, and from "default"', () => {
-    const expected = { port: 1, workdir: 'of-file', password: 'shared', warnings: [] };
+    const expected = { port: 1, workdir: 'of-file', password: 'shared' };
     for (const name of ['shop-stateboard', 'shop', '']) {
       const options = read('', { TARANTOOL_CFG: cfg, TARANTOOL_APP_NAME: name });
       assert.partialDeepStrictEqual(options, expected);
+      assert.match(options.warnings.join('\n'), /^.*default.* is used as the password.*$/);
       assert.equal(options.tlsDir, undefined);
     }
     assert.match(read(`--cfg ${cfg} --app_name x --workdir w`).warnings.join(), /"x-stateboard"/);
@@ -110,6 +111,17 @@ shop-stateboard: { listen: "127.0.0.1:1", workdir: of-file }`,
     assert.equal(read(`--cfg ${cfg}`, env).workdir, 'of-variable');
     assert.equal(read(`--config ${cfg} --section shop-stateboard`, env).workdir, 'of-file');
     assert.equal(read('', { ...env, TONEARM_STATEBOARD_WORKDIR: 'own' }).workdir, 'own');
+  });
+
+  it('say where a password comes from that may be meant for another program', () => {
+    const env = { TARANTOOL_PASSWORD: 'hunter2' };
+    const { password, warnings } = read('--workdir w', env);
+    assert.equal(password, 'hunter2');
+    assert.match(warnings.join(), /^TARANTOOL_PASSWORD is used as the password(?!.*hunter2)/);
+    for (const own of ['own', '']) {
+      const options = read('--workdir w', { ...env, TONEARM_STATEBOARD_PASSWORD: own });
+      assert.deepEqual([options.password, options.warnings], [own, []]);
+    }
   });
 
   it('keep a password as it is written, and never lose one to a mistake', () => {

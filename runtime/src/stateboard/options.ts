@@ -30,7 +30,7 @@ export interface StateboardOptions {
   readonly tlsDir?: string;
 }
 
-/** Called for an option that is accepted, but behaves differently than in Cartridge. */
+/** Called for an option that is accepted, but behaves differently than in Cartridge or may not be meant for the stateboard. */
 type Warn = (origin: OptionOrigin, problem: string) => void;
 
 export const HELP = `tonearm-stateboard: a single-process substitute for etcd. It records which instances are the leaders, for any
@@ -90,6 +90,9 @@ Examples:
 const LOCK_DELAY =
   'is ignored: the lock of the failover coordinator is a lease, and "fencing_ttl" in the failover settings sets its length';
 
+const SHARED_PASSWORD =
+  'is used as the password of the stateboard, so the failover settings need it too; to choose another, set TONEARM_STATEBOARD_PASSWORD';
+
 export function readStateboardOptions(
   args: readonly string[],
   env: Environment,
@@ -114,7 +117,7 @@ export function readStateboardOptions(
   return {
     ...readAddress(first(sources, 'listen'), warn),
     workdir,
-    password: readPassword(sources),
+    password: readPassword(sources, warn),
     pidFile: pathOf(first(sources, 'pid_file')),
     ...(tlsDir === undefined ? {} : { tlsDir }),
   };
@@ -182,12 +185,16 @@ function pathOf(given: GivenOption | undefined): string | undefined {
  * Returns the password from the first source that has one, directly or as a file. If that source has both, the file
  * wins in `TONEARM_*` variables, and the literal password wins elsewhere.
  */
-function readPassword(sources: readonly OptionSource[]): string {
+function readPassword(sources: readonly OptionSource[], warn: Warn): string {
   const source = sources.find((one) => one.has('password') || one.has('password_file'));
   const [password, file] = [source?.get('password'), source?.get('password_file')];
   const prefersFile = password === undefined || file?.label.startsWith('TONEARM_') === true;
   if (file !== undefined && prefersFile) return readWith(decodeText, textOf(file)).trim();
-  return password === undefined ? '' : textOf(password);
+  if (password === undefined) return '';
+  const text = textOf(password);
+  const isShared = password.label.startsWith('TARANTOOL_') || password.keys?.[0] === 'default';
+  if (isShared && text !== '') warn(password, SHARED_PASSWORD);
+  return text;
 }
 
 function readAddress(
