@@ -97,7 +97,7 @@ function commonOptions(options: BackupServicesOptions) {
   const ports = options.ports ?? {
     clock: systemClock,
     random: systemRandom,
-    stores: new NodeStores(),
+    stores: new NodeStores((warning) => options.logger.warn({}, warning)),
   };
   return { ...options, ...ports, clusterName, clusterUuid, config };
 }

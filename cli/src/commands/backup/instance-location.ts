@@ -4,7 +4,7 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { adminRequest, type BackupLocation } from '@tonearm/runtime/contract';
-import { proxyFromEnvironment } from '@tonearm/runtime/data';
+import { NodeStores, proxyFromEnvironment } from '@tonearm/runtime/data';
 import { z } from 'zod';
 import { CommandError } from '../../command-error.ts';
 import { callAdmin } from '../../connection/admin-client.ts';
@@ -23,7 +23,10 @@ export async function locationForInstances(
   target: AdminTarget,
   { url }: Pick<TargetOptions, 'url'>,
 ): Promise<BackupLocation> {
-  const wanted = url === undefined ? withLocalProxy(location, process.env) : location;
+  const wanted =
+    url === undefined
+      ? await withLocalProxy(location, (warning) => progress(`Warning: ${warning}`))
+      : location;
   const plain = withoutS3Options(wanted);
   if (isDeepStrictEqual(plain, wanted)) return wanted;
   const request = adminRequest('getStatus', { extended: true, membership: false });
@@ -40,15 +43,21 @@ export async function locationForInstances(
 
 /**
  * Adds the HTTP proxy from the shell's environment to an S3 location. Instances on this machine need the same proxy to
- * reach S3, but the instances of `tonearm up` do not inherit the shell's environment.
+ * reach S3, but the instances of `tonearm up` do not inherit the shell's environment. They never bypass a proxy that
+ * they are given, so one that cannot reach the server is left out.
  */
-export function withLocalProxy(
+export async function withLocalProxy(
   location: BackupLocation,
-  environment: NodeJS.ProcessEnv,
-): BackupLocation {
+  warn?: (warning: string) => void,
+): Promise<BackupLocation> {
   const { destination, credentials } = location;
   if (destination.kind !== 's3') return location;
-  const proxy = proxyFromEnvironment(destination, environment);
+  const warning = destination.endpoint === undefined ? undefined : await tryProxy(location);
+  if (warning !== undefined) {
+    warn?.(warning);
+    return location;
+  }
+  const proxy = proxyFromEnvironment(destination, process.env);
   if (proxy === undefined) return location;
   const proxied = { ...destination, proxy: proxy.origin };
   if (proxy.username === '') return { ...location, destination: proxied };
@@ -63,6 +72,16 @@ export function withLocalProxy(
     proxy_password: decodeURIComponent(proxy.password),
   };
   return { destination: proxied, credentials: { ...credentials, ...login } };
+}
+
+/** Returns a warning if the server can be reached only without the environment's proxy. */
+async function tryProxy(location: BackupLocation): Promise<string | undefined> {
+  if (!Object.keys(process.env).some((name) => /^https?_proxy$/i.test(name))) return undefined;
+  const warnings: string[] = [];
+  const store = await new NodeStores((warning) => warnings.push(warning)).open(location);
+  // The instances report any other problem with the destination.
+  await store.list('manifests/', undefined, { isShallow: true }).catch(() => undefined);
+  return warnings[0];
 }
 
 function withoutS3Options({ destination, credentials }: BackupLocation): BackupLocation {

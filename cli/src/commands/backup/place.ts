@@ -6,6 +6,7 @@ import path from 'node:path';
 import { type BackupLocation, destinationSchema } from '@tonearm/runtime/contract';
 import { Archive, NodeStores, readCaBundle } from '@tonearm/runtime/data';
 import { CommandError } from '../../command-error.ts';
+import { progress } from '../../project/report.ts';
 
 const USAGE = 2;
 
@@ -65,5 +66,5 @@ export async function openArchive(location: BackupLocation): Promise<Archive> {
       throw new CommandError(`${destination.path} ${why}`);
     }
   }
-  return Archive.open(new NodeStores(), location);
+  return Archive.open(new NodeStores((warning) => progress(`Warning: ${warning}`)), location);
 }

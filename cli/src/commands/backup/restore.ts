@@ -68,7 +68,7 @@ export async function prepareRestore(
   const pinned = { backup: plan.backup, ...(!isWhole && { time: plan.time }) };
   return {
     manifests: manifests.map((one) => (one === cluster ? withEnoughSets(one, plan) : one)),
-    additions: additionsOf(cluster, withLocalProxy(location, process.env), pinned),
+    additions: additionsOf(cluster, await withLocalProxy(location), pinned),
     message: [
       `Restoring backup ${plan.backup} of ${plan.cluster} to ${plan.time}.`,
       ...(plan.warnings ?? []).map((warning) => `Warning: ${warning}`),

@@ -30,6 +30,12 @@ export class NodeStores implements Stores {
   readonly codec = codec;
   /** The S3 store that was opened last. It is reused, so that its connections and cached credentials are kept. */
   #s3: { readonly key: string; readonly store: ObjectStore } | undefined;
+  readonly #onProxyBypass: ((warning: string) => void) | undefined;
+
+  /** `onProxyBypass` gets a warning when an S3 server is called directly, because the environment's proxy has failed. */
+  constructor(onProxyBypass?: (warning: string) => void) {
+    this.#onProxyBypass = onProxyBypass;
+  }
 
   async open(location: BackupLocation): Promise<ObjectStore> {
     const { destination, credentials } = location;
@@ -42,7 +48,12 @@ export class NodeStores implements Stores {
     const key = JSON.stringify(location);
     if (this.#s3?.key === key) return this.#s3.store;
     const { S3Store } = await import('./s3-store.ts');
-    this.#s3 = { key, store: new S3Store(destination, credentials) };
+    // Another caller may have opened the store during the import.
+    if (this.#s3?.key !== key)
+      this.#s3 = {
+        key,
+        store: new S3Store(destination, credentials, process.env, this.#onProxyBypass),
+      };
     return this.#s3.store;
   }
 }

@@ -11,6 +11,7 @@ import {
   PutObjectCommand,
   paginateListObjectsV2,
   S3Client,
+  S3ServiceException,
 } from '@aws-sdk/client-s3';
 import type { BackupCredentials, S3Destination } from '../../contract/backup.ts';
 import { backupFailed, messageOf } from '../core/failure.ts';
@@ -18,52 +19,34 @@ import type { ListHints, ObjectStore } from '../object-store.ts';
 import { adviceFor } from './s3-advice.ts';
 import { IDLE_TIMEOUT_MS, openAgents } from './s3-agents.ts';
 import { regionOf, serverOf } from './s3-network.ts';
+import { type Connection, S3Route } from './s3-route.ts';
 
 const ATTEMPTS = 5;
 
 export class S3Store implements ObjectStore {
   readonly name: string;
-  readonly #client: S3Client;
+  readonly #route: S3Route<S3Client>;
   readonly #bucket: string;
   readonly #prefix: string;
-  readonly #proxy: string | undefined;
 
   /** Without credentials, the SDK finds the pod's identity or reads its environment variables. */
   constructor(
     destination: S3Destination,
     credentials: BackupCredentials | undefined,
     environment: NodeJS.ProcessEnv = process.env,
+    onBypass: (warning: string) => void = () => undefined,
   ) {
-    const { bucket, path = '', endpoint, addressing_style: style } = destination;
+    const { bucket, path = '', addressing_style: style } = destination;
     const folders = path.split('/').filter((part) => part !== '');
     this.name = `s3://${[bucket, ...folders].join('/')}`;
     this.#bucket = bucket;
     this.#prefix = folders.map((folder) => `${folder}/`).join('');
     if (style === 'virtual') requireVirtualHost(bucket, serverOf(destination, environment));
-    const { proxy, ...agents } = openAgents(destination, credentials, environment);
-    this.#proxy = proxy;
-    this.#client = new S3Client({
-      region: regionOf(destination, environment),
-      ...(endpoint === undefined ? { followRegionRedirects: true } : { endpoint }),
-      forcePathStyle: style === undefined ? endpoint !== undefined : style === 'path',
-      ...(credentials && {
-        credentials: {
-          accessKeyId: credentials.access_key_id,
-          secretAccessKey: credentials.secret_access_key,
-          ...(credentials.session_token !== undefined && {
-            sessionToken: credentials.session_token,
-          }),
-        },
-      }),
-      maxAttempts: ATTEMPTS,
-      // The SDK's checksum headers are off, because several compatible servers reject them. Each object contains its
-      // own SHA-256 anyway.
-      requestChecksumCalculation: 'WHEN_REQUIRED',
-      responseChecksumValidation: 'WHEN_REQUIRED',
-      // The header `Expect: 100-continue` is not sent, because some proxies reject it. It would not help anyway: with
-      // custom agents, the SDK sends the body without waiting for the server's "100 Continue".
-      expectContinueHeader: false,
-      requestHandler: { connectionTimeout: 5000, socketTimeout: IDLE_TIMEOUT_MS, ...agents },
+    this.#route = new S3Route({
+      destination,
+      environment,
+      onBypass,
+      connect: (variables) => connect(destination, credentials, variables),
     });
   }
 
@@ -73,13 +56,13 @@ export class S3Store implements ObjectStore {
       Body: bytes,
       ContentMD5: md5Of(bytes),
     });
-    await this.#try('written', key, () => this.#client.send(command, abortedBy(signal)));
+    await this.#try('written', key, (client) => client.send(command, abortedBy(signal)));
   }
 
   get(key: string, signal?: AbortSignal): Promise<Uint8Array | undefined> {
-    return this.#try('read', key, async () => {
+    return this.#try('read', key, async (client) => {
       for (let attempt = 1; ; attempt++) {
-        const response = await this.#client
+        const response = await client
           .send(new GetObjectCommand(this.#object(key)), abortedBy(signal))
           .catch((error: unknown) => {
             if (!(error instanceof NoSuchKey)) throw error;
@@ -95,7 +78,7 @@ export class S3Store implements ObjectStore {
   }
 
   list(prefix: string, signal?: AbortSignal, hints: ListHints = {}): Promise<readonly string[]> {
-    return this.#try('listed', prefix, async () => {
+    return this.#try('listed', prefix, async (client) => {
       const input = {
         Bucket: this.#bucket,
         Prefix: `${this.#prefix}${prefix}`,
@@ -103,7 +86,7 @@ export class S3Store implements ObjectStore {
         ...(hints.isShallow === true && { Delimiter: '/' }),
       };
       const found: string[] = [];
-      const pages = paginateListObjectsV2({ client: this.#client }, input, abortedBy(signal));
+      const pages = paginateListObjectsV2({ client }, input, abortedBy(signal));
       for await (const { Contents = [], CommonPrefixes = [] } of pages) {
         for (const { Key = '' } of Contents) found.push(Key.slice(this.#prefix.length));
         for (const { Prefix = '' } of CommonPrefixes) found.push(Prefix.slice(this.#prefix.length));
@@ -115,22 +98,64 @@ export class S3Store implements ObjectStore {
 
   async remove(key: string, signal?: AbortSignal): Promise<void> {
     const command = new DeleteObjectCommand(this.#object(key));
-    await this.#try('deleted', key, () => this.#client.send(command, abortedBy(signal)));
+    await this.#try('deleted', key, async (client) => {
+      try {
+        await client.send(command, abortedBy(signal));
+      } catch (error) {
+        // Amazon responds with 204 if the key is missing, and Google Cloud Storage with 404.
+        if (!(error instanceof S3ServiceException)) throw error;
+        if (error.name === 'NoSuchKey') return;
+        // A 404 without a code may also mean that the bucket is missing, in which case the read fails.
+        if (error.name !== 'NotFound' || (await this.get(key, signal)) !== undefined) throw error;
+      }
+    });
   }
 
   #object(key: string): { Bucket: string; Key: string } {
     return { Bucket: this.#bucket, Key: `${this.#prefix}${key}` };
   }
 
-  async #try<T>(done: string, key: string, work: () => Promise<T>): Promise<T> {
-    try {
-      return await work();
-    } catch (error) {
-      const route = this.#proxy === undefined ? '' : ` through the proxy ${this.#proxy}`;
-      const cause = `${messageOf(error)}${adviceFor(error)}`;
-      throw backupFailed(`${this.name}/${key} cannot be ${done}${route}: ${cause}`, error);
-    }
+  async #try<T>(done: string, key: string, work: (client: S3Client) => Promise<T>): Promise<T> {
+    const attempt = await this.#route.send(work);
+    if ('value' in attempt) return attempt.value;
+    const { error, proxy } = attempt;
+    const route = proxy === undefined ? '' : ` through the proxy ${proxy}`;
+    const cause = `${messageOf(error)}${adviceFor(error)}`;
+    throw backupFailed(`${this.name}/${key} cannot be ${done}${route}: ${cause}`, error);
   }
+}
+
+function connect(
+  destination: S3Destination,
+  credentials: BackupCredentials | undefined,
+  environment: NodeJS.ProcessEnv,
+): Connection<S3Client> {
+  const { endpoint, addressing_style: style } = destination;
+  const { proxy, ...agents } = openAgents(destination, credentials, environment);
+  const client = new S3Client({
+    region: regionOf(destination, environment),
+    ...(endpoint === undefined ? { followRegionRedirects: true } : { endpoint }),
+    forcePathStyle: style === undefined ? endpoint !== undefined : style === 'path',
+    ...(credentials && {
+      credentials: {
+        accessKeyId: credentials.access_key_id,
+        secretAccessKey: credentials.secret_access_key,
+        ...(credentials.session_token !== undefined && {
+          sessionToken: credentials.session_token,
+        }),
+      },
+    }),
+    maxAttempts: ATTEMPTS,
+    // The SDK's checksum headers are off, because several compatible servers reject them. Each object contains its
+    // own SHA-256 anyway.
+    requestChecksumCalculation: 'WHEN_REQUIRED',
+    responseChecksumValidation: 'WHEN_REQUIRED',
+    // The header `Expect: 100-continue` is not sent, because some proxies reject it. It would not help anyway: with
+    // custom agents, the SDK sends the body without waiting for the server's "100 Continue".
+    expectContinueHeader: false,
+    requestHandler: { connectionTimeout: 5000, socketTimeout: IDLE_TIMEOUT_MS, ...agents },
+  });
+  return { client, proxy };
 }
 
 /**
