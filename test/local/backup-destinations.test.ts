@@ -1,22 +1,32 @@
-/** Tests the S3 client against a strict server on loopback, and the directory store without write permission. */
+/** Tests the S3 client and retention against a strict server on loopback, and the directory store without write permission. */
 import assert from 'node:assert/strict';
-import { hash, randomBytes } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
-import { createServer, type IncomingMessage } from 'node:http';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { buffer } from 'node:stream/consumers';
 import { after, describe, it, type TestContext } from 'node:test';
-import type { BackupCredentials, S3Destination } from '@tonearm/runtime/contract';
+import {
+  BACKUP_CREDENTIALS_SECTION,
+  BACKUP_SECTION,
+  type BackupCredentials,
+  backupJobSchema,
+  instanceStatusSchema,
+  type S3Destination,
+} from '@tonearm/runtime/contract';
+import { withLocalProxy } from '../../cli/src/commands/backup/instance-location.ts';
 import { DirectoryStore } from '../../runtime/src/backup/adapters/directory-store.ts';
 import { S3Store } from '../../runtime/src/backup/adapters/s3-store.ts';
+import { LocalCluster } from '../support/local-cluster.ts';
+import type { LocalInstance } from '../support/local-instance.ts';
 import { NO_METADATA } from '../support/s3.ts';
 import {
-  listenOnLoopback,
   S3_DOMAIN,
+  startFailingProxy,
   startHttpProxy,
   startTlsFront,
 } from '../support/s3-network.ts';
+import { startStrictBucket } from '../support/strict-bucket.ts';
+import { eventually } from '../support/wait-until.ts';
 
 Object.assign(process.env, NO_METADATA);
 const keys = { access_key_id: 'tester', secret_access_key: 'test-secret' };
@@ -30,30 +40,8 @@ function closing<T extends Disposable>(t: TestContext, server: T): T {
   return server;
 }
 
-/**
- * Starts a fake S3 bucket with Object Lock, and returns its port. Requests to `S3_DOMAIN` must name the bucket in the
- * host name, not in the path.
- */
 async function startBucket(t: TestContext): Promise<number> {
-  const objects = new Map<string, Buffer>();
-  const answer = async (request: IncomingMessage): Promise<[number, Buffer | string]> => {
-    const error = (code: string): string =>
-      `<Error><Code>${code}</Code><Message>${code}</Message></Error>`;
-    const body = await buffer(request);
-    const { hostname, pathname } = new URL(`http://${request.headers.host}${request.url}`);
-    if (hostname === S3_DOMAIN) return [403, error('SecondLevelDomainForbidden')];
-    const name = hostname === `backups.${S3_DOMAIN}` ? `/backups${pathname}` : pathname;
-    if (!name.startsWith('/backups/shop/')) return [404, error('NoSuchBucket')];
-    if (request.method === 'GET') return [200, objects.get(name) ?? ''];
-    if (request.headers['content-md5'] !== hash('md5', body, 'base64'))
-      return [400, error('InvalidRequest')];
-    objects.set(name, body);
-    return [200, ''];
-  };
-  const server = createServer((request, response) => {
-    void answer(request).then(([status, body]) => response.writeHead(status).end(body));
-  });
-  return closing(t, await listenOnLoopback(server)).port;
+  return closing(t, await startStrictBucket()).port;
 }
 
 function storeOf(
@@ -75,6 +63,14 @@ async function assertStores(store: S3Store): Promise<void> {
 describe('an S3 destination', () => {
   it('sends the checksum that Object Lock requires', async (t) => {
     await assertStores(storeOf({ endpoint: `http://127.0.0.1:${await startBucket(t)}` }));
+  });
+
+  it('deletes a missing key, but not from a missing bucket', async (t) => {
+    const endpoint = `http://127.0.0.1:${await startBucket(t)}`;
+    for (const key of ['missing', 'missing-without-code']) {
+      await storeOf({ endpoint }).remove(key);
+      await assert.rejects(storeOf({ endpoint, bucket: 'other' }).remove(key), /NoSuchBucket/);
+    }
   });
 
   it('trusts a private CA from its settings or from AWS_CA_BUNDLE, and no other', async (t) => {
@@ -137,6 +133,168 @@ describe('an S3 destination', () => {
       assert.throws(() => storeOf({ ...virtual, bucket }), /needs a bucket name/);
   });
 });
+
+// The tests overlap, because each waits for the SDK's retries.
+describe("the environment's proxy", { concurrency: true }, () => {
+  async function open(t: TestContext, scheme: string, proxy: string, settings = {}) {
+    const bucket = closing(t, await startStrictBucket());
+    const front = closing(t, await startTlsFront(bucket.port));
+    const endpoint = `${scheme}://127.0.0.1:${scheme === 'http' ? bucket.port : front.port}`;
+    const destination = {
+      kind: 's3',
+      bucket: 'backups',
+      path: 'shop',
+      endpoint,
+      ca: front.ca,
+      ...settings,
+    } as const;
+    const warnings: string[] = [];
+    const environment = { [`${scheme}_proxy`]: proxy.replace('//', '//ann:hunter2@') };
+    const store = new S3Store(destination, keys, environment, (text) => warnings.push(text));
+    return { bucket, store, warnings };
+  }
+
+  for (const scheme of ['http', 'https']) {
+    for (const failure of [502, 503, 'reset'] as const) {
+      it(`is bypassed with one warning after a ${failure} for ${scheme}`, async (t) => {
+        const proxy = closing(t, await startFailingProxy(failure));
+        const { store, warnings } = await open(t, scheme, proxy.url);
+        assert.deepEqual(await Promise.all([store.get('a'), store.list('a/')]), [undefined, []]);
+        const tried = proxy.targets.length;
+        await assertStores(store);
+        assert.deepEqual([proxy.targets.length, warnings.length], [tried, 1]);
+        assert.match(warnings.join(), /^(?!.*hunter2).*without the proxy.*NO_PROXY/);
+      });
+    }
+
+    for (const status of [403, 407]) {
+      it(`is not bypassed after a ${status} for ${scheme}`, async (t) => {
+        const { url } = closing(t, await startFailingProxy(status));
+        const { store, bucket, warnings } = await open(t, scheme, url);
+        await assert.rejects(store.put('object', Uint8Array.of(1)), /through the proxy/);
+        assert.deepEqual([bucket.objects.size, warnings], [0, []]);
+      });
+    }
+  }
+
+  it('is bypassed if it is not an HTTP proxy', async (t) => {
+    const { url } = closing(t, await startFailingProxy(403));
+    const { store, warnings } = await open(t, 'https', url.replace('http', 'socks5'));
+    await assertStores(store);
+    assert.match(warnings.join(), /HTTPS_PROXY must be an http/);
+  });
+
+  it('is not bypassed if the destination names it too', async (t) => {
+    const { url } = closing(t, await startFailingProxy(502));
+    const { store } = await open(t, 'https', url, { proxy: url });
+    await assert.rejects(store.get('object'), /through the proxy .* 502/);
+  });
+
+  it('is tried again when the direct connection fails', async (t) => {
+    const { url } = closing(t, await startFailingProxy(502));
+    const { store, bucket } = await open(t, 'http', url);
+    await store.put('object', LARGE);
+    bucket.isDown = true;
+    await assert.rejects(store.get('object'), /through the proxy/);
+  });
+});
+
+describe("the CLI's proxy", () => {
+  it('is passed on to local instances only if it reaches the server', async (t) => {
+    const port = await startBucket(t);
+    const destination = {
+      kind: 's3',
+      bucket: 'backups',
+      path: 'shop',
+      endpoint: `http://127.0.0.1:${port}`,
+    } as const;
+    const { env } = process;
+    t.after(() => Object.assign(process, { env }));
+    const through = async ({ url }: { readonly url: string }) => {
+      process.env = { ...NO_METADATA, HTTP_PROXY: url };
+      return (await withLocalProxy({ destination, credentials: keys })).destination;
+    };
+    const working = closing(t, await startHttpProxy(port));
+    assert.deepEqual(await through(working), { ...destination, proxy: working.url });
+    assert.deepEqual(await through(closing(t, await startFailingProxy(502))), destination);
+  });
+});
+
+describe('retention in a running cluster', () => {
+  it('frees what it can, and reports the rest across a restart until another instance succeeds', async (t) => {
+    const bucket = closing(t, await startStrictBucket());
+    const environment = { ...NO_METADATA, no_proxy: '*' };
+    await using cluster = await LocalCluster.start({
+      provider: undefined,
+      storages: [1],
+      environment,
+    });
+    const { router } = cluster;
+    const storage = await cluster.leaderOf(0);
+    const destination = {
+      kind: 's3',
+      bucket: 'backups',
+      path: 'shop',
+      endpoint: `http://127.0.0.1:${bucket.port}`,
+    };
+    const patched = await cluster.patch(router, {
+      [BACKUP_SECTION]: { destination, archive_wal: false, retention: { count: 1 } },
+      [BACKUP_CREDENTIALS_SECTION]: keys,
+    });
+    assert.equal(patched.status, 200);
+    const objectsOf = (id: string) => [...bucket.objects.keys()].filter((key) => key.includes(id));
+    const expectIssues = (expected: RegExp) =>
+      eventually(
+        `the issues match ${expected}`,
+        async () => {
+          const statuses = await Promise.all(cluster.instances.map((one) => one.status()));
+          const issues = statuses
+            .flatMap((one) => one.issues)
+            .filter(({ topic }) => topic === 'backup-retention');
+          assert.match(issues.map(({ message }) => message).join('\n'), expected);
+        },
+        90_000,
+      );
+
+    const first = await backUp(cluster, router);
+    // A backup of 0.2.0 has no marker.
+    assert.ok(bucket.objects.delete(objectsOf(`${first}/complete`).join()));
+    const [held = ''] = objectsOf(`${first}/`);
+    bucket.held.add(held);
+    const second = await backUp(cluster, router);
+    assert.deepEqual(objectsOf(first), [held]);
+    const failure = new RegExp(
+      `^Backup retention failed .*${held} cannot be deleted: AccessDenied$`,
+    );
+    await expectIssues(failure);
+
+    await storage.crash();
+    storage.start();
+    await cluster.ready();
+    await cluster.leaderOf(0);
+    await expectIssues(failure);
+
+    bucket.held.clear();
+    const third = await backUp(cluster, storage);
+    assert.deepEqual([objectsOf(first), objectsOf(second)], [[], []]);
+    assert.equal(objectsOf(`${third}/complete`).length, 1);
+    await expectIssues(/^$/);
+  });
+});
+
+async function backUp(cluster: LocalCluster, instance: LocalInstance): Promise<string> {
+  await cluster.wait('gossip has shown that every instance supports backups', async () => {
+    const { body } = await instance.request('GET', '/admin/status?extended=true');
+    return instanceStatusSchema.parse(body).clusterCapabilities?.includes('backup');
+  });
+  const { id } = backupJobSchema.parse((await instance.request('POST', '/admin/backups', {})).body);
+  const { state, error } = await cluster.wait('the backup has ended', async () => {
+    const job = backupJobSchema.parse((await instance.request('GET', `/admin/backups/${id}`)).body);
+    return job.state !== 'running' && job;
+  });
+  assert.deepEqual([state, error], ['complete', null]);
+  return id;
+}
 
 describe('a backup directory that the instance may not write to', () => {
   it('reports its owner and mode, and what to change', async (t) => {

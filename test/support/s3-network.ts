@@ -67,6 +67,24 @@ export async function startHttpProxy(port: number, login?: string): Promise<Http
   return { ...listening, targets, url: `http://127.0.0.1:${listening.port}` };
 }
 
+/** Starts an HTTP proxy that forwards nothing. It responds with this status and an error page, or resets the connection. */
+export async function startFailingProxy(failure: number | 'reset'): Promise<HttpProxy> {
+  const targets: string[] = [];
+  const page = '<!DOCTYPE html><html><body>The request has failed.<hr></body></html>';
+  const fail = ({ socket, headers }: IncomingMessage): void => {
+    targets.push(headers.host ?? '');
+    socket.on('error', () => undefined);
+    if (failure === 'reset') socket.resetAndDestroy();
+    else
+      socket.end(
+        `HTTP/1.1 ${failure} Failed\r\nConnection: close\r\nContent-Length: ${page.length}\r\n\r\n${page}`,
+      );
+  };
+  const server = createServer((incoming) => incoming.resume().on('end', () => fail(incoming)));
+  const listening = await listenOnLoopback(server.on('connect', fail));
+  return { ...listening, targets, url: `http://127.0.0.1:${listening.port}` };
+}
+
 export interface TlsFront extends Listening {
   readonly ca: string;
 }

@@ -3,9 +3,11 @@
 import type { BackupRetention } from '../contract/backup.ts';
 import type { Archive } from './archive.ts';
 import { Catalog } from './catalog.ts';
-import { keys } from './core/layout.ts';
-import { planRetention } from './core/retention.ts';
+import { messageOf } from './core/failure.ts';
+import { backupOfKey, keys } from './core/layout.ts';
+import { planRetention, type RetentionFacts } from './core/retention.ts';
 import { siteKeys } from './core/sites.ts';
+import { Deletion } from './deletion.ts';
 import { inParallel } from './in-parallel.ts';
 import { readTimeline } from './read-evidence.ts';
 import { readStandbyNotes } from './site-records.ts';
@@ -15,13 +17,44 @@ export interface RetentionScope {
   readonly nowMs: number;
   /** The IDs of the backups that are still being taken, whose objects must not be deleted. */
   readonly running: readonly string[];
+  /** The `leftovers` of the last run, if it was incomplete. */
+  readonly leftovers?: readonly string[];
 }
 
+export class IncompleteRetention extends Error {
+  /** The IDs of the expired backups that still have objects. */
+  readonly leftovers: readonly string[];
+
+  constructor({ left, firstError }: Deletion) {
+    const more = left.length > 1 ? ` (${left.length} objects are left)` : '';
+    super(`${messageOf(firstError)}${more}`, { cause: firstError });
+    this.leftovers = backupsOf(left);
+  }
+}
+
+/** Deletes as much as it safely can, and then throws `IncompleteRetention` if anything is left. */
 export async function applyRetention(
   archive: Archive,
   policy: BackupRetention,
-  { clusterUuid, nowMs, running }: RetentionScope,
+  scope: RetentionScope,
 ): Promise<void> {
+  const facts = await readFacts(archive, scope);
+  const deletion = new Deletion(archive, () => archive.list(keys.manifests(scope.clusterUuid)));
+  for (const group of ['receipts', 'manifests', 'others'] as const) {
+    const plan = planRetention(policy, { ...facts, undeletable: backupsOf(deletion.left) });
+    await deletion.remove(plan[group]);
+  }
+  if (deletion.left.length > 0) throw new IncompleteRetention(deletion);
+}
+
+function backupsOf(objects: readonly string[]): readonly string[] {
+  return [...new Set(objects.flatMap((key) => backupOfKey(key)?.id ?? []))];
+}
+
+async function readFacts(
+  archive: Archive,
+  { clusterUuid, nowMs, running, leftovers = [] }: RetentionScope,
+): Promise<RetentionFacts> {
   const found = await (await Catalog.open(archive, clusterUuid)).readAll();
   const readable = found.flatMap(({ manifest }) => manifest ?? []);
   const unusable = await inParallel(readable, async (manifest) => {
@@ -34,8 +67,9 @@ export async function applyRetention(
   );
   const data = await archive.list(keys.allData(clusterUuid));
   const notes = await archive.list(siteKeys.standbys(clusterUuid));
-  const { receipts, manifests, others } = planRetention(policy, {
+  return {
     nowMs,
+    leftovers,
     manifests: readable,
     unusable: unusable.flat(),
     unreadable: unreadable.map(({ id }) => id),
@@ -43,8 +77,5 @@ export async function applyRetention(
     wal: await archive.list(keys.allWal(clusterUuid)),
     standbys: [...(await readStandbyNotes(archive, clusterUuid, notes)).values()],
     configs: await archive.list(keys.configs(clusterUuid)),
-  });
-  await archive.remove(receipts);
-  await archive.remove(manifests);
-  await archive.remove(others);
+  };
 }

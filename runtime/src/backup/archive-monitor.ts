@@ -20,7 +20,13 @@ import { Archive } from './archive.ts';
 import { Catalog, timeOf } from './catalog.ts';
 import { damagedBackup, type Health, healthOf, NO_BACKUP } from './core/archive-health.ts';
 import { messageOf } from './core/failure.ts';
-import { type Configured, configuredBackup, setsOf, takeoverOf } from './core/saved-config.ts';
+import {
+  type Configured,
+  checkingSetOf,
+  configuredBackup,
+  setsOf,
+  takeoverOf,
+} from './core/saved-config.ts';
 import { takeoversOf } from './core/sites.ts';
 import type { Stores } from './object-store.ts';
 import { readTimeline } from './read-evidence.ts';
@@ -88,9 +94,8 @@ export class ArchiveMonitor {
       this.#watch = undefined;
       return;
     }
-    const sets = setsOf(config(), storesBuckets).toSorted((a, b) => (a.uuid < b.uuid ? -1 : 1));
-    const checker = sets.find(({ isStorage }) => isStorage) ?? sets[0];
-    const isChecker = configured.archive_wal && checker?.uuid === storage.replicaSetUuid;
+    const checker = checkingSetOf(config(), storesBuckets);
+    const isChecker = configured.archive_wal && checker === storage.replicaSetUuid;
     const key = JSON.stringify([configured, isChecker]);
     if (this.#watch?.key === key) return;
     this.#watch = { key, configured, isChecker, known: new Map(), backups: 0 };

@@ -17,15 +17,17 @@ import type { PeerInput, PeerMethod, PeerReply } from '../net/peer-method.ts';
 import { callPeer, serve } from '../net/peer-method.ts';
 import type { InternalHandlers } from '../net/peers.ts';
 import type { Disk } from '../storage/disk.ts';
-import { applyRetention } from './apply-retention.ts';
+import { applyRetention, IncompleteRetention } from './apply-retention.ts';
 import { Archive } from './archive.ts';
 import { BackupRun, type Coordinator } from './backup-run.ts';
 import { messageOf } from './core/failure.ts';
 import { isoTime, keys, type Manifest, manifestSchema, totalOf } from './core/layout.ts';
+import { configuredHash } from './core/retention-outcomes.ts';
 import { backupSettingsOf } from './core/saved-config.ts';
 import type { Stores } from './object-store.ts';
 import { type ClosedPeriods, overviewOf } from './overview.ts';
 import { backupMethods } from './peer-methods.ts';
+import { RetentionRecord } from './retention-record.ts';
 
 export interface BackupServiceOptions extends Coordinator {
   readonly disk: Disk;
@@ -45,6 +47,7 @@ const PEER_MS = 2000;
 const CLOSED_PERIODS_MS = 600_000;
 
 export class BackupService {
+  readonly retention: RetentionRecord;
   readonly #options: BackupServiceOptions;
   readonly #jobs = new Map<string, BackupJob>();
   #closed: { readonly name: string; readonly sinceMs: number; periods: ClosedPeriods } | undefined;
@@ -52,11 +55,17 @@ export class BackupService {
 
   constructor(options: BackupServiceOptions) {
     this.#options = options;
+    this.retention = new RetentionRecord({
+      ...options,
+      exchange: async (outcomes) =>
+        (await this.#askAll(backupMethods.retention, { outcomes })).flatMap((one) => one ?? []),
+    });
   }
 
   handlers(): InternalHandlers {
     return new Map([
       serve(backupMethods.jobs, async () => [...this.#jobs.values()]),
+      serve(backupMethods.retention, ({ outcomes }) => this.retention.merge(outcomes)),
       serve(backupMethods.changed, async () => {
         this.#onChange();
         return {};
@@ -202,9 +211,7 @@ export class BackupService {
       // destination that needs credentials is not remembered, because the credentials are not stored.
       if (location.credentials === undefined)
         await this.#askAll(backupMethods.destination, location.destination);
-      await this.#retain(archive, retention).catch((error: unknown) =>
-        logger.error({ error }, 'old backups could not be deleted'),
-      );
+      await this.#retain(archive, { location, retention });
       Object.assign(job, completed(manifest));
       this.announceChange();
       logger.info({ backup: job.id, bytes: job.bytes }, 'a backup is complete');
@@ -214,13 +221,31 @@ export class BackupService {
     }
   }
 
-  async #retain(archive: Archive, retention: BackupRetention | undefined): Promise<void> {
+  async #retain(archive: Archive, { location, retention }: Target): Promise<void> {
     if (retention === undefined) return;
-    const { clusterUuid, clock } = this.#options;
+    const { clusterUuid, clock, config, logger, tasks } = this.#options;
+    const last = (await this.retention.sync()).find((one) => one.destination === archive.name);
     const running = (await this.#allJobs())
       .filter(({ state }) => state === 'running')
       .map(({ id }) => id);
-    await applyRetention(archive, retention, { clusterUuid, nowMs: clock.wallMs(), running });
+    const scope = { clusterUuid, nowMs: clock.wallMs(), running, leftovers: last?.leftovers ?? [] };
+    const result = await applyRetention(archive, retention, scope).then(
+      () => ({ error: null, leftovers: [] }),
+      (error: unknown) => {
+        logger.error({ error }, 'old backups could not be deleted');
+        const { leftovers } = error instanceof IncompleteRetention ? error : scope;
+        return { error: messageOf(error), leftovers: [...leftovers] };
+      },
+    );
+    // A shutdown interrupts the run, which says nothing about the destination.
+    if (tasks.signal.aborted) return;
+    const configured = configuredHash(backupSettingsOf(config().sections), location.destination);
+    await this.retention.add({
+      ...result,
+      destination: archive.name,
+      configured,
+      atMs: clock.wallMs(),
+    });
   }
 
   async #find(id: string, location: BackupLocation | undefined): Promise<BackupJob | undefined> {

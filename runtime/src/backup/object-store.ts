@@ -26,6 +26,7 @@ export interface ObjectStore {
   get(key: string, signal?: AbortSignal): Promise<Uint8Array | undefined>;
   /** Returns the sorted keys below `prefix`, which must end with `/`. */
   list(prefix: string, signal?: AbortSignal, hints?: ListHints): Promise<readonly string[]>;
+  /** Deletes an object, and succeeds if it does not exist. */
   remove(key: string, signal?: AbortSignal): Promise<void>;
 }
 

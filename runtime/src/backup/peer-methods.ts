@@ -11,6 +11,7 @@ import { positionSchema } from '../contract/instance-status.ts';
 import type { PeerMethods } from '../net/peer-method.ts';
 import { EMPTY } from '../net/peer-method.ts';
 import { bucketRunsSchema, partSchema } from './core/layout.ts';
+import { outcomesSchema } from './core/retention-outcomes.ts';
 import { setDownloadSchema } from './restore/core/set-download.ts';
 
 const copyRequestSchema = z.object({
@@ -48,6 +49,11 @@ export const backupMethods = {
   jobs: { name: 'backup.jobs', input: EMPTY, output: z.array(backupJobSchema) },
   changed: { name: 'backup.changed', input: EMPTY, output: EMPTY },
   destination: { name: 'backup.destination', input: destinationSchema, output: EMPTY },
+  retention: {
+    name: 'backup.retention',
+    input: z.object({ outcomes: outcomesSchema }),
+    output: outcomesSchema,
+  },
 } satisfies PeerMethods;
 
 export const restoreMethods = {

@@ -1,16 +1,20 @@
 /**
  * Combines the two parts of WAL archiving on one instance: the archiver, which uploads the WAL, and the monitor, which
- * checks that the archive can be restored.
+ * checks that the archive can be restored. The monitor of retention runs with them.
  */
 import type { ArchiveView, Issue } from '../contract/instance-status.ts';
 import { ArchiveMonitor, type ArchiveMonitorOptions } from './archive-monitor.ts';
 import type { BackupService } from './backup-service.ts';
+import { RetentionMonitor } from './retention-monitor.ts';
 import { WalArchiver, type WalArchiverOptions } from './wal-archiver.ts';
 
 export interface WalArchivingOptions
   extends Omit<WalArchiverOptions, 'onChange'>,
     Omit<ArchiveMonitorOptions, 'storage' | 'takeBaseBackup' | 'isEmpty'> {
-  readonly backups: Pick<BackupService, 'takeBase' | 'isEmpty' | 'onChange' | 'announceChange'>;
+  readonly backups: Pick<
+    BackupService,
+    'takeBase' | 'isEmpty' | 'onChange' | 'announceChange' | 'retention'
+  >;
 }
 
 /** The backup metrics that a leader reports while a backup destination is configured. */
@@ -25,6 +29,7 @@ export interface BackupFigures {
 export class WalArchiving {
   readonly #archiver: WalArchiver;
   readonly #monitor: ArchiveMonitor;
+  readonly #retention: RetentionMonitor;
 
   constructor(options: WalArchivingOptions) {
     const { backups } = options;
@@ -34,6 +39,7 @@ export class WalArchiving {
       takeBaseBackup: () => backups.takeBase(),
       isEmpty: (uuid) => backups.isEmpty(uuid),
     });
+    this.#retention = new RetentionMonitor(options, backups.retention);
     backups.onChange(() => this.#monitor.checkSoon());
   }
 
@@ -43,10 +49,15 @@ export class WalArchiving {
   wake(): void {
     this.#archiver.wake();
     this.#monitor.wake();
+    this.#retention.wake();
   }
 
   async run(signal: AbortSignal): Promise<void> {
-    await Promise.all([this.#archiver.run(signal), this.#monitor.run(signal)]);
+    await Promise.all([
+      this.#archiver.run(signal),
+      this.#monitor.run(signal),
+      this.#retention.run(signal),
+    ]);
   }
 
   flush(signal: AbortSignal): Promise<void> {
@@ -54,7 +65,7 @@ export class WalArchiving {
   }
 
   issues(): readonly Issue[] {
-    return [...this.#archiver.issues(), ...this.#monitor.issues()];
+    return [...this.#archiver.issues(), ...this.#monitor.issues(), ...this.#retention.issues()];
   }
 
   view(): ArchiveView | null {

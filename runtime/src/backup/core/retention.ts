@@ -24,6 +24,10 @@ export interface RetentionFacts {
   readonly configs: readonly string[];
   /** The notes of the cluster's standbys. What they have not applied is kept. Default: none. */
   readonly standbys?: readonly StandbyNote[];
+  /** The IDs of backups that an earlier run has expired, so that what remains of them need not be a day old. */
+  readonly leftovers?: readonly string[];
+  /** The IDs of expired backups whose marker or manifest cannot be deleted. They are still listed, so they stay whole. */
+  readonly undeletable?: readonly string[];
 }
 
 /**
@@ -38,17 +42,20 @@ export function planRetention(
   const all = facts.manifests.toSorted((a, b) => b.finishedMs - a.finishedMs);
   const usable = all.filter(({ id }) => !facts.unusable.includes(id));
   const oldest = usable[keptCount(policy, usable, facts.nowMs) - 1];
-  const kept = oldest === undefined ? all : all.slice(0, all.indexOf(oldest) + 1);
-  const expired = all.slice(kept.length);
+  const older = oldest === undefined ? [] : all.slice(all.indexOf(oldest) + 1);
+  const expired = older.filter(({ id }) => facts.undeletable?.includes(id) !== true);
+  const kept = all.filter((one) => !expired.includes(one));
+  const receipts = new Set(expired.map(({ clusterUuid, id }) => keys.receipt(clusterUuid, id)));
+  const ended = new Set([...expired.map(({ id }) => id), ...(facts.leftovers ?? [])]);
   const known = new Set([...kept.map(({ id }) => id), ...facts.unreadable]);
   const data = facts.data.filter((key) => {
     const id = backupOfKey(key)?.id;
-    if (id === undefined || known.has(id)) return false;
-    return expired.some((one) => one.id === id) || startOfBackup(id) < facts.nowMs - DAY_MS;
+    if (id === undefined || known.has(id) || receipts.has(key)) return false;
+    return ended.has(id) || startOfBackup(id) < facts.nowMs - DAY_MS;
   });
   const archive = facts.unreadable.length > 0 ? [] : unneededArchive(kept, facts);
   return {
-    receipts: expired.map(({ clusterUuid, id }) => keys.receipt(clusterUuid, id)),
+    receipts: [...receipts],
     manifests: expired.map(({ clusterUuid, id }) => keys.manifest(clusterUuid, id)),
     others: [...data, ...archive],
   };

@@ -132,3 +132,12 @@ export function backupSettingsOf(sections: Sections | undefined): Configured | u
   };
   return settings && location && { ...settings, location };
 }
+
+/** Returns the UUID of the replica set whose leader reports on the backups of the whole cluster. */
+export function checkingSetOf(
+  config: ClusterConfig,
+  storesBuckets: (roles: readonly string[]) => boolean,
+): string | undefined {
+  const sets = setsOf(config, storesBuckets).toSorted((a, b) => (a.uuid < b.uuid ? -1 : 1));
+  return (sets.find(({ isStorage }) => isStorage) ?? sets[0])?.uuid;
+}
