@@ -1,9 +1,10 @@
 /** Runs `tonearm import` and `export` against an instance, all in the test's process. */
+import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { defineRole } from '@tonearm/runtime/role';
-import { type StartedRole, startRole } from '@tonearm/runtime/testing';
+import { type StartedRole, startRole, type TestCluster } from '@tonearm/runtime/testing';
 import { findTarget } from '../../cli/src/connection/admin-target.ts';
 import type { Console } from '../../cli/src/console.ts';
 import { Crud } from '../../cli/src/transfer/crud.ts';
@@ -85,6 +86,13 @@ export class Transfers<Target extends Server = StartedRole> implements AsyncDisp
 
   async space(name: string): Promise<RemoteSpace> {
     return RemoteSpace.open(new Crud(await findTarget(this.options, {}), 'default'), name);
+  }
+
+  async truncate(this: Transfers<TestCluster>, ...spaces: readonly string[]): Promise<void> {
+    for (const space of spaces) {
+      const body = { space, opts: { timeout: 30 } };
+      assert.equal((await this.instance.request('POST', '/crud/truncate', body)).status, 200);
+    }
   }
 
   /** Returns the rows of a space in their stored encoding. */

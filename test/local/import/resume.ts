@@ -8,11 +8,11 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net';
 import path from 'node:path';
 import { buffer } from 'node:stream/consumers';
-import { after, before, beforeEach, describe, it } from 'node:test';
-import { startCluster, type TestCluster } from '@tonearm/runtime/testing';
+import { after, before, beforeEach, it } from 'node:test';
+import type { TestCluster } from '@tonearm/runtime/testing';
 import { decode, encode, type Tuple } from '@tonearm/runtime/wire';
-import type { ImportOptions } from '../../cli/src/transfer/import-file.ts';
-import { Transfers } from '../support/transfer.ts';
+import type { ImportOptions } from '../../../cli/src/transfer/import-file.ts';
+import type { Transfers } from '../../support/transfer.ts';
 
 const MSGPACK = 'application/vnd.msgpack';
 const format = [
@@ -22,7 +22,7 @@ const format = [
   { name: 'ratio', type: 'double', is_nullable: true },
 ];
 const byBucket = { name: 'bucket_id', parts: ['bucket_id'], unique: false };
-const schema = {
+export const RESUME_SCHEMA = {
   sequences: { ids: {} },
   spaces: {
     counted: {
@@ -49,7 +49,7 @@ const REFS = Array.from({ length: 2030 }, (_, at) => `r${at % 700}`);
 const KEYLESS = `ref\n${REFS.join('\n')}\n`;
 const KEYED = `id,ref\n${REFS.map((_, id) => `${id},r${id}\n`).join('')}`;
 
-describe('an import into two replica sets', () => {
+export function resumeSteps(started: () => Transfers<TestCluster>): void {
   let transfers: Transfers<TestCluster>;
   /** The faults for the proxy to inject, one per write request, in order. Undefined lets a request pass. */
   let faults: (Fault | undefined)[] = [];
@@ -74,28 +74,13 @@ describe('an import into two replica sets', () => {
   const proxy = createServer((request, response) => void relay(request, response));
 
   before(async () => {
-    const cluster = await startCluster({
-      main: new URL('fixtures/import-application.ts', import.meta.url),
-      replicaSets: ['a', 'b'].map((name) => ({ name, roles: ['store', 'crud-router'] })),
-      config: { schema },
-      failover: 'disabled',
-      bucketCount: 30,
-    });
-    transfers = new Transfers(cluster);
+    transfers = started();
     await once(proxy.listen(0, '127.0.0.1'), 'listening');
   });
-  after(async () => {
-    proxy.close().closeAllConnections();
-    await transfers[Symbol.asyncDispose]();
-  });
+  after(() => proxy.close().closeAllConnections());
   beforeEach(reset);
 
-  async function truncate(): Promise<void> {
-    for (const space of ['counted', 'keyed']) {
-      const body = { space, opts: { timeout: 30 } };
-      assert.equal((await transfers.instance.request('POST', '/crud/truncate', body)).status, 200);
-    }
-  }
+  const truncate = (): Promise<void> => transfers.truncate('counted', 'keyed');
   async function reset(): Promise<void> {
     [faults, isOldCluster] = [[], false];
     for (const name of checkpoints()) rmSync(path.join(transfers.folder, name));
@@ -181,6 +166,19 @@ describe('an import into two replica sets', () => {
     assert.equal((await stored('keyed')).length, 2029);
   });
 
+  it('resumes with an assumed decimal mark only while the input supports it', async () => {
+    const content = `ref\tratio\n${REFS.map((ref) => `${ref}\t1.250\n`).join('')}`;
+    faults = [undefined, 'lose-request'];
+    await load('counted', content);
+    assert.match(
+      await load('counted', `${content}late\t4,5\n`, { resume: true }),
+      /rows of the input differ/,
+    );
+    assert.equal(await load('counted', content, { resume: true }), 'counted: 2,030 rows imported.');
+    assert.ok((await stored('counted')).every((row) => row[3] === 1.25));
+    await assertEachRowOnce();
+  });
+
   it('does not resume with other rows, or into a space that was emptied', async () => {
     faults = [undefined, 'lose-request'];
     await load('counted', KEYLESS);
@@ -253,4 +251,4 @@ describe('an import into two replica sets', () => {
       assert.match(predicted.at(-1)!, /NaN[^]*from 1 to 30[^]*has no value/);
     }
   });
-});
+}
