@@ -9,7 +9,7 @@ import { type Answer, asJson, sendAsAdmin } from '../../runtime/src/testing/admi
 import { firstSections } from '../../runtime/src/testing/cluster/first-config.ts';
 import { imageNames } from '../kubernetes/images/build-images.ts';
 import { employeesLayout } from '../support/first-config.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { ignoring, UNANSWERED, UNREACHABLE, waitUntil } from '../support/wait-until.ts';
 import { Container, Networks } from './container.ts';
 import { SlowLink } from './slow-link.ts';
 
@@ -19,6 +19,12 @@ const BUCKET_COUNT = 300;
 const HTTP_PORT = 8081;
 const IPROTO_PORT = 3301;
 const TTL_SECONDS = 2;
+/** A container fails with these errors just after it was started, resumed or reconnected. */
+const NOT_UP = [
+  UNREACHABLE,
+  UNANSWERED,
+  /EHOSTUNREACH|has no published port|The instance is starting/,
+];
 
 const built = imageNames('localhost');
 const images = {
@@ -135,17 +141,15 @@ export class ContainerCluster {
   ): Promise<ContainerInstance> {
     let last: unknown;
     const probe = async (): Promise<ContainerInstance | undefined> => {
-      const answers = await Promise.allSettled(instances.map((instance) => instance.status(2000)));
-      last = answers.map((answer) =>
-        answer.status === 'fulfilled' ? answer.value.replicaSet : String(answer.reason),
+      const statuses = await Promise.all(
+        instances.map((instance) => instance.status(2000).catch(ignoring(...NOT_UP))),
       );
-      const views = answers.map((answer) =>
-        answer.status === 'fulfilled' ? answer.value.replicaSet : undefined,
-      );
+      const views = statuses.map((status) => status?.replicaSet);
+      last = views;
       return instances[find(views)];
     };
     try {
-      return await waitUntil(what, probe, 60_000);
+      return await waitUntil(what, probe, 60_000, 200);
     } catch (error) {
       throw new Error(`not in time: ${what}: ${JSON.stringify(last)}`, { cause: error });
     }

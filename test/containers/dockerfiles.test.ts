@@ -10,9 +10,10 @@ import { after, before, describe, it } from 'node:test';
 import { run } from '../kubernetes/box/processes.ts';
 import { buildNodeBaseImage } from '../kubernetes/images/build-images.ts';
 import { PRINT_IF_BUNDLED } from '../support/bundled.ts';
-import { onlyInSoak } from '../support/soak.ts';
 
 const repository = path.resolve(import.meta.dirname, '..', '..');
+/** With these arguments of `setpriv`, a build ends when the test's process does. */
+const UNSHARE = ['--pdeathsig', 'KILL', 'unshare'];
 const NAMESPACES = ['--mount', '--pid', '--fork', '--kill-child', '--mount-proc'];
 const OFFLINE = ['--net', 'sh', '-c', 'ip link set lo up && exec "$@"', 'sh'];
 const BASE = 'docker.io/library/node:24-slim';
@@ -30,16 +31,18 @@ function buildahIn(folder: string): (...args: readonly string[]) => Promise<stri
   };
   return (...args) => {
     const namespaces = [...NAMESPACES, ...(args[0] === 'build' ? [] : OFFLINE)];
-    return run('unshare', [...namespaces, 'buildah', ...storage, ...args], options);
+    return run('setpriv', [...UNSHARE, ...namespaces, 'buildah', ...storage, ...args], options);
   };
 }
 
-describe('the Dockerfiles', { concurrency: 2, ...onlyInSoak }, () => {
+const skip = (process.platform !== 'linux' || process.getuid?.() !== 0) && 'needs Linux and root';
+
+describe('the Dockerfiles', { skip, concurrency: 2 }, () => {
   const folder = mkdtempSync(path.join(os.tmpdir(), 'tonearm-buildah-'));
   const archive = path.join(folder, 'base.tar');
 
   before(async () => {
-    const { store, images } = await buildNodeBaseImage(path.join(folder, 'images'), BASE);
+    const { store, images } = await buildNodeBaseImage(BASE);
     const [, ...args] = store.dockerArchiveCommand(images, path.join(folder, 'index'));
     await run('tar', args.with(args.indexOf('-'), archive));
   });

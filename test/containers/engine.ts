@@ -8,8 +8,9 @@
 import { execFileSync, spawn } from 'node:child_process';
 import { closeSync, mkdirSync, openSync } from 'node:fs';
 import path from 'node:path';
-import { run, waitUntil } from '../kubernetes/box/processes.ts';
+import { run } from '../kubernetes/box/processes.ts';
 import type { Image, ImageStore } from '../kubernetes/images/image-store.ts';
+import { despite, waitUntil } from '../support/wait-until.ts';
 
 /** The environment variables that let commands and libraries find the engine. */
 export interface EngineEnvironment {
@@ -46,12 +47,13 @@ export async function startEngine(folder: string): Promise<EngineEnvironment> {
   engine.unref();
   await waitUntil(
     'the Docker engine answers',
-    async () => {
+    despite([/connect to the docker|did not end in time/i], async () => {
       if (engine.exitCode !== null) throw new Error(`it ended with ${engine.exitCode}`);
       await run('docker', ['version'], { env: { DOCKER_HOST: socket }, deadlineMs: 5_000 });
       return true;
-    },
+    }),
     60_000,
+    300,
   );
   return { DOCKER_HOST: socket };
 }

@@ -1,13 +1,13 @@
 /**
- * `node scripts/run.mjs test/containers/enter.ts [--only=TEXT] [--soak]`
+ * `node scripts/run.mjs test/containers/enter.ts [--only=TEXT] [--soak] [--prepare]`
  *
  * Runs the container tier on a Docker engine. It uses a running engine (`DOCKER_HOST` or the default socket) if there
  * is one. Otherwise it starts Debian's in new network, mount and PID namespaces that end with this process. Images are
  * built from the repository. Nothing is pulled unless `EMPLOYEES_IMAGE`, `ETCD_IMAGE` or `NODE_IMAGE` names another
- * image.
+ * image. `--prepare` only installs the programs.
  */
-import { type ChildProcess, spawn } from 'node:child_process';
-import { mkdirSync, readdirSync, rmSync } from 'node:fs';
+import { spawn } from 'node:child_process';
+import { globSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
@@ -24,14 +24,21 @@ const cacheFolder = path.join(
   ...['tonearm', 'containers'],
 );
 const { values } = parseArgs({
-  options: { only: { type: 'string' }, soak: { type: 'boolean', default: false } },
+  options: {
+    only: { type: 'string', default: '' },
+    soak: { type: 'boolean', default: false },
+    prepare: { type: 'boolean', default: false },
+  },
   allowPositionals: true,
 });
-if (values.soak) process.env['TONEARM_SOAK'] = 'true';
-const inside = [
-  ...[process.execPath, '--conditions=source', path.join(import.meta.dirname, 'inside.ts')],
-  values.only ?? '',
-];
+// Instances run from images, so the runner need not build its bundles.
+process.env['TONEARM_TEST_BUNDLE'] ??= 'false';
+const node = [process.execPath, '--conditions=source'];
+const files = globSync('test/containers/**/*.test.ts', { cwd: root }).filter((file) =>
+  values.only.split(',').some((text) => file.includes(text)),
+);
+/** This file runs outside the engine's namespaces, because it needs the npm registry and no engine. */
+const BUILDS = 'test/containers/dockerfiles.test.ts';
 
 /** The command prefix that creates the namespaces. All processes in them end when this one exits or is killed. */
 const namespaces = [
@@ -42,12 +49,25 @@ const namespaces = [
 ];
 
 const hasEngine = isEngineThere();
-const missing = hasEngine ? undefined : await missingNeeds();
+const missing = await missingNeeds();
 const etcd = findEtcd();
 if (missing !== undefined) skip(missing);
 else if (etcd === undefined)
   skip('it needs etcd: install etcd-server, or set ETCD_BIN to its binary');
-else await enter(etcd);
+else if (files.length === 0) {
+  process.stderr.write(`no test file matches ${values.only}\n`);
+  process.exitCode = 1;
+} else if (!values.prepare) {
+  const others = files.filter((file) => file !== BUILDS);
+  let code = others.length === 0 ? 0 : await enter(etcd, runnerFor('engine', others));
+  if (code === 0 && files.includes(BUILDS)) code = await runToEnd(runnerFor('builds', [BUILDS]));
+  process.exitCode = code;
+}
+
+function runnerFor(label: string, selected: readonly string[]): readonly string[] {
+  const flags = ['--tier=containers', `--label=${label}`, `--only=${selected.join()}`];
+  return [...node, 'test/run.ts', ...flags, ...(values.soak ? ['--soak'] : [])];
+}
 
 /** Reports that the container tests cannot run here. In CI this also fails the run, or the skip would go unnoticed. */
 function skip(reason: string): void {
@@ -57,10 +77,11 @@ function skip(reason: string): void {
 
 async function missingNeeds(): Promise<string | undefined> {
   if (process.platform !== 'linux' || process.getuid?.() !== 0)
-    return 'no Docker engine answers, and to start one it needs Linux and root';
+    return hasEngine
+      ? undefined
+      : 'no Docker engine answers, and to start one it needs Linux and root';
   const commands = {
-    dockerd: 'docker.io',
-    docker: 'docker.io',
+    ...(!hasEngine && { dockerd: 'docker.io', docker: 'docker.io' }),
     buildah: 'buildah',
     ip: 'iproute2',
     unshare: 'util-linux',
@@ -86,7 +107,7 @@ async function missingNeeds(): Promise<string | undefined> {
   }
 }
 
-async function enter(etcdBinary: string): Promise<void> {
+async function enter(etcdBinary: string, tests: readonly string[]): Promise<number> {
   mkdirSync(cacheFolder, { recursive: true });
   await sweep();
   const folder = path.join(cacheFolder, `run-${process.pid}`);
@@ -96,20 +117,18 @@ async function enter(etcdBinary: string): Promise<void> {
     TONEARM_CONTAINERS: JSON.stringify({
       folder,
       etcd: etcdBinary,
-      images: path.join(cacheFolder, 'images'),
       startsEngine: !hasEngine,
     }),
     // Testcontainers' cleanup container (Ryuk) is off because its image would have to be pulled. The test run removes
     // its own resources anyway.
     TESTCONTAINERS_RYUK_DISABLED: 'true',
   };
-  const command = hasEngine ? inside : [...namespaces, ...inside];
-  const [program = '', ...args] = command;
-  const child = spawn(program, args, { cwd: root, stdio: 'inherit', env: environment });
-  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
-    process.once(signal, () => void child.kill(hasEngine ? signal : 'SIGKILL'));
-  process.exitCode = await exitOf(child);
+  const inside = [...node, path.join(import.meta.dirname, 'inside.ts'), ...tests];
+  const code = hasEngine
+    ? await runToEnd(inside, environment)
+    : await runToEnd([...namespaces, ...inside], environment, 'SIGKILL');
   await remove(folder);
+  return code;
 }
 
 /** Removes the folders of earlier runs that were killed before they could clean up. */
@@ -125,7 +144,15 @@ async function remove(folder: string): Promise<void> {
   rmSync(folder, { recursive: true, force: true, maxRetries: 10 });
 }
 
-async function exitOf(child: ChildProcess): Promise<number> {
+/** Runs a command and returns its exit code. If this process is interrupted, it sends `stop` to the command. */
+async function runToEnd(
+  [program = '', ...args]: readonly string[],
+  env = process.env,
+  stop: NodeJS.Signals = 'SIGTERM',
+): Promise<number> {
+  const child = spawn(program, args, { cwd: root, stdio: 'inherit', env });
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
+    process.once(signal, () => void child.kill(stop));
   return new Promise((resolve) => {
     child.once('exit', (code) => resolve(code ?? 1));
     child.once('error', () => resolve(1));

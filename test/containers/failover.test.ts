@@ -4,7 +4,7 @@ import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { EmployeeWriter } from '../support/employee-writer.ts';
 import { LeaderWatch } from '../support/leader-watch.ts';
-import { waitUntil } from '../support/wait-until.ts';
+import { despite, waitUntil } from '../support/wait-until.ts';
 import { ContainerCluster } from './container-cluster.ts';
 
 /** The time after which any leader lease has expired, even one that had just been renewed. */
@@ -102,7 +102,10 @@ describe('failover in containers', () => {
     for (const writer of writers) {
       assert.deepEqual(writer.surprises, []);
       const stored = new Set(
-        await waitUntil('the rows can be listed', () => writer.stored().catch(() => undefined)),
+        await waitUntil(
+          'the rows can be listed',
+          despite([/"status":50[34]/], () => writer.stored()),
+        ),
       );
       assert.deepEqual(
         writer.acknowledged.filter((id) => !stored.has(id)),

@@ -8,13 +8,17 @@
 import { randomBytes } from 'node:crypto';
 import path from 'node:path';
 import { stringify } from 'yaml';
+import { despite, waitUntil } from '../support/wait-until.ts';
 import { collectionPath, connectAsAdmin } from './box/api.ts';
 import { binary, type Layout } from './box/layout.ts';
-import { run, waitUntil } from './box/processes.ts';
+import { run } from './box/processes.ts';
 import { type BoxNodes, boxNodes } from './box-nodes.ts';
 import { type ImageRole, imageNames } from './images/build-images.ts';
 import type { KubernetesObject, ObjectReference, Pod, PodReference } from './objects.ts';
 import { forward, type Reached, type Target } from './reach.ts';
+
+/** The API server rejects the first reads of a resource whose CRD is new, until it has filled its cache. */
+const CACHE_STARTING = /storage is \(re\)initializing/;
 
 export interface Kubernetes {
   readonly kubeconfig: string;
@@ -34,6 +38,7 @@ export interface Kubernetes {
   reach(target: Target): Promise<Reached>;
   /** Creates a namespace. Returns its name, and a function that deletes it without waiting. */
   makeNamespace(purpose: string): Promise<readonly [string, () => Promise<void>]>;
+  /** Polls at a pace that suits Kubernetes. Name the errors that `condition` may throw with `despite`. */
   waitUntil(
     awaited: string,
     condition: () => Promise<boolean> | boolean,
@@ -74,10 +79,7 @@ function connect(kubeconfig: string, registry: string, layout: Layout | undefine
       const found = await kubectl(args);
       return found === '' ? undefined : JSON.parse(found);
     }
-    const { code, body } = await api.request('GET', [collection, ...names].join('/'));
-    if (code === 404) return undefined;
-    if (code !== 200) throw new Error(`GET ${collection}: ${JSON.stringify(body)}`);
-    return body;
+    return api.read([collection, ...names].join('/'));
   };
   const get = async <T>({ kind, name, namespace = 'default' }: ObjectReference) =>
     (await read(kind, namespace, name)) as T | undefined;
@@ -117,8 +119,9 @@ function connect(kubeconfig: string, registry: string, layout: Layout | undefine
         },
       ];
     },
-    waitUntil: async (awaited, condition, deadlineMs = 120_000) =>
-      waitUntil(awaited, condition, deadlineMs),
+    waitUntil: async (awaited, condition, deadlineMs = 120_000) => {
+      await waitUntil(awaited, despite([CACHE_STARTING], condition), deadlineMs, 250);
+    },
   };
 }
 

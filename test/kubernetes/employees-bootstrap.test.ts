@@ -12,7 +12,7 @@ const kubernetes = withKubernetes();
 describe('the employees manifest on Kubernetes', () => {
   let employees: Employees;
   before(async () => {
-    employees = await Employees.open(kubernetes);
+    employees = await Employees.open(kubernetes, { lease: 'short' });
   });
   after(async () => employees.close());
 

@@ -69,7 +69,7 @@ const refusedLater: readonly BadSection[] = [
 describe('the config of a cluster on Kubernetes', () => {
   let employees: Employees;
   before(async () => {
-    employees = await Employees.open(kubernetes);
+    employees = await Employees.open(kubernetes, { lease: 'short' });
   });
   after(async () => {
     await replaceConfig({});

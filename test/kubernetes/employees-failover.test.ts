@@ -5,9 +5,11 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { onlyInSoak } from '../support/soak.ts';
+import { despite } from '../support/wait-until.ts';
 import { withKubernetes } from './cluster.ts';
 import { Writer } from './fixtures/employee-writer.ts';
 import { Employees } from './fixtures/employees.ts';
+import { POD_DOWN } from './fixtures/expected-errors.ts';
 import { scaleOperator } from './fixtures/operator.ts';
 
 const kubernetes = withKubernetes();
@@ -18,7 +20,7 @@ const set = 'employees-storage-1';
 describe('the leader of a replica set on Kubernetes', () => {
   let employees: Employees;
   before(async () => {
-    employees = await Employees.open(kubernetes);
+    employees = await Employees.open(kubernetes, { lease: 'short' });
   });
   after(async () => employees.close());
 
@@ -28,6 +30,17 @@ describe('the leader of a replica set on Kubernetes', () => {
   const termOf = async (): Promise<number> => {
     return Number((await employees.records()).get(`leaders/${await setUuid()}`)?.['term']);
   };
+  const hasLeaderAfter = async (term: number): Promise<boolean> => {
+    const uuid = await setUuid();
+    const leader = [...(await employees.statuses()).values()].find(
+      ({ replicaSet }) =>
+        replicaSet?.uuid === uuid && replicaSet.writable && replicaSet.term > term,
+    );
+    // The instances are asked first, because each read of etcd starts two processes.
+    if (leader === undefined) return false;
+    const record = (await employees.records()).get(`leaders/${uuid}`) ?? {};
+    return record['leader'] === leader.uuid && Number(record['term']) > term;
+  };
 
   /** Runs `hit` on the leader under write load, and waits for full recovery. `mend` undoes the fault, if necessary. */
   const survive = async (
@@ -35,19 +48,15 @@ describe('the leader of a replica set on Kubernetes', () => {
     hit: (leader: string) => Promise<void>,
     mend: () => Promise<void> = () => Promise.resolve(),
   ): Promise<Writer> => {
-    const writer = new Writer(employees, 'failover');
+    const writer = new Writer(employees, 'failover', { intervalMs: 20 });
     try {
       await writer.goesOn(kubernetes);
       const [leader, term] = [await employees.leaderOf(set), await termOf()];
       await hit(leader);
-      await kubernetes.waitUntil('a new term', async () => (await termOf()) > term);
-      await kubernetes.waitUntil('a writable leader', async () => {
-        const now = (await employees.records()).get(`leaders/${await setUuid()}`)?.['leader'];
-        const told = await employees.statuses();
-        return [...told.values()].some(
-          ({ uuid, replicaSet }) => uuid === now && replicaSet?.writable === true,
-        );
-      });
+      await kubernetes.waitUntil(
+        'a writable leader in a new term',
+        despite(POD_DOWN, () => hasLeaderAfter(term)),
+      );
       await writer.goesOn(kubernetes, 100);
       await mend();
       await employees.settled();

@@ -17,11 +17,12 @@ import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { parseArgs } from 'node:util';
 import { hasS3 } from '../support/s3.ts';
+import { waitUntil } from '../support/wait-until.ts';
 import { binariesFolder, ensureBinaries } from './box/binaries.ts';
 import { cacheFolder, type Layout, layoutOf, record, recorded } from './box/layout.ts';
 import { missingNeeds } from './box/needs.ts';
 import { unpackImages } from './box/node-disk.ts';
-import { endProcess, identify, type ProcessIdentity, waitUntil } from './box/processes.ts';
+import { endProcess, identify, type ProcessIdentity } from './box/processes.ts';
 import { claimRun } from './box/sweep-run.ts';
 import { buildImages } from './images/build-images.ts';
 import { buildPackedImage } from './images/packed-image.ts';
@@ -58,6 +59,8 @@ const { values, positionals } = parseArgs({
   allowPositionals: true,
 });
 if (values.soak) process.env['TONEARM_SOAK'] = 'true';
+// Instances run from images, so the runner need not build its bundles.
+process.env['TONEARM_TEST_BUNDLE'] ??= 'false';
 const jobs = planJobs();
 const failed: string[] = [];
 const running = new Set<Layout>();
@@ -91,18 +94,12 @@ if (failed.length > 0) {
 function planJobs(): readonly Job[] {
   if (positionals.length > 0)
     return [{ name: 'shell', nodes: Number(values.nodes), command: positionals }];
-  const runner = [...node, '--test', '--test-isolation=none', '--test-reporter=spec'];
-  const limit = `--test-timeout=${(values.soak ? 60 : 20) * 60_000}`;
-  return planLanes(values.only.split(',').filter(Boolean), values.soak).map((lane) => ({
-    name: lane.name,
-    nodes: lane.nodes,
-    command: [
-      ...runner,
-      limit,
-      '--test-force-exit',
-      ...lane.files.map((file) => path.join(import.meta.dirname, file)),
-    ],
-  }));
+  const runner = [...node, 'test/run.ts', '--tier=kubernetes', ...(values.soak ? ['--soak'] : [])];
+  const lanes = planLanes(values.only.split(',').filter(Boolean), values.soak);
+  return lanes.map(({ name, nodes, files }) => {
+    const paths = files.map((file) => `test/kubernetes/${file}`);
+    return { name, nodes, command: [...runner, `--label=${name}`, `--only=${paths.join()}`] };
+  });
 }
 
 /** Reports that the Kubernetes tests cannot run here. In CI this also fails the run, or the skip would go unnoticed. */
@@ -113,7 +110,7 @@ function skip(missing: string): void {
 
 async function prepare(binaries: string): Promise<void> {
   await ensureBinaries(binaries, report);
-  await unpackImages(await buildImages(path.join(cacheFolder, 'images'), binaries, values.soak));
+  await unpackImages(await buildImages(binaries, values.soak));
   report('images ready');
 }
 

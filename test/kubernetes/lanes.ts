@@ -11,13 +11,15 @@ export interface Lane {
   readonly files: readonly string[];
 }
 
-/** The longest lanes come first. A file belongs to the first lane that matches it. */
+/**
+ * A file belongs to the first lane that matches it, and a lane runs its files in alphabetical order. CI runs the first
+ * two lanes, which should take about equally long.
+ */
 const lanes = [
-  { name: 'production', nodes: 3, pattern: /^production/ },
-  { name: 'employees', nodes: 1, pattern: /^employees-(bootstrap|config|failover|scale|tls)/ },
+  { name: 'employees', nodes: 1, pattern: /^(charts|employees)-/ },
+  { name: 'production', nodes: 3, pattern: /^(?!soak\/)/ },
   { name: 'operator', nodes: 1, pattern: /^soak\/operator-killed/ },
   { name: 'upgrade', nodes: 1, pattern: /^soak\/upgrade/ },
-  { name: 'backup', nodes: 1, pattern: /^soak\/backup/ },
   { name: 'sites', nodes: 1, pattern: /^soak\/second-site/ },
   { name: 'tls', nodes: 1, pattern: /^soak\/tls/ },
   { name: 'lifecycle', nodes: 1, pattern: /^soak\/(idle|recreated)/ },
@@ -25,7 +27,6 @@ const lanes = [
   { name: 'harness', nodes: 1, pattern: /^soak\/harness/ },
   { name: 'recovery', nodes: 3, pattern: /^soak\/recovery/ },
   { name: 'scenarios', nodes: 3, pattern: /^soak\// },
-  { name: 'platform', nodes: 1, pattern: /./ },
 ] as const;
 
 /**

@@ -50,9 +50,14 @@ export function nodeOf(pod: Pod): string {
   return pod.spec?.nodeName ?? '';
 }
 
-/** Returns whether the pod's Ready condition is true. */
-export function isReady(pod: Pod | undefined): boolean {
+export interface HasConditions {
+  readonly status: Pick<Pod['status'], 'conditions'>;
+}
+
+/** Returns whether the pod's or node's Ready condition is true. */
+export function isReady(object: HasConditions | undefined): boolean {
   return (
-    pod?.status.conditions?.some((each) => each.type === 'Ready' && each.status === 'True') ?? false
+    object?.status.conditions?.some((each) => each.type === 'Ready' && each.status === 'True') ??
+    false
   );
 }

@@ -1,12 +1,14 @@
 /**
- * Tests rolling updates and node loss with the production example on three nodes, while writes flow through its
- * Service. How long writes are interrupted depends on the machine, so that time is printed but not asserted.
+ * Tests rolling updates, a drain and node loss with the production example on three nodes, while writes flow through
+ * its Service. How long writes are interrupted depends on the machine, so that time is printed but not asserted.
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { isSoak, onlyInSoak } from '../support/soak.ts';
+import { despite } from '../support/wait-until.ts';
 import { withKubernetes } from './cluster.ts';
 import { Employees, productionManifest, replicaSetOf } from './fixtures/employees.ts';
+import { ETCD_UNHEALTHY } from './fixtures/expected-errors.ts';
 import { operatorNode } from './fixtures/operator.ts';
 import { watchPods } from './fixtures/pod-watch.ts';
 import { withTraffic } from './fixtures/traffic.ts';
@@ -21,7 +23,7 @@ const storages = ['employees-storage-1', 'employees-storage-2'];
 describe('the production example', { skip: nodes === undefined && 'needs our own nodes' }, () => {
   let employees: Employees;
   before(async () => {
-    employees = await Employees.open(kubernetes, productionManifest);
+    employees = await Employees.open(kubernetes, { manifest: productionManifest });
   });
   after(async () => employees.close());
 
@@ -85,7 +87,7 @@ describe('the production example', { skip: nodes === undefined && 'needs our own
     },
   );
 
-  it('updates both storages at once on request, with no failed write', onlyInSoak, async () => {
+  it('updates both storages at once on request, with no failed write', async () => {
     await withTraffic({ kubernetes, employees }, 'concurrent rolling update', async () => {
       const { replaced, downTogether } = await watchPods(employees, async () => {
         const env = [{ name: 'ROLLOUT', value: 'concurrent' }];
@@ -111,30 +113,26 @@ describe('the production example', { skip: nodes === undefined && 'needs our own
     });
   });
 
-  it(
-    'never loses two members of a replica set to a drain during a rollout',
-    onlyInSoak,
-    async () => {
-      const leader = await employees.leaderOf(storages[0]!);
-      const node = nodeOf(await employees.pod(leader));
-      await withTraffic({ kubernetes, employees }, 'drain during a rollout', async (traffic) => {
-        const { downTogether } = await watchPods(employees, async () => {
-          await employees.patch({ image: kubernetes.images.employees });
-          await employees.condition('UpToDate', 'False');
-          try {
-            await drain(node);
-            await traffic.goesOn();
-          } finally {
-            // Volumes are tied to their node, so the evicted pods cannot start again until that node is uncordoned.
-            await kubernetes.kubectl(['uncordon', node]);
-          }
-          await employees.settled();
-        });
-        assert.deepEqual(downTogether, []);
+  it('never loses two members of a replica set to a drain during a rollout', async () => {
+    const leader = await employees.leaderOf(storages[0]!);
+    const node = nodeOf(await employees.pod(leader));
+    await withTraffic({ kubernetes, employees }, 'drain during a rollout', async (traffic) => {
+      const { downTogether } = await watchPods(employees, async () => {
+        await employees.patch({ image: kubernetes.images.employees });
+        await employees.condition('UpToDate', 'False');
+        try {
+          await drain(node);
+          await traffic.goesOn();
+        } finally {
+          // Volumes are tied to their node, so the evicted pods cannot start again until that node is uncordoned.
+          await kubernetes.kubectl(['uncordon', node]);
+        }
+        await employees.settled();
       });
-      assert.deepEqual(await images(), Array(6).fill(kubernetes.images.employees));
-    },
-  );
+      assert.deepEqual(downTogether, []);
+    });
+    assert.deepEqual(await images(), Array(6).fill(kubernetes.images.employees));
+  });
 
   it(
     'replaces an etcd member that lost its volume, and is Degraded until then',
@@ -149,7 +147,7 @@ describe('the production example', { skip: nodes === undefined && 'needs our own
         assert.match((await employees.condition('Degraded', 'True')).message, new RegExp(member));
         await kubernetes.waitUntil(
           'another member of that name',
-          async () => ![before, undefined].includes(await idOf()),
+          despite(ETCD_UNHEALTHY, async () => ![before, undefined].includes(await idOf())),
           300_000,
         );
         await employees.settled();
@@ -189,6 +187,7 @@ describe('the production example', { skip: nodes === undefined && 'needs our own
   };
 
   it("resumes writes automatically after losing the operator's node, or any node in a soak", async () => {
+    await employees.reset('short');
     const first = await operatorNode(kubernetes);
     await loseNode(first);
     for (const node of nodeNames) if (isSoak && node !== first) await loseNode(node);

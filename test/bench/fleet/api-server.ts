@@ -16,8 +16,7 @@ import { systemClock } from '../../../runtime/src/foundation/clock.ts';
 import { freePorts } from '../../../runtime/src/testing/free-ports.ts';
 import { binariesFolder, ensureBinaries } from '../../kubernetes/box/binaries.ts';
 import { cacheFolder } from '../../kubernetes/box/layout.ts';
-import { waitUntil } from '../../kubernetes/box/processes.ts';
-import { despite, NOT_FOUND, UNREACHABLE } from '../../support/wait-until.ts';
+import { despite, NOT_FOUND, UNREACHABLE, waitUntil } from '../../support/wait-until.ts';
 import type { Session } from '../session.ts';
 import { ServerProcess } from '../targets/server-process.ts';
 

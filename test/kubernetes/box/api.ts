@@ -1,17 +1,45 @@
-/** Sends requests to the API server directly, because each start of kubectl costs 0.1 s of CPU time. */
+/**
+ * Sends requests to the API server over connections that stay open. Tests poll it, and each start of kubectl costs
+ * 0.1 s of CPU time.
+ */
 import { readFileSync } from 'node:fs';
-import {
-  connectKubernetes,
-  type KubernetesConnection,
-} from '../../contract/kubernetes-connection.ts';
+import type { IncomingMessage } from 'node:http';
+import { Agent, request as send } from 'node:https';
+import { text } from 'node:stream/consumers';
+import type { Json } from '../../contract/kubernetes-connection.ts';
 import { apiServer, type Layout, pkiFile } from './layout.ts';
 
-export function connectAsAdmin(layout: Layout): KubernetesConnection {
-  const read = (name: string): string => readFileSync(pkiFile(layout, name), 'utf8');
-  return connectKubernetes({
-    url: apiServer,
-    tls: { ca: read('ca.crt'), cert: read('admin.crt'), key: read('admin.key') },
-  });
+export interface Api {
+  request(method: string, path: string, body?: object): Promise<{ code: number; body: Json }>;
+  /** Returns the object or list, or undefined if it does not exist. */
+  read(path: string): Promise<unknown>;
+}
+
+export function connectAsAdmin(layout: Layout): Api {
+  const file = (name: string): string => readFileSync(pkiFile(layout, name), 'utf8');
+  const tls = { ca: file('ca.crt'), cert: file('admin.crt'), key: file('admin.key') };
+  // An idle connection is closed here first, so that no request is sent while the server closes it.
+  const agent = new Agent({ ...tls, keepAlive: true, timeout: 10_000 });
+  const headers = { accept: 'application/json', 'content-type': 'application/json' };
+  const request: Api['request'] = async (method, path, body) => {
+    const response = await new Promise<IncomingMessage>((resolve, reject) => {
+      send(`${apiServer}${path}`, { method, headers, agent }, resolve)
+        .on('error', reject)
+        .end(JSON.stringify(body));
+    });
+    const content = await text(response);
+    const parsed = content.startsWith('{') ? (JSON.parse(content) as Json) : { text: content };
+    return { code: response.statusCode ?? 0, body: parsed };
+  };
+  return {
+    request,
+    read: async (path) => {
+      const { code, body } = await request('GET', path);
+      if (code === 404) return undefined;
+      if (code !== 200) throw new Error(`GET ${path}: ${JSON.stringify(body)}`);
+      return body;
+    },
+  };
 }
 
 const core = '/api/v1';
@@ -19,6 +47,7 @@ const collections: Readonly<Record<string, readonly [string, string]>> = {
   pod: [core, 'pods'],
   pvc: [core, 'persistentvolumeclaims'],
   secret: [core, 'secrets'],
+  tbk: ['/apis/tonearm.dev/v1alpha1', 'backups'],
   tcl: ['/apis/tonearm.dev/v1alpha1', 'clusters'],
   trs: ['/apis/tonearm.dev/v1alpha1', 'replicasets'],
 };

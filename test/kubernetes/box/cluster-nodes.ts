@@ -1,18 +1,14 @@
 /** Waits until a node that has joined the cluster can run pods. */
-import { kubectl } from './control-plane.ts';
+import { waitUntil } from '../../support/wait-until.ts';
+import { type HasConditions, isReady } from '../objects.ts';
+import { connectAsAdmin } from './api.ts';
 import type { Layout, NodeAddresses } from './layout.ts';
-import { waitUntil } from './processes.ts';
 
 export async function waitUntilUsable(layout: Layout, node: NodeAddresses): Promise<void> {
-  const status = 'jsonpath={.status.conditions[?(@.type=="Ready")].status}';
-  await waitUntil(
-    `node ${node.name} to be ready`,
-    async () => (await kubectl(layout, ['get', 'node', node.name, '-o', status])) === 'True',
-    180_000,
-  );
-  await waitUntil(
-    'the default service account',
-    async () => (await kubectl(layout, ['get', 'serviceaccount', 'default', '-o', 'name'])) !== '',
-    120_000,
-  );
+  const api = connectAsAdmin(layout);
+  const isNodeReady = async (): Promise<boolean> =>
+    isReady((await api.read(`/api/v1/nodes/${node.name}`)) as HasConditions | undefined);
+  await waitUntil(`node ${node.name} to be ready`, isNodeReady, 180_000, 200);
+  const account = '/api/v1/namespaces/default/serviceaccounts/default';
+  await waitUntil('the default service account', () => api.read(account), 120_000, 200);
 }

@@ -5,6 +5,7 @@
  */
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { despite, UNREACHABLE, waitUntil } from '../../support/wait-until.ts';
 import { connectAsAdmin } from './api.ts';
 import { baseObjects } from './base-objects.ts';
 import {
@@ -21,14 +22,7 @@ import {
   serviceRange,
 } from './layout.ts';
 import { makeCertificates } from './pki.ts';
-import {
-  endProcess,
-  isAlive,
-  type ProcessIdentity,
-  run,
-  startDaemon,
-  waitUntil,
-} from './processes.ts';
+import { endProcess, isAlive, type ProcessIdentity, run, startDaemon } from './processes.ts';
 import { provisionVolumes } from './provisioner.ts';
 import { recordTimeline } from './timeline.ts';
 
@@ -86,7 +80,8 @@ export async function makeBridge(): Promise<void> {
 
 async function startApiServer(layout: Layout): Promise<void> {
   const server = start(layout, 'kube-apiserver', apiServerFlags(layout));
-  await waitUntil('the API server to be ready', () => isReady(layout, server), 120_000);
+  const probe = despite([UNREACHABLE], () => isReady(layout, server));
+  await waitUntil('the API server to be ready', probe, 120_000, 200);
 }
 
 function start(layout: Layout, command: string, flags: readonly string[]): ProcessIdentity {

@@ -7,6 +7,7 @@
  */
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { despite, waitUntil } from '../../support/wait-until.ts';
 import { makeNodeCgroups, sweepCgroups } from './cgroups.ts';
 import {
   binary,
@@ -24,14 +25,7 @@ import {
 import { containerdConfig, kubeletConfig, networkConfig, proxyConfig } from './node-config.ts';
 import { copyUnpackedImages } from './node-disk.ts';
 import { makeNodeCertificate } from './pki.ts';
-import {
-  endProcess,
-  identify,
-  type ProcessIdentity,
-  run,
-  startDaemon,
-  waitUntil,
-} from './processes.ts';
+import { endProcess, identify, type ProcessIdentity, run, startDaemon } from './processes.ts';
 
 const containerdSocket = '/run/containerd/containerd.sock';
 const daemons = ['kubelet', 'kube-proxy', 'containerd'] as const;
@@ -190,11 +184,11 @@ async function startContainerd(layout: Layout, node: NodeAddresses): Promise<voi
   startInNode(layout, node, 'containerd', ['containerd', '--config', config]);
   await waitUntil(
     `containerd of ${node.name}`,
-    async () => {
-      await ctr(layout, node, ['version']);
-      return true;
-    },
+    despite([/failed to dial|cannot access socket|connection refused/], () =>
+      ctr(layout, node, ['version']),
+    ),
     60_000,
+    200,
   );
 }
 

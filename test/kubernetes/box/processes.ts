@@ -59,7 +59,9 @@ export async function run(
 export function startDaemon(command: readonly string[], log: string): ProcessIdentity {
   const [program = '', ...args] = command;
   const output = openSync(log, 'a');
-  const child = spawn(program, args, { detached: true, stdio: ['ignore', output, output] });
+  // The daemons are written in Go. They use less CPU time if they collect garbage less often.
+  const env = { ...process.env, GOGC: '400' };
+  const child = spawn(program, args, { env, detached: true, stdio: ['ignore', output, output] });
   closeSync(output);
   child.unref();
   // The error is ignored, because the code that waits for the daemon reports its failure in more detail.
@@ -101,30 +103,6 @@ export async function endProcess(
   while (isAlive(identity)) {
     if (Date.now() > patience) signalProcess(identity, 'SIGKILL');
     await delay(20);
-  }
-}
-
-/** Waits until the condition holds. A timeout error names what was awaited and the last result. */
-export async function waitUntil(
-  awaited: string,
-  condition: () => Promise<boolean> | boolean,
-  deadlineMs: number,
-): Promise<void> {
-  const end = Date.now() + deadlineMs;
-  let last: unknown = 'it does not hold';
-  for (;;) {
-    try {
-      if (await condition()) return;
-      last = 'it does not hold';
-    } catch (error) {
-      // Errors are expected while something is still starting. The last one is reported on a timeout.
-      last = error;
-    }
-    if (Date.now() > end) {
-      const reason = last instanceof Error ? last.message : String(last);
-      throw new Error(`waited ${deadlineMs} ms for ${awaited}: ${reason}`, { cause: last });
-    }
-    await delay(200);
   }
 }
 

@@ -38,7 +38,7 @@ export async function provisionVolumes(layout: Layout): Promise<never> {
   for (;;) {
     // Errors are ignored, because tests restart the API server.
     await provision().catch(() => undefined);
-    await delay(1000);
+    await delay(500);
   }
 }
 

@@ -16,6 +16,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import path from 'node:path';
+import { NO_METADATA } from '../../support/s3.ts';
 import { cacheFolder } from '../box/layout.ts';
 import { pauseImage } from '../box/node-config.ts';
 import { run } from '../box/processes.ts';
@@ -32,6 +33,8 @@ import { type ProductionFiles, productionFiles } from './production-files.ts';
 import { extractRelease } from './release.ts';
 
 const repository = path.resolve(import.meta.dirname, '..', '..', '..');
+/** The Kubernetes and container tiers share this store, because their images have most layers in common. */
+const storeFolder = path.join(cacheFolder, 'images');
 const filesOf = new Map<string, ProductionFiles>();
 const user = 65532;
 const busybox = '/bin/busybox';
@@ -76,15 +79,9 @@ export interface BuiltImages {
   readonly images: readonly Image[];
 }
 
-/**
- * Builds the images of the Kubernetes tier, and stores them in `folder`. `binaries` is the folder that contains etcd.
- */
-export async function buildImages(
-  folder: string,
-  binaries: string,
-  withReleased: boolean,
-): Promise<BuiltImages> {
-  const store = new ImageStore(folder);
+/** Builds the images of the Kubernetes tier. `binaries` is the folder that contains etcd. */
+export async function buildImages(binaries: string, withReleased: boolean): Promise<BuiltImages> {
+  const store = new ImageStore(storeFolder);
   const names = imageNames('localhost');
   const base = await store.layer(baseLayer());
   const node = await store.layer(await nodeLayer());
@@ -119,8 +116,8 @@ export async function buildImages(
 }
 
 /** Builds the images for the container tier: the employees example, plain Node, and this machine's etcd. */
-export async function buildContainerImages(folder: string, etcd: string): Promise<BuiltImages> {
-  const store = new ImageStore(folder);
+export async function buildContainerImages(etcd: string): Promise<BuiltImages> {
+  const store = new ImageStore(storeFolder);
   const names = imageNames('localhost');
   const base = await store.layer(baseLayer());
   const node = await store.layer(await nodeLayer());
@@ -136,8 +133,8 @@ export async function buildContainerImages(folder: string, etcd: string): Promis
 }
 
 /** Builds a stand-in for the official Node base image, with a shell, Node and npm, that runs as root. */
-export async function buildNodeBaseImage(folder: string, name: string): Promise<BuiltImages> {
-  const store = new ImageStore(folder);
+export async function buildNodeBaseImage(name: string): Promise<BuiltImages> {
+  const store = new ImageStore(storeFolder);
   const layers = [baseLayer(), await nodeLayer(), await npmLayer()];
   const blobs = await Promise.all(layers.map((layer) => store.layer(layer)));
   const Env = [
@@ -183,9 +180,10 @@ function config(specific: ImageConfig): ImageConfig {
 
 function applicationConfig(application: Application): ImageConfig {
   const files = application.entry.map((file) => `/app/${file}`);
+  const noMetadata = Object.entries(NO_METADATA).map((pair) => pair.join('='));
   return config({
     Entrypoint: ['/bin/node', ...files],
-    Env: ['PATH=/bin', 'HOME=/tmp', 'NODE_ENV=production'],
+    Env: ['PATH=/bin', 'HOME=/tmp', 'NODE_ENV=production', ...noMetadata],
     WorkingDir: '/app',
   });
 }

@@ -38,7 +38,7 @@ export async function buildPackedImage(): Promise<void> {
   try {
     const [buildah, base, cwd] = [`${folder}/buildah`, `${folder}/base.tar`, `${folder}/shop`];
     writeFileSync(buildah, BUILDAH, { mode: 0o755 });
-    const { store, images } = await buildNodeBaseImage(path.join(folder, 'images'), BASE);
+    const { store, images } = await buildNodeBaseImage(BASE);
     const [, ...args] = store.dockerArchiveCommand(images, path.join(folder, 'index'));
     await run('tar', args.with(args.indexOf('-'), base));
     await run(buildah, ['pull', '--quiet', `docker-archive:${base}`]);

@@ -1,8 +1,10 @@
 /** Tests that the harness's faults have their intended effect, and that Kubernetes itself recovers from them. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
+import { ignoring } from '../../support/wait-until.ts';
 import { withKubernetes } from '../cluster.ts';
 import { askCounter, counterObjects, counterPort, waitForCounter } from '../fixtures/counter.ts';
+import { NOT_IN_DNS, POD_DOWN } from '../fixtures/expected-errors.ts';
 import { isReady, type Pod } from '../objects.ts';
 
 const kubernetes = withKubernetes();
@@ -81,8 +83,8 @@ describe('a pod of a StatefulSet', () => {
       await assert.rejects(askCounter(address()));
       await nodes!.start('n1');
       await kubernetes.waitUntil('the counter to have started again', async () => {
-        const now = await askCounter(address());
-        return now.starts > startsBefore;
+        const now = await askCounter(address()).catch(ignoring(...POD_DOWN, NOT_IN_DNS));
+        return now !== undefined && now.starts > startsBefore;
       });
       await waitForCounter(kubernetes, namespace, 1);
     });

@@ -1,8 +1,10 @@
 /** Tests that nodes can be added and lost, and that pods on different nodes can reach each other. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
+import { despite } from '../../support/wait-until.ts';
 import { withKubernetes } from '../cluster.ts';
 import { askCounter, counterObjects, counterPort, waitForCounter } from '../fixtures/counter.ts';
+import { NOT_IN_DNS, POD_DOWN } from '../fixtures/expected-errors.ts';
 import type { Pod } from '../objects.ts';
 
 const kubernetes = withKubernetes();
@@ -66,7 +68,7 @@ describe('a second node', { skip: nodes === undefined && 'needs our own node' },
     await kubernetes.waitUntil(
       'the pod to have started again',
       // The pod has restarted once, or twice if Kubernetes had already evicted it.
-      async () => (await askCounter(address)).starts > 1,
+      despite([...POD_DOWN, NOT_IN_DNS], async () => (await askCounter(address)).starts > 1),
     );
   });
 });

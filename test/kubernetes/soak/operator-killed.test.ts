@@ -4,12 +4,17 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
+import { despite, ignoring } from '../../support/wait-until.ts';
 import { withKubernetes } from '../cluster.ts';
 import { Writer } from '../fixtures/employee-writer.ts';
 import { Employees } from '../fixtures/employees.ts';
+import { NO_POD, POD_DOWN } from '../fixtures/expected-errors.ts';
 import { operatorNamespace, operatorPod } from '../fixtures/operator.ts';
 
 const kubernetes = withKubernetes();
+const NO_OPERATOR = /no pod of the operator is running/;
+const NO_PROCESS =
+  /no running (container|task)|no process of|ctr: .*not found|No such (file|process)/;
 const nodes = kubernetes.nodes;
 const set = 'employees-storage-1';
 
@@ -36,7 +41,11 @@ describe('an operator that is killed during a change', {
       return true;
     };
     // The kill is retried, because the kubelet's restart back-off may leave the pod without a process for a while.
-    await kubernetes.waitUntil('a process to kill', () => kill().catch(() => false), 120_000);
+    await kubernetes.waitUntil(
+      'a process to kill',
+      despite([NO_OPERATOR, NO_POD, NO_PROCESS], kill),
+      120_000,
+    );
   };
   const deletePod: Kill = async () => {
     const pod = await operatorPod(kubernetes);
@@ -68,7 +77,7 @@ describe('an operator that is killed during a change', {
       await kubernetes.waitUntil('an instance to be locked', async () => {
         const others = (await employees.pods()).filter((pod) => pod !== follower);
         const told = await Promise.all(
-          others.map((pod) => employees.status(pod).catch(() => undefined)),
+          others.map((pod) => employees.status(pod).catch(ignoring(...POD_DOWN))),
         );
         return told.some((status) => (status?.preparedChangeId ?? null) !== null);
       });
@@ -132,11 +141,9 @@ describe('an operator that is killed during a change', {
           };
           await kubernetes.waitUntil(`the reason ${reason}`, reached, 180_000);
           await kill();
-          await kubernetes.waitUntil('an operator', async () =>
-            operatorPod(kubernetes).then(
-              () => true,
-              () => false,
-            ),
+          await kubernetes.waitUntil(
+            'an operator',
+            despite([NO_OPERATOR], async () => (await operatorPod(kubernetes)) !== ''),
           );
         }
         await fresh.settled();

@@ -2,7 +2,9 @@
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { describe, it } from 'node:test';
+import { ignoring } from '../../support/wait-until.ts';
 import { withKubernetes } from '../cluster.ts';
+import { NOT_IN_DNS, POD_DOWN } from '../fixtures/expected-errors.ts';
 import { installOperator } from '../fixtures/operator.ts';
 import { packed } from '../images/packed-image.ts';
 
@@ -25,7 +27,8 @@ describe('a packed image', { skip: nodes === undefined && 'needs our own nodes' 
       port: 8081,
     });
     const isServing = async (): Promise<boolean> =>
-      (await fetch(`http://${address}/hello`).catch(() => undefined))?.ok === true;
+      (await fetch(`http://${address}/hello`).catch(ignoring(...POD_DOWN, NOT_IN_DNS)))?.ok ===
+      true;
     await kubernetes.waitUntil('the Service to have its endpoint', isServing);
     const note = { id: 'a', text: 'Milk' };
     const request = {

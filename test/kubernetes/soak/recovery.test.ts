@@ -3,38 +3,30 @@
  * deletions by itself or through the commands that the conditions print.
  */
 import assert from 'node:assert/strict';
-import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Condition } from '@tonearm/operator/api';
-import { NO_METADATA, S3_BUCKET, S3_KEYS, type S3Server, startS3 } from '../../support/s3.ts';
+import { type S3Server, startS3 } from '../../support/s3.ts';
 import { hostAddress } from '../box/layout.ts';
-import { run } from '../box/processes.ts';
 import { withKubernetes } from '../cluster.ts';
-import { Writer } from '../fixtures/employee-writer.ts';
+import { backupTo, s3Secret } from '../fixtures/backups.ts';
+import { writeSome } from '../fixtures/employee-writer.ts';
 import { Employees, productionManifest } from '../fixtures/employees.ts';
-import { installOperator, repository, scaleOperator } from '../fixtures/operator.ts';
+import { installOperator, scaleOperator } from '../fixtures/operator.ts';
+import { loseStorage, obey } from '../fixtures/recovery.ts';
 import { withTraffic } from '../fixtures/traffic.ts';
 import { otherVersions } from '../images/build-images.ts';
 import { nodeOf } from '../objects.ts';
 
 const kubernetes = withKubernetes();
-const SET = 'employees-storage-2';
 const skip = kubernetes.nodes === undefined && 'needs our own nodes';
 
 describe('the production example', { skip }, () => {
   let s3: S3Server;
   let employees: Employees;
   let remove: (() => Promise<void>) | undefined;
-  let batch = 0;
 
-  const apply = (): Promise<void> => {
-    const bucket = { bucket: S3_BUCKET, endpoint: s3.endpoint, credentialsSecretName: 's3' };
-    return employees.apply({
-      env: Object.entries(NO_METADATA).map(([name, value]) => ({ name, value })),
-      backup: { destination: { s3: bucket }, archiveIntervalSeconds: 1 },
-    });
-  };
+  const apply = (): Promise<void> => employees.apply({ backup: backupTo(s3) });
 
   before(async () => {
     [s3] = await Promise.all([startS3(hostAddress), installOperator(kubernetes)]);
@@ -51,11 +43,7 @@ describe('the production example', { skip }, () => {
       await employees.close();
       await removeNamespace();
     };
-    const metadata = { name: 's3' };
-    await kubernetes.apply(
-      [{ apiVersion: 'v1', kind: 'Secret', metadata, stringData: S3_KEYS }],
-      namespace,
-    );
+    await kubernetes.apply([s3Secret], namespace);
     employees = new Employees(kubernetes, namespace, productionManifest);
     await apply();
     await employees.settled();
@@ -76,14 +64,6 @@ describe('the production example', { skip }, () => {
     });
   }
 
-  async function write(): Promise<Writer> {
-    await employees.close();
-    const writer = new Writer(employees, `recovery-${batch++}`);
-    await writer.goesOn(kubernetes, 50);
-    await writer.stop();
-    return writer;
-  }
-
   /** Asserts that the cluster settles after `disturb`, accepts writes again, and has lost no acknowledged one. */
   async function recovers(title: string, disturb: () => Promise<void>): Promise<void> {
     const settle = async (): Promise<void> => {
@@ -91,14 +71,6 @@ describe('the production example', { skip }, () => {
       await employees.settled();
     };
     await withTraffic({ kubernetes, employees }, title, settle, { mayFail: true, timeoutMs: 5000 });
-  }
-
-  /** Runs the command that the pattern captures in a shell, exactly as the message prints it. */
-  async function obey({ message }: Condition, pattern: RegExp): Promise<string> {
-    const command = pattern.exec(message)?.[1] ?? assert.fail(message);
-    const tonearm = 'tonearm() { "$NODE" --conditions=source "$CLI" "$@"; }';
-    const env = { NODE: process.execPath, CLI: path.join(repository, 'cli', 'src', 'main.ts') };
-    return run('sh', ['-c', `${tonearm}\n${command}`], { env });
   }
 
   /** Asserts that the cluster is Ready and not Degraded until `change` has settled, and that no write fails. */
@@ -124,22 +96,6 @@ describe('the production example', { skip }, () => {
       [...seen.keys()].filter((line) => alarm.test(line)),
       [],
     );
-  }
-
-  async function loseStorage(): Promise<Condition> {
-    const pods = [`${SET}-0`, `${SET}-1`];
-    await employees.kubectl('delete', 'pvc', ...pods.map((pod) => `data-${pod}`), '--wait=false');
-    await employees.kubectl('delete', 'pod', ...pods, '--wait=false');
-    let offer: Condition | undefined;
-    await kubernetes.waitUntil(
-      'the offer of a restore',
-      async () => {
-        offer = await employees.condition('Stalled', 'True', 'InstanceLostData');
-        return offer.message.includes('restore-from-backup');
-      },
-      240_000,
-    );
-    return offer ?? assert.fail();
   }
 
   scenario('raises no alarm when its image changes', async () => {
@@ -214,20 +170,11 @@ describe('the production example', { skip }, () => {
     });
   });
 
-  scenario('offers to restore a storage that has lost its volumes', async () => {
-    await employees.condition('WalArchived', 'True');
-    // These rows are archived in time, because the pods keep running for five seconds after their deletion.
-    const earlier = await write();
-    await obey(await loseStorage(), /Otherwise, (kubectl .*?) restores it/);
-    await employees.settled();
-    await write();
-    assert.deepEqual(await earlier.lost(kubernetes), []);
-  });
-
   scenario(
-    'is not Ready after that loss is accepted, until the printed command has recreated the buckets',
+    'is not Ready after the loss of a storage is accepted, until the printed command has recreated the buckets',
     async () => {
-      const offer = await loseStorage();
+      await employees.condition('WalArchived', 'True');
+      const offer = await loseStorage(employees);
       await obey(offer, /run (kubectl annotate .*?) and then/);
       await obey(offer, /and then (kubectl delete .*?) to remove/);
       const remake = /empty, run: (tonearm .*)$/;
@@ -242,7 +189,7 @@ describe('the production example', { skip }, () => {
       );
       assert.match(await obey(advice, remake), /^Recreated 1500 buckets/);
       await employees.settled();
-      await write();
+      await writeSome(kubernetes, employees);
     },
   );
 

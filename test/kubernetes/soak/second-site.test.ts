@@ -2,9 +2,11 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { connect } from '@tonearm/runtime/client';
-import { NO_METADATA, S3_BUCKET, S3_KEYS, type S3Server, startS3 } from '../../support/s3.ts';
+import { type S3Server, startS3 } from '../../support/s3.ts';
+import { despite } from '../../support/wait-until.ts';
 import { hostAddress } from '../box/layout.ts';
 import { withKubernetes } from '../cluster.ts';
+import { backupTo, s3Secret } from '../fixtures/backups.ts';
 import { Writer } from '../fixtures/employee-writer.ts';
 import { Employees, employee } from '../fixtures/employees.ts';
 import { installOperator } from '../fixtures/operator.ts';
@@ -36,18 +38,10 @@ describe('a cluster with a standby', {
 
   async function create(site: string, spec: object): Promise<Employees> {
     const [namespace] = await kubernetes.makeNamespace(site);
-    const metadata = { name: 's3' };
-    const secret = { apiVersion: 'v1', kind: 'Secret', metadata, stringData: S3_KEYS };
-    await kubernetes.apply([secret], namespace);
-    const bucket = { bucket: S3_BUCKET, endpoint: s3.endpoint, credentialsSecretName: 's3' };
+    await kubernetes.apply([s3Secret], namespace);
     const employees = new Employees(kubernetes, namespace);
     sites.push(employees);
-    await employees.apply({
-      env: Object.entries(NO_METADATA).map(([name, value]) => ({ name, value })),
-      backup: { destination: { s3: bucket }, archiveIntervalSeconds: 1 },
-      failover: { mode: 'Stateful' },
-      ...spec,
-    });
+    await employees.apply({ backup: backupTo(s3), ...spec });
     await employees.settled();
     return employees;
   }
@@ -87,10 +81,10 @@ describe('a cluster with a standby', {
     await from.patch({ seal: null, standby: { promote: null } });
     await from.condition('Following', 'True');
     await Promise.all([from.settled(), to.settled()]);
-    await kubernetes.waitUntil('the old site to catch up', async () => {
-      await assertHas(from, next.acknowledged);
-      return true;
-    });
+    await kubernetes.waitUntil(
+      'the old site to catch up',
+      async () => (await next.lost(kubernetes, from)).length === 0,
+    );
     assert.notEqual((await from.post(employee('rejected'))).status, 201);
   }
 
@@ -110,14 +104,15 @@ describe('a cluster with a standby', {
       headers: { 'content-type': 'application/json' },
       body: JSON.stringify({ name: user.user, password: user.password, grants }),
     });
-    await kubernetes.waitUntil('a row in the new space', async () => {
+    const hasRow = async (): Promise<boolean> => {
       await callAsUser(paris, 'crud.replace_object', ['note', { id: 7 }]);
-      assert.match(
-        JSON.stringify(await callAsUser(berlin, 'crud.get', ['note', 7])),
-        /"rows":\[\[7,/,
+      return JSON.stringify(await callAsUser(berlin, 'crud.get', ['note', 7])).includes(
+        '"rows":[[7,',
       );
-      return true;
-    });
+    };
+    // The standby gets the user and the space with the next upload.
+    const notYet = [/UNAUTHORIZED|credentials are invalid/, /SCHEMA_(MISSING|STALE)/];
+    await kubernetes.waitUntil('a row in the new space', despite(notYet, hasRow));
     await assertHas(berlin, ['first']);
   });
 

@@ -4,8 +4,10 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
+import { despite, ignoring } from '../../support/wait-until.ts';
 import { withKubernetes } from '../cluster.ts';
 import { Employees } from '../fixtures/employees.ts';
+import { ETCD_UNHEALTHY, NO_POD } from '../fixtures/expected-errors.ts';
 import { withTraffic } from '../fixtures/traffic.ts';
 import { isReady, nodeOf } from '../objects.ts';
 
@@ -19,7 +21,7 @@ const etcd = 'employees-etcd-0';
 describe('the small example', { skip: nodes === undefined && 'needs our own nodes' }, () => {
   let employees: Employees;
   before(async () => {
-    employees = await Employees.open(kubernetes);
+    employees = await Employees.open(kubernetes, { lease: 'short' });
   });
   after(async () => employees.close());
 
@@ -121,7 +123,11 @@ describe('the small example', { skip: nodes === undefined && 'needs our own node
       });
       const hasThree = async (): Promise<boolean> =>
         (await employees.healthyEtcdMembers()).size === 3;
-      await kubernetes.waitUntil('three healthy members', hasThree, 300_000);
+      await kubernetes.waitUntil(
+        'three healthy members',
+        despite(ETCD_UNHEALTHY, hasThree),
+        300_000,
+      );
       await employees.settled();
     });
   });
@@ -131,7 +137,7 @@ describe('the small example', { skip: nodes === undefined && 'needs our own node
       // This cluster collects no metrics, so the test relies on `--min`, which the autoscaler enforces without them.
       await employees.kubectl('autoscale', 'trs/employees-router-1', '--min=2', '--max=3');
       await kubernetes.waitUntil('a second router', async () =>
-        isReady(await employees.pod('employees-router-1-1')),
+        isReady(await employees.pod('employees-router-1-1').catch(ignoring(NO_POD))),
       );
       await employees.settled();
     });

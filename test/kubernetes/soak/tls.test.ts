@@ -5,9 +5,11 @@ import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import type { Cluster } from '@tonearm/operator/api';
 import { parse } from 'yaml';
+import { despite } from '../../support/wait-until.ts';
 import { withKubernetes } from '../cluster.ts';
 import { Visitor } from '../fixtures/credentials.ts';
 import { Employees, employee } from '../fixtures/employees.ts';
+import { POD_DOWN } from '../fixtures/expected-errors.ts';
 import { installOperator, operatorNamespace, operatorSettings } from '../fixtures/operator.ts';
 import { withTraffic } from '../fixtures/traffic.ts';
 import { otherVersions } from '../images/build-images.ts';
@@ -87,7 +89,7 @@ describe('a cluster of release 0.1.0', { skip }, () => {
       const { ca } = (await visitor.credentials()).etcd;
       const isRejected = async (): Promise<boolean> =>
         !(await visitor.usesEtcd({ ...old.etcd, ca })).includes(true);
-      await kubernetes.waitUntil('etcd to restart', isRejected);
+      await kubernetes.waitUntil('etcd to restart', despite(POD_DOWN, isRejected));
       await employees.settled();
     });
     const { cookie, etcd, instance } = await visitor.credentials();

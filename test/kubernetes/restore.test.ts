@@ -1,20 +1,24 @@
-/** Truncates a space, deletes its namespace, and restores the cluster from S3 to just before the truncation. */
+/**
+ * Turns on backups for the production example, and restores it from S3: first one storage that has lost its volumes,
+ * and then the whole cluster, to just before a truncation. This deletes the lane's shared cluster.
+ */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import type { Backup } from '@tonearm/operator/api';
 import { connect } from '@tonearm/runtime/client';
 import { Archive, NodeStores, overviewOf } from '@tonearm/runtime/data';
-import { employees as space } from '../../../examples/employees/roles/employee-space.ts';
-import { NO_METADATA, S3_BUCKET, S3_KEYS, type S3Server, startS3 } from '../../support/s3.ts';
-import { hostAddress } from '../box/layout.ts';
-import { withKubernetes } from '../cluster.ts';
-import { Writer } from '../fixtures/employee-writer.ts';
-import { Employees } from '../fixtures/employees.ts';
-import { installOperator } from '../fixtures/operator.ts';
+import { employees as space } from '../../examples/employees/roles/employee-space.ts';
+import { S3_BUCKET, S3_KEYS, type S3Server, startS3 } from '../support/s3.ts';
+import { eventually } from '../support/wait-until.ts';
+import { hostAddress } from './box/layout.ts';
+import { withKubernetes } from './cluster.ts';
+import { backupTo, s3Secret } from './fixtures/backups.ts';
+import { Writer, writeSome } from './fixtures/employee-writer.ts';
+import { Employees, productionManifest } from './fixtures/employees.ts';
+import { loseStorage, obey } from './fixtures/recovery.ts';
 
 const kubernetes = withKubernetes();
 const apiVersion = 'tonearm.dev/v1alpha1';
-const env = Object.entries(NO_METADATA).map(([name, value]) => ({ name, value }));
 
 describe('a cluster with backups in S3', {
   skip: kubernetes.nodes === undefined && 'needs our own nodes',
@@ -22,32 +26,22 @@ describe('a cluster with backups in S3', {
   let s3: S3Server;
   let rows: readonly unknown[];
   let time: string;
-  const bucket = () => ({ bucket: S3_BUCKET, endpoint: s3.endpoint });
-  const place = () => ({ s3: { ...bucket(), credentialsSecretName: 's3' } });
+  let original: Employees;
 
   before(async () => {
-    [s3] = await Promise.all([startS3(hostAddress), installOperator(kubernetes)]);
+    [s3, original] = await Promise.all([
+      startS3(hostAddress),
+      Employees.open(kubernetes, { manifest: productionManifest }),
+    ]);
+    await archiveToS3(original);
   });
   after(async () => s3[Symbol.asyncDispose]());
 
-  async function create(spec: object): Promise<Employees> {
-    const [namespace] = await kubernetes.makeNamespace('backup');
-    const secret = {
-      apiVersion: 'v1',
-      kind: 'Secret',
-      metadata: { name: 's3' },
-      stringData: S3_KEYS,
-    };
-    await kubernetes.apply([secret], namespace);
-    const employees = new Employees(kubernetes, namespace);
-    await employees.apply({
-      env,
-      backup: { destination: place(), archiveIntervalSeconds: 1 },
-      ...spec,
-    });
+  async function archiveToS3(employees: Employees, spec: object = {}): Promise<void> {
+    await kubernetes.apply([s3Secret], employees.namespace);
+    await employees.apply({ backup: backupTo(s3), ...spec });
     await employees.settled();
     await employees.condition('WalArchived', 'True');
-    return employees;
   }
 
   async function clientOf(employees: Employees) {
@@ -76,7 +70,7 @@ describe('a cluster with backups in S3', {
       secret_access_key: S3_KEYS.AWS_SECRET_ACCESS_KEY,
     };
     const archive = await Archive.open(new NodeStores(), {
-      destination: { kind: 's3', ...bucket() },
+      destination: { kind: 's3', bucket: S3_BUCKET, endpoint: s3.endpoint },
       credentials,
     });
     const now = new Date().toISOString();
@@ -88,43 +82,54 @@ describe('a cluster with backups in S3', {
     return to;
   }
 
+  it('offers to restore a storage that has lost its volumes', async () => {
+    // These rows are archived in time, because the pods keep running for five seconds after their deletion.
+    const earlier = await writeSome(kubernetes, original);
+    await obey(await loseStorage(original), /Otherwise, (kubectl .*?) restores it/);
+    await original.settled();
+    await writeSome(kubernetes, original);
+    assert.deepEqual(await earlier.lost(kubernetes), []);
+  });
+
   it('is backed up on a schedule, truncated, and deleted with its namespace', async () => {
-    const employees = await create({});
-    const { namespace } = employees;
-    const writer = new Writer(employees, 'backup');
+    const { namespace } = original;
+    const writer = new Writer(original, 'backup');
     await writer.goesOn(kubernetes, 50);
     const spec = { clusterName: 'employees', schedule: '@yearly' };
     await kubernetes.apply(
       [{ apiVersion, kind: 'ScheduledBackup', metadata: { name: 'yearly' }, spec }],
       namespace,
     );
-    await kubernetes.waitUntil('the backup', async () => {
-      const [backup] = await kubernetes.list<Backup>('tbk', namespace);
-      assert.equal(backup?.status?.phase, 'Completed', JSON.stringify(backup?.status));
-      return true;
-    });
+    await eventually(
+      'the backup',
+      async () => {
+        const [backup] = await kubernetes.list<Backup>('tbk', namespace);
+        assert.equal(backup?.status?.phase, 'Completed', JSON.stringify(backup?.status));
+      },
+      120_000,
+    );
     await writer.goesOn(kubernetes, 50);
     await writer.stop();
-    rows = await rowsOf(employees);
+    rows = await rowsOf(original);
     assert.ok(rows.length >= 100);
     time = await archived();
-    const client = await clientOf(employees);
+    const client = await clientOf(original);
     await client.space(space).truncate();
     await client.close();
-    assert.deepEqual(await rowsOf(employees), []);
+    assert.deepEqual(await rowsOf(original), []);
     await archived();
-    await employees.close();
+    await original.close();
     await kubernetes.kubectl(['delete', 'namespace', namespace, '--wait=true']);
   });
 
   it('has the same rows when it is restored to just before the truncate', async () => {
-    const employees = await create({
-      bootstrap: { mode: 'Restore', restore: { source: place(), time } },
+    const [namespace] = await kubernetes.makeNamespace('restored');
+    const employees = new Employees(kubernetes, namespace);
+    await archiveToS3(employees, {
+      bootstrap: { mode: 'Restore', restore: { source: backupTo(s3).destination, time } },
     });
     assert.deepEqual(await rowsOf(employees), rows);
-    const writer = new Writer(employees, 'restored');
-    await writer.goesOn(kubernetes);
-    await writer.stop();
+    await writeSome(kubernetes, employees);
     await employees.close();
   });
 });

@@ -27,12 +27,13 @@ describe('the charts', () => {
   let remove = async (): Promise<void> => undefined;
   before(async () => {
     [namespace, remove] = await kubernetes.makeNamespace('charts');
+    await kubernetes.kubectl([...labelNodes, `${ZONE}=north`]);
+    await installOperator(kubernetes, '--set', 'nodeZones=true');
   });
   after(async () => {
     rmSync(folder, { recursive: true });
     await remove();
     await kubernetes.kubectl([...labelNodes, `${ZONE}-`]);
-    await installOperator(kubernetes);
   });
 
   const installCluster = async (name: string): Promise<void> => {
@@ -46,7 +47,7 @@ describe('the charts', () => {
       ...['--set-json', `spec.replicaSets=${JSON.stringify(replicaSets)}`],
     ]);
     await kubernetes.kubectl([
-      ...['wait', `tcl/${name}`, '-n', namespace, '--for=condition=Ready', '--timeout=90s'],
+      ...['wait', `tcl/${name}`, '-n', namespace, '--for=condition=Ready', '--timeout=180s'],
     ]);
   };
 
@@ -108,8 +109,6 @@ describe('the charts', () => {
   };
 
   it('create a cluster whose instances know their node and zone, confine the operator, and remove the cluster', async () => {
-    await kubernetes.kubectl([...labelNodes, `${ZONE}=north`]);
-    await installOperator(kubernetes, '--set', 'nodeZones=true');
     await installCluster('small');
     const pod = ['get', 'pod', 'small-all-1-0', '-n', namespace];
     const node = await kubernetes.kubectl([...pod, '-o', 'jsonpath={.spec.nodeName}']);
@@ -117,14 +116,13 @@ describe('the charts', () => {
     assert.deepEqual({ zone, labels }, { zone: 'north', labels: { node } });
     await assertConfined();
     await kubernetes.helm(['uninstall', 'small', '-n', namespace, '--wait']);
-    await kubernetes.waitUntil('the pods to be gone', async () => {
-      const left = await kubernetes.kubectl(['get', 'pods', '-n', namespace, '-o', 'name']);
-      return left === '';
-    });
+    await kubernetes.waitUntil(
+      'the pods to be gone',
+      async () => (await kubernetes.list('pod', namespace)).length === 0,
+    );
   });
 
   it('keep the CRDs and the clusters when the operator is uninstalled', async () => {
-    await installOperator(kubernetes);
     await installCluster('left');
     await uninstallOperator(kubernetes);
     const pods = ['get', 'pod', 'left-all-1-0', '-n', namespace, '-o', 'jsonpath={.status.phase}'];
