@@ -12,8 +12,6 @@ export interface Job {
   readonly slots?: number;
   /** Whether the worker exits after its last test even if connections are still open. */
   readonly isForcedToExit?: boolean;
-  /** Jobs that name the same lock never overlap. */
-  readonly lock?: string;
 }
 
 type Needs = Omit<Job, 'files'>;
@@ -23,11 +21,10 @@ function slotsOf(job: Needs, slots: number): number {
 }
 
 function canStart(job: Needs, running: readonly Needs[], slots: number): boolean {
-  if (job.lock !== undefined && running.some(({ lock }) => lock === job.lock)) return false;
   return [job, ...running].reduce((sum, one) => sum + slotsOf(one, slots), 0) <= slots;
 }
 
-/** Runs all jobs. Whenever a job ends, each waiting job starts, in order, if enough slots and its lock are free. */
+/** Runs all jobs. Whenever a job ends, each waiting job starts, in order, if enough slots are free. */
 export async function runJobs<T extends Needs>(
   jobs: readonly T[],
   slots: number,

@@ -1,6 +1,7 @@
 /** Defines the test tiers: which files each has, and how the files are divided among worker processes (jobs). */
 import { globSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
+import { installKubectlInCi, installServersAndConnectors } from './install-tools.ts';
 import type { Job } from './schedule.ts';
 
 export interface Tier {
@@ -40,14 +41,19 @@ const DEMANDING = new RegExp(
   ].join('|')})\\.test\\.ts$`,
 );
 
-/** Suites that run `tonearm up`. They compete for its default ports, and start many processes at once. */
+/**
+ * Suites that run `tonearm up`. They have long leases and often wait for the operator, so three share two cores. They
+ * start first, to keep their bursts of new processes away from the suites that have short leases.
+ */
 const UP = /\/(up[/-][\w-]+|backup|lifecycle|install)\.test\.ts$/;
+const UP_SLOTS = 0.65;
 
-/** The longest suites. They start before the other ordinary suites, so that none is left to run alone at the end. */
-const LONG = /\/(cluster|config-kills|failover-command|replaced-storages|rebalance[\w-]*)\.test/;
+/** The longest suites. They start before the others of their kind, so that none is left to run alone at the end. */
+const LONG =
+  /\/([\w-]*cluster|config|crud-connectors|exactly-once|in-process|install|jobs-and-streams|lifecycle|release-[\d-]+|restore-replica-set|rollout|sharding|tutorial)\.test/;
 
 function inParallel(files: readonly string[]): readonly Job[] {
-  const left = new Set(files);
+  const left = new Set([...files.filter((file) => LONG.test(file) && !UNIT.test(file)), ...files]);
   const take = (pattern: RegExp): string[] =>
     [...left].filter((file) => pattern.test(file) && left.delete(file));
   const simulations = take(SIMULATION).map((file) => ({ files: [file], isBackground: true }));
@@ -60,40 +66,16 @@ function inParallel(files: readonly string[]): readonly Job[] {
   );
   return [
     ...simulations,
+    ...take(UP).map((file) => ({ files: [file], slots: UP_SLOTS })),
     ...batches,
-    ...take(UP).map((file) => ({ files: [file], slots: 2, lock: 'tonearm up' })),
     ...take(DEMANDING).map((file) => ({ files: [file], slots: 2 })),
-    ...[...take(LONG), ...left].map((file) => ({ files: [file] })),
+    ...[...left].map((file) => ({ files: [file] })),
   ];
 }
 
 /** Puts all files into one job, for suites that share one cluster. */
 function inOneProcess(files: readonly string[]): readonly Job[] {
   return [{ files, isForcedToExit: true }];
-}
-
-async function installServersAndConnectors(files: readonly string[]): Promise<void> {
-  const { findEtcd } = await import('../support/etcd.ts');
-  findEtcd();
-  if (files.some((file) => file.includes('monitoring'))) {
-    const { hasPrometheus } = await import('../support/prometheus.ts');
-    hasPrometheus();
-  }
-  if (files.some((file) => file.endsWith('install.test.ts')))
-    (await import('../support/packaging-tools.ts')).installPackagingTools();
-  if (files.some((file) => file.includes('backup'))) {
-    const { hasS3 } = await import('../support/s3.ts');
-    hasS3();
-  }
-  if (files.some((file) => /shop-mirror|jobs-and-streams/.test(file)))
-    (await import('../support/postgres.ts')).hasPostgres();
-  if (files.some((file) => file.includes('web-ui'))) {
-    const { prepareBrowser } = await import('../support/browser.ts');
-    prepareBrowser();
-  }
-  if (!files.some((file) => file.includes('connectors'))) return;
-  const { installConnectors } = await import('../integration/connectors/install.ts');
-  installConnectors();
 }
 
 /** These files need only Node, but start clusters or compute for too long to be in `npm test`. */
@@ -125,7 +107,7 @@ export const tiers: Readonly<Record<string, Tier>> = {
     limitMinutes: 15,
     plan: inParallel,
   },
-  local: { patterns: LOCAL, limitMinutes: 30, plan: inParallel },
+  local: { patterns: LOCAL, limitMinutes: 30, prepare: installKubectlInCi, plan: inParallel },
   integration: {
     patterns: ['test/integration/**/*.test.ts'],
     limitMinutes: 15,
