@@ -267,6 +267,8 @@ describe('retention in a running cluster', () => {
       `^Backup retention failed .*${held} cannot be deleted: AccessDenied$`,
     );
     await expectIssues(failure);
+    const { body } = await router.request('GET', `/admin/backups/${second}`);
+    assert.match(JSON.stringify(body), /"retentionError":".*AccessDenied/);
 
     await storage.crash();
     storage.start();

@@ -2,7 +2,7 @@
 import path from 'node:path';
 import { CommandError } from '../command-error.ts';
 import { findTarget, type TargetOptions } from '../connection/admin-target.ts';
-import type { Console } from '../console.ts';
+import { type Console, notify } from '../console.ts';
 import { Crud } from './crud.ts';
 import { type CsvOptions, detectLayout } from './formats/csv-layout.ts';
 import { readCsv } from './formats/csv-rows.ts';
@@ -70,6 +70,11 @@ export async function importFile(
   const load = new Load(space, { ...options, rejectedPath }, notes);
   const loaded = await load.run(source);
   load.finish();
+  const isAssumed = Object.values(notes.settings).some(({ source }) => source === 'assumed');
+  if (isAssumed && options.dryRun !== true)
+    notify(
+      'If an assumed setting was wrong, import the file again with the right option and --on-conflict replace. Rows whose key was misread must be deleted.',
+    );
   reportImport([loaded], options, console, { settings: notes.settings, warnings: notes.warnings });
 }
 

@@ -211,8 +211,8 @@ export class BackupService {
       // destination that needs credentials is not remembered, because the credentials are not stored.
       if (location.credentials === undefined)
         await this.#askAll(backupMethods.destination, location.destination);
-      await this.#retain(archive, { location, retention });
-      Object.assign(job, completed(manifest));
+      const retentionError = await this.#retain(archive, { location, retention });
+      Object.assign(job, completed(manifest), retentionError === null ? {} : { retentionError });
       this.announceChange();
       logger.info({ backup: job.id, bytes: job.bytes }, 'a backup is complete');
     } catch (error) {
@@ -221,8 +221,9 @@ export class BackupService {
     }
   }
 
-  async #retain(archive: Archive, { location, retention }: Target): Promise<void> {
-    if (retention === undefined) return;
+  /** Applies the retention policy, and resolves with the reason if that fails. */
+  async #retain(archive: Archive, { location, retention }: Target): Promise<string | null> {
+    if (retention === undefined) return null;
     const { clusterUuid, clock, config, logger, tasks } = this.#options;
     const last = (await this.retention.sync()).find((one) => one.destination === archive.name);
     const running = (await this.#allJobs())
@@ -238,7 +239,7 @@ export class BackupService {
       },
     );
     // A shutdown interrupts the run, which says nothing about the destination.
-    if (tasks.signal.aborted) return;
+    if (tasks.signal.aborted) return result.error;
     const configured = configuredHash(backupSettingsOf(config().sections), location.destination);
     await this.retention.add({
       ...result,
@@ -246,6 +247,7 @@ export class BackupService {
       configured,
       atMs: clock.wallMs(),
     });
+    return result.error;
   }
 
   async #find(id: string, location: BackupLocation | undefined): Promise<BackupJob | undefined> {

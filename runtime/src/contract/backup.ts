@@ -132,6 +132,8 @@ export const backupJobSchema = z.object({
   rows: z.number(),
   finishedAt: z.string().nullable(),
   error: z.string().nullable(),
+  /** Why old backups could not be deleted after this one was complete. */
+  retentionError: z.string().optional(),
 });
 export type BackupJob = z.infer<typeof backupJobSchema>;
 

@@ -8,7 +8,7 @@ import { overviewOf, verifyArchive } from '@tonearm/runtime/data';
 import { CommandError } from '../../command-error.ts';
 import { callAdmin } from '../../connection/admin-client.ts';
 import { findTarget, type TargetOptions } from '../../connection/admin-target.ts';
-import type { Console } from '../../console.ts';
+import { type Console, notify } from '../../console.ts';
 import { columns, printable } from '../../terminal/columns.ts';
 import { locationForInstances } from './instance-location.ts';
 import { locationOf, openArchive } from './place.ts';
@@ -48,6 +48,8 @@ export async function createBackup(options: CreateOptions, console: Console): Pr
   }
   if (options.output === 'json') console.line(JSON.stringify(job, null, 2));
   if (job.state === 'failed') throw new CommandError(`backup ${job.id} failed: ${job.error ?? ''}`);
+  if (job.retentionError !== undefined)
+    notify(`Warning: old backups could not be deleted: ${printable(job.retentionError)}`);
   if (options.output === 'json') return;
   console.line(
     `Backup ${job.id} is complete: ${sizeOf(job.bytes)}, as of ${job.finishedAt ?? ''}.`,
