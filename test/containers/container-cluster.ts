@@ -9,7 +9,7 @@ import { type Answer, asJson, sendAsAdmin } from '../../runtime/src/testing/admi
 import { firstSections } from '../../runtime/src/testing/cluster/first-config.ts';
 import { imageNames } from '../kubernetes/images/build-images.ts';
 import { employeesLayout } from '../support/first-config.ts';
-import { ignoring, UNANSWERED, UNREACHABLE, waitUntil } from '../support/wait-until.ts';
+import { despite, ignoring, UNANSWERED, UNREACHABLE, waitUntil } from '../support/wait-until.ts';
 import { Container, Networks } from './container.ts';
 import { SlowLink } from './slow-link.ts';
 
@@ -156,7 +156,10 @@ export class ContainerCluster {
   }
 
   async #bootstrap(): Promise<void> {
-    for (const instance of this.instances) instance.uuid = (await instance.status()).uuid;
+    for (const instance of this.instances) {
+      const status = despite(NOT_UP, () => instance.status(5000));
+      instance.uuid = (await waitUntil(`${instance.name} responds`, status)).uuid;
+    }
     const configured = (instance: ContainerInstance) => ({
       name: instance.name,
       uuid: instance.uuid,
@@ -173,11 +176,12 @@ export class ContainerCluster {
       allCoordinate: true,
     });
     const sections = firstSections(layout);
-    const answer = await this.router.request('PATCH', '/admin/config', { sections });
+    const answer = await this.router.request('PATCH', '/admin/config', { sections }, 90_000);
     if (answer.status !== 200) throw new Error(`bootstrap failed: ${JSON.stringify(answer.body)}`);
     for (const instance of this.instances) {
       await waitUntil(`${instance.name} is ready`, async () => {
-        return (await instance.request('GET', '/health/ready')).status === 200;
+        const health = await instance.request('GET', '/health/ready').catch(ignoring(UNANSWERED));
+        return health?.status === 200;
       });
     }
     await Promise.all(this.storages.map((_, set) => this.settled(set)));
