@@ -30,7 +30,7 @@ async function startRelease(shop: Shop, { commit, application }: Release): Promi
 }
 
 /** Repeats the step of each load until the rollout has ended, and then until one more has succeeded. */
-async function rollOutUnder(shop: Shop, loads: readonly Load[]): Promise<void> {
+async function rollOutUnder(shop: Shop, loads: readonly Load[], spec: object): Promise<void> {
   const state = { isRolling: true };
   const run = async ({ step }: Load): Promise<void> => {
     let steps = 0;
@@ -41,14 +41,15 @@ async function rollOutUnder(shop: Shop, loads: readonly Load[]): Promise<void> {
     assert.ok(steps > 10, `${steps} writes during the rollout`);
     await shop.wait('a write after the rollout', step);
   };
-  await shop.change({ image: NEW_IMAGE, failover: LONG_LEASE });
+  await shop.change({ image: NEW_IMAGE, failover: LONG_LEASE, ...spec });
   const rollout = shop.reaches('UpToDate', 'True Realised').finally(() => {
     state.isRolling = false;
   });
   await Promise.all([rollout, ...loads.map(run)]);
 }
 
-export function testUpgrade(release: Release): void {
+/** `spec` has the fields of the Cluster that change together with its image. */
+export function testUpgrade(release: Release, spec: object = {}): void {
   const { name, commit, reports } = release;
   const skip = !hasCommit(commit) && `this clone lacks ${commit}: run git fetch --unshallow`;
 
@@ -60,7 +61,7 @@ export function testUpgrade(release: Release): void {
     assert.partialDeepStrictEqual(await shop.admin('status'), { runtimeVersion: reports });
     const loads = [rowLoad(client)];
     if (recorded.trade !== undefined) loads.push(await tradeLoad(shop, client, recorded.trade));
-    await rollOutUnder(shop, loads);
+    await rollOutUnder(shop, loads, spec);
     assert.partialDeepStrictEqual(await shop.admin('status'), { runtimeVersion: RUNTIME_VERSION });
     for (const load of loads) await load.check();
     await assertArchiveContinues(unpacked);

@@ -24,4 +24,5 @@ describe('the data that release 0.2.0 wrote', () => {
   });
 });
 
-testUpgrade(release);
+// Updating both storages at once saves time. The upgrade from the latest release has the default pace.
+testUpgrade(release, { rollout: { maxConcurrentReplicaSets: 2 } });
