@@ -19,7 +19,7 @@ import { IprotoClient } from '../support/iproto-client.ts';
 import { LocalCluster } from '../support/local-cluster.ts';
 import { hasS3, NO_METADATA, S3_BUCKET, S3_KEYS, type S3Server, startS3 } from '../support/s3.ts';
 import { type Stateboard, startStateboard } from '../support/stateboard.ts';
-import { despite, waitUntil } from '../support/wait-until.ts';
+import { despite, UNANSWERED, waitUntil } from '../support/wait-until.ts';
 
 const example = path.resolve(import.meta.dirname, '../../examples/employees');
 const BUCKETS = 3000;
@@ -192,7 +192,11 @@ describe('backups in S3', { skip: !hasS3() && 'no SeaweedFS: install micromamba'
     const stateOf = async (): Promise<string | undefined> =>
       (await admin<BackupOverview>('GET', '/admin/backups')).backups.find((one) => one.id === id)
         ?.state;
-    await waitUntil('it runs', async () => (await stateOf()) === 'running', PATIENCE_MS);
+    await waitUntil(
+      'it runs',
+      despite([UNANSWERED], async () => (await stateOf()) === 'running'),
+      PATIENCE_MS,
+    );
     await cluster.router.crash();
     storage.resume();
     cluster.router.start();

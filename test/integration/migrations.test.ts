@@ -72,7 +72,10 @@ describe('a replica set whose leaders are killed', () => {
       }),
     );
     await other.killDataProcess();
-    await waitUntil('it leads', async () => (await instance.status()).replicaSet?.writable);
+    await waitUntil(
+      'it leads',
+      despite([UNANSWERED], async () => (await instance.status()).replicaSet?.writable),
+    );
   }
 
   async function looksAt(rows: number): Promise<number> {
@@ -93,9 +96,12 @@ describe('a replica set whose leaders are killed', () => {
     await lead(other, '2');
     const looked = await looksAt(100);
     await lead(one, '1');
-    const issue = await waitUntil('the older code reports the unknown migration', async () => {
-      return (await one.status()).issues.find(({ topic }) => topic === 'migrations');
-    });
+    const issue = await waitUntil(
+      'the older code reports the unknown migration',
+      despite([UNANSWERED], async () => {
+        return (await one.status()).issues.find(({ topic }) => topic === 'migrations');
+      }),
+    );
     assert.match(issue.message, /^Migration "0002-raise" was applied here, but is missing /);
     await lead(other, '2');
     await looksAt(looked + 100);

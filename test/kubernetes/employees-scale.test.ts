@@ -2,10 +2,11 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { onlyInSoak } from '../support/soak.ts';
-import { eventually } from '../support/wait-until.ts';
+import { despite, eventually, UNANSWERED } from '../support/wait-until.ts';
 import { withKubernetes } from './cluster.ts';
 import { Writer } from './fixtures/employee-writer.ts';
 import { Employees } from './fixtures/employees.ts';
+import { POD_DOWN } from './fixtures/expected-errors.ts';
 
 const kubernetes = withKubernetes();
 const set = 'employees-storage-1';
@@ -44,12 +45,15 @@ describe('the size of a cluster on Kubernetes', () => {
     assert.deepEqual(await employees.configVersions(), [before! + 1]);
     const leader = await employees.leaderOf(set);
     const goal = await positionOf(leader);
-    await kubernetes.waitUntil(`${third} to catch up`, async () => {
-      const { replicaSet } = await employees.status(third);
-      const told = (await employees.status(leader)).replicaSet?.inSync ?? [];
-      const { uuid } = await employees.status(third);
-      return (replicaSet?.acknowledged.sequence ?? 0) >= goal && told.includes(uuid);
-    });
+    await kubernetes.waitUntil(
+      `${third} to catch up`,
+      despite([UNANSWERED], async () => {
+        const { replicaSet } = await employees.status(third);
+        const told = (await employees.status(leader)).replicaSet?.inSync ?? [];
+        const { uuid } = await employees.status(third);
+        return (replicaSet?.acknowledged.sequence ?? 0) >= goal && told.includes(uuid);
+      }),
+    );
   });
 
   it('shrinks by expelling the last instance, whose pod is deleted and whose PVC is kept', async () => {
@@ -73,14 +77,20 @@ describe('the size of a cluster on Kubernetes', () => {
 
   it('shrinks when the instance to remove is the leader, after a switchover', async () => {
     const { uuid } = await employees.status(third);
-    await kubernetes.waitUntil(`${third} to be in sync`, async () => {
-      const leader = await employees.status(await employees.leaderOf(set));
-      return leader.replicaSet?.inSync.includes(uuid) === true;
-    });
+    await kubernetes.waitUntil(
+      `${third} to be in sync`,
+      despite([...POD_DOWN, /has no leader/], async () => {
+        const leader = await employees.status(await employees.leaderOf(set));
+        return leader.replicaSet?.inSync.includes(uuid) === true;
+      }),
+    );
     await employees.promote(third);
     await kubernetes.waitUntil(
       `${third} to lead`,
-      async () => (await employees.status(third)).replicaSet?.writable === true,
+      despite(
+        [UNANSWERED],
+        async () => (await employees.status(third)).replicaSet?.writable === true,
+      ),
     );
     await writer.goesOn(kubernetes);
     await employees.scale(set, 2);

@@ -58,6 +58,8 @@ describe('employees on a laptop', () => {
     await up.reaches('Realised');
     await eventually('the leader has its follower in sync', async () => {
       const shown = await up.tonearm('failover', 'status');
+      // This is not an assertion, because the wait would retry that.
+      if (shown.includes('peer leases')) throw new Error(shown);
       assert.match(shown, /^Coordinator +employees-/m);
       assert.match(shown, /^employees-storage-1 +employees-storage-1-0 +\d+ +writable +2\/2$/m);
     });

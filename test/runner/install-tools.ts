@@ -32,7 +32,7 @@ export async function installServersAndConnectors(files: readonly string[]): Pro
     const { prepareBrowser } = await import('../support/browser.ts');
     prepareBrowser();
   }
-  if (!files.some((file) => file.includes('connectors'))) return;
+  if (!files.some((file) => /connectors|three-instances/.test(file))) return;
   const { installConnectors } = await import('../integration/connectors/install.ts');
   installConnectors();
 }

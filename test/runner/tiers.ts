@@ -38,6 +38,7 @@ const DEMANDING = new RegExp(
     'provider-away',
     'provider-change',
     'raft',
+    'up-employees',
   ].join('|')})\\.test\\.ts$`,
 );
 
@@ -50,7 +51,7 @@ const UP_SLOTS = 0.65;
 
 /** The longest suites. They start before the others of their kind, so that none is left to run alone at the end. */
 const LONG =
-  /\/([\w-]*cluster|config|crud-connectors|exactly-once|in-process|install|jobs-and-streams|lifecycle|release-[\d-]+|restore-replica-set|rollout|sharding|tutorial)\.test/;
+  /\/([\w-]*cluster|config|crud-connectors|exactly-once|in-process|install|jobs-and-streams|join-killed|lifecycle|migrations|release-[\d-]+|restore-replica-set|rollout|sharding|tutorial)\.test/;
 
 function inParallel(files: readonly string[]): readonly Job[] {
   const left = new Set([...files.filter((file) => LONG.test(file) && !UNIT.test(file)), ...files]);
@@ -58,6 +59,7 @@ function inParallel(files: readonly string[]): readonly Job[] {
     [...left].filter((file) => pattern.test(file) && left.delete(file));
   const simulations = take(SIMULATION).map((file) => ({ files: [file], isBackground: true }));
   const units = take(UNIT);
+  const demanding = take(DEMANDING);
   const batches = Array.from(
     { length: Math.ceil(units.length / FILES_IN_A_BATCH) },
     (_, index) => ({
@@ -68,7 +70,7 @@ function inParallel(files: readonly string[]): readonly Job[] {
     ...simulations,
     ...take(UP).map((file) => ({ files: [file], slots: UP_SLOTS })),
     ...batches,
-    ...take(DEMANDING).map((file) => ({ files: [file], slots: 2 })),
+    ...demanding.map((file) => ({ files: [file], slots: 2 })),
     ...[...left].map((file) => ({ files: [file] })),
   ];
 }

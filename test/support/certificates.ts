@@ -35,12 +35,12 @@ export interface SecureRequest extends Partial<TlsBundle> {
 
 /** Resolves with the response's status, or with 0 if the handshake or the connection fails. */
 export function statusOverTls(url: string, { body, ...options }: SecureRequest): Promise<number> {
-  return new Promise((resolve) => {
+  return new Promise((resolve, reject) => {
     const signal = AbortSignal.timeout(20_000);
     request(url, { ...options, agent: false, signal }, (response) => {
       resolve(response.resume().statusCode ?? 0);
     })
-      .on('error', () => resolve(0))
+      .on('error', (error) => (signal.aborted ? reject(error) : resolve(0)))
       .end(body);
   });
 }

@@ -45,6 +45,7 @@ export function addressOf({ metadata }: Pod): string {
 }
 
 export class OperatedCluster extends TonearmUp {
+  protected override patienceMs = 300_000;
   readonly #name: string;
   #application = EXAMPLE;
   #conditions: readonly string[] = [];

@@ -61,16 +61,14 @@ class World extends RolloutWorld {
 
   override snapshot(): ClusterSnapshot {
     const plain = super.snapshot();
-    const snapshot = plain.instances
-      .filter(statusOf)
-      .reduce(
-        (edited, { podName }) =>
-          editStatus(edited, podName, (status) => ({
-            ...status,
-            capabilities: [...(status.capabilities ?? []), 'database-users'],
-          })),
-        plain,
-      );
+    const snapshot = plain.instances.filter(statusOf).reduce(
+      (edited, { podName }) =>
+        editStatus(edited, podName, (status) => ({
+          ...status,
+          capabilities: [...(status.capabilities ?? []), 'database-users'],
+        })),
+      plain,
+    );
     return { ...snapshot, pods: snapshot.pods.map((pod) => this.#show(pod)), ...this.#read };
   }
 

@@ -71,22 +71,14 @@ export async function waitUntil<T>(
       const value = await probe();
       if (value !== undefined && value !== false) return value;
     } catch (error) {
-      if (!(error instanceof Expected)) unexpected(what, error);
-      last = error instanceof Expected ? error.cause : error;
+      if (!(error instanceof Expected))
+        throw new Error(`an unexpected error in the wait: ${what}`, { cause: error });
+      last = error.cause;
     }
     if (Date.now() > deadline)
       throw new Error(`not within ${timeoutMs} ms: ${what}`, { cause: last });
     await sleep(everyMs);
   }
-}
-
-function unexpected(what: string, error: unknown): void {
-  const file = process.env['LIST_UNNAMED'];
-  if (file === undefined)
-    throw new Error(`an unexpected error in the wait: ${what}`, { cause: error });
-  const text = `${String(error)} < ${String((error as Error).cause)}`.replaceAll('\n', ' ');
-  const line = `${process.argv.at(-1)?.split('/test/').at(-1)} | ${what} | ${text.slice(0, 300)}\n`;
-  process.getBuiltinModule('node:fs').appendFileSync(file, line);
 }
 
 /**

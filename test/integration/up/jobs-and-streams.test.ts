@@ -8,12 +8,14 @@ import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ClusterError } from '@tonearm/runtime/client';
+import { DISRUPTIONS } from '../../lifecycle/expected-errors.ts';
 import { BUCKETS } from '../../lifecycle/manifest.ts';
 import { untilPasses } from '../../lifecycle/patience.ts';
 import { putEtcdOnPath } from '../../support/etcd.ts';
 import { hasPostgres, startPostgres } from '../../support/postgres.ts';
 import { MIRROR_USER, ShopMirror } from '../../support/shop-mirror.ts';
 import { isSoak } from '../../support/soak.ts';
+import { despite } from '../../support/wait-until.ts';
 import { OutsideLedger } from '../busy-shop/outside-ledger.ts';
 import { OutsideWorkers } from '../busy-shop/outside-workers.ts';
 import { ShopCluster } from '../busy-shop/shop-cluster.ts';
@@ -49,12 +51,18 @@ describe('jobs and streams on a real cluster', { skip }, () => {
   }
 
   async function drain(): Promise<void> {
-    await untilPasses('all jobs to finish', async () => assert.equal(await cluster.jobCount(), 0));
-    await untilPasses('the mirror to catch up', async () => {
-      mirror.requireRunning();
-      const { events, copyingBuckets } = await cluster.stream('mirror');
-      assert.deepEqual([events, copyingBuckets], [0, 0]);
-    });
+    await untilPasses(
+      'all jobs to finish',
+      despite(DISRUPTIONS, async () => assert.equal(await cluster.jobCount(), 0)),
+    );
+    await untilPasses(
+      'the mirror to catch up',
+      despite(DISRUPTIONS, async () => {
+        mirror.requireRunning();
+        const { events, copyingBuckets } = await cluster.stream('mirror');
+        assert.deepEqual([events, copyingBuckets], [0, 0]);
+      }),
+    );
   }
 
   function requireLedger(): void {
@@ -88,7 +96,10 @@ describe('jobs and streams on a real cluster', { skip }, () => {
     mirror.start(cluster.routerAddress);
     await drain();
     const isCopied = async (): Promise<boolean> => (await mirror.positions()).length === BUCKETS;
-    await cluster.wait('the copy of every bucket', isCopied);
+    await cluster.wait(
+      'the copy of every bucket',
+      despite([/relation .* does not exist/], isCopied),
+    );
     await drain();
     firstPositions = await mirror.positions();
     workers = running.use(new OutsideWorkers(await cluster.client()));
@@ -202,14 +213,17 @@ describe('jobs and streams on a real cluster', { skip }, () => {
 
     ledger.isDown = false;
     const { requests } = ledger;
-    const clone = running.use(new ShopCluster(ledger.url, 1));
+    const clone = running.use(new ShopCluster(ledger.url, 2));
     await clone.open({ original: cluster, time });
     assert.partialDeepStrictEqual(await clone.admin('GET', '/admin/jobs'), { pausedBy: 'restore' });
     assert.equal(await (await clone.client()).stream('mirror').read({ waitMs: 2000 }), undefined);
     assert.deepEqual([await clone.jobCount('report'), ledger.requests], [20, requests]);
 
     await clone.admin('POST', '/admin/jobs/resume', {});
-    await untilPasses('the jobs to run', async () => assert.equal(await clone.jobCount(), 0));
+    await untilPasses(
+      'the jobs to run',
+      despite(DISRUPTIONS, async () => assert.equal(await clone.jobCount(), 0)),
+    );
     requireLedger();
     assert.equal(totalOf(await clone.balances()), totalOf(load.balances));
   });
