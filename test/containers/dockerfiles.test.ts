@@ -106,7 +106,7 @@ async function assertLean(image: Built): Promise<void> {
   assert.equal(await image.run('node', ...PRINT_IF_BUNDLED), 'bundled\n');
   const packages = (await image.run('ls', '/app/node_modules')).split('\n');
   assert.deepEqual(
-    packages.filter((name) => ['typescript', 'eslint', 'node', 'testcontainers'].includes(name)),
+    packages.filter((name) => ['typescript', 'oxlint', 'node', 'testcontainers'].includes(name)),
     [],
   );
 }

@@ -1,26 +1,8 @@
-/** Installs Tonearm outside the checkout, as users do, and runs an application with the installed command. */
-import assert from 'node:assert/strict';
-import { execFile } from 'node:child_process';
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+/** Installs the packed tarballs, and follows the tutorial with them. */
+import { readdirSync } from 'node:fs';
 import path from 'node:path';
-import { after, before, describe, it } from 'node:test';
-import { pathToFileURL } from 'node:url';
-import { promisify } from 'node:util';
-import { PRINT_IF_BUNDLED } from '../support/bundled.ts';
-import { TonearmUp } from '../support/tonearm-up.ts';
+import { describeInstallation, PACKAGES, root, run } from './journey/installation.ts';
 import { describeJourney } from './journey/journey.ts';
-
-const root = path.resolve(import.meta.dirname, '../..');
-const PACKAGES = ['runtime', 'operator', 'cli'];
-const COMMANDS = ['tonearm', 'tonearm-instance', 'tonearm-stateboard', 'tonearm-operator'];
-const PRETEND_NODE_20 =
-  '--import=data:text/javascript,Object.defineProperty(process.versions,"node",{value:"20.1.0"})';
-
-async function run(cwd: string, command: string, ...args: readonly string[]): Promise<string> {
-  const env = { ...process.env, npm_config_prefer_offline: 'true', npm_config_audit: 'false' };
-  return (await promisify(execFile)(command, args, { cwd, env })).stdout;
-}
 
 async function packTarballs(folder: string): Promise<readonly string[]> {
   const workspaces = PACKAGES.map((name) => `--workspace=${name}`);
@@ -28,89 +10,6 @@ async function packTarballs(folder: string): Promise<readonly string[]> {
   return readdirSync(folder).map((name) => path.join(folder, name));
 }
 
-/** Commits the working tree to a separate repository, so that uncommitted changes are tested too. */
-async function commitWorkingTree(folder: string): Promise<readonly string[]> {
-  const git = [`--git-dir=${folder}/.git`, `--work-tree=${root}`];
-  const author = ['-c', 'user.name=test', '-c', 'user.email=test@localhost'];
-  await run(folder, 'git', 'init');
-  await run(root, 'git', ...git, 'add', '--all');
-  await run(root, 'git', ...git, ...author, 'commit', '--quiet', '--no-gpg-sign', '-m', 'test');
-  return [`git+${pathToFileURL(folder).href}`];
-}
-
-for (const [source, publish] of [
-  ['packed tarballs', packTarballs],
-  ['a git URL', commitWorkingTree],
-] as const) {
-  describe(`an installation from ${source}`, () => {
-    const published = mkdtempSync(path.join(tmpdir(), 'tonearm-published-'));
-    const up = new TonearmUp(['node_modules/.bin/tonearm']);
-    const { folder } = up;
-
-    before(async () => {
-      cpSync(path.join(import.meta.dirname, 'fixtures/installed-application'), folder, {
-        recursive: true,
-      });
-      writeFileSync(path.join(folder, 'package.json'), '{ "type": "module" }');
-      await run(folder, 'npm', 'install', ...(await publish(published)));
-    });
-    after(() => {
-      up.remove();
-      rmSync(published, { recursive: true, force: true });
-    });
-
-    it('has the licence and type declarations, and no tests', () => {
-      for (const name of PACKAGES) {
-        const installed = path.join(folder, 'node_modules/@tonearm', name);
-        const files = readdirSync(installed, { recursive: true, encoding: 'utf8' });
-        assert.deepEqual(
-          files.filter((file) => /\.test\.|testdata/.test(file)),
-          [],
-        );
-        assert.ok(files.some((file) => file.endsWith('index.d.ts')));
-        assert.equal(
-          readFileSync(path.join(installed, 'LICENSE'), 'utf8'),
-          readFileSync(path.join(root, 'LICENSE'), 'utf8'),
-        );
-      }
-    });
-
-    it('has the bundled runtime', async () => {
-      assert.equal(await run(folder, process.execPath, ...PRINT_IF_BUNDLED), 'bundled\n');
-    });
-
-    it('has commands that name the Node version they need', async () => {
-      for (const command of COMMANDS) {
-        await assert.rejects(
-          run(folder, process.execPath, PRETEND_NODE_20, `node_modules/.bin/${command}`),
-          { code: 1, stderr: new RegExp(`^${command} needs Node 24 or newer, .* Node 20.1.0`) },
-        );
-      }
-    });
-
-    it('runs a cluster that accepts a write and serves a read', async () => {
-      up.start();
-      const address = await up.address('notes-storage');
-      const written = await fetch(`${address}/notes`, {
-        method: 'POST',
-        headers: { 'content-type': 'application/json' },
-        body: JSON.stringify({ id: 'first', text: 'Hello' }),
-      });
-      assert.equal(written.status, 200);
-      const read = await fetch(`${address}/notes/first`);
-      assert.partialDeepStrictEqual(await read.json(), { id: 'first', text: 'Hello' });
-      assert.equal(await up.stop(), 0);
-    });
-
-    if (publish === packTarballs) describeJourney(path.join(folder, 'node_modules/.bin'));
-    else {
-      it('creates a project, with copies of the installed packages', async () => {
-        await run(folder, 'node_modules/.bin/tonearm', 'create', 'shop');
-        const vendor = path.join(folder, 'shop/vendor');
-        assert.equal(readdirSync(vendor).length, PACKAGES.length);
-        const files = await run(vendor, 'sh', '-c', 'tar -tf tonearm-cli-*.tgz');
-        assert.match(files, /^package\/dist\/bin\.js$/m);
-      });
-    }
-  });
-}
+describeInstallation('packed tarballs', packTarballs, (folder) =>
+  describeJourney(path.join(folder, 'node_modules/.bin')),
+);

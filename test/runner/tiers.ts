@@ -46,12 +46,12 @@ const DEMANDING = new RegExp(
  * Suites that run `tonearm up`. They have long leases and often wait for the operator, so three share two cores. They
  * start first, to keep their bursts of new processes away from the suites that have short leases.
  */
-const UP = /\/(up[/-][\w-]+|lifecycle|install)\.test\.ts$/;
+const UP = /\/(up[/-][\w-]+|lifecycle|install[\w-]*)\.test\.ts$/;
 const UP_SLOTS = 0.65;
 
 /** The longest suites. They start before the others of their kind, so that none is left to run alone at the end. */
 const LONG =
-  /\/([\w-]*cluster|backup|config|crud-connectors|exactly-once|in-process|install|jobs-and-streams|join-killed|lifecycle|migrations|release-[\d-]+|restore-replica-set|rollout|sharding|tutorial)\.test/;
+  /\/([\w-]*cluster|backup|config|crud-connectors|exactly-once|in-process|install[\w-]*|jobs-and-streams|join-killed|lifecycle|migrations|release-[\d-]+|restore-replica-set|rollout|sharding|tutorial)\.test/;
 
 function inParallel(files: readonly string[]): readonly Job[] {
   const left = new Set([...files.filter((file) => LONG.test(file) && !UNIT.test(file)), ...files]);
@@ -112,7 +112,7 @@ export const tiers: Readonly<Record<string, Tier>> = {
   local: { patterns: LOCAL, limitMinutes: 30, prepare: installKubectlInCi, plan: inParallel },
   integration: {
     patterns: ['test/integration/**/*.test.ts'],
-    limitMinutes: 25,
+    limitMinutes: 35,
     prepare: installServersAndConnectors,
     plan: inParallel,
   },
