@@ -121,10 +121,8 @@ describe('a replica set whose leaders are killed', () => {
   });
 
   it('is shown by tonearm migrations status', async () => {
-    const { exitCode, output, problems } = await runTonearm(set.instances[0]!, [
-      'migrations',
-      'status',
-    ]);
+    const args = ['migrations', 'status'];
+    const { exitCode, output, problems } = await runTonearm(set.instances[0]!, args);
     assert.equal(exitCode, 0, problems);
     assert.match(output, /^MIGRATION +DONE +REMAINING\n0002-raise +1\/1\n$/);
   });

@@ -86,6 +86,7 @@ const LOCAL = [
   'test/simulation/{simulation,main}.test.ts',
   'test/fuzz/*.test.ts',
   'runtime/src/server/iproto/fuzzed-frames.test.ts',
+  'runtime/src/instance/{config-guard,job-services,outside-workers,route-rights,standby,users}.test.ts',
   'cli/src/commands/up.test.ts',
   'test/bench/client.test.ts',
   'examples/*/test/*.test.ts',
