@@ -728,6 +728,10 @@ export class Instance {
     const routes = this.#roles.httpPlugins();
     const { functionRoutes } = this.#services;
     if (sameRoutes(this.#routes, routes) && functionRoutes === this.#functionRoutes) return;
+    // A request stays with the application that it arrived at, even if roles start before it is handled.
+    const isCurrent = (): boolean =>
+      sameRoutes(routes, this.#roles.httpPlugins()) &&
+      functionRoutes === this.#services.functionRoutes;
     const operations = this.#operations;
     const handlers = httpHandlers({
       operations,
@@ -759,7 +763,7 @@ export class Instance {
         ),
         adminPrefix: this.#settings.webUi.prefix,
         isRunning: (role) => this.#roles.isRunning(role),
-        missing: () => this.#health().reason,
+        missing: () => this.#health().reason || (isCurrent() ? '' : 'the roles are changing'),
       }),
     );
     this.#routes = routes;
