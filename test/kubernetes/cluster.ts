@@ -38,6 +38,8 @@ export interface Kubernetes {
   reach(target: Target): Promise<Reached>;
   /** Creates a namespace. Returns its name, and a function that deletes it without waiting. */
   makeNamespace(purpose: string): Promise<readonly [string, () => Promise<void>]>;
+  /** Starts to delete a namespace, and ends its pods without their grace period. */
+  discardNamespace(name: string): Promise<void>;
   /** Polls at a pace that suits Kubernetes. Name the errors that `condition` may throw with `despite`. */
   waitUntil(
     awaited: string,
@@ -112,17 +114,23 @@ function connect(kubeconfig: string, registry: string, layout: Layout | undefine
     makeNamespace: async (purpose) => {
       const name = `${purpose}-${randomBytes(3).toString('hex')}`;
       await kubectl(['create', 'namespace', name]);
-      return [
-        name,
-        async () => {
-          await kubectl(['delete', 'namespace', name, '--wait=false', '--ignore-not-found']);
-        },
-      ];
+      return [name, async () => discardNamespace(kubectl, name)];
     },
+    discardNamespace: async (name) => discardNamespace(kubectl, name),
     waitUntil: async (awaited, condition, deadlineMs = 120_000) => {
       await waitUntil(awaited, despite([CACHE_STARTING], condition), deadlineMs, 250);
     },
   };
+}
+
+/**
+ * The pods are force-deleted, because etcd ends first, and leaders would try for up to a minute to release their
+ * leases. The namespace goes first, so that no pod is created again.
+ */
+async function discardNamespace(kubectl: Kubernetes['kubectl'], name: string): Promise<void> {
+  const remove = ['delete', '--wait=false', '--ignore-not-found'];
+  await kubectl([...remove, 'namespace', name]);
+  await kubectl([...remove, 'pods', '--all', '-n', name, '--force', '--grace-period=0']);
 }
 
 /**

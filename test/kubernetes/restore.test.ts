@@ -119,7 +119,8 @@ describe('a cluster with backups in S3', {
     assert.deepEqual(await rowsOf(original), []);
     await archived();
     await original.close();
-    await kubernetes.kubectl(['delete', 'namespace', namespace, '--wait=true']);
+    await kubernetes.discardNamespace(namespace);
+    await kubernetes.kubectl(['wait', '--for=delete', `namespace/${namespace}`, '--timeout=280s']);
   });
 
   it('has the same rows when it is restored to just before the truncate', async () => {
