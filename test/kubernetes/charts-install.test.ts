@@ -116,10 +116,10 @@ describe('the charts', () => {
     assert.deepEqual({ zone, labels }, { zone: 'north', labels: { node } });
     await assertConfined();
     await kubernetes.helm(['uninstall', 'small', '-n', namespace, '--wait']);
-    await kubernetes.waitUntil(
-      'the pods to be gone',
-      async () => (await kubernetes.list('pod', namespace)).length === 0,
-    );
+    await kubernetes.waitUntil('the pods to be deleted', async () => {
+      const pods = await kubernetes.list('pod', namespace);
+      return pods.every(({ metadata }) => metadata.deletionTimestamp !== undefined);
+    });
   });
 
   it('keep the CRDs and the clusters when the operator is uninstalled', async () => {
@@ -143,5 +143,13 @@ describe('the charts', () => {
     await installCluster('within');
     await kubernetes.helm(['uninstall', 'within', '-n', namespace, '--wait']);
     await kubernetes.helm(['uninstall', 'bound', '-n', namespace, '--wait']);
+  });
+
+  // This test comes last, because an instance whose etcd is gone takes over half a minute to stop.
+  it('leave no pod of the first cluster', async () => {
+    await kubernetes.waitUntil('the pods to be gone', async () => {
+      const pods = await kubernetes.list('pod', namespace);
+      return !pods.some(({ metadata }) => metadata.name.startsWith('small-'));
+    });
   });
 });
