@@ -127,6 +127,7 @@ class MovingBank {
         return found.every((buckets, set) => buckets === shares[set]);
       },
       PATIENCE_MS,
+      250,
     );
     await this.#clients.auditAll();
     count(this.counts, 'rounds');

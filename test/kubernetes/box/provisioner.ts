@@ -29,7 +29,8 @@ interface Claim {
 export async function provisionVolumes(layout: Layout): Promise<never> {
   const api = connectAsAdmin(layout);
   const provision = async (): Promise<void> => {
-    const { body } = await api.request('GET', '/api/v1/persistentvolumeclaims');
+    // With `resourceVersion=0` the API server responds from its cache.
+    const { body } = await api.request('GET', '/api/v1/persistentvolumeclaims?resourceVersion=0');
     for (const claim of body['items'] as readonly Claim[]) {
       const volume = makeVolume(layout, claim);
       if (volume !== undefined) await api.request('POST', '/api/v1/persistentvolumes', volume);

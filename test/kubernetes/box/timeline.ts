@@ -50,7 +50,7 @@ export async function recordTimeline(layout: Layout): Promise<never> {
   for (let round = 0; ; round++) {
     // Errors are ignored, because tests restart the API server.
     await record(round).catch(() => undefined);
-    await delay(1000);
+    await delay(2000);
   }
 }
 
