@@ -199,6 +199,8 @@ function startKubelet(layout: Layout, node: NodeAddresses): void {
     ...[`--config=${path.join(folder, 'kubelet.json')}`, `--root-dir=${folder}/kubelet`],
     ...[`--kubeconfig=${kubeconfigOf(layout, node.name)}`, `--cert-dir=${folder}/kubelet/pki`],
     ...[`--hostname-override=${node.name}`, `--node-ip=${node.address}`],
+    // No test reads the statistics that the kubelet collects for each cgroup.
+    '--housekeeping-interval=30s',
   ]);
   startInNode(layout, node, 'kube-proxy', [
     binary(layout, 'kube-proxy'),

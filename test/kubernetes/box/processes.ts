@@ -8,6 +8,9 @@ import { execFile, spawn } from 'node:child_process';
 import { closeSync, openSync, readFileSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 
+/** The daemons, kubectl and Helm are written in Go. They use less CPU time if they collect garbage less often. */
+const GOGC = '400';
+
 export interface RunOptions {
   readonly cwd?: string;
   readonly env?: Readonly<Record<string, string>>;
@@ -33,7 +36,7 @@ export async function run(
       args,
       {
         cwd: options.cwd,
-        env: { ...process.env, ...options.env },
+        env: { ...process.env, GOGC, ...options.env },
         maxBuffer: 64 * 1024 * 1024,
         timeout: options.deadlineMs ?? 180_000,
         killSignal: 'SIGKILL',
@@ -59,8 +62,7 @@ export async function run(
 export function startDaemon(command: readonly string[], log: string): ProcessIdentity {
   const [program = '', ...args] = command;
   const output = openSync(log, 'a');
-  // The daemons are written in Go. They use less CPU time if they collect garbage less often.
-  const env = { ...process.env, GOGC: '400' };
+  const env = { ...process.env, GOGC };
   const child = spawn(program, args, { env, detached: true, stdio: ['ignore', output, output] });
   closeSync(output);
   child.unref();
