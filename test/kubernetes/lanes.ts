@@ -16,7 +16,7 @@ export interface Lane {
  * two lanes, which should take about equally long.
  */
 const lanes = [
-  { name: 'employees', nodes: 1, pattern: /^(charts|employees)-/ },
+  { name: 'employees', nodes: 1, pattern: /^(charts|employees|images|manifests)[-.]/ },
   { name: 'production', nodes: 3, pattern: /^(?!soak\/)/ },
   { name: 'operator', nodes: 1, pattern: /^soak\/operator-killed/ },
   { name: 'upgrade', nodes: 1, pattern: /^soak\/upgrade/ },
