@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { onlyInSoak } from '../support/soak.ts';
-import { despite } from '../support/wait-until.ts';
+import { despite, waitUntil } from '../support/wait-until.ts';
 import { withKubernetes } from './cluster.ts';
 import { Writer } from './fixtures/employee-writer.ts';
 import { Employees } from './fixtures/employees.ts';
@@ -30,6 +30,18 @@ describe('the leader of a replica set on Kubernetes', () => {
   const termOf = async (): Promise<number> => {
     return Number((await employees.records()).get(`leaders/${await setUuid()}`)?.['term']);
   };
+  /**
+   * Returns the leader if its follower is in sync. It asks the instances, because the ReplicaSet's status names the
+   * previous leader until a restarted operator has caught up.
+   */
+  const replaceableLeader = async (): Promise<string | undefined> => {
+    const uuid = await setUuid();
+    const found = [...(await employees.statuses())].find(
+      ([, { replicaSet }]) =>
+        replicaSet?.uuid === uuid && replicaSet.writable && replicaSet.inSync.length === 2,
+    );
+    return found?.[0];
+  };
   const hasLeaderAfter = async (term: number): Promise<boolean> => {
     const uuid = await setUuid();
     const leader = [...(await employees.statuses()).values()].find(
@@ -51,7 +63,9 @@ describe('the leader of a replica set on Kubernetes', () => {
     const writer = new Writer(employees, 'failover', { intervalMs: 20 });
     try {
       await writer.goesOn(kubernetes);
-      const [leader, term] = [await employees.leaderOf(set), await termOf()];
+      const probe = despite(POD_DOWN, replaceableLeader);
+      const leader = await waitUntil('a leader with its follower in sync', probe, 120_000, 250);
+      const term = await termOf();
       await hit(leader);
       await kubernetes.waitUntil(
         'a writable leader in a new term',
