@@ -61,18 +61,23 @@ export function describeWatch(api: ContractContext): void {
       await api.ok('POST', api.configMaps(), configMap(name, { step: '1' }));
       const path = watchPath(api.configMaps(), { fieldSelector: `metadata.name=${name}` });
       // Before etcd 3.4.31, a watch without a `resourceVersion` can hang until something else is written. The test
-      // unblocks it by creating an unrelated ConfigMap.
-      const nudge = sleep(1000).then(() =>
-        api.ok('POST', api.configMaps(), configMap(api.newName(), {})),
-      );
+      // unblocks it by creating unrelated ConfigMaps.
+      const done = new AbortController();
+      const nudge = async (): Promise<void> => {
+        while (!done.signal.aborted) {
+          await sleep(250);
+          await api.ok('POST', api.configMaps(), configMap(api.newName(), {}));
+        }
+      };
       const events: Json[] = [];
-      for await (const event of api.watch(path)) {
-        events.push(event);
-        if (events.length === 1) {
+      const watch = async (): Promise<void> => {
+        for await (const event of api.watch(path)) {
+          events.push(event);
+          if (events.length > 1) break;
           await api.ok('PATCH', api.configMaps(name), { data: { step: '2' } }, MERGE);
-        } else break;
-      }
-      await nudge;
+        }
+      };
+      await Promise.all([nudge(), watch().finally(() => done.abort())]);
       assert.deepEqual(events.map(briefly), [
         ['ADDED', name, '1'],
         ['MODIFIED', name, '2'],
