@@ -1,20 +1,18 @@
-import { despite, waitUntil } from '../support/wait-until.ts';
+import { eventually } from '../support/wait-until.ts';
 
 /** How long the cluster may take to complete a change. The limit only detects hangs, and does not measure speed. */
 export const SETTLE_MS = 180_000;
 /** How long a resource's status may lag behind the cluster's real state. The operator polls every 3 to 5 seconds. */
 export const STATUS_LAG_MS = 30_000;
 const POLL_MS = 300;
-const NOT_YET = /^AssertionError /;
 
-/** Works like `eventually`, but has the time limit of a cluster change, and returns the result of `attempt`. */
-export async function untilPasses<T>(
+/** Calls `eventually` with the time limit of a cluster change. */
+export function untilPasses<T>(
   what: string,
   attempt: () => Promise<T> | T,
   limitMs = SETTLE_MS,
 ): Promise<T> {
-  const probe = despite([NOT_YET], async () => ({ result: await attempt() }));
-  return (await waitUntil(what, probe, limitMs, POLL_MS)).result;
+  return eventually(what, attempt, limitMs, POLL_MS);
 }
 
 export function messageOf(error: unknown): string {
