@@ -20,6 +20,8 @@ interface Snapshot {
   readonly file: string;
 }
 
+const ABANDONED = /No snapshot was taken: a new leader rolled back rows/;
+
 const dataOf = (instance: LocalInstance): string => path.join(instance.workdir, 'data');
 
 for (const engine of ['memory', 'disk']) {
@@ -70,8 +72,8 @@ for (const engine of ['memory', 'disk']) {
         const leader = await set.leader();
         const { status, body } = await leader.request('POST', '/admin/snapshot', {});
         await finish(load);
-        // The snapshot is rejected or abandoned if the leader's lease expires in the meantime.
-        if (status === 409 || status === 503) continue;
+        // The snapshot is abandoned if the leader's lease expires, and its successor lacks some of its rows.
+        if (ABANDONED.test(JSON.stringify(body))) continue;
         assert.equal(status, 200, JSON.stringify(body));
         const { name, position: end } = body as { name: string; position: Position };
         const file = path.join(dataOf(leader), 'snapshot', name);
