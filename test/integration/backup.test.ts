@@ -164,12 +164,13 @@ describe('backups in S3', { skip: !hasS3() && 'no SeaweedFS: install micromamba'
     assert.equal(job.state, 'complete', job.error ?? '');
     first = { id, rows };
     const { httpPort } = await cluster.leaderOf(1);
-    await waitUntil('the metric', async () => {
+    const isInMetrics = async (): Promise<boolean> => {
       const metrics = await (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text();
       const [, seconds] =
         /^tonearm_backup_last_success_timestamp_seconds\S* (\S+)$/m.exec(metrics) ?? [];
       return Math.round(1000 * Number(seconds)) === Date.parse(job.finishedAt ?? '');
-    });
+    };
+    await waitUntil('the metric', isInMetrics, 60_000, POLL_MS);
   });
 
   it('keeps accepting writes while the store is down, reports the outage, and catches up', async () => {

@@ -73,7 +73,7 @@ describe('buckets', { skip: absent }, () => {
       const counts = group?.replicaSets.map(({ buckets }) => buckets);
       return group?.view?.state === 'balanced' && counts?.join() === wanted.join();
     };
-    await waitUntil(`buckets are shared ${wanted.join()}`, isBalanced, 60_000).catch(
+    await waitUntil(`buckets are shared ${wanted.join()}`, isBalanced, 60_000, 250).catch(
       (cause: unknown) => {
         throw new Error(JSON.stringify(last), { cause });
       },

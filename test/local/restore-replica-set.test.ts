@@ -24,6 +24,8 @@ import { despite, eventually, waitUntil } from '../support/wait-until.ts';
 
 const BUCKETS = 30;
 const WAIT_MS = 60_000;
+/** The interval for probes that read the whole archive or ask every instance. */
+const POLL_MS = 250;
 const MODES = ['stateful', 'raft', 'eventual', 'disabled'] as const;
 const ALL = idsIn([1, BUCKETS]);
 
@@ -86,10 +88,11 @@ async function open(t: TestContext, failover: (typeof MODES)[number], sizes: rea
       setRestoreSchema.parse(await admin('POST', '/admin/restore/replica-sets', { replicaSets })),
     async archived(): Promise<void> {
       const now = new Date().toISOString();
-      await waitUntil('the archive', async () => {
+      const isArchived = async (): Promise<boolean> => {
         const { recoverable } = backupOverviewSchema.parse(await admin('GET', '/admin/backups'));
         return recoverable.some(({ to }) => to > now);
-      });
+      };
+      await waitUntil('the archive', isArchived, WAIT_MS, POLL_MS);
     },
     /** Kills the instances of these replica sets, and starts them again with empty data directories. */
     async lose(...names: readonly string[]): Promise<void> {
@@ -117,14 +120,15 @@ async function open(t: TestContext, failover: (typeof MODES)[number], sizes: rea
       const topology = topologySchema.parse(sections['topology']);
       Object.values(topology.replicasets).find(({ alias }) => alias === 's2')!.weight = weight;
       await cluster.patchConfig({ topology });
-      return waitUntil(`${buckets} buckets`, async () => {
+      const moved = async (): Promise<readonly number[] | false> => {
         const leaders = await Promise.all(storages.map(({ name }) => cluster.leader(name)));
         const statuses = await Promise.all(leaders.map((one) => one.status()));
         const kinds = statuses.flatMap(({ replicaSet }) => Object.keys(replicaSet!.buckets.counts));
         if (kinds.some((kind) => kind !== 'active')) return false;
         const own = await owned('s2');
         return own.length === buckets && own;
-      });
+      };
+      return waitUntil(`${buckets} buckets`, moved, WAIT_MS, POLL_MS);
     },
   };
 }

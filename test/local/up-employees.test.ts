@@ -148,7 +148,7 @@ describe('employees on a laptop', () => {
         old.length === 2 && follows && new Set(all.map((one) => one.config.version)).size === 1
       );
     });
-    await up.wait('the old leaders follow, with the new config', haveFollowed);
+    await up.wait('the old leaders follow, with the new config', haveFollowed, 500);
   });
 
   it('leaves no process when it is stopped', async () => {
