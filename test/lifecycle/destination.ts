@@ -3,6 +3,7 @@ import { mkdirSync, renameSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { BackupOverview } from '@tonearm/runtime/contract';
 import { Archive, NodeStores, overviewOf, verifyArchive } from '@tonearm/runtime/data';
+import { cachedCodec } from '../support/cached-codec.ts';
 
 export interface Range {
   readonly fromMs: number;
@@ -14,6 +15,8 @@ export class Destination {
   readonly path: string;
   readonly #objects: string;
   readonly #obstacle: string;
+  readonly #stores = new NodeStores();
+  readonly #codec = cachedCodec(this.#stores.codec);
 
   constructor(folder: string) {
     this.path = path.join(folder, 'mount');
@@ -45,10 +48,9 @@ export class Destination {
     return Math.max(0, ...ranges.map(({ toMs }) => toMs));
   }
 
-  open(): Promise<Archive> {
-    return Archive.open(new NodeStores(), {
-      destination: { kind: 'directory', path: this.#objects },
-    });
+  async open(): Promise<Archive> {
+    const destination = { kind: 'directory', path: this.#objects } as const;
+    return new Archive(await this.#stores.open({ destination }), this.#codec);
   }
 }
 

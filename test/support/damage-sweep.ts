@@ -15,6 +15,7 @@ import {
   verifyPlan,
 } from '@tonearm/runtime/data';
 import type { ObjectStore } from '../../runtime/src/backup/object-store.ts';
+import { cached, cachedCodec } from './cached-codec.ts';
 import { readFolder } from './packed-folder.ts';
 
 const TIMES = 3;
@@ -44,16 +45,6 @@ function assertUnchanged(
   assert.deepEqual(actual, expected, `${key} changed a restore`);
 }
 
-function cached<T>(cache: Map<string, T>, key: string, make: () => T): T {
-  if (!cache.has(key)) cache.set(key, make());
-  return cache.get(key)!;
-}
-
-function byContent<T>(compute: (bytes: Uint8Array) => T): (bytes: Uint8Array) => T {
-  const cache = new Map<string, T>();
-  return (bytes) => cached(cache, Buffer.from(bytes).toString('latin1'), () => compute(bytes));
-}
-
 /**
  * Opens the archive with caches, because a sweep reads each object thousands of times. Call `forget` after changing an
  * object's file.
@@ -71,11 +62,7 @@ async function openCached(
     get: (key) => cached(objects, key, () => directory.get(key)),
     list: (...args) => cached(listings, JSON.stringify(args), () => directory.list(...args)),
   };
-  const archive = new Archive(store, {
-    compress: readOnly,
-    decompress: byContent((bytes) => stores.codec.decompress(bytes)),
-    sha256: byContent((bytes) => stores.codec.sha256(bytes)),
-  });
+  const archive = new Archive(store, cachedCodec(stores.codec));
   const forget = (key: string): void => {
     objects.delete(key);
     listings.clear();
