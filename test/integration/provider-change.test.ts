@@ -71,17 +71,32 @@ describe('a running cluster', { skip }, () => {
     }
   }
 
-  async function underWrites(work: () => Promise<void>): Promise<Loads> {
-    const load = await writers.load(await set.settled(), 'steady');
-    await waitUntil('it writes', () => load.acknowledgements > 20);
-    await work();
+  /** The check is retried, because a new failover mode may cause a switchover, during which reads are rejected. */
+  async function finish(load: Loads): Promise<void> {
     await load.finish();
-    // The check is retried, because a new failover mode may cause a switchover, during which reads are rejected.
     const { violations } = await waitUntil(
       'the rows can be read',
       despite([DEPOSED], () => writers.check()),
     );
     assert.deepEqual(violations, []);
+  }
+
+  /** A load ends at its first rejection, so it starts again if it meets the switchover of the previous change. */
+  function startLoad(): Promise<Loads> {
+    return waitUntil('a leader accepts the load', async () => {
+      const load = await writers.load(await set.settled(), 'steady');
+      await waitUntil('it writes', () => load.acknowledgements > 20 || load.refusals.length > 0);
+      if (load.acknowledgements > 20) return load;
+      for (const refusal of load.refusals) assert.match(refusal, DEPOSED);
+      await finish(load);
+      return undefined;
+    });
+  }
+
+  async function underWrites(work: () => Promise<void>): Promise<Loads> {
+    const load = await startLoad();
+    await work();
+    await finish(load);
     return load;
   }
 
