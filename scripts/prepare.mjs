@@ -9,7 +9,7 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const root = path.resolve(fileURLToPath(import.meta.url), '../..');
-const compiler = path.join(root, 'node_modules/typescript/bin/tsc');
+const compiler = path.join(root, 'node_modules/@typescript/native/bin/tsc');
 const { INIT_CWD = root, npm_command: command, npm_config_global: global } = process.env;
 
 // npm does not install the dependencies of a git clone when it runs with --global.
