@@ -54,6 +54,16 @@ describe('a pipeline that waits for a Cluster', () => {
     assert.equal(world.condition('Reconciling') ?? world.condition('Stalled'), undefined);
   });
 
+  it('waits for the pod of a follower that has joined but is not ready', () => {
+    const snapshot = installed().run().snapshot();
+    const instances = snapshot.instances.map((one) => ({
+      ...one,
+      ready: one.podName !== `${SET}-1`,
+    }));
+    assert.equal(judge(snapshot), 'Current');
+    assert.equal(judge({ ...snapshot, instances }), 'InProgress');
+  });
+
   it('fails an installation whose image cannot be pulled', () => {
     const snapshot = installed().declare({ image: BROKEN_IMAGE }).run().snapshot();
     const state = { waiting: { reason: 'ImagePullBackOff' } };

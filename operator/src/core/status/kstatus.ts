@@ -10,10 +10,12 @@ import { LABELS } from '../../api/names.ts';
 import type { ClusterStatus } from '../../api/v1alpha1/cluster.ts';
 import type { Condition } from '../../api/v1alpha1/conditions.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
+import { podSlotsOf } from '../pod-slots.ts';
 import type { MissingReferences } from '../references/missing-references.ts';
 import { awaitedByPod } from '../references/pod-references.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import type { Reason, Verdict } from '../verdict.ts';
+import { memberSets } from '../wanted-sets.ts';
 import type { Fact } from './conditions.ts';
 
 /** These problems last until a person acts, whichever pods are replaced. */
@@ -76,8 +78,18 @@ export function clusterKstatus(
     missing?.cause ??
     verdicts.find(({ kind }) => kind !== 'complain' && kind !== 'refuse') ??
     verdicts.find(({ kind, reason }) => kind === 'refuse' || !ADVISORY.has(reason)) ??
-    (ready.status === 'True' ? undefined : ready);
+    (ready.status === 'True' ? findUnreadyPod(snapshot) : ready);
   return open && reconciling(open);
+}
+
+/** A cluster serves before its new followers are ready, but its deployment is not finished until they are. */
+function findUnreadyPod(snapshot: ClusterSnapshot): Reason | undefined {
+  const slot = memberSets(snapshot)
+    .flatMap((replicaSet) => podSlotsOf(snapshot, replicaSet))
+    .find(({ wanted, instance }) => wanted && instance?.ready === false);
+  if (slot === undefined) return undefined;
+  const message = `Pod ${slot.name} is not ready; see kubectl describe pod ${slot.name}.`;
+  return { reason: 'PodNotReady', message };
 }
 
 /** Leaves out the problems that may end when a missing Secret or ConfigMap is created. */
