@@ -91,7 +91,7 @@ export class LocalKubernetes {
     const log = running.adopt(FileLog.open(`${state.logs}/tonearm.log`), (open) => open.close());
     const logger = log.logger();
     const host = running.adopt(ProcessHost.open(state.processes), (open) => open.close());
-    const ports = LocalPorts.open(state.processes);
+    const ports = running.adopt(LocalPorts.open(state.processes), (open) => open.close());
     const planned = await planProvider(memory, state, ports);
     const provider = running.adopt(
       SupervisedProcess.start({ ...planned, host, clock: systemClock, onNotice }),

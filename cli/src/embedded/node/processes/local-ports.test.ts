@@ -53,6 +53,16 @@ describe('LocalPorts', () => {
     assert.notEqual(await LocalPorts.open(directory).claim('a'), port);
   });
 
+  it('does not give out the unbound port of another running cluster', async (test) => {
+    const directory = folder(test);
+    // Both have the same directory and know no ports yet, so they begin their search at the same number.
+    const both = [LocalPorts.open(directory), LocalPorts.open(directory)];
+    const given = new Set<number>();
+    for (const owner of ['a', 'b']) for (const ports of both) given.add(await ports.claim(owner));
+    for (const ports of both) ports.close();
+    assert.equal(given.size, 4);
+  });
+
   it('names the file that it cannot read', (test) => {
     const directory = folder(test);
     const file = path.join(directory, 'ports.json');

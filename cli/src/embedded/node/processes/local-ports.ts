@@ -5,10 +5,11 @@
  * does so as long as that port is free. If the port is in use, `claim` picks a new one, and `claimForLife` fails.
  *
  * The ports of a stopped cluster look free, so a cluster in another state directory could take them. To make that
- * unlikely, each state directory starts its search for a free port at a different number.
+ * unlikely, each state directory starts its search for a free port at a different number. The ports of a starting
+ * instance look free too, so a running cluster reserves the blocks that its ports are in.
  */
 import { createHash } from 'node:crypto';
-import { createSocket } from 'node:dgram';
+import { createSocket, type Socket } from 'node:dgram';
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import path from 'node:path';
@@ -21,6 +22,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 const FIRST_PORT = 21_000;
 const LAST_PORT = 29_999;
 const PORT_COUNT = LAST_PORT - FIRST_PORT + 1;
+/** A block of ports is reserved by binding a UDP port above the range, which the system frees even after a crash. */
+const BLOCK_SIZE = 25;
 /** How long to wait for a port to become free, because a process of an earlier run may still be exiting. */
 const LEFTOVER_MS = 3_000;
 const POLL_MS = 50;
@@ -40,6 +43,7 @@ export class LocalPorts {
   /** Where the search for a new port begins. */
   readonly #first: number;
   readonly #byOwner: Map<string, number>;
+  readonly #reservations = new Map<number, Socket>();
   /** Allocations run one at a time, so that no two owners get the same port. */
   #previous: Promise<unknown> = Promise.resolve();
 
@@ -66,6 +70,7 @@ export class LocalPorts {
     return this.#inTurn(async () => {
       const known = this.#byOwner.get(owner);
       if (known === undefined) return this.#choose(owner);
+      await this.#reserve(known);
       if (await becomesFree(known)) return known;
       throw new PortInUseError(known);
     });
@@ -79,6 +84,20 @@ export class LocalPorts {
     this.#save();
   }
 
+  /** Ends the reservations. The owners keep their ports for the next run. */
+  close(): void {
+    for (const socket of this.#reservations.values()) socket.close();
+    this.#reservations.clear();
+  }
+
+  /** Returns false if another running cluster has reserved the port's block. */
+  async #reserve(port: number): Promise<boolean> {
+    const marker = LAST_PORT + 1 + Math.floor((port - FIRST_PORT) / BLOCK_SIZE);
+    const socket = this.#reservations.get(marker) ?? (await bindUdp(marker));
+    if (socket !== undefined) this.#reservations.set(marker, socket.unref());
+    return socket !== undefined;
+  }
+
   #inTurn(claim: () => Promise<number>): Promise<number> {
     const claimed = this.#previous.then(claim);
     this.#previous = claimed.catch(() => undefined);
@@ -87,11 +106,14 @@ export class LocalPorts {
 
   async #choose(owner: string): Promise<number> {
     const known = this.#byOwner.get(owner);
-    if (known !== undefined && (await isPortFree(known))) return known;
+    if (known !== undefined && (await isPortFree(known))) {
+      await this.#reserve(known);
+      return known;
+    }
     const taken = new Set(this.#byOwner.values());
     for (let step = 0; step < PORT_COUNT; step += 1) {
       const port = FIRST_PORT + ((this.#first + step) % PORT_COUNT);
-      if (taken.has(port) || !(await isPortFree(port))) continue;
+      if (taken.has(port) || !(await this.#reserve(port)) || !(await isPortFree(port))) continue;
       this.#byOwner.set(owner, port);
       this.#save();
       return port;
@@ -140,12 +162,16 @@ async function isPortFree(port: number): Promise<boolean> {
       probe.close(() => resolve(true));
     });
   });
-  if (!isFree) return false;
+  const socket = isFree ? await bindUdp(port) : undefined;
+  if (socket === undefined) return false;
+  return new Promise((resolve) => socket.close(() => resolve(true)));
+}
+
+/** Resolves with undefined if the port is in use. */
+function bindUdp(port: number): Promise<Socket | undefined> {
   return new Promise((resolve) => {
-    const probe = createSocket('udp4');
-    probe.once('error', () => probe.close(() => resolve(false)));
-    probe.bind({ port, address: '127.0.0.1', exclusive: true }, () => {
-      probe.close(() => resolve(true));
-    });
+    const socket = createSocket('udp4');
+    socket.once('error', () => socket.close(() => resolve(undefined)));
+    socket.bind({ port, address: '127.0.0.1', exclusive: true }, () => resolve(socket));
   });
 }
