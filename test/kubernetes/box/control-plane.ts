@@ -121,6 +121,7 @@ function apiServerFlags(layout: Layout): readonly string[] {
     `--etcd-servers=${etcdAddress}`,
     ...[`--bind-address=${hostAddress}`, `--advertise-address=${hostAddress}`],
     '--secure-port=6443',
+    `--watch-cache=${layout.hasWatchCache}`,
     `--service-cluster-ip-range=${serviceRange}`,
     ...[`--tls-cert-file=${pki('apiserver.crt')}`, `--client-ca-file=${pki('ca.crt')}`],
     `--tls-private-key-file=${pki('apiserver.key')}`,

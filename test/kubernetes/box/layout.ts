@@ -17,6 +17,8 @@ export interface Layout {
   readonly logs: string;
   /** The root cgroup of the pods, which has one child for each node. */
   readonly cgroup: string;
+  /** Whether the API server answers reads from its cache, as it does by default. */
+  readonly hasWatchCache: boolean;
 }
 
 export const cacheFolder = path.join(
@@ -31,6 +33,9 @@ export function layoutOf(lane: string, binaries: string): Layout {
     run: path.join(cacheFolder, `run-${lane}`),
     logs: path.join(cacheFolder, 'logs', lane),
     cgroup: `tonearm-kubernetes-${lane}`,
+    // This lane tests `helm upgrade --wait`. Our etcd is too old for streamed lists, so Helm reads from the cache
+    // instead, and may take the status from before its own upgrade for the result.
+    hasWatchCache: lane !== 'employees',
   };
 }
 
