@@ -44,7 +44,7 @@ export interface ClusterWorld {
   readonly store: SimulatedStore;
   readonly topology: Topology;
   readonly logMode: LogMode;
-  readonly bug: ClusterBug | undefined;
+  readonly bug: Pick<ClusterBug, 'plant' | 'tampered'> | undefined;
   readonly seatsOf: (replicaSetUuid: string) => readonly Seat[];
   readonly onTransaction: (
     by: ProviderClient,
@@ -55,6 +55,8 @@ export interface ClusterWorld {
   readonly onFatal: (machine: Machine, error: unknown) => void;
   /** Returns the outdated topology that a machine still uses, or undefined if it has the current `topology`. */
   readonly configOf?: (machine: Machine) => Topology | undefined;
+  /** Whether a machine with an outdated topology takes it for the latest one. */
+  readonly believesOldConfig?: boolean;
   /** Creates the gossip membership of a new process. Only mode `eventual` uses it. */
   readonly membershipFor?: (machine: Machine, gate: Gate) => Membership;
   /** Plants a bug between the failover service and the storage. */
@@ -139,6 +141,11 @@ export class Machine {
   /** Whether the machine has a process that is neither paused nor dead. */
   get isRunning(): boolean {
     return this.process?.gate.isOpen === true;
+  }
+
+  get latestKnownTopology(): Topology {
+    const { believesOldConfig = false, configOf, topology } = this.world;
+    return (believesOldConfig ? configOf?.(this) : undefined) ?? topology;
   }
 
   get reachesProvider(): boolean {

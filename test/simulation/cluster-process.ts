@@ -3,6 +3,7 @@
  * which holds them back to simulate a paused or killed process.
  */
 
+import { toSection } from '../../runtime/src/config/core/read-sections.ts';
 import type { Position } from '../../runtime/src/contract/instance-status.ts';
 import { AutomaticChanges } from '../../runtime/src/failover/automatic-changes.ts';
 import type { CoordinatorService } from '../../runtime/src/failover/coordinator/coordinator-service.ts';
@@ -81,8 +82,10 @@ export class ClusterProcess {
       pullPeers: peers,
       membership: world.membershipFor?.(machine, this.gate),
       topology: () => world.topology,
-      isConfigOld: (applied) => applied !== world.topology,
+      isConfigOld: (applied) => applied !== machine.latestKnownTopology,
       configVersion: () => (world.configOf?.(machine) === undefined ? 1 : 0),
+      // Every instance prepares a change before any commits it.
+      comingConfigs: () => [{ sections: { topology: toSection(world.topology) } }],
       openProvider: (_config, user) => this.#openProvider(user),
       openRenewals: world.hasThreads === true ? () => this.#renewals() : undefined,
       reporter: {
@@ -186,7 +189,7 @@ export class ClusterProcess {
     await this.storage.close();
   }
 
-  #plant(bug: ClusterBug, clock: Clock): Planting {
+  #plant(bug: Pick<ClusterBug, 'plant'>, clock: Clock): Planting {
     const { world } = this.#machine;
     const ttlMs = world.topology.failover.fencing_ttl * 1000;
     const current = (): Leadership => this.failover.current();

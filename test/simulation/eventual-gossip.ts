@@ -17,6 +17,7 @@ export interface GossipWorld {
   readonly random: SeededRandom;
   readonly uris: readonly string[];
   readonly suspectMs: number;
+  readonly periodMs?: number;
   readonly reaches: (a: string, b: string) => boolean;
 }
 
@@ -82,10 +83,10 @@ class SimulatedMember implements Membership {
   }
 
   async run(): Promise<void> {
-    const { clock, random, uris } = this.#gossip.world;
+    const { clock, random, uris, periodMs = PERIOD_MS } = this.#gossip.world;
     const others = uris.filter((uri) => uri !== this.uri);
     for (let round = random.integer(others.length); !this.gate.isDead; round++) {
-      await clock.sleep(PERIOD_MS * (0.8 + random.fraction() * 0.4));
+      await clock.sleep(periodMs * (0.8 + random.fraction() * 0.4));
       if (!this.gate.isOpen) continue;
       this.#expire();
       await this.#exchange(others[round % others.length] ?? '');

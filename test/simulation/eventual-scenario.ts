@@ -16,8 +16,6 @@ import {
   type Topology,
   topologySchema,
 } from '../../runtime/src/contract/cluster-config.ts';
-import { ClusterError } from '../../runtime/src/foundation/errors.ts';
-import type { Transaction } from '../../runtime/src/storage/core/engine.ts';
 import { SimulatedNetwork } from '../../runtime/src/test-doubles/simulated/simulated-peers.ts';
 import { SimulatedStore } from '../../runtime/src/test-doubles/simulated/simulated-store.ts';
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
@@ -26,6 +24,8 @@ import { type ClusterWorld, Machine, type MoreServices } from './cluster-machine
 import { type EventualBug, plant } from './eventual-bugs.ts';
 import { EventualChecker } from './eventual-checker.ts';
 import { Gossip } from './eventual-gossip.ts';
+import { writeRows } from './eventual-writers.ts';
+import { RunRecord } from './run-record.ts';
 import type { Scenario, ScenarioRun } from './scenario.ts';
 
 const SET = '00000000-0000-4000-8000-000000000a00';
@@ -51,15 +51,11 @@ class EventualRun {
   readonly #cuts = new Set<string>();
   /** The instances that are preparing for a switchover, and therefore accept no new calls from routers. */
   readonly #draining = new Set<string>();
-  readonly #violations: string[] = [];
-  readonly #trace: string[] = [];
-  readonly #counts: Record<string, number> = {};
-  readonly #ended = new AbortController();
+  readonly #record = new RunRecord(this.#clock);
   readonly #mode: Mode;
   #topology: Topology;
   /** The old topology of each instance that has missed a change. */
   readonly #outdated = new Map<string, Topology>();
-  #ids = 0;
 
   constructor(seed: number, mode: Mode, bug: EventualBug | undefined) {
     this.#mode = mode;
@@ -94,49 +90,31 @@ class EventualRun {
       ...plant(bug),
       onWritable: (machine, isWritable) => this.#checker.writable(machine, isWritable),
       onFatal: (machine, error) =>
-        this.#violate(`a service of ${nameOf(machine.uuid)} failed: ${String(error)}`),
+        this.#record.violate(`a service of ${nameOf(machine.uuid)} failed: ${String(error)}`),
     };
     this.#machines = uuids.map((uuid) => new Machine(uuid, SET, world));
-    this.#checker = new EventualChecker({
-      machines: this.#machines,
-      nameOf,
-      violate: (message) => this.#violate(message),
-      note: (message) => this.#note(message),
-      count: (what, times) => this.#count(what, times),
-    });
+    this.#checker = new EventualChecker(this.#machines, this.#record);
     this.#gossip = gossip;
   }
 
-  async run(): Promise<ScenarioRun> {
-    this.#story().then(
-      () => this.#ended.abort(),
-      (error: unknown) => this.#violate(`the run threw: ${String(error)}`),
-    );
-    while (!this.#ended.signal.aborted) {
-      if (!(await this.#clock.next())) this.#violate('everything stands still');
-    }
-    return {
-      violations: [...this.#violations],
-      trace: [...this.#trace],
-      counts: { ...this.#counts },
-    };
+  run(): Promise<ScenarioRun> {
+    return this.#record.play(this.#story());
   }
 
   async #story(): Promise<void> {
     await Promise.all(this.#machines.map((machine) => this.#start(machine)));
-    for (const client of [this.#writer(), this.#writer()]) {
-      client.catch((error: unknown) => this.#violate(`a client threw: ${String(error)}`));
-    }
+    const [clock, record, random] = [this.#clock, this.#record, this.#random];
+    writeRows({ clock, record, random, machines: this.#machines, checker: this.#checker });
     await this.#converge('at the start');
     for (let step = 0; step < GENTLE_STEPS; step++) {
       await this.#gentle();
       await this.#converge('after a planned step');
     }
     this.#checker.nothingIsMissing();
-    this.#note('faults begin');
+    this.#record.note('faults begin');
     for (let step = 0; step < ROUGH_STEPS; step++) await this.#rough();
     await this.#heal();
-    this.#note('all faults have ended');
+    this.#record.note('all faults have ended');
     await this.#converge('after all faults');
     this.#checker.everythingIsAccountedFor();
     if (this.#mode !== 'disabled') return;
@@ -173,20 +151,20 @@ class EventualRun {
   async #gentle(): Promise<void> {
     const machine = this.#random.pick(this.#machines);
     if (this.#random.chance(0.5)) {
-      this.#count('planned stops');
-      this.#note(`${nameOf(machine.uuid)} stops`);
+      this.#record.count('planned stops');
+      this.#record.note(`${nameOf(machine.uuid)} stops`);
       await machine.stop();
       await this.#clock.sleep(this.#random.fraction() * 3000);
       await this.#start(machine);
-      this.#note(`${nameOf(machine.uuid)} has started again`);
+      this.#record.note(`${nameOf(machine.uuid)} has started again`);
       return;
     }
     await this.#prefer(machine);
   }
 
   async #prefer(machine: Machine): Promise<void> {
-    this.#count('changes of the priority');
-    this.#note(`${nameOf(machine.uuid)} shall lead`);
+    this.#record.count('changes of the priority');
+    this.#record.note(`${nameOf(machine.uuid)} shall lead`);
     const set = this.#topology.replicasets[SET];
     const priority = [machine.uuid, ...this.#machines.map(({ uuid }) => uuid)];
     const changed = { ...set!, failover_priority: [...new Set(priority)] };
@@ -203,8 +181,8 @@ class EventualRun {
     }
     const name = nameOf(machine.uuid);
     const kind = this.#random.pick(['kill', 'pause', 'isolate', 'cut', 'wait']);
-    this.#count(kind);
-    this.#note(`${kind} ${name}`);
+    this.#record.count(kind);
+    this.#record.note(`${kind} ${name}`);
     if (kind === 'kill') {
       machine.kill(false);
       await this.#clock.sleep(this.#random.fraction() * 2500);
@@ -243,8 +221,8 @@ class EventualRun {
     if (this.#checker.whatIsMissing(SET, leader.uuid) !== undefined) return;
     const others = this.#machines.filter((machine) => machine !== leader);
     const isLost = this.#random.chance(0.5);
-    this.#count('leaders disabled');
-    this.#note(`${nameOf(leader.uuid)} is disabled, and is ${isLost ? 'lost' : 'well'}`);
+    this.#record.count('leaders disabled');
+    this.#record.note(`${nameOf(leader.uuid)} is disabled, and is ${isLost ? 'lost' : 'well'}`);
     if (isLost) leader.kill(false);
     this.#outdated.set(leader.uuid, this.#topology);
     await this.#disable(leader, true);
@@ -267,7 +245,7 @@ class EventualRun {
     const isCutOff = !leads && this.#random.chance(0.3);
     if (isCutOff) for (const one of others) this.#cut(leader, one);
     await this.#clock.sleep(this.#random.fraction() * 3000);
-    this.#note(`${nameOf(leader.uuid)} is enabled${isCutOff ? ', and is cut off' : ''}`);
+    this.#record.note(`${nameOf(leader.uuid)} is enabled${isCutOff ? ', and is cut off' : ''}`);
     await this.#disable(leader, false);
   }
 
@@ -311,23 +289,7 @@ class EventualRun {
       if (this.#draining.has(first)) missing ??= 'its leader lets no call in';
       if (missing === undefined) return;
     }
-    this.#violate(`${when}, ${RECOVERY_MS} ms later: ${missing}`);
-  }
-
-  async #writer(): Promise<void> {
-    for (;;) {
-      await this.#clock.sleep(this.#random.fraction() * 60);
-      const writable = this.#machines.filter(({ isWritable }) => isWritable);
-      if (writable.length === 0) continue;
-      const { process } = this.#random.pick(writable);
-      if (process === undefined) continue;
-      const id = this.#ids++;
-      const isDone = await process.storage
-        .write((transaction) => addRow(transaction, id), { timeoutMs: 1000 })
-        .then(() => true, isRefusal);
-      if (isDone) this.#checker.answered(id);
-      this.#count(isDone ? 'done' : 'not done');
-    }
+    this.#record.violate(`${when}, ${RECOVERY_MS} ms later: ${missing}`);
   }
 
   #callsOf(uuid: string): MoreServices {
@@ -339,20 +301,6 @@ class EventualRun {
       drain: async () => void this.#draining.add(uuid),
       letIn: () => void this.#draining.delete(uuid),
     };
-  }
-
-  #violate(message: string): void {
-    this.#note(`VIOLATION ${message}`);
-    this.#violations.push(`${this.#clock.monotonicMs().toFixed(0)} ms: ${message}`);
-    this.#ended.abort();
-  }
-
-  #note(message: string): void {
-    this.#trace.push(`${this.#clock.monotonicMs().toFixed(0).padStart(6)} ${message}`);
-  }
-
-  #count(what: string, times = 1): void {
-    this.#counts[what] = (this.#counts[what] ?? 0) + times;
   }
 }
 
@@ -402,16 +350,4 @@ function topologyOf(
     server === 'expelled' ? server : { ...server, http_uri: uuid },
   ]);
   return { ...topology, servers: Object.fromEntries(reachable) as Topology['servers'] };
-}
-
-function addRow(transaction: Transaction, id: number): void {
-  const format = [{ name: 'id', type: 'unsigned' as const }];
-  transaction.createSpace('rows', { format, ifNotExists: true });
-  transaction.createIndex('rows', { name: 'primary', parts: ['id'], ifNotExists: true });
-  transaction.insert('rows', [id]);
-}
-
-function isRefusal(error: unknown): boolean {
-  if (error instanceof ClusterError) return false;
-  throw error;
 }

@@ -19,6 +19,7 @@ import type { EventualBug } from './eventual-bugs.ts';
 import { eventualScenario } from './eventual-scenario.ts';
 import { type MembershipBug } from './membership-bugs.ts';
 import { membershipScenario } from './membership-scenario.ts';
+import { MODE_NOT_REPORTED, modesScenario } from './modes-scenario.ts';
 import { raftBugs } from './raft-bugs.ts';
 import { replicationScenario } from './replication.ts';
 import type { ReplicationBug } from './replication-bugs.ts';
@@ -98,6 +99,12 @@ export const plantedBugs: readonly PlantedBug[] = [
     finding,
     scenario: eventualScenario(bug as EventualBug),
   })),
+  {
+    name: 'modes: the first leader does not wait for the other members',
+    scenario: modesScenario(MODE_NOT_REPORTED),
+    from: 1,
+    finding: /rows .* were lost/,
+  },
   ...Object.entries(membershipFindings).map(([bug, finding]) => ({
     name: `membership: ${bug}`,
     from: 1,

@@ -2,6 +2,7 @@
  * Lists how many fixed seeds each scenario runs, and which events must occur across those runs. `npm run soak` runs all
  * the seeds. `npm run test:local` runs the first few, and continues until every event in `least` has occurred.
  */
+import { MODE_CHANGES } from './modes-scenario.ts';
 
 export interface SampledSeeds {
   readonly scenario: string;
@@ -105,6 +106,12 @@ export const sampledSeeds: readonly SampledSeeds[] = [
       kill: 10,
       'leaders disabled': 20,
     },
+  },
+  {
+    scenario: 'modes',
+    shows: 'a change between any two failover modes loses nothing acknowledged',
+    seeds: 100,
+    least: Object.fromEntries(MODE_CHANGES.map((change) => [change, 20])),
   },
   {
     scenario: 'membership',

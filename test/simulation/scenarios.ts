@@ -5,6 +5,7 @@ import { clusterScenario } from './cluster-scenario.ts';
 import { configScenario } from './config/config-scenario.ts';
 import { eventualScenario } from './eventual-scenario.ts';
 import { membershipScenario } from './membership-scenario.ts';
+import { modesScenario } from './modes-scenario.ts';
 import { replicationScenario } from './replication.ts';
 import type { Scenario } from './scenario.ts';
 
@@ -20,6 +21,7 @@ export const scenarios: readonly Scenario[] = [
   backupScenario(),
   eventualScenario(),
   eventualScenario(undefined, 'disabled'),
+  modesScenario(),
   ...[...clusterFocuses, ...raftFocuses].map((focus) => clusterScenario({ focus })),
 ];
 

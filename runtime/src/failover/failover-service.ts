@@ -10,9 +10,10 @@
  *
  * The service replaces the whole engine when the mode, the state provider, the lease TTL or the replica set changes, or
  * when the replica set becomes too small for mode `raft`. Before the first config there is no engine, and nobody leads.
+ * `core/mode-change.ts` explains why a change of the mode loses no write.
  */
 import { isSameStore } from '../config/core/provider-change.ts';
-import { stateProviderOf } from '../config/core/read-sections.ts';
+import { failoverModeOf, stateProviderOf } from '../config/core/read-sections.ts';
 import type { PromiseReport } from '../config/core/topology/candidate.ts';
 import {
   effectiveMode,
@@ -22,6 +23,7 @@ import {
 import type { Naming } from '../config/core/topology/names.ts';
 import {
   type ClusterConfig,
+  type Server,
   type StateProviderConfig,
   type Topology,
 } from '../contract/cluster-config.ts';
@@ -87,7 +89,9 @@ export interface FailoverServiceOptions extends Naming {
   /** Returns the version of the active config. Default: 0. */
   readonly configVersion?: (() => number) | undefined;
   /** The configs that are active or prepared, which may be ahead of the one applied here. */
-  readonly comingConfigs?: (() => readonly (ClusterConfig | undefined)[]) | undefined;
+  readonly comingConfigs?:
+    | (() => readonly (Pick<ClusterConfig, 'sections'> | undefined)[])
+    | undefined;
   /**
    * Opens a state provider client whose keys are under the cluster's prefix. This service is the client's only user,
    * and closes it.
@@ -128,11 +132,13 @@ export class FailoverService implements LeadershipPort {
   #replicaSetUuid: string | undefined;
   readonly #changes: AutomaticChanges;
   #running: Running | undefined;
+  /** The mode of the latest engine. It changes only after the previous engine has stopped. */
+  #mode: FailoverMode | undefined;
   /**
-   * The engine that was running when `close` was called. It is kept so that requests that are still in flight during
-   * shutdown can look up the leaders of replica sets.
+   * The engine that was stopped last. Requests use it to look up the leaders of replica sets during a shutdown, and
+   * until the next engine starts.
    */
-  #closed: LeadershipEngine | undefined;
+  #stopped: LeadershipEngine | undefined;
 
   constructor(options: FailoverServiceOptions) {
     this.#options = options;
@@ -160,13 +166,14 @@ export class FailoverService implements LeadershipPort {
       const { state_provider: provider } = topology.failover;
       if (key === this.#running?.key && !this.#isOtherStore(provider)) this.#changeAccess(provider);
       else {
-        await this.#stop();
+        await this.#stopFor(mode, own);
         this.#replicaSetUuid = replicaSetUuid;
         // Outside mode `raft`, an acknowledged write need not be stored on a majority of the instances. So the saved
         // Raft state is reset to say that this WAL may lack acknowledged writes. If the mode changes back to `raft`,
         // the first election then needs the votes of all instances.
         if (mode !== 'raft') await this.#raft?.save({ soundIncarnation: 0 });
         if (own !== undefined) this.#start(topology, own.replicaset_uuid, key);
+        this.#stopped = undefined;
       }
       await this.#running?.engine.configure(topology);
     });
@@ -179,7 +186,7 @@ export class FailoverService implements LeadershipPort {
   }
 
   leaderOf(replicaSetUuid: string): KnownLeader | undefined {
-    return (this.#running?.engine ?? this.#closed)?.leaderOf(replicaSetUuid);
+    return (this.#running?.engine ?? this.#stopped)?.leaderOf(replicaSetUuid);
   }
 
   /** Returns the last term that may have begun without some acknowledged rows, or 0 if none is known. */
@@ -241,7 +248,6 @@ export class FailoverService implements LeadershipPort {
    * successor must be able to catch up.
    */
   async close(): Promise<void> {
-    this.#closed ??= this.#running?.engine;
     await this.#configuring.run(() => this.#stop());
   }
 
@@ -268,6 +274,8 @@ export class FailoverService implements LeadershipPort {
       changes: this.#changes,
       forced,
       grants: this.#grants,
+      isAfterModeChange: (this.#mode ?? mode) !== mode,
+      isModeChanging: () => this.#isModeChanging(topology.failover.mode),
       onChange: () => {
         this.#observeTerm();
         notify(this.#listeners);
@@ -279,6 +287,7 @@ export class FailoverService implements LeadershipPort {
         ? this.#withoutProvider(mode, { ...shared, raft })
         : new StatefulLeadership({ ...shared, provider, renewals, ttlMs });
     this.#running = { key, engine, tasks, provider, access, ttlMs };
+    this.#mode = mode;
     tasks.run('leadership', (signal) => engine.run(signal));
     tasks.run('granted peer leases', (signal) => this.#grants.run(signal));
   }
@@ -320,6 +329,11 @@ export class FailoverService implements LeadershipPort {
     throw new ClusterError('STATE_FORBIDS', { message: 'The state provider is being changed.' });
   }
 
+  #isModeChanging(from: FailoverMode): boolean {
+    const coming = this.#options.comingConfigs?.() ?? [];
+    return coming.some((config) => (failoverModeOf(config) ?? from) !== from);
+  }
+
   #withoutProvider(
     mode: FailoverMode,
     shared: Omit<EventualLeadershipOptions & RaftLeadershipOptions, 'membership'>,
@@ -333,7 +347,24 @@ export class FailoverService implements LeadershipPort {
     });
   }
 
-  async #stop(): Promise<void> {
+  /**
+   * Stops the engine before one in `mode` starts. If the mode changes, a switchover is useless, because the successor
+   * is leaving the old mode too. The WAL is drained instead, so that the new mode compares final positions.
+   */
+  async #stopFor(mode: FailoverMode, own: Server | undefined): Promise<void> {
+    if ((this.#mode ?? mode) === mode || own?.disabled !== false) return this.#stop();
+    const { storage } = this.#options;
+    try {
+      await storage.freeze();
+      await this.#stop({ switchesOver: false });
+      // A follower may have received more rows until its engine stopped.
+      await storage.freeze();
+    } finally {
+      storage.thaw();
+    }
+  }
+
+  async #stop({ switchesOver } = { switchesOver: true }): Promise<void> {
     const running = this.#running;
     if (running === undefined) return;
     const { clock } = this.#options;
@@ -341,9 +372,10 @@ export class FailoverService implements LeadershipPort {
     // Releasing the lease has a time limit, so that an unresponsive state provider cannot keep the process from
     // exiting. A lease that was not released simply expires.
     const patience = clock.sleep(3 * running.ttlMs, ended.signal).catch(() => undefined);
-    await Promise.race([running.engine.release(running.tasks.signal), patience]);
+    await Promise.race([running.engine.release(running.tasks.signal, switchesOver), patience]);
     ended.abort();
     this.#running = undefined;
+    this.#stopped = running.engine;
     await running.tasks.close();
     await running.provider?.close();
     notify(this.#listeners);
@@ -406,7 +438,16 @@ export class FailoverService implements LeadershipPort {
     // An instance that is still copying a snapshot reports an empty position, so that it is not preferred as leader.
     const rows = isComplete ? position : BEFORE_ALL;
     const configVersion = this.#options.configVersion?.() ?? 0;
-    return { seat, position: rows, promisedTerm, ledLast, isReady, configVersion, ...leads };
+    return {
+      seat,
+      position: rows,
+      promisedTerm,
+      ledLast,
+      isReady,
+      configVersion,
+      ...leads,
+      mode: this.#mode,
+    };
   }
 
   /**

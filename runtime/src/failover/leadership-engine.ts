@@ -82,7 +82,7 @@ export interface LeadershipEngine {
   isGrantOver?(grant: GivenGrant): Promise<boolean>;
   /**
    * Gives up leadership, so that the next leader does not have to wait for this one's lease to expire. It is called
-   * before `run` is aborted.
+   * before `run` is aborted. With `switchesOver`, a leader first tries to pass leadership to another member.
    */
-  release(signal: AbortSignal): Promise<void>;
+  release(signal: AbortSignal, switchesOver: boolean): Promise<void>;
 }

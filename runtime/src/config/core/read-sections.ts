@@ -24,6 +24,9 @@ const providerViewSchema = z.object({
   failover: z.object({ state_provider: stateProviderSchema.optional() }).optional(),
 });
 const ttlViewSchema = z.object({ failover: z.object({ fencing_ttl: z.number() }) });
+const modeViewSchema = z.object({
+  failover: z.object({ mode: z.string().default('disabled') }).prefault({}),
+});
 const EMPTY_TOPOLOGY: Topology = topologySchema.parse({});
 /**
  * The parsed form of each topology section. It is cached because leaders read the topology many times a second, and
@@ -80,6 +83,13 @@ export function stateProviderOf(
 ): StateProviderConfig | undefined {
   const parsed = providerViewSchema.safeParse(config?.sections['topology'] ?? {});
   return parsed.success ? parsed.data.failover?.state_provider : undefined;
+}
+
+/** Returns the failover mode that a config names, even if the config has not been validated. */
+export function failoverModeOf(
+  config: { readonly sections: Sections } | undefined,
+): string | undefined {
+  return modeViewSchema.safeParse(config?.sections['topology']).data?.failover.mode;
 }
 
 /** Returns the `timeoutScale` for a config's lease TTL, even if the config has not been validated. */

@@ -37,6 +37,17 @@ describe('planConfigured', () => {
     assert.deepEqual(plan({ ...view, wanted: B }), { kind: 'wait', missing: [] });
   });
 
+  it('begins no term while an enabled member runs another failover mode', () => {
+    const step = (mode: string, isEnabled = true) =>
+      plan({
+        own: own(report(4, 9)),
+        others: [{ ...other(B, report(4, 9), isEnabled), lastMode: mode }],
+      });
+    assert.deepEqual(step('stateful'), { kind: 'other-mode', members: [B] });
+    assert.deepEqual(step('stateful', false), { kind: 'lead', above: 4 });
+    assert.deepEqual(step('disabled'), { kind: 'lead', above: 4 });
+  });
+
   it('follows the current leader until it hands over', () => {
     const others = [other(B, report(4, 9, { leads: 4 })), other(C, report(4, 2))];
     assert.deepEqual(plan({ own: own(report(0, 0)), others }), {

@@ -11,6 +11,7 @@ import type { Position } from '../../contract/instance-status.ts';
 import type { Appointment, Seat } from '../../contract/provider-records.ts';
 import { comparePositions, sameInSyncEntry } from '../../replication/core/in-sync-entries.ts';
 import { BEFORE_ALL } from '../../storage/wal/core/term-history.ts';
+import { describeModeWait, inOtherMode, type ReportingMember } from './mode-change.ts';
 
 export interface MemberReport {
   readonly position: Position;
@@ -20,6 +21,8 @@ export interface MemberReport {
   /** True if this member was the last leader as far as it knows, and still has all the rows that it had as leader. */
   readonly ledLast: boolean;
   readonly configVersion: number;
+  /** The failover mode that the member runs, which lags behind its config while it applies a change. */
+  readonly mode?: string | undefined;
 }
 
 export interface OwnView extends MemberReport {
@@ -31,9 +34,7 @@ export interface OwnView extends MemberReport {
   readonly wasLast: boolean;
 }
 
-export interface OtherMember {
-  readonly uuid: string;
-  readonly isEnabled: boolean;
+export interface OtherMember extends ReportingMember {
   /** The member's report, or undefined if it did not respond. */
   readonly report: MemberReport | undefined;
 }
@@ -57,6 +58,8 @@ export type ConfiguredStep =
   | { readonly kind: 'ask'; readonly uuid: string; readonly above: number }
   /** Nobody leads. The `missing` members must respond first. */
   | { readonly kind: 'wait'; readonly missing: readonly string[] }
+  /** Nobody leads. These members run another failover mode, in which one of them may be about to lead. */
+  | { readonly kind: 'other-mode'; readonly members: readonly string[] }
   /**
    * The instance `uuid` still leads although the config disables it, and it may lack rows that this instance wrote. An
    * administrator must decide which instance's rows to keep.
@@ -128,6 +131,8 @@ function begin(
   // This instance waits if a member has a newer config, which may name another leader that is starting its term now.
   const isOutdated = heard.some(({ configVersion }) => configVersion > own.configVersion);
   if (wanted !== own.uuid || isOutdated) return { kind: 'wait', missing: [] };
+  const members = inOtherMode('disabled', others);
+  if (members.length > 0) return { kind: 'other-mode', members };
   const [longest = own] = [own, ...heard].toSorted((a, b) =>
     comparePositions(b.position, a.position),
   );
@@ -156,9 +161,11 @@ export function whyNotLeading(
     const name = nameOf(step.uuid);
     return `${name} leads, although it is disabled in the config, and may lack rows that were written here. Stop it to make this instance the leader with its own rows, or enable it to continue with the rows of ${name}. The discarded rows are kept in lost/.`;
   }
+  if (isPatient) return undefined;
+  if (step.kind === 'other-mode') return describeModeWait(step.members.map(nameOf));
   const asked = step.kind === 'ask' ? [step.uuid] : [];
   const missing = step.kind === 'wait' ? step.missing : asked;
-  if (missing.length === 0 || isPatient) return undefined;
+  if (missing.length === 0) return undefined;
   const names = missing.map(nameOf).join(', ');
   return `This instance should lead, but is waiting: ${names} may have rows that it lacks, and has not sent them. Start the missing instance. To continue without its rows, run "tonearm repair disable" for it, or expel it if it is already disabled.`;
 }

@@ -7,13 +7,8 @@
  * leader saves its term on disk before using it, and no two instances use the same term. The in-sync set is stored only
  * on the leader's disk.
  */
-import { z } from 'zod';
 import { nextTermOf } from '../../config/core/topology/eventual-term.ts';
-import {
-  addressOf,
-  configuredLeader,
-  leaderOrder,
-} from '../../config/core/topology/leader-order.ts';
+import { addressOf, configuredLeader } from '../../config/core/topology/leader-order.ts';
 import { nameIn } from '../../config/core/topology/names.ts';
 import type { Topology } from '../../contract/cluster-config.ts';
 import type { InstanceIdentity } from '../../contract/identity.ts';
@@ -43,7 +38,8 @@ import { gossipedLeader } from '../core/eventual/gossiped-leader.ts';
 import { EventualSwitchover } from '../eventual/eventual-switchover.ts';
 import type { KnownLeader, LeadershipEngine, TakeRequest } from '../leadership-engine.ts';
 import { LocalTerm } from '../local-term.ts';
-import { leadershipMethods, positionReportSchema } from '../peer-methods.ts';
+import { type AskedMember, MemberReports, otherMembers } from '../member-reports.ts';
+import { leadershipMethods } from '../peer-methods.ts';
 import type { ReplicaSetStorage } from '../replica-set-storage.ts';
 
 export interface DisabledLeadershipOptions {
@@ -74,21 +70,11 @@ const LOOK_MS = 250;
 const SETTLED_MS = 1000;
 const CALL_MS = 1000;
 
-/** The response to `leadership.report`. Older versions omit the fields about leadership. */
-const memberReportSchema = positionReportSchema.extend({
-  leads: z.int().optional(),
-  ledLast: z.boolean().default(false),
-  configVersion: z.int().default(0),
-});
-
-interface AskedMember extends OtherMember {
-  readonly report: z.infer<typeof memberReportSchema> | undefined;
-}
-
 export class DisabledLeadership implements LeadershipEngine {
   readonly #options: DisabledLeadershipOptions;
   readonly #own: LocalTerm;
   readonly #switchover: EventualSwitchover;
+  readonly #reports: MemberReports;
   readonly #work = new Exclusive();
   readonly #wakeUp: WakeUp;
   #topology: Topology | undefined;
@@ -104,6 +90,7 @@ export class DisabledLeadership implements LeadershipEngine {
     this.#options = options;
     this.#own = new LocalTerm({ ...options, onChange: () => this.#tell() });
     this.#switchover = new EventualSwitchover({ ...options, inDoubt: 'give-up' });
+    this.#reports = new MemberReports(options);
     this.#wakeUp = new WakeUp(options.clock);
     this.#ledMs = options.clock.monotonicMs();
   }
@@ -144,7 +131,7 @@ export class DisabledLeadership implements LeadershipEngine {
     await this.#forgetLeading();
     // If this is the only instance of its replica set, there are no members to wait for, so it decides at once whether
     // to lead.
-    if (this.#others(topology).length === 0) await this.#look();
+    if (otherMembers(topology, this.#options).length === 0) await this.#look();
     if (before !== topology) {
       this.#options.onChange();
       this.#options.onLeadersChange();
@@ -248,11 +235,8 @@ export class DisabledLeadership implements LeadershipEngine {
   async #look(): Promise<boolean> {
     const topology = this.#topology;
     if (topology === undefined) return true;
-    const askedMs = this.#options.clock.monotonicMs();
-    const others = await Promise.all(this.#others(topology).map((one) => this.#ask(one)));
-    // If collecting the reports took too long, as when this process was paused, they may be outdated and are discarded.
-    const isStale = this.#options.clock.monotonicMs() > askedMs + 2 * CALL_MS;
-    if (topology !== this.#topology || this.#isLeaving || isStale) return false;
+    const others = await this.#reports.collect(topology);
+    if (topology !== this.#topology || this.#isLeaving || others === undefined) return false;
     const wanted = this.#wanted;
     const isPatient = this.#isPatient || this.#options.isConfigOld?.(topology) === true;
     const step = planConfigured({ own: this.#view, others, wanted, isPatient });
@@ -279,6 +263,7 @@ export class DisabledLeadership implements LeadershipEngine {
       case 'dispute':
         this.#followed = undefined;
         return;
+      case 'other-mode':
       case 'wait': {
         const followed = others.find(({ uuid }) => uuid === this.#followed?.uuid);
         // This instance stops following its leader only if that leader responded and no longer leads. A leader that did
@@ -364,28 +349,6 @@ export class DisabledLeadership implements LeadershipEngine {
     // It does so now, because it may never hear from its successor again.
     await this.#options.storage.promise(Math.max(taken.term, led.term + 1));
     this.#wakeUp.wake();
-  }
-
-  async #ask({ uuid, disabled }: { uuid: string; disabled: boolean }): Promise<AskedMember> {
-    const { peers, replicaSetUuid } = this.#options;
-    const address = this.#topology && addressOf(this.#topology, uuid);
-    const options = { timeoutMs: CALL_MS };
-    const answer =
-      address === undefined
-        ? undefined
-        : await callPeer(
-            peers,
-            address,
-            leadershipMethods.report,
-            { replicaSetUuid },
-            options,
-          ).catch(() => undefined);
-    return { uuid, isEnabled: !disabled, report: memberReportSchema.safeParse(answer).data };
-  }
-
-  #others(topology: Topology): readonly { readonly uuid: string; readonly disabled: boolean }[] {
-    const { identity, replicaSetUuid } = this.#options;
-    return leaderOrder(topology, replicaSetUuid).filter(({ uuid }) => uuid !== identity.uuid);
   }
 
   get #view(): OwnView {

@@ -27,12 +27,12 @@ import { comparePositions, sameInSyncEntry } from '../../replication/core/in-syn
 import type { InSyncOutcome, Leadership } from '../../replication/leadership.ts';
 import { BEFORE_ALL } from '../../storage/wal/core/term-history.ts';
 import type { AutomaticChanges } from '../automatic-changes.ts';
+import { eventualIssues } from '../core/eventual/eventual-issues.ts';
 import {
+  chooseEventualLeader,
   chooseHeir,
   chooseSuccessor,
   type EventualLeader,
-  type EventualMember,
-  FENCED_FROM,
   isFollowed,
   type LeadershipPayload,
   type LeaderView,
@@ -45,6 +45,7 @@ import { LocalTerm } from '../local-term.ts';
 import type { ReplicaSetStorage } from '../replica-set-storage.ts';
 import { EventualSwitchover } from './eventual-switchover.ts';
 import { EventualView } from './eventual-view.ts';
+import { FirstLeaderSearch } from './first-leader-search.ts';
 import { FirstSync } from './first-sync.ts';
 
 export interface EventualLeadershipOptions {
@@ -57,6 +58,10 @@ export interface EventualLeadershipOptions {
   readonly storage: ReplicaSetStorage;
   readonly file: InSyncFile;
   readonly changes: AutomaticChanges;
+  /** True if this process ran another failover mode until now. */
+  readonly isAfterModeChange?: boolean;
+  /** Returns whether a config with another failover mode is prepared or committed. */
+  readonly isModeChanging?: () => boolean;
   readonly onChange: () => void;
   readonly onLeadersChange: () => void;
 }
@@ -92,6 +97,9 @@ export class EventualLeadership implements LeadershipEngine {
    * from raising the promised term more than once per leader's term.
    */
   #raisedFor = 0;
+  /** After a change to this mode, gossip decides nothing until this search has ended. */
+  #search: FirstLeaderSearch | undefined;
+  #lastFollowed: string | undefined;
   #isTaking = false;
   #isLeaving = false;
   #isEvaluating = false;
@@ -102,6 +110,7 @@ export class EventualLeadership implements LeadershipEngine {
     this.#own = new LocalTerm({ ...options, onChange: () => this.#tell() });
     this.#switchover = new EventualSwitchover(options);
     this.#firstSync = new FirstSync(options, this.#own.ownEntry);
+    if (options.isAfterModeChange === true) this.#search = new FirstLeaderSearch(options);
     this.#wakeUp = new WakeUp(clock);
     this.#view = new EventualView({ ...options, ownUuid: options.identity.uuid });
     this.#stopListening = membership.onChange(() => this.#evaluate());
@@ -137,6 +146,7 @@ export class EventualLeadership implements LeadershipEngine {
   async configure(topology: Topology): Promise<void> {
     this.#topology = topology;
     this.#evaluate();
+    if (this.#search !== undefined) this.#wakeUp.wake();
   }
 
   proposeInSync(inSyncEntries: readonly Seat[], reason: string): Promise<InSyncOutcome> {
@@ -182,7 +192,7 @@ export class EventualLeadership implements LeadershipEngine {
   }
 
   issues(): readonly Issue[] {
-    if (this.#own.led === undefined) return this.#waitingIssues();
+    if (this.#own.led === undefined) return this.#search?.issues ?? this.#waitingIssues();
     return eventualIssues({
       isFenced: this.current().kind !== 'leader',
       fences: this.#topology?.failover.fencing_enabled === true,
@@ -200,19 +210,40 @@ export class EventualLeadership implements LeadershipEngine {
     if (this.#topology === undefined || awaited.length === 0 || !hasRows) return [];
     const names = awaited.map(({ uuid }) => uuid).map(nameIn(this.#topology));
     const message = `This instance has only a partial copy of its replica set's rows, so it waits for ${names.join(', ')}. Start that instance. To give up the missing rows, run "tonearm repair disable" for it.`;
-    return [issue('critical', message)];
+    return [{ level: 'critical', topic: 'failover', message }];
   }
 
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
+      if (this.#search !== undefined) await this.#findFirstLeader(this.#search);
       this.#evaluate();
       await this.#wakeUp.sleep(TICK_MS, signal);
     }
   }
 
-  async release(): Promise<void> {
+  async #findFirstLeader(search: FirstLeaderSearch): Promise<void> {
+    if (this.#topology === undefined) return;
+    const step = await search.poll(this.#topology, this.#position);
+    if (this.#isLeaving || this.#search === undefined) return;
+    if (step.kind === 'give-up') this.#search = undefined;
+    if (step.kind === 'follow') {
+      this.#view.follow(step);
+      this.#lastFollowed = step.uuid;
+      this.#evaluate();
+      // The search ends only when gossip agrees, because this instance would otherwise replace the leader at once.
+      const gossiped = chooseEventualLeader(this.#view.members);
+      if ((gossiped?.term ?? 0) >= step.term) this.#search = undefined;
+    }
+    if (step.kind === 'lead') {
+      // All members have chosen this leader, so it outranks every leader of the old mode that gossip still reports.
+      const how = { above: step.above, isBacked: true, isWanted: () => this.#isComplete };
+      await this.#lead('the failover mode changed', how);
+    }
+  }
+
+  async release(_signal: AbortSignal, switchesOver: boolean): Promise<void> {
     this.#isLeaving = true;
-    const heir = chooseHeir(this.#view.members, this.#asLeader);
+    const heir = switchesOver ? chooseHeir(this.#view.members, this.#asLeader) : undefined;
     if (heir !== undefined && this.current().kind === 'leader') await this.#switchOver(heir);
     await this.#work.run(async () => this.#own.end());
     this.#stopListening();
@@ -239,7 +270,7 @@ export class EventualLeadership implements LeadershipEngine {
         position: this.#position,
       });
       this.#look(topology);
-      this.#decide();
+      if (this.#search === undefined) this.#decide();
       this.#publish(this.#isReady ? 'yes' : 'no');
       this.#tell();
       const current = this.current();
@@ -287,10 +318,20 @@ export class EventualLeadership implements LeadershipEngine {
   #takeOrFollow(): void {
     const { chosen, followed } = this.#view;
     if (followed !== undefined && this.#isReady) this.#firstSync.note(followed.uuid);
+    this.#lastFollowed = followed?.uuid ?? this.#lastFollowed;
     const isChosen = chosen?.uuid === this.#options.identity.uuid;
     if (isChosen && chosen.reason !== 'none-ready') {
-      if (this.#mayMove) this.#take('the first that is healthy');
+      if (this.#mayMove && !this.#hasLeaderChangedMode) this.#take('the first that is healthy');
     } else this.#tellPromise();
+  }
+
+  /**
+   * A healthy leader that steps down during a change of the failover mode has merely applied the change first. It may
+   * have rows that this instance lacks, so the choice of its successor is left to the new mode.
+   */
+  get #hasLeaderChangedMode(): boolean {
+    const leader = this.#view.members.find(({ uuid }) => uuid === this.#lastFollowed);
+    return leader?.isHealthy === true && this.#options.isModeChanging?.() === true;
   }
 
   /**
@@ -324,6 +365,7 @@ export class EventualLeadership implements LeadershipEngine {
   get #isReady(): boolean {
     if (this.#isLeaving || !this.#isComplete) return false;
     if (this.#own.led !== undefined) return true;
+    if (this.#search !== undefined) return false;
     const { followed, promisedTerm } = this.#options.storage.report();
     const term = this.#view.followed?.term ?? promisedTerm;
     // This instance counts as caught up only if it was in sync in the current term, because the leader of a later term
@@ -345,20 +387,21 @@ export class EventualLeadership implements LeadershipEngine {
 
   #lead(
     reason: string,
-    how: { readonly isBacked: boolean; readonly isWanted: () => boolean },
+    how: { readonly above?: number; readonly isBacked: boolean; readonly isWanted: () => boolean },
   ): Promise<void> {
     return this.#work.run(async () => {
       const { identity, storage, file, logger } = this.#options;
       const { promisedTerm, position } = storage.report();
       const known = this.#view.members.map(({ term }) => term);
       const highest = [promisedTerm, position.term, storage.seenTerm(), file.last?.term ?? 0];
-      const term = nextTermOf(identity.uuid, Math.max(...highest, ...known));
+      const term = nextTermOf(identity.uuid, Math.max(how.above ?? 0, ...highest, ...known));
       const may = (): boolean => !this.#isLeaving && how.isWanted();
       if (!may()) return;
       logger.info({ term, reason }, 'this instance takes leadership');
       this.#fencedAtMs = this.#nextFence();
       await this.#own.begin({ term, inSync: [this.#own.ownEntry] }, reason, may);
       this.#isBacked = how.isBacked;
+      this.#search = undefined;
       this.#evaluate();
     });
   }
@@ -453,30 +496,4 @@ export class EventualLeadership implements LeadershipEngine {
     this.#announced = now;
     this.#options.onChange();
   }
-}
-
-export interface EventualLeaderState {
-  readonly isFenced: boolean;
-  readonly fences: boolean;
-  readonly members: readonly EventualMember[];
-}
-
-const LOCAL =
-  'With failover mode eventual a write is acknowledged by the leader alone, and two instances may lead for a while: rows can be lost. Use mode stateful or raft where that matters.';
-const FENCED =
-  'This leader sees no majority of its replica set and accepts no writes until it does (fencing).';
-
-function eventualIssues(state: EventualLeaderState): readonly Issue[] {
-  const issues = [issue('warning', LOCAL)];
-  if (state.isFenced) issues.push(issue('critical', FENCED));
-  const enabled = state.members.filter(({ disabled }) => !disabled).length;
-  if (state.fences && enabled < FENCED_FROM) {
-    const message = `Fencing is enabled, but has no effect in this replica set: it has ${enabled} enabled instances, and needs ${FENCED_FROM}.`;
-    issues.push(issue('warning', message));
-  }
-  return issues;
-}
-
-function issue(level: Issue['level'], message: string): Issue {
-  return { level, topic: 'failover', message };
 }

@@ -203,12 +203,14 @@ export class RaftLeadership implements LeadershipEngine {
     }
   }
 
-  async release(): Promise<void> {
+  async release(_signal?: AbortSignal, switchesOver = true): Promise<void> {
     this.#leaving = true;
     if (this.#election.role !== 'leader') return;
-    await this.switchOver(undefined, 'the leader stops').catch((error: unknown) => {
-      this.#options.logger.warn({ error }, 'the switchover failed');
-    });
+    if (switchesOver) {
+      await this.switchOver(undefined, 'the leader stops').catch((error: unknown) => {
+        this.#options.logger.warn({ error }, 'the switchover failed');
+      });
+    }
     this.#layDown(this.#timing.longestMs);
   }
 

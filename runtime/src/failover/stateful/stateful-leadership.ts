@@ -291,9 +291,9 @@ export class StatefulLeadership implements LeadershipEngine {
     await this.#lease.recall();
   }
 
-  async release(signal: AbortSignal): Promise<void> {
+  async release(signal: AbortSignal, switchesOver = true): Promise<void> {
     this.#leaving = true;
-    if (this.current().kind === 'leader') {
+    if (switchesOver && this.current().kind === 'leader') {
       await this.switchOver(undefined, 'the leader stops').catch((error: unknown) => {
         this.#options.logger.warn({ error }, 'the switchover failed');
       });
