@@ -60,10 +60,12 @@ export class BankClients {
   }
 
   /** Creates the accounts of every bucket. It must run before any faults. */
-  async open(): Promise<void> {
+  async open(attempts = 1): Promise<void> {
     const router = this.#options.routerOf('opener');
     for (let bucket = 1; bucket <= this.#options.bucketCount; bucket++) {
-      const opened = await this.#ask(router, 'write', 'open', [bucket]);
+      let opened: Outcome = 'nothing';
+      for (let attempt = 0; attempt < attempts && typeof opened === 'string'; attempt++)
+        opened = await this.#ask(router, 'write', 'open', [bucket]);
       if (typeof opened === 'string') this.#options.violate(`bucket ${bucket} was not opened`);
     }
   }

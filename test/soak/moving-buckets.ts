@@ -41,6 +41,8 @@ const WEIGHTS = [
 ] as const;
 const LASTS_MS_MAX = 3000;
 const HTTP_LIMIT_MS = 10_000;
+/** A short lease can expire on a busy machine before any fault. Opening a bucket twice gives the same rows. */
+const OPEN_ATTEMPTS = 5;
 const PATIENCE_MS = 60_000;
 
 export async function runMovingBuckets(
@@ -94,7 +96,7 @@ class MovingBank {
   }
 
   async open(): Promise<void> {
-    await this.#clients.open();
+    await this.#clients.open(OPEN_ATTEMPTS);
     const { signal } = this.#ended;
     this.#running = CLIENTS.map((kind, index) => {
       const random = new SeededRandom(this.#random.integer(2 ** 31));
