@@ -30,6 +30,8 @@ export function describeJourney(bin: string): void {
 
     it('serves an edited role with the rows intact, and without a restart', async () => {
       await tutorial.follow('Run it');
+      // The link is printed a moment after the cluster is ready, and could come between the lines of the reload.
+      await up.said(/Web UI of /);
       await tutorial.follow('Change it while it runs');
       assert.match(up.output, /roles\/api.ts changed.\n +Reloaded 5 instances/);
     });
