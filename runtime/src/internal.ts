@@ -5,3 +5,4 @@
  * The operator's core imports this entry point, so it exports only code without I/O.
  */
 export { describeUnsealedTakeover } from './backup/core/takeover-message.ts';
+export { MEMORY_SHARE_MAX, type MemoryUse, usedShareOf } from './contract/memory-use.ts';

@@ -174,11 +174,17 @@ export type SealBreakView = z.infer<typeof sealBreakViewSchema>;
  * status, because 0.1.0 rejects unknown fields. Add any new field here, and make it optional.
  */
 const extendedFields = {
-  /**
-   * The memory that the current rows and indexes need, and the `memtx_memory` limit. Absent until the instance has
-   * joined.
-   */
-  memory: z.object({ liveBytes: z.number().min(0), limitBytes: z.number().positive() }).optional(),
+  /** The memory of rows and indexes. Absent until the instance has joined. */
+  memory: z
+    .object({
+      /** What the current rows and indexes would take if they were packed tightly, as after a restart or a move. */
+      liveBytes: z.number().min(0),
+      /** What they take now. This figure decides whether a write fits. Absent before version 0.4.0. */
+      usedBytes: z.number().min(0).optional(),
+      /** The `memtx_memory` limit. */
+      limitBytes: z.number().positive(),
+    })
+    .optional(),
   /**
    * True if the file with the cluster cookie (the shared secret) has changed, and some instances do not use the new
    * cookie yet.

@@ -100,7 +100,13 @@ function describeMemory(
 ): Pick<InstanceStatus, 'memory'> {
   const figures = replicaSet?.storage.figures();
   if (figures === undefined || !Number.isFinite(figures.memoryLimitBytes)) return {};
-  return { memory: { liveBytes: figures.memoryLiveBytes, limitBytes: figures.memoryLimitBytes } };
+  return {
+    memory: {
+      liveBytes: figures.memoryLiveBytes,
+      usedBytes: figures.memoryUsedBytes,
+      limitBytes: figures.memoryLimitBytes,
+    },
+  };
 }
 
 function describeSite(

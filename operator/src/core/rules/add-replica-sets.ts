@@ -7,6 +7,7 @@
  * automatically.
  */
 import { isFrozen } from '@tonearm/runtime/contract';
+import { usedShareOf } from '@tonearm/runtime/internal';
 import type { ReplicaSetTemplate } from '../../api/v1alpha1/cluster.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
 import { applyNeeded } from '../apply-needed.ts';
@@ -96,5 +97,5 @@ function hasItsShare(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): boolean
 function memoryPercent(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): number {
   const leader = writableLeader(snapshot, replicaSetUuidOf(snapshot, replicaSet));
   const memory = leader === undefined ? undefined : statusOf(leader)?.memory;
-  return memory === undefined ? 0 : (100 * memory.liveBytes) / memory.limitBytes;
+  return memory === undefined ? 0 : 100 * usedShareOf(memory);
 }

@@ -78,8 +78,8 @@ describe('clusterIssues', () => {
   });
 
   it('reports that memory is nearly full', () => {
-    const full = (memoryLiveBytes: number, memoryLimitBytes: number): ClusterView['storage'] => ({
-      memoryLiveBytes,
+    const full = (memoryUsedBytes: number, memoryLimitBytes: number): ClusterView['storage'] => ({
+      memoryUsedBytes,
       memoryLimitBytes,
     });
     assert.deepEqual(topics({ storage: full(85, 100) }), []);

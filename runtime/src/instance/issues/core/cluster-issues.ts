@@ -7,6 +7,7 @@ import {
 } from '../../../config/core/topology/coordinator-role.ts';
 import type { Topology } from '../../../contract/cluster-config.ts';
 import type { GossipView, Issue } from '../../../contract/instance-status.ts';
+import { MEMORY_SHARE_MAX } from '../../../contract/memory-use.ts';
 
 export interface ClusterView {
   readonly topology: Topology;
@@ -14,11 +15,10 @@ export interface ClusterView {
   readonly membership: readonly GossipView[];
   /** This instance's memory usage, or undefined until it has joined a replica set. */
   readonly storage:
-    | { readonly memoryLiveBytes: number; readonly memoryLimitBytes: number }
+    | { readonly memoryUsedBytes: number; readonly memoryLimitBytes: number }
     | undefined;
 }
 
-const MEMORY_PART_MAX = 0.85;
 const CLOCK_DELTA_MAX_MS = 5000;
 const BROKEN_STATES: readonly (string | null)[] = ['InitError', 'BootError'];
 
@@ -69,8 +69,8 @@ function noCoordinator({ topology }: ClusterView): readonly Issue[] {
 
 function fullMemory({ storage }: ClusterView): readonly Issue[] {
   if (storage === undefined) return [];
-  const part = storage.memoryLiveBytes / storage.memoryLimitBytes;
-  if (part <= MEMORY_PART_MAX) return [];
+  const part = storage.memoryUsedBytes / storage.memoryLimitBytes;
+  if (part <= MEMORY_SHARE_MAX) return [];
   const percent = Math.floor(part * 100);
   const message =
     `Rows and indexes take ${percent} % of memtx_memory; writes fail when it is full. ` +
