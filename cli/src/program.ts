@@ -1,0 +1,96 @@
+/** Declares the `tonearm` command and its subcommands. */
+
+import { readFileSync } from 'node:fs';
+import { Command, Option } from 'commander';
+import { addBackupCommands } from './commands/declarations/backup-commands.ts';
+import { addCompletionCommands } from './commands/declarations/completion-commands.ts';
+import { addConfigCommands } from './commands/declarations/config-commands.ts';
+import { addConsoleCommands } from './commands/declarations/console-commands.ts';
+import { addDatabaseUserCommands } from './commands/declarations/database-user-commands.ts';
+import { addFailoverCommands } from './commands/declarations/failover-commands.ts';
+import { addHostCommands } from './commands/declarations/host-commands.ts';
+import { addJobCommands } from './commands/declarations/job-commands.ts';
+import { addLocalClusterCommands } from './commands/declarations/local-cluster-commands.ts';
+import { addLogCommands } from './commands/declarations/log-commands.ts';
+import { addProjectCommands } from './commands/declarations/project-commands.ts';
+import { addRebalanceCommands } from './commands/declarations/rebalance-commands.ts';
+import { addRepairCommands } from './commands/declarations/repair-commands.ts';
+import { addReplicaSetCommands } from './commands/declarations/replicaset-commands.ts';
+import { addSchemaCommands } from './commands/declarations/schema-commands.ts';
+import { addStreamCommands } from './commands/declarations/stream-commands.ts';
+import { addTransferCommands } from './commands/declarations/transfer-commands.ts';
+import { addUiCommands } from './commands/declarations/ui-commands.ts';
+import { addUserCommands } from './commands/declarations/user-commands.ts';
+import type { Console } from './console.ts';
+import { ALL_TERMS, explainTerms, HELP_FORMAT } from './help-text.ts';
+import { STATE_DIRECTORY } from './target-options.ts';
+
+// Each command imports its implementation lazily, because `tonearm kubeconfig` is used in shell prompts and scripts,
+// and must start quickly.
+
+function readVersion(): string {
+  const file = readFileSync(new URL('../package.json', import.meta.url), 'utf8');
+  return (JSON.parse(file) as { readonly version: string }).version;
+}
+
+function stateOption(): Option {
+  return new Option(
+    '--state <dir>',
+    'the state directory of `tonearm up`, which identifies a local cluster and holds its data and logs',
+  ).default(STATE_DIRECTORY);
+}
+
+export function buildProgram(console: Console): Command {
+  const program = new Command('tonearm')
+    .description(
+      'Tonearm is a sharded, replicated database that runs your TypeScript application inside its server processes. This command creates such applications, and runs and administers their clusters. On one machine, `tonearm up` runs a cluster on a built-in imitation of Kubernetes, and `tonearm start` runs one as plain processes.',
+    )
+    .version(readVersion())
+    .showHelpAfterError('Run with --help for usage.')
+    .exitOverride()
+    .configureHelp(HELP_FORMAT)
+    .addHelpText('after', EXAMPLES)
+    .addHelpText('after', explainTerms(...ALL_TERMS));
+  addProjectCommands(program, console, stateOption);
+  addLocalClusterCommands(program, console, stateOption);
+  addHostCommands(program, console);
+  addReplicaSetCommands(program, console, stateOption);
+  addConsoleCommands(program, console, stateOption);
+  addFailoverCommands(program, console, stateOption);
+  addRebalanceCommands(program, console, stateOption);
+  addRepairCommands(program, console, stateOption);
+  addSchemaCommands(program, console, stateOption);
+  addTransferCommands(program, console, stateOption);
+  addJobCommands(program, console, stateOption);
+  addStreamCommands(program, console, stateOption);
+  addConfigCommands(program, console, stateOption);
+  addUiCommands(program, console, stateOption);
+  addUserCommands(program, console, stateOption);
+  addBackupCommands(program, console, stateOption);
+  addDatabaseUserCommands(program, console, stateOption);
+  addLogCommands(program, console);
+  addCompletionCommands(program, console, 'tonearm', async (argument) => {
+    if (!argument.startsWith('instance')) return [];
+    const { instanceNamesOf, openApplication } = await import('./hosts/application.ts');
+    return instanceNamesOf(openApplication({}));
+  });
+  return program;
+}
+
+const EXAMPLES = `
+Examples:
+  # Create a project, run it locally, and reload its code whenever a file is saved.
+  tonearm create shop && cd shop && npm install
+  tonearm up --watch
+  # Run the cluster that shop.yaml describes, with the code in ./shop.
+  tonearm up -f shop.yaml --app ./shop
+  # List the Cluster (tcl) and ReplicaSet (trs) resources and the pods of \`tonearm up\`.
+  export KUBECONFIG="$(tonearm kubeconfig)"
+  kubectl get tcl,trs,pods
+  # Show the leader of each replica set, and how the data is distributed.
+  tonearm failover status
+  tonearm rebalance status
+  # Stop \`tonearm up\`, and delete its data.
+  tonearm down --purge
+  # Start the instances that instances.yml lists in the background, without Kubernetes.
+  tonearm start -d`;
