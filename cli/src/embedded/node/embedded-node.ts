@@ -40,6 +40,7 @@ const WATCHED = new Set([
   'statefulsets',
   'services',
   'persistentvolumeclaims',
+  'resourcequotas',
   'secrets',
   'configmaps',
   'clusters',

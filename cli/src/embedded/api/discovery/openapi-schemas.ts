@@ -164,6 +164,10 @@ export const BUILTIN_SCHEMAS: Fields = {
     spec: anything('The selector and the bounds.'),
     status: anything('How many pods may be evicted now.'),
   }),
+  ResourceQuota: fields('Limits what a namespace may use.', {
+    spec: anything('The limits. This server enforces only pods and count/pods.'),
+    status: anything('Not reported by this server.'),
+  }),
   Secret: fields('Sensitive data, such as passwords.', {
     data: map('The content in base64, by key.'),
     stringData: map('The content as plain strings; write-only.'),

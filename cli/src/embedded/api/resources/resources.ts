@@ -88,6 +88,7 @@ const ROWS: readonly BuiltinRow[] = [
     hasStatus: true,
     fields: POD_FIELDS,
   },
+  { kind: 'ResourceQuota', plural: 'resourcequotas', short: ['quota'], hasStatus: true },
   { kind: 'Secret', plural: 'secrets', fields: ['type'] },
   { kind: 'Service', plural: 'services', short: ['svc'], categories: ['all'], hasStatus: true },
   { kind: 'ServiceAccount', plural: 'serviceaccounts', short: ['sa'] },

@@ -60,6 +60,25 @@ function refusal(run: () => unknown): [number, string] {
 }
 
 describe('ObjectStore', () => {
+  for (const limit of ['pods', 'count/pods']) {
+    it(`rejects a pod beyond a ResourceQuota on ${limit}, until the quota is deleted`, () => {
+      const { store, resource } = open();
+      const quota = { metadata: { name: 'few' }, spec: { hard: { [limit]: '1' } } };
+      store.create(resource('resourcequotas'), 'default', quota);
+      store.create(resource('pods'), 'kube-system', pod('other'));
+      store.create(resource('pods'), 'default', pod('a'));
+      assert.deepEqual(
+        refusal(() => store.create(resource('pods'), 'default', pod('b'))),
+        [
+          403,
+          `pods "b" is forbidden: exceeded quota: few, requested: ${limit}=1, used: ${limit}=1, limited: ${limit}=1`,
+        ],
+      );
+      store.delete(resource('resourcequotas'), inDefault('few'));
+      assert.ok(store.create(resource('pods'), 'default', pod('b')).isCreated);
+    });
+  }
+
   it('hands out objects that a reader cannot change', () => {
     const { store, resource } = open();
     store.create(resource('configmaps'), 'default', { metadata: { name: 'a' }, data: { x: '1' } });

@@ -23,6 +23,7 @@ import { type ServedResource, storageId } from '../resources/served-resource.ts'
 import { type DeleteOptions, planDeletion } from './deletion.ts';
 import { type CollectorStore, collectAfter } from './garbage-collector.ts';
 import { ObjectTable } from './object-table.ts';
+import { findExceededQuota } from './pod-quota.ts';
 import { parseSelectors } from './selectors.ts';
 import { planApply } from './server-side-apply.ts';
 import {
@@ -244,6 +245,11 @@ export class ObjectStore {
     const key = objectKey(resource.isNamespaced ? made.namespace : '', metadata.name);
     if (this.#table.get(resource.storageId, key) !== undefined) {
       throw alreadyExists(resource, metadata.name);
+    }
+    if (resource.storageId === storageId('', 'pods')) {
+      const quotas = this.#table.list(storageId('', 'resourcequotas'), made.namespace);
+      const why = findExceededQuota(quotas, this.#table.list(resource.storageId, made.namespace));
+      if (why !== undefined) throw forbidden(resource, metadata.name, why);
     }
     const { object, warnings } = this.#commit(resource, prepared, options);
     return { object, isCreated: true, warnings };

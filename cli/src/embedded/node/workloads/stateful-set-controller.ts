@@ -3,6 +3,7 @@
  * also marks every PVC as bound at once, because a local volume is only a folder.
  */
 import type { Clock } from '@tonearm/runtime/foundation';
+import { ApiError } from '../../api/api-error.ts';
 import { equalJson } from '../../api/json.ts';
 import type { EventRecorder } from '../event-recorder.ts';
 import { type NodeApi, PODS, PVCS, STATEFUL_SETS } from '../node-api.ts';
@@ -61,14 +62,9 @@ export class StatefulSetController {
 
   #apply(set: StatefulSet, step: StatefulSetStep, revision: string): void {
     switch (step.kind) {
-      case 'create-pod': {
-        const name = podName(set, step.ordinal);
-        if (this.#resting.has(nameOf({ ...set.metadata, name }))) return;
-        for (const pvc of buildPvcs(set, step.ordinal)) this.#api.create(PVCS, pvc);
-        this.#api.create(PODS, buildPod(set, step.ordinal, revision));
-        this.#record(set, 'SuccessfulCreate', `create Pod ${name}`);
+      case 'create-pod':
+        this.#createPod(set, step.ordinal, revision);
         return;
-      }
       case 'adopt-pod':
         this.#api.patch(PODS, step.pod.metadata, {
           body: { metadata: { ownerReferences: [ownerReference(set)] } },
@@ -82,6 +78,20 @@ export class StatefulSetController {
           `delete Pod ${step.pod.metadata.name}: ${step.reason}`,
         );
         return;
+    }
+  }
+
+  #createPod(set: StatefulSet, ordinal: number, revision: string): void {
+    const name = podName(set, ordinal);
+    if (this.#resting.has(nameOf({ ...set.metadata, name }))) return;
+    for (const pvc of buildPvcs(set, ordinal)) this.#api.create(PVCS, pvc);
+    try {
+      this.#api.create(PODS, buildPod(set, ordinal, revision));
+      this.#record(set, 'SuccessfulCreate', `create Pod ${name}`);
+    } catch (error) {
+      if (!(error instanceof ApiError) || error.reason !== 'Forbidden') throw error;
+      const message = `create Pod ${name} in StatefulSet ${set.metadata.name} failed error: ${error.message}`;
+      this.#events.record(set, { type: 'Warning', reason: 'FailedCreate', message });
     }
   }
 
