@@ -35,6 +35,14 @@ export const rolloutSpecSchema = z
       .boolean()
       .optional()
       .describe('When an updated pod fails, return every pod to the last settings that worked.'),
+    minLeaderSeconds: z
+      .int()
+      .min(0)
+      .max(3600)
+      .optional()
+      .describe(
+        'How long an updated pod must have led its storage replica set before the former leader restarts. Default: 3.',
+      ),
     progressDeadlineSeconds: z
       .int()
       .min(1)

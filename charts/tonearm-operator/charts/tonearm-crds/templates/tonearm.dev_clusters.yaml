@@ -597,6 +597,12 @@ spec:
                     autoRollback:
                       type: boolean
                       description: When an updated pod fails, return every pod to the last settings that worked.
+                    minLeaderSeconds:
+                      type: integer
+                      format: int32
+                      minimum: 0
+                      maximum: 3600
+                      description: "How long an updated pod must have led its storage replica set before the former leader restarts. Default: 3."
                     progressDeadlineSeconds:
                       type: integer
                       format: int32
