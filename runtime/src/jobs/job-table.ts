@@ -210,8 +210,16 @@ export class JobTable {
     return tuple == null ? undefined : jobOf(tuple);
   }
 
-  #timers(): Generator<Job, void> {
-    return this.#writable([], { index: TIMER_INDEX });
+  /**
+   * Yields the due timers of writable buckets, and then the first timer that is not due, even if its bucket is being sent.
+   * A search for a writable one would decode every timer of that bucket.
+   */
+  *#timers(): Generator<Job, void> {
+    for (const job of this.#scan([], { index: TIMER_INDEX })) {
+      const isDue = (wakeAtOf(job) ?? 0) <= this.now;
+      if (!isDue || this.#buckets.isWritable(job.bucketId)) yield job;
+      if (!isDue) return;
+    }
   }
 
   /** The jobs of a bucket that is being sent are left to its next owner. */
