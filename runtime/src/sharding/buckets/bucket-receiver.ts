@@ -18,6 +18,7 @@ import { requireMigrated } from '../core/migration-record.ts';
 import { type Transfer } from '../core/transfer-messages.ts';
 import type { BucketRequest, BucketResult } from '../peer-methods.ts';
 import { bucketMethods } from '../peer-methods.ts';
+import { PACED_MS_MAX } from '../rebalancer/core/pace-moves.ts';
 import type { Pace } from '../rebalancer/pace.ts';
 import {
   type AwaitCopies,
@@ -53,6 +54,8 @@ interface Incoming {
   readonly ids: readonly number[];
   /** The sequence numbers of the chunks received so far, by which duplicates are recognized. */
   readonly numbers: Set<number>;
+  /** Chunks that arrive after this time are applied without a pause. */
+  readonly pacedUntilMs: number;
   checksum: number;
   heardMs: number;
 }
@@ -106,7 +109,9 @@ export class BucketReceiver {
     for (const id of ids) this.#requireRoom(storage.buckets.row(id), generations.get(id) ?? 0);
     const heardMs = clock.monotonicMs();
     const numbers = new Set<number>();
-    this.#incoming.set(transfer.transfer, { transfer, ids, numbers, checksum: 0, heardMs });
+    const pacedUntilMs = heardMs + PACED_MS_MAX;
+    const incoming = { transfer, ids, numbers, pacedUntilMs, checksum: 0, heardMs };
+    this.#incoming.set(transfer.transfer, incoming);
     await changeBuckets(storage, ids, (_row, id) => {
       // The replica set's `locked` flag and weight are checked again inside the transaction, because the config may
       // have changed since the first check. If the weight is now 0, the Kubernetes operator may already have found the
@@ -158,7 +163,8 @@ export class BucketReceiver {
 
   async #take(chunk: BucketRequest<'chunk'>): Promise<BucketResult<'chunk'>> {
     const { number, migrations, parts, ...transfer } = chunk;
-    await this.#options.pace.turn();
+    const { clock, pace } = this.#options;
+    if (clock.monotonicMs() < this.#find(transfer).pacedUntilMs) await pace.turn();
     const incoming = this.#find(transfer);
     if (incoming.numbers.has(number)) return {};
     // The chunk's number is recorded before the write. A duplicate that arrives during the `await` is then ignored too.

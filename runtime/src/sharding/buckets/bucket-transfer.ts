@@ -3,6 +3,7 @@
  * `_bucket`. That write is the commit point: any failure before it leaves the buckets with the source.
  */
 
+import type { Clock } from '../../foundation/clock.ts';
 import type { PeerInput, PeerMethod, PeerReply } from '../../net/peer-method.ts';
 import type { BucketRow } from '../../storage/core/buckets/bucket-row.ts';
 import type { ChunkLimits, MovingCursor } from '../../storage/core/memory/moving-rows.ts';
@@ -10,6 +11,7 @@ import { crc32 } from '../../storage/wal/core/crc32.ts';
 import { requireMigrated } from '../core/migration-record.ts';
 import type { Transfer } from '../core/transfer-messages.ts';
 import { bucketMethods } from '../peer-methods.ts';
+import { PACED_MS_MAX } from '../rebalancer/core/pace-moves.ts';
 import type { Pace } from '../rebalancer/pace.ts';
 import {
   type AwaitCopies,
@@ -21,6 +23,7 @@ import {
 
 export interface BucketTransferOptions {
   readonly storage: BucketStorage;
+  readonly clock: Clock;
   readonly pace: Pace;
   readonly callLeader: CallLeader;
   readonly awaitCopies?: AwaitCopies;
@@ -92,8 +95,11 @@ export class BucketTransfer {
     const underWay = new Set<Promise<void>>();
     const failures: unknown[] = [];
     let from: MovingCursor | undefined;
+    const { clock, pace } = this.#options;
+    const pacedUntilMs = clock.monotonicMs() + PACED_MS_MAX;
     do {
-      await this.#options.pace.turn(signal);
+      signal.throwIfAborted();
+      if (clock.monotonicMs() < pacedUntilMs) await pace.turn(signal);
       const { parts, rowCount, next, migrations } = await this.#options.storage.read(
         (reader) => ({
           ...reader.moving.take(this.#ids, from, CHUNK),

@@ -32,6 +32,12 @@ export function transferSize(last: TransferPace | undefined, here: number, trans
   return Math.max(1, Math.min(most, 2 * last.buckets, fitting));
 }
 
+/**
+ * A transfer stops pausing between chunks once its buckets have rejected writes for this long. The waiting writes would
+ * otherwise reach their deadlines, which is worse than a higher latency of other requests.
+ */
+export const PACED_MS_MAX = 1000;
+
 const PAUSE_MS_MAX = 40;
 
 /**
