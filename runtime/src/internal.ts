@@ -5,4 +5,5 @@
  * The operator's core imports this entry point, so it exports only code without I/O.
  */
 export { describeUnsealedTakeover } from './backup/core/takeover-message.ts';
+export { BUCKETS_DO_NOT_FIT, COPIES_TO_RECEIVE, REPLICAS_LABEL } from './contract/bucket-intake.ts';
 export { MEMORY_SHARE_MAX, type MemoryUse, usedShareOf } from './contract/memory-use.ts';

@@ -19,6 +19,9 @@ const storageSchema = z.object({
   moves: z.array(bucketMoveSchema),
 });
 
+/** Describes each replica set that lacks the in-sync members or the memory to receive its share. Absent before 0.4.0. */
+const blockersSchema = z.array(z.string()).optional();
+
 export const balancedGroupSchema = z.object({
   group: z.string(),
   bucketCount: z.int().min(1),
@@ -28,6 +31,7 @@ export const balancedGroupSchema = z.object({
   /** The rebalancer's state, or null if there is no rebalancer or it did not respond. */
   view: rebalancerViewSchema.nullable(),
   replicaSets: z.array(storageSchema),
+  blockers: blockersSchema,
 });
 export type BalancedGroup = z.infer<typeof balancedGroupSchema>;
 
@@ -62,6 +66,7 @@ export const rebalancePreviewSchema = z.object({
   group: z.string(),
   /** Why some or all of the buckets would not move. If nothing holds them back, this is the string `buckets move`. */
   reason: z.string(),
+  blockers: blockersSchema,
   moves: z.array(
     plannedMoveSchema.extend({
       /**

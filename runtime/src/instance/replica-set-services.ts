@@ -50,6 +50,7 @@ import type { Migration } from '../roles/api/define-migration.ts';
 import type { RoleHost } from '../roles/role-host.ts';
 import { BucketService } from '../sharding/buckets/bucket-service.ts';
 import { BucketSurvey } from '../sharding/buckets/bucket-survey.ts';
+import { OwnIntake } from '../sharding/buckets/own-intake.ts';
 import { ReplicaReads } from '../sharding/buckets/replica-reads.ts';
 import { bucketMethods } from '../sharding/peer-methods.ts';
 import { RebalancerService } from '../sharding/rebalancer/rebalancer-service.ts';
@@ -57,6 +58,7 @@ import { openSpace } from '../sharding/spaces/space-access.ts';
 import { StrandedSpaces } from '../sharding/spaces/stranded-spaces.ts';
 import { UniqueIndexWarnings } from '../sharding/spaces/unique-index-warnings.ts';
 import type { StateProvider } from '../state-provider/state-provider.ts';
+import { shardedShare } from '../storage/core/memory/bucket-sizes.ts';
 import type { Disk } from '../storage/disk.ts';
 import type { RowDatabase } from '../storage/row-database.ts';
 import type { BackupServices } from './backup-services.ts';
@@ -325,7 +327,14 @@ export class ReplicaSetServices implements JoinedReplicaSet {
     const { replicaSetUuid, clock, random, logger, config, configAge, roles } = this.#options;
     const own = (): ReplicaSetConfig | undefined =>
       topologyOf(config()).replicasets[replicaSetUuid];
+    const intake = new OwnIntake({
+      ...this.#options,
+      topology: () => topologyOf(config()),
+      figures: () => this.storage.figures(),
+      shardedShare: () => shardedShare(this.storage.copies.store.engine),
+    });
     return new BucketService({
+      intake: () => intake.observe(),
       nameOf: (uuid) => this.#nameOf(uuid),
       replicaSetUuid,
       clock,

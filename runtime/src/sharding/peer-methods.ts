@@ -6,6 +6,7 @@ import { bucketsViewSchema, rebalancerViewSchema } from '../contract/sharding.ts
 import type { PeerMethods, PeerRequest, PeerResult } from '../net/peer-method.ts';
 import { EMPTY, NO_RESULT, unchecked } from '../net/peer-method.ts';
 import { bucketCoverSchema } from '../storage/core/buckets/bucket-cover.ts';
+import { intakeSchema } from './core/intake.ts';
 import {
   askSchema,
   beginSchema,
@@ -104,6 +105,7 @@ export const bucketMethods = {
   hold: { name: 'bucket.hold', input: reservationSchema, output: heldSchema },
   release: { name: 'bucket.release', input: releaseSchema, output: NO_RESULT },
   stat: { name: 'bucket.stat', input: EMPTY, output: statSchema },
+  intake: { name: 'bucket.intake', input: EMPTY, output: intakeSchema },
   /** This method's response has no schema, because each caller validates the fields that it reads. */
   routes: { name: 'bucket.routes', input: routesSchema, output: unchecked<BucketRoutes>() },
   send: { name: 'bucket.send', input: sendSchema, output: EMPTY },

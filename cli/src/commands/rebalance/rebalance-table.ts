@@ -31,6 +31,7 @@ function factsOf({
   rebalancer,
   view,
   replicaSets,
+  blockers = [],
 }: BalancedGroup): readonly (readonly [string, string])[] {
   const facts: (readonly [string, string])[] = [['Group', `${group}, ${bucketCount} buckets`]];
   if (replicaSets.length === 0)
@@ -40,6 +41,7 @@ function factsOf({
   if (view === null) return [...facts, ['State', `${rebalancer.name} has not reported yet`]];
   const { state, reason, moved, left, bytes, secondsLeft, lastError } = view;
   facts.push(['State', state === 'waiting' ? reason : state]);
+  if (state !== 'waiting') facts.push(...blockers.map((text) => ['Blocked', text] as const));
   facts.push(['Rebalancer', rebalancer.name]);
   if (moved > 0) facts.push(['Moved', `${moved} buckets, ${renderBytes(bytes)}`]);
   if (left > 0) {
@@ -66,7 +68,8 @@ function rowOf(
   ];
 }
 
-export function renderPreview({ moves, replicaSets, reason }: RebalancePreview): readonly string[] {
+export function renderPreview(preview: RebalancePreview): readonly string[] {
+  const { moves, replicaSets, reason, blockers = [] } = preview;
   const nameOf = (wanted: string): string =>
     replicaSets.find(({ uuid }) => uuid === wanted)?.name ?? wanted;
   const sets = byName(replicaSets).map(({ name, weight, buckets, then }) => {
@@ -81,6 +84,7 @@ export function renderPreview({ moves, replicaSets, reason }: RebalancePreview):
     ...(rows.length === 0
       ? [`Nothing would move: ${reason}.`]
       : renderTable([['FROM', 'TO', 'BUCKETS', 'EST. SIZE'], ...rows])),
+    ...blockers.flatMap((text) => ['', `Rebalancing would not finish: ${text}.`]),
   ];
 }
 

@@ -55,6 +55,33 @@ describe('bucket transfers', () => {
     });
   }
 
+  const smallest = { name: 'b-0', limitBytes: 100 };
+  const memory = { liveBytes: 50, usedBytes: 91, limitBytes: 100, shardedBytes: 50, smallest };
+  for (const [lacking, intake, error] of [
+    ['a copy', { copies: 1, copiesNeeded: 2 }, /destination.* has 1 of the 2 in-sync members/],
+    ['memory', { copies: 2, copiesNeeded: 2, memory }, /destination.* has filled 90 %/],
+  ] as const) {
+    for (const step of ['bucket.begin', 'bucket.chunk', 'bucket.end']) {
+      it(`wait while the destination lacks ${lacking}, from ${step} on`, async () => {
+        const world = await new MovingBuckets().start();
+        const enough = world.b.intake;
+        world.onMessage = ({ method }) => {
+          if (method === step) world.b.intake = intake;
+        };
+        await world.a.ask('bucket.send', { to: B, count: 1 });
+        await world.clock.advance(3000);
+        assert.equal(world.b.leader.buckets.count, 0);
+        assert.match(world.a.leader.buckets.view().moves[0]?.error ?? '', error);
+        world.onMessage = () => undefined;
+        world.b.intake = enough;
+        await world.clock.advance(10_000);
+        assert.equal(world.b.leader.buckets.count, 1);
+        await world.check();
+        world.end();
+      });
+    }
+  }
+
   it('are rejected by a replica set with weight 0', async () => {
     const world = await new MovingBuckets().start();
     world.b.weight = 0;

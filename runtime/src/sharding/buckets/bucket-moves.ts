@@ -13,6 +13,7 @@ import type { Random } from '../../foundation/random.ts';
 import { WakeUp } from '../../foundation/wake-up.ts';
 import { serve } from '../../net/peer-method.ts';
 import { type InternalHandlers, mergeHandlers } from '../../net/peers.ts';
+import type { Intake } from '../core/intake.ts';
 import type { recoverBucket } from '../core/recover-bucket.ts';
 import type { BucketRequest, BucketResult } from '../peer-methods.ts';
 import { bucketMethods } from '../peer-methods.ts';
@@ -47,6 +48,8 @@ export interface BucketMovesOptions extends Naming {
   /** Returns whether this replica set is locked in the config, in which case it neither sends nor receives buckets. */
   readonly isLocked: () => boolean;
   readonly hasWeight: () => boolean;
+  /** Returns this replica set's capacity to receive buckets. Default: it has no limits. */
+  readonly intake?: () => Intake;
   /** Returns whether the cluster is sealed or a standby. It then aborts the transfers that have not committed. */
   readonly isFrozen?: () => boolean;
   /** Returns whether the storage rejects every change, so that there is no use in recovering or collecting buckets. */
@@ -121,6 +124,7 @@ export class BucketMoves {
     const repair = bucketRepairHandlers({ ...this.#options, onDropped: () => this.#wake() });
     return mergeHandlers(this.#receiver.handlers(), repair, [
       serve(bucketMethods.stat, async () => this.#stat()),
+      serve(bucketMethods.intake, async () => this.#intake()),
       serve(bucketMethods.send, async (request) => this.#send(request)),
       serve(bucketMethods.pin, async (request) => this.#pin(request)),
       serve(bucketMethods.routes, async (request) => this.#routes(request)),
@@ -205,6 +209,11 @@ export class BucketMoves {
     const { replicaSetUuid, isLocked } = this.#options;
     this.#requireWritable();
     return { replicaSetUuid, view: this.view(), isLocked: isLocked() };
+  }
+
+  #intake(): Intake {
+    this.#requireWritable();
+    return this.#options.intake?.() ?? { copies: 1, copiesNeeded: 1 };
   }
 
   #send({ to, count }: BucketRequest<'send'>): BucketResult<'send'> {

@@ -14,6 +14,7 @@ import { serve } from '../../net/peer-method.ts';
 import type { InternalHandlers } from '../../net/peers.ts';
 import type { BucketRow } from '../../storage/core/buckets/bucket-row.ts';
 import { crc32 } from '../../storage/wal/core/crc32.ts';
+import { type Intake, whyNoIntake } from '../core/intake.ts';
 import { requireMigrated } from '../core/migration-record.ts';
 import { type Transfer } from '../core/transfer-messages.ts';
 import type { BucketRequest, BucketResult } from '../peer-methods.ts';
@@ -45,6 +46,7 @@ export interface BucketReceiverOptions extends Naming {
    * removed as soon as it is empty.
    */
   readonly hasWeight: () => boolean;
+  readonly intake?: () => Intake;
   /** Called when a transfer ends or is abandoned, so that recovery and garbage collection can run. */
   readonly onEnd: () => void;
 }
@@ -104,6 +106,7 @@ export class BucketReceiver {
     const { storage, clock, requireLeader } = this.#options;
     requireLeader(transfer.to);
     this.#requireOpen(transfer.to);
+    this.#requireIntake(transfer.to);
     const generations = new Map(buckets.map(({ id, generation }) => [id, generation]));
     const ids = [...generations.keys()];
     for (const id of ids) this.#requireRoom(storage.buckets.row(id), generations.get(id) ?? 0);
@@ -140,6 +143,16 @@ export class BucketReceiver {
     });
   }
 
+  /** Throws if this replica set has too few in-sync members, or must keep its remaining memory for writes. */
+  #requireIntake(replicaSetUuid: string): void {
+    const { intake, nameOf = String } = this.#options;
+    const why = intake && whyNoIntake(intake());
+    if (why === undefined) return;
+    throw new ClusterError('STATE_FORBIDS', {
+      message: `The destination, replica set ${nameOf(replicaSetUuid)}, ${why}.`,
+    });
+  }
+
   /**
    * Throws unless the bucket can be received. If this replica set had the bucket before, the old rows must have been
    * deleted, and the bucket must arrive with a higher generation (a counter that grows with each transfer).
@@ -173,6 +186,7 @@ export class BucketReceiver {
     try {
       await this.#options.storage.write((transaction) => {
         requireSameMigrations(requireMigrated(transaction), migrations);
+        this.#requireIntake(transfer.to);
         transaction.moving.receive(parts);
       });
     } catch (error) {
@@ -204,6 +218,8 @@ export class BucketReceiver {
     }
     await this.#become(transfer.transfer, incoming.ids, ['receiving'], 'received');
     await this.#options.awaitCopies?.();
+    // A follower may have left the in-sync set during the copy. The source keeps the buckets if this request fails.
+    this.#requireIntake(transfer.to);
     return {};
   }
 

@@ -67,7 +67,7 @@ export const BUCKETS_PER_TRANSACTION = 5000;
 
 export interface BucketServiceOptions
   extends Naming,
-    Pick<BucketMovesOptions, 'isFrozen' | 'isUnchangeable'> {
+    Pick<BucketMovesOptions, 'isFrozen' | 'isUnchangeable' | 'intake'> {
   readonly storage: BucketStorage;
   readonly roles: () => RoleHost;
   readonly replicaSetUuid: string;

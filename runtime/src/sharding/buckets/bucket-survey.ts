@@ -46,6 +46,25 @@ export class BucketSurvey {
     );
   }
 
+  /**
+   * Like `ask`, but also reports each replica set's capacity to receive buckets. That takes a method of its own,
+   * because version 0.1.0 rejects a new field in the response to `bucket.stat`.
+   */
+  async askWithIntake(group: string): Promise<readonly ObservedReplicaSet[]> {
+    return Promise.all(
+      (await this.ask(group)).map(async (observed): Promise<ObservedReplicaSet> => {
+        if (observed.buckets === undefined) return observed;
+        try {
+          return { ...observed, intake: await this.call(observed.uuid, bucketMethods.intake, {}) };
+        } catch (error) {
+          if (!(error instanceof PeerError || error instanceof ClusterError)) throw error;
+          const isOlder = error instanceof ClusterError && error.code === 'NOT_FOUND';
+          return isOlder ? observed : { ...observed, buckets: undefined };
+        }
+      }),
+    );
+  }
+
   /** Calls a replica set's leader. Rejects with the error of the peer call, or NO_LEADER if no leader is known. */
   async call<M extends PeerMethod>(
     replicaSetUuid: string,

@@ -29,6 +29,7 @@ function api(
       chosenFor: (group) => (group === 'default' ? A : undefined),
       survey: {
         ask: async (group) => (group === 'default' ? storages : []),
+        askWithIntake: async (group) => (group === 'default' ? storages : []),
         call: typedCalls(async (uuid, method) => {
           if (method === 'bucket.pin' && uuid === A) return { ids: [1, 2] };
           if (method === 'rebalancer.bytes') return 1000;

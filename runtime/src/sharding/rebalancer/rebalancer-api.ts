@@ -20,6 +20,8 @@ import type { BucketSurvey } from '../buckets/bucket-survey.ts';
 import { describeStorages } from '../core/describe-storages.ts';
 import { bucketMethods, rebalancerMethods } from '../peer-methods.ts';
 import { findGroup, type VshardGroupsApi } from '../vshard-groups.ts';
+import { loadsOf } from './core/decide-rebalance.ts';
+import { findBlockers } from './core/find-blockers.ts';
 import { previewRebalance } from './core/preview-rebalance.ts';
 import { type BucketCopy, dropCopy, exportCopy, listDoubled } from './doubled-buckets.ts';
 import { type PinRequest, pinBuckets } from './pin-buckets.ts';
@@ -65,7 +67,7 @@ export interface PausedGroups {
 
 /** The part of `RebalancerService` that works on any instance, not only on the active rebalancer. */
 export interface GroupKeeper {
-  readonly survey: Pick<BucketSurvey, 'ask' | 'call'>;
+  readonly survey: Pick<BucketSurvey, 'ask' | 'askWithIntake' | 'call'>;
   chosenFor(group: string): string | undefined;
 }
 
@@ -97,7 +99,7 @@ export function rebalancerApi({ rebalancer, groups }: RebalancerApiOptions): Reb
     }),
     preview: async ({ group: name, weights }) => {
       const group = findGroup(groups.groups(), name);
-      const observed = await own().survey.ask(name);
+      const observed = await own().survey.askWithIntake(name);
       const stranger = Object.keys(weights).find(
         (wanted) => !observed.some(({ uuid, name: alias }) => [uuid, alias].includes(wanted)),
       );
@@ -142,17 +144,21 @@ async function describeGroup(
 ): Promise<BalancedGroup> {
   const chosen = rebalancer.chosenFor(name);
   const [observed, views] = await Promise.all([
-    rebalancer.survey.ask(name),
+    rebalancer.survey.askWithIntake(name),
     chosen === undefined ? undefined : ask(rebalancer, chosen, rebalancerMethods.view, {}),
   ]);
   const found = observed.find(({ uuid }) => uuid === chosen);
+  const view = views?.find((one) => one.group === name) ?? null;
+  const isBusy = view !== null && view.left > 0;
+  const blockers = isBusy ? findBlockers(observed, loadsOf(observed, group.bucket_count), 0) : [];
   return {
     group: name,
     bucketCount: group.bucket_count,
     isBootstrapped: group.bootstrapped,
     rebalancer: found === undefined ? null : { uuid: found.uuid, name: found.name },
-    view: views?.find((view) => view.group === name) ?? null,
+    view,
     replicaSets: describeStorages(observed, group.bucket_count),
+    blockers: blockers.map(({ reason }) => reason),
   };
 }
 

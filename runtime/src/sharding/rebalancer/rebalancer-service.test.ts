@@ -7,9 +7,11 @@ import {
 } from '../../contract/cluster-config.ts';
 import type { BucketMove } from '../../contract/sharding.ts';
 import { silentLogger } from '../../foundation/logger.ts';
+import { unknownMethod } from '../../net/peer-method.ts';
 import { PeerError, type Peers } from '../../net/peers.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
 import { BucketSurvey } from '../buckets/bucket-survey.ts';
+import type { Intake } from '../core/intake.ts';
 import { RebalancerService } from './rebalancer-service.ts';
 
 const A = '00000000-0000-4000-8000-00000000000a';
@@ -19,6 +21,8 @@ const C = '00000000-0000-4000-8000-00000000000c';
 interface Source {
   buckets: number;
   isAnswering: boolean;
+  /** Without this, the leader behaves like a release that does not have the method. */
+  intake?: (buckets: number) => Intake;
   readonly moves: Map<string, { moved: number; left: number }>;
 }
 
@@ -135,6 +139,10 @@ class World {
         const view = { counts: { active: source.buckets }, moves };
         return { replicaSetUuid, isLocked: false, view };
       }
+      if (method === 'bucket.intake') {
+        if (source.intake === undefined) throw unknownMethod(method);
+        return source.intake(source.buckets);
+      }
       if (method === 'bucket.routes') {
         const first = replicaSetUuid === A ? 1 : 50;
         return { version: '', ranges: [{ first, last: first + source.buckets - 1 }] };
@@ -165,6 +173,33 @@ describe('the rebalancer', () => {
     world.end();
     return world.orders;
   }
+
+  it('reports a lasting lack of copies or memory once, and continues when it ends', async () => {
+    const world = new World({ [A]: 100, [B]: 100 });
+    const given = { copies: 1, limitBytes: 200 };
+    for (const storage of world.storages.values()) {
+      storage.intake = (bytes) => {
+        const { copies, limitBytes } = given;
+        const sizes = { liveBytes: bytes, usedBytes: bytes, shardedBytes: bytes, limitBytes };
+        const smallest = { name: 'one', limitBytes };
+        return { copies, copiesNeeded: 2, memory: { ...sizes, smallest } };
+      };
+    }
+    world.weigh(B, 0);
+    const rebalancer = world.rebalancer(A);
+    const topics = (): string[] => rebalancer.issues().map(({ topic }) => topic);
+    await world.pass(3000);
+    assert.deepEqual(topics(), []);
+    await world.pass(70_000);
+    assert.deepEqual(topics(), ['buckets-do-not-fit', 'too-few-copies']);
+    given.copies = 2;
+    await world.pass(3000);
+    assert.deepEqual([topics(), world.orders], [['buckets-do-not-fit'], []]);
+    given.limitBytes = 240;
+    await world.pass(5000);
+    assert.deepEqual([topics(), world.counts()], [[], [200, 0]]);
+    world.end();
+  });
 
   it('waits briefly after a leader change before it gives orders', async () => {
     assert.deepEqual(await ordersAfter(500, [A, B]), ['b>a 100']);

@@ -35,6 +35,7 @@ import {
   describeWork,
   issuesOfWork,
   type KnownMiscount,
+  noteBlockers,
   pauseOf,
   type RebalancerWork,
 } from './core/describe-rebalancer.ts';
@@ -167,7 +168,7 @@ export class RebalancerService {
     const work = this.#work?.name === name ? this.#work : this.#begin(name);
     this.#work = work;
     const configVersion = this.#options.configVersion();
-    const replicaSets = await this.#options.survey.ask(name);
+    const replicaSets = await this.#options.survey.askWithIntake(name);
     const isResting = pauseOf(group) !== undefined;
     const done = isResting
       ? await this.#rest(work, group, replicaSets)
@@ -203,6 +204,7 @@ export class RebalancerService {
       decision: undefined,
       configVersion: 0,
       miscount: undefined,
+      blockedSinceMs: {},
     };
   }
 
@@ -222,6 +224,7 @@ export class RebalancerService {
       atRest: [],
       decision,
       miscount,
+      blockedSinceMs: noteBlockers(work.blockedSinceMs, decision, nowMs),
       progress: noteProgress(work.progress, nowMs, decision?.left ?? 0, replicaSets),
       lastError: refused ?? errorOfMoves(replicaSets),
     };
@@ -287,6 +290,7 @@ export class RebalancerService {
       ...work,
       decision,
       miscount: undefined,
+      blockedSinceMs: {},
       lastError,
       progress: noteProgress(work.progress, nowMs, decision?.left ?? 0, replicaSets),
       atRest: lastError === null ? [...work.atRest, ...heard.map(({ uuid }) => uuid)] : work.atRest,

@@ -9,6 +9,7 @@ import type { RoleContext } from '../../roles/api/role-context.ts';
 import { RoleHost } from '../../roles/role-host.ts';
 import { BucketService } from '../../sharding/buckets/bucket-service.ts';
 import type { BucketStorage } from '../../sharding/buckets/bucket-storage.ts';
+import type { Intake } from '../../sharding/core/intake.ts';
 import { createSpace, openSpace } from '../../sharding/spaces/space-access.ts';
 import { SeededRandom } from '../../testing/seeded-random.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
@@ -76,6 +77,7 @@ class Leader {
       roles: () => roles,
       isLocked: () => set.isLocked,
       hasWeight: () => set.weight > 0,
+      intake: () => set.intake,
       leaderOf: (other) => ({ uuid: other, term: world.setOf(other).term }),
       callLeader: typedCalls((to, method, body) => world.call(uuid, to, method, body)),
       otherReplicaSets: () => [A, B].filter((other) => other !== uuid && set.knowsOthers),
@@ -98,6 +100,7 @@ class ReplicaSet {
   /** If false, the leader has an old config that does not list the other replica sets yet. */
   knowsOthers = true;
   weight = 1;
+  intake: Intake = { copies: 2, copiesNeeded: 2 };
   term = 1;
   leader: Leader;
   readonly #world: MovingBuckets;

@@ -3,6 +3,7 @@ import { aclOf } from '../../../auth/core/auth-sections.ts';
 import { sameJson } from '../../../config/core/canonical-json.ts';
 import { membersOf, originsOf } from '../../../config/core/secret-sections.ts';
 import { BACKUP_CREDENTIALS_SECTION, BACKUP_SECTION } from '../../../contract/backup.ts';
+import { REPLICAS_LABEL } from '../../../contract/bucket-intake.ts';
 import {
   type FailoverConfig,
   ORIGINS_SECTION,
@@ -175,6 +176,7 @@ function ownedServerField(before: Server, after: Topology['servers'][string] | u
   if (flag !== undefined) return `spec.instances[].${flag}`;
   if (before.zone !== after.zone) return 'spec.instances[].zone';
   if (before.labels[DECLARED] !== after.labels[DECLARED]) return 'spec.instances';
+  if (before.labels[REPLICAS_LABEL] !== after.labels[REPLICAS_LABEL]) return 'spec.replicas';
   // An instance's name, addresses and node come from its pod, so the error points to the pod template.
   const isMoved =
     (['alias', 'uri', 'http_uri'] as const).some((name) => before[name] !== after[name]) ||
@@ -187,6 +189,8 @@ export function withOperatorLabels(
   present: Server['labels'],
   wanted: Server['labels'],
 ): Server['labels'] {
-  const kept = Object.entries(present).filter(([name]) => name === 'node' || name === DECLARED);
+  const kept = Object.entries(present).filter(([name]) =>
+    ['node', DECLARED, REPLICAS_LABEL].includes(name),
+  );
   return { ...Object.fromEntries(kept), ...wanted };
 }

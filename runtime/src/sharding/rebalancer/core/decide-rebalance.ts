@@ -8,6 +8,8 @@
  */
 import type { VshardGroup } from '../../../contract/cluster-config.ts';
 import type { BucketsView, PlannedMove, RebalancerView } from '../../../contract/sharding.ts';
+import type { Intake } from '../../core/intake.ts';
+import { type Blocker, findBlockers } from './find-blockers.ts';
 import {
   planRebalance,
   type RebalancePlan,
@@ -22,6 +24,8 @@ export interface ObservedReplicaSet {
   readonly isLocked: boolean;
   /** The leader's report of its buckets, or undefined if the leader did not respond. */
   readonly buckets: BucketsView | undefined;
+  /** Its capacity to receive buckets. Absent if it was not requested, or the leader runs a version before 0.4.0. */
+  readonly intake?: Intake | undefined;
 }
 
 export interface GroupSnapshot {
@@ -66,6 +70,8 @@ export interface RebalanceDecision {
   readonly plan: readonly PlannedMove[];
   readonly left: number;
   readonly orders: readonly BucketOrder[];
+  /** Why some replica sets do not receive their share. Buckets may still move to the others. */
+  readonly blockers: readonly Blocker[];
   /** True if rebalancing has started and not every replica set has reached its exact share yet. */
   readonly isUnfinished: boolean;
 }
@@ -84,16 +90,19 @@ export function decideRebalance(snapshot: GroupSnapshot): RebalanceDecision | un
   if (miscount !== undefined && miscountedMs < miscount.patienceMs) return undefined;
   const underWay = countUnderWay(replicaSets);
   const hasBegun = underWay > 0 || before?.isUnfinished === true;
-  const plan = planRebalance(loadsOf(replicaSets, group.bucket_count), rulesOf(group, hasBegun));
+  const loads = loadsOf(replicaSets, group.bucket_count);
+  const rules = rulesOf(group, hasBegun);
+  const blockers = findBlockers(replicaSets, loads, rules.thresholdPercent);
+  const plan = planRebalance(loads, { ...rules, allowances: blockers });
   const moves = plan.kind === 'move' ? plan.moves : [];
-  const ordered = { plan: moves, orders: changedOrders(replicaSets, moves) };
+  const ordered = { plan: moves, orders: changedOrders(replicaSets, moves), blockers };
   // The group is not reported as balanced while buckets are in transit. Cancelling an order does not stop a transfer
   // that has begun, so a later round must check where those buckets ended up.
   if (plan.kind === 'balanced' && underWay > 0) {
     return { ...MOVING, ...ordered, left: underWay, isUnfinished: true };
   }
   return {
-    ...describePlan(plan, replicaSets),
+    ...describePlan(plan, replicaSets, blockers),
     ...ordered,
     left: plan.kind === 'balanced' ? 0 : plan.left,
     isUnfinished: hasBegun && plan.kind !== 'balanced',
@@ -207,6 +216,7 @@ function changedOrders(
 export function describePlan(
   plan: RebalancePlan,
   replicaSets: readonly ObservedReplicaSet[],
+  blockers: readonly Blocker[] = [],
 ): Pick<RebalanceDecision, 'state' | 'reason'> {
   if (plan.kind === 'balanced') return { state: 'balanced', reason: 'balanced' };
   if (plan.kind === 'move') return MOVING;
@@ -218,6 +228,16 @@ export function describePlan(
     silent: `waits for the leader of ${names}, which does not answer`,
     pinned: `waits for ${names}: weight 0, and buckets that are pinned there until tonearm rebalance unpin is run`,
     locked: `waits for ${names}: weight 0, and locked`,
+    allowance: tellBlockers(blockers),
   };
   return { state: 'waiting', reason: reasons[plan.reason] };
+}
+
+/** The most blockers that one message describes. */
+const BLOCKERS_TOLD = 3;
+
+export function tellBlockers(blockers: readonly Blocker[]): string {
+  const told = blockers.slice(0, BLOCKERS_TOLD).map(({ reason }) => reason);
+  const more = blockers.length - told.length;
+  return [...told, ...(more > 0 ? [`and ${more} more`] : [])].join('; ');
 }

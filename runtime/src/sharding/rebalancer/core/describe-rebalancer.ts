@@ -1,8 +1,10 @@
 /** Builds the status of a vshard group's rebalancer, and the issues (warnings for administrators) that it reports. */
+import { BUCKETS_DO_NOT_FIT } from '../../../contract/bucket-intake.ts';
 import type { VshardGroup } from '../../../contract/cluster-config.ts';
 import type { Issue } from '../../../contract/instance-status.ts';
 import type { RebalancerView } from '../../../contract/sharding.ts';
-import type { Miscount, RebalanceDecision } from './decide-rebalance.ts';
+import { type Miscount, type RebalanceDecision, tellBlockers } from './decide-rebalance.ts';
+import type { Blocker } from './find-blockers.ts';
 import { type RebalanceProgress, secondsLeft } from './rebalance-progress.ts';
 
 /** The state that an instance keeps while it is a group's rebalancer. */
@@ -20,6 +22,8 @@ export interface RebalancerWork {
   readonly atRest: readonly string[];
   readonly lastError: string | null;
   readonly miscount: KnownMiscount | undefined;
+  /** Since when the decisions have had a blocker of each kind without interruption. */
+  readonly blockedSinceMs: Readonly<Partial<Record<Blocker['kind'], number>>>;
 }
 
 export interface KnownMiscount extends Miscount {
@@ -32,6 +36,44 @@ export interface KnownMiscount extends Miscount {
 
 /** Rebalancing is reported as stuck after this long without progress. A transfer normally takes about a second. */
 const STUCK_MS = 60_000;
+
+/**
+ * A blocker becomes an issue after this long. A shorter one is normal while the members of a new replica set catch up,
+ * or while freed memory is compacted.
+ */
+const BLOCKED_MS = 5000;
+
+const BLOCKER_ISSUES = [
+  {
+    kind: 'memory',
+    topic: BUCKETS_DO_NOT_FIT,
+    advice:
+      'It continues once they fit: delete rows, raise the memory limit, add a replica set, or restore the previous count or weights.',
+  },
+  {
+    kind: 'copies',
+    topic: 'too-few-copies',
+    advice: 'It continues once the members are in sync: start the missing ones, or see their logs.',
+  },
+] as const;
+
+export function noteBlockers(
+  before: RebalancerWork['blockedSinceMs'],
+  decision: RebalanceDecision | undefined,
+  nowMs: number,
+): RebalancerWork['blockedSinceMs'] {
+  const { blockers = [] } = decision ?? {};
+  return Object.fromEntries(blockers.map(({ kind }) => [kind, before[kind] ?? nowMs]));
+}
+
+function issuesOfBlockers(work: RebalancerWork, nowMs: number): readonly Issue[] {
+  return BLOCKER_ISSUES.flatMap(({ kind, topic, advice }) => {
+    if (nowMs - (work.blockedSinceMs[kind] ?? nowMs) < BLOCKED_MS) return [];
+    const why = tellBlockers(work.decision?.blockers.filter((one) => one.kind === kind) ?? []);
+    const message = `Rebalancing of group "${work.name}" cannot finish: ${why}. ${advice}`;
+    return [{ level: 'warning', topic, message }];
+  });
+}
 
 export function pauseOf(group: VshardGroup): 'paused' | 'off' | undefined {
   if (group.rebalancer_mode === 'off') return 'off';
@@ -76,7 +118,9 @@ export function issuesOfWork(
   nowMs: number,
 ): readonly Issue[] {
   const { name, decision, progress, lastError, miscount } = work;
-  const issues: Issue[] = [];
+  const blocked = issuesOfBlockers(work, nowMs);
+  const isExplained = blocked.length > 0 && decision?.state === 'waiting';
+  const issues = [...blocked];
   const issue = (level: Issue['level'], message: string): void => {
     issues.push({ level, topic: 'vshard', message });
   };
@@ -91,7 +135,7 @@ export function issuesOfWork(
       'warning',
       `The buckets of group "${name}" are not kept balanced: "tonearm rebalance resume" ends the pause.`,
     );
-  } else if (progress.left > 0 && nowMs - progress.changedMs >= STUCK_MS) {
+  } else if (!isExplained && progress.left > 0 && nowMs - progress.changedMs >= STUCK_MS) {
     const why = lastError ?? decision?.reason ?? '';
     issue(
       'warning',

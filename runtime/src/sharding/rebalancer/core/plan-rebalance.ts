@@ -25,7 +25,25 @@ export interface RebalanceRules {
   readonly sourcesMax: number;
   /** The most destinations to which one replica set sends in one plan. */
   readonly destinationsMax: number;
+  /** The replica sets that may not receive their whole share. If one is listed twice, both entries apply. */
+  readonly allowances?: readonly Allowance[];
 }
+
+/** Restricts what one replica set receives. */
+export interface Allowance {
+  readonly uuid: string;
+  /** The most buckets that it may receive. */
+  readonly buckets: number;
+  /** The only replica sets that may send to it. */
+  readonly from: readonly string[];
+}
+
+/** The limits of a plan that lists all remaining moves at once. */
+export const UNLIMITED: Omit<RebalanceRules, 'thresholdPercent'> = {
+  receivingMax: Number.POSITIVE_INFINITY,
+  sourcesMax: Number.POSITIVE_INFINITY,
+  destinationsMax: Number.POSITIVE_INFINITY,
+};
 
 export type RebalancePlan =
   | { readonly kind: 'balanced' }
@@ -50,8 +68,9 @@ export type RebalancePlan =
  * - `silent`: all remaining work involves a replica set whose leader does not respond.
  * - `pinned`: a replica set with weight 0 should be emptied, but its remaining buckets are pinned to it.
  * - `locked`: a replica set with weight 0 should be emptied, but it is locked and so sends no buckets.
+ * - `allowance`: the replica sets that lack buckets may not receive any.
  */
-export type BlockedReason = 'no-weight' | 'silent' | 'pinned' | 'locked';
+export type BlockedReason = 'no-weight' | 'silent' | 'pinned' | 'locked' | 'allowance';
 
 interface Balance {
   readonly uuid: string;
@@ -96,6 +115,8 @@ function planMoves(balances: readonly Balance[], rules: RebalanceRules): Rebalan
     rules,
   );
   if (moves.length > 0) return { kind: 'move', moves, left };
+  const { allowances = [] } = rules;
+  if (allowances.length > 0) return { ...blocked('allowance', allowances), left };
   const silent = balances.filter(({ isSilent, surplus }) => isSilent && surplus !== 0);
   return { ...blocked('silent', silent), left };
 }
@@ -106,13 +127,13 @@ function planMoves(balances: readonly Balance[], rules: RebalanceRules): Rebalan
  */
 function pairGiversWithTakers(
   balances: readonly Balance[],
-  { receivingMax, sourcesMax, destinationsMax }: RebalanceRules,
+  { receivingMax, sourcesMax, destinationsMax, allowances = [] }: RebalanceRules,
 ): readonly PlannedMove[] {
-  const missing = balances.map(({ uuid, surplus }) => ({
-    uuid,
-    buckets: Math.min(Math.max(-surplus, 0), receivingMax),
-    sources: 0,
-  }));
+  const missing = balances.map(({ uuid, surplus }) => {
+    const own = allowances.filter((allowance) => allowance.uuid === uuid);
+    const most = Math.min(receivingMax, ...own.map(({ buckets }) => buckets));
+    return { uuid, buckets: Math.min(Math.max(-surplus, 0), most), sources: 0, allowances: own };
+  });
   return balances.flatMap(({ uuid: from, surplus }) => {
     const moves: PlannedMove[] = [];
     let left = surplus;
@@ -120,6 +141,7 @@ function pairGiversWithTakers(
       if (left <= 0 || moves.length === destinationsMax) break;
       const buckets = Math.min(left, taker.buckets);
       if (buckets === 0 || taker.sources === sourcesMax) continue;
+      if (taker.allowances.some((allowance) => !allowance.from.includes(from))) continue;
       moves.push({ from, to: taker.uuid, buckets });
       taker.buckets -= buckets;
       taker.sources++;

@@ -2,7 +2,8 @@
 import type { VshardGroup } from '../../../contract/cluster-config.ts';
 import type { RebalancePreview } from '../../../contract/rebalancer-overview.ts';
 import { describePlan, loadsOf, type ObservedReplicaSet } from './decide-rebalance.ts';
-import { planRebalance } from './plan-rebalance.ts';
+import { findBlockers } from './find-blockers.ts';
+import { planRebalance, UNLIMITED } from './plan-rebalance.ts';
 
 export interface WeighedReplicaSet extends ObservedReplicaSet {
   /** The memory that the replica set's rows use, or undefined if its leader did not report that. */
@@ -14,17 +15,14 @@ export function previewRebalance(
   group: VshardGroup,
 ): Omit<RebalancePreview, 'group'> {
   const loads = loadsOf(observed, group.bucket_count);
-  const plan = planRebalance(loads, {
-    thresholdPercent: group.rebalancer_disbalance_threshold ?? 1,
-    receivingMax: Number.POSITIVE_INFINITY,
-    sourcesMax: Number.POSITIVE_INFINITY,
-    destinationsMax: Number.POSITIVE_INFINITY,
-  });
+  const thresholdPercent = group.rebalancer_disbalance_threshold ?? 1;
+  const plan = planRebalance(loads, { ...UNLIMITED, thresholdPercent });
   const moves = plan.kind === 'move' ? plan.moves : [];
   const sum = (of: readonly (typeof moves)[number][]): number =>
     of.reduce((total, { buckets }) => total + buckets, 0);
   return {
     reason: describePlan(plan, observed).reason,
+    blockers: findBlockers(observed, loads, thresholdPercent).map(({ reason }) => reason),
     moves: moves.map((move) => {
       const source = observed.find(({ uuid }) => uuid === move.from);
       const has = loads.find(({ uuid }) => uuid === move.from)?.buckets ?? 0;

@@ -1,0 +1,63 @@
+/**
+ * Decides whether a replica set can receive a bucket at this moment. It needs enough in-sync members, so that no row
+ * moves to a less safe place, and it must keep memory free for the application's writes.
+ */
+import { z } from 'zod';
+import { COPIES_TO_RECEIVE, REPLICAS_LABEL } from '../../contract/bucket-intake.ts';
+import type { Server } from '../../contract/cluster-config.ts';
+
+/** A leader's report of its replica set's capacity to receive buckets. */
+export const intakeSchema = z.object({
+  /** The number of in-sync members, including the leader. */
+  copies: z.int().min(0),
+  copiesNeeded: z.int().min(0),
+  /** Absent if the leader has no memory limit. */
+  memory: z
+    .object({
+      liveBytes: z.number().min(0),
+      usedBytes: z.number().min(0),
+      limitBytes: z.number().positive(),
+      /** The part of `liveBytes` that belongs to buckets, whatever their status. */
+      shardedBytes: z.number().min(0),
+      /** The member with the lowest `memtx_memory`. A follower stores every row, and may become the leader. */
+      smallest: z.object({ name: z.string(), limitBytes: z.number().positive() }),
+    })
+    .optional(),
+});
+export type Intake = z.infer<typeof intakeSchema>;
+export type IntakeMemory = NonNullable<Intake['memory']>;
+
+/**
+ * A replica set rejects buckets above this share of `memtx_memory`. It lies above `MEMORY_SHARE_MAX`, with which the
+ * rebalancer plans, so that a move still finishes if its size was slightly underestimated.
+ */
+export const RECEIVING_SHARE_MAX = 0.9;
+
+/** Returns how many in-sync members a replica set with these members needs to receive buckets. */
+export function copiesNeeded(members: readonly Pick<Server, 'labels' | 'disabled'>[]): number {
+  const declared = members.map(({ labels }) => Number(labels[REPLICAS_LABEL]) || 0);
+  const enabled = members.filter(({ disabled }) => !disabled).length;
+  return Math.ceil(Math.min(COPIES_TO_RECEIVE, Math.max(enabled, ...declared)));
+}
+
+/**
+ * Returns whether the replica set has no memory to spare for buckets. Only live bytes count against a follower's limit,
+ * because each member packs its own rows.
+ */
+export function isFilled({ liveBytes, usedBytes, limitBytes, smallest }: IntakeMemory): boolean {
+  return (
+    usedBytes > RECEIVING_SHARE_MAX * limitBytes ||
+    liveBytes > RECEIVING_SHARE_MAX * smallest.limitBytes
+  );
+}
+
+/** Returns why the replica set rejects buckets, or undefined if it accepts them. The result follows the set's name. */
+export function whyNoIntake(intake: Intake): string | undefined {
+  if (intake.copies < intake.copiesNeeded) return tellCopies(intake);
+  if (intake.memory === undefined || !isFilled(intake.memory)) return undefined;
+  return `has filled ${100 * RECEIVING_SHARE_MAX} % of memtx_memory, and keeps the rest for writes`;
+}
+
+export function tellCopies({ copies, copiesNeeded: needed }: Intake): string {
+  return `has ${copies} of the ${needed} in-sync members that it needs to receive buckets`;
+}

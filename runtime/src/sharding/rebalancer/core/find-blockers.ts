@@ -1,0 +1,105 @@
+/**
+ * Finds the replica sets that must not receive their share of the buckets yet, because they have too few in-sync
+ * members or too little memory.
+ *
+ * A share *fits* if the replica set would then fill at most `MEMORY_SHARE_MAX` of its smallest member's memory. If it
+ * does not, the set receives nothing, except from sets that are full themselves: those may use the room that it has.
+ *
+ * The size of a share is estimated from each source's average bucket, anew in every round. A wrong estimate does no
+ * harm, because the destination rejects buckets before it is full. A leader that reports no figures, as those before
+ * version 0.4.0, blocks nothing.
+ */
+import { MEMORY_SHARE_MAX, usedShareOf } from '../../../contract/memory-use.ts';
+import type { PlannedMove } from '../../../contract/sharding.ts';
+import { type IntakeMemory, isFilled, RECEIVING_SHARE_MAX, tellCopies } from '../../core/intake.ts';
+import type { ObservedReplicaSet } from './decide-rebalance.ts';
+import { type Allowance, planRebalance, type ReplicaSetLoad, UNLIMITED } from './plan-rebalance.ts';
+
+export interface Blocker extends Allowance {
+  readonly kind: 'copies' | 'memory';
+  /** A clause that names the replica set and says what it lacks. */
+  readonly reason: string;
+}
+
+const MIB = 1024 ** 2;
+
+/** Returns the blockers of the moves that would give every replica set its share. Those about memory come first. */
+export function findBlockers(
+  replicaSets: readonly ObservedReplicaSet[],
+  loads: readonly ReplicaSetLoad[],
+  thresholdPercent: number,
+): readonly Blocker[] {
+  const plan = planRebalance(loads, { ...UNLIMITED, thresholdPercent });
+  if (plan.kind !== 'move') return [];
+  const byUuid = new Map(replicaSets.map((replicaSet) => [replicaSet.uuid, replicaSet]));
+  const incoming = Map.groupBy(plan.moves, ({ to }) => to);
+  const takers = replicaSets.filter(({ uuid }) => incoming.has(uuid));
+  return [
+    ...takers.flatMap((taker) => lackOfMemory(taker, incoming.get(taker.uuid) ?? [], byUuid)),
+    ...takers.flatMap(lackOfCopies),
+  ];
+}
+
+function lackOfCopies({ uuid, name, intake }: ObservedReplicaSet): readonly Blocker[] {
+  if (intake === undefined || intake.copies >= intake.copiesNeeded) return [];
+  const reason = `waits for ${name}, which ${tellCopies(intake)}`;
+  return [{ kind: 'copies', uuid, buckets: 0, from: [], reason }];
+}
+
+function lackOfMemory(
+  taker: ObservedReplicaSet,
+  moves: readonly PlannedMove[],
+  byUuid: ReadonlyMap<string, ObservedReplicaSet>,
+): readonly Blocker[] {
+  const memory = taker.intake?.memory;
+  if (memory === undefined) return [];
+  const { receiving = 0, received = 0, sent = 0, garbage = 0 } = taker.buckets?.counts ?? {};
+  const wanted = moves.reduce((sum, { buckets }) => sum + buckets, 0);
+  const bucketBytes =
+    moves.reduce((sum, { from, buckets }) => sum + buckets * averageBucket(byUuid.get(from)), 0) /
+    wanted;
+  // Buckets in transit already take memory here, and those that have left will soon take none.
+  const comingBytes = Math.max(0, wanted - receiving - received) * bucketBytes;
+  const heldBytes = isFilled(memory)
+    ? filledBytes(memory)
+    : memory.liveBytes - (sent + garbage) * averageBucket(taker);
+  const neededBytes = heldBytes + comingBytes;
+  const { limitBytes } = memory.smallest;
+  const roomBytes = MEMORY_SHARE_MAX * limitBytes;
+  if (neededBytes <= roomBytes) return [];
+  const full = [...byUuid.values()].filter(isFull).map(({ uuid }) => uuid);
+  // One more replica set in a large, full cluster leaves all of them slightly above `MEMORY_SHARE_MAX`.
+  const isRelief = moves.every(({ from }) => full.includes(from));
+  if (isRelief && neededBytes <= RECEIVING_SHARE_MAX * limitBytes) return [];
+  const buckets = Math.max(0, Math.floor((roomBytes - heldBytes) / Math.max(1, bucketBytes)));
+  const reason =
+    `the buckets do not fit ${taker.name}: about ${roughMib(neededBytes - roomBytes)} MiB are missing, because it ` +
+    `would hold about ${roughMib(neededBytes)} MiB and may fill ${Math.floor(roomBytes / MIB)} MiB ` +
+    `(${100 * MEMORY_SHARE_MAX} % of memtx_memory on ${memory.smallest.name})`;
+  return [{ kind: 'memory', uuid: taker.uuid, buckets, from: full, reason }];
+}
+
+/** Returns the figure because of which the replica set rejects buckets. */
+function filledBytes({ liveBytes, usedBytes, limitBytes }: IntakeMemory): number {
+  return usedBytes > RECEIVING_SHARE_MAX * limitBytes ? usedBytes : liveBytes;
+}
+
+function isFull({ intake }: ObservedReplicaSet): boolean {
+  if (intake?.memory === undefined) return false;
+  const { liveBytes, smallest } = intake.memory;
+  return Math.max(usedShareOf(intake.memory), liveBytes / smallest.limitBytes) > MEMORY_SHARE_MAX;
+}
+
+function averageBucket(replicaSet: ObservedReplicaSet | undefined): number {
+  const counts = Object.values(replicaSet?.buckets?.counts ?? {});
+  const present = counts.reduce((sum, count) => sum + count, 0);
+  return (replicaSet?.intake?.memory?.shardedBytes ?? 0) / Math.max(1, present);
+}
+
+/**
+ * Rounds to two significant digits. The figures appear in logs and in Kubernetes conditions, which would otherwise
+ * change with every write.
+ */
+function roughMib(bytes: number): number {
+  return Number(Math.ceil(bytes / MIB).toPrecision(2));
+}
