@@ -23,6 +23,7 @@ import { awaitBalance } from './rules/await-balance.ts';
 import { awaitFirstInstances } from './rules/await-first-instances.ts';
 import { awaitLeavingPods } from './rules/await-leaving-pods.ts';
 import { correctStorageClasses } from './rules/correct-storage-classes.ts';
+import { declareReplicas } from './rules/declare-replicas.ts';
 import { expelLastInstances } from './rules/expel-last-instances.ts';
 import { finishChange } from './rules/finish-change.ts';
 import { joinInstances } from './rules/join-instances.ts';
@@ -40,6 +41,7 @@ import { keepStatefulSets } from './rules/keep-stateful-sets.ts';
 import { keepUsers } from './rules/keep-users.ts';
 import { leaveCordonedNodes } from './rules/leave-cordoned-nodes.ts';
 import { refuseTakenNames } from './rules/refuse-taken-names.ts';
+import { refuseUnfittingBuckets } from './rules/refuse-unfitting-buckets.ts';
 import { refuseUnsupported } from './rules/refuse-unsupported.ts';
 import { releaseStrandedPods } from './rules/release-stranded-pods.ts';
 import { removeReplicaSets } from './rules/remove-replica-sets.ts';
@@ -110,11 +112,13 @@ const rules: readonly Rule[] = [
   restoreData,
   restoreLostSets,
   tellExpelled,
+  refuseUnfittingBuckets,
   removeReplicaSets,
   expelLastInstances,
   joinInstances,
   keepSetConfig,
   keepLeaderSettings,
+  declareReplicas,
   keepFailover,
   removeUnusedEtcd,
   assignBuckets,

@@ -21,6 +21,7 @@ import { isSettled, readTopology, writableLeader } from '../topology.ts';
 import type { Action, Verdict } from '../verdict.ts';
 import { act } from '../verdict.ts';
 import { countOf, isLeaving, memberSets, wantedTemplated } from '../wanted-sets.ts';
+import { explainUnfittingBuckets } from './refuse-unfitting-buckets.ts';
 
 export function addReplicaSets(snapshot: ClusterSnapshot): readonly Verdict[] {
   if (isFrozen(snapshot.config?.sections)) return [];
@@ -70,7 +71,11 @@ function setsAtRest(
   const rebalancer = rebalancerOf(snapshot, template.vshardGroup);
   const isBalanced =
     rebalancer?.state === 'balanced' && rebalancer.configVersion === snapshot.config?.meta.version;
-  if (!isBalanced || !isSettled(snapshot)) return [];
+  // If the last new replica set has no room for its share, only another one lets the rebalancing finish.
+  const lacksRoom =
+    rebalancer?.state === 'waiting' &&
+    explainUnfittingBuckets(snapshot, template.vshardGroup).length > 0;
+  if (!(isBalanced || lacksRoom) || !isSettled(snapshot)) return [];
   const names = wantedTemplated(snapshot)
     .filter((wanted) => wanted.template === template)
     .map(({ name }) => name);

@@ -33,6 +33,7 @@ import type { Verdict } from '../verdict.ts';
 import { wait } from '../verdict.ts';
 import { wantedGroups } from '../wanted-groups.ts';
 import { isLeaving, memberSets } from '../wanted-sets.ts';
+import { labelReplicas } from './declare-replicas.ts';
 
 /**
  * How long after its pod's creation a new instance waits for other new pods that are still starting. The wait lets the
@@ -244,7 +245,7 @@ function joinSlot(snapshot: ClusterSnapshot, replicaSet: ReplicaSet, slot: PodSl
   const replaces = slot.server !== undefined;
   return {
     kind: 'edit',
-    edit: editTopology(...edits),
+    edit: editTopology(...edits, labelReplicas(snapshot, replicaSet)),
     reason: replaces ? 'ReplacingInstance' : 'JoiningInstance',
     message: replaces
       ? describeReplacement(snapshot, replicaSet, slot)
