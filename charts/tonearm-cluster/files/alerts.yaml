@@ -97,7 +97,7 @@ groups:
           summary: 'Follower {{ $labels.id }} of {{ $labels.alias }} is not in sync.'
           runbook_url: docs/guides/alerts.md#tonearmfollowernotinsync
       - alert: TonearmMemoryHigh
-        expr: tnt_slab_arena_used{job="tonearm"} / tnt_slab_quota_size{job="tonearm"} > 0.8
+        expr: tnt_slab_quota_used{job="tonearm"} / tnt_slab_quota_size{job="tonearm"} > 0.8
         for: 10m
         labels:
           severity: warning
@@ -105,7 +105,7 @@ groups:
           summary: '{{ $labels.alias }} uses {{ $value | humanizePercentage }} of memtx_memory.'
           runbook_url: docs/guides/alerts.md#tonearmmemoryhigh
       - alert: TonearmMemoryFull
-        expr: tnt_slab_arena_used{job="tonearm"} / tnt_slab_quota_size{job="tonearm"} > 0.9
+        expr: tnt_slab_quota_used{job="tonearm"} / tnt_slab_quota_size{job="tonearm"} > 0.9
         for: 1m
         labels:
           severity: critical

@@ -103,7 +103,7 @@ function Details(props: Found & { overview: Overview; onClose: () => void }): Re
           Image: image,
           'Config version': instance.config_version,
           Memory:
-            statistics && `${bytes(statistics.arena_used)} of ${bytes(statistics.quota_size)}`,
+            statistics && `${bytes(statistics.quota_used)} of ${bytes(statistics.quota_size)}`,
         }}
       />
       <Loaded query={details}>

@@ -263,7 +263,7 @@ function Replication({
 
 function Memory({ instance: { statistics } }: { instance: InstanceFragment }): ReactNode {
   if (statistics === null) return NONE;
-  const { arena_used: used, quota_size: limit } = statistics;
+  const { quota_used: used, quota_size: limit } = statistics;
   return (
     <div className="memory">
       <span>

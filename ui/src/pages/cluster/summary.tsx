@@ -45,7 +45,7 @@ export function Summary({ overview }: { overview: Overview }): ReactNode {
         <BucketStat overview={overview} />
         <Stat
           label="Memory for rows"
-          value={bytes(sum(instances.map(({ statistics }) => statistics?.arena_used)))}
+          value={bytes(sum(instances.map(({ statistics }) => statistics?.quota_used)))}
           note={`of ${bytes(sum(instances.map(({ statistics }) => statistics?.quota_size)))}`}
         />
         <Stat
