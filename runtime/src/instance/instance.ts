@@ -566,6 +566,7 @@ export class Instance {
       name: this.#settings.instanceName,
       logMode: this.#settings.logMode,
       memoryBytes: this.#settings.memoryBytes,
+      memoryLimitBytes: this.#settings.memoryLimitBytes,
       rowDatabase: new LmdbRowDatabase({ workdir: this.#settings.workdir, bootId: readBootId() }),
       snapshots: this.#settings.snapshots,
       backups: this.#backups,

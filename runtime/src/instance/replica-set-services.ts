@@ -45,6 +45,7 @@ import { PeerAbsence } from '../replication/peer-absence.ts';
 import type { TakenSnapshot } from '../replication/peer-methods.ts';
 import { replicationMethods } from '../replication/peer-methods.ts';
 import type { ReplicationService } from '../replication/replication-service.ts';
+import { walBufferLimits } from '../replication/storage-limits.ts';
 import type { StorageService } from '../replication/storage-service.ts';
 import type { Migration } from '../roles/api/define-migration.ts';
 import type { RoleHost } from '../roles/role-host.ts';
@@ -95,6 +96,7 @@ export interface ReplicaSetServicesOptions {
   readonly migrations: readonly Migration[];
   readonly logMode: 'write' | 'fsync';
   readonly memoryBytes: number;
+  readonly memoryLimitBytes: number;
   readonly rowDatabase: RowDatabase;
   readonly separatesUuids: () => boolean;
   readonly backups: BackupServices;
@@ -170,6 +172,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       whyUnchangeable: () => this.#whyUnchangeable(),
       comingConfigs: () => [config(), options.configAge.lock?.next],
       limits: {
+        ...walBufferLimits(options.memoryLimitBytes),
         snapshotIntervalMs: snapshots.intervalMs,
         snapshotCount: snapshots.count,
         snapshotLogBytes: snapshots.logBytes,

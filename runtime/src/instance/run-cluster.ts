@@ -12,6 +12,7 @@ import type { AnyRole } from '../roles/api/define-role.ts';
 import { keysOf, keyWarner, unknownKeys, unknownMigrationKeys } from '../roles/unknown-keys.ts';
 import type { WebUiPage } from '../server/http/web-ui/application-pages.ts';
 import { Instance } from './instance.ts';
+import { guardMemory } from './memory-guard.ts';
 import { OptionError } from './options/core/cast-option.ts';
 import type { OptionValue } from './options/core/parse-options.ts';
 import { readSettings, type Settings } from './options/settings.ts';
@@ -92,6 +93,7 @@ export async function runCluster(options: ClusterOptions): Promise<void> {
   if (settings.options.rolesReloadAllowed) loader = await openLoader();
   flushCompileCache();
   shrinkHeap();
+  guardMemory(settings.options.memoryLimitBytes);
   const starting = Instance.start({
     settings: settings.options,
     application,

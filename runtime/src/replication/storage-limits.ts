@@ -1,5 +1,6 @@
 /** The size limits and intervals of an instance's storage. */
 
+import { TIGHT_LIMIT_BYTES } from '../contract/memory-limit.ts';
 import { defaultIndexBuildLimits, type IndexBuildLimits } from '../storage/index-builds.ts';
 import { defaultProgressLimits, type ProgressLimits } from './core/leader-progress.ts';
 import type { MoveRowsLimits } from './store/move-disk-rows.ts';
@@ -40,3 +41,12 @@ export const defaultStorageLimits: StorageLimits = {
   moveRowsMs: 20,
   moveRowsSliceMs: 4,
 };
+
+/**
+ * A WAL segment is read into memory whole, and the newest rows are cached for followers. Under a low container memory
+ * limit, both are kept small.
+ */
+export function walBufferLimits(memoryLimitBytes: number): Partial<StorageLimits> {
+  const bytes = 4 * 1024 * 1024;
+  return memoryLimitBytes < TIGHT_LIMIT_BYTES ? { segmentBytes: bytes, recentBytes: bytes } : {};
+}
