@@ -181,6 +181,10 @@ const extendedFields = {
       liveBytes: z.number().min(0),
       /** What they take now. This figure decides whether a write fits. Absent before version 0.4.0. */
       usedBytes: z.number().min(0).optional(),
+      /** What a restart would need: the peak of `liveBytes` since the newest snapshot. Absent before version 0.4.0. */
+      recoveryBytes: z.number().min(0).optional(),
+      /** Whether memory of deleted rows is being freed, so that `usedBytes` is about to fall. */
+      isCompacting: z.boolean().optional(),
       /** The `memtx_memory` limit. */
       limitBytes: z.number().positive(),
     })

@@ -104,6 +104,8 @@ function describeMemory(
     memory: {
       liveBytes: figures.memoryLiveBytes,
       usedBytes: figures.memoryUsedBytes,
+      recoveryBytes: figures.recoveryBytes,
+      isCompacting: figures.isCompacting,
       limitBytes: figures.memoryLimitBytes,
     },
   };

@@ -11,7 +11,7 @@ import type { Logger } from '../foundation/logger.ts';
 import { serve } from '../net/peer-method.ts';
 import type { InternalHandlers } from '../net/peers.ts';
 import type { Disk } from '../storage/disk.ts';
-import { freeMemory } from '../storage/engine-slices.ts';
+import { freeMemory } from '../storage/free-memory.ts';
 import type { SnapshotInfo } from '../storage/snapshot/snapshot-files.ts';
 import { JOIN_FOLDER } from '../storage/snapshot/snapshot-switch.ts';
 import { awaitCopies } from './acknowledgement/await-copies.ts';
@@ -93,6 +93,11 @@ export class StorageCopies {
     this.#archived = archived;
   }
 
+  /** The memory that a restart would need for rows and indexes. */
+  get recoveryBytes(): number {
+    return this.#snapshots.recoveryBytes;
+  }
+
   /** Takes snapshots when they are due, until the signal aborts. */
   run(signal: AbortSignal): Promise<void> {
     return this.#snapshots.run(signal);
@@ -108,7 +113,7 @@ export class StorageCopies {
     return moveDiskRows(this.#options, signal);
   }
 
-  /** Frees the memory of dropped spaces, until the signal aborts. */
+  /** Frees the memory of deleted rows and dropped spaces, until the signal aborts. */
   freeMemory(signal: AbortSignal): Promise<void> {
     const { store, clock, limits } = this.#options;
     return freeMemory(() => store.engine, { clock, limits, changes: store.changes }, signal);

@@ -9,6 +9,10 @@ export interface StorageFigures {
   readonly memoryUsedBytes: number;
   /** `memoryUsedBytes` minus the memory that deleted rows have left free for reuse. */
   readonly memoryLiveBytes: number;
+  /** Whether memory of deleted rows is being freed, so that `memoryUsedBytes` is about to fall. */
+  readonly isCompacting: boolean;
+  /** The memory that a restart would need: the peak of `memoryLiveBytes` since the newest snapshot. */
+  readonly recoveryBytes: number;
   /** The memory limit, or Infinity if there is none. */
   readonly memoryLimitBytes: number;
   readonly isWritable: boolean;
@@ -27,13 +31,14 @@ export interface StorageFigures {
 export function storageFigures(
   store: ReplicaStore,
   leader: LeaderTerm | undefined,
-  rest: Pick<StorageFigures, 'isWritable' | 'acknowledged' | 'isInSync'>,
+  rest: Pick<StorageFigures, 'isWritable' | 'acknowledged' | 'isInSync' | 'recoveryBytes'>,
 ): StorageFigures {
   const { usedBytes, limitBytes } = store.engine.memory.budget;
   return {
     ...rest,
     memoryUsedBytes: usedBytes,
-    memoryLiveBytes: liveMemoryBytes(store.engine.memory),
+    memoryLiveBytes: liveMemoryBytes(store.engine),
+    isCompacting: store.engine.hasGarbage,
     memoryLimitBytes: limitBytes,
     position: store.end,
     syncedSequence: store.log.syncedSequence,

@@ -278,7 +278,8 @@ export class StorageService {
     const current = this.#options.leadership.current();
     const inSync = current.kind === 'leader' ? current.inSync : this.#store.promise.inSync.seats;
     const isInSync = inSync.some((seat) => sameInSyncEntry(seat, this.seat));
-    return storageFigures(this.#store, this.#leader, { isWritable, acknowledged, isInSync });
+    const rest = { isWritable, acknowledged, isInSync, recoveryBytes: this.copies.recoveryBytes };
+    return storageFigures(this.#store, this.#leader, rest);
   }
 
   engineStats(): EngineStats {

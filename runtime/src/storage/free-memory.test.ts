@@ -7,7 +7,7 @@ import { defaultStorageLimits } from '../replication/storage-limits.ts';
 import { SimulatedClock } from '../testing/simulated-clock.ts';
 import { NodePool } from './core/memory/indexes/node-pool.ts';
 import { MemoryEngine } from './core/memory/memory-engine.ts';
-import { freeMemory } from './engine-slices.ts';
+import { freeMemory } from './free-memory.ts';
 
 /** Allocates about as many nodes as an index of three million rows has. */
 function takeNodes({ memory }: MemoryEngine): NodePool {

@@ -1,8 +1,8 @@
 /**
  * Schedules snapshots, and removes the files that they make unnecessary.
  *
- * A snapshot is taken at an interval, when the WAL that recovery would replay gets large, and on request. A configured
- * number of snapshots is kept. A WAL segment is removed once every kept snapshot covers it and every follower has
+ * A snapshot is taken at an interval, when the WAL that recovery would replay gets large, when the data has shrunk,
+ * and on request. A configured number of snapshots is kept. A WAL segment is removed once every kept snapshot covers it and every follower has
  * passed it. If a lagging follower makes the WAL too large, it is trimmed anyway, and that follower must join from a
  * snapshot.
  */
@@ -10,8 +10,10 @@ import type { Issue } from '../../contract/instance-status.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import { WakeUp } from '../../foundation/wake-up.ts';
+import { liveMemoryBytes } from '../../storage/core/memory/live-memory.ts';
 import type { Disk } from '../../storage/disk.ts';
 import type { SnapshotInfo } from '../../storage/snapshot/snapshot-files.ts';
+import { DataPeak } from './data-peak.ts';
 import type { ReplicaStore } from './replica-store.ts';
 import { type SnapshotTakeLimits, takeSnapshot } from './snapshot-take.ts';
 
@@ -48,6 +50,12 @@ export const defaultSnapshotLimits: SnapshotLimits = {
  */
 const RETRY_MS = 60_000;
 const WANTED_RETRY_MS = 5000;
+/**
+ * A snapshot for data that has shrunk starts at least this long after the last one, and at least `SHRUNK_PAUSE_FACTOR`
+ * times as long as that one took. A queue that fills and drains all day then spends little time on snapshots.
+ */
+const SHRUNK_PAUSE_MS = 5000;
+const SHRUNK_PAUSE_FACTOR = 10;
 /** The longest single sleep. Node cannot set a timer for more than 24 days, and the snapshot interval may be longer. */
 const REST_MS_MAX = 86_400_000;
 /**
@@ -71,7 +79,9 @@ export interface ReplicaSnapshotsOptions {
 export class ReplicaSnapshots {
   readonly #options: ReplicaSnapshotsOptions;
   readonly #wakeUp: WakeUp;
+  readonly #peak: DataPeak;
   #lastMs: number;
+  #lastTookMs = 0;
   /** The WAL's written bytes and its last sequence number when the last snapshot began. */
   #lastBytes = 0;
   #lastSequence = 0;
@@ -87,7 +97,14 @@ export class ReplicaSnapshots {
   constructor(options: ReplicaSnapshotsOptions) {
     this.#options = options;
     this.#wakeUp = new WakeUp(options.clock);
+    this.#peak = new DataPeak(() => options.store.engine);
     this.#lastMs = options.clock.monotonicMs();
+  }
+
+  /** The memory that a restart would need for rows and indexes. */
+  get recoveryBytes(): number {
+    if (this.#current() === undefined) return this.#peak.bytes;
+    return liveMemoryBytes(this.#options.store.engine);
   }
 
   /** Starts a snapshot now, unless one is in progress or one has just failed. */
@@ -143,6 +160,7 @@ export class ReplicaSnapshots {
       const hasWork = (): boolean =>
         store.end.sequence !== sequence ||
         this.#keepsFiles ||
+        (sequence !== this.#lastSequence && (this.#peak.hasShrunk || store.engine.hasGarbage)) ||
         this.#wanted !== undefined ||
         this.#failure !== undefined;
       await store.changes.until(hasWork, signal, this.#restMs());
@@ -177,8 +195,15 @@ export class ReplicaSnapshots {
     if (store.log.writtenBytes - this.#lastBytes >= limits.snapshotLogBytes) {
       return 'the WAL has grown';
     }
-    const isTime = clock.monotonicMs() - this.#lastMs >= limits.snapshotIntervalMs;
+    const sinceMs = clock.monotonicMs() - this.#lastMs;
+    if (this.#isDueForShrinking(sinceMs)) return 'the data has shrunk';
+    const isTime = sinceMs >= limits.snapshotIntervalMs;
     return limits.snapshotIntervalMs > 0 && isTime ? 'the snapshot interval has passed' : undefined;
+  }
+
+  #isDueForShrinking(sinceMs: number): boolean {
+    const pauseMs = Math.max(SHRUNK_PAUSE_MS, SHRUNK_PAUSE_FACTOR * this.#lastTookMs);
+    return sinceMs >= pauseMs && this.#options.store.isUsable && this.#peak.hasShrunk;
   }
 
   async #try(reason: string, signal: AbortSignal): Promise<void> {
@@ -210,6 +235,7 @@ export class ReplicaSnapshots {
     const { writtenBytes } = store.log;
     const beganMs = clock.monotonicMs();
     this.#wanted = undefined;
+    this.#peak.beginSnapshot();
     const mayGiveWay = (): boolean => this.#isForBackup;
     const taken = await takeSnapshot({ store, clock, acknowledged, limits, signal, mayGiveWay });
     this.#lastMs = beganMs;
@@ -219,6 +245,8 @@ export class ReplicaSnapshots {
     this.#lastSequence = taken.start.sequence;
     const { name, start, end, bytes } = taken;
     const tookMs = clock.monotonicMs() - beganMs;
+    this.#lastTookMs = tookMs;
+    this.#peak.completeSnapshot();
     logger.info({ name, start, end, bytes, tookMs, reason }, 'a snapshot was taken');
     await this.#clear();
     return taken;

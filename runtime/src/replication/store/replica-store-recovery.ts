@@ -14,6 +14,7 @@ import type { Logger } from '../../foundation/logger.ts';
 import type { MemoryEngine } from '../../storage/core/memory/memory-engine.ts';
 import type { Disk } from '../../storage/disk.ts';
 import { type EngineSliceOptions, endLoad } from '../../storage/engine-slices.ts';
+import { collectDiscarded, freeInSlices } from '../../storage/free-memory.ts';
 import type { RowDatabase } from '../../storage/row-database.ts';
 import {
   SNAPSHOT_FOLDER,
@@ -26,6 +27,7 @@ import {
   finishSwitch,
   type JoinMarker,
 } from '../../storage/snapshot/snapshot-switch.ts';
+import type { Batch } from '../../storage/wal/core/log-format.ts';
 import { BEFORE_ALL, TermHistory } from '../../storage/wal/core/term-history.ts';
 import type { ReplicaLog } from '../../storage/wal/replica-log.ts';
 import {
@@ -34,6 +36,9 @@ import {
   LOG_FOLDER,
   segmentNames,
 } from '../../storage/wal/replica-log-recovery.ts';
+
+/** An engine that takes up to this share of the memory limit keeps serving reads while its replacement loads. */
+const KEPT_SHARE_MAX = 1 / 8;
 
 export interface RecoverStoreOptions extends EngineSliceOptions {
   readonly disk: Disk;
@@ -67,10 +72,10 @@ export async function recoverStore(options: RecoverStoreOptions): Promise<Recove
   const log = createLog(new TermHistory(snapshot?.runs));
   const { clock, limits } = options;
   const slices = { clock, sliceMs: limits.indexSliceMs, pauseRatio: 0 };
-  const cutBytes = await log.open(sameBoot, (batch) => loaded.engine.applyBatch(batch), slices);
-  const engine = fits(loaded.engine, log, snapshot)
-    ? loaded.engine
-    : await load(options, log, snapshot);
+  const cutBytes = await log.open(sameBoot, replayInto(loaded.engine), slices);
+  const isFitting = fits(loaded.engine, log, snapshot);
+  if (!isFitting) await makeRoomForReload(loaded.engine, options);
+  const engine = isFitting ? loaded.engine : await load(options, log, snapshot);
   const completeAt = await checkEnd(disk, { snapshot, log, join });
   // Incomplete data mixes rows from different moments, so two rows may have the same unique key. The engine therefore
   // stays in its loading state until the data is complete.
@@ -112,8 +117,27 @@ async function load(
     const reading = await readSnapshot(disk, snapshot.path, { onBlock });
     if (reading.kind === 'faulty') throw refusal(snapshot.path, reading.fault.reason, 1);
   }
-  await log.replay(snapshot?.start.sequence ?? 0, (batch) => engine.applyBatch(batch));
+  await log.replay(snapshot?.start.sequence ?? 0, replayInto(engine));
   return engine;
+}
+
+function replayInto(engine: MemoryEngine): (batch: Batch) => void {
+  return (batch) => {
+    engine.applyBatch(batch);
+    collectDiscarded(engine);
+  };
+}
+
+/** Frees the rows of an engine that is about to be replaced, unless the memory has room for both engines. */
+export async function makeRoomForReload(
+  engine: MemoryEngine,
+  options: EngineSliceOptions & { readonly onAbandon?: () => void },
+): Promise<void> {
+  const { usedBytes, limitBytes } = engine.memory.budget;
+  if (usedBytes <= KEPT_SHARE_MAX * limitBytes) return;
+  options.onAbandon?.();
+  engine.abandonRows();
+  await freeInSlices(() => engine, options);
 }
 
 /**

@@ -36,7 +36,7 @@ import type { RowsAnswer } from '../core/messages.ts';
 import type { JoinedSnapshot } from '../snapshot-join.ts';
 import { type PromiseRecord, TermPromise } from '../term-promise.ts';
 import type { ReplicaStoreOptions } from './replica-store-options.ts';
-import { recoverStore, reloadEngine } from './replica-store-recovery.ts';
+import { makeRoomForReload, recoverStore, reloadEngine } from './replica-store-recovery.ts';
 
 const SESSIONS_PER_START = 1000;
 
@@ -85,6 +85,8 @@ export class ReplicaStore {
   readonly #promise: TermPromise;
   readonly #queue = new Exclusive();
   #engine: MemoryEngine;
+  /** False from when the engine's rows are freed to make room for its replacement, until that has loaded. */
+  #hasRows = true;
   #log: ReplicaLog;
   /**
    * After a snapshot was copied from the leader, the rows are inconsistent until the WAL reaches this position.
@@ -170,7 +172,7 @@ export class ReplicaStore {
 
   get isUsable(): boolean {
     const { failure, isStale = false } = this.#engine.disk ?? {};
-    return !this.hasFailed && this.isComplete && failure === undefined && !isStale;
+    return !this.hasFailed && this.isComplete && this.#hasRows && failure === undefined && !isStale;
   }
 
   usableEngine(): MemoryEngine {
@@ -383,7 +385,7 @@ export class ReplicaStore {
   };
 
   async #recover(sameBoot: boolean): Promise<void> {
-    this.#engine.disk?.retire();
+    await this.#retireEngine();
     const own = { snapshots: this.snapshots, createLog: this.#createLog, sameBoot };
     const recovered = await recoverStore({ ...this.#options, ...own });
     this.#exchangeEngine(recovered.engine);
@@ -454,7 +456,7 @@ export class ReplicaStore {
     if (usable === undefined && this.#log.first > 1) {
       await this.#reseed('all of its snapshots contain rows that were truncated');
     }
-    this.#engine.disk?.retire();
+    await this.#retireEngine();
     await this.snapshots.removeBehind(sequence);
     await this.#log.truncate(sequence);
     this.#options.logger.warn(
@@ -465,6 +467,15 @@ export class ReplicaStore {
     this.#applied = sequence;
   }
 
+  /** Prepares the engine for being replaced. */
+  async #retireEngine(): Promise<void> {
+    this.#engine.disk?.retire();
+    const onAbandon = (): void => {
+      this.#hasRows = false;
+    };
+    await makeRoomForReload(this.#engine, { ...this.#options, onAbandon });
+  }
+
   /**
    * Replaces the storage engine. The new engine gets a higher schema version than the old one. Client connections
    * outlive the engine, and must never see the same version number for two different schemas.
@@ -472,6 +483,7 @@ export class ReplicaStore {
   #exchangeEngine(engine: MemoryEngine): void {
     engine.schemaVersion = Math.max(engine.schemaVersion, this.#engine.schemaVersion + 1);
     this.#engine = engine;
+    this.#hasRows = true;
     this.newest.clear();
   }
 

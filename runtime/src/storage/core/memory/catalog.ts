@@ -86,6 +86,11 @@ export class Catalog {
     });
   }
 
+  /** Returns the spaces in no particular order, which is cheaper than `inOrder`. */
+  all(): Iterable<MemorySpace> {
+    return this.#byId.values();
+  }
+
   inOrder(): readonly MemorySpace[] {
     return [...this.#byId.values()].toSorted((a, b) => a.id - b.id);
   }

@@ -30,7 +30,6 @@ export class DiscardedTuples {
       // The instance is still loading its data and serves no requests, so all tuples can be freed in one step.
       for (const handle of primary.handles()) this.#arena.free(handle);
       primary.dispose();
-      this.#arena.resetPeak();
       return;
     }
     const place = { leaf: 0, slot: 0 };
@@ -48,9 +47,6 @@ export class DiscardedTuples {
       if (handle === 0) {
         primary.dispose();
         this.#all.shift();
-        // `liveMemoryBytes` assumes that indexes stay as large as they were when tuple memory was at its peak. This
-        // space's indexes have just been freed, so the old peak would make that estimate too low.
-        this.#arena.resetPeak();
         break;
       }
       primary.tree.forward(place);

@@ -1,20 +1,27 @@
-import type { Arena } from './arena.ts';
-import type { MemoryBudget } from './memory-budget.ts';
+/** Estimates how much memory the rows need, as opposed to the memory that is allocated for them. */
+import type { MemoryRows } from './memory-rows.ts';
+
+/** The bytes that a row takes in the tree and the hash table of a primary index. */
+const PRIMARY_ENTRY_BYTES = 33;
 
 /**
- * Estimates the memory that the current rows need. Allocated memory is a poor measure of that: deleted rows leave holes
- * in pages and indexes, which stay allocated until new rows fill them.
- *
- * Tuples are counted exactly. Indexes keep their peak size, so the index memory is scaled down by the ratio of the
- * current tuple memory to its peak.
+ * Returns the memory that the current rows and indexes need. Deleted rows leave holes in pages and indexes, which stay
+ * allocated until they are refilled or compacted, and are not counted here.
  */
-export function liveMemoryBytes({
-  arena,
-  budget,
-}: {
-  readonly arena: Arena;
-  readonly budget: MemoryBudget;
-}): number {
-  const indexBytes = budget.usedBytes - arena.usedBytes;
-  return Math.round(arena.liveBytes + indexBytes * arena.shareOfPeak);
+export function liveMemoryBytes({ memory, catalog }: MemoryRows): number {
+  const { arena, budget } = memory;
+  let holes = arena.usedBytes - arena.liveBytes;
+  for (const { indexes } of catalog.all()) {
+    for (const index of indexes) holes += index.reclaimableBytes;
+  }
+  return budget.usedBytes - holes;
+}
+
+/**
+ * Returns how much more than the live bytes the data took at its peak since `Arena.resetPeak`. A replay of the WAL
+ * passes through that peak again. Only primary indexes count, because the others are built after the replay.
+ */
+export function bytesBelowPeak({ memory }: MemoryRows): number {
+  const { bytes, count } = memory.arena.belowPeak;
+  return bytes + count * PRIMARY_ENTRY_BYTES;
 }

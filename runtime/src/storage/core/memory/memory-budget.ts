@@ -16,9 +16,12 @@ export class MemoryBudget {
   readonly limitBytes: number;
   /** Called after each `discard`, which reports that the engine has stopped using some buffers. */
   onDiscard: () => void = () => undefined;
+  /** Returns whether memory of deleted rows is about to become usable. */
+  isFreeing: () => boolean = () => false;
+  /** The size of the buffers that were discarded since a garbage collection was last requested. */
+  discardedBytes = 0;
   #openBytes: number;
   #usedBytes = 0;
-  #discardedBytes = 0;
 
   constructor(limitBytes = Number.POSITIVE_INFINITY) {
     this.limitBytes = limitBytes;
@@ -36,19 +39,13 @@ export class MemoryBudget {
   /** Accounts for buffers that are no longer used. Their memory is only returned when V8 collects them. */
   discard(bytes: number): void {
     this.#usedBytes -= bytes;
-    this.#discardedBytes += bytes;
+    this.noteGarbage(bytes);
+  }
+
+  /** Like `discard`, for buffers that were already subtracted from the used bytes. */
+  noteGarbage(bytes: number): void {
+    this.discardedBytes += bytes;
     this.onDiscard();
-  }
-
-  get hasDiscarded(): boolean {
-    return this.#discardedBytes > 0;
-  }
-
-  /** Returns the number of bytes that were discarded since the last call. */
-  takeDiscarded(): number {
-    const bytes = this.#discardedBytes;
-    this.#discardedBytes = 0;
-    return bytes;
   }
 
   hasRoomFor(bytes: number): boolean {
@@ -70,11 +67,13 @@ export class MemoryBudget {
   }
 
   refuse(space: string): never {
+    const advice = this.isFreeing()
+      ? 'The memory of deleted rows is being compacted, so retry in a few seconds.'
+      : 'Delete rows, raise the option, or add replica sets. Deletes are still accepted.';
     throw new ClusterError('MEMORY_FULL', {
       message:
         `Nothing was written to "${space}": rows and indexes take ${this.#usedBytes} of the ` +
-        `${this.limitBytes} bytes that "memtx_memory" allows. Delete rows, raise the option, or ` +
-        'add replica sets. Deletes are still accepted.',
+        `${this.limitBytes} bytes that "memtx_memory" allows. ${advice}`,
       protocolNumber: errorNumber.MEMORY_ISSUE,
     });
   }

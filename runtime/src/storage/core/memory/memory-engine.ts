@@ -7,6 +7,7 @@ import type { Position } from '../../../contract/instance-status.ts';
 import { assert } from '../../../foundation/assert.ts';
 import { isArrayAt, skip } from '../../../net/core/msgpack/skip.ts';
 import type { Batch } from '../../wal/core/log-format.ts';
+import { BUCKET_SPACE } from '../buckets/bucket-row.ts';
 import type { Engine, ScanCursor, ScannedRows } from '../engine.ts';
 import { EXACT_KEY_MARK } from '../row-writer.ts';
 import { type Row, RowCodec, rowKinds } from '../rows.ts';
@@ -48,6 +49,8 @@ const BEFORE_ALL: Position = { term: 0, sequence: 0 };
  * An exact lookup is enough, because the WAL has the key exactly as it was stored.
  */
 const NO_TWIN = { orTwin: false };
+/** During loading, compaction starts above this share of the memory limit. The rest is for the secondary indexes. */
+const LOADING_SHARE = 0.5;
 const applied = { isInsert: false, isNew: false, isMoving: false } as const;
 
 export class MemoryEngine extends MemoryRows implements Engine {
@@ -83,6 +86,30 @@ export class MemoryEngine extends MemoryRows implements Engine {
     this.disk?.beginBatch(batch);
     this.apply(batch.payload);
     this.disk?.note(batch);
+    if (this.#isLoading) this.#compactWhileLoading();
+  }
+
+  /**
+   * Compaction is not in the WAL, so a replay must repeat it to fit the memory in which the rows were written. Nothing
+   * else runs during loading, so it is not done in slices.
+   */
+  #compactWhileLoading(): void {
+    const { budget } = this.memory;
+    if (budget.usedBytes < LOADING_SHARE * budget.limitBytes) return;
+    while (this.collectGarbage());
+  }
+
+  /**
+   * Empties all memory spaces except `_bucket`, without writing to the WAL, to make room for an engine that replaces
+   * this one. `collectGarbage` then frees the rows.
+   */
+  abandonRows(): void {
+    for (const space of this.catalog.inOrder()) {
+      if (space.overlay !== undefined || space.name === BUCKET_SPACE) continue;
+      this.#drop(space);
+      this.catalog.add(this.#emptied(space));
+    }
+    this.capture.forget();
   }
 
   /** Returns the changes committed since the last call as the next WAL batch, and clears them. */
@@ -167,7 +194,9 @@ export class MemoryEngine extends MemoryRows implements Engine {
     this.#isLoading = false;
     this.#isFilling = false;
     this.disk?.endLoad();
+    this.compactor.isPaused = true;
     for (const space of this.catalog.inOrder()) yield* space.endLoadInSteps();
+    this.compactor.isPaused = false;
   }
 
   #beginIndexOfRow(payload: Uint8Array, at: number, rows: number): IndexBuild | undefined {

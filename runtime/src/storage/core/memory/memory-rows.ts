@@ -23,6 +23,7 @@ import type { EncodedOperations } from '../tuple-update-operations.ts';
 import { Arena } from './arena.ts';
 import { BucketTable } from './bucket-table.ts';
 import { Catalog } from './catalog.ts';
+import { Compactor } from './compactor.ts';
 import { DiscardedTuples } from './discarded-tuples.ts';
 import { MemoryBudget } from './memory-budget.ts';
 import { MemorySpace, type SpaceMemory } from './memory-space.ts';
@@ -87,6 +88,7 @@ export class MemoryRows {
   schemaVersion = 1;
   /** Counts the statements that this instance executed. Rows replayed from the WAL or a leader are not counted. */
   readonly operations = { select: 0, insert: 0, replace: 0, update: 0, upsert: 0, delete: 0 };
+  protected readonly compactor: Compactor = new Compactor(this);
   readonly #keys = new MsgpackWriter();
   readonly #updated = new MsgpackWriter();
   #lent = new MsgpackWriter();
@@ -105,6 +107,7 @@ export class MemoryRows {
       isClusterReadOnly: options.isClusterReadOnly ?? (() => false),
     };
     this.#discarded = new DiscardedTuples(arena);
+    budget.isFreeing = () => this.hasGarbage;
     const catalog = new Catalog(buckets);
     this.catalog = catalog;
     this.capture = new ChangeCapture(this, options.wallMs ?? (() => 0));
@@ -286,14 +289,16 @@ export class MemoryRows {
     this.#discarded.add(space);
   }
 
-  /** Whether `collectGarbage` has tuples to free. */
+  /** Whether `collectGarbage` has memory to free. */
   get hasGarbage(): boolean {
-    return !this.#discarded.isEmpty;
+    return !this.#discarded.isEmpty || this.compactor.isDue;
   }
 
-  /** Frees some tuples of discarded spaces. Returns false when nothing is left. */
+  /** Frees some tuples of discarded spaces, or else compacts a little. Returns false when nothing is left. */
   collectGarbage(): boolean {
-    return this.#discarded.free(GARBAGE_STEP);
+    if (this.#discarded.isEmpty) return this.compactor.step();
+    this.#discarded.free(GARBAGE_STEP);
+    return this.hasGarbage;
   }
 
   /** Encodes the primary key as a MessagePack array. The result is valid until the next call. */

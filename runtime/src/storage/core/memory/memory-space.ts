@@ -242,6 +242,10 @@ export class MemorySpace {
     const handles = primary.handles();
     for (const index of others) {
       yield;
+      if (!index.hasRoomToSort(handles.length)) {
+        yield* index.addInSteps(handles);
+        continue;
+      }
       const duplicate = yield* index.loadInSteps(handles);
       assert(duplicate === 0, 'WAL rows must not contain duplicate keys');
     }
@@ -338,6 +342,18 @@ export class MemorySpace {
     for (let i = 0; i < count; i++) (this.#indexes[i] as MemoryIndex).remove(handle);
     if (this.#builds.length > 0) for (const build of this.#builds) build.removed(handle);
     this.#buckets?.removed(handle);
+  }
+
+  /** Moves a tuple to a new block, and frees the old one. Call it only between transactions. */
+  relocate(from: number): void {
+    const { arena } = this.#memory;
+    const start = arena.startOf(from);
+    const to = arena.store(arena.chunkOf(from), start, start + arena.sizeOf(from));
+    const count = this.#isLoading ? 1 : this.#indexes.length;
+    for (let i = 0; i < count; i++) (this.#indexes[i] as MemoryIndex).relocate(from, to);
+    if (this.#builds.length > 0) this.#tellBuilds(from, to);
+    this.#buckets?.stored(to);
+    arena.free(from);
   }
 
   /** Undoes `remove`. */

@@ -14,6 +14,10 @@ const SLOT_MASK = SLOTS - 1;
 const SEGMENT_WORDS = 2 * SLOTS;
 /** A segment of the hash table is split in two once this many of its slots are in use. */
 const FULL = Math.floor(SLOTS * 0.75);
+/** Two segments are merged again if they have at most this many entries together. */
+const MERGED_MAX = 640;
+/** How many segments `shrinkInSteps` visits between two yields. */
+const STEP_SEGMENTS = 8;
 /**
  * Segments are allocated in slabs, which are typed arrays of up to 32 segments. The first slab starts small and is
  * copied as it grows. Later slabs are allocated at full size and never move.
@@ -21,6 +25,7 @@ const FULL = Math.floor(SLOTS * 0.75);
 const SLAB_BITS = 5;
 const SLAB_SEGMENTS = 1 << SLAB_BITS;
 const SLAB_MASK = SLAB_SEGMENTS - 1;
+const SLAB_BYTES = 4 * SEGMENT_WORDS * SLAB_SEGMENTS;
 /**
  * The limit on a segment's depth, which is the number of leading hash bits that its entries share. A segment at this
  * depth is not split again. In practice, only colliding hashes reach it.
@@ -37,6 +42,9 @@ export class KeyHash {
   #shift = 32;
   readonly #depths: number[] = [];
   readonly #used: number[] = [];
+  /** The leading hash bits that the entries of each segment share. */
+  readonly #prefixes: number[] = [];
+  #size = 0;
   /**
    * Holds, by hash, the tuple handles whose segment is full and cannot be split again. This map stays empty in
    * practice, unless keys are crafted to collide.
@@ -52,7 +60,7 @@ export class KeyHash {
 
   constructor(budget: MemoryBudget) {
     this.#budget = budget;
-    this.#addSegment(0);
+    this.#addSegment(0, 0);
   }
 
   get usedBytes(): number {
@@ -71,6 +79,33 @@ export class KeyHash {
     }
     const others = [...this.#overflow.values()].flat();
     return others.length === 0 ? found : Uint32Array.from([...found, ...others]);
+  }
+
+  /** Returns the handles in the segment with this number, or undefined if there is no segment that high. */
+  handlesOfSegment(segment: number): Uint32Array | undefined {
+    this.flush();
+    if (segment >= this.#depths.length) return undefined;
+    return this.#wordsOf(segment).filter((word, at) => at % 2 === 1 && word !== 0);
+  }
+
+  /** About how many bytes `shrinkInSteps` would free. It leaves at least `MERGED_MAX` entries in two segments. */
+  get reclaimableBytes(): number {
+    const needed = Math.ceil(this.#size / (MERGED_MAX / 2) / SLAB_SEGMENTS);
+    return Math.max(0, this.#slabs.length - Math.max(1, needed)) * SLAB_BYTES;
+  }
+
+  /** Merges sparse segments, and frees the slabs that are left empty. The table may change between steps. */
+  *shrinkInSteps(): Generator<void, void> {
+    // A merge moves the last segment into the gap. Going downwards, that segment has already been visited.
+    for (let at = this.#depths.length - 1; at >= 0; at = Math.min(at, this.#depths.length) - 1) {
+      this.flush();
+      for (let segment = at; segment !== -1; ) segment = this.#merge(segment);
+      if (at % STEP_SEGMENTS === 0) yield;
+    }
+    const slabs = Math.ceil(this.#depths.length / SLAB_SEGMENTS);
+    const bytes = this.#slabs.splice(slabs).length * SLAB_BYTES;
+    this.#bytes -= bytes;
+    this.#budget.discard(bytes);
   }
 
   dispose(): void {
@@ -98,7 +133,7 @@ export class KeyHash {
       (this.#used[segment] as number) >= FULL &&
       (this.#depths[segment] as number) < DEPTH_MAX
     ) {
-      this.#split(segment, hash);
+      this.#split(segment);
       segment = this.#segmentOf(hash);
     }
     // One slot always stays empty, so that linear probing terminates.
@@ -107,6 +142,7 @@ export class KeyHash {
       return;
     }
     this.#place(segment, hash, handle);
+    this.#size += 1;
   }
 
   /**
@@ -154,6 +190,7 @@ export class KeyHash {
     const words = this.#slabs[segment >> SLAB_BITS] as Uint32Array;
     const base = (segment & SLAB_MASK) * SEGMENT_WORDS;
     this.#used[segment] = (this.#used[segment] as number) - 1;
+    this.#size -= 1;
     let hole = (this.#at(hash, handle) - base) >> 1;
     for (let slot = (hole + 1) & SLOT_MASK; ; slot = (slot + 1) & SLOT_MASK) {
       const at = base + 2 * slot;
@@ -204,7 +241,7 @@ export class KeyHash {
     this.#used[segment] = (this.#used[segment] as number) + 1;
   }
 
-  #addSegment(depth: number): number {
+  #addSegment(depth: number, prefix: number): number {
     const segment = this.#depths.length;
     const slab = segment >> SLAB_BITS;
     const needed = (segment & SLAB_MASK) + 1;
@@ -223,29 +260,71 @@ export class KeyHash {
     }
     this.#depths.push(depth);
     this.#used.push(0);
+    this.#prefixes.push(prefix);
     return segment;
   }
 
   /** Points half of a segment's directory entries to a new segment, and redistributes its handles between the two. */
-  #split(segment: number, hash: number): void {
+  #split(segment: number): void {
     const depth = this.#depths[segment] as number;
     if (depth === 32 - this.#shift) this.#doubleDirectory();
-    const other = this.#addSegment(depth + 1);
+    const prefix = 2 * (this.#prefixes[segment] as number);
+    const other = this.#addSegment(depth + 1, prefix + 1);
+    this.#prefixes[segment] = prefix;
     this.#depths[segment] = depth + 1;
     this.#used[segment] = 0;
-    const span = 2 ** (32 - this.#shift - depth);
-    const first = depth === 0 ? 0 : Math.floor((hash >>> this.#shift) / span) * span;
-    this.#directory.fill(other, first + span / 2, first + span);
-    const base = (segment & SLAB_MASK) * SEGMENT_WORDS;
-    const words = this.#slabs[segment >> SLAB_BITS] as Uint32Array;
-    const old = words.slice(base, base + SEGMENT_WORDS);
-    words.fill(0, base, base + SEGMENT_WORDS);
+    this.#enterInDirectory(other);
+    const old = this.#wordsOf(segment).slice();
+    this.#wordsOf(segment).fill(0);
     for (let at = 0; at < SEGMENT_WORDS; at += 2) {
       if (old[at + 1] === 0) continue;
       const own = old[at] as number;
       const isUpper = ((own >>> (31 - depth)) & 1) === 1;
       this.#place(isUpper ? other : segment, own, old[at + 1] as number);
     }
+  }
+
+  /** Undoes the split that made this segment, if both halves are sparse. Returns the merged segment, or -1. */
+  #merge(segment: number): number {
+    const depth = this.#depths[segment] as number;
+    if (depth === 0) return -1;
+    const prefix = this.#prefixes[segment] as number;
+    const other = this.#directory[(prefix ^ 1) << (32 - this.#shift - depth)] as number;
+    const used = (this.#used[segment] as number) + (this.#used[other] as number);
+    if (this.#depths[other] !== depth || used > MERGED_MAX) return -1;
+    const [kept, freed] = [Math.min(segment, other), Math.max(segment, other)];
+    const words = this.#wordsOf(freed);
+    for (let at = 0; at < SEGMENT_WORDS; at += 2) {
+      if (words[at + 1] !== 0) this.#place(kept, words[at] as number, words[at + 1] as number);
+    }
+    this.#depths[kept] = depth - 1;
+    this.#prefixes[kept] = prefix >> 1;
+    this.#enterInDirectory(kept);
+    this.#removeSegment(freed);
+    return kept;
+  }
+
+  /** Removes a segment by moving the last one into its place. */
+  #removeSegment(segment: number): void {
+    const last = this.#depths.length - 1;
+    this.#wordsOf(segment).set(this.#wordsOf(last));
+    this.#wordsOf(last).fill(0);
+    for (const table of [this.#depths, this.#used, this.#prefixes]) {
+      table[segment] = table[last] as number;
+      table.pop();
+    }
+    if (segment !== last) this.#enterInDirectory(segment);
+  }
+
+  #enterInDirectory(segment: number): void {
+    const span = 2 ** (32 - this.#shift - (this.#depths[segment] as number));
+    const first = (this.#prefixes[segment] as number) * span;
+    this.#directory.fill(segment, first, first + span);
+  }
+
+  #wordsOf(segment: number): Uint32Array {
+    const base = (segment & SLAB_MASK) * SEGMENT_WORDS;
+    return (this.#slabs[segment >> SLAB_BITS] as Uint32Array).subarray(base, base + SEGMENT_WORDS);
   }
 
   #doubleDirectory(): void {

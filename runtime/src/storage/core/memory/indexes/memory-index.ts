@@ -24,6 +24,10 @@ const OR_TWIN = { orTwin: true };
  */
 const SEARCHED_SHARE_MAX = 1 / 4;
 const SEARCHES_MIN = 256;
+/** A sort needs these bytes for each tuple, including the tree that it fills. Up to `SORT_BYTES_FREE` always fit. */
+const SORT_BYTES_PER_ENTRY = 64;
+const SORT_BYTES_FREE = 8 * 1024 * 1024;
+const STEP_INSERTS = 512;
 
 export class MemoryIndex {
   readonly definition: IndexDefinition;
@@ -85,9 +89,30 @@ export class MemoryIndex {
     if (!this.#isTreeDue) return;
     const handles = yield* inOrderOfMemory(this.handles());
     this.#isTreeDue = false;
+    if (!this.hasRoomToSort(handles.length)) {
+      for (let i = 0; i < handles.length; i++) {
+        if (i % STEP_INSERTS === 0) yield;
+        this.order.probeHandle(handles[i] as number);
+        this.tree.insert(handles[i] as number);
+      }
+      return;
+    }
     const entries = yield* sortedEntries(handles, this.order);
     yield;
     this.tree.load(entries);
+  }
+
+  /** Whether the buffers that sorting this many tuples needs fit the memory limit. Inserting them needs none. */
+  hasRoomToSort(count: number): boolean {
+    const bytes = count * SORT_BYTES_PER_ENTRY;
+    return bytes <= SORT_BYTES_FREE || this.#budget.hasRoomFor(bytes - SORT_BYTES_FREE);
+  }
+
+  *addInSteps(handles: Uint32Array): Generator<void, void> {
+    for (let i = 0; i < handles.length; i++) {
+      if (i % STEP_INSERTS === 0) yield;
+      this.add(handles[i] as number);
+    }
   }
 
   get isLoading(): boolean {
@@ -124,6 +149,40 @@ export class MemoryIndex {
 
   get usedBytes(): number {
     return this.tree.usedBytes + (this.#hash?.usedBytes ?? 0);
+  }
+
+  /** About how many bytes `shrinkInSteps` would free. */
+  get reclaimableBytes(): number {
+    return this.tree.reclaimableBytes + (this.#hash?.reclaimableBytes ?? 0);
+  }
+
+  /** Packs the tree and the hash table, and frees what they no longer need. The index may change between steps. */
+  *shrinkInSteps(): Generator<void, void> {
+    const { tree } = this;
+    if (tree.reclaimableBytes > 0) {
+      const steps = tree.shrinkInSteps();
+      while (this.tree === tree && steps.next().done !== true) yield;
+    }
+    if (this.#hash !== undefined && this.#hash.reclaimableBytes > 0) {
+      yield* this.#hash.shrinkInSteps();
+    }
+  }
+
+  /**
+   * Returns a copy of some handles, or undefined if `part` is past the last part. Counting `part` up from 0 visits every
+   * tuple, in no particular order, unless the index changes meanwhile.
+   */
+  partOfHandles(part: number): Uint32Array | undefined {
+    if (!this.#isTreeDue) return this.tree.handlesOfLeaf(part);
+    return this.#hash?.handlesOfSegment(part);
+  }
+
+  /** Replaces the handle of a tuple with that of an exact copy. */
+  relocate(from: number, to: number): void {
+    const { order } = this;
+    order.probeHandle(to);
+    if (this.#isTreeDue || this.tree.exchange(from, to))
+      this.#hash?.exchange(order.hashOfProbe(), from, to);
   }
 
   dispose(): void {

@@ -31,7 +31,10 @@ export class NodePool {
   previous = new Int32Array(FIRST_NODES);
   readonly #hasChildren: boolean;
   readonly #budget: MemoryBudget;
-  readonly #free: number[] = [];
+  #free: number[] = [];
+  /** While the pool shrinks, the nodes from `#keep` on are to be vacated. The free ones among them are used last. */
+  #keep = Number.POSITIVE_INFINITY;
+  #vacated: number[] = [];
   #fresh = 0;
   #bytes = 0;
 
@@ -45,11 +48,67 @@ export class NodePool {
   }
 
   get usedNodes(): number {
-    return this.#fresh - this.#free.length;
+    return this.#fresh - this.#free.length - this.#vacated.length;
+  }
+
+  /** One more than the highest node that may be in use. */
+  get end(): number {
+    return this.#fresh;
+  }
+
+  /** Returns the size of the segments that would be left over if the pool had only this many nodes. */
+  bytesBeyond(nodes: number): number {
+    const segments = this.hints.length - Math.max(1, Math.ceil(nodes / SEGMENT_NODES));
+    return Math.max(0, segments) * SEGMENT_NODES * this.#nodeBytes;
+  }
+
+  /** Chooses the segments to give up. The caller then moves their nodes with `moveDown`, and calls `endShrink`. */
+  beginShrink(): void {
+    const keep = Math.ceil(this.usedNodes / SEGMENT_NODES) * SEGMENT_NODES;
+    const free = this.#free.concat(this.#vacated);
+    this.#keep = keep;
+    this.#free = free.filter((node) => node < keep);
+    this.#vacated = free.filter((node) => node >= keep);
+  }
+
+  /** Moves a leaf out of a segment that is given up, if there is room elsewhere. Returns its new or unchanged number. */
+  moveDown(node: number): number {
+    if (node < this.#keep || this.#free.length === 0) return node;
+    const to = this.take();
+    const count = this.counts[node] as number;
+    const header = (node & SEGMENT_MASK) << HEADER_BITS;
+    const headers = this.headers[node >> SEGMENT_BITS] as Uint8Array;
+    (this.headers[to >> SEGMENT_BITS] as Uint8Array).set(
+      headers.subarray(header, header + HEADER_BYTES),
+      (to & SEGMENT_MASK) << HEADER_BITS,
+    );
+    move(this, { node, slot: 0 }, { node: to, slot: 0 }, count);
+    this.counts[to] = count;
+    this.next[to] = this.next[node] as number;
+    this.previous[to] = this.previous[node] as number;
+    this.giveBack(node);
+    return to;
+  }
+
+  /** Frees the segments at the end that have no node in use. `root` is in use even if it has no entries. */
+  endShrink(root: number): void {
+    let end = this.#fresh;
+    while (end > root + 1 && this.counts[end - 1] === 0) end -= 1;
+    this.#free = this.#vacated.concat(this.#free).filter((node) => node < end);
+    this.#vacated = [];
+    this.#keep = Number.POSITIVE_INFINITY;
+    this.#fresh = end;
+    const bytes = this.bytesBeyond(end);
+    if (bytes === 0) return;
+    for (const segments of [this.hints, this.handles, this.headers, this.headerWords]) {
+      segments.length = Math.ceil(end / SEGMENT_NODES);
+    }
+    this.#bytes -= bytes;
+    this.#budget.discard(bytes);
   }
 
   take(): number {
-    const node = this.#free.pop() ?? this.#fresh++;
+    const node = this.#free.pop() ?? this.#vacated.pop() ?? this.#fresh++;
     if (node >> SEGMENT_BITS >= this.hints.length || this.#isFirstFull(node)) this.#grow(node);
     if (node >= this.counts.length) this.#growCounts();
     this.counts[node] = 0;
@@ -62,13 +121,17 @@ export class NodePool {
 
   giveBack(node: number): void {
     this.counts[node] = 0;
-    this.#free.push(node);
+    (node < this.#keep ? this.#free : this.#vacated).push(node);
   }
 
   /** Returns all memory of the pool to the budget. */
   dispose(): void {
     this.#budget.discard(this.#bytes);
     this.#bytes = 0;
+  }
+
+  get #nodeBytes(): number {
+    return HEADER_BYTES + NODE_ENTRIES * (this.#hasChildren ? 16 : 12);
   }
 
   #isFirstFull(node: number): boolean {
@@ -99,8 +162,7 @@ export class NodePool {
     const headers = new SharedArrayBuffer(nodes << HEADER_BITS);
     this.headers[segment] = enlarged(this.headers[segment], new Uint8Array(headers));
     this.headerWords[segment] = new Int32Array(headers);
-    const nodeBytes = HEADER_BYTES + NODE_ENTRIES * (this.#hasChildren ? 16 : 12);
-    const added = ((entries - before) >> NODE_BITS) * nodeBytes;
+    const added = ((entries - before) >> NODE_BITS) * this.#nodeBytes;
     this.#bytes += added;
     this.#budget.add(added);
   }

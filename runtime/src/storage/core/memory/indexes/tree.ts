@@ -51,6 +51,8 @@ const FILL = 56;
 /** A leaf with fewer than `SPARSE` entries merges with a sibling, if the two have at most `MERGED_MAX` entries. */
 const SPARSE = 20;
 const MERGED_MAX = 48;
+/** Random inserts leave about this many entries in a leaf. Only a tree that is emptier is worth shrinking. */
+const USUAL_FILL = 42;
 
 /**
  * Scratch buffers for the encoded search key (`probe`) and for the keys of stored tuples. All trees can share them,
@@ -104,6 +106,100 @@ export class Tree {
   dispose(): void {
     this.#leaves.dispose();
     this.#inners.dispose();
+  }
+
+  /** About how many bytes `shrinkInSteps` would free. Inner nodes take a fiftieth of a tree, and are left alone. */
+  get reclaimableBytes(): number {
+    return this.#leaves.bytesBeyond(this.#size / USUAL_FILL);
+  }
+
+  /** Returns a copy of the handles in the leaf with this number, or undefined if there is no leaf that high. */
+  handlesOfLeaf(leaf: number): Uint32Array | undefined {
+    const leaves = this.#leaves;
+    if (leaf >= leaves.end) return undefined;
+    const base = (leaf & SEGMENT_MASK) << NODE_BITS;
+    const handles = leaves.handles[leaf >> SEGMENT_BITS] as Uint32Array;
+    return handles.slice(base, base + (leaves.counts[leaf] as number));
+  }
+
+  /** Packs the entries into fewer leaves, and frees the memory of the rest. The tree may change between steps. */
+  *shrinkInSteps(): Generator<void, void> {
+    const leaves = this.#leaves;
+    for (const parent of this.#parentsOfLeaves()) {
+      this.#packLeaves(parent);
+      yield;
+    }
+    leaves.beginShrink();
+    yield;
+    for (const parent of this.#parentsOfLeaves()) {
+      for (let slot = 0; slot < (this.#inners.counts[parent] as number); slot++) {
+        setChild(this.#inners, parent, slot, this.#moveDown(childIn(this.#inners, parent, slot)));
+      }
+      yield;
+    }
+    if (this.#levels === 0) this.#root = this.#moveDown(this.#root);
+    leaves.endShrink(this.#first);
+  }
+
+  /**
+   * Lists the inner nodes of the lowest level. The position is kept as slots and not as nodes, so that it stays valid
+   * when the tree changes in between. A node may then be missed, or listed twice.
+   */
+  *#parentsOfLeaves(): Generator<number, void> {
+    const slots = new Int32Array(DEPTH_MAX);
+    while (this.#levels > 0) {
+      let node = this.#root;
+      let depth = 0;
+      for (; depth < this.#levels - 1; depth++) {
+        if ((slots[depth] as number) >= (this.#inners.counts[node] as number)) break;
+        node = childIn(this.#inners, node, slots[depth] as number);
+      }
+      if (depth === this.#levels - 1) yield node;
+      if (depth === 0) return;
+      (slots[depth - 1] as number) += 1;
+      slots.fill(0, depth);
+    }
+  }
+
+  /** Fills each leaf of a parent from its right sibling. The parent's first entry stays, so no ancestor changes. */
+  #packLeaves(parent: number): void {
+    const [leaves, inners] = [this.#leaves, this.#inners];
+    for (let slot = 1; slot < (inners.counts[parent] as number); ) {
+      const [left, right] = [childIn(inners, parent, slot - 1), childIn(inners, parent, slot)];
+      const [leftCount, rightCount] = [
+        leaves.counts[left] as number,
+        leaves.counts[right] as number,
+      ];
+      const moved = Math.min(FILL - leftCount, rightCount);
+      if (moved > 0) {
+        alignPrefixes(leaves, left, right);
+        move(leaves, { node: right, slot: 0 }, { node: left, slot: leftCount }, moved);
+        move(leaves, { node: right, slot: moved }, { node: right, slot: 0 }, rightCount - moved);
+        leaves.counts[left] = leftCount + moved;
+        leaves.counts[right] = rightCount - moved;
+      }
+      if (moved === rightCount) {
+        this.#unchain(right);
+        this.#take(inners, parent, slot);
+        continue;
+      }
+      if (moved > 0) {
+        const first = handleIn(leaves, right, 0);
+        setEntry(inners, parent, slot, admit(inners, parent, this.#keyOf(first)), first);
+      }
+      slot += 1;
+    }
+    this.#lowerRoot();
+  }
+
+  #moveDown(leaf: number): number {
+    const to = this.#leaves.moveDown(leaf);
+    if (to === leaf) return leaf;
+    this.#chain(this.#leaves.previous[to] as number, to);
+    this.#chain(to, this.#leaves.next[to] as number);
+    if (this.#first === leaf) this.#first = to;
+    if (this.#last === leaf) this.#last = to;
+    return to;
   }
 
   handleAt(place: TreePlace): number {
@@ -516,12 +612,7 @@ export class Tree {
    * be empty, or its entries must have been copied to a sibling.
    */
   #dropLeaf(leaf: number): void {
-    const previous = this.#leaves.previous[leaf] as number;
-    const next = this.#leaves.next[leaf] as number;
-    this.#chain(previous, next);
-    if (this.#first === leaf) this.#first = next;
-    if (this.#last === leaf) this.#last = previous;
-    this.#leaves.giveBack(leaf);
+    this.#unchain(leaf);
     for (let depth = this.#levels - 1; depth >= 0; depth--) {
       const node = this.#path[depth] as number;
       const slot = this.#pathSlots[depth] as number;
@@ -533,6 +624,16 @@ export class Tree {
       this.#inners.giveBack(node);
     }
     this.#lowerRoot();
+  }
+
+  /** Takes a leaf out of the list of leaves, and frees it. */
+  #unchain(leaf: number): void {
+    const previous = this.#leaves.previous[leaf] as number;
+    const next = this.#leaves.next[leaf] as number;
+    this.#chain(previous, next);
+    if (this.#first === leaf) this.#first = next;
+    if (this.#last === leaf) this.#last = previous;
+    this.#leaves.giveBack(leaf);
   }
 
   #lowerRoot(): void {
