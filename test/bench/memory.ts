@@ -1,7 +1,8 @@
 /**
- * Checks that an instance stays within its memory limit: `node scripts/run.mjs test/bench/memory.ts LIMIT_MIB`.
+ * Checks that an instance stays within its memory limit: `node scripts/run.mjs test/bench/memory.ts LIMIT_MIB [FIRST] [SECOND]`.
  *
- * It fills a replica set of two through a router until `MEMORY_FULL`. For each phase, it prints the peak memory of an
+ * It fills a replica set of two through a router until `MEMORY_FULL`, with names of FIRST bytes. Later it deletes three
+ * rows in four, and fills it again with names of SECOND bytes. For each phase, it prints the peak memory of an
  * instance's two processes together: the launcher, and its child that holds the data. Only anonymous and shared
  * resident memory is counted, because the kernel cannot reclaim those pages when a container reaches its limit.
  */
@@ -16,6 +17,7 @@ import { startStateboard } from '../support/stateboard.ts';
 const MIB = 2 ** 20;
 const WRITERS = 8;
 const BATCH_ROWS = 100;
+const [limitMib = 256, firstBytes = 900, secondBytes = 4000] = process.argv.slice(2).map(Number);
 
 function residentMib(instance: LocalInstance): number {
   try {
@@ -39,7 +41,7 @@ const cluster = running.adopt(
     fencingTtlSeconds: 10,
     patienceMs: 180_000,
     environment: {
-      TONEARM_MEMORY_LIMIT: String(Number(process.argv[2] ?? 256) * MIB),
+      TONEARM_MEMORY_LIMIT: String(limitMib * MIB),
       TONEARM_LOG_LEVEL: 'info',
     },
   }),
@@ -57,15 +59,18 @@ async function phase(name: string, work: () => Promise<unknown>): Promise<void> 
     for (const peak of peaks) peak.mib = Math.max(peak.mib, residentMib(peak.instance));
   }, 20);
   await work().finally(() => clearInterval(timer));
-  process.stdout.write(`| ${name} | ${peaks.map(({ mib }) => mib.toFixed(0)).join(' | ')} |\n`);
+  const { liveBytes = 0, usedBytes = 0, limitBytes = 1 } = (await leader.status()).memory ?? {};
+  const shares = [usedBytes, liveBytes].map((bytes) => (100 * bytes) / limitBytes);
+  const cells = [...peaks.map(({ mib }) => mib), ...shares].map((cell) => cell.toFixed(0));
+  process.stdout.write(`| ${name} | ${cells.join(' | ')} | ${written} |\n`);
 }
 
 let written = 0;
-async function fill(): Promise<void> {
+async function fillAlone(nameBytes: number): Promise<void> {
   for (;;) {
     const rows = Array.from({ length: BATCH_ROWS }, () => ({
       employee_id: `e${written++}`,
-      name: 'n'.repeat(900),
+      name: 'n'.repeat(nameBytes),
       department: 'Delivery',
       position: 'Developer',
       salary: written % 100_000,
@@ -79,15 +84,38 @@ async function fill(): Promise<void> {
   }
 }
 
+async function fill(nameBytes: number): Promise<void> {
+  await Promise.all(Array.from({ length: WRITERS }, () => fillAlone(nameBytes)));
+}
+
+async function deleteMost(): Promise<void> {
+  let next = 0;
+  const deleteAlone = async (): Promise<void> => {
+    for (let id = next++; id < written; id = next++) {
+      if (id % 4 !== 0) await client.space(employees).delete(`e${id}`);
+    }
+  };
+  await Promise.all(Array.from({ length: WRITERS * BATCH_ROWS }, deleteAlone));
+  while ((await leader.status()).memory?.isCompacting === true) await sleep(100);
+}
+
+async function restartFollower(): Promise<void> {
+  await follower.stop();
+  follower.start();
+  await cluster.settled(0);
+}
+
 async function scan(): Promise<void> {
   const rows = client.space(employees).pairs([])[Symbol.asyncIterator]();
   for (let left = 50_000; left > 0; left--) if ((await rows.next()).done === true) return;
   await rows.return?.(undefined);
 }
 
-process.stdout.write('| peak MiB | router | leader | follower |\n|---|---|---|---|\n');
+process.stdout.write(
+  '| peak MiB | router | leader | follower | used % | live % | rows sent |\n|---|---|---|---|---|---|---|\n',
+);
 await phase('idle', () => sleep(1000));
-await phase('fill', () => Promise.all(Array.from({ length: WRITERS }, fill)));
+await phase('fill', () => fill(firstBytes));
 await phase('scan', scan);
 await phase('snapshot', () => leader.request('POST', '/admin/snapshot', {}, 120_000));
 await phase('reseed the follower', async () => {
@@ -96,8 +124,7 @@ await phase('reseed the follower', async () => {
   follower.start();
   await cluster.settled(0);
 });
-await phase('restart the follower', async () => {
-  await follower.stop();
-  follower.start();
-  await cluster.settled(0);
-});
+await phase('restart the follower', restartFollower);
+await phase('delete and compact', deleteMost);
+await phase('fill again', () => fill(secondBytes));
+await phase('restart the follower again', restartFollower);

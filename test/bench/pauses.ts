@@ -81,6 +81,11 @@ class Measurement {
       if (this.#isWanted(what)) await ask('/bench/fill', { rows });
       await this.#during(what, () => ask('/bench/end', { how }));
     }
+    if (this.#isWanted('compaction')) {
+      await ask('/bench/fill', { rows });
+      await ask('/bench/thin', { rows });
+    }
+    await this.#during('compaction', () => ask('/bench/compact'));
     await this.#during('a join served', () => this.#target.addFollowers());
     if (this.#isWanted('a join served')) {
       this.#add('loading by a follower that joins', 0, await this.#seen(FOLLOWER), undefined);

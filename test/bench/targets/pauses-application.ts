@@ -63,13 +63,39 @@ const pauses = defineRole({
         else transaction.truncate('employee');
         transaction.commit();
         beside.rows.take();
-        const slices = { clock: systemClock, sliceMs: SLICE_MS, pauseRatio: 1 };
-        await inSlices(() => beside.collectGarbage(), slices);
-        return { tupleBytes: beside.memory.arena.tupleBytes };
+        return free(beside);
       });
+      app.post('/bench/thin', async ({ body }) => {
+        await thin(beside, fillSchema.parse(body).rows);
+        return {};
+      });
+      app.post('/bench/compact', () => free(beside));
     });
   },
 });
+
+async function free(engine: MemoryEngine): Promise<{ readonly tupleBytes: number }> {
+  const slices = { clock: systemClock, sliceMs: SLICE_MS, pauseRatio: 1 };
+  await inSlices(() => engine.collectGarbage(), slices);
+  return { tupleBytes: engine.memory.arena.tupleBytes };
+}
+
+function idOf(n: number): number {
+  return Math.imul(n, 0x9e37_79b1) >>> 0;
+}
+
+/** Deletes every second row, which leaves every page half full. */
+async function thin(engine: MemoryEngine, rows: number): Promise<void> {
+  for (let at = 0; at < rows; at += ROWS_PER_STEP) {
+    const transaction = engine.begin();
+    for (let n = at; n < Math.min(rows, at + ROWS_PER_STEP); n += 2) {
+      transaction.delete(employee.name, [`e${idOf(n)}-${n}`]);
+    }
+    transaction.commit();
+    engine.rows.take();
+    await delay(0);
+  }
+}
 
 async function fill(engine: MemoryEngine, rows: number): Promise<void> {
   const schema = engine.begin();
@@ -79,7 +105,7 @@ async function fill(engine: MemoryEngine, rows: number): Promise<void> {
   for (let at = 0; at < rows; at += ROWS_PER_STEP) {
     const transaction = engine.begin();
     for (let n = at; n < Math.min(rows, at + ROWS_PER_STEP); n++) {
-      const id = Math.imul(n, 0x9e37_79b1) >>> 0;
+      const id = idOf(n);
       transaction.insert(employee.name, [id % 3000, `e${id}-${n}`, 'Jane', 'Sales', 'Clerk', n]);
     }
     transaction.commit();

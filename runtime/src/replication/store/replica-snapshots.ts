@@ -195,15 +195,15 @@ export class ReplicaSnapshots {
     if (store.log.writtenBytes - this.#lastBytes >= limits.snapshotLogBytes) {
       return 'the WAL has grown';
     }
-    const sinceMs = clock.monotonicMs() - this.#lastMs;
-    if (this.#isDueForShrinking(sinceMs)) return 'the data has shrunk';
-    const isTime = sinceMs >= limits.snapshotIntervalMs;
-    return limits.snapshotIntervalMs > 0 && isTime ? 'the snapshot interval has passed' : undefined;
+    return this.#dueAfter(clock.monotonicMs() - this.#lastMs);
   }
 
-  #isDueForShrinking(sinceMs: number): boolean {
-    const pauseMs = Math.max(SHRUNK_PAUSE_MS, SHRUNK_PAUSE_FACTOR * this.#lastTookMs);
-    return sinceMs >= pauseMs && this.#options.store.isUsable && this.#peak.hasShrunk;
+  #dueAfter(sinceMs: number): string | undefined {
+    const { store, limits } = this.#options;
+    const hasRested = sinceMs >= Math.max(SHRUNK_PAUSE_MS, SHRUNK_PAUSE_FACTOR * this.#lastTookMs);
+    if (hasRested && store.isUsable && this.#peak.hasShrunk) return 'the data has shrunk';
+    const isTime = sinceMs >= limits.snapshotIntervalMs;
+    return limits.snapshotIntervalMs > 0 && isTime ? 'the snapshot interval has passed' : undefined;
   }
 
   async #try(reason: string, signal: AbortSignal): Promise<void> {
