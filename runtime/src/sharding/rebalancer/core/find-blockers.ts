@@ -10,10 +10,22 @@
  * version 0.4.0, blocks nothing.
  */
 import { MEMORY_SHARE_MAX, usedShareOf } from '../../../contract/memory-use.ts';
-import type { PlannedMove } from '../../../contract/sharding.ts';
-import { type IntakeMemory, isFilled, RECEIVING_SHARE_MAX, tellCopies } from '../../core/intake.ts';
-import type { ObservedReplicaSet } from './decide-rebalance.ts';
+import type { BucketsView, PlannedMove } from '../../../contract/sharding.ts';
+import {
+  type Intake,
+  type IntakeMemory,
+  isFilled,
+  RECEIVING_SHARE_MAX,
+  tellCopies,
+} from '../../core/intake.ts';
 import { type Allowance, planRebalance, type ReplicaSetLoad, UNLIMITED } from './plan-rebalance.ts';
+
+interface Report {
+  readonly uuid: string;
+  readonly name: string;
+  readonly buckets: BucketsView | undefined;
+  readonly intake?: Intake | undefined;
+}
 
 export interface Blocker extends Allowance {
   readonly kind: 'copies' | 'memory';
@@ -25,7 +37,7 @@ const MIB = 1024 ** 2;
 
 /** Returns the blockers of the moves that would give every replica set its share. Those about memory come first. */
 export function findBlockers(
-  replicaSets: readonly ObservedReplicaSet[],
+  replicaSets: readonly Report[],
   loads: readonly ReplicaSetLoad[],
   thresholdPercent: number,
 ): readonly Blocker[] {
@@ -40,29 +52,27 @@ export function findBlockers(
   ];
 }
 
-function lackOfCopies({ uuid, name, intake }: ObservedReplicaSet): readonly Blocker[] {
+function lackOfCopies({ uuid, name, intake }: Report): readonly Blocker[] {
   if (intake === undefined || intake.copies >= intake.copiesNeeded) return [];
   const reason = `waits for ${name}, which ${tellCopies(intake)}`;
   return [{ kind: 'copies', uuid, buckets: 0, from: [], reason }];
 }
 
 function lackOfMemory(
-  taker: ObservedReplicaSet,
+  taker: Report,
   moves: readonly PlannedMove[],
-  byUuid: ReadonlyMap<string, ObservedReplicaSet>,
+  byUuid: ReadonlyMap<string, Report>,
 ): readonly Blocker[] {
   const memory = taker.intake?.memory;
   if (memory === undefined) return [];
-  const { receiving = 0, received = 0, sent = 0, garbage = 0 } = taker.buckets?.counts ?? {};
+  const { receiving = 0, received = 0 } = taker.buckets?.counts ?? {};
   const wanted = moves.reduce((sum, { buckets }) => sum + buckets, 0);
   const bucketBytes =
     moves.reduce((sum, { from, buckets }) => sum + buckets * averageBucket(byUuid.get(from)), 0) /
     wanted;
-  // Buckets in transit already take memory here, and those that have left will soon take none.
+  // Buckets in transit already take memory here.
   const comingBytes = Math.max(0, wanted - receiving - received) * bucketBytes;
-  const heldBytes = isFilled(memory)
-    ? filledBytes(memory)
-    : memory.liveBytes - (sent + garbage) * averageBucket(taker);
+  const heldBytes = heldBy(taker, memory);
   const neededBytes = heldBytes + comingBytes;
   const { limitBytes } = memory.smallest;
   const roomBytes = MEMORY_SHARE_MAX * limitBytes;
@@ -79,18 +89,24 @@ function lackOfMemory(
   return [{ kind: 'memory', uuid: taker.uuid, buckets, from: full, reason }];
 }
 
-/** Returns the figure because of which the replica set rejects buckets. */
-function filledBytes({ liveBytes, usedBytes, limitBytes }: IntakeMemory): number {
-  return usedBytes > RECEIVING_SHARE_MAX * limitBytes ? usedBytes : liveBytes;
+/**
+ * Returns the memory that the replica set's own rows need, without the buckets that it is about to delete. While the
+ * set rejects buckets, the result is instead the figure that makes it do so.
+ */
+function heldBy(taker: Report, memory: IntakeMemory): number {
+  const { liveBytes, usedBytes, limitBytes } = memory;
+  if (isFilled(memory)) return usedBytes > RECEIVING_SHARE_MAX * limitBytes ? usedBytes : liveBytes;
+  const { sent = 0, garbage = 0 } = taker.buckets?.counts ?? {};
+  return liveBytes - (sent + garbage) * averageBucket(taker);
 }
 
-function isFull({ intake }: ObservedReplicaSet): boolean {
+function isFull({ intake }: Report): boolean {
   if (intake?.memory === undefined) return false;
   const { liveBytes, smallest } = intake.memory;
   return Math.max(usedShareOf(intake.memory), liveBytes / smallest.limitBytes) > MEMORY_SHARE_MAX;
 }
 
-function averageBucket(replicaSet: ObservedReplicaSet | undefined): number {
+function averageBucket(replicaSet: Report | undefined): number {
   const counts = Object.values(replicaSet?.buckets?.counts ?? {});
   const present = counts.reduce((sum, count) => sum + count, 0);
   return (replicaSet?.intake?.memory?.shardedBytes ?? 0) / Math.max(1, present);
