@@ -7,11 +7,19 @@
  * last intent, kept in an annotation.
  */
 import { hashJson } from '@tonearm/runtime/config';
+import type { Json } from '@tonearm/runtime/contract';
 import type { KubeObject } from '../../api/kube-object.ts';
 import { parseBytes } from '../../api/quantity.ts';
 import { toJson } from '../config-draft.ts';
 import { MEMORY } from '../resources/names.ts';
 import type { Intent } from '../verdict.ts';
+
+/**
+ * The hashes of recent intents, by their JSON. Every reconcile builds the same intents again, and hashing them would
+ * take a third of its time. The limit keeps the map at about a megabyte.
+ */
+const recentHashes = new Map<string, string>();
+const RECENT_HASHES_MAX = 256;
 
 /** Adds an annotation with the hash of the object to apply, by which `needsApply` later detects removed fields. */
 export function withMemory(intent: Intent): Intent {
@@ -65,7 +73,13 @@ function containsMetadata(found: KubeObject, wanted: Intent['metadata']): boolea
 export function hashIntent(intent: Intent): string {
   const spec = (intent['spec'] ?? {}) as Readonly<Record<string, unknown>>;
   const own = intent.kind === 'ReplicaSet' ? without(spec, 'replicas') : spec;
-  return hashJson(toJson({ ...withoutLock(intent), spec: own })).slice(0, 16);
+  const text = JSON.stringify({ ...withoutLock(intent), spec: own });
+  const known = recentHashes.get(text);
+  if (known !== undefined) return known;
+  const hash = hashJson(JSON.parse(text) as Json).slice(0, 16);
+  if (recentHashes.size >= RECENT_HASHES_MAX) recentHashes.clear();
+  recentHashes.set(text, hash);
+  return hash;
 }
 
 function withoutLock(intent: Intent): Intent {
