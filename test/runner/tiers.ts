@@ -27,6 +27,8 @@ const FILES_IN_A_BATCH = 50;
 
 const SIMULATION = /^test\/simulation\/(simulation|main)\.test\.ts$/;
 const UNIT = /^(runtime|operator|cli|ui|examples)\/|^test\/(?!local|contract|integration)/;
+/** The tests of the planner run models of whole clusters. They start first, so that they do not run alone at the end. */
+const LONG_UNIT = /^operator\/src\/core\//;
 
 /** The suites that count as two parallel jobs, because they keep two cores busy or depend on a short lease. */
 const DEMANDING = new RegExp(
@@ -58,7 +60,7 @@ function inParallel(files: readonly string[]): readonly Job[] {
   const take = (pattern: RegExp): string[] =>
     [...left].filter((file) => pattern.test(file) && left.delete(file));
   const simulations = take(SIMULATION).map((file) => ({ files: [file], isBackground: true }));
-  const units = take(UNIT);
+  const units = [...take(LONG_UNIT), ...take(UNIT)];
   const demanding = take(DEMANDING);
   const batches = Array.from(
     { length: Math.ceil(units.length / FILES_IN_A_BATCH) },
