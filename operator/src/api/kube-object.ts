@@ -151,6 +151,7 @@ type ContainerState = Readonly<
       readonly message?: string;
       readonly exitCode?: number;
       readonly startedAt?: string;
+      readonly finishedAt?: string;
     }
   >
 >;
@@ -272,6 +273,8 @@ export interface KubeEvent extends KubeObject {
   readonly type: 'Normal' | 'Warning';
   readonly regarding: ObjectReference;
   readonly series?: { readonly count: number; readonly lastObservedTime: string } | undefined;
+  /** Kubernetes' own controllers write events through the core group, and set this instead of `eventTime`. */
+  readonly deprecatedLastTimestamp?: string | null | undefined;
 }
 
 export interface ObjectReference {
@@ -285,6 +288,7 @@ export interface ObjectReference {
 
 export interface Node extends KubeObject {
   readonly spec?: { readonly unschedulable?: boolean | undefined } | undefined;
+  readonly status?: { readonly conditions?: readonly StatusCondition[] | undefined } | undefined;
 }
 
 export interface Namespace extends KubeObject {

@@ -71,8 +71,9 @@ export class RolloutWorld extends ModelWorld {
   run(): this {
     for (let round = 0, quiet = 0; quiet < QUIET_ROUNDS; round++) {
       assert.ok(round < ROUNDS_MAX, `never at rest: ${JSON.stringify(this.plan().trace)}`);
-      const { actions, status } = this.reconcile();
-      quiet = actions.length === 0 && status === undefined ? quiet + 1 : 0;
+      const { actions, status, trace } = this.reconcile();
+      const awaitsTime = trace.some(({ message }) => message.includes('has been the leader for'));
+      quiet = actions.length === 0 && status === undefined && !awaitsTime ? quiet + 1 : 0;
     }
     return this;
   }

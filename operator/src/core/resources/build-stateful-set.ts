@@ -99,6 +99,14 @@ export function checkInstancePods(desired: DesiredStatefulSet): Reason | undefin
   return { reason: 'MemoryLimitTooSmall', message: `${specFieldOf(desired)}.${tooSmall}` };
 }
 
+/** Returns the spec that these objects give to a pod, without its UUIDs. Returns undefined if it is invalid. */
+export function instancePodSpec(
+  owners: Pick<DesiredStatefulSet, 'cluster' | 'replicaSet' | 'mountsTls'>,
+): PodSpec | undefined {
+  const desired = { ...owners, clusterUuid: '', replicaSetUuid: '', replicas: 0, found: undefined };
+  return checkInstancePods(desired) === undefined ? buildPodTemplate(desired).spec : undefined;
+}
+
 function buildPodTemplate(desired: DesiredStatefulSet): PodTemplate {
   const merged = customizePodTemplate(basePodTemplate(desired), overlaysOf(desired));
   return withMemoryLimit(selectPeers(allowScaleDown(merged, desired), peersOf(desired)));

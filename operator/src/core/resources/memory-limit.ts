@@ -2,7 +2,8 @@
  * Handles the memory limit of the instance container, after all `podTemplate` overlays are merged. The runtime derives
  * `memtx_memory`, its memory budget for rows, from this limit.
  */
-import { MEMORY_LIMIT_MIN_BYTES } from '@tonearm/runtime/contract';
+import { MEMORY_LIMIT_MIN_BYTES, rowMemoryFor } from '@tonearm/runtime/contract';
+import type { PodSpec } from '../../api/kube-object.ts';
 import { parseQuantity } from '../../api/quantity.ts';
 import type { PodTemplate } from './pod-overlay.ts';
 
@@ -11,6 +12,32 @@ import type { PodTemplate } from './pod-overlay.ts';
  * limit from its cgroup, as in a sandbox or under `tonearm up`.
  */
 const VARIABLE = 'TONEARM_MEMORY_LIMIT';
+
+const MEMTX_VARIABLE = 'TONEARM_MEMTX_MEMORY';
+/** The runtime's `memtx_memory` in a container without a memory limit. */
+const MEMTX_DEFAULT_BYTES = 256 * 2 ** 20;
+
+/** The options `memory_limit` and `memtx_memory`, as far as the pod's environment sets them. */
+export interface MemorySettings {
+  readonly limitBytes: number | undefined;
+  readonly memtxBytes: number | undefined;
+}
+
+export function memorySettingsOf({ containers }: PodSpec): MemorySettings {
+  const read = (variable: string): number | undefined => {
+    const found = containers[0]?.env?.findLast(({ name }) => name === variable);
+    // A value from a ConfigMap or a Secret is unknown, and must not be mistaken for a low one.
+    if (found?.valueFrom !== undefined) return Number.POSITIVE_INFINITY;
+    return Number(found?.value) > 0 ? Number(found?.value) : undefined;
+  };
+  return { limitBytes: read(VARIABLE), memtxBytes: read(MEMTX_VARIABLE) };
+}
+
+/** Returns the memory for rows and indexes that both the limit and `memtx_memory` allow, in bytes. */
+export function rowMemoryOf({ limitBytes, memtxBytes }: MemorySettings): number {
+  if (limitBytes === undefined) return memtxBytes ?? MEMTX_DEFAULT_BYTES;
+  return Math.min(rowMemoryFor(limitBytes), memtxBytes ?? Number.POSITIVE_INFINITY);
+}
 
 export function withMemoryLimit(template: PodTemplate): PodTemplate {
   const [main, ...sidecars] = template.spec.containers;

@@ -1,5 +1,6 @@
 /** Waits for the pods of the replica sets that a rolling update has touched, and stops the update when one fails. */
 import type { RolloutStatus } from '../../api/v1alpha1/rollout.ts';
+import { oomKilledContainer } from '../pod-faults.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { timeOf } from '../status/conditions.ts';
 import { type Verdict, wait } from '../verdict.ts';
@@ -66,10 +67,12 @@ function stopAt(set: Target, member: Member, deadlineSeconds: number): Step {
   const failure = { replicaSet: set.name, revision: set.target.id, message };
   const mayRollBack = isUntested(set) && !set.outdated.includes(member);
   const isLeader = member.slot === set.leader && failsUpdate(set, member);
+  const advice =
+    oomKilledContainer(member.pod) === undefined
+      ? `See kubectl describe pod ${pod} and kubectl logs ${pod}, then correct or revert the spec.`
+      : `Raise the memory limit or revert the spec. To try the same settings again, run kubectl delete pod ${pod}.`;
   return {
-    verdicts: reportFailure(
-      `${message} See kubectl describe pod ${pod} and kubectl logs ${pod}, then correct or revert the spec.`,
-    ),
+    verdicts: reportFailure(`${message} ${advice}`),
     ...(mayRollBack && { failure }),
     ...(isLeader && { failedLeader: failure }),
   };

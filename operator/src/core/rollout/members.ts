@@ -9,6 +9,7 @@ import { mayHaveBuckets } from '../buckets.ts';
 import { replicaSetUuidOf } from '../identity.ts';
 import { isInSync, leaderAmong } from '../in-sync.ts';
 import { ofReplicaSet } from '../lookup.ts';
+import { describeOomKill, oomKilledContainer, quote, schedulingFailure } from '../pod-faults.ts';
 import { BROKEN_STATES, isPresent, type PodSlot, podSlotsOf } from '../pod-slots.ts';
 import { REFERENCE_GRACE_MS } from '../references/grace.ts';
 import { awaitedByPod } from '../references/pod-references.ts';
@@ -91,6 +92,18 @@ function readSet(
   return { name, replicaSet, statefulSet, revisions, isStorage, members, leader };
 }
 
+/**
+ * Marks a member that has been OOM-killed as failed. It stays so after its container has restarted, because it looks
+ * healthy between two kills.
+ */
+export function failIfOomKilled(member: Member): Member {
+  const { pod } = member;
+  const killed = oomKilledContainer(pod);
+  if (pod === undefined || killed === undefined) return member;
+  if (pod.metadata.deletionTimestamp !== undefined) return member;
+  return { ...member, problem: describeOomKill(pod, killed), hasFailed: true };
+}
+
 function ageMs({ nowMs }: ClusterSnapshot, pod: Pod | undefined): number {
   return nowMs - Date.parse(pod?.metadata.creationTimestamp ?? '');
 }
@@ -119,8 +132,8 @@ function instanceFailure({ status }: PodSlot): string | undefined {
 function problemOfPod(pod: Pod | undefined): string | undefined {
   if (pod === undefined) return 'does not exist';
   if (pod.metadata.deletionTimestamp !== undefined) return 'is terminating';
-  const scheduled = pod.status?.conditions?.find(({ type }) => type === 'PodScheduled');
-  return scheduled?.status === 'False' ? 'cannot be scheduled' : undefined;
+  const failure = schedulingFailure(pod);
+  return failure && `cannot be scheduled${quote(failure.message)}`;
 }
 
 function problemOfInstance(slot: PodSlot, leader: PodSlot | undefined): string | undefined {

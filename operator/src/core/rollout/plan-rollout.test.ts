@@ -243,6 +243,21 @@ describe('a pod that fails', () => {
 });
 
 describe('the pace of a rollout', () => {
+  for (const [minLeaderSeconds, expected] of [
+    [undefined, 4],
+    [10, 11],
+    [0, 0],
+  ] as const) {
+    it(`keeps the former leader for ${expected} s with minLeaderSeconds ${minLeaderSeconds}`, () => {
+      const world = running({ rollout: { minLeaderSeconds } }).declare({ image: NEW });
+      while (world.steps.at(-1) !== 'promote storage-1-1') world.reconcile();
+      let seconds = -1;
+      for (; world.steps.at(-1) !== 'evict storage-1-0' && seconds < 20; seconds++)
+        world.reconcile();
+      assert.equal(seconds, expected);
+    });
+  }
+
   it('is held by a pause', () => {
     const world = running().declare({ image: NEW, rollout: { paused: true } });
     assert.deepEqual(world.run().steps, []);

@@ -8,7 +8,8 @@
  *
  * A healthy pod restarts only while all other pods of its replica set are ready and in sync, and no replica set that
  * the update has reached has failed. The other replica sets keep their last known-good pod template until their turn,
- * so a pod that is evicted early does not pick up an untested image.
+ * so a pod that is evicted early does not pick up an untested image. So does a replica set whose data does not fit
+ * the new memory limit (see `memory-fit.ts`).
  */
 
 import { ANNOTATIONS } from '../../api/names.ts';
@@ -19,13 +20,16 @@ import { successorsOf, switchOver } from '../switchover.ts';
 import { act, type Verdict, wait } from '../verdict.ts';
 import { awaitUpdatedPods, reportFailure } from './await-pods.ts';
 import { chooseSets, combineSteps, phaseOf, updatingSets } from './concurrency.ts';
-import { type Member, type RolloutSet, readSets } from './members.ts';
+import { failIfOomKilled, type Member, type RolloutSet, readSets } from './members.ts';
+import { findMemoryHold, type MemoryHold } from './memory-fit.ts';
+import { awaitNewLeader } from './new-leader.ts';
 import { shortHash } from './pod-settings.ts';
 import { replaceDownPods } from './replace-down-pods.ts';
 import type { RevisionRecord } from './revisions.ts';
 import { newestEndpoint } from './service-delay.ts';
 import {
   awaitTemplate,
+  hasBegun,
   hasTemplate,
   hold,
   holdsOnlyCopy,
@@ -116,10 +120,14 @@ function failedLeaderOf({ cluster }: ClusterSnapshot, set: Target): RolloutStatu
 function aim(set: RolloutSet, isRolledBack: boolean): Target {
   const { declared, stable } = set.revisions;
   const target = isRolledBack ? (stable ?? declared) : declared;
-  const outdated = set.members.filter(
+  const isOnTrial = stable !== undefined && stable.id !== target.id;
+  const members = set.members.map((member) =>
+    isOnTrial && member.revision === target.id ? failIfOomKilled(member) : member,
+  );
+  const outdated = members.filter(
     ({ pod, revision }) => pod !== undefined && revision !== target.id,
   );
-  return { ...set, target, outdated };
+  return { ...set, members, target, outdated };
 }
 
 /**
@@ -159,7 +167,7 @@ function hasOtherImage({ revisions: { declared, stable }, members }: Target): bo
 
 function recordOf(set: Target, step: Step, isIdle: boolean): RevisionRecord {
   const { stable, adopted } = set.revisions;
-  const isHeld = !isIdle && isUntouched(set) && step.sets?.includes(set) !== true;
+  const isHeld = !isIdle && keepsTemplate(set, step);
   const hasRun = set.members.length > 0 || stable !== undefined;
   const isProven = isIdle && hasRun && isSettled(set);
   return {
@@ -167,6 +175,10 @@ function recordOf(set: Target, step: Step, isIdle: boolean): RevisionRecord {
     stable: isProven && stable?.id !== set.target.id ? set.target : stable,
     adopted,
   };
+}
+
+function keepsTemplate(set: Target, { sets = [], held = [] }: Step): boolean {
+  return held.includes(set) || (isUntouched(set) && !sets.includes(set));
 }
 
 interface Rollout {
@@ -177,12 +189,14 @@ interface Rollout {
 
 function nextStep(snapshot: ClusterSnapshot, rollout: Rollout): Step {
   const { name } = snapshot.cluster.metadata;
+  const memoryHold = findMemoryHold(snapshot, rollout.open);
   if (snapshot.cluster.spec.rollout?.paused === true) {
     const message = `The rolling update is paused: set spec.rollout.paused of Cluster ${name} to false to continue.`;
-    return { verdicts: [hold('RolloutPaused', message)] };
+    return { verdicts: [hold('RolloutPaused', message)], held: memoryHold?.sets };
   }
   const gate = canaryGate(snapshot, rollout);
   const open = rollout.open.filter((set) => gate?.holds(set) !== true);
+  if (memoryHold !== undefined) return holdForMemory(snapshot, open, memoryHold);
   const touched = open.filter((set) => !isUntouched(set));
   const candidates = [...touched, ...open].filter(({ outdated }) => outdated.length > 0);
   const waiting = awaitUpdatedPods(snapshot, touched);
@@ -193,6 +207,18 @@ function nextStep(snapshot: ClusterSnapshot, rollout: Rollout): Step {
   if (step !== undefined) return step;
   if (gate !== undefined) return { verdicts: [gate.verdict] };
   return awaitUpdatedPods(snapshot, open) ?? { verdicts: [] };
+}
+
+/** No healthy pod of any replica set restarts. Pods that are down are still replaced where the data fits. */
+function holdForMemory(
+  snapshot: ClusterSnapshot,
+  open: readonly Target[],
+  { sets, verdicts }: MemoryHold,
+): Step {
+  const fitting = open.filter((set) => !sets.includes(set));
+  const touched = open.filter((set) => (fitting.includes(set) ? !isUntouched(set) : hasBegun(set)));
+  const step = replaceDownPods(fitting, touched) ?? awaitUpdatedPods(snapshot, touched);
+  return { ...step, held: sets, verdicts: [...verdicts, ...(step?.verdicts ?? [])] };
 }
 
 interface Gate {
@@ -233,7 +259,8 @@ function updateSet(snapshot: ClusterSnapshot, set: Target, revision: string): St
   const follower = set.outdated.findLast(({ slot }) => slot !== leader);
   const member = follower ?? set.outdated[0];
   if (member === undefined || leader === undefined) return step(awaitTemplate(set));
-  if (follower !== undefined) return step(restart(snapshot, set, follower));
+  if (follower !== undefined)
+    return step(awaitNewLeader(snapshot, set) ?? restart(snapshot, set, follower));
   return updateLeader(snapshot, set, member, revision);
 }
 

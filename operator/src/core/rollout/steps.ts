@@ -17,6 +17,8 @@ export interface Step {
   readonly verdicts: readonly Verdict[];
   /** The replica sets that are being updated in this step. */
   readonly sets?: readonly Target[];
+  /** The replica sets that keep or get back their last healthy pod template, even if their update has begun. */
+  readonly held?: readonly Target[] | undefined;
   readonly waitingFor?: RolloutStatus['waitingFor'];
   readonly failure?: RolloutStatus['rolledBack'];
   /** Set if the pod that failed is an updated leader. */
@@ -34,6 +36,11 @@ export function isUntested({ revisions: { stable }, target }: Target): boolean {
 
 export function isUntouched(set: Target): boolean {
   return isUntested(set) && set.revisions.applied === set.revisions.stable?.id;
+}
+
+/** Whether some pod of the replica set already runs the target settings. */
+export function hasBegun({ members, target }: Target): boolean {
+  return members.some(({ revision }) => revision === target.id);
 }
 
 /** Whether the pod may hold the only copy of its set's rows and has no volume, so that a restart would lose them. */

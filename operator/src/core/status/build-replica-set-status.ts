@@ -189,5 +189,7 @@ function leaderElected(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Fact 
     return { type: 'LeaderElected', status: 'False', reason: 'NoLeader', message };
   }
   const message = `${leader} accepts writes.`;
-  return { type: 'LeaderElected', status: 'True', reason: 'Elected', message };
+  // A rolling update reads from `lastTransitionTime` how long this instance has led.
+  const isRestarted = replicaSet.status?.leader !== leader;
+  return { type: 'LeaderElected', status: 'True', reason: 'Elected', message, isRestarted };
 }

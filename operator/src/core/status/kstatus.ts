@@ -10,9 +10,11 @@ import { LABELS } from '../../api/names.ts';
 import type { ClusterStatus } from '../../api/v1alpha1/cluster.ts';
 import type { Condition } from '../../api/v1alpha1/conditions.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
+import { describeOomKill, oomKilledContainer } from '../pod-faults.ts';
 import { podSlotsOf } from '../pod-slots.ts';
 import type { MissingReferences } from '../references/missing-references.ts';
 import { awaitedByPod } from '../references/pod-references.ts';
+import { DATA_EXCEEDS_LIMIT } from '../rollout/memory-fit.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import type { Reason, Verdict } from '../verdict.ts';
 import { memberSets } from '../wanted-sets.ts';
@@ -31,7 +33,12 @@ const NEEDS_PERSON = new Set([
   'Superseded',
 ]);
 
-const STOPPED_ROLLOUT = new Set(['RolledBack', 'RolloutFailed', 'RolloutWouldLoseData']);
+const STOPPED_ROLLOUT = new Set([
+  DATA_EXCEEDS_LIMIT,
+  'RolledBack',
+  'RolloutFailed',
+  'RolloutWouldLoseData',
+]);
 
 /** A part of the spec is withheld, because an instance runs a release that does not support it. */
 const UNSUPPORTED = new Set(['AllRwUnsupported', 'S3OptionsUnsupported', 'UsersUnsupported']);
@@ -44,6 +51,7 @@ const ADVISORY = new Set([
   'EtcdNearQuota',
   'EtcdUnreachable',
   'Lagging',
+  'OOMKilled',
   'StorageWithoutVolume',
 ]);
 
@@ -110,7 +118,10 @@ function findStall(
 ): Reason | undefined {
   const verdicts = withoutAwaited(all);
   // The other verdicts may describe objects that this round replaces, such as ReplicaSets of the previous spec.
-  if (verdicts.some(({ kind }) => kind === 'act' || kind === 'edit')) return undefined;
+  if (verdicts.some(({ reason }) => reason === 'ApplyingReplicaSets')) return undefined;
+  // No other action changes whether the data fits a memory limit, so that stall continues through them.
+  if (verdicts.some(({ kind }) => kind === 'act' || kind === 'edit'))
+    return verdicts.find(({ reason }) => reason === DATA_EXCEEDS_LIMIT);
   const overdue = missing?.isOverdue === true ? missing.cause : undefined;
   // What stops the reconcile comes first, because the other problems may only follow from that.
   if (all.some((one) => one.kind === 'stop' && one.missing !== undefined))
@@ -143,7 +154,8 @@ export function isUnapplied(verdict: Verdict): boolean {
 }
 
 /** A first installation and a scale-out are not rolling updates, so nothing else reports that their pods cannot start. */
-function explainFailedPod({ metadata, status }: Pod): readonly Reason[] {
+function explainFailedPod(pod: Pod): readonly Reason[] {
+  const { metadata, status } = pod;
   if (metadata.deletionTimestamp !== undefined) return [];
   const { name, labels } = metadata;
   // The operator itself replaces an etcd member that keeps crashing.
@@ -155,7 +167,11 @@ function explainFailedPod({ metadata, status }: Pod): readonly Reason[] {
       return [{ reason: 'ImageUnavailable', message }];
     }
     if (!isInstance || reason !== 'CrashLoopBackOff' || restartCount < CRASHES_MIN) return [];
-    const message = `Pod ${name} keeps crashing. See kubectl logs ${name} --previous, then correct or revert the spec.`;
+    const killed = oomKilledContainer(pod);
+    const message =
+      killed === undefined
+        ? `Pod ${name} keeps crashing. See kubectl logs ${name} --previous, then correct or revert the spec.`
+        : `Pod ${name} keeps crashing, because it ${describeOomKill(pod, killed)}. Raise its memory limit.`;
     return [{ reason: 'PodCrashing', message }];
   });
 }
