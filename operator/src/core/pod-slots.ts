@@ -63,6 +63,22 @@ export function isPresent(slot: PodSlot): boolean {
   return slot.server !== undefined && slot.status?.uuid === slot.server.uuid;
 }
 
+/** In these states an instance has finished reading its own files, so its WAL position says what it holds. */
+const RECOVERED_STATES = [
+  'ConnectingFullmesh',
+  'BoxConfigured',
+  'ConfiguringRoles',
+  'RolesConfigured',
+  'OperationError',
+];
+
+/** Whether the instance has joined, but has never received anything from a leader, and so holds no data. */
+export function hasNeverSynced(slot: PodSlot): boolean {
+  const { state = '', replicaSet } = slot.status ?? {};
+  if (!isPresent(slot) || !RECOVERED_STATES.includes(state)) return false;
+  return replicaSet?.position.sequence === 0 && !replicaSet.writable;
+}
+
 export function isDown({ instance }: PodSlot): boolean {
   return isPodDown(instance);
 }

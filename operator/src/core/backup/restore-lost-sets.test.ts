@@ -1,9 +1,14 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { BACKUP_SECTION, RESTORED_SETS_SECTION, type SetRestore } from '@tonearm/runtime/contract';
+import {
+  BACKUP_SECTION,
+  type InstanceStateName,
+  RESTORED_SETS_SECTION,
+  type SetRestore,
+} from '@tonearm/runtime/contract';
 import { ANNOTATIONS } from '../../api/names.ts';
 import type { ModelWorld } from '../../testing/model-world.ts';
-import { editStatus, settledWorld, silence, tell } from '../../testing/snapshots.ts';
+import { editStatus, joinedAfter, settledWorld, silence, tell } from '../../testing/snapshots.ts';
 import { joinInstances } from '../rules/join-instances.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import type { Action } from '../verdict.ts';
@@ -107,6 +112,43 @@ describe('a replica set that has lost all its volumes', () => {
     world.annotate(SET, { [ANNOTATIONS.restoreFromBackup]: 'true' });
     assert.deepEqual(actionsOf(observe(world)), []);
     assert.match(tell(restoreLostSets(observe(world))).join(), /is ignored.*kubectl annotate/);
+  });
+});
+
+describe('a member that has joined but never synced', () => {
+  const empty = (snapshot: ClusterSnapshot, state: InstanceStateName = 'RolesConfigured') =>
+    editStatus(snapshot, PODS[1]!, (status) => ({
+      ...status,
+      state,
+      replicaSet: { ...status.replicaSet!, writable: false, position: { term: 0, sequence: 0 } },
+    }));
+
+  it('does not keep the restore from being offered, and is never offered as the survivor', () => {
+    const { world, uuid } = open([PODS[0]!], false);
+    assert.match(
+      tell(joinInstances(empty(observe(world)))).join(),
+      new RegExp(`^complain InstanceLostData: .*restore-from-backup=${uuid} restores it`),
+    );
+    assert.doesNotMatch(tell(joinInstances(empty(world.snapshot()))).join(), /the others have/);
+  });
+
+  it('is expelled when the restore is requested, and the annotation stays', () => {
+    const { world } = open([PODS[0]!]);
+    const snapshot = empty(observe(world));
+    const verdicts = [...restoreLostSets(snapshot), ...joinInstances(snapshot)];
+    assert.deepEqual(
+      verdicts.map(({ kind }) => kind),
+      ['edit'],
+    );
+    assert.deepEqual(
+      joinedAfter(snapshot, verdicts),
+      world.joined().filter((pod) => pod !== PODS[1]),
+    );
+  });
+
+  it('is not mistaken for one that is still reading its files', () => {
+    const snapshot = empty(observe(open([PODS[0]!]).world), 'RecoveringSnapshot');
+    assert.match(tell(restoreLostSets(snapshot)).join(), /^act DataNotLost/);
   });
 });
 

@@ -16,14 +16,19 @@ import {
 import type { Topology } from '@tonearm/runtime/contract';
 import { ANNOTATIONS } from '../../api/names.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
-import { isRestorable, isRestoreWanted, restoreCommand } from '../backup/restore-lost-sets.ts';
+import {
+  hasBackups,
+  isRestorable,
+  isRestoreWanted,
+  restoreCommand,
+} from '../backup/restore-lost-sets.ts';
 import { isStateless, mayHaveBuckets } from '../buckets.ts';
 import { editTopology } from '../config-draft.ts';
 import { acceptsLoss } from '../drain.ts';
 import { isBeingExpelled } from '../heirs.ts';
 import { replicaSetUuidOf } from '../identity.ts';
 import { placeOf } from '../place.ts';
-import { isBlank, isPresent, type PodSlot, podSlotsOf } from '../pod-slots.ts';
+import { hasNeverSynced, isBlank, isPresent, type PodSlot, podSlotsOf } from '../pod-slots.ts';
 import { resolveRoles, storesBuckets, unknownRoles } from '../roles.ts';
 import { awaitImageForRoles } from '../rollout/new-roles.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
@@ -173,7 +178,7 @@ function replaceable(
  * With failover disabled, the config names the leader, and no other instance can lead until that one is expelled. The
  * same holds with stateful failover if the coordinator does not know the others to be in sync. The instance with the
  * longest WAL then takes over. All other instances must be running for that comparison, because only the lost leader
- * knew which of them were in sync.
+ * knew which of them were in sync. Instances that have never synced have no rows to continue with.
  */
 function findLostLeader(
   snapshot: ClusterSnapshot,
@@ -186,7 +191,7 @@ function findLostLeader(
   const others = podSlotsOf(snapshot, replicaSet).filter(
     (slot) => slot.server !== undefined && !isBlank(slot),
   );
-  const areThere = others.length > 0 && others.every(isPresent);
+  const areThere = others.every(isPresent) && !others.every(hasNeverSynced);
   return areThere ? blank[0]?.server?.uuid : undefined;
 }
 
@@ -210,6 +215,9 @@ function complainOfLost(
       `--overwrite trs/${name} ${ANNOTATIONS.acceptDataLoss}=${lost} to continue with the rows that the others have.`;
     return [{ kind: 'complain', reason: 'InstanceLostData', message }];
   }
+  const restore = hasBackups(snapshot)
+    ? 'start every instance with an empty volume, and the operator offers a restore from the backup destination. To discard the rows instead, '
+    : '';
   return [
     {
       kind: 'complain',
@@ -217,14 +225,14 @@ function complainOfLost(
       message:
         `${names} of ReplicaSet ${name} came back without data, and no other instance of the replica set ` +
         'is writable: bring back one that has the rows; kubectl get pods -l ' +
-        `tonearm.dev/replica-set=${name} lists them. If the rows are permanently lost, ${tellGivingUp(snapshot, replicaSet)}`,
+        `tonearm.dev/replica-set=${name} lists them. If the rows are permanently lost, ${restore}${tellGivingUp(snapshot, replicaSet)}`,
     },
   ];
 }
 
 function offerRestore(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): Verdict {
   const message =
-    `Every instance of ReplicaSet ${replicaSet.metadata.name} came back without data. Bring one of its volumes back ` +
+    `No instance of ReplicaSet ${replicaSet.metadata.name} has its data. Bring one of its volumes back ` +
     `if you can. Otherwise, ${restoreCommand(snapshot, replicaSet)} restores it from the backup destination, up to its last ` +
     `archived write. To discard its rows instead, ${tellGivingUp(snapshot, replicaSet)}`;
   return { kind: 'complain', reason: 'InstanceLostData', message };

@@ -43,6 +43,11 @@ function surveyed(...statuses: readonly (InstanceStatus | undefined)[]): Surveye
 describe('a replica set is not lost', () => {
   const cases: readonly [string, InstanceStatus | undefined, RegExp][] = [
     ['has its data', running(A), /a still has its data/],
+    [
+      'has never synced, until it is restarted blank',
+      { ...running(A), replicaSet: { position: { term: 0, sequence: 0 } } } as InstanceStatus,
+      /a has joined, .* holds no data\. Restart it with an empty data directory/,
+    ],
     ['cannot boot', { ...running(A), state: 'BootError' }, /a still has its data/],
     ['is unresponsive, even if it is disabled', undefined, /a does not respond at a:2/],
     ['has another configured instance at its address', running(NEW_A), /is not blank/],

@@ -52,6 +52,10 @@ function isBlank({ status }: Member): boolean {
   return status?.state === 'Unconfigured' && status.config.version === 0;
 }
 
+function hasNeverSynced({ state, replicaSet }: InstanceStatus): boolean {
+  return state === 'RolesConfigured' && replicaSet?.position.sequence === 0;
+}
+
 export function isLost(set: SurveyedSet): set is LostSet {
   return set.members.every(isBlank);
 }
@@ -75,6 +79,9 @@ function findObstacle(member: Member, set: SurveyedSet, clusterUuid: string): st
   const { status } = member;
   if (status === undefined) {
     return `${alias} does not respond at ${address}, and may still have its data. Start it, with an empty data directory if its own is lost`;
+  }
+  if (isPresent(member) && hasNeverSynced(status)) {
+    return `${alias} has joined, although it has never synced and holds no data. Restart it with an empty data directory, and try again`;
   }
   if (isPresent(member)) return `${alias} still has its data, which a restore never overwrites`;
   const stranger = `the instance at ${address}, the address of ${alias},`;
