@@ -21,10 +21,11 @@ import { PlanApplier } from './controller/apply-plan.ts';
 import { BackupController } from './controller/backup-controller.ts';
 import { ChangeDriver } from './controller/change-driver.ts';
 import { ClusterController, type Reconciled } from './controller/cluster-controller.ts';
-import { NodeCordons } from './controller/node-cordons.ts';
+import { NodeStates } from './controller/node-states.ts';
 import { NodeZones } from './controller/node-zones.ts';
 import { ClusterObserver } from './controller/observe-cluster.ts';
 import { loadOperatorKeys } from './controller/operator-keys.ts';
+import { PodRejections } from './controller/pod-rejections.ts';
 import { RefusedActions } from './controller/refused-actions.ts';
 import { SetRestores } from './controller/set-restores.ts';
 import { StatusPublisher } from './controller/status-publisher.ts';
@@ -242,7 +243,8 @@ class Operator {
         clock,
         operator,
         tls: { observer: new TlsObserver(kube, new X509Certificates(clock)), registry: admin },
-        nodeCordons: new NodeCordons({ kube, clock, logger }),
+        nodeStates: new NodeStates({ kube, clock, logger }),
+        podRejections: new PodRejections({ kube, clock, logger }),
         nodeZones: settings.nodeZones ? new NodeZones({ kube, clock, logger }) : undefined,
       }),
       applier: new PlanApplier({

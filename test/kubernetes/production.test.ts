@@ -170,7 +170,10 @@ describe('the production example', { skip: nodes === undefined && 'needs our own
         await nodes!.cutPower(node);
         try {
           await traffic.goesOn();
-          await employees.condition('Degraded', 'True');
+          await kubernetes.waitUntil(`a condition to name node ${node}`, async () => {
+            const { message } = await employees.condition('Degraded', 'True');
+            return new RegExp(`[Nn]ode ${node}\\b`).test(message);
+          });
           await traffic.goesOn();
         } finally {
           await nodes!.start(node);

@@ -73,7 +73,7 @@ subjects:
 {{- end }}
 {{- if or .Values.nodeZones (not .Values.watchNamespaces) }}
 ---
-# Nodes belong to no namespace. The operator reads their zones, and whether they are cordoned.
+# Nodes belong to no namespace. The operator reads their zones, and whether they are ready or cordoned.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

@@ -28,12 +28,13 @@ import type { ObjectCache } from '../ports/object-cache.ts';
 import { BY_CLUSTER, type ClusterCaches, keyOfCluster, parseKey } from './cluster-caches.ts';
 import { ConfigSourceReader } from './config-sources.ts';
 import { readNetworkPolicies } from './network-policies.ts';
-import type { NodeCordons } from './node-cordons.ts';
+import type { NodeStates } from './node-states.ts';
 import type { NodeZones } from './node-zones.ts';
 import { observeEtcd } from './observe-etcd.ts';
 import { InstanceObserver, isInstance } from './observe-instances.ts';
 import { observePodReferences } from './observe-pod-references.ts';
 import { RestoreObserver } from './observe-restore.ts';
+import type { PodRejections } from './pod-rejections.ts';
 import { etcdAccess, instanceAccess } from './tls/access.ts';
 import type { TlsObserver } from './tls/observe-tls.ts';
 import { readUserPasswords } from './user-passwords.ts';
@@ -48,9 +49,10 @@ export interface ClusterObserverOptions {
   readonly operator: OperatorFacts;
   /** Reads certificates and passes them to the admin API client. If this option is omitted, no cluster uses TLS. */
   readonly tls?: { readonly observer: TlsObserver; readonly registry: AccessRegistry };
-  /** These read the zones and the cordons of Kubernetes nodes. If both are omitted, the operator reads no nodes. */
+  /** These read the zones and the states of Kubernetes nodes. If both are omitted, the operator reads no nodes. */
   readonly nodeZones?: NodeZones | undefined;
-  readonly nodeCordons?: NodeCordons | undefined;
+  readonly nodeStates?: NodeStates | undefined;
+  readonly podRejections?: PodRejections | undefined;
 }
 
 export type Observed =
@@ -97,7 +99,8 @@ export class ClusterObserver {
   }
 
   async #snapshot(cluster: Cluster, remembered: Remembered): Promise<ClusterSnapshot> {
-    const { kube, etcd, caches, clock, operator, nodeZones, nodeCordons } = this.#options;
+    const { kube, etcd, caches, clock, operator, nodeZones, nodeStates, podRejections } =
+      this.#options;
     const key = keyOfCluster(cluster.metadata);
     const { namespace } = parseKey(key);
     const claims = await this.#pvcs(cluster, key);
@@ -134,7 +137,9 @@ export class ClusterObserver {
       managedInstances: caches.pods.list().filter(isInstance).length,
       restore: await this.#restores?.observe({ cluster, ...view }, clusterUuid),
       nodeZones: (await nodeZones?.of(nodes)) ?? new Map<string, string>(),
-      cordonedNodes: (await nodeCordons?.among(nodes)) ?? new Set<string>(),
+      cordonedNodes: new Set<string>(),
+      ...(await nodeStates?.of(pods)),
+      podRejections: (await podRejections?.of(objects.statefulSets, pods)) ?? new Map(),
       ...remembered,
     };
   }

@@ -48,6 +48,8 @@ import { removeReplicaSets } from './rules/remove-replica-sets.ts';
 import { removeUnusedEtcd } from './rules/remove-unused-etcd.ts';
 import { reportHealth } from './rules/report-health.ts';
 import { reportNoCoordinator } from './rules/report-no-coordinator.ts';
+import { reportNodes } from './rules/report-nodes.ts';
+import { reportPods } from './rules/report-pods.ts';
 import { reportStateProvider } from './rules/report-state-provider.ts';
 import { resizeVolumes } from './rules/resize-volumes.ts';
 import { rollPods } from './rules/roll-pods.ts';
@@ -66,13 +68,17 @@ import { buildClusterStatus } from './status/build-cluster-status.ts';
 import { buildReplicaSetStatuses } from './status/build-replica-set-status.ts';
 import { withFirstStartAwaited } from './status/first-start.ts';
 import { explainReplicaSet, isReplicaSetMoving } from './status/replica-set-facts.ts';
+import { withWakingAwaited } from './status/waking.ts';
 import { awaitTls, keepTls } from './tls/keep-tls.ts';
 import type { Action, Rule, Verdict } from './verdict.ts';
 import { memberSets } from './wanted-sets.ts';
 import { withholdRefused } from './withhold-refused.ts';
 
 const rules: readonly Rule[] = [
+  // These rules report problems. Causes come before their symptoms, because conditions show the first ones.
+  reportNodes,
   reportStateProvider,
+  reportPods,
   reportHealth,
   reportNoCoordinator,
   reportSite,
@@ -178,13 +184,14 @@ export function planCluster(snapshot: ClusterSnapshot): ClusterPlan {
   // Edits that were rejected must not be reported as in progress.
   const isRefused = change.some(({ kind }) => kind === 'refuse');
   const open = isRefused ? verdicts.filter(({ kind }) => kind !== 'edit') : verdicts;
-  const { verdicts: all, retries } = withholdRefused(
+  const { verdicts: planned, retries } = withholdRefused(
     snapshot,
     separateRemovalsFromCommits(
       withFirstStartAwaited(snapshot, withoutHibernationNoise(open)),
       change,
     ),
   );
+  const all = withWakingAwaited(snapshot, planned);
   const status = buildClusterStatus(snapshot, all);
   const told = {
     status,

@@ -18,6 +18,7 @@ import type {
   PodDisruptionBudget,
   Service,
   StatefulSet,
+  StatusCondition,
 } from '../api/kube-object.ts';
 import type { Cluster } from '../api/v1alpha1/cluster.ts';
 import type { ReplicaSet } from '../api/v1alpha1/replica-set.ts';
@@ -207,8 +208,12 @@ export interface ClusterSnapshot {
   readonly etcdStatuses: ReadonlyMap<string, EtcdStatus>;
   /** The zone of each node, by node name. It is empty if the operator has no permission to read nodes. */
   readonly nodeZones: ReadonlyMap<string, string>;
-  /** The names of the cordoned nodes that run instances. It is empty without permission to read nodes. */
+  /** The names of the cordoned nodes that run the cluster's pods. It is empty without permission to read nodes. */
   readonly cordonedNodes: ReadonlySet<string>;
+  /** The `Ready` condition of each of the pods' nodes that is not ready. It is empty without permission to read nodes. */
+  readonly unreadyNodes?: ReadonlyMap<string, StatusCondition>;
+  /** Why Kubernetes did not create a missing pod, in its own words, by the name of the StatefulSet. */
+  readonly podRejections?: ReadonlyMap<string, string>;
   /** The newest config that any instance has committed, or undefined if none reported one. */
   readonly config: ClusterConfig | undefined;
   /** The roles that the application defines, or undefined until an instance has reported them. */

@@ -60,9 +60,10 @@ function* reportSlot(slot: PodSlot, slots: readonly PodSlot[]): Generator<Verdic
       `Instance ${name} has no pod; see kubectl describe sts/${set}.`,
     );
   } else if (status === undefined) {
+    const where = instance.node === '' ? '' : ` on node ${instance.node}`;
     yield complain(
       'InstanceSilent',
-      `Instance ${name} does not respond; see kubectl describe pod ${name} and kubectl logs ${name}.`,
+      `Instance ${name} does not respond${where}; see kubectl describe pod ${name} and kubectl logs ${name}.`,
     );
   } else if (BROKEN_STATES.includes(status.state)) {
     // A role usually fails on many instances at once, so identical errors are reported once.

@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { buildCluster, EMPLOYEES } from '../../testing/cluster-objects.ts';
 import { CoordinatedWorld } from '../../testing/coordinated-world.ts';
 import { productionWorld, recover } from '../../testing/mishaps.ts';
+import { HANGING_IMAGE } from '../../testing/rollout-world.ts';
 import { hibernate } from './hibernate.ts';
 
 function run(world: CoordinatedWorld, rounds = 12): void {
@@ -58,6 +59,31 @@ describe('hibernation', () => {
       assert.equal(stateOf(world, 'Hibernated'), undefined);
     });
   }
+
+  it('is not Degraded while it wakes', () => {
+    const world = productionWorld();
+    world.declare({ hibernate: true });
+    run(world);
+    world.declare({ hibernate: false });
+    const seen = new Set<string | undefined>();
+    for (let round = 0; round < 20; round++) {
+      world.reconcile();
+      seen.add(stateOf(world, 'Degraded'));
+    }
+    assert.deepEqual([...seen], ['False Waking', 'False Healthy']);
+  });
+
+  it('is Degraded if it has not woken after five minutes', () => {
+    const world = productionWorld();
+    world.declare({ hibernate: true });
+    run(world);
+    world.declare({ hibernate: false, image: HANGING_IMAGE });
+    run(world);
+    assert.equal(stateOf(world, 'Degraded'), 'False Waking');
+    world.nowMs += 300_000;
+    run(world, 2);
+    assert.equal(stateOf(world, 'Degraded'), 'True ConfigUnknown');
+  });
 
   it('lets a rolling update finish first', () => {
     const world = productionWorld();

@@ -26,6 +26,7 @@ import { clusterKstatus, isUnapplied } from './kstatus.ts';
 import { readiness } from './readiness.ts';
 import { summarize } from './replica-set-facts.ts';
 import { singlePointOfFailure } from './single-points-of-failure.ts';
+import { WAKING } from './waking.ts';
 
 export function buildClusterStatus(
   snapshot: ClusterSnapshot,
@@ -177,6 +178,8 @@ function degraded(verdicts: readonly Verdict[]): Fact {
       (a, b) => Number(b.reason === 'RolloutFailed') - Number(a.reason === 'RolloutFailed'),
     );
   const [first] = complaints;
+  if (first === undefined && verdicts.some(({ reason }) => reason === WAKING.reason))
+    return { type: 'Degraded', status: 'False', ...WAKING };
   if (first === undefined) {
     return {
       type: 'Degraded',

@@ -2,7 +2,13 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { LABELS } from '../../api/names.ts';
 import { buildCluster } from '../../testing/cluster-objects.ts';
-import { editSetSpec, settledWorld } from '../../testing/snapshots.ts';
+import {
+  editSetSpec,
+  editStatus,
+  removePod,
+  settledWorld,
+  silence,
+} from '../../testing/snapshots.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { singlePointOfFailure } from './single-points-of-failure.ts';
 
@@ -50,6 +56,20 @@ describe('singlePointOfFailure', () => {
       editSetSpec(layout(), 'employees-storage-1', { replicas: 1 }),
       /^True SingleStorageMember .*trs\/employees-storage-1/,
     ],
+    [
+      removePod(layout(), 'employees-storage-1-1'),
+      /^True SingleStorageMember employees-storage-1 has 1 of its 2 members in sync/,
+    ],
+    [silence(layout(), 'employees-storage-2-1'), /^True SingleStorageMember employees-storage-2 /],
+    [
+      editStatus(layout(), 'employees-storage-1-0', (status) => ({
+        ...status,
+        replicaSet: { ...status.replicaSet!, inSync: [status.uuid] },
+      })),
+      /^True SingleStorageMember employees-storage-1 has 1 /,
+    ],
+    [removePod(layout(), 'employees-router-1-1'), /^True SingleRouter .* 1 of its 2 routers ready/],
+    [removePod(layout(), 'employees-etcd-2'), /^True NoSpareVoter etcd has 2 of its 3/],
     [layout({}, { mode: 'Disabled' }), /^True FailoverDisabled/],
     [layout({}, { mode: 'disabled' }), /^True FailoverDisabled/],
     [layout({}, { mode: 'raft' }), /^True NoSpareVoter/],

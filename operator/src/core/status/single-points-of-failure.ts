@@ -1,17 +1,21 @@
 /**
  * Computes the condition `SinglePointOfFailure`, which says whether losing one pod or one node would stop the cluster.
- * It describes how the cluster is laid out, not its health, so it does not make the cluster `Degraded`.
+ * It counts the pods that could take over now, and not those that the spec asks for. It does not make the cluster
+ * `Degraded`, because a layout without redundancy may be intended.
  */
 import type { Pod } from '../../api/kube-object.ts';
 import { LABELS } from '../../api/names.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
+import { isInSync, leaderAmong } from '../in-sync.ts';
 import { ofReplicaSet } from '../lookup.ts';
+import { isPresent, podSlotsOf } from '../pod-slots.ts';
 import { appointsLeaders, routesRequests, storesBuckets } from '../roles.ts';
 import type { ClusterSnapshot, KnownRole } from '../snapshot.ts';
 import { modeOf, wantedProvider } from '../state-provider.ts';
 import type { Reason } from '../verdict.ts';
 import { isLeaving, memberSets } from '../wanted-sets.ts';
 import type { Fact } from './conditions.ts';
+import { isPodReady } from './replica-set-facts.ts';
 
 const TYPE = 'SinglePointOfFailure';
 const SHOWN = 5;
@@ -58,17 +62,18 @@ function* ofEtcd(snapshot: ClusterSnapshot): Generator<Reason> {
   const pods = snapshot.pods.filter(
     ({ metadata }) => metadata.labels?.[LABELS.component] === 'etcd',
   );
-  yield* onOneNode(
-    pods,
-    majorityLoss(members),
-    'so many etcd members that the rest have no quorum',
-  );
+  const ready = pods.filter(isPodReady);
+  const fatalLoss = ready.length - Math.floor(members / 2);
+  if (fatalLoss > 1) {
+    yield* onOneNode(ready, fatalLoss, 'so many etcd members that the rest have no quorum');
+  } else {
+    const message = `etcd has ${ready.length} of its ${members} members ready, so it has none to spare.`;
+    yield { reason: 'NoSpareVoter', message };
+  }
 }
 
 function* ofInstances(snapshot: ClusterSnapshot, roles: readonly KnownRole[]): Generator<Reason> {
-  const { failover } = snapshot.cluster.spec;
-  const { disableRaftOnSmallClusters } = failover;
-  const mode = modeOf(failover);
+  const mode = modeOf(snapshot.cluster.spec.failover);
   const sets = memberSets(snapshot).filter(
     (set) => set.spec.replicas > 0 && !isLeaving(snapshot, set),
   );
@@ -86,23 +91,42 @@ function* ofInstances(snapshot: ClusterSnapshot, roles: readonly KnownRole[]): G
     const message = 'spec.failover.mode is Disabled, so a lost leader is not replaced.';
     yield { reason: 'FailoverDisabled', message };
   }
-  for (const storage of storages) {
-    const { name } = storage.metadata;
-    const { replicas } = storage.spec;
-    if (mode !== 'raft' || replicas === 1) {
-      yield* ofGroup(snapshot, [storage], {
-        reason: 'SingleStorageMember',
-        noun: `member of ${name}`,
-      });
-    } else if (replicas === 2) {
-      const outcome = disableRaftOnSmallClusters ? 'has no failover' : 'needs both for a quorum';
-      const message = `With two members in mode Raft, ${name} ${outcome}: scale it to 3.`;
-      yield { reason: 'NoSpareVoter', message };
-    } else {
-      const what = `so many members of ${name} that the rest have no quorum`;
-      yield* onOneNode(podsOf(snapshot, [storage]), majorityLoss(replicas), what);
-    }
+  for (const storage of storages) yield* ofStorage(snapshot, storage);
+}
+
+function* ofStorage(snapshot: ClusterSnapshot, storage: ReplicaSet): Generator<Reason> {
+  const { failover } = snapshot.cluster.spec;
+  const isRaft = modeOf(failover) === 'raft';
+  const { name } = storage.metadata;
+  const { replicas } = storage.spec;
+  const copies = copiesOf(snapshot, storage);
+  const fatalLoss = copies.length - (isRaft ? Math.floor(replicas / 2) : 0);
+  if (replicas === 1) {
+    const message = `There is only one member of ${name}: scale trs/${name} to 2.`;
+    yield { reason: 'SingleStorageMember', message };
+  } else if (isRaft && replicas === 2) {
+    const outcome = failover.disableRaftOnSmallClusters
+      ? 'has no failover'
+      : 'needs both for a quorum';
+    const message = `With two members in mode Raft, ${name} ${outcome}: scale it to 3.`;
+    yield { reason: 'NoSpareVoter', message };
+  } else if (fatalLoss <= 1) {
+    const message = `${name} has ${copies.length} of its ${replicas} members in sync, so it has none to spare.`;
+    yield { reason: copies.length > 1 ? 'NoSpareVoter' : 'SingleStorageMember', message };
+  } else {
+    const quorum = `so many members of ${name} that the rest have no quorum`;
+    yield* onOneNode(copies, fatalLoss, isRaft ? quorum : `every member of ${name}`);
   }
+}
+
+/** Returns the pods that have every acknowledged write. Without a leader, none is known to. */
+function copiesOf(snapshot: ClusterSnapshot, storage: ReplicaSet): readonly Pod[] {
+  const slots = podSlotsOf(snapshot, storage);
+  const leader = leaderAmong(slots);
+  const copies = slots.filter((slot) => leader && isPresent(slot) && isInSync(slot, leader));
+  return podsOf(snapshot, [storage]).filter(({ metadata }) =>
+    copies.some(({ name }) => name === metadata.name),
+  );
 }
 
 /** Reports the single points of failure of interchangeable instances, such as routers, of which one must survive. */
@@ -114,7 +138,10 @@ function* ofGroup(
   const [first] = sets;
   if (first === undefined) return;
   const count = sets.reduce((sum, { spec }) => sum + spec.replicas, 0);
-  if (count > 1) yield* onOneNode(podsOf(snapshot, sets), count, `every ${noun}`);
+  const ready = podsOf(snapshot, sets).filter(isPodReady);
+  if (count > 1 && ready.length > 1) yield* onOneNode(ready, ready.length, `every ${noun}`);
+  else if (count > 1)
+    yield { reason, message: `The cluster has ${ready.length} of its ${count} ${noun}s ready.` };
   else
     yield { reason, message: `There is only one ${noun}: scale trs/${first.metadata.name} to 2.` };
 }
@@ -125,11 +152,6 @@ function* onOneNode(pods: readonly Pod[], fatalLoss: number, what: string): Gene
     if (nodes.filter((other) => other === node).length < fatalLoss) continue;
     yield { reason: 'SingleNode', message: `Node ${node} runs ${what}.` };
   }
-}
-
-/** Returns how many of the members must be lost for the rest to have no majority. */
-function majorityLoss(members: number): number {
-  return Math.ceil(members / 2);
 }
 
 function podsOf({ pods }: ClusterSnapshot, sets: readonly ReplicaSet[]): readonly Pod[] {

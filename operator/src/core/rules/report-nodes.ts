@@ -1,0 +1,21 @@
+/** Names the nodes that are not ready, if pods of the cluster have stopped responding on them. */
+import { quote } from '../pod-faults.ts';
+import { type ClusterSnapshot, statusOf } from '../snapshot.ts';
+import type { Verdict } from '../verdict.ts';
+
+export function reportNodes(snapshot: ClusterSnapshot): readonly Verdict[] {
+  const { pods, instances, etcdStatuses, unreadyNodes = [] } = snapshot;
+  const responds = (pod: string): boolean =>
+    etcdStatuses.has(pod) ||
+    instances.some((one) => one.podName === pod && statusOf(one) !== undefined);
+  return [...unreadyNodes]
+    .toSorted(([a], [b]) => a.localeCompare(b))
+    .flatMap(([node, condition]): Verdict[] => {
+      const silent = pods
+        .filter(({ spec, metadata }) => spec.nodeName === node && !responds(metadata.name))
+        .map(({ metadata }) => metadata.name);
+      if (silent.length === 0) return [];
+      const message = `Node ${node} is not ready${quote(condition.message)}, and there is no response from ${silent.toSorted().join(', ')}; see kubectl describe node ${node}.`;
+      return [{ kind: 'complain', reason: 'NodeNotReady', message }];
+    });
+}

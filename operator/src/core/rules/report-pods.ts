@@ -1,0 +1,49 @@
+/** Quotes Kubernetes on the pods that it has rejected, cannot schedule, or has killed for lack of memory. */
+import type { Pod } from '../../api/kube-object.ts';
+import { describeOomKill, oomKilledContainer, quote, schedulingFailure } from '../pod-faults.ts';
+import { planRollout } from '../rollout/plan-rollout.ts';
+import type { ClusterSnapshot } from '../snapshot.ts';
+import type { Reason, Verdict } from '../verdict.ts';
+
+/** A new pod is often unschedulable for a moment, while its volume is being provisioned. */
+const SCHEDULING_MS = 30_000;
+/** An OOM kill is still reported for this long after the restart, because a pod looks healthy between two kills. */
+const OOM_KILL_SHOWN_MS = 5 * 60_000;
+
+export function reportPods(snapshot: ClusterSnapshot): readonly Verdict[] {
+  const { nowMs, podRejections = [] } = snapshot;
+  const { restarting } = planRollout(snapshot);
+  const pods = snapshot.pods
+    .filter(({ metadata }) => metadata.deletionTimestamp === undefined)
+    .toSorted((a, b) => a.metadata.name.localeCompare(b.metadata.name));
+  return [
+    ...[...podRejections].toSorted(([a], [b]) => a.localeCompare(b)).map(explainRejection),
+    ...pods.flatMap((pod) => explainOomKill(pod, nowMs) ?? []),
+    ...pods
+      .filter(({ metadata }) => !restarting.has(metadata.name))
+      .flatMap((pod) => explainUnschedulable(pod, nowMs) ?? []),
+  ].map((reason) => ({ kind: 'complain', ...reason }));
+}
+
+function explainRejection([statefulSet, why]: readonly [string, string]): Reason {
+  const message = `Kubernetes has rejected a pod of StatefulSet ${statefulSet}${quote(why)}, and keeps retrying.`;
+  return { reason: 'PodRejected', message };
+}
+
+function explainOomKill(pod: Pod, nowMs: number): Reason | undefined {
+  const killed = oomKilledContainer(pod);
+  if (killed === undefined) return undefined;
+  const killedMs = Date.parse(killed.lastState?.['terminated']?.finishedAt ?? '');
+  const isRunning = killed.state?.['running'] !== undefined;
+  if (isRunning && nowMs - killedMs > OOM_KILL_SHOWN_MS) return undefined;
+  const message = `Pod ${pod.metadata.name} ${describeOomKill(pod, killed)}. Raise its memory limit.`;
+  return { reason: 'OOMKilled', message };
+}
+
+function explainUnschedulable(pod: Pod, nowMs: number): Reason | undefined {
+  const { reason, message: why, lastTransitionTime = '' } = schedulingFailure(pod) ?? {};
+  if (reason !== 'Unschedulable' || nowMs - Date.parse(lastTransitionTime) < SCHEDULING_MS)
+    return undefined;
+  const message = `Pod ${pod.metadata.name} cannot be scheduled${quote(why)}.`;
+  return { reason: 'PodUnschedulable', message };
+}
