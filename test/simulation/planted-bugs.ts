@@ -116,7 +116,7 @@ export const plantedBugs: readonly PlantedBug[] = [
     rule: bug.rule,
     from: bug.from,
     finding: bug.finding,
-    scenario: bucketsScenario(bug),
+    scenario: bucketsScenario(bug, bug.copiesWritable),
   })),
   ...backupBugs.map((bug) => ({
     name: `backup: ${bug.name}`,

@@ -76,6 +76,18 @@ export const sampledSeeds: readonly SampledSeeds[] = [
     },
   },
   {
+    scenario: 'buckets-copy',
+    shows: 'a bucket that is written during its copy arrives with exactly its rows',
+    seeds: 12,
+    least: { moved: 30, 'copied while writable': 20, 'keys sent again': 40 },
+  },
+  {
+    scenario: 'backup-copy',
+    shows: 'a restore is exact while buckets are written during their copy',
+    seeds: 12,
+    least: { 'restores during a move': 30, 'copied while writable': 30, 'keys sent again': 3 },
+  },
+  {
     scenario: 'backup',
     shows: 'a restore to any time is exact or refused, and gives every bucket one owner',
     seeds: 40,

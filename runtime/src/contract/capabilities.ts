@@ -39,6 +39,8 @@ export const capabilities = [
   'read-only',
   /** Trusts an intermediate CA in `ca.crt` whose root CA is not in that file. */
   'intermediate-ca',
+  /** Receives a bucket that stays writable at its source during the copy. */
+  'writable-transfers',
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

@@ -547,6 +547,7 @@ export class Instance {
   #join(replicaSetUuid: string): ReplicaSetServices {
     const replicaSet: ReplicaSetServices = new ReplicaSetServices({
       separatesUuids: () => this.#membership.capabilities.has('scalar-uuids'),
+      hasWritableTransfers: () => this.#membership.capabilities.has('writable-transfers'),
       replicaSetUuid,
       clock: systemClock,
       random: systemRandom,

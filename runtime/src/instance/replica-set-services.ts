@@ -99,6 +99,7 @@ export interface ReplicaSetServicesOptions {
   readonly memoryLimitBytes: number;
   readonly rowDatabase: RowDatabase;
   readonly separatesUuids: () => boolean;
+  readonly hasWritableTransfers: () => boolean;
   readonly backups: BackupServices;
   readonly snapshots: InstanceOptions['snapshots'];
   readonly config: () => ClusterConfig | undefined;
@@ -345,6 +346,7 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       logger,
       roles,
       storage: this.storage,
+      hasWritableTransfers: this.#options.hasWritableTransfers,
       isConfigNewest: () => configAge.isNewest(),
       timeoutScale: () => timeoutScaleOf(config()),
       awaitCopies: () => this.storage.copies.awaitAll(),

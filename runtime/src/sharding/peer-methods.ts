@@ -112,6 +112,7 @@ export const bucketMethods = {
   pin: { name: 'bucket.pin', input: pinSchema, output: pinnedSchema },
   begin: { name: 'bucket.begin', input: beginSchema, output: EMPTY },
   chunk: { name: 'bucket.chunk', input: chunkSchema, output: EMPTY },
+  tail: { name: 'bucket.tail', input: beginSchema, output: EMPTY },
   end: { name: 'bucket.end', input: endSchema, output: EMPTY },
   outcome: { name: 'bucket.outcome', input: outcomeSchema, output: bucketRowsSchema },
   rows: { name: 'bucket.rows', input: askSchema, output: bucketRowsSchema },

@@ -29,6 +29,7 @@ export interface BackupClusterOptions {
   readonly seed: number;
   readonly script: BackupScript;
   readonly bug: BackupBug | undefined;
+  readonly copiesWritable: boolean;
   readonly report: RunReport;
 }
 
@@ -146,10 +147,10 @@ export class BackupCluster {
   }
 
   #servicesOf(machine: Machine, parts: ProcessParts): BackupProcess {
-    const { seed, script, bug, report } = this.#options;
+    const { seed, script, bug, copiesWritable, report } = this.#options;
     const bank = new BankProcess({
       ...{ machine, parts, assignment, replicaSets: this.sets },
-      ...{ planting: {}, count: () => undefined },
+      ...{ planting: {}, copiesWritable, count: report.count },
     });
     const stores = this.destination.storesFor(machine.name, parts.clock, machine.random);
     const skewMs = stream(seed, `clock ${machine.name}`).integer(script.skewMs + 1);

@@ -31,8 +31,12 @@ const TIMES_PER_DISASTER = 3;
 const TIMES_IN_THE_END = 8;
 const DAMAGES = 3;
 
-export function backupScenario(bug?: BackupBug): Scenario {
-  return { name: 'backup', run: (seed) => new BackupScenarioRun(seed, bug).run() };
+/** In the variant `backup-copy`, most buckets are copied while they are writable. */
+export function backupScenario(bug?: BackupBug, copiesWritable = false): Scenario {
+  return {
+    name: copiesWritable ? 'backup-copy' : 'backup',
+    run: (seed) => new BackupScenarioRun(seed, bug, copiesWritable).run(),
+  };
 }
 
 class BackupScenarioRun {
@@ -50,11 +54,17 @@ class BackupScenarioRun {
   /** The wall time at which the last write was acknowledged. */
   #writtenMs = 0;
 
-  constructor(seed: number, bug: BackupBug | undefined) {
+  constructor(seed: number, bug: BackupBug | undefined, copiesWritable: boolean) {
     this.#seed = seed;
     this.#bug = bug;
     this.#script = planBackupRun(seed);
-    this.#cluster = new BackupCluster({ seed, bug, script: this.#script, report: this.#report });
+    this.#cluster = new BackupCluster({
+      seed,
+      bug,
+      copiesWritable,
+      script: this.#script,
+      report: this.#report,
+    });
     const { network, store, members: machines } = this.#cluster;
     const { clock, violate, count, note } = this.#report;
     this.#faults = new ClusterFaults({ clock, network, store, machines, violate, count, note });

@@ -6,7 +6,10 @@ import { callPeer } from '../../../runtime/src/net/peer-method.ts';
 import type { InternalHandlers } from '../../../runtime/src/net/peers.ts';
 import type { RoleContext } from '../../../runtime/src/roles/api/role-context.ts';
 import { RoleHost } from '../../../runtime/src/roles/role-host.ts';
-import { BucketService } from '../../../runtime/src/sharding/buckets/bucket-service.ts';
+import {
+  BucketService,
+  type BucketServiceOptions,
+} from '../../../runtime/src/sharding/buckets/bucket-service.ts';
 import {
   atomic,
   createSpace,
@@ -15,6 +18,8 @@ import {
 import { BANK, bankRole } from '../../bank/bank.ts';
 import type { Machine, MoreServices, ProcessParts } from '../cluster-machine.ts';
 import type { BucketPlanting } from './bucket-bugs.ts';
+import { SHELVES, shelvesRole } from './shelves.ts';
+import { withWritableCopies } from './writable-copies.ts';
 
 export interface BankProcessOptions {
   readonly machine: Machine;
@@ -22,6 +27,8 @@ export interface BankProcessOptions {
   readonly replicaSets: readonly string[];
   readonly assignment: readonly BucketRange[];
   readonly planting: BucketPlanting;
+  /** Whether buckets are copied while they are writable. The process then also runs the role of `shelves.ts`. */
+  readonly copiesWritable: boolean;
   /** Called with the logged reason whenever the bucket service ends an abandoned transfer, for the run's statistics. */
   readonly count: (reason: string) => void;
 }
@@ -47,7 +54,9 @@ export class BankProcess implements MoreServices {
     const { machine, parts, replicaSets, assignment } = options;
     const { clock, peers, storage, failover } = parts;
     const { replicaSetUuid, random } = machine;
-    const { changed = asItIs } = options.planting;
+    const { changed: planted = asItIs } = options.planting;
+    const changed = (given: BucketServiceOptions): BucketServiceOptions =>
+      planted(options.copiesWritable ? withWritableCopies(given, options.count) : given);
     this.#buckets = new BucketService(
       changed({
         clock,
@@ -72,7 +81,10 @@ export class BankProcess implements MoreServices {
     );
     const rows = () => this.#buckets.storage;
     this.#roles = new RoleHost({
-      roles: [bankRole({ clock, createBuckets: () => this.#buckets.createAssigned(assignment) })],
+      roles: [
+        shelvesRole,
+        bankRole({ clock, createBuckets: () => this.#buckets.createAssigned(assignment) }),
+      ],
       clock,
       logger: silentLogger,
       makeContext: ({ signal }) =>
@@ -125,7 +137,8 @@ export class BankProcess implements MoreServices {
     this.#isApplying = true;
     while (this.#isDue) {
       this.#isDue = false;
-      const goal = { sections: {}, asked: [BANK], isLeader: storage.isWritable };
+      const asked = this.#options.copiesWritable ? [SHELVES, BANK] : [BANK];
+      const goal = { sections: {}, asked, isLeader: storage.isWritable };
       if ((await this.#roles.apply(goal)) === undefined) continue;
       await clock.sleep(RETRY_MS);
       this.#isDue = true;

@@ -8,6 +8,7 @@ import type { InternalHandlers } from '../../../runtime/src/net/peers.ts';
 import { BucketReferences } from '../../../runtime/src/sharding/buckets/bucket-references.ts';
 import type { BucketServiceOptions } from '../../../runtime/src/sharding/buckets/bucket-service.ts';
 import type { BucketStorage } from '../../../runtime/src/sharding/buckets/bucket-storage.ts';
+import { WritableCopy } from '../../../runtime/src/sharding/buckets/writable-copy.ts';
 import { recoverBucket } from '../../../runtime/src/sharding/core/recover-bucket.ts';
 import {
   beginSchema,
@@ -30,6 +31,8 @@ export interface BucketBug {
   /** The search for the bug tries seeds upwards from this one. It is set just below a seed that reveals the bug. */
   readonly from: number;
   readonly finding: RegExp;
+  /** Whether the bug needs the variant `buckets-copy`. */
+  readonly copiesWritable?: boolean;
   readonly plant: (process: {
     readonly clock: Clock;
     readonly storage: BucketStorage;
@@ -120,6 +123,16 @@ export const bucketBugs: readonly BucketBug[] = [
       }),
     }),
   },
+  {
+    name: 'tail-not-sent',
+    rule: 'the rows that were written during a copy are sent before the bucket changes its owner',
+    from: 1,
+    finding: /shelf \d+ has|an audit finds|in the end|not \d+ to \d+|not \d+ with/,
+    copiesWritable: true,
+    plant: ({ storage }) => ({
+      changed: (options) => ({ ...options, storage: withoutTail(storage) }),
+    }),
+  },
 ];
 
 class Forgotten extends BucketReferences {
@@ -154,8 +167,18 @@ function changedStorage(storage: BucketStorage, other: Partial<BucketStorage>): 
     },
     makeReady: (space, plan) => storage.makeReady(space, plan),
     write: other.write ?? ((work, options) => storage.write(work, options)),
-    read: (work, options) => storage.read(work, options),
+    read: other.read ?? ((work, options) => storage.read(work, options)),
   };
+}
+
+/** Makes each writable copy end after its catch-up rounds, and report no row counts. */
+function withoutTail(storage: BucketStorage): BucketStorage {
+  const read: BucketStorage['read'] = async (work, options) => {
+    const result = await storage.read(work, options);
+    if (result instanceof WritableCopy) result.finish = async () => [];
+    return result;
+  };
+  return changedStorage(storage, { read });
 }
 
 function unacknowledgedWhenSent(storage: BucketStorage): BucketStorage {

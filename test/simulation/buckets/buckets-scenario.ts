@@ -2,13 +2,15 @@
  * Moves buckets continuously between replica sets while instances, links and leaders fail. Each bucket must have at
  * most one owner at any moment, and exactly one at the end. No client may see a bucket partially, twice, or in a stale
  * state.
+ *
+ * In the variant `buckets-copy`, most buckets are copied while they are writable, and more clients write to them.
  */
 import type { Topology } from '../../../runtime/src/contract/cluster-config.ts';
 import { SimulatedNetwork } from '../../../runtime/src/test-doubles/simulated/simulated-peers.ts';
 import { SimulatedStore } from '../../../runtime/src/test-doubles/simulated/simulated-store.ts';
 import type { SeededRandom } from '../../../runtime/src/testing/seeded-random.ts';
 import { SimulatedClock } from '../../../runtime/src/testing/simulated-clock.ts';
-import { BankClients } from '../../bank/bank-clients.ts';
+import { BankClients, type BankRouter } from '../../bank/bank-clients.ts';
 import { ClusterFaults, planFaults, planNetwork } from '../cluster-faults.ts';
 import type { ClusterFocus } from '../cluster-focuses.ts';
 import { type ClusterWorld, Machine } from '../cluster-machine.ts';
@@ -26,6 +28,7 @@ import { BankProcess } from './bank-process.ts';
 import type { BucketBug } from './bucket-bugs.ts';
 import { orderMove } from './order-move.ts';
 import { OwnerChecker } from './owner-checker.ts';
+import { SHELVES, ShelfClients } from './shelves.ts';
 import { simulatedBankRouter } from './simulated-bank-router.ts';
 
 const BUCKETS = 12;
@@ -33,6 +36,7 @@ const FAULTS_MS = 6000;
 const RECOVERY_MS = 20_000;
 const POLL_MS = 100;
 const CLIENTS = { payers: 2, writers: 2, auditors: 2, surveyors: 1, movers: 1 };
+const COPY_CLIENTS = { ...CLIENTS, shelvers: 6 };
 const ORDER_MS = 150;
 
 /** The faults of this scenario. None of them can lose an acknowledged write. */
@@ -44,11 +48,14 @@ const focus: ClusterFocus = {
   ],
 };
 
-export function bucketsScenario(bug?: BucketBug): Scenario {
+export function bucketsScenario(bug?: BucketBug, copiesWritable = false): Scenario {
+  const clients = copiesWritable ? COPY_CLIENTS : CLIENTS;
   return {
-    name: 'buckets',
-    run: (seed, script) =>
-      new BucketsRun(seed, script === undefined ? plan(seed) : readScript(script), bug).run(),
+    name: copiesWritable ? 'buckets-copy' : 'buckets',
+    run: (seed, given) => {
+      const script = given === undefined ? { ...plan(seed), clients } : readScript(given);
+      return new BucketsRun(seed, script, bug, copiesWritable).run();
+    },
     smaller: smallerClusters,
   };
 }
@@ -87,13 +94,19 @@ class BucketsRun {
   readonly #sets: readonly (readonly Machine[])[];
   readonly #faults: ClusterFaults;
   readonly #clients: BankClients;
+  readonly #shelves: ShelfClients | undefined;
   readonly #checker: OwnerChecker;
   readonly #violations: string[] = [];
   readonly #trace: string[] = [];
   readonly #counts: Record<string, number> = {};
   readonly #ended = new AbortController();
 
-  constructor(seed: number, script: ClusterScript, bug: BucketBug | undefined) {
+  constructor(
+    seed: number,
+    script: ClusterScript,
+    bug: BucketBug | undefined,
+    copiesWritable: boolean,
+  ) {
     this.#seed = seed;
     this.#script = script;
     const clock = this.#clock;
@@ -104,7 +117,7 @@ class BucketsRun {
       random: stream(seed, 'network'),
       comesOnce: new Set(['bucket.call']),
     });
-    const world = this.#world(bug);
+    const world = this.#world(bug, copiesWritable);
     this.#sets = script.sets.map((size, set) =>
       Array.from({ length: size }, (_, index) => {
         return new Machine(instanceUuid(set, index), setUuid(set), world);
@@ -126,17 +139,11 @@ class BucketsRun {
       clock,
       bucketCount: BUCKETS,
       ...telling,
-      routerOf: (client) =>
-        simulatedBankRouter(client, {
-          clock,
-          topology: this.#topology,
-          peers: this.#network.peersFor(client),
-          groups: {
-            default: { bucket_count: BUCKETS, bootstrapped: true, assignment: this.#ranges },
-          },
-          leaderOf: (uuid) => appointedLeader(this.#store, uuid),
-        }),
+      routerOf: (client) => this.#routerOf(client),
     });
+    this.#shelves = copiesWritable
+      ? new ShelfClients({ clock, bucketCount: BUCKETS, ...telling })
+      : undefined;
     this.#checker = new OwnerChecker({ sets: this.#sets, bucketCount: BUCKETS, ...telling });
   }
 
@@ -157,6 +164,18 @@ class BucketsRun {
     };
   }
 
+  #routerOf(client: string, role?: string): BankRouter {
+    const group = { bucket_count: BUCKETS, bootstrapped: true, assignment: this.#ranges };
+    const options = {
+      clock: this.#clock,
+      topology: this.#topology,
+      peers: this.#network.peersFor(client),
+      groups: { default: group },
+      leaderOf: (uuid: string) => appointedLeader(this.#store, uuid),
+    };
+    return simulatedBankRouter(client, options, role);
+  }
+
   get #ranges(): { replicaset_uuid: string; first: number; last: number }[] {
     const { sets } = this.#script;
     const share = BUCKETS / sets.length;
@@ -165,7 +184,7 @@ class BucketsRun {
     });
   }
 
-  #world(bug: BucketBug | undefined): ClusterWorld {
+  #world(bug: BucketBug | undefined, copiesWritable: boolean): ClusterWorld {
     const { log, sets } = this.#script;
     return {
       clock: this.#clock,
@@ -191,6 +210,7 @@ class BucketsRun {
           parts,
           assignment: this.#ranges,
           replicaSets: sets.map((_, set) => setUuid(set)),
+          copiesWritable,
           planting: bug?.plant(parts) ?? {},
           count: (reason) => this.#count(reason),
         }),
@@ -206,6 +226,7 @@ class BucketsRun {
     await this.#faults.heal();
     this.#note('all faults have ended');
     await this.#becomeWhole();
+    await this.#shelves?.checkAll(this.#routerOf('checker of shelves', SHELVES));
     await this.#checker.end(this.#clients.notes);
   }
 
@@ -213,14 +234,20 @@ class BucketsRun {
     for (const [kind, count] of Object.entries(this.#script.clients)) {
       for (let index = 1; index <= count; index++) {
         const name = `${kind}-${index}`;
-        const random = this.#stream(name);
-        const running =
-          kind === 'movers'
-            ? this.#move(random)
-            : this.#clients.run({ kind, name, signal: this.#ended.signal }, random);
-        running.catch((error: unknown) => this.#violate(`${name} broke: ${String(error)}`));
+        this.#runClient(kind, name).catch((error: unknown) =>
+          this.#violate(`${name} broke: ${String(error)}`),
+        );
       }
     }
+  }
+
+  #runClient(kind: string, name: string): Promise<void> {
+    const random = this.#stream(name);
+    const { signal } = this.#ended;
+    if (kind === 'movers') return this.#move(random);
+    if (kind === 'shelvers' && this.#shelves !== undefined)
+      return this.#shelves.run(this.#routerOf(name, SHELVES), random, signal);
+    return this.#clients.run({ kind, name, signal }, random);
   }
 
   async #move(random: SeededRandom): Promise<void> {

@@ -18,6 +18,7 @@ export interface SimulatedRouterOptions {
 export function simulatedBankRouter(
   name: string,
   { topology, groups, ...options }: SimulatedRouterOptions,
+  role = BANK,
 ): BankRouter {
   const router = new RouterService({
     ...options,
@@ -28,8 +29,7 @@ export function simulatedBankRouter(
   });
   void router.routes.run(new AbortController().signal);
   return {
-    call: (mode, fn, args) =>
-      router.call({ bucketId: args[0], mode, role: BANK, fn, args, timeoutMs }),
+    call: (mode, fn, args) => router.call({ bucketId: args[0], mode, role, fn, args, timeoutMs }),
     async totals() {
       const found = await router.whole.read({ role: BANK, fn: 'total', args: [], timeoutMs });
       return [...(found as ReadonlyMap<string, Total>).values()];

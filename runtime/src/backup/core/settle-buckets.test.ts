@@ -40,6 +40,13 @@ function simulate(random: SeededRandom): {
       writes++;
       yield log(owner, 'active', generation, true);
       const [from, to] = [owner, random.pick(SETS.filter((set) => set !== owner))];
+      // A large bucket is first copied while it is writable.
+      if (random.chance(0.3)) {
+        yield log(from, 'active', ++generation, true);
+        yield log(to, 'receiving', generation, false);
+        writes++;
+        yield log(from, 'active', generation, true);
+      }
       const next = generation + 1;
       yield log(from, 'sending', generation, true);
       yield log(to, 'receiving', next, false);
@@ -90,9 +97,9 @@ describe('settleBuckets', () => {
           ],
         ),
       }));
-      const { sets, lost } = settleBuckets(histories);
+      const { sets, lost, doubled } = settleBuckets(histories);
       const earliest = Math.min(...times);
-      assert.deepEqual(lost, [], `seed ${seed}`);
+      assert.deepEqual([lost, doubled], [[], []], `seed ${seed}`);
       for (const bucket of BUCKETS) {
         const copies = sets.flatMap(({ until, buckets }, set) =>
           buckets.some(

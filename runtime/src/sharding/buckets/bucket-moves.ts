@@ -23,7 +23,7 @@ import { BucketReceiver } from './bucket-receiver.ts';
 import { BucketRecovery } from './bucket-recovery.ts';
 import type { BucketReferences } from './bucket-references.ts';
 import { bucketRepairHandlers } from './bucket-repair.ts';
-import { BucketSender, type SentBuckets } from './bucket-sender.ts';
+import { BucketSender, type BucketSenderOptions, type SentBuckets } from './bucket-sender.ts';
 import {
   type AwaitCopies,
   type BucketStorage,
@@ -31,7 +31,9 @@ import {
   changeBuckets,
 } from './bucket-storage.ts';
 
-export interface BucketMovesOptions extends Naming {
+export interface BucketMovesOptions
+  extends Naming,
+    Pick<BucketSenderOptions, 'hasWritableTransfers' | 'copyLimits'> {
   readonly storage: BucketStorage;
   readonly clock: Clock;
   readonly random: Random;

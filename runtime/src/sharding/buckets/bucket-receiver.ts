@@ -13,10 +13,10 @@ import { ClusterError } from '../../foundation/errors.ts';
 import { serve } from '../../net/peer-method.ts';
 import type { InternalHandlers } from '../../net/peers.ts';
 import type { BucketRow } from '../../storage/core/buckets/bucket-row.ts';
-import { crc32 } from '../../storage/wal/core/crc32.ts';
+import type { MovingRows } from '../../storage/core/memory/moving-rows.ts';
 import { type Intake, whyNoIntake } from '../core/intake.ts';
 import { requireMigrated } from '../core/migration-record.ts';
-import { type Transfer } from '../core/transfer-messages.ts';
+import { checksumOf, type Transfer } from '../core/transfer-messages.ts';
 import type { BucketRequest, BucketResult } from '../peer-methods.ts';
 import { bucketMethods } from '../peer-methods.ts';
 import { PACED_MS_MAX } from '../rebalancer/core/pace-moves.ts';
@@ -58,6 +58,8 @@ interface Incoming {
   readonly numbers: Set<number>;
   /** Chunks that arrive after this time are applied without a pause. */
   readonly pacedUntilMs: number;
+  /** The sharded spaces that existed when the last chunk was applied. */
+  spaceIds?: readonly number[];
   checksum: number;
   heardMs: number;
 }
@@ -80,6 +82,7 @@ export class BucketReceiver {
     return new Map([
       serve(bucketMethods.begin, async (request) => this.#begin(request)),
       serve(bucketMethods.chunk, async (request) => this.#take(request)),
+      serve(bucketMethods.tail, async (request) => this.#tail(request)),
       serve(bucketMethods.end, async (request) => this.#end(request)),
       serve(bucketMethods.outcome, async (request) => this.#conclude(request)),
       serve(bucketMethods.rows, async (request) => this.#rows(request)),
@@ -175,51 +178,70 @@ export class BucketReceiver {
   }
 
   async #take(chunk: BucketRequest<'chunk'>): Promise<BucketResult<'chunk'>> {
-    const { number, migrations, parts, ...transfer } = chunk;
     const { clock, pace } = this.#options;
-    if (clock.monotonicMs() < this.#find(transfer).pacedUntilMs) await pace.turn();
-    const incoming = this.#find(transfer);
+    const { number, migrations, parts, removed = [] } = chunk;
+    const isLate = clock.monotonicMs() >= this.#find(chunk).pacedUntilMs;
+    if (!(chunk.isUrgent ?? isLate)) await pace.turn();
+    const incoming = this.#find(chunk);
     if (incoming.numbers.has(number)) return {};
     // The chunk's number is recorded before the write. A duplicate that arrives during the `await` is then ignored too.
     incoming.numbers.add(number);
-    for (const { rows } of parts) incoming.checksum = (incoming.checksum + crc32(rows)) >>> 0;
+    incoming.checksum = checksumOf(chunk, incoming.checksum);
     try {
       await this.#options.storage.write((transaction) => {
         requireSameMigrations(requireMigrated(transaction), migrations);
-        this.#requireIntake(transfer.to);
-        transaction.moving.receive(parts);
+        this.#requireIntake(chunk.to);
+        const { moving } = transaction;
+        requireKeptSpaces(incoming, moving);
+        moving.remove(removed, incoming.ids);
+        moving.receive(parts);
       });
     } catch (error) {
-      this.#incoming.delete(transfer.transfer);
+      this.#incoming.delete(chunk.transfer);
       throw error;
     }
     return {};
   }
 
-  async #end({
-    chunks,
-    rows,
-    checksum,
-    ...transfer
-  }: BucketRequest<'end'>): Promise<BucketResult<'end'>> {
-    const { storage } = this.#options;
-    const incoming = this.#find(transfer);
-    const count = await storage.read(
-      ({ moving }) => incoming.ids.reduce((sum, id) => sum + moving.count(id), 0),
+  /**
+   * Gives the buckets the generation in which their source has stopped writes. This is a write of its own, because a
+   * standby applies a `receiving` row only after the source's row of that generation, but `received` at any time.
+   */
+  async #tail({ buckets, ...transfer }: BucketRequest<'tail'>): Promise<BucketResult<'tail'>> {
+    const { ids } = this.#find(transfer);
+    const generations = new Map(buckets.map(({ id, generation }) => [id, generation]));
+    await changeBuckets(this.#options.storage, ids, (row, id) => {
+      this.#requireOpen(transfer.to);
+      const generation = generations.get(id) ?? 0;
+      const isCopied = row?.status === 'receiving' && row.transfer === transfer.transfer;
+      if (isCopied && generation >= row.generation) return { ...row, generation };
+      throw new ClusterError('STATE_FORBIDS', {
+        message: `Bucket ${id} is no longer being received here.`,
+      });
+    });
+    return {};
+  }
+
+  async #end(end: BucketRequest<'end'>): Promise<BucketResult<'end'>> {
+    const incoming = this.#find(end);
+    const { found, wanted } = await this.#options.storage.read(
+      ({ moving }) => {
+        requireKeptSpaces(incoming, moving);
+        return countRows(moving, incoming.ids, end);
+      },
       { consistency: 'local' },
     );
-    const isWhole =
-      incoming.numbers.size === chunks && incoming.checksum === checksum && count === rows;
-    if (!isWhole) {
-      this.#incoming.delete(transfer.transfer);
+    const { numbers, checksum } = incoming;
+    if (numbers.size !== end.chunks || checksum !== end.checksum || found !== wanted) {
+      this.#incoming.delete(end.transfer);
       throw new ClusterError('STATE_FORBIDS', {
-        message: `The received rows differ from those that were sent: ${count} of ${rows}, in ${incoming.numbers.size} of ${chunks} parts.`,
+        message: `The received rows differ from those that were sent: ${found} of ${wanted}, in ${numbers.size} of ${end.chunks} parts.`,
       });
     }
-    await this.#become(transfer.transfer, incoming.ids, ['receiving'], 'received');
+    await this.#become(end.transfer, incoming.ids, ['receiving'], 'received');
     await this.#options.awaitCopies?.();
     // A follower may have left the in-sync set during the copy. The source keeps the buckets if this request fails.
-    this.#requireIntake(transfer.to);
+    this.#requireIntake(end.to);
     return {};
   }
 
@@ -276,6 +298,34 @@ export class BucketReceiver {
     incoming.heardMs = this.#options.clock.monotonicMs();
     return incoming;
   }
+}
+
+/** Returns how many rows the buckets have here, and how many they have at the source. */
+function countRows(
+  moving: MovingRows,
+  ids: readonly number[],
+  { rows, counts }: BucketRequest<'end'>,
+): { readonly found: number; readonly wanted: number } {
+  if (counts === undefined)
+    return { found: ids.reduce((sum, id) => sum + moving.count(id), 0), wanted: rows };
+  const total = { found: 0, wanted: 0 };
+  for (const own of moving.countInMemory(ids)) {
+    const other = counts.find(({ space }) => space === own.space);
+    if (other === undefined) continue;
+    total.found += own.rows;
+    total.wanted += other.rows;
+  }
+  return total;
+}
+
+/** Throws if a space was dropped during the transfer, because rows that were received into it are then missing. */
+function requireKeptSpaces(incoming: Incoming, { spaceIds }: MovingRows): void {
+  if (incoming.spaceIds?.some((id) => !spaceIds.includes(id)) === true) {
+    throw new ClusterError('STATE_FORBIDS', {
+      message: 'A sharded space was dropped at the destination during the transfer.',
+    });
+  }
+  incoming.spaceIds = spaceIds;
 }
 
 /**

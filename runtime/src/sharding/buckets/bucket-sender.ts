@@ -9,13 +9,13 @@ import type { Clock } from '../../foundation/clock.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import type { Random } from '../../foundation/random.ts';
 import { WakeUp } from '../../foundation/wake-up.ts';
-import { within } from '../../foundation/within.ts';
 import type { BucketRow } from '../../storage/core/buckets/bucket-row.ts';
 import { chooseBuckets, type TransferPace, transferSize } from '../rebalancer/core/pace-moves.ts';
 import type { Pace } from '../rebalancer/pace.ts';
 import type { BucketReferences } from './bucket-references.ts';
 import type { AwaitCopies, BucketStorage, CallLeader } from './bucket-storage.ts';
-import { BucketTransfer } from './bucket-transfer.ts';
+import { awaitWriters, BucketTransfer } from './bucket-transfer.ts';
+import { COPY_LIMITS, type CopyLimits, SpoiledCopy } from './writable-copy.ts';
 
 export interface BucketSenderOptions {
   readonly storage: BucketStorage;
@@ -30,6 +30,10 @@ export interface BucketSenderOptions {
   readonly term: () => number;
   /** Returns whether buckets may be sent now. */
   readonly mayMove: () => boolean;
+  /** Returns whether every instance can receive a bucket that stays writable during its copy. Default: false. */
+  readonly hasWritableTransfers?: () => boolean;
+  /** Only tests override these limits. */
+  readonly copyLimits?: CopyLimits;
   /**
    * Finishes a committed transfer: it tells the destination to activate the buckets, and marks them as garbage here.
    */
@@ -53,6 +57,10 @@ interface Order {
    * destination always rejects would be retried forever, and no other bucket would be sent.
    */
   readonly failedMs: Map<number, number>;
+  /** The running transfers that copy writable buckets, each with its number of buckets. */
+  readonly copies: Map<BucketTransfer, number>;
+  /** How often the writable copy of each bucket was spoiled. */
+  readonly spoiled: Map<number, number>;
 }
 
 /** Two transfers run concurrently, so that one can send rows while the other waits for acknowledgements. */
@@ -64,8 +72,8 @@ const RETRY_MS = 1000;
 const FAILED_MS = 60_000;
 /** The polling interval while transfers are paused for a map call (a call that needs all buckets to stay in place). */
 const TURN_MS = 20;
-/** How long a transfer waits for running write functions on its buckets to end, before it tries other buckets. */
-const WRITTEN_MS_MAX = 500;
+/** After this many spoiled copies, a bucket rejects writes for its whole copy, so that it does move. */
+const SPOILED_MAX = 3;
 
 /** Counters of outgoing bucket transfers since this process started. */
 export interface SentBuckets {
@@ -79,6 +87,8 @@ export class BucketSender {
   readonly #options: BucketSenderOptions;
   readonly #orders = new Map<string, Order>();
   readonly #underWay = new Set<string>();
+  /** The buckets of the running transfers. Those that are being copied may still be active and open to writes. */
+  readonly #chosen = new Set<number>();
   /** The transfers that are neither committed (marked `sent`) nor aborted yet. These promises never reject. */
   readonly #running = new Set<Promise<unknown>>();
   readonly #wakeUps: readonly WakeUp[];
@@ -90,9 +100,7 @@ export class BucketSender {
   }
 
   get moves(): BucketMove[] {
-    return [...this.#orders.values()].map(({ to, moved, left, bytes, error }) => {
-      return { to, moved, left, bytes, error };
-    });
+    return [...this.#orders.values()].map(moveOf);
   }
 
   /** Returns the orders that have been failing for at least `forMs`, with their errors. */
@@ -177,7 +185,7 @@ export class BucketSender {
   async #give(order: Order): Promise<void> {
     const { storage, references, clock } = this.#options;
     const { buckets } = storage;
-    const free = buckets.idsOf('active').filter((id) => !references.isClosed(id));
+    const free = buckets.idsOf('active').filter((id) => !this.#chosen.has(id));
     const most = transferSize(order.last, buckets.cover.count, TRANSFERS_AT_ONCE);
     const count = Math.min(most, order.left - order.underWay);
     const beganMs = clock.monotonicMs();
@@ -186,6 +194,7 @@ export class BucketSender {
       references.isWritten(id) || beganMs - failedMs(id) < FAILED_MS;
     const ids = chooseBuckets(free, count, isBusy, failedMs);
     order.underWay += ids.length;
+    for (const id of ids) this.#chosen.add(id);
     references.close(ids);
     try {
       if (ids.length === 0) throw new Error('no movable bucket is left');
@@ -193,6 +202,8 @@ export class BucketSender {
       order.error = null;
       order.failingSinceMs = undefined;
     } catch (error) {
+      if (error instanceof SpoiledCopy)
+        for (const id of ids) order.spoiled.set(id, (order.spoiled.get(id) ?? 0) + 1);
       order.error = error instanceof Error ? error.message : String(error);
       order.failingSinceMs ??= beganMs;
       this.sent.failures += 1;
@@ -201,6 +212,7 @@ export class BucketSender {
       order.retryAtMs = nowMs + RETRY_MS;
     } finally {
       references.open(ids);
+      for (const id of ids) this.#chosen.delete(id);
       order.underWay -= ids.length;
     }
   }
@@ -215,30 +227,59 @@ export class BucketSender {
     }
   }
 
+  /** Returns the limits of a copy that leaves the buckets writable, or undefined if writes stop for the whole copy. */
+  async #copyLimits(order: Order, ids: readonly number[]): Promise<CopyLimits | undefined> {
+    const { storage, hasWritableTransfers, copyLimits = COPY_LIMITS } = this.#options;
+    if (hasWritableTransfers?.() !== true) return undefined;
+    if (ids.some((id) => (order.spoiled.get(id) ?? 0) >= SPOILED_MAX)) return undefined;
+    const isLarge = await storage.read(({ moving }) => moving.reach(ids, copyLimits.large), {
+      consistency: 'local',
+    });
+    return isLarge ? copyLimits : undefined;
+  }
+
   async #transfer(order: Order, ids: readonly number[]): Promise<void> {
-    const { clock, references, random, replicaSetUuid, term, settle, logger } = this.#options;
-    const written = references.written(ids);
-    if (!(await within(clock, WRITTEN_MS_MAX, written))) {
-      throw new Error(`bucket ${ids[0]} is in use by a function that writes to it`);
-    }
+    const { references, random, replicaSetUuid, term, settle, logger } = this.#options;
+    const writable = await this.#copyLimits(order, ids);
+    if (writable === undefined) await awaitWriters(this.#options, ids);
+    else references.open(ids);
     const { to } = order;
     const id = { to, from: replicaSetUuid, term: term(), transfer: random.uuid() };
-    const transfer = new BucketTransfer(this.#options, id, ids);
+    const transfer = new BucketTransfer(this.#options, id, ids, this.#stopping.signal);
     this.#underWay.add(id.transfer);
+    if (writable !== undefined) order.copies.set(transfer, ids.length);
     try {
-      const sent = await this.#decided(transfer.run(this.#stopping.signal));
+      const sent = await this.#decided(transfer.run(writable));
+      const { bytes } = transfer.chunks;
+      order.copies.delete(transfer);
       order.moved += sent.length;
       order.left = Math.max(0, order.left - sent.length);
-      order.bytes += transfer.bytes;
+      order.bytes += bytes;
       this.sent.buckets += sent.length;
-      this.sent.bytes += transfer.bytes;
-      order.last = { buckets: sent.length, chunks: transfer.chunks };
+      this.sent.bytes += bytes;
+      order.last = { buckets: sent.length, chunks: transfer.chunks.sent.chunks };
+      for (const row of sent) order.spoiled.delete(row.id);
       await settle(sent);
-      logger.debug({ to, buckets: sent.length, bytes: transfer.bytes }, 'buckets have moved');
+      logger.debug({ to, buckets: sent.length, bytes }, 'buckets have moved');
     } finally {
+      // The bytes of a failed copy have been reported already, and the reported total must not fall.
+      if (order.copies.delete(transfer)) order.bytes += transfer.chunks.bytes;
       this.#underWay.delete(id.transfer);
     }
   }
+}
+
+/**
+ * Includes the running copies of writable buckets, which can take minutes and do not show in `_bucket`. The rebalancer
+ * would otherwise take the group for stalled, or for balanced once it has cancelled the order.
+ */
+function moveOf({ to, moved, left, bytes, error, copies }: Order): BucketMove {
+  const copying = { buckets: 0, bytes: 0 };
+  for (const [{ chunks }, buckets] of copies) {
+    copying.buckets += buckets;
+    copying.bytes += chunks.bytes;
+  }
+  return { to, moved, left: Math.max(left, copying.buckets), bytes: bytes + copying.bytes, error };
 }
 
 function newOrder(to: string): Order {
@@ -253,5 +294,7 @@ function newOrder(to: string): Order {
     retryAtMs: 0,
     last: undefined,
     failedMs: new Map(),
+    copies: new Map(),
+    spoiled: new Map(),
   };
 }

@@ -67,7 +67,10 @@ export const BUCKETS_PER_TRANSACTION = 5000;
 
 export interface BucketServiceOptions
   extends Naming,
-    Pick<BucketMovesOptions, 'isFrozen' | 'isUnchangeable' | 'intake'> {
+    Pick<
+      BucketMovesOptions,
+      'isFrozen' | 'isUnchangeable' | 'intake' | 'hasWritableTransfers' | 'copyLimits'
+    > {
   readonly storage: BucketStorage;
   readonly roles: () => RoleHost;
   readonly replicaSetUuid: string;

@@ -1,18 +1,26 @@
 /**
  * The source's side of one bucket transfer to another replica set, up to the write that marks the buckets `sent` in
  * `_bucket`. That write is the commit point: any failure before it leaves the buckets with the source.
+ *
+ * Small buckets are marked `sending`, which stops writes, and are then copied. Large ones are first copied while they are
+ * `active`. That copy has a generation of its own, so the two `_bucket` rows look like those of an aborted transfer that
+ * is followed by an ordinary one. Recovery, restores and standbys therefore need no rules for it.
+ *
+ *     source:       active g+1 ──────────────────▶ sending g+2 ──────────────────────────────▶ sent g+2
+ *     destination:       └──▶ receiving g+1 (copy)      └──▶ receiving g+2 (tail) ──▶ received ──┘
  */
 
 import type { Clock } from '../../foundation/clock.ts';
+import { within } from '../../foundation/within.ts';
 import type { PeerInput, PeerMethod, PeerReply } from '../../net/peer-method.ts';
 import type { BucketRow } from '../../storage/core/buckets/bucket-row.ts';
 import type { ChunkLimits, MovingCursor } from '../../storage/core/memory/moving-rows.ts';
-import { crc32 } from '../../storage/wal/core/crc32.ts';
 import { requireMigrated } from '../core/migration-record.ts';
 import type { Transfer } from '../core/transfer-messages.ts';
 import { bucketMethods } from '../peer-methods.ts';
 import { PACED_MS_MAX } from '../rebalancer/core/pace-moves.ts';
 import type { Pace } from '../rebalancer/pace.ts';
+import type { BucketReferences } from './bucket-references.ts';
 import {
   type AwaitCopies,
   applyChange,
@@ -20,58 +28,70 @@ import {
   type CallLeader,
   changeBuckets,
 } from './bucket-storage.ts';
+import { ChunkStream } from './chunk-stream.ts';
+import { type CopyLimits, WritableCopy } from './writable-copy.ts';
 
 export interface BucketTransferOptions {
   readonly storage: BucketStorage;
   readonly clock: Clock;
   readonly pace: Pace;
+  readonly references: BucketReferences;
   readonly callLeader: CallLeader;
   readonly awaitCopies?: AwaitCopies;
 }
 
 /** The size limits of one chunk of rows. The destination applies such a chunk in about half a millisecond. */
 const CHUNK: ChunkLimits = { bytes: 16 * 1024, rows: 40 };
-/** The most chunks that are sent but not yet confirmed. Sending several at once hides the network's round-trip time. */
-const CHUNKS_UNDER_WAY = 4;
+/** How long a transfer waits for running write functions on its buckets to end, while no new one may start. */
+const WRITTEN_MS_MAX = 500;
+/** How often a finished copy waits for write functions before it is given up, and the time between those waits. */
+const CLOSE_ATTEMPTS = 10;
+const REOPENED_MS = 1000;
+
+/** Resolves when no write function runs on these closed buckets, and rejects if that takes too long. */
+export async function awaitWriters(
+  { clock, references }: Pick<BucketTransferOptions, 'clock' | 'references'>,
+  ids: readonly number[],
+): Promise<void> {
+  if (await within(clock, WRITTEN_MS_MAX, references.written(ids))) return;
+  throw new Error(`bucket ${ids[0]} is in use by a function that writes to it`);
+}
 
 export class BucketTransfer {
-  /** The total size of the rows sent so far. */
-  bytes = 0;
-  chunks = 0;
+  readonly chunks: ChunkStream;
   readonly #options: BucketTransferOptions;
   readonly #transfer: Transfer;
+  readonly #signal: AbortSignal;
   #ids: readonly number[];
 
-  constructor(options: BucketTransferOptions, transfer: Transfer, ids: readonly number[]) {
+  constructor(
+    options: BucketTransferOptions,
+    transfer: Transfer,
+    ids: readonly number[],
+    signal: AbortSignal,
+  ) {
     this.#options = options;
     this.#transfer = transfer;
     this.#ids = ids;
+    this.#signal = signal;
+    this.chunks = new ChunkStream((chunk, number) =>
+      this.#call(bucketMethods.chunk, { ...transfer, ...chunk, number }),
+    );
   }
 
   /**
    * Runs the transfer, and resolves with the buckets that were marked `sent`. If the transfer is aborted before that
-   * write, the buckets stay with this replica set.
+   * write, the buckets stay with this replica set. Without `writable`, no write function may be running on them.
    */
-  async run(signal: AbortSignal): Promise<readonly BucketRow[]> {
-    const { to: peer, transfer } = this.#transfer;
+  async run(writable?: CopyLimits): Promise<readonly BucketRow[]> {
     try {
-      const change = (row: BucketRow | undefined): BucketRow | undefined => {
-        if (row?.status !== 'active') return undefined;
-        return { ...row, status: 'sending', generation: row.generation + 1, peer, transfer };
-      };
-      const { storage, awaitCopies } = this.#options;
-      const marked = await storage.write((transaction) => {
-        requireMigrated(transaction);
-        return applyChange(storage.buckets, transaction, { ids: this.#ids, change });
-      });
-      this.#ids = marked.map(({ id }) => id);
-      await awaitCopies?.();
-      await this.#send(marked, signal);
+      if (writable === undefined) await this.#sendFrozen();
+      else await this.#sendWritable(writable);
       // This wait checks that the followers are reachable, while the transfer can still be aborted. Once the buckets
       // are `sent`, the destination is told only after the followers have that status. With a follower down, the
       // buckets would then be stuck in transit.
-      await awaitCopies?.();
-      signal.throwIfAborted();
+      await this.#options.awaitCopies?.();
+      this.#signal.throwIfAborted();
     } catch (error) {
       await this.#keep();
       throw error;
@@ -81,26 +101,16 @@ export class BucketTransfer {
     return this.#change((row) => ({ ...row, status: 'sent' }));
   }
 
-  async #send(buckets: readonly BucketRow[], signal: AbortSignal): Promise<void> {
-    const wanted = buckets.map(({ id, generation }) => ({ id, generation }));
-    await this.#call(bucketMethods.begin, { ...this.#transfer, buckets: wanted }, signal);
-    const sent = await this.#sendRows(signal);
-    await this.#call(bucketMethods.end, { ...this.#transfer, ...sent }, signal);
-  }
-
-  async #sendRows(
-    signal: AbortSignal,
-  ): Promise<{ chunks: number; rows: number; checksum: number }> {
-    const sent = { chunks: 0, rows: 0, checksum: 0 };
-    const underWay = new Set<Promise<void>>();
-    const failures: unknown[] = [];
-    let from: MovingCursor | undefined;
-    const { clock, pace } = this.#options;
+  async #sendFrozen(): Promise<void> {
+    const { storage, clock, pace } = this.#options;
     const pacedUntilMs = clock.monotonicMs() + PACED_MS_MAX;
+    const buckets = await this.#nextGeneration('sending');
+    await this.#call(bucketMethods.begin, { ...this.#transfer, buckets });
+    let from: MovingCursor | undefined;
     do {
-      signal.throwIfAborted();
-      if (clock.monotonicMs() < pacedUntilMs) await pace.turn(signal);
-      const { parts, rowCount, next, migrations } = await this.#options.storage.read(
+      this.#signal.throwIfAborted();
+      if (clock.monotonicMs() < pacedUntilMs) await pace.turn(this.#signal);
+      const { parts, rowCount, next, migrations } = await storage.read(
         (reader) => ({
           ...reader.moving.take(this.#ids, from, CHUNK),
           migrations: requireMigrated(reader),
@@ -108,27 +118,83 @@ export class BucketTransfer {
         { consistency: 'local' },
       );
       from = next;
-      if (rowCount === 0) break;
-      const chunk = { ...this.#transfer, number: sent.chunks, migrations, parts };
-      const answered: Promise<void> = this.#call(bucketMethods.chunk, chunk, signal)
-        .then(
-          () => undefined,
-          (error: unknown) => void failures.push(error),
-        )
-        .finally(() => underWay.delete(answered));
-      underWay.add(answered);
-      sent.chunks += 1;
-      this.chunks = sent.chunks;
-      sent.rows += rowCount;
-      for (const { rows } of parts) {
-        sent.checksum = (sent.checksum + crc32(rows)) >>> 0;
-        this.bytes += rows.length;
+      if (rowCount > 0) await this.chunks.send({ migrations, parts }, rowCount);
+    } while (from !== undefined);
+    await this.chunks.applied();
+    await this.#call(bucketMethods.end, { ...this.#transfer, ...this.chunks.sent });
+  }
+
+  async #sendWritable(limits: CopyLimits): Promise<void> {
+    const { storage, pace } = this.#options;
+    const begun = await this.#nextGeneration('active');
+    await this.#call(bucketMethods.begin, { ...this.#transfer, buckets: begun });
+    const copy = await WritableCopy.start({
+      storage,
+      pace,
+      limits,
+      ids: this.#ids,
+      chunks: this.chunks,
+      signal: this.#signal,
+    });
+    try {
+      await copy.scan();
+      await this.#close(copy);
+      const buckets = await this.#nextGeneration('sending', begun);
+      await this.#call(bucketMethods.tail, { ...this.#transfer, buckets });
+      const counts = await copy.finish();
+      await this.#call(bucketMethods.end, { ...this.#transfer, ...this.chunks.sent, counts });
+    } finally {
+      copy.stop();
+    }
+  }
+
+  /** Catches up, and closes the buckets to write functions. Writes resume for a while if a running function is slow. */
+  async #close(copy: WritableCopy): Promise<void> {
+    const { clock, references } = this.#options;
+    for (let attempt = 1; ; attempt++) {
+      await copy.catchUp();
+      references.close(this.#ids);
+      try {
+        await awaitWriters(this.#options, this.#ids);
+        return;
+      } catch (error) {
+        if (attempt === CLOSE_ATTEMPTS) throw error;
       }
-      if (underWay.size >= CHUNKS_UNDER_WAY) await Promise.race(underWay);
-    } while (from !== undefined && failures.length === 0);
-    await Promise.all(underWay);
-    if (failures.length > 0) throw failures[0];
-    return sent;
+      references.open(this.#ids);
+      await clock.sleep(REOPENED_MS, this.#signal);
+      await copy.ping();
+    }
+  }
+
+  /**
+   * Raises the generation of the active buckets, and drops the others from the transfer. Buckets that have been `copied`
+   * cannot be dropped, so they must all be as that copy found them.
+   */
+  async #nextGeneration(
+    status: 'active' | 'sending',
+    copied: readonly Generation[] = [],
+  ): Promise<Generation[]> {
+    const { storage, awaitCopies } = this.#options;
+    const { to, transfer } = this.#transfer;
+    // An active row must not name the transfer. The destination's recovery would take that as proof of a commit.
+    const link = status === 'sending' ? { peer: to, transfer } : { peer: null, transfer: null };
+    const change = (row: BucketRow | undefined): BucketRow | undefined =>
+      row?.status === 'active'
+        ? { ...row, ...link, status, generation: row.generation + 1 }
+        : undefined;
+    this.#signal.throwIfAborted();
+    const marked = await storage.write((transaction) => {
+      requireMigrated(transaction);
+      for (const { id, generation } of copied) {
+        const row = storage.buckets.row(id);
+        if (row?.status !== 'active' || row.generation !== generation)
+          throw new Error(`bucket ${id} was pinned or repaired during its copy`);
+      }
+      return applyChange(storage.buckets, transaction, { ids: this.#ids, change });
+    });
+    this.#ids = marked.map(({ id }) => id);
+    await awaitCopies?.();
+    return marked.map(({ id, generation }) => ({ id, generation }));
   }
 
   /** Aborts the transfer, and makes the buckets active again. */
@@ -141,9 +207,10 @@ export class BucketTransfer {
     }
     // The destination is told of the abort on a best-effort basis. If the message is lost, the destination's own
     // recovery discards the buckets later.
-    this.#call(bucketMethods.outcome, { ...this.#transfer, outcome: 'kept', ids: this.#ids }).catch(
-      () => undefined,
-    );
+    const outcome = { ...this.#transfer, outcome: 'kept', ids: this.#ids } as const;
+    this.#options
+      .callLeader(this.#transfer.to, bucketMethods.outcome, outcome)
+      .catch(() => undefined);
   }
 
   #change(change: (row: BucketRow) => BucketRow): Promise<readonly BucketRow[]> {
@@ -153,11 +220,9 @@ export class BucketTransfer {
     );
   }
 
-  #call<M extends PeerMethod>(
-    method: M,
-    body: PeerInput<M>,
-    signal?: AbortSignal,
-  ): Promise<PeerReply<M>> {
-    return this.#options.callLeader(this.#transfer.to, method, body, signal);
+  #call<M extends PeerMethod>(method: M, body: PeerInput<M>): Promise<PeerReply<M>> {
+    return this.#options.callLeader(this.#transfer.to, method, body, this.#signal);
   }
 }
+
+type Generation = Pick<BucketRow, 'id' | 'generation'>;

@@ -2,10 +2,15 @@
  * The messages between two leaders during a bucket transfer. The source drives the transfer: it sends `begin`, then the
  * rows in chunks, then `end`. After marking the buckets `sent`, it sends the `outcome` message until the destination
  * responds.
+ *
+ * If the buckets are copied while they are writable, the source sends `tail` once it has stopped their writes. That
+ * message and the optional fields need the capability `writable-transfers`.
  */
 import { z } from 'zod';
 import { uuidSchema } from '../../contract/cluster-config.ts';
 import { bucketStatuses } from '../../contract/sharding.ts';
+import type { RowsOfSpace } from '../../storage/core/memory/moving-rows.ts';
+import { crc32 } from '../../storage/wal/core/crc32.ts';
 
 const bucketIdSchema = z.int().min(1);
 
@@ -24,18 +29,40 @@ export const beginSchema = transferSchema.extend({
   buckets: z.array(z.object({ id: bucketIdSchema, generation: z.int().min(1) })).min(1),
 });
 
+const partsSchema = z.array(
+  z.object({ space: z.string(), schema: z.int(), rows: z.instanceof(Uint8Array) }),
+);
+
 export const chunkSchema = transferSchema.extend({
   /** Chunks are numbered from 0, so that one that is delivered twice can be recognized. */
   number: z.int().min(0),
   /** The migrations that have been applied to these rows. */
   migrations: z.array(z.string()),
-  parts: z.array(z.object({ space: z.string(), schema: z.int(), rows: z.instanceof(Uint8Array) })),
+  parts: partsSchema,
+  /** The primary keys of rows to delete, because the source has written them since they were sent. */
+  removed: partsSchema.optional(),
+  /** Whether the chunk is applied without a pause. Default: only after the transfer's first second. */
+  isUrgent: z.boolean().optional(),
 });
+
+export interface ChunkContent {
+  readonly migrations: readonly string[];
+  readonly parts: readonly RowsOfSpace[];
+  readonly removed?: readonly RowsOfSpace[] | undefined;
+  readonly isUrgent?: boolean | undefined;
+}
+
+/** Adds a chunk to the checksum of a transfer. The order of the chunks does not matter. */
+export function checksumOf({ parts, removed = [] }: ChunkContent, before: number): number {
+  return [...parts, ...removed].reduce((sum, { rows }) => (sum + crc32(rows)) >>> 0, before);
+}
 
 export const endSchema = transferSchema.extend({
   chunks: z.int().min(0),
   rows: z.int().min(0),
   checksum: z.int().min(0),
+  /** The row counts of the source's memory spaces. They replace `rows` if rows may have been sent more than once. */
+  counts: z.array(z.object({ space: z.string(), rows: z.int().min(0) })).optional(),
 });
 
 /** Tells the destination whether the source has committed the transfer (`sent`) or aborted it (`kept`). */

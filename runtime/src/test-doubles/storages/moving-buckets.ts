@@ -14,6 +14,7 @@ import { createSpace, openSpace } from '../../sharding/spaces/space-access.ts';
 import { SeededRandom } from '../../testing/seeded-random.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
 import { typedCalls } from '../protocol/typed-calls.ts';
+import { SimulatedRowDatabase } from '../simulated/simulated-row-database.ts';
 import { wireCopy } from '../simulated/wire-copy.ts';
 import { EngineStorage } from './engine-storage.ts';
 
@@ -75,6 +76,7 @@ class Leader {
       storage: own,
       replicaSetUuid: uuid,
       roles: () => roles,
+      hasWritableTransfers: () => world.hasWritableTransfers,
       isLocked: () => set.isLocked,
       hasWeight: () => set.weight > 0,
       intake: () => set.intake,
@@ -94,7 +96,7 @@ class Leader {
 
 class ReplicaSet {
   readonly uuid: string;
-  readonly storage = new EngineStorage();
+  readonly storage = new EngineStorage(undefined, new SimulatedRowDatabase());
   readonly roles: RoleHost;
   isLocked = false;
   /** If false, the leader has an old config that does not list the other replica sets yet. */
@@ -156,6 +158,7 @@ export class MovingBuckets {
   /** This hook runs before each message is delivered, and again after it has been handled. */
   onMessage: (message: { readonly method: string; readonly when: 'asked' | 'answered' }) => void =
     () => undefined;
+  hasWritableTransfers = true;
   readonly a = new ReplicaSet(A, this);
   readonly b = new ReplicaSet(B, this);
 

@@ -22,6 +22,11 @@ function simulate(random: SeededRandom): readonly BucketChange[][] {
     for (let move = 0; move < 6; move++) {
       const [from, to] = [owner, random.pick(SETS.filter((set) => set !== owner))];
       const isCommitted = random.chance(0.7);
+      // A large bucket is first copied while it is writable.
+      if (random.chance(0.3)) {
+        yield log(from, 'active', ++generation);
+        yield log(to, 'receiving', generation);
+      }
       yield log(from, 'sending', ++generation);
       yield log(to, 'receiving', generation);
       if (isCommitted || random.chance(0.5)) yield log(to, 'received', generation);

@@ -9,8 +9,8 @@ export interface RebalanceProgress {
   /** The values of `left` over the last few seconds, oldest first. */
   readonly samples: readonly { readonly atMs: number; readonly left: number }[];
   /**
-   * When `left` last changed. The rebalancing has been stalled since then. While `left` is 0, every update resets this
-   * time, so that a balanced group does not look stalled.
+   * When `left` last changed, or a source without an error last sent rows. The rebalancing has been stalled since then.
+   * While `left` is 0, every update resets this time, so that a balanced group does not look stalled.
    */
   readonly changedMs: number;
   /** The total bytes sent that each source last reported, by pair of source and destination. */
@@ -43,6 +43,13 @@ export function noteProgress(
     // A total below the previous report means that the source's counter has restarted, so the whole total is added.
     added += total >= known ? total - known : total;
   }
+  // The copy of one large bucket can take minutes, during which `left` does not change.
+  const isCopying = replicaSets.some(({ uuid, buckets }) =>
+    buckets?.moves.some(
+      ({ to, bytes: total, error }) =>
+        error === null && total > (before.sent.get(`${uuid} ${to}`) ?? total),
+    ),
+  );
   const recent = before.samples.filter(({ atMs }) => atMs >= nowMs - SPEED_WINDOW_MS);
   // If more buckets are left than before, as after a config change, the old samples are dropped so that the speed is
   // not negative.
@@ -52,7 +59,7 @@ export function noteProgress(
     bytes: bytes + added,
     left,
     samples: [...samples, { atMs: nowMs, left }],
-    changedMs: left === before.left && left > 0 ? before.changedMs : nowMs,
+    changedMs: left === before.left && left > 0 && !isCopying ? before.changedMs : nowMs,
     sent,
   };
 }

@@ -10,7 +10,8 @@
  *
  * The diagram omits one transition: a `sent` bucket becomes `active` again if it turns out that no replica set has it.
  *
- * A bucket's generation increases with each `sending`, and never decreases. A `gone` row remains after the bucket's
+ * A bucket's generation increases with each `sending`, and never decreases. If a bucket is copied while it is writable,
+ * the generation also increases in the statuses `active` and `receiving`. A `gone` row remains after the bucket's
  * data is deleted. It records the generation, and the replica set to which the bucket went.
  */
 import { type BucketStatus, bucketStatuses } from '../../../contract/sharding.ts';
@@ -39,9 +40,9 @@ export const bucketFormat: readonly FieldOptions[] = [
 export const bucketIndexes: readonly IndexOptions[] = [{ name: 'pk', parts: ['id'] }];
 
 const changes: Readonly<Record<BucketStatus, readonly BucketStatus[]>> = {
-  receiving: ['received', 'garbage'],
+  receiving: ['receiving', 'received', 'garbage'],
   received: ['active', 'garbage'],
-  active: ['pinned', 'sending'],
+  active: ['active', 'pinned', 'sending'],
   pinned: ['active'],
   sending: ['active', 'sent'],
   sent: ['garbage', 'active'],

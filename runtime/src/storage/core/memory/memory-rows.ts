@@ -23,6 +23,7 @@ import type { EncodedOperations } from '../tuple-update-operations.ts';
 import { Arena } from './arena.ts';
 import { BucketTable } from './bucket-table.ts';
 import { Catalog } from './catalog.ts';
+import type { ChangedKeys } from './changed-keys.ts';
 import { Compactor } from './compactor.ts';
 import { DiscardedTuples } from './discarded-tuples.ts';
 import { MemoryBudget } from './memory-budget.ts';
@@ -89,6 +90,8 @@ export class MemoryRows {
   /** Counts the statements that this instance executed. Rows replayed from the WAL or a leader are not counted. */
   readonly operations = { select: 0, insert: 0, replace: 0, update: 0, upsert: 0, delete: 0 };
   protected readonly compactor: Compactor = new Compactor(this);
+  /** One record for each bucket transfer that copies writable buckets. The set is almost always empty. */
+  readonly changedKeys = new Set<ChangedKeys>();
   readonly #keys = new MsgpackWriter();
   readonly #updated = new MsgpackWriter();
   #lent = new MsgpackWriter();
@@ -404,8 +407,16 @@ export class MemoryRows {
     if (space.saysSharding) this.schemaVersion += 1;
     if (space === this.capture.definitions) this.capture.forget();
     space.overlay?.change(to === 0 ? from : to);
+    if (this.changedKeys.size > 0) this.#recordKeys(space, from, to);
     if (this.#open !== undefined) this.#open.done.push({ space, from, to });
     else if (from !== 0) this.memory.arena.free(from);
+  }
+
+  #recordKeys(space: MemorySpace, from: number, to: number): void {
+    for (const keys of this.changedKeys) {
+      keys.written(space, from);
+      keys.written(space, to);
+    }
   }
 
   #undo(change: DataChange | SchemaChange): void {

@@ -13,12 +13,19 @@ import { crc32 } from '../../wal/core/crc32.ts';
 import { advanced, type Integer } from '../spaces/sequences.ts';
 import type { IndexPart, SpaceDefinition } from '../spaces/space-definition.ts';
 import { walkBucket } from './bucket-walk.ts';
+import {
+  type ChangedKey,
+  ChangedKeys,
+  findExactly,
+  keyBytesOf,
+  shardedSpaces,
+} from './changed-keys.ts';
 import type { MemoryRows } from './memory-rows.ts';
 import { MemorySchema } from './memory-schema.ts';
 import type { MemorySpace } from './memory-space.ts';
 import { locateField } from './raw-values.ts';
 
-/** The concatenated tuples of one space. */
+/** The concatenated tuples of one space, or their concatenated primary keys. */
 export interface RowsOfSpace {
   readonly space: string;
   /** A checksum of the space's fields and indexes. The receiver rejects the rows if its own space differs. */
@@ -40,9 +47,20 @@ export interface MovingCursor {
   readonly after: Uint8Array;
 }
 
+export interface SpaceCount {
+  readonly space: string;
+  readonly rows: number;
+}
+
 export interface ChunkLimits {
   readonly bytes: number;
   readonly rows: number;
+}
+
+interface Taking {
+  readonly from: MovingCursor | undefined;
+  readonly limits: ChunkLimits;
+  readonly changed: ChangedKeys | undefined;
 }
 
 /**
@@ -60,11 +78,41 @@ export class MovingRows {
     this.#touched = touched;
   }
 
-  /** Reads the next chunk of the buckets' rows. The rows must not change until all chunks have been read. */
+  /** Starts recording the keys that are written in these buckets. */
+  watch(bucketIds: readonly number[], bytesMax: number): ChangedKeys {
+    return new ChangedKeys(this.#engine, bucketIds, bytesMax);
+  }
+
+  whyIncomplete(changed: ChangedKeys): string | undefined {
+    return changed.whyIncomplete(this.#engine);
+  }
+
+  /** Returns whether the buckets together reach one of these sizes. It reads no more rows than that. */
+  reach(bucketIds: readonly number[], { rows, bytes }: ChunkLimits): boolean {
+    const { arena } = this.#engine.memory;
+    const left = { rows, bytes };
+    for (const space of this.#spaces()) {
+      for (const bucketId of bucketIds) {
+        walkBucket(space, { bucketId, limit: left.rows }, (handle) => {
+          left.rows -= 1;
+          left.bytes -= arena.sizeOf(handle);
+          return left.bytes > 0;
+        });
+        if (left.rows <= 0 || left.bytes <= 0) return true;
+      }
+    }
+    return false;
+  }
+
+  /**
+   * Reads the next chunk of the buckets' rows. Rows that `changed` has recorded are left out. Without it, the rows must
+   * not change until all chunks have been read.
+   */
   take(
     bucketIds: readonly number[],
     from: MovingCursor | undefined,
     limits: ChunkLimits,
+    changed?: ChangedKeys,
   ): MovingChunk {
     const parts: RowsOfSpace[] = [];
     let left = limits;
@@ -72,7 +120,7 @@ export class MovingRows {
     for (const space of this.#spaces()) {
       if (space.id < (from?.space ?? 0)) continue;
       const begun = space.id === from?.space ? from : undefined;
-      const taken = this.#takeOf(space, bucketIds, { from: begun, limits: left });
+      const taken = this.#takeOf(space, bucketIds, { from: begun, limits: left, changed });
       if (taken.rowCount > 0) {
         parts.push({ space: space.name, schema: schemaOf(space.definition), rows: taken.rows });
       }
@@ -83,12 +131,50 @@ export class MovingRows {
     return { parts, rowCount, next: undefined };
   }
 
+  /**
+   * Reads the next chunk of a list of keys, from the position `from` and within one space. With `rowsOf`, the chunk has
+   * the rows that those keys still identify, instead of the keys.
+   */
+  takeKeys(
+    keys: readonly ChangedKey[],
+    from: number,
+    limits: ChunkLimits,
+    rowsOf?: ChangedKeys,
+  ): Omit<MovingChunk, 'next'> & { readonly next: number } {
+    const { space } = keys[from] as ChangedKey;
+    writer.length = 0;
+    let [next, rowCount] = [from, 0];
+    for (; next < from + limits.rows && writer.length < limits.bytes; next++) {
+      const key = keys[next];
+      if (key?.space !== space) break;
+      const handle = rowsOf?.unchangedRow(key);
+      if (handle === 0) continue;
+      if (handle === undefined) writer.raw(keyBytesOf(key.text), 0, key.text.length);
+      else this.#write(handle);
+      rowCount += 1;
+    }
+    const part = { space: space.name, schema: schemaOf(space.definition), rows: writer.take() };
+    return { parts: rowCount === 0 ? [] : [part], rowCount, next };
+  }
+
+  /** Deletes the rows of these buckets that have the keys of a chunk. A row of another bucket may have such a key too. */
+  remove(parts: readonly RowsOfSpace[], bucketIds: readonly number[]): void {
+    for (const part of parts) {
+      const space = this.#spaceOf(part);
+      for (let at = 0; at < part.rows.length; at = skip(part.rows, at)) {
+        const handle = findExactly(space, part.rows, at);
+        const bucketId = handle === 0 ? 0 : (space.sharding?.bucketAt(handle) ?? 0);
+        const isReceiving = this.#engine.buckets.statusOf(bucketId) === 'receiving';
+        if (isReceiving && bucketIds.includes(bucketId)) this.#engine.collect(space, handle);
+      }
+    }
+  }
+
   /** Inserts a chunk that another replica set has read with `take`. */
   receive(parts: readonly RowsOfSpace[]): void {
-    for (const { space: name, schema, rows } of parts) {
-      const space = this.#engine.catalog.find(name);
-      if (space === undefined || schemaOf(space.definition) !== schema) refuseSchema(name);
-      this.#touched.add(space.id);
+    for (const part of parts) {
+      const space = this.#spaceOf(part);
+      const { rows } = part;
       for (let at = 0; at < rows.length; ) {
         const end = skip(rows, at);
         space.check.check(rows, at, end);
@@ -97,6 +183,13 @@ export class MovingRows {
       }
       this.#passSequence(space, rows);
     }
+  }
+
+  #spaceOf({ space: name, schema }: RowsOfSpace): MemorySpace {
+    const space = this.#engine.catalog.find(name);
+    if (space === undefined || schemaOf(space.definition) !== schema) refuseSchema(name);
+    this.#touched.add(space.id);
+    return space;
   }
 
   /** Advances the space's sequence past the keys of received rows, so that it does not generate a duplicate key. */
@@ -114,13 +207,19 @@ export class MovingRows {
 
   /** Counts the rows of a bucket in all sharded spaces. */
   count(bucketId: number): number {
-    let count = 0;
-    for (const space of this.#spaces()) {
-      walkBucket(space, { bucketId }, () => {
-        count += 1;
-      });
-    }
-    return count;
+    return this.#spaces().reduce((sum, space) => sum + countIn(space, [bucketId]), 0);
+  }
+
+  /** Counts the rows of buckets in each memory space. Counting those of a disk space would mean reading them all. */
+  countInMemory(bucketIds: readonly number[]): readonly SpaceCount[] {
+    return this.#spaces()
+      .filter(({ overlay }) => overlay === undefined)
+      .map((space) => ({ space: space.name, rows: countIn(space, bucketIds) }));
+  }
+
+  /** The ids of the sharded spaces. An id is never reused. */
+  get spaceIds(): readonly number[] {
+    return this.#spaces().map(({ id }) => id);
   }
 
   /** Deletes up to `most` rows of a bucket, and returns how many it deleted. */
@@ -138,25 +237,33 @@ export class MovingRows {
   }
 
   #spaces(): readonly MemorySpace[] {
-    return this.#engine.catalog.inOrder().filter(({ sharding }) => sharding !== undefined);
+    return shardedSpaces(this.#engine);
+  }
+
+  #write(handle: number): void {
+    const { arena } = this.#engine.memory;
+    const start = arena.startOf(handle);
+    writer.raw(arena.chunkOf(handle), start, start + arena.sizeOf(handle));
   }
 
   #takeOf(
     space: MemorySpace,
     bucketIds: readonly number[],
-    { from, limits }: { readonly from: MovingCursor | undefined; readonly limits: ChunkLimits },
+    { from, limits, changed }: Taking,
   ): { readonly rows: Uint8Array; readonly rowCount: number; readonly next?: MovingCursor } {
     const { arena } = this.#engine.memory;
     writer.length = 0;
-    const taken = { rowCount: 0, isFull: false, last: 0 };
+    const taken = { rowCount: 0, visited: 0, isFull: false, last: 0 };
     for (const bucketId of bucketIds.slice(Math.max(0, bucketIds.indexOf(from?.bucketId ?? 0)))) {
       const after = bucketId === from?.bucketId ? from.after : undefined;
       walkBucket(space, { bucketId, after }, (handle) => {
-        const start = arena.startOf(handle);
-        writer.raw(arena.chunkOf(handle), start, start + arena.sizeOf(handle));
-        taken.rowCount += 1;
+        if (changed?.has(space, handle) !== true) {
+          this.#write(handle);
+          taken.rowCount += 1;
+        }
+        taken.visited += 1;
         taken.last = handle;
-        taken.isFull = taken.rowCount >= limits.rows || writer.length >= limits.bytes;
+        taken.isFull = taken.visited >= limits.rows || writer.length >= limits.bytes;
         return !taken.isFull;
       });
       if (!taken.isFull) continue;
@@ -167,6 +274,16 @@ export class MovingRows {
     }
     return { rows: writer.take(), rowCount: taken.rowCount };
   }
+}
+
+function countIn(space: MemorySpace, bucketIds: readonly number[]): number {
+  let count = 0;
+  for (const bucketId of bucketIds) {
+    walkBucket(space, { bucketId }, () => {
+      count += 1;
+    });
+  }
+  return count;
 }
 
 const schemas = new WeakMap<SpaceDefinition, number>();
