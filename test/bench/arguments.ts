@@ -6,6 +6,7 @@ export const suiteNames = [
   ...(['rebalance', 'sharding', 'shards', 'backup', 'admin'] as const),
   ...(['footprint', 'release', 'fleet', 'tls', 'checkout', 'transfer'] as const),
   'capture',
+  'large-key',
   'develop',
   'scale',
   'ycsb',
@@ -65,6 +66,7 @@ Suites
   pauses        how long the main loop stands still at most while an instance does what takes long
   failover      gaps, failed and lost writes after faults; what an idle cluster costs
   rebalance     how long a second replica set takes until it has its share of 1500 buckets, under load
+  large-key     the longest write pause of one key while its rows move to another replica set
   sharding      rows through a router, by crud.* and over HTTP, beside Tarantool without one
   tls           crud.* with TLS between the instances, beside plaintext
   checkout      a mutation with its receipt, beside the same logic as a Lua procedure on Tarantool
@@ -78,9 +80,9 @@ Suites
   develop       in a new project: tonearm --help, the start of a test cluster, and save to new response
 
 Options
-  --rounds=N       measure everything N times and show medians (5; start, rebalance, backup, transfer, ycsb, keys: 3)
+  --rounds=N       measure everything N times and show medians (5; start, rebalance, large-key, backup, transfer, ycsb, keys: 3)
   --seconds=N      of each measurement, after a warm-up (1)
-  --rows=N         in the space before it is measured (1000000; replication, sharding, release, tls, checkout: 100000; rebalance, ycsb, keys: 200000; transfer: 500000; scale: 10000; jobs: 20000)
+  --rows=N         in the space before it is measured (1000000; replication, sharding, release, tls, checkout: 100000; rebalance, ycsb, keys: 200000; large-key: 300000; transfer: 500000; scale: 10000; jobs: 20000)
   --sizes=N,N      growth, backup: numbers of rows (100000,1000000,10000000); fleet: of replica sets (50,500); shards: (1,5,10,20,40); failover: of idle instances (5,20,50)
   --instances=N    scale: the size of the cluster before it grows by a tenth; at least 6 (100)
   --keep=DIR       scale: keep all logs there, and CPU profiles of a router and a storage leader
@@ -119,6 +121,7 @@ const definitions = {
 const ROWS: Readonly<Partial<Record<SuiteName, number>>> = {
   replication: 100_000,
   rebalance: 200_000,
+  'large-key': 300_000,
   ycsb: 200_000,
   keys: 200_000,
   sharding: 100_000,
@@ -133,6 +136,7 @@ const ROWS_USUAL = 1_000_000;
 const ROUNDS: Readonly<Partial<Record<SuiteName, number>>> = {
   start: 3,
   rebalance: 3,
+  'large-key': 3,
   ycsb: 3,
   keys: 3,
   backup: 3,

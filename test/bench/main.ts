@@ -19,6 +19,7 @@ import { installMissing } from './install-missing.ts';
 import { runJobs } from './jobs.ts';
 import { runJoin } from './join.ts';
 import { runKeys } from './keys.ts';
+import { renderLargeKey, runLargeKey } from './large-key.ts';
 import { type Pause, runPauses } from './pauses.ts';
 import { type RebalanceFigure, runRebalance } from './rebalance.ts';
 import { runRelease } from './release.ts';
@@ -148,6 +149,24 @@ function readEarlier(file: string): readonly EarlierRatio[] {
   });
 }
 
+function isMove(suite: string): suite is 'rebalance' | 'large-key' {
+  return suite === 'rebalance' || suite === 'large-key';
+}
+
+async function runMove(options: BenchOptions): Promise<void> {
+  if (options.suite === 'large-key') {
+    const report = await withSession(options, 'large-key', async (session) => ({
+      largeKey: await runLargeKey(session),
+    }));
+    print(report, renderLargeKey(report.largeKey));
+    return;
+  }
+  const report: RebalanceReport = await withSession(options, 'rebalance', async (session) => ({
+    rebalance: await runRebalance(session),
+  }));
+  print(report, renderRebalance(report.rebalance));
+}
+
 async function run(options: BenchOptions): Promise<void> {
   const earlier = options.compare === undefined ? undefined : readEarlier(options.compare);
   if (options.suite === 'start') {
@@ -166,11 +185,8 @@ async function run(options: BenchOptions): Promise<void> {
     print(report, renderPauses(report.pauses));
     return;
   }
-  if (options.suite === 'rebalance') {
-    const report: RebalanceReport = await withSession(options, 'rebalance', async (session) => ({
-      rebalance: await runRebalance(session),
-    }));
-    print(report, renderRebalance(report.rebalance));
+  if (isMove(options.suite)) {
+    await runMove(options);
     return;
   }
   if (options.suite === 'shards') {

@@ -110,7 +110,7 @@ interface Found {
 }
 
 /** Returns whether the rebalancer itself reports the cluster as balanced. */
-async function isShared(cluster: LocalCluster): Promise<boolean> {
+export async function isShared(cluster: LocalCluster): Promise<boolean> {
   await delay(LOOK_MS);
   const answer = await ask(cluster, 'GET', '/admin/rebalancer');
   const [group] = rebalancerOverviewSchema.parse(answer).groups;
@@ -118,7 +118,7 @@ async function isShared(cluster: LocalCluster): Promise<boolean> {
   return isDone === true && group?.view?.state === 'balanced';
 }
 
-async function ask(
+export async function ask(
   { router }: LocalCluster,
   method: string,
   url: string,

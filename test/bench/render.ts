@@ -255,7 +255,7 @@ function renderVerdict({ goal, isMet }: Comparison): string {
  * Formats rows as a table. The first `texts` columns and the last column, which holds a remark, are left-aligned. The
  * other columns hold figures and are right-aligned.
  */
-function renderTable(rows: readonly (readonly string[])[], texts: number): string {
+export function renderTable(rows: readonly (readonly string[])[], texts: number): string {
   const columns = rows[0]?.length ?? 0;
   const widths = Array.from({ length: columns }, (_, column) =>
     Math.max(...rows.map((row) => row[column]?.length ?? 0)),
