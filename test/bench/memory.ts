@@ -9,6 +9,7 @@
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { connect } from '@tonearm/runtime/client';
+import type { InstanceStatus } from '@tonearm/runtime/contract';
 import { employees } from '../../examples/employees/roles/employee-space.ts';
 import { LocalCluster } from '../support/local-cluster.ts';
 import { COOKIE, type LocalInstance } from '../support/local-instance.ts';
@@ -53,13 +54,18 @@ const client = running.use(
 const leader = await cluster.settled(0);
 const follower = cluster.storages.flat().find((one) => one !== leader) ?? leader;
 
+async function leaderMemory(): Promise<InstanceStatus['memory']> {
+  const { body } = await leader.request('GET', '/admin/status?extended=true');
+  return (body as InstanceStatus).memory;
+}
+
 async function phase(name: string, work: () => Promise<unknown>): Promise<void> {
   const peaks = [cluster.router, leader, follower].map((instance) => ({ instance, mib: 0 }));
   const timer = setInterval(() => {
     for (const peak of peaks) peak.mib = Math.max(peak.mib, residentMib(peak.instance));
   }, 20);
   await work().finally(() => clearInterval(timer));
-  const { liveBytes = 0, usedBytes = 0, limitBytes = 1 } = (await leader.status()).memory ?? {};
+  const { liveBytes = 0, usedBytes = 0, limitBytes = 1 } = (await leaderMemory()) ?? {};
   const shares = [usedBytes, liveBytes].map((bytes) => (100 * bytes) / limitBytes);
   const cells = [...peaks.map(({ mib }) => mib), ...shares].map((cell) => cell.toFixed(0));
   process.stdout.write(`| ${name} | ${cells.join(' | ')} | ${written} |\n`);
@@ -96,7 +102,7 @@ async function deleteMost(): Promise<void> {
     }
   };
   await Promise.all(Array.from({ length: WRITERS * BATCH_ROWS }, deleteAlone));
-  while ((await leader.status()).memory?.isCompacting === true) await sleep(100);
+  while ((await leaderMemory())?.isCompacting === true) await sleep(100);
 }
 
 async function restartFollower(): Promise<void> {
