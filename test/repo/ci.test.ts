@@ -24,11 +24,13 @@ function jobsOf(workflow: string): Readonly<Record<string, Job>> {
 describe('.ci/run', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'tonearm-ci-'));
   after(() => rmSync(folder, { recursive: true }));
-  // This fake npm only prints its arguments. It fails for the script named in the environment variable FAILING.
-  const npm = '#!/bin/sh\necho "npm $*"\n[ "$3" != "$FAILING" ]\n';
+  const log = path.join(folder, 'log');
+  // This fake npm only prints and logs its arguments. It fails for the script named in the environment variable FAILING.
+  const npm = `#!/bin/sh\necho "npm $*" | tee -a ${log}\n[ "$3" != "$FAILING" ]\n`;
   writeFileSync(path.join(folder, 'npm'), npm, { mode: 0o755 });
 
   function run(steps: readonly string[], failing = 'none') {
+    writeFileSync(log, '');
     const env = { PATH: `${folder}:/usr/bin:/bin`, FAILING: failing };
     const { status, stdout } = spawnSync(path.join(root, '.ci/run'), steps, { env });
     return { status, commands: [...(String(stdout).match(/^npm .*/gm) ?? [])] };
@@ -39,6 +41,18 @@ describe('.ci/run', () => {
     assert.equal(status, 0);
     assert.deepEqual(commands, [CHECK, 'npm run --silent test:integration']);
     assert.deepEqual(run(['test']), { status: 0, commands: ['npm test --silent'] });
+  });
+
+  it('prepares the tiers before the first test of a whole run, and never in a partial run', () => {
+    const logged = (): readonly string[] => readFileSync(log, 'utf8').trim().split('\n');
+    run([]);
+    const early = logged().slice(0, logged().indexOf('npm test --silent'));
+    assert.deepEqual(
+      early.flatMap((line) => /test:(\w+) -- --prepare$/.exec(line)?.[1] ?? []).toSorted(),
+      ['containers', 'integration', 'kubernetes'],
+    );
+    run(['check']);
+    assert.deepEqual(logged(), [CHECK]);
   });
 
   it('runs nothing if a name is unknown', () => {
