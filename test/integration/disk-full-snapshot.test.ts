@@ -4,7 +4,7 @@ import path from 'node:path';
 import { describe, it } from 'node:test';
 import { reasonAgainstMounting } from '../support/small-disk.ts';
 import { waitUntil } from '../support/wait-until.ts';
-import { startOnSmallDisk } from './small-disk-set.ts';
+import { diskIssueOf, startOnSmallDisk } from './small-disk-set.ts';
 
 /** The space to leave free, which is an eighth of the small disk. */
 const RESERVE_BYTES = 3 * 1024 ** 2;
@@ -32,6 +32,7 @@ describe('a disk that is too full for another snapshot', { skip: reasonAgainstMo
       return issues.find(({ topic }) => topic === 'snapshot-failed');
     });
     assert.match(issue.message, /The disk is nearly full/);
+    assert.match((await diskIssueOf(instance))?.message ?? '', /^The disk is \d+ % full/);
     await writeRows(100);
 
     rmSync(filler);

@@ -1,12 +1,13 @@
 import assert from 'node:assert/strict';
+import { statSync } from 'node:fs';
+import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { readLog } from '../soak/row-checker.ts';
-import type { Loads } from '../soak/row-writers.ts';
 import type { LocalInstance } from '../support/local-instance.ts';
 import { reasonAgainstMounting } from '../support/small-disk.ts';
 import { sampleOf } from '../support/soak.ts';
 import { waitUntil } from '../support/wait-until.ts';
-import { type SmallDiskSet, startOnSmallDisk } from './small-disk-set.ts';
+import { diskIssueOf, type SmallDiskSet, startOnSmallDisk } from './small-disk-set.ts';
 
 for (const mode of sampleOf(['write', 'fsync'])) {
   describe(`a full disk in mode ${mode}`, { skip: reasonAgainstMounting() }, () => {
@@ -14,12 +15,26 @@ for (const mode of sampleOf(['write', 'fsync'])) {
     let full: SmallDiskSet;
     let instance: LocalInstance;
 
-    /** Writes until the instance exits by itself. */
-    const loadUntilItEnds = async (): Promise<Loads> => {
+    /** Writes until a write is rejected, and checks that reads return everything that was acknowledged. */
+    const loadUntilRejected = async (meanwhile?: () => Promise<void>): Promise<number> => {
       const load = await full.writers.load(instance);
-      await waitUntil('the instance ends', () => !instance.isRunning, 90_000);
-      await load.ended();
-      return load;
+      await meanwhile?.();
+      await waitUntil('a write is rejected', () => load.refusals.length > 0, 90_000);
+      await load.finish();
+      assert.deepEqual(load.surprises, []);
+      assert.match(load.refusals[0] ?? '', /Nothing was written: the disk of row-0 is full/);
+      assert.deepEqual((await full.writers.check()).violations, []);
+      assert.equal((await diskIssueOf(instance))?.level, 'critical');
+      return load.acknowledgements;
+    };
+
+    const resumes = async (): Promise<void> => {
+      await waitUntil('the issue clears', async () => (await diskIssueOf(instance)) === undefined);
+      const load = await full.writers.load(instance);
+      await waitUntil('writes are accepted', () => load.acknowledgements > 1000);
+      await load.finish();
+      assert.deepEqual([...load.surprises, ...load.refusals], []);
+      assert.deepEqual((await full.writers.check()).violations, []);
     };
 
     before(async () => {
@@ -28,37 +43,31 @@ for (const mode of sampleOf(['write', 'fsync'])) {
     });
     after(() => running.disposeAsync());
 
-    it('stops the instance, which logs why, and loses nothing that was acknowledged', async () => {
-      const load = await loadUntilItEnds();
-      assert.deepEqual(load.surprises, []);
-      assert.ok(load.acknowledgements > 0, 'it has taken rows before');
-      assert.match(instance.log(), /the storage failed/);
-      assert.match(instance.log(), /ENOSPC/);
+    it('rejects writes, serves reads, and loses nothing that was acknowledged', async () => {
+      assert.ok((await loadUntilRejected()) > 0, 'it has taken rows before');
       assert.deepEqual(readLog(instance.workdir).violations, []);
     });
 
-    it('stops the instance again if it restarts without free space', async () => {
-      const saidBefore = instance.log().length;
+    it('lets the instance restart from its reserve without any free space', async () => {
+      await instance.stop();
+      full.disk.fill();
+      const reserve = path.join(instance.workdir, 'disk-reserve');
+      const { size } = statSync(reserve);
       instance.start();
-      await waitUntil('the instance ends', () => !instance.isRunning);
-      assert.match(instance.log().slice(saidBefore), /ENOSPC/);
-      assert.deepEqual(readLog(instance.workdir).violations, []);
+      await full.set.leader();
+      assert.equal(await loadUntilRejected(), 0);
+      assert.ok(statSync(reserve).size < size);
     });
 
-    it('lets the instance continue once there is free space', async () => {
-      const { disk, set, writers } = full;
-      disk.grow();
-      instance.start();
-      await set.leader();
-      const { rows, violations } = await writers.read(instance);
-      assert.deepEqual([...violations, ...writers.settle(rows).violations], []);
+    it('accepts writes again, without a restart, once there is free space', async () => {
+      full.disk.grow();
+      await resumes();
+    });
 
-      const load = await writers.load(instance);
-      await waitUntil('writes are accepted', () => load.acknowledgements > 1000);
-      await load.finish();
-      const later = await writers.read(instance);
-      const settled = writers.settle(later.rows);
-      assert.deepEqual([...load.surprises, ...later.violations, ...settled.violations], []);
+    it('survives another program that fills it under writes', async () => {
+      await loadUntilRejected(async () => full.disk.fill());
+      full.disk.removeFiller();
+      await resumes();
     });
   });
 }

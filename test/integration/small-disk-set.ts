@@ -2,6 +2,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import type { Issue } from '../../runtime/src/contract/instance-status.ts';
 import { SeededRandom } from '../../runtime/src/testing/seeded-random.ts';
 import { ROWS } from '../soak/crash-rounds.ts';
 import { RowWriters } from '../soak/row-writers.ts';
@@ -18,6 +19,13 @@ export interface SmallDiskSet extends AsyncDisposable {
   /** The instance with the small disk. */
   readonly first: LocalInstance;
   readonly writers: RowWriters;
+}
+
+export async function diskIssueOf(instance: LocalInstance): Promise<Issue | undefined> {
+  const { issues } = await instance.status();
+  return issues.find(
+    ({ topic, message }) => topic === 'capacity' && message.startsWith('The disk'),
+  );
 }
 
 export async function startOnSmallDisk(

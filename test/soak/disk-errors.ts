@@ -1,5 +1,6 @@
 /**
- * In each round, one write or sync of the WAL fails under load, with EIO or ENOSPC.
+ * In each round, one write or sync of the WAL fails under load, with EIO or ENOSPC. The disk reports free space
+ * throughout, and the instance's reserve file does not help.
  *
  * The instance must exit, and log what an administrator should do. The rows of the failed call were never acknowledged,
  * so no acknowledged row may be missing after a restart. In a replica set, the other members must continue, and must

@@ -63,6 +63,8 @@ const EXPECTED: ReadonlySet<number> = new Set<number>([
   ...OPEN,
   errorNumber.NO_SUCH_SPACE,
 ]);
+/** This error has no number of its own. */
+const DISK_FULL = /Nothing was written: the disk of \S+ is full/;
 
 export function idOf(writer: number, number: number): string {
   return `${writer}-${String(number).padStart(5, '0')}`;
@@ -238,7 +240,10 @@ export class RowLoad {
     if (error === 0) return 'done';
     // A duplicate key error is expected only after an earlier request has failed. For example, the writer pipelines a
     // delete and then an insert of the same key. If the delete is rejected, the insert finds the row still there.
-    const isExpected = EXPECTED.has(error) || (error === TUPLE_FOUND && this.refusal !== undefined);
+    const isExpected =
+      EXPECTED.has(error) ||
+      DISK_FULL.test(message) ||
+      (error === TUPLE_FOUND && this.refusal !== undefined);
     if (!isExpected) this.surprises.push(`error ${error}: ${message}`);
     this.refusal ??= `error ${error}: ${message}`;
     this.stop();

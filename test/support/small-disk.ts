@@ -2,12 +2,13 @@
  * Mounts a small file system that fills up quickly, for an instance's working directory. It needs the right to mount.
  */
 import { spawnSync } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { appendFileSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 
 const SMALL = '24m';
 const LARGE = '96m';
+const FILLER = 'filler';
 
 export class SmallDisk {
   readonly #folder: string;
@@ -25,6 +26,19 @@ export class SmallDisk {
 
   grow(): void {
     insist(mount('-o', `remount,size=${LARGE}`, this.#folder));
+  }
+
+  /** Takes all free space with a file, as another program might. */
+  fill(): void {
+    try {
+      for (;;) appendFileSync(path.join(this.#folder, FILLER), new Uint8Array(1024 ** 2));
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'ENOSPC') throw error;
+    }
+  }
+
+  removeFiller(): void {
+    rmSync(path.join(this.#folder, FILLER));
   }
 
   /** Unmounts lazily, because a process that was just stopped may still have files open. */

@@ -112,6 +112,15 @@ groups:
         annotations:
           summary: '{{ $labels.alias }} uses {{ $value | humanizePercentage }} of memtx_memory.'
           runbook_url: docs/guides/alerts.md#tonearmmemoryfull
+      - alert: TonearmCapacityLow
+        # Streams have alerts of their own, which also consider how fast a backlog grows.
+        expr: tonearm_capacity_used_ratio{job="tonearm", resource!="stream"} >= 0.8
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.alias }} uses {{ $value | humanizePercentage }} of its capacity for {{ $labels.resource }}.'
+          runbook_url: docs/guides/alerts.md#tonearmcapacitylow
       - alert: TonearmDiskFull
         expr: tonearm_disk_free_bytes{job="tonearm"} / tonearm_disk_size_bytes{job="tonearm"} < 0.15
         for: 5m

@@ -219,7 +219,7 @@ const catalog = {
   RECEIPTS_FULL: {
     status: 503,
     message: 'The receipts of mutations have reached their memory limit.',
-    hint: 'Nothing was applied. Retry later, raise `receipt_memory`, or lower `idempotency_key_ttl`.',
+    hint: 'Nothing was applied. Retry later, or raise `memtx_memory`, or `receipt_memory` if it is set. A lower `idempotency_key_ttl` applies to new keys.',
   },
   STREAM_FULL: {
     status: 503,
@@ -245,6 +245,11 @@ const catalog = {
     status: 507,
     message: 'The memory limit for rows and indexes has been reached.',
     hint: 'Delete rows, raise `memtx_memory`, or add replica sets.',
+  },
+  DISK_FULL: {
+    status: 507,
+    message: 'The disk of the leader is full.',
+    hint: 'Nothing was applied, and reads still work. Expand the volume or remove other files from it; writes then resume without a restart.',
   },
   TRANSACTION_CONFLICT: {
     status: 409,

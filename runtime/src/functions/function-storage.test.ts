@@ -44,14 +44,19 @@ class World {
   readonly functions: FunctionStorage;
   readonly #role: RoleDefinition;
 
-  constructor(bytes: number, role: RoleDefinition, memoryBytes: number | undefined) {
+  constructor(
+    bytes: number,
+    role: RoleDefinition,
+    memoryBytes: number | undefined,
+    keysUseFreeMemory: boolean,
+  ) {
     this.storage = new EngineStorage(memoryBytes);
     this.#role = role;
     this.functions = new FunctionStorage({
       storage: () => this.storage,
       roles: () => [role],
       clock: { wallMs: () => this.now, monotonicMs: () => this.now, sleep: async () => undefined },
-      limits: { bytes, idempotencyKeyTtlMs: HOUR_MS },
+      limits: { bytes, keysUseFreeMemory, idempotencyKeyTtlMs: HOUR_MS },
     });
   }
 
@@ -59,8 +64,14 @@ class World {
     bytes = 1e8,
     functions: object = { add },
     memoryBytes?: number,
+    keysUseFreeMemory = false,
   ): Promise<World> {
-    const world = new World(bytes, { name: 'bank', functions: functions as never }, memoryBytes);
+    const world = new World(
+      bytes,
+      { name: 'bank', functions: functions as never },
+      memoryBytes,
+      keysUseFreeMemory,
+    );
     await createSpace(world.storage, {
       name: BUCKET_SPACE,
       format: bucketFormat,
@@ -266,6 +277,17 @@ describe('receipts', () => {
       [keys, 0],
     );
     assert.equal(await world.add('new', 0), keys + calls);
+  });
+
+  it('of idempotency keys may use free memory, and leave room for other calls', async () => {
+    const world = await World.start(200_000, { add }, 6e6, true);
+    await world.add('first', 0);
+    const keys = await fill(world, keyed);
+    const { liveBytes } = await world.storage.read((reader) => reader.memoryUse);
+    assert.ok(keys > 5000 && liveBytes >= 0.8 * 6e6, `${keys} keys, ${liveBytes} bytes`);
+    assert.equal(await world.add('plain', 0), keys);
+    await world.sweep(HOUR_MS + 1);
+    assert.equal(await world.add('new', 0, keyed), keys);
   });
 
   it('of a moving bucket are kept, and do not stop the sweep', async () => {

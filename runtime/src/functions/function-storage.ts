@@ -3,6 +3,7 @@
  * call's bucket.
  */
 import type { z } from 'zod';
+import { AppError } from '../foundation/app-error.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError, type ErrorCode, mayPassOnRetry } from '../foundation/errors.ts';
 import { refuseThenable } from '../foundation/refuse-thenable.ts';
@@ -58,6 +59,7 @@ const SWEEP_INTERVAL_MS = 1000;
  * so they are not recorded as such.
  */
 const OF_THE_STORAGE: ReadonlySet<ErrorCode> = new Set([
+  'DISK_FULL',
   'MEMORY_FULL',
   'OUTCOME_UNKNOWN',
   'READ_ONLY',
@@ -263,6 +265,7 @@ function requireSameKey(
 }
 
 export function isOfTheStorage(error: unknown): boolean {
+  if (error instanceof AppError) return false;
   return error instanceof ClusterError && (OF_THE_STORAGE.has(error.code) || mayPassOnRetry(error));
 }
 

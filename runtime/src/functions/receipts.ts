@@ -8,6 +8,7 @@
  * A receipt is never evicted early. When receipts reach their memory limit, new mutations are rejected instead.
  */
 import { sha256 } from '@noble/hashes/sha2.js';
+import type { Usage } from '../contract/capacity.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { decode } from '../net/core/msgpack/decode.ts';
@@ -24,6 +25,8 @@ import type { MutationRequest, Outcome } from './core/messages.ts';
 export interface ReceiptLimits {
   /** The memory limit for all receipts together. The receipts of calls with an idempotency key may use half of it. */
   readonly bytes: number;
+  /** Whether idempotency keys may grow beyond their half into memory that is free. Default: false. */
+  readonly keysUseFreeMemory?: boolean;
   readonly idempotencyKeyTtlMs: number;
 }
 
@@ -44,6 +47,8 @@ const SWEEP_ROWS = 500;
  */
 const INDEX_BYTES = 48;
 const DIGEST_BYTES = 16;
+/** Idempotency keys stop growing into free memory at this share of `memtx_memory`, which leaves the rest to rows. */
+const KEYS_UP_TO_SHARE = 0.8;
 
 function receiptSpace(name: string): SpaceDefinition {
   return {
@@ -87,6 +92,23 @@ export interface ReceiptSlot {
 /** The receipt of a mutation job. The prefix keeps it apart from those of calls. */
 export function jobReceiptSlot(bucketId: number, jobId: string, expires: number): ReceiptSlot {
   return { space: CALL_RECEIPTS, key: [bucketId, JOB_PREFIX + jobId], expires, requestHash: null };
+}
+
+/** Returns the memory that idempotency keys and the receipts of other calls use, and how much each may use now. */
+export function receiptUsage(
+  reader: Pick<MemoryTransaction, 'bytesOf' | 'memoryUse'>,
+  { bytes, keysUseFreeMemory = false }: ReceiptLimits,
+): { readonly keys: Usage; readonly calls: Usage } {
+  const keys = reader.bytesOf(KEY_RECEIPTS, INDEX_BYTES);
+  const calls = reader.bytesOf(CALL_RECEIPTS, INDEX_BYTES);
+  const half = bytes / 2;
+  if (!keysUseFreeMemory)
+    return { keys: { used: keys, limit: half }, calls: { used: calls, limit: bytes - keys } };
+  const { liveBytes, limitBytes } = reader.memoryUse;
+  return {
+    keys: { used: keys, limit: Math.max(half, keys + KEYS_UP_TO_SHARE * limitBytes - liveBytes) },
+    calls: { used: calls, limit: bytes - Math.min(keys, half) },
+  };
 }
 
 export class Receipts {
@@ -136,14 +158,17 @@ export class Receipts {
   }
 
   requireRoom(reader: MemoryTransaction, { space }: ReceiptSlot): void {
-    const { bytes } = this.#limits;
-    const ofKeys = reader.bytesOf(KEY_RECEIPTS, INDEX_BYTES);
-    if (space === KEY_RECEIPTS && ofKeys >= bytes / 2) {
+    const { bytes, keysUseFreeMemory = false } = this.#limits;
+    const { keys, calls } = receiptUsage(reader, this.#limits);
+    if (space === KEY_RECEIPTS && keys.used >= keys.limit) {
+      const why = keysUseFreeMemory
+        ? `take ${keys.used} bytes on this replica set, and ${100 * KEYS_UP_TO_SHARE} % of memtx_memory is in use. Nothing was written. Raise memtx_memory, delete rows, or add replica sets.`
+        : `take half of receipt_memory (${bytes} bytes) on this replica set. Nothing was written. Raise receipt_memory, or add replica sets.`;
       throw new ClusterError('RECEIPTS_FULL', {
-        message: `Idempotency keys take half of receipt_memory (${bytes} bytes) on this replica set. Nothing was written. Raise receipt_memory, or lower idempotency_key_ttl.`,
+        message: `Idempotency keys ${why} A lower idempotency_key_ttl applies to new keys.`,
       });
     }
-    if (ofKeys + reader.bytesOf(CALL_RECEIPTS, INDEX_BYTES) < bytes) return;
+    if (calls.used < calls.limit) return;
     throw new ClusterError('RECEIPTS_FULL', {
       message: `The receipts of recent mutations fill receipt_memory (${bytes} bytes) on this replica set. Nothing was written. Raise receipt_memory, return smaller results, or use a shorter timeout.`,
     });

@@ -5,6 +5,7 @@ import type { ConfigService } from '../config/config-service.ts';
 import { versionOf } from '../config/core/apply-patch.ts';
 import { topologyOf } from '../config/core/read-sections.ts';
 import { capabilities } from '../contract/capabilities.ts';
+import type { Capacity } from '../contract/capacity.ts';
 import type { InstanceIdentity } from '../contract/identity.ts';
 import type {
   ArchiveView,
@@ -24,6 +25,7 @@ import type { StorageService } from '../replication/storage-service.ts';
 import type { RoleHost } from '../roles/role-host.ts';
 import type { BucketService } from '../sharding/buckets/bucket-service.ts';
 import type { InstanceLifecycle } from './instance-lifecycle.ts';
+import { capacityIssues } from './issues/core/capacity-issues.ts';
 import { clusterIssues } from './issues/core/cluster-issues.ts';
 import { defaultCookieIssues } from './issues/core/default-cookie.ts';
 import type { InstanceOptions } from './options/core/instance-options.ts';
@@ -51,6 +53,7 @@ export interface DescribedInstance {
   readonly config: ConfigService;
   readonly roles: RoleHost;
   readonly keyring: Keyring;
+  readonly capacities: readonly Capacity[];
   readonly tls: Pick<InstanceTls, 'describe' | 'issues'> | undefined;
   readonly rotation: Pick<CookieRotation, 'isUnderWay' | 'issues'>;
   readonly replicaSet: DescribedReplicaSet | undefined;
@@ -126,11 +129,12 @@ function describeStranded(
 }
 
 function issuesOf(
-  { options, keyring, config, roles, replicaSet, tls, rotation }: DescribedInstance,
+  { options, keyring, config, roles, replicaSet, tls, rotation, capacities }: DescribedInstance,
   membership: readonly GossipView[],
 ): Issue[] {
   const storage = replicaSet?.storage.figures();
   return [
+    ...capacityIssues(capacities),
     ...config.issues(),
     ...roles.issues(),
     ...rotation.issues(),

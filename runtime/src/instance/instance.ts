@@ -80,6 +80,7 @@ import type { StateProvider } from '../state-provider/state-provider.ts';
 import type { DirectoryLock } from '../storage/adapters/directory-lock.ts';
 import { LmdbRowDatabase } from '../storage/adapters/lmdb-row-database.ts';
 import type { NodeDisk } from '../storage/adapters/node-disk.ts';
+import { DiskWatch } from '../storage/disk-watch.ts';
 import { archiveData } from './archive-data.ts';
 import { BackupServices } from './backup-services.ts';
 import { binaryPort } from './binary-port.ts';
@@ -91,6 +92,7 @@ import { InstanceConsole } from './instance-console.ts';
 import { InstanceLifecycle } from './instance-lifecycle.ts';
 import type { InstanceMembership } from './instance-membership.ts';
 import type { JobServices } from './job-services.ts';
+import { measureCapacity } from './measure-capacity.ts';
 import { type OpenedInstance, openInstance } from './open-instance.ts';
 import { readCookieFile } from './options/cookie-file.ts';
 import type { InstanceOptions } from './options/core/instance-options.ts';
@@ -158,6 +160,7 @@ export class Instance {
   readonly #peerConnections: InstanceConnections;
   readonly #internalCalls: InternalCalls;
   readonly #disk: NodeDisk;
+  readonly #diskWatch: DiskWatch;
   readonly #lock: DirectoryLock;
   readonly #membership: InstanceMembership;
   readonly #held: HeldLeadership;
@@ -204,6 +207,12 @@ export class Instance {
     this.#migrations = orderMigrations(options.migrations ?? []);
     this.#lock = opened.lock;
     this.#disk = opened.disk;
+    this.#diskWatch = new DiskWatch({
+      disk: opened.disk,
+      clock: systemClock,
+      logger: opened.logger,
+      isLeader: () => this.#replicaSet?.failover.current().kind === 'leader',
+    });
     this.#identity = opened.identity;
     this.#keyring = opened.keyring;
     this.#tls = opened.tls;
@@ -435,6 +444,7 @@ export class Instance {
       crud: () => this.#services.crud.stats.published(),
       failedLogins: () => this.#failedLogins.totals,
       work: () => this.work.figures(),
+      capacities: () => this.#capacities(),
     });
   }
 
@@ -554,6 +564,7 @@ export class Instance {
       logger: this.#logger,
       identity: this.#identity,
       disk: this.#disk,
+      isDiskFull: (when) => this.#diskWatch.isFull(when),
       peers: this.#peerConnections.control,
       pullPeers: this.#peerConnections.pulls,
       bucketPeers: this.#peerConnections.buckets,
@@ -649,8 +660,19 @@ export class Instance {
     return this.#methods;
   }
 
+  #capacities(): ReturnType<typeof measureCapacity> {
+    return measureCapacity({
+      store: this.#replicaSet?.storage.copies.store,
+      disk: this.#diskWatch,
+      receipts: this.#settings.receipts,
+      connections: this.#binaryPort?.connections ?? 0,
+      connectionsLimit: this.#settings.connectionsLimit,
+    });
+  }
+
   #status(): ReturnType<typeof describeInstance> {
     return describeInstance({
+      capacities: this.#capacities(),
       options: this.#settings,
       identity: this.#identity,
       runtimeVersion: RUNTIME_VERSION,

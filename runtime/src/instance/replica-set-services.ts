@@ -78,6 +78,7 @@ export interface ReplicaSetServicesOptions {
   readonly random: Random;
   readonly logger: Logger;
   readonly disk: Disk;
+  readonly isDiskFull: (when?: 'now') => boolean;
   readonly peers: Peers;
   /** The connections over which a follower pulls rows, so that replication and other calls do not block each other. */
   readonly pullPeers: Peers;

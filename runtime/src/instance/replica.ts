@@ -40,6 +40,7 @@ export interface ReplicaOptions
       | 'defer'
       | 'separatesUuids'
       | 'isClusterReadOnly'
+      | 'isDiskFull'
       | 'whyUnchangeable'
     >,
     Pick<CoordinatorServiceOptions, 'cookieHashes'> {

@@ -57,6 +57,13 @@ describe('the metrics of an instance', () => {
     assert.equal(answer.status, 200, JSON.stringify(answer.body));
   };
 
+  it('include the used share of each bounded resource', async () => {
+    for (const resource of ['disk', 'idempotency_keys', 'receipts', 'jobs', 'connections']) {
+      const share = await value('tonearm_capacity_used_ratio', `resource="${resource}",name=""`);
+      assert.ok(share >= 0 && share <= 1, resource);
+    }
+  });
+
   it('keep the names, types and labels of version 0.1.0', async () => {
     const text = await scrape();
     const { uuid } = await one.status();

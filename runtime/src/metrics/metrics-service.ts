@@ -54,6 +54,7 @@ export interface MetricsServiceOptions {
   readonly binaryPort: () => Snapshot['binaryPort'];
   readonly crud: () => Snapshot['crud'];
   readonly failedLogins: () => Snapshot['failedLogins'];
+  readonly capacities: () => Snapshot['capacities'];
   readonly work?: () => Promise<Pick<Snapshot, 'jobs' | 'streams'>>;
 }
 
@@ -188,6 +189,7 @@ export class MetricsService {
       loopLag: this.#loopLag,
       http: this.http.all,
       disk: options.disk.space(),
+      capacities: options.capacities(),
       leaderChanges: Object.keys(replicasets).map((uuid) => ({
         replicaSet: labelOf(replicasets, uuid),
         count: changesOf(uuid),

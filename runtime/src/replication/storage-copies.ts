@@ -44,6 +44,7 @@ export interface StorageCopiesOptions extends Naming {
   readonly leader: () => LeaderTerm | undefined;
   /** Returns the sequence number of the last WAL row that is known to be on all in-sync members. */
   readonly acknowledged: () => number;
+  readonly isDiskFull?: (when?: 'now') => boolean;
   /** Called after the leader's snapshot has replaced all local data. */
   readonly onJoined: () => void;
 }

@@ -6,6 +6,7 @@
  *   instead, and mode `eventual` waits only for the leader's own WAL.
  * - This instance can "promise" a term, which means that it rejects the rows of all lower terms. Before it confirms a
  *   promise, the term is durable on disk, and every row that was accepted earlier is in the WAL.
+ * - While the disk is full, a leader rejects writes and a follower takes no rows. Both still serve reads.
  * - All WAL operations run one at a time. If one fails, the instance stops, because the state of the disk is then
  *   unknown.
  */
@@ -74,6 +75,8 @@ export interface StorageServiceOptions extends Naming {
   readonly isClusterReadOnly?: () => boolean;
   /** Returns why the cluster rejects even the runtime's own changes, if it does. The result continues "The cluster". */
   readonly whyUnchangeable?: () => string | undefined;
+  /** Returns whether the disk is too full to accept rows. See `DiskWatch.isFull`. Default: false. */
+  readonly isDiskFull?: (when?: 'now') => boolean;
   /** The database for spaces with engine `disk`. Without it, there can be no such spaces. */
   readonly rowDatabase?: RowDatabase | undefined;
   /** Schedules `flush` for after the work of the current tick. Default: `afterTick`. */
@@ -93,6 +96,8 @@ interface CallOptions {
 export interface WriteOptions extends CallOptions {
   /** With `local`, the write is acknowledged as soon as the leader's WAL has it. Synchronous spaces reject this. */
   readonly ack?: 'local' | undefined;
+  /** Marks a small write without which a new leader cannot serve reads. It is accepted even if the disk is full. */
+  readonly isEssential?: boolean;
 }
 
 export interface ReadOptions extends CallOptions {
@@ -164,6 +169,7 @@ export class StorageService {
       store: this.#store,
       isWritable: () => this.isWritable,
       requireWritable: () => this.#requireWritable(),
+      requireDiskRoom: () => this.#requireDiskRoom(),
     });
     this.requests = new RequestStorage(this.#rows, options.logger);
     this.copies = new StorageCopies({
@@ -315,10 +321,7 @@ export class StorageService {
     try {
       result = work(transaction);
       refuseThenable(result);
-      if (why !== undefined && engine.rows.count > rowsBefore)
-        throw new ClusterError('READ_ONLY', {
-          message: `The cluster ${why}, so nothing was changed.`,
-        });
+      if (engine.rows.count > rowsBefore) this.#requireChangeable(why, options);
       if (options.ack === 'local') refuseSynchronous(engine, touched);
     } catch (error) {
       transaction.rollback();
@@ -350,6 +353,7 @@ export class StorageService {
   /** Writes WAL rows of another cluster as one transaction. Each payload is applied before the next one is asked for. */
   async replay(payloads: (engine: MemoryEngine) => Iterable<Uint8Array>): Promise<void> {
     const leader = this.#requireWritable();
+    this.#requireDiskRoom();
     const written = this.#store.replay(payloads(this.#store.usableEngine()), leader.term);
     await leader.wait(onInSyncMembers(written), 'OUTCOME_UNKNOWN', this.#limits.writeTimeoutMs);
   }
@@ -450,6 +454,10 @@ export class StorageService {
     ask: (next: PullRequest) => void = () => undefined,
   ): Promise<boolean> {
     if (this.#seenTerm > answer.term || answer.kind === 'join') return false;
+    // A full follower still takes the first row of a term, because a leader that needs a majority serves no reads
+    // before that row is acknowledged.
+    const hasWrites = answer.kind === 'rows' && !onlyBeginTerms(request.position, answer.batches);
+    if (hasWrites && this.#options.isDiskFull?.() === true) return false;
     const isReceived = await this.#store.receive(request.position, answer, () => {
       const next = buildNextRequest(this.#store, this, request);
       if (next !== undefined) ask(next);
@@ -557,6 +565,23 @@ export class StorageService {
     });
   }
 
+  /** Throws if a transaction that has changed rows must not commit. `why` is the result of `whyUnchangeable`. */
+  #requireChangeable(why: string | undefined, { isEssential = false }: WriteOptions): void {
+    if (why !== undefined)
+      throw new ClusterError('READ_ONLY', {
+        message: `The cluster ${why}, so nothing was changed.`,
+      });
+    if (!isEssential) this.#requireDiskRoom();
+  }
+
+  #requireDiskRoom(): void {
+    if (this.#options.isDiskFull?.() !== true) return;
+    const name = this.#options.nameOf?.(this.seat.uuid) ?? this.seat.uuid;
+    throw new ClusterError('DISK_FULL', {
+      message: `Nothing was written: the disk of ${name} is full. Expand its volume or remove other files from it; writes then resume.`,
+    });
+  }
+
   #checkWritable(): void {
     this.changes.notify();
     const { isWritable } = this;
@@ -565,6 +590,13 @@ export class StorageService {
     this.#wasWritable = isWritable;
     for (const listener of this.#listeners) listener(isWritable);
   }
+}
+
+/** Returns whether each of the batches after `position` is the first row of a term. */
+function onlyBeginTerms(position: Position, batches: readonly Batch[]): boolean {
+  return batches.every(
+    ({ term, rowCount }, at) => rowCount === 1 && term > (batches[at - 1] ?? position).term,
+  );
 }
 
 interface Follower {

@@ -1,3 +1,6 @@
+/** The file that holds disk space back for the moment when the volume is full. It contains no data. */
+export const RESERVE_FILE = 'disk-reserve';
+
 /** The working directory of an instance. Paths are relative to it and use `/` as the separator. */
 export interface Disk {
   /** Returns undefined if the file does not exist. */

@@ -37,6 +37,8 @@ const ROLLBACK_CHECK_MS = 1000;
 /** A stream can start before the role or the migration that creates its space, so a short absence is normal. */
 const ABSENCE_MS_MAX = 30_000;
 
+const ESSENTIAL = { isEssential: true };
+
 export class StreamStorage {
   readonly changes: Notifier;
   readonly catalog: Declarations<AnyStream>;
@@ -82,7 +84,7 @@ export class StreamStorage {
   /** Runs on a leader before it serves calls or receives buckets. */
   async prepare(): Promise<void> {
     const storage = this.#host.storage();
-    if (this.wanted.length > 0) await storage.write((rows) => this.#define(rows));
+    if (this.wanted.length > 0) await storage.write((rows) => this.#define(rows), ESSENTIAL);
     await this.#defined();
     await this.checkRollback();
   }
@@ -106,14 +108,16 @@ export class StreamStorage {
     this.#wasRolledBack = isRolledBack;
     if (this.stored.length === 0) return;
     const { storage, logger } = this.#host;
-    const missed = await storage().write((rows) =>
-      rows.withReserve(() => {
-        this.#noteAbsences(rows);
-        const names = this.#noteTerm(rows);
-        for (const { name } of storedStreams(rows))
-          if (isRolledBack || names.includes(name)) rows.requireStreamCopies(name);
-        return names;
-      }),
+    const missed = await storage().write(
+      (rows) =>
+        rows.withReserve(() => {
+          this.#noteAbsences(rows);
+          const names = this.#noteTerm(rows);
+          for (const { name } of storedStreams(rows))
+            if (isRolledBack || names.includes(name)) rows.requireStreamCopies(name);
+          return names;
+        }),
+      ESSENTIAL,
     );
     for (const stream of missed)
       logger.warn(

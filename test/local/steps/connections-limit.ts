@@ -20,6 +20,11 @@ export function connectionsLimit(shared: SharedCluster): void {
     const taken: IprotoClient[] = [];
     while (taken.length < CONNECTIONS_LIMIT) taken.push(await waitUntil('it is taken', connect));
     assert.equal(await connect(), undefined);
+    const { issues } = await router.status();
+    assert.match(
+      issues.find(({ topic }) => topic === 'capacity')?.message ?? '',
+      /connections_limit/,
+    );
     taken[0]?.close();
     await waitUntil('another is taken', async () => (await connect()) !== undefined);
   });

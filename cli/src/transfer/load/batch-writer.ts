@@ -29,6 +29,7 @@ const NOT_WRITTEN = [
   'WRONG_BUCKET',
   'NO_ROUTE_TO_BUCKET',
   'STREAM_FULL',
+  'DISK_FULL',
   'READ_ONLY',
 ];
 const MAY_BE_STORED =

@@ -21,6 +21,7 @@ import { isSettled, readTopology } from '../topology.ts';
 import type { Reason, Verdict } from '../verdict.ts';
 import { managedSections } from '../wanted-sections.ts';
 import { memberSets } from '../wanted-sets.ts';
+import { withCapacityWarning } from './capacity-warning.ts';
 import { buildConditions, type Fact } from './conditions.ts';
 import { clusterKstatus, isUnapplied } from './kstatus.ts';
 import { readiness } from './readiness.ts';
@@ -115,7 +116,7 @@ function factsOf(snapshot: ClusterSnapshot, verdicts: readonly Verdict[]): reado
     serving,
     upToDate(verdicts, outage),
     progressing(verdicts, missing),
-    degraded(verdicts),
+    withCapacityWarning(degraded(verdicts), snapshot),
     specValid(verdicts),
     bootstrapped(snapshot),
     singlePointOfFailure(snapshot),

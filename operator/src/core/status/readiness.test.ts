@@ -41,6 +41,20 @@ function staysGreen(world: RolloutWorld): string {
   return messages.join('\n');
 }
 
+describe('a resource that is nearly full', () => {
+  it('is shown in Degraded, which stays false', () => {
+    const snapshot = editStatus(running().snapshot(), `${SET}-0`, (status) => ({
+      ...status,
+      issues: [{ level: 'warning', topic: 'capacity', message: 'The disk is 85 % full.' }],
+    }));
+    const { status, reason, message } = conditionIn(snapshot, 'Degraded') ?? {};
+    assert.deepEqual(
+      [status, reason, message, conditionIn(snapshot, 'Ready')?.status],
+      ['False', 'CapacityLow', `Instance ${SET}-0: The disk is 85 % full.`, 'True'],
+    );
+  });
+});
+
 describe('an ordinary change', () => {
   it('stays Ready when count is raised', () => {
     const world = running();

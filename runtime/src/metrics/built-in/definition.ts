@@ -3,6 +3,7 @@
  */
 import type { StandbyFigures } from '../../backup/standby/standby-service.ts';
 import type { BackupFigures } from '../../backup/wal-archiving.ts';
+import type { Capacity } from '../../contract/capacity.ts';
 import type { Topology } from '../../contract/cluster-config.ts';
 import type { InstanceStatus } from '../../contract/instance-status.ts';
 import type { CrudFigures } from '../../crud/router/crud-stats.ts';
@@ -30,6 +31,7 @@ export interface Snapshot {
   readonly loopLag: Latency;
   readonly http: readonly RouteLatency[];
   readonly disk: DiskSpace;
+  readonly capacities: readonly Capacity[];
   readonly leaderChanges: readonly { readonly replicaSet: string; readonly count: number }[];
   /** Leader changes in total, including those of replica sets that have since been removed. */
   readonly failovers: number;

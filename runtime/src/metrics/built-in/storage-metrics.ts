@@ -1,4 +1,5 @@
 /** Metrics of memory, spaces, the WAL and replication. */
+import { shareOf } from '../../contract/capacity.ts';
 import type { FollowerProgress } from '../../replication/core/leader-progress.ts';
 import type { SpaceStats } from '../../storage/core/memory/engine-stats.ts';
 import { type BuiltInMetric, gauge, group } from './definition.ts';
@@ -114,6 +115,16 @@ export const storageMetrics: readonly BuiltInMetric[] = [
   ...group('info', [
     gauge('tonearm_disk_free_bytes', 'Free space on the data volume', ({ disk }) => disk.freeBytes),
     gauge('tonearm_disk_size_bytes', 'Size of the data volume', ({ disk }) => disk.totalBytes),
+    gauge(
+      'tonearm_capacity_used_ratio',
+      'Used share, from 0 to 1, of disk, idempotency_keys, receipts, jobs, connections, or the stream of that name',
+      ({ capacities }) =>
+        capacities.map((one) => ({
+          labels: { resource: one.resource, name: one.name ?? '' },
+          value: shareOf(one),
+        })),
+      ['resource', 'name'],
+    ),
     gauge(
       'tnt_info_lsn',
       'Sequence number of the last WAL row',

@@ -69,6 +69,8 @@ export interface RowAccess {
   readable(): MemoryEngine;
   /** Returns the engine for a write. Throws unless this instance is the leader and its lease is valid now. */
   writable(): MemoryEngine;
+  /** Throws `DISK_FULL` if the disk has no room for a write. */
+  requireDiskRoom?(): void;
   /**
    * Records that statements on these spaces added `rowCount` rows to the WAL, and returns the sequence number of the
    * last of those rows.
@@ -243,6 +245,7 @@ export class RequestStorage implements IprotoStorage {
 
   keepNumber(spaceId: number, tuple: Uint8Array): void {
     const engine = this.#access.writable();
+    this.#access.requireDiskRoom?.();
     const { definition, sequenceField } = engine.catalog.byId(spaceId);
     const number = decode(tuple, locateField(tuple, 0, sequenceField)) as Integer;
     const sequence = definition.indexes[0]?.sequence ?? '';
@@ -270,6 +273,7 @@ export class RequestStorage implements IprotoStorage {
    */
   #leading(bucketId: number, mode: 'read' | 'write'): MemoryEngine {
     const engine = this.#access.writable();
+    if (mode === 'write') this.#access.requireDiskRoom?.();
     if (bucketId === 0) return engine;
     const { buckets } = engine;
     const isOpen = mode === 'read' ? buckets.isReadable(bucketId) : buckets.isWritable(bucketId);

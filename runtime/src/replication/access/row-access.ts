@@ -22,6 +22,7 @@ export interface StorageRowAccessOptions {
   readonly isWritable: () => boolean;
   /** Throws unless this instance is the leader and its lease is valid now. */
   readonly requireWritable: () => LeaderTerm;
+  readonly requireDiskRoom: () => void;
 }
 
 export class StorageRowAccess implements RowAccess {
@@ -79,6 +80,10 @@ export class StorageRowAccess implements RowAccess {
   writable(): MemoryEngine {
     if (!this.#holds()) this.#renew();
     return this.#options.store.usableEngine();
+  }
+
+  requireDiskRoom(): void {
+    this.#options.requireDiskRoom();
   }
 
   committed(rowCount: number, spaces: Iterable<number>): number {

@@ -15,21 +15,25 @@ export interface MoveDiskRowsOptions {
   readonly limits: MoveRowsLimits;
   /** Returns the last acknowledged row. Only rows up to it are moved, because they are never truncated. */
   readonly acknowledged: () => number;
+  readonly isDiskFull?: (when?: 'now') => boolean;
 }
 
 export async function moveDiskRows(
-  { store, clock, limits, acknowledged }: MoveDiskRowsOptions,
+  { store, clock, limits, acknowledged, isDiskFull }: MoveDiskRowsOptions,
   signal: AbortSignal,
 ): Promise<void> {
   const { moveRowsMs, moveRowsSliceMs } = limits;
   const isUsed = (): boolean => store.engine.disk?.isUsed === true;
+  // On a full disk the rows wait in memory. They are in the WAL, and a failed write to the database would be fatal.
+  const lacksRoom = (): boolean =>
+    isDiskFull?.(store.engine.disk?.hasWaitingRows === true ? 'now' : undefined) === true;
   for (let hasMore = false; ; ) {
     if (!isUsed()) await store.changes.until(isUsed, signal);
     await clock.sleep(hasMore ? moveRowsSliceMs : moveRowsMs, signal);
     if (store.hasFailed) return;
     // No rows are moved to disk while the data is still loading, because indexes are built from the rows in memory.
     hasMore = false;
-    if (!store.isComplete) continue;
+    if (!store.isComplete || lacksRoom()) continue;
     const untilMs = clock.monotonicMs() + moveRowsSliceMs;
     const isEnough = (): boolean => clock.monotonicMs() >= untilMs;
     try {

@@ -285,12 +285,15 @@ function hasRows(reader: Reader): boolean {
 }
 
 /**
- * Returns whether an error is transient: a peer did not respond, this instance is not the leader at the moment, or the
- * cluster is read-only.
+ * Returns whether an error is transient: a peer did not respond, this instance is not the leader at the moment, the
+ * cluster is read-only, or the disk is full.
  */
 function isPassing(error: unknown): boolean {
   if (error instanceof AppError) return false;
-  if (error instanceof ClusterError && (error.status === 504 || error.code === 'READ_ONLY'))
+  if (
+    error instanceof ClusterError &&
+    (error.status === 504 || ['READ_ONLY', 'DISK_FULL'].includes(error.code))
+  )
     return true;
   return mayPassOnRetry(error);
 }

@@ -77,6 +77,7 @@ const OF_INSTANCE: ReadonlySet<string> = new Set([
   'STATE_FORBIDS',
   'NOT_READY',
   'MEMORY_FULL',
+  'DISK_FULL',
   'READ_ONLY',
   'WRONG_BUCKET',
   'BUCKET_MOVING',

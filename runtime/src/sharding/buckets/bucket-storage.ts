@@ -18,7 +18,10 @@ export interface BucketStorage extends Pick<SpaceStorage, 'makeReady'> {
   readonly isWritable: boolean;
   /** The current bucket table, which may reflect unacknowledged writes. */
   readonly buckets: BucketTable;
-  write<T>(work: (changes: MemoryTransaction) => T, options?: WriteRowOptions): Promise<T>;
+  write<T>(
+    work: (changes: MemoryTransaction) => T,
+    options?: WriteRowOptions & { readonly isEssential?: boolean },
+  ): Promise<T>;
   read<T>(
     work: (reader: MemoryTransaction) => T,
     options?: { readonly consistency?: 'acknowledged' | 'local' },

@@ -2,7 +2,8 @@
  * Implements `Disk` on a real file system.
  *
  * Durable operations fsync both the file and its parent folder. A file is replaced by writing a temporary file and
- * renaming it, so a crash leaves either the old or the new version.
+ * renaming it, so a crash leaves either the old or the new version. A write that finds the volume full is repeated with
+ * space from the reserve file. A failed fsync of appended data is never repeated, because the kernel may have dropped the data.
  */
 import fs, { closeSync, constants, openSync, statfsSync, writeFileSync, writeSync } from 'node:fs';
 import { type FileHandle, mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises';
@@ -10,6 +11,7 @@ import path from 'node:path';
 import { promisify } from 'node:util';
 import type { AppendFile, Disk, DiskSpace } from '../disk.ts';
 import { diskFailure } from './disk-failure.ts';
+import { DiskReserve } from './disk-reserve.ts';
 
 const TEMPORARY_SUFFIX = '.tmp~';
 /**
@@ -23,9 +25,15 @@ const fsync = promisify(fs.fsync);
 
 export class NodeDisk implements Disk {
   readonly #root: string;
+  readonly #reserve: DiskReserve;
 
   constructor(root: string) {
     this.#root = path.resolve(root);
+    this.#reserve = new DiskReserve(this.#root);
+  }
+
+  growReserve(bytes: number): void {
+    this.#reserve.grow(bytes);
   }
 
   async read(file: string): Promise<Uint8Array | undefined> {
@@ -45,14 +53,17 @@ export class NodeDisk implements Disk {
     const target = this.#resolve(file);
     const temporary = `${target}${TEMPORARY_SUFFIX}`;
     try {
-      const descriptor = await this.#create(temporary);
-      try {
-        writeFileSync(descriptor, bytes);
-        await fsync(descriptor);
-      } finally {
-        closeSync(descriptor);
-      }
-      await rename(temporary, target);
+      // Each attempt writes the temporary file from its start, so it does not depend on an earlier fsync.
+      await this.#reserve.cover(bytes.length, async () => {
+        const descriptor = await this.#create(temporary);
+        try {
+          writeFileSync(descriptor, bytes);
+          await fsync(descriptor);
+        } finally {
+          closeSync(descriptor);
+        }
+        await rename(temporary, target);
+      });
       await syncFolder(path.dirname(target));
     } catch (error) {
       throw explained(error, file);
@@ -74,10 +85,12 @@ export class NodeDisk implements Disk {
   async openAppend(file: string): Promise<AppendFile> {
     const target = this.#resolve(file);
     await this.#makeFolder(path.dirname(target));
-    const handle = await open(target, constants.O_WRONLY | constants.O_CREAT);
+    const handle = await this.#reserve.cover(0, () =>
+      open(target, constants.O_WRONLY | constants.O_CREAT),
+    );
     const { size } = await handle.stat();
     if (size === 0) await syncFolder(path.dirname(target));
-    return new NodeAppendFile(handle, size, file);
+    return new NodeAppendFile(handle, size, file, this.#reserve);
   }
 
   async truncate(file: string, size: number): Promise<void> {
@@ -91,7 +104,7 @@ export class NodeDisk implements Disk {
     const source = this.#resolve(from);
     const target = this.#resolve(to);
     await this.#makeFolder(path.dirname(target));
-    await rename(source, target);
+    await this.#reserve.cover(0, () => rename(source, target));
     await syncFolder(path.dirname(target));
     if (path.dirname(source) !== path.dirname(target)) await syncFolder(path.dirname(source));
   }
@@ -135,7 +148,7 @@ export class NodeDisk implements Disk {
 
   /** Creates a folder and any missing parents. Each new folder's parent is synced, which makes the folder durable. */
   async #makeFolder(folder: string): Promise<void> {
-    const first = await mkdir(folder, { recursive: true });
+    const first = await this.#reserve.cover(0, () => mkdir(folder, { recursive: true }));
     if (first === undefined) return;
     for (let made = folder; made.length >= first.length; made = path.dirname(made)) {
       await syncFolder(path.dirname(made));
@@ -148,8 +161,10 @@ class NodeAppendFile implements AppendFile {
   readonly #handle: FileHandle;
   #end: number;
   readonly #file: string;
+  readonly #reserve: DiskReserve;
 
-  constructor(handle: FileHandle, end: number, file: string) {
+  constructor(handle: FileHandle, end: number, file: string, reserve: DiskReserve) {
+    this.#reserve = reserve;
     this.#handle = handle;
     this.#end = end;
     this.#file = file;
@@ -157,13 +172,13 @@ class NodeAppendFile implements AppendFile {
 
   write(bytes: Uint8Array): void {
     let written = 0;
-    try {
-      while (written < bytes.length) {
-        const left = bytes.length - written;
+    while (written < bytes.length) {
+      const left = bytes.length - written;
+      try {
         written += writeSync(this.#handle.fd, bytes, written, left, this.#end + written);
+      } catch (error) {
+        if (!this.#reserve.rescues(error, left)) throw explained(error, this.#file);
       }
-    } catch (error) {
-      throw explained(error, this.#file);
     }
     this.#end += written;
   }

@@ -183,7 +183,7 @@ export const optionDefinitions = {
     type: 'number',
     default: 0,
     description:
-      'The part of `memtx_memory` that the [receipts of mutations](functions.md#receipts) may use, in bytes. 0 means a quarter.',
+      'The part of `memtx_memory` that the [receipts of mutations](functions.md#receipts) may use, in bytes. 0 means a quarter, and lets idempotency keys also use memory that is free.',
   },
   idempotency_key_ttl: {
     type: 'number',
@@ -277,7 +277,11 @@ export interface InstanceOptions {
   readonly guestAccess: GuestAccess;
   readonly connectionsLimit: number;
   readonly callroWrites: boolean;
-  readonly receipts: { readonly bytes: number; readonly idempotencyKeyTtlMs: number };
+  readonly receipts: {
+    readonly bytes: number;
+    readonly keysUseFreeMemory: boolean;
+    readonly idempotencyKeyTtlMs: number;
+  };
   readonly consoleSocket: string;
   readonly consoleRemote: boolean;
   readonly webUi: { readonly prefix: string; readonly hiddenPages: readonly string[] };
@@ -520,8 +524,10 @@ function readReceipts(
   read: ReturnType<typeof reader>,
   memoryBytes: number,
 ): InstanceOptions['receipts'] {
+  const given = readAtLeast(read, 'receipt_memory', 0);
   return {
-    bytes: readAtLeast(read, 'receipt_memory', 0) || memoryBytes / 4,
+    bytes: given || memoryBytes / 4,
+    keysUseFreeMemory: given === 0,
     idempotencyKeyTtlMs: 1000 * readAtLeast(read, 'idempotency_key_ttl', 1),
   };
 }

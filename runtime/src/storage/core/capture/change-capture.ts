@@ -102,6 +102,19 @@ export class ChangeCapture {
     return this.#bySpace.get(space.name);
   }
 
+  /** Returns each stream with the size of its backlog. */
+  backlogs(): readonly { readonly stream: StoredStream; readonly bytes: number }[] {
+    const { catalog } = this.#engine;
+    const definitions = catalog.find(STREAM_SPACE);
+    if (definitions === undefined || definitions.size === 0) return [];
+    return [...definitions.handles()].flatMap((handle) => {
+      const stream = streamOf(this.#decode(handle));
+      // The log can be missing while a snapshot loads.
+      const log = catalog.find(logName(stream.name));
+      return log === undefined ? [] : [{ stream, bytes: backlogBytes(log) }];
+    });
+  }
+
   /** Throws if a change cannot be captured. `size` is that of the new tuple, or 0 for a delete. */
   requireRoom(streams: Streams, space: MemorySpace, size: number): void {
     if (size > IMAGES_BYTES_MAX) {
@@ -351,7 +364,11 @@ export class ChangeCapture {
 }
 
 function isFull({ log, limitBytes }: CapturingStream): boolean {
-  return log.tupleBytes + log.size * EVENT_OVERHEAD_BYTES >= limitBytes;
+  return backlogBytes(log) >= limitBytes;
+}
+
+function backlogBytes(log: MemorySpace): number {
+  return log.tupleBytes + log.size * EVENT_OVERHEAD_BYTES;
 }
 
 function bucketOf({ sharding }: MemorySpace, handle: number): number {

@@ -161,6 +161,10 @@ export class DiskRows implements DiskContext {
     return this.#isUsed;
   }
 
+  get hasWaitingRows(): boolean {
+    return this.#waiting.length > 0;
+  }
+
   /** Whether a new engine has taken over the on-disk store, which makes this engine's disk spaces out of date. */
   get isStale(): boolean {
     return this.#isRetired && this.#isUsed;

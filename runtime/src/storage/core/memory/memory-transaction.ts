@@ -1,5 +1,6 @@
 /** A transaction of the memory engine. It takes and returns rows as JavaScript values. */
 
+import type { MemoryUse } from '../../../contract/memory-use.ts';
 import { assert } from '../../../foundation/assert.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import { plainValue } from '../../../net/core/msgpack/decode-exact.ts';
@@ -32,6 +33,7 @@ import { encodeKey, encodeTuple } from '../spaces/tuple-bytes.ts';
 import { countHidden } from './bucket-walk.ts';
 import { encodedOperations } from './encoded-operations.ts';
 import type { MemoryIndex } from './indexes/memory-index.ts';
+import { liveMemoryBytes } from './live-memory.ts';
 import type { MemoryRows } from './memory-rows.ts';
 import { MemorySchema } from './memory-schema.ts';
 import type { MemorySpace } from './memory-space.ts';
@@ -93,6 +95,12 @@ export class MemoryTransaction implements OpenTransaction {
   bytesOf(name: string, overhead: number): number {
     const { tupleBytes, size } = this.#engine.catalog.byName(name);
     return tupleBytes + size * overhead;
+  }
+
+  /** The memory that rows and indexes need, and their limit. */
+  get memoryUse(): MemoryUse {
+    const { memory } = this.#engine;
+    return { liveBytes: liveMemoryBytes(memory), limitBytes: memory.budget.limitBytes };
   }
 
   /** Lets `work` exceed the memory limit a little. This is for transactions that need some memory to free more. */
