@@ -51,7 +51,7 @@ for (const mode of sampleOf(['write', 'fsync'])) {
     it('lets the instance restart from its reserve without any free space', async () => {
       await instance.stop();
       full.disk.fill();
-      const reserve = path.join(instance.workdir, 'disk-reserve');
+      const reserve = path.join(instance.workdir, 'data/disk-reserve');
       const { size } = statSync(reserve);
       instance.start();
       await full.set.leader();

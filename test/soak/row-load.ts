@@ -128,10 +128,13 @@ export class RowLoad {
     const count = 2 + random.integer(TRANSACTION_MAX - 1);
     this.#taken.clear();
     const statements = Array.from({ length: count }, () => this.#statement());
+    let unanswered = count;
+    let afterStatements = (): void => undefined;
     for (const { type, body, change } of statements) {
       const judge = (reply: IprotoReply): void => {
         if (this.#judge(reply) === 'refused') refused.add(change);
         else if (reply.error === WAL_IO) failed.add(change);
+        if (--unanswered === 0) afterStatements();
       };
       client.send(type, body, judge, stream);
       if (random.chance(0.2)) this.#between();
@@ -149,7 +152,12 @@ export class RowLoad {
       for (const change of isWithout) ledger.refuse(step, change);
       this.#answered(reply, step);
     };
-    client.send(requestType.COMMIT, [], ended, stream);
+    // If every statement was rejected, the commit has nothing to wait for, and its success can overtake their errors.
+    const committed = (reply: IprotoReply): void => {
+      if (reply.error === 0 && unanswered > 0) afterStatements = () => ended(reply);
+      else ended(reply);
+    };
+    client.send(requestType.COMMIT, [], committed, stream);
   }
 
   /** Sends a standalone request, for a row that the open transaction does not touch. */
