@@ -94,21 +94,25 @@ export function jobReceiptSlot(bucketId: number, jobId: string, expires: number)
   return { space: CALL_RECEIPTS, key: [bucketId, JOB_PREFIX + jobId], expires, requestHash: null };
 }
 
-/** Returns the memory that idempotency keys and the receipts of other calls use, and how much each may use now. */
-export function receiptUsage(
+/** Returns the memory that idempotency keys use, and how much they may use now. */
+export function keyUsage(
   reader: Pick<MemoryTransaction, 'bytesOf' | 'memoryUse'>,
   { bytes, keysUseFreeMemory = false }: ReceiptLimits,
-): { readonly keys: Usage; readonly calls: Usage } {
-  const keys = reader.bytesOf(KEY_RECEIPTS, INDEX_BYTES);
-  const calls = reader.bytesOf(CALL_RECEIPTS, INDEX_BYTES);
-  const half = bytes / 2;
-  if (!keysUseFreeMemory)
-    return { keys: { used: keys, limit: half }, calls: { used: calls, limit: bytes - keys } };
+): Usage {
+  const used = reader.bytesOf(KEY_RECEIPTS, INDEX_BYTES);
+  if (!keysUseFreeMemory) return { used, limit: bytes / 2 };
   const { liveBytes, limitBytes } = reader.memoryUse;
-  return {
-    keys: { used: keys, limit: Math.max(half, keys + KEYS_UP_TO_SHARE * limitBytes - liveBytes) },
-    calls: { used: calls, limit: bytes - Math.min(keys, half) },
-  };
+  return { used, limit: Math.max(bytes / 2, used + KEYS_UP_TO_SHARE * limitBytes - liveBytes) };
+}
+
+/** Returns the same for the receipts of other calls. Keys that have grown into free memory take nothing from them. */
+export function callUsage(
+  reader: Pick<MemoryTransaction, 'bytesOf'>,
+  { bytes, keysUseFreeMemory = false }: ReceiptLimits,
+): Usage {
+  const keys = reader.bytesOf(KEY_RECEIPTS, INDEX_BYTES);
+  const limit = bytes - (keysUseFreeMemory ? Math.min(keys, bytes / 2) : keys);
+  return { used: reader.bytesOf(CALL_RECEIPTS, INDEX_BYTES), limit };
 }
 
 export class Receipts {
@@ -159,8 +163,8 @@ export class Receipts {
 
   requireRoom(reader: MemoryTransaction, { space }: ReceiptSlot): void {
     const { bytes, keysUseFreeMemory = false } = this.#limits;
-    const { keys, calls } = receiptUsage(reader, this.#limits);
-    if (space === KEY_RECEIPTS && keys.used >= keys.limit) {
+    const keys = space === KEY_RECEIPTS ? keyUsage(reader, this.#limits) : undefined;
+    if (keys !== undefined && keys.used >= keys.limit) {
       const why = keysUseFreeMemory
         ? `take ${keys.used} bytes on this replica set, and ${100 * KEYS_UP_TO_SHARE} % of memtx_memory is in use. Nothing was written. Raise memtx_memory, delete rows, or add replica sets.`
         : `take half of receipt_memory (${bytes} bytes) on this replica set. Nothing was written. Raise receipt_memory, or add replica sets.`;
@@ -168,6 +172,7 @@ export class Receipts {
         message: `Idempotency keys ${why} A lower idempotency_key_ttl applies to new keys.`,
       });
     }
+    const calls = callUsage(reader, this.#limits);
     if (calls.used < calls.limit) return;
     throw new ClusterError('RECEIPTS_FULL', {
       message: `The receipts of recent mutations fill receipt_memory (${bytes} bytes) on this replica set. Nothing was written. Raise receipt_memory, return smaller results, or use a shorter timeout.`,

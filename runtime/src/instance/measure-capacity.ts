@@ -1,6 +1,6 @@
 /** Measures the bounded resources of an instance. Its capacity issues and metrics both come from this one list. */
 import type { Capacity } from '../contract/capacity.ts';
-import { type ReceiptLimits, receiptUsage } from '../functions/receipts.ts';
+import { callUsage, keyUsage, type ReceiptLimits } from '../functions/receipts.ts';
 import { JOB_SPACE } from '../jobs/core/job-row.ts';
 import type { ReplicaStore } from '../replication/store/replica-store.ts';
 import { diskUsage } from '../storage/core/disk-room.ts';
@@ -46,8 +46,9 @@ function ofEngine(engine: MemoryEngine, limits: ReceiptLimits): readonly Capacit
     return space === undefined ? 0 : space.tupleBytes + space.size * overhead;
   };
   const { limitBytes } = engine.memory.budget;
-  const memoryUse = { liveBytes: liveMemoryBytes(engine.memory), limitBytes };
-  const { keys, calls } = receiptUsage({ bytesOf, memoryUse }, limits);
+  const memoryUse = { liveBytes: liveMemoryBytes(engine), limitBytes };
+  const keys = keyUsage({ bytesOf, memoryUse }, limits);
+  const calls = callUsage({ bytesOf }, limits);
   const jobs = bytesOf(JOB_SPACE, 0);
   const jobsLimit = Math.max(jobs + limitBytes - memoryUse.liveBytes, limitBytes * JOBS_SHARE_MIN);
   return [

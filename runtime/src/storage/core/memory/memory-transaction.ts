@@ -100,7 +100,7 @@ export class MemoryTransaction implements OpenTransaction {
   /** The memory that rows and indexes need, and their limit. */
   get memoryUse(): MemoryUse {
     const { memory } = this.#engine;
-    return { liveBytes: liveMemoryBytes(memory), limitBytes: memory.budget.limitBytes };
+    return { liveBytes: liveMemoryBytes(this.#engine), limitBytes: memory.budget.limitBytes };
   }
 
   /** Lets `work` exceed the memory limit a little. This is for transactions that need some memory to free more. */
