@@ -27,8 +27,12 @@ const FILES_IN_A_BATCH = 50;
 
 const SIMULATION = /^test\/simulation\/(simulation|main)\.test\.ts$/;
 const UNIT = /^(runtime|operator|cli|ui|examples)\/|^test\/(?!local|contract|integration)/;
-/** The tests of the planner run models of whole clusters. They start first, so that they do not run alone at the end. */
-const LONG_UNIT = /^operator\/src\/core\//;
+/**
+ * The planner's tests run models of whole clusters, which is pure computation. They use the CPU time that other tests
+ * leave while they wait, in several processes so that what remains at the end does not run on one core.
+ */
+const PLANNER = /^operator\/src\/core\//;
+const PLANNER_JOBS = 3;
 
 /** The suites that count as two parallel jobs, because they keep two cores busy or depend on a short lease. */
 const DEMANDING = new RegExp(
@@ -60,7 +64,9 @@ function inParallel(files: readonly string[]): readonly Job[] {
   const take = (pattern: RegExp): string[] =>
     [...left].filter((file) => pattern.test(file) && left.delete(file));
   const simulations = take(SIMULATION).map((file) => ({ files: [file], isBackground: true }));
-  const units = [...take(LONG_UNIT), ...take(UNIT)];
+  const shares = Map.groupBy(take(PLANNER), (_, index) => index % PLANNER_JOBS);
+  const planners = [...shares.values()].map((share) => ({ files: share, isBackground: true }));
+  const units = take(UNIT);
   const demanding = take(DEMANDING);
   const batches = Array.from(
     { length: Math.ceil(units.length / FILES_IN_A_BATCH) },
@@ -70,6 +76,7 @@ function inParallel(files: readonly string[]): readonly Job[] {
   );
   return [
     ...simulations,
+    ...planners,
     ...take(UP).map((file) => ({ files: [file], slots: UP_SLOTS })),
     ...batches,
     ...demanding.map((file) => ({ files: [file], slots: 2 })),
