@@ -14,6 +14,7 @@ import {
   transact,
 } from '../../../test-doubles/reference-engine/random-steps.ts';
 import { ReferenceEngine } from '../../../test-doubles/reference-engine/reference-engine.ts';
+import { BUCKET_SPACE, bucketFormat, bucketIndexes } from '../buckets/bucket-row.ts';
 import type { Engine, UpdateOperation } from '../engine.ts';
 import { RowCodec } from '../rows.ts';
 import type { FieldOptions, IndexOptions } from '../spaces/space-definition.ts';
@@ -397,6 +398,26 @@ describe('the memory engine', () => {
       (error: unknown) => error instanceof ClusterError && error.code === 'MEMORY_FULL',
     );
     assert.ok(rows > 1_000);
+  });
+
+  it('changes the state of a bucket although its memory is full', () => {
+    const engine = new MemoryEngine({ memoryBytes: 8 * 1024 * 1024 });
+    create(engine, ['id']);
+    transact(engine, (tx) => {
+      tx.createSpace(BUCKET_SPACE, { format: bucketFormat });
+      for (const index of bucketIndexes) tx.createIndex(BUCKET_SPACE, index);
+    });
+    const put = (space: string, row: readonly unknown[]): unknown =>
+      transact(engine, (tx) => tx.replace(space, row));
+    put(BUCKET_SPACE, [1, 'active', 1, null, null]);
+    engine.memory.budget.add(8 * 1024 * 1024);
+    const sending = [1, 'sending', 2, 'f86e7394-c25c-47ab-920a-fd4142234037', null];
+    put(BUCKET_SPACE, sending);
+    assert.deepEqual(
+      transact(engine, (tx) => tx.select(BUCKET_SPACE, [])),
+      [sending],
+    );
+    assert.throws(() => put('space', [1, 'x'.repeat(5_000)]), { code: 'MEMORY_FULL' });
   });
 
   it('stores tuples of every size, and frees their pages', () => {

@@ -422,7 +422,9 @@ export class MemorySpace {
       this.sharding?.requireFree(found);
       this.#refuseDuplicate(index);
     }
-    if (!this.#memory.arena.hasRoomFor(size)) this.#memory.budget.refuse(this.name);
+    // A full instance must still change the state of its buckets, or it could not send any away. Each has one small row.
+    if (!this.#memory.arena.hasRoomFor(size) && this.name !== BUCKET_SPACE)
+      this.#memory.budget.refuse(this.name);
   }
 
   /**
