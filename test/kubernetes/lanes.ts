@@ -26,6 +26,7 @@ const lanes = [
   { name: 'packed', nodes: 1, pattern: /^soak\/packed/ },
   { name: 'harness', nodes: 1, pattern: /^soak\/harness/ },
   { name: 'recovery', nodes: 3, pattern: /^soak\/recovery/ },
+  { name: 'capacity', nodes: 3, pattern: /^soak\/capacity/ },
   { name: 'scenarios', nodes: 3, pattern: /^soak\// },
 ] as const;
 

@@ -5,7 +5,6 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import type { Backup } from '@tonearm/operator/api';
-import { connect } from '@tonearm/runtime/client';
 import { Archive, NodeStores, overviewOf } from '@tonearm/runtime/data';
 import { employees as space } from '../../examples/employees/roles/employee-space.ts';
 import { S3_BUCKET, S3_KEYS, type S3Server, startS3 } from '../support/s3.ts';
@@ -44,19 +43,8 @@ describe('a cluster with backups in S3', {
     await employees.condition('WalArchived', 'True');
   }
 
-  async function clientOf(employees: Employees) {
-    const cookie = await employees.kubectl(
-      'get',
-      'secret/employees-cookie',
-      '-o',
-      'jsonpath={.data.cookie}',
-    );
-    const addresses = `${(await employees.pod('employees-router-1-0')).status.podIP}:3301`;
-    return connect({ addresses, password: atob(cookie), timeoutMs: 60_000 });
-  }
-
   async function rowsOf(employees: Employees): Promise<readonly unknown[]> {
-    const client = await clientOf(employees);
+    const client = await employees.client();
     const found = [];
     for await (const row of client.space(space).pairs([])) found.push(row);
     await client.close();
@@ -113,7 +101,7 @@ describe('a cluster with backups in S3', {
     rows = await rowsOf(original);
     assert.ok(rows.length >= 100);
     time = await archived();
-    const client = await clientOf(original);
+    const client = await original.client();
     await client.space(space).truncate();
     await client.close();
     assert.deepEqual(await rowsOf(original), []);
