@@ -5,10 +5,10 @@
  * A pass runs in short steps between transactions. Writes between two steps can make it miss a tuple or an index node,
  * which only leaves that memory to the next pass.
  */
+import type { Catalog } from './catalog.ts';
 import type { MemoryIndex } from './indexes/memory-index.ts';
 import type { MemoryBudget } from './memory-budget.ts';
-import type { MemoryRows } from './memory-rows.ts';
-import type { MemorySpace } from './memory-space.ts';
+import type { MemorySpace, SpaceMemory } from './memory-space.ts';
 import { PAGE_BYTES } from './size-classes.ts';
 
 /**
@@ -29,10 +29,16 @@ function worthwhileBytes({ usedBytes, limitBytes }: MemoryBudget): number {
   return Math.max(PAGE_BYTES, limitBytes / (usedBytes > TIGHT_SHARE * limitBytes ? 128 : 32));
 }
 
+interface CompactedEngine {
+  readonly catalog: Catalog;
+  readonly memory: SpaceMemory;
+  readonly isOpen: boolean;
+}
+
 export class Compactor {
   /** Set while other work holds handles across steps. */
   isPaused = false;
-  readonly #engine: MemoryRows;
+  readonly #engine: CompactedEngine;
   #pass: Generator<void, void> | undefined;
   /**
    * The reclaimable bytes that were left by a pass that gained nothing, such as those in pages that hold cached rows of
@@ -40,7 +46,7 @@ export class Compactor {
    */
   #stuckBytes = 0;
 
-  constructor(engine: MemoryRows) {
+  constructor(engine: CompactedEngine) {
     this.#engine = engine;
   }
 
