@@ -49,13 +49,15 @@ for (const mode of sampleOf(['write', 'fsync'])) {
     });
 
     it('lets the instance restart from its reserve without any free space', async () => {
+      const { rows } = await full.writers.read(instance);
       await instance.stop();
       full.disk.fill();
       const reserve = path.join(instance.workdir, 'data/disk-reserve');
       const { size } = statSync(reserve);
       instance.start();
       await full.set.leader();
-      assert.equal(await loadUntilRejected(), 0);
+      await loadUntilRejected();
+      assert.deepEqual((await full.writers.read(instance)).rows, rows);
       assert.ok(statSync(reserve).size < size);
     });
 
