@@ -8,3 +8,4 @@ export { describeUnsealedTakeover } from './backup/core/takeover-message.ts';
 export { BUCKETS_DO_NOT_FIT, COPIES_TO_RECEIVE, REPLICAS_LABEL } from './contract/bucket-intake.ts';
 export { CAPACITY_TOPIC } from './contract/capacity.ts';
 export { MEMORY_SHARE_MAX, type MemoryUse, usedShareOf } from './contract/memory-use.ts';
+export { hasNeverSynced } from './contract/never-synced.ts';

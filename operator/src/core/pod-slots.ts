@@ -5,6 +5,7 @@
  */
 
 import type { InstanceStatus } from '@tonearm/runtime/contract';
+import { hasNeverSynced } from '@tonearm/runtime/internal';
 import type { ReplicaSet } from '../api/v1alpha1/replica-set.ts';
 import { replicaSetUuidOf } from './identity.ts';
 import { instancesOf } from './lookup.ts';
@@ -63,20 +64,9 @@ export function isPresent(slot: PodSlot): boolean {
   return slot.server !== undefined && slot.status?.uuid === slot.server.uuid;
 }
 
-/** In these states an instance has finished reading its own files, so its WAL position says what it holds. */
-const RECOVERED_STATES = [
-  'ConnectingFullmesh',
-  'BoxConfigured',
-  'ConfiguringRoles',
-  'RolesConfigured',
-  'OperationError',
-];
-
-/** Whether the instance has joined, but has never received anything from a leader, and so holds no data. */
-export function hasNeverSynced(slot: PodSlot): boolean {
-  const { state = '', replicaSet } = slot.status ?? {};
-  if (!isPresent(slot) || !RECOVERED_STATES.includes(state)) return false;
-  return replicaSet?.position.sequence === 0 && !replicaSet.writable;
+/** Whether the instance has joined but never synced, and so holds no data. */
+export function isEmptyMember(slot: PodSlot): boolean {
+  return isPresent(slot) && slot.status !== undefined && hasNeverSynced(slot.status);
 }
 
 export function isDown({ instance }: PodSlot): boolean {

@@ -41,6 +41,8 @@ export const capabilities = [
   'intermediate-ca',
   /** Receives a bucket that stays writable at its source during the copy. */
   'writable-transfers',
+  /** Restores a lost replica set although some of its members are running, if they have never synced. */
+  'restore-despite-empty-members',
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

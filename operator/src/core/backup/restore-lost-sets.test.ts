@@ -8,7 +8,7 @@ import {
 } from '@tonearm/runtime/contract';
 import { ANNOTATIONS } from '../../api/names.ts';
 import type { ModelWorld } from '../../testing/model-world.ts';
-import { editStatus, joinedAfter, settledWorld, silence, tell } from '../../testing/snapshots.ts';
+import { editStatus, settledWorld, silence, tell } from '../../testing/snapshots.ts';
 import { joinInstances } from '../rules/join-instances.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import type { Action } from '../verdict.ts';
@@ -41,7 +41,7 @@ function withCapability(snapshot: ClusterSnapshot): ClusterSnapshot {
     (edited, { podName }) =>
       editStatus(edited, podName, (status) => ({
         ...status,
-        capabilities: ['replica-set-restore'],
+        capabilities: ['replica-set-restore', 'restore-despite-empty-members'],
       })),
     snapshot,
   );
@@ -132,18 +132,19 @@ describe('a member that has joined but never synced', () => {
     assert.doesNotMatch(tell(joinInstances(empty(world.snapshot()))).join(), /the others have/);
   });
 
-  it('is expelled when the restore is requested, and the annotation stays', () => {
-    const { world } = open([PODS[0]!]);
-    const snapshot = empty(observe(world));
-    const verdicts = [...restoreLostSets(snapshot), ...joinInstances(snapshot)];
+  it('does not keep a requested restore from starting', () => {
+    const snapshot = empty(observe(open([PODS[0]!]).world));
     assert.deepEqual(
-      verdicts.map(({ kind }) => kind),
-      ['edit'],
+      actionsOf(snapshot).map(({ kind }) => kind),
+      ['restore-sets'],
     );
-    assert.deepEqual(
-      joinedAfter(snapshot, verdicts),
-      world.joined().filter((pod) => pod !== PODS[1]),
-    );
+    assert.deepEqual(joinInstances(snapshot), []);
+  });
+
+  it('must be emptied by hand on an older runtime, which the advice says first', () => {
+    const snapshot = empty(withDestination(open([PODS[0]!], false).world.snapshot()));
+    const advice = tell(joinInstances(snapshot)).join();
+    assert.match(advice, /start every instance with an empty volume.*To discard the rows instead/);
   });
 
   it('is not mistaken for one that is still reading its files', () => {

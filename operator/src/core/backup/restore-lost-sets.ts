@@ -3,12 +3,10 @@
  * `tonearm.dev/restore-from-backup`. An instance of another replica set does the work, including the config change.
  * Each request from the operator advances the restore by one step.
  *
- * A member that has joined but never synced counts as empty. It is expelled first, because only blank instances can be
- * restored, and it joins again as a follower afterwards.
+ * A member that has joined but never synced counts as empty. The restore expels it, and it then joins again as a follower.
  *
  * The annotation is removed as soon as the set has data, so that it never applies to a later loss.
  */
-import { expelInstance } from '@tonearm/runtime/config';
 import {
   BACKUP_SECTION,
   describeLostBuckets,
@@ -18,10 +16,9 @@ import {
 } from '@tonearm/runtime/contract';
 import { ANNOTATIONS } from '../../api/names.ts';
 import type { ReplicaSet } from '../../api/v1alpha1/replica-set.ts';
-import { editTopology } from '../config-draft.ts';
 import { isBeingExpelled } from '../heirs.ts';
 import { replicaSetUuidOf } from '../identity.ts';
-import { hasNeverSynced, isBlank, isPresent, type PodSlot, podSlotsOf } from '../pod-slots.ts';
+import { isBlank, isEmptyMember, isPresent, type PodSlot, podSlotsOf } from '../pod-slots.ts';
 import { namespaceOf } from '../resources/names.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
 import { type Action, act, type Verdict, wait } from '../verdict.ts';
@@ -55,8 +52,10 @@ export function isRestoreWanted(snapshot: ClusterSnapshot, replicaSet: ReplicaSe
 export function isRestorable(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): boolean {
   const members = membersOf(snapshot, replicaSet);
   if (!hasBackups(snapshot) || !members.some(isBlank)) return false;
-  return members.every(
-    (slot) => (isBlank(slot) && canRestore(slot.status)) || hasNeverSynced(slot),
+  return members.every((slot) =>
+    isBlank(slot)
+      ? canRestore(slot.status)
+      : isEmptyMember(slot) && slot.status?.capabilities?.includes('restore-despite-empty-members'),
   );
 }
 
@@ -67,7 +66,7 @@ export function hasBackups({ config }: ClusterSnapshot): boolean {
 function hasData(members: readonly PodSlot[]): boolean {
   // A replica set that has never had a leader consists only of members that never synced, and has lost nothing.
   if (members.length > 0 && members.every(isPresent)) return true;
-  return members.some((slot) => isPresent(slot) && !hasNeverSynced(slot));
+  return members.some((slot) => isPresent(slot) && !isEmptyMember(slot));
 }
 
 export function restoreCommand(snapshot: ClusterSnapshot, replicaSet: ReplicaSet): string {
@@ -95,10 +94,6 @@ function advance(snapshot: ClusterSnapshot, sets: readonly ReplicaSet[]): readon
     const message = `The restore of ${subject} waits for instance ${silent.name} to respond.`;
     return [wait(RESTORING, message)];
   }
-  const empty = sets
-    .filter((set) => isRestorable(snapshot, set))
-    .flatMap((set) => membersOf(snapshot, set).filter(hasNeverSynced));
-  if (empty.length > 0) return empty.map(expelEmpty);
   const address = findCoordinator(snapshot);
   if (address === undefined) {
     const message = `${subject} cannot be restored: no running instance has a runtime that supports it. Update spec.image.`;
@@ -115,15 +110,6 @@ function advance(snapshot: ClusterSnapshot, sets: readonly ReplicaSet[]): readon
   }
   const message = `${subject} has lost its data, and is being restored${progressOf(last?.restore)}.`;
   return [act([action], RESTORING, message), { kind: 'complain', reason: RESTORING, message }];
-}
-
-function expelEmpty({ name, server }: PodSlot): Verdict {
-  return {
-    kind: 'edit',
-    edit: editTopology((topology) => expelInstance(topology, server?.uuid ?? '')),
-    reason: 'ReplacingInstance',
-    message: `Instance ${name} has never synced, so it is expelled and will join again after the restore.`,
-  };
 }
 
 /** Picks the instance that runs the restore. That instance holds the restore plan, so the choice should not vary. */

@@ -28,7 +28,7 @@ import { acceptsLoss } from '../drain.ts';
 import { isBeingExpelled } from '../heirs.ts';
 import { replicaSetUuidOf } from '../identity.ts';
 import { placeOf } from '../place.ts';
-import { hasNeverSynced, isBlank, isPresent, type PodSlot, podSlotsOf } from '../pod-slots.ts';
+import { isBlank, isEmptyMember, isPresent, type PodSlot, podSlotsOf } from '../pod-slots.ts';
 import { resolveRoles, storesBuckets, unknownRoles } from '../roles.ts';
 import { awaitImageForRoles } from '../rollout/new-roles.ts';
 import type { ClusterSnapshot } from '../snapshot.ts';
@@ -191,7 +191,7 @@ function findLostLeader(
   const others = podSlotsOf(snapshot, replicaSet).filter(
     (slot) => slot.server !== undefined && !isBlank(slot),
   );
-  const areThere = others.every(isPresent) && !others.every(hasNeverSynced);
+  const areThere = others.every(isPresent) && !others.every(isEmptyMember);
   return areThere ? blank[0]?.server?.uuid : undefined;
 }
 

@@ -43,11 +43,6 @@ function surveyed(...statuses: readonly (InstanceStatus | undefined)[]): Surveye
 describe('a replica set is not lost', () => {
   const cases: readonly [string, InstanceStatus | undefined, RegExp][] = [
     ['has its data', running(A), /a still has its data/],
-    [
-      'has never synced, until it is restarted blank',
-      { ...running(A), replicaSet: { position: { term: 0, sequence: 0 } } } as InstanceStatus,
-      /a has joined, .* holds no data\. Restart it with an empty data directory/,
-    ],
     ['cannot boot', { ...running(A), state: 'BootError' }, /a still has its data/],
     ['is unresponsive, even if it is disabled', undefined, /a does not respond at a:2/],
     ['has another configured instance at its address', running(NEW_A), /is not blank/],
@@ -79,6 +74,24 @@ it('blank instances take the names, settings and priorities of the lost members'
   assert.deepEqual(replicasets, {
     [SET]: { ...topology.replicasets[SET], failover_priority: [NEW_B, NEW_A] },
   });
+});
+
+it('a member that has never synced does not block the restore, and is expelled by it', () => {
+  const replicaSet = { position: { term: 0, sequence: 0 }, writable: false };
+  const empty = (uuid: string) => ({ ...running(uuid), replicaSet }) as InstanceStatus;
+  const lost = requireLost(surveyed(blank(NEW_A), empty(B)), CLUSTER);
+  const { servers, replicasets } = replaceMembers(topology, [lost]);
+  assert.deepEqual([servers[A], servers[B]], ['expelled', 'expelled']);
+  assert.deepEqual(replicasets[SET]?.failover_priority, [NEW_A]);
+  assert.throws(() => requireLost(surveyed(empty(A), empty(B)), CLUSTER), /it is not lost/);
+  const recovering = { ...empty(B), state: 'RecoveringSnapshot' } as const;
+  assert.throws(() => requireLost(surveyed(blank(NEW_A), recovering), CLUSTER), /b still has/);
+});
+
+it('a restore that is being followed is still reported after another member has joined', () => {
+  const record = { uuid: SET, id: 'first', instances: [A] } as SetRestoreRecord;
+  assert.equal(findRestore(surveyed(running(A), running(B)), [record], 'first'), record);
+  assert.equal(findRestore(surveyed(running(A), running(B)), [record], undefined), undefined);
 });
 
 it('an earlier restore is not reported for a set that may have been lost again', () => {

@@ -3,9 +3,11 @@
  *
  * A replica set counts as lost only if a blank instance (one without a cluster config) responds at the address of each
  * of its members. No response is not enough, because a silent member may still have the rows, or even accept writes.
+ * The exception is a member that has joined but never synced. It holds no data, and the restore expels it.
  */
 import type { ReplicaSetConfig, Server, Topology } from '../../../contract/cluster-config.ts';
 import type { InstanceStatus } from '../../../contract/instance-status.ts';
+import { hasNeverSynced } from '../../../contract/never-synced.ts';
 import type { SetRestoreRecord } from '../../../contract/replica-set-restore.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 
@@ -23,6 +25,7 @@ export interface SurveyedSet extends ReplicaSetConfig {
 }
 
 export interface LostSet extends SurveyedSet {
+  /** The members that a blank instance replaces. Those that have never synced are left out. */
   readonly members: readonly (Member & { readonly status: InstanceStatus })[];
 }
 
@@ -48,16 +51,16 @@ export function isPresent({ uuid, status }: Member): boolean {
   return status?.uuid === uuid;
 }
 
-function isBlank({ status }: Member): boolean {
-  return status?.state === 'Unconfigured' && status.config.version === 0;
+function isBlank(member: Member): member is LostSet['members'][number] {
+  return member.status?.state === 'Unconfigured' && member.status.config.version === 0;
 }
 
-function hasNeverSynced({ state, replicaSet }: InstanceStatus): boolean {
-  return state === 'RolesConfigured' && replicaSet?.position.sequence === 0;
+function isEmpty(member: Member): boolean {
+  return isPresent(member) && member.status !== undefined && hasNeverSynced(member.status);
 }
 
-export function isLost(set: SurveyedSet): set is LostSet {
-  return set.members.every(isBlank);
+export function isLost({ members }: SurveyedSet): boolean {
+  return members.some(isBlank) && members.every((member) => isBlank(member) || isEmpty(member));
 }
 
 /**
@@ -67,7 +70,8 @@ export function isLost(set: SurveyedSet): set is LostSet {
 export function requireLost(set: SurveyedSet, clusterUuid: string): LostSet {
   const ordered = set.members.toSorted((a, b) => Number(isPresent(b)) - Number(isPresent(a)));
   const [obstacle] = ordered.flatMap((member) => findObstacle(member, set, clusterUuid) ?? []);
-  if (obstacle === undefined && isLost(set)) return set;
+  if (obstacle === undefined && isLost(set))
+    return { ...set, members: set.members.filter(isBlank) };
   throw new ClusterError('STATE_FORBIDS', {
     field: 'replicaSets',
     message: `Replica set ${set.alias} was not restored, because ${obstacle ?? 'it is not lost'}.`,
@@ -80,9 +84,7 @@ function findObstacle(member: Member, set: SurveyedSet, clusterUuid: string): st
   if (status === undefined) {
     return `${alias} does not respond at ${address}, and may still have its data. Start it, with an empty data directory if its own is lost`;
   }
-  if (isPresent(member) && hasNeverSynced(status)) {
-    return `${alias} has joined, although it has never synced and holds no data. Restart it with an empty data directory, and try again`;
-  }
+  if (isEmpty(member)) return undefined;
   if (isPresent(member)) return `${alias} still has its data, which a restore never overwrites`;
   const stranger = `the instance at ${address}, the address of ${alias},`;
   if (!isBlank(member)) return `${stranger} is not blank: its state is "${status.state}"`;
@@ -93,14 +95,17 @@ function findObstacle(member: Member, set: SurveyedSet, clusterUuid: string): st
 
 /**
  * Expels the members of the lost replica sets. The empty instance at each member's address takes over its name,
- * settings and failover priority.
+ * settings and failover priority. A member that has never synced gets no successor, and must not stay, because it could
+ * become the leader while the others load their data.
  */
 export function replaceMembers(topology: Topology, sets: readonly LostSet[]): Topology {
   const servers = { ...topology.servers };
   const replicasets = { ...topology.replicasets };
   for (const { uuid: set, members, isStorage: _isStorage, ...settings } of sets) {
-    for (const { uuid, server, status } of members) {
-      servers[uuid] = 'expelled';
+    for (const [uuid, server] of Object.entries(topology.servers)) {
+      if (server !== 'expelled' && server.replicaset_uuid === set) servers[uuid] = 'expelled';
+    }
+    for (const { server, status } of members) {
       servers[status.uuid] = { ...server, uri: status.uri, disabled: false };
     }
     const priority = settings.failover_priority.flatMap(
@@ -115,7 +120,8 @@ export function replaceMembers(topology: Topology, sets: readonly LostSet[]): To
  * Returns the record of the restore that gave the replica set its current members, if any.
  *
  * If a member does not respond, it may have lost its data again, so the record is not returned. The exception is the
- * restore with the ID `followed`, whose progress the caller is polling. Its record is returned despite silent members.
+ * restore with the ID `followed`, whose progress the caller is polling. Its record is returned despite silent members,
+ * and despite members that have joined since.
  */
 export function findRestore(
   { uuid, members }: SurveyedSet,
@@ -126,7 +132,11 @@ export function findRestore(
   const isRestored = (member: Member): boolean =>
     record?.instances.includes(member.uuid) === true &&
     (isPresent(member) || (member.status === undefined && record.id === followed));
-  return members.every(isRestored) ? record : undefined;
+  const counted =
+    record?.id === followed
+      ? members.filter((one) => record?.instances.includes(one.uuid))
+      : members;
+  return counted.length > 0 && counted.every(isRestored) ? record : undefined;
 }
 
 /** Explains why a restored replica set is not ready. Returns undefined once it has a leader and all members in sync. */
