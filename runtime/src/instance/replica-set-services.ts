@@ -59,7 +59,7 @@ import { openSpace } from '../sharding/spaces/space-access.ts';
 import { StrandedSpaces } from '../sharding/spaces/stranded-spaces.ts';
 import { UniqueIndexWarnings } from '../sharding/spaces/unique-index-warnings.ts';
 import type { StateProvider } from '../state-provider/state-provider.ts';
-import { shardedShare } from '../storage/core/memory/bucket-sizes.ts';
+import { measureBuckets, shardedShare } from '../storage/core/memory/bucket-sizes.ts';
 import type { Disk } from '../storage/disk.ts';
 import type { RowDatabase } from '../storage/row-database.ts';
 import type { BackupServices } from './backup-services.ts';
@@ -423,6 +423,10 @@ export class ReplicaSetServices implements JoinedReplicaSet {
       groups: () => vshardGroupsOf(config()),
       configVersion: () => config()?.meta.version ?? 0,
       usedBytes: () => this.storage.figures().memoryUsedBytes,
+      measure: (from, lastId) =>
+        this.storage.read(() => measureBuckets(this.storage.copies.store.engine, from, lastId), {
+          consistency: 'local',
+        }),
       isLeader: () => this.isWritable && !isFrozen(config()?.sections),
       isLed: (uuid) => this.#isLed(uuid),
       onRound: this.#options.onRebalancerRound,

@@ -92,6 +92,18 @@ const writeSchema = z.object({
   args: z.array(z.unknown()),
 });
 
+const sizeCursorSchema = z.object({
+  bucketId: z.int().min(1),
+  within: z.object({ space: z.int(), after: z.instanceof(Uint8Array) }).optional(),
+});
+
+const measureSchema = z.object({ from: sizeCursorSchema, lastId: z.int().min(1) });
+
+const sizesSchema = z.object({
+  sizes: z.array(z.object({ id: z.int(), rows: z.int(), bytes: z.int() })),
+  next: sizeCursorSchema.nullable(),
+});
+
 interface BucketRoutes {
   readonly version: string;
   /** The readable buckets, or null if the caller sent the current `version` and so already has them. */
@@ -124,6 +136,7 @@ export const bucketMethods = {
 export const rebalancerMethods = {
   view: { name: 'rebalancer.view', input: EMPTY, output: z.array(rebalancerViewSchema) },
   bytes: { name: 'rebalancer.bytes', input: EMPTY, output: z.number() },
+  sizes: { name: 'rebalancer.sizes', input: measureSchema, output: sizesSchema },
 } satisfies PeerMethods;
 
 export const spaceMethods = {

@@ -3,7 +3,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { Console } from '../../console.ts';
 import { explainTerms } from '../../help-text.ts';
 import { addKubernetesOption, addTargetOptions, groupOption } from '../../target-options.ts';
-import type { GroupOptions, PlanOptions } from '../rebalance/rebalance.ts';
+import type { GroupOptions, PlanOptions, StatusOptions } from '../rebalance/rebalance.ts';
 
 export function addRebalanceCommands(
   program: Command,
@@ -19,12 +19,12 @@ export function addRebalanceCommands(
     addKubernetesOption(
       addTargetOptions(rebalance.command(name).description(description), stateOption),
     );
-  add('status', 'show the buckets of each replica set and the progress of rebalancing').action(
-    async (options: GroupOptions) => {
+  add('status', 'show the buckets of each replica set and the progress of rebalancing')
+    .option('--largest', 'also list the ten largest buckets of each group; this reads every row')
+    .action(async (options: StatusOptions) => {
       const { printRebalancer } = await import('../rebalance/rebalance.ts');
       await printRebalancer(options, console);
-    },
-  );
+    });
   add(
     'plan',
     'preview which buckets would move with the current or other weights, without moving any',
@@ -98,6 +98,8 @@ const EXAMPLES = `
 Examples:
   # Show how many buckets each replica set of the local cluster has.
   tonearm rebalance status
+  # Also show which buckets hold the most data.
+  tonearm rebalance status --largest
   # Preview what would move if shop-storage-3 had the weight 2, or gave up all its buckets.
   tonearm rebalance plan --weight shop-storage-3=2
   tonearm rebalance plan --weight shop-storage-3=0

@@ -1,6 +1,7 @@
 /** Renders `tonearm rebalance status` and `plan`. */
 import type {
   BalancedGroup,
+  OperationOutput,
   RebalancePreview,
   RebalancerOverview,
 } from '@tonearm/runtime/contract';
@@ -65,6 +66,27 @@ function rowOf(
     buckets === null ? 'silent' : pinned > 0 ? `${buckets} (${pinned} pinned)` : `${buckets}`,
     share === null ? '-' : `${share}`,
     gives.join(', '),
+  ];
+}
+
+export function renderLargest(largest: OperationOutput<'getLargestBuckets'>): readonly string[] {
+  const { group, buckets, unmeasured } = largest;
+  const rows = buckets.map((one) => [
+    `${one.id}`,
+    one.replicaSet,
+    `${one.rows}`,
+    renderBytes(one.bytes),
+  ]);
+  return [
+    '',
+    `Largest buckets of group ${group}:`,
+    ...(rows.length === 0
+      ? ['No rows were found.']
+      : renderTable([['BUCKET', 'REPLICA SET', 'ROWS', 'SIZE'], ...rows])),
+    ...unmeasured.map(
+      (name) =>
+        `${name} was not measured: its leader does not respond, or runs a version before 0.4.0.`,
+    ),
   ];
 }
 

@@ -3,7 +3,7 @@ import { adminRequest } from '@tonearm/runtime/contract';
 import { callAdmin } from '../../connection/admin-client.ts';
 import { findTarget, type TargetOptions } from '../../connection/admin-target.ts';
 import type { Console } from '../../console.ts';
-import { renderGroups, renderPreview } from './rebalance-table.ts';
+import { renderGroups, renderLargest, renderPreview } from './rebalance-table.ts';
 
 export interface GroupOptions extends TargetOptions {
   readonly output: 'table' | 'json';
@@ -14,12 +14,24 @@ export interface PlanOptions extends GroupOptions {
   readonly weight: Readonly<Record<string, number>>;
 }
 
-export async function printRebalancer(options: GroupOptions, console: Console): Promise<void> {
-  const overview = await callAdmin(
-    await findTarget(options, process.env),
-    adminRequest('getRebalancer'),
+export interface StatusOptions extends GroupOptions {
+  readonly largest?: boolean;
+}
+
+export async function printRebalancer(options: StatusOptions, console: Console): Promise<void> {
+  const target = await findTarget(options, process.env);
+  const overview = await callAdmin(target, adminRequest('getRebalancer'));
+  const lines = renderGroups(overview, console);
+  if (options.largest !== true) {
+    print(overview, lines, options, console);
+    return;
+  }
+  const largest = await Promise.all(
+    overview.groups
+      .filter(({ isBootstrapped }) => isBootstrapped)
+      .map(({ group }) => callAdmin(target, adminRequest('getLargestBuckets', { group }))),
   );
-  print(overview, renderGroups(overview, console), options, console);
+  print({ ...overview, largest }, [...lines, ...largest.flatMap(renderLargest)], options, console);
 }
 
 export async function printPlan(options: PlanOptions, console: Console): Promise<void> {

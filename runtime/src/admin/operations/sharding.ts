@@ -16,6 +16,7 @@ export const shardingImplementations: Implementations<typeof shardingOperations>
   },
   getRebalancer: (_, { admin }) => admin.rebalancer.overview(),
   getBucketMap: ({ input }, { admin }) => admin.rebalancer.map(input.group),
+  getLargestBuckets: ({ input }, { admin }) => admin.rebalancer.largest(input.group, input.count),
   planRebalance: ({ input }, { admin }) => admin.rebalancer.preview(input),
   pinBuckets: ({ input }, { admin }) => admin.rebalancer.pin(true, input),
   unpinBuckets: ({ input }, { admin }) => admin.rebalancer.pin(false, input),

@@ -70,6 +70,21 @@ export const shardingOperations = {
     input: groupSchema,
     output: bucketMapSchema,
   },
+  getLargestBuckets: {
+    summary: 'Measure all buckets, and list the largest',
+    route: 'GET /admin/rebalancer/largest',
+    right: 'read',
+    input: groupSchema.extend({ count: z.coerce.number().int().min(1).max(1000).default(10) }),
+    output: z.object({
+      group: z.string(),
+      buckets: z.array(
+        z.object({ id: z.int(), replicaSet: z.string(), rows: z.int(), bytes: z.int() }),
+      ),
+      unmeasured: z
+        .array(z.string())
+        .describe('The replica sets whose leader did not respond, or runs a version before 0.4.0.'),
+    }),
+  },
   planRebalance: {
     summary: 'Preview a change of weights',
     route: 'POST /admin/rebalancer/plan',

@@ -24,12 +24,15 @@ import { loadsOf } from './core/decide-rebalance.ts';
 import { findBlockers } from './core/find-blockers.ts';
 import { previewRebalance } from './core/preview-rebalance.ts';
 import { type BucketCopy, dropCopy, exportCopy, listDoubled } from './doubled-buckets.ts';
+import { findLargestBuckets, type LargestBuckets } from './largest-buckets.ts';
 import { type PinRequest, pinBuckets } from './pin-buckets.ts';
 import { remakeLostBuckets } from './remake-buckets.ts';
 
 export interface RebalancerApi {
   overview(): Promise<RebalancerOverview>;
   map(group: string): Promise<BucketMap>;
+  /** Measures every bucket of the group, and returns the `count` largest. */
+  largest(group: string, count: number): Promise<LargestBuckets>;
   preview(request: PreviewRequest): Promise<RebalancePreview>;
   /**
    * Pauses or resumes rebalancing of one vshard group, or of all if `group` is undefined. The setting is stored in the
@@ -89,6 +92,10 @@ export function rebalancerApi({ rebalancer, groups }: RebalancerApiOptions): Reb
   };
   return {
     map: async (group) => mapOf(surveyOf(group), group),
+    largest: async (group, count) => {
+      const { bucket_count: bucketCount } = findGroup(groups.groups(), group);
+      return findLargestBuckets(own().survey, { group, bucketCount, count });
+    },
     listDoubled: async (group) => listDoubled(surveyOf(group), group),
     exportCopy: async (request) => exportCopy(surveyOf(request.group), request),
     dropCopy: async (request) => dropCopy(surveyOf(request.group), request),

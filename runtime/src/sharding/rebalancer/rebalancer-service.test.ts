@@ -65,6 +65,7 @@ class World {
       configVersion: () => this.configVersion,
       isLeader: () => true,
       usedBytes: () => 0,
+      measure: async () => ({ sizes: [], next: null }),
       isLed: (uuid) => this.storages.get(uuid)?.isAnswering === true,
     });
     void service.run(this.#ended.signal);

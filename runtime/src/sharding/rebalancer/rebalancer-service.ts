@@ -20,6 +20,7 @@ import type { Logger } from '../../foundation/logger.ts';
 import { WakeUp } from '../../foundation/wake-up.ts';
 import { serve } from '../../net/peer-method.ts';
 import { type InternalHandlers, PeerError } from '../../net/peers.ts';
+import type { SizeCursor, SizeSlice } from '../../storage/core/memory/bucket-sizes.ts';
 import type { BucketSurvey } from '../buckets/bucket-survey.ts';
 import { findStrays } from '../core/find-strays.ts';
 import { bucketMethods, rebalancerMethods } from '../peer-methods.ts';
@@ -55,6 +56,8 @@ export interface RebalancerServiceOptions {
   readonly isLed: (replicaSetUuid: string) => boolean;
   /** Returns the memory that this instance's rows use. */
   readonly usedBytes: () => number;
+  /** Measures the next slice of this instance's buckets. */
+  readonly measure: (from: SizeCursor, lastId: number) => Promise<SizeSlice>;
   /** Called after each round in which this instance was the rebalancer. */
   readonly onRound?: (view: RebalancerView) => void;
 }
@@ -119,6 +122,7 @@ export class RebalancerService {
     return new Map([
       serve(rebalancerMethods.view, async () => this.views()),
       serve(rebalancerMethods.bytes, async () => this.#options.usedBytes()),
+      serve(rebalancerMethods.sizes, ({ from, lastId }) => this.#options.measure(from, lastId)),
     ]);
   }
 

@@ -53,7 +53,8 @@ const BLOCKER_ISSUES = [
   {
     kind: 'copies',
     topic: 'too-few-copies',
-    advice: 'It continues once the members are in sync: start the missing ones, or see their logs.',
+    advice:
+      'It continues once the members are in sync: start the missing ones, or remove those that are permanently lost.',
   },
 ] as const;
 
