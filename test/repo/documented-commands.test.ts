@@ -129,6 +129,11 @@ const tested: readonly TestedCommand[] = [
   { command: 'tonearm failover resume', test: FAILOVER, words: ["tonearm(['resume'])"] },
   { command: 'tonearm rebalance status', test: REBALANCE, words: ["tonearm(['status'])"] },
   {
+    command: 'tonearm rebalance status --largest',
+    test: 'test/local/steps/full-storages.ts',
+    words: ["rebalance('status', '--largest')"],
+  },
+  {
     command: 'tonearm rebalance plan --weight employees-storage-2=2',
     test: REBALANCE,
     words: ["tonearm(['plan', '--weight', 'set-2=2'])"],

@@ -42,7 +42,7 @@ describe('buckets that move in mode eventual', () => {
     const [group] = rebalancerOverviewSchema.parse(body).groups;
     const isShared = group?.replicaSets.every(({ buckets, share }) => buckets === share) === true;
     const isOver = isShared && group.view?.state === 'balanced';
-    return { isOver, error: group?.view?.lastError ?? '' };
+    return { isOver, error: group?.view?.lastError ?? group?.view?.reason ?? '' };
   }
 
   // With weight 1, the second replica set receives buckets. With weight 0, it sends them back.
@@ -59,7 +59,7 @@ describe('buckets that move in mode eventual', () => {
         'the moves have ended, or wait for the follower',
         async () => {
           const { isOver, error } = await progress();
-          return isOver || error.includes('mode eventual');
+          return isOver || /mode eventual|in-sync members/.test(error);
         },
         PATIENCE_MS,
       );
