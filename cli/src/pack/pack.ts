@@ -111,7 +111,9 @@ function makeWorkFolder(): string {
 async function packTarball({ name, version, work, folder }: Build): Promise<string> {
   const file = path.join(work, `${name}-${version}.${machine()}.tar.gz`);
   const owner = process.platform === 'linux' ? ['--owner=0', '--group=0'] : ['--uid=0', '--gid=0'];
-  await runProgram('tar', ['-czf', file, ...owner, '--numeric-owner', name], {
+  // Level 4, which the deb and the rpm use too, takes half the time of the default, for a slightly larger file.
+  const gzip = '--use-compress-program=gzip -4';
+  await runProgram('tar', ['-cf', file, gzip, ...owner, '--numeric-owner', name], {
     cwd: path.dirname(folder),
     env: { COPYFILE_DISABLE: '1' },
   });

@@ -111,10 +111,14 @@ ${units.map((unit) => `${UNITS}/${unit}`).join('\n')}
 `;
   const top = path.join(work, 'rpm');
   writeFileSync(path.join(work, 'package.spec'), spec);
+  // rpmbuild matches every file against libmagic's thousands of patterns, which takes most of its time. No dependencies
+  // are derived from the file types, so one pattern is enough.
+  const magic = path.join(work, 'magic');
+  writeFileSync(magic, '0 string \\177ELF ELF\n');
   const macros = ['_topdir', '_rpmdir', '_dbpath'].map((macro) => `--define=${macro} ${top}`);
   await runProgram('rpmbuild', ['-bb', '--quiet', '--nodeps', ...macros, 'package.spec'], {
     cwd: work,
-    env: { PACKED_TREE: tree },
+    env: { PACKED_TREE: tree, MAGIC: magic },
   });
   const [file = ''] = readdirSync(path.join(top, machine()));
   return path.join(top, machine(), file);
