@@ -3,6 +3,7 @@
 import { flushCompileCache } from 'node:module';
 import { networkInterfaces } from 'node:os';
 import type { AuthBackend } from '../auth/auth-backend.ts';
+import { TIGHT_LIMIT_BYTES } from '../contract/memory-limit.ts';
 import { systemClock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { createLogger, type Logger } from '../foundation/logger.ts';
@@ -92,7 +93,8 @@ export async function runCluster(options: ClusterOptions): Promise<void> {
   }
   if (settings.options.rolesReloadAllowed) loader = await openLoader();
   flushCompileCache();
-  shrinkHeap();
+  // The heap is shrunk again before the instance is ready. Only under a low limit does recovery need the room earlier.
+  if (settings.options.memoryLimitBytes < TIGHT_LIMIT_BYTES) shrinkHeap();
   guardMemory(settings.options.memoryLimitBytes);
   const starting = Instance.start({
     settings: settings.options,
