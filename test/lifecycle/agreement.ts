@@ -7,7 +7,7 @@ export interface Sample {
   readonly atMs: number;
   /** Whether every replica set has answered a write request. */
   readonly isServed: boolean;
-  /** Whether etcd is down or a pod is not ready, which is a problem even if clients do not notice it. */
+  /** Whether etcd is down, a pod is not ready or a step has caused a shortage, which is a problem even if clients do not notice it. */
   readonly hasFault: boolean;
   readonly isReady: boolean;
   readonly isDegraded: boolean;

@@ -11,6 +11,9 @@ const ROLLING_OUT = /\b(ROLE_UNKNOWN|ROLE_FUNCTION_UNKNOWN|SCHEMA_MISSING|SCHEMA
 /** What a client can get while instances are killed, frozen, restarted, added or removed. */
 export const DISRUPTIONS = [FAILING_OVER, REBALANCING, ROLLING_OUT] as const;
 
+export const MEMORY_FULL = /\bMEMORY_FULL\b/;
+export const DISK_FULL = /\bDISK_FULL\b/;
+
 /** The config change has met another one, or an instance that is unavailable. */
 export const CONFIG_BUSY = /\bCONFIG_(LOCKED|STALE_BASE|ABORTED|UNDECIDED)\b/;
 /** The pod has no process at the moment, or has never been given a port. */

@@ -1,5 +1,6 @@
 /** `npm run lifecycle` runs a sequence of operations and faults, either random or given, on a real local cluster. */
 import { parseArgs } from 'node:util';
+import { useBundles } from '../runner/bundles.ts';
 import { putEtcdOnPath } from '../support/etcd.ts';
 import { messageOf } from './patience.ts';
 import { formatPlan, type PlannedStep, parsePlan, randomPlan } from './plan.ts';
@@ -9,6 +10,7 @@ import { steps } from './steps/all.ts';
 const USAGE = `npm run lifecycle                                  25 steps of a new seed
 npm run lifecycle -- --seed=7 --steps=40           the steps of a seed
 npm run lifecycle -- --seed=1 --seeds=20           seeds 1 to 20, one after the other
+npm run lifecycle -- --full --steps=6              on a full cluster, with steps that fill and resize it
 npm run lifecycle -- --seed=7 --dry-run            only print the steps
 npm run lifecycle -- --play=sets:3+,kill:leader-1,restore:during-2
 npm run lifecycle -- --output=json                 one report per seed, with progress on stderr
@@ -18,6 +20,7 @@ Steps: ${steps.map(({ name }) => name).join(', ')}
 
 interface Run {
   readonly seed: number;
+  readonly isFull: boolean;
   readonly plan: readonly PlannedStep[];
 }
 
@@ -33,6 +36,7 @@ function readArguments(): { runs: readonly Run[]; isDry: boolean; isJson: boolea
       seed: { type: 'string', default: String(Date.now() % 1_000_000_000) },
       seeds: { type: 'string', default: '1' },
       steps: { type: 'string', default: '25' },
+      full: { type: 'boolean', default: false },
       play: { type: 'string' },
       'dry-run': { type: 'boolean', default: false },
       output: { type: 'string', default: 'text' },
@@ -47,7 +51,11 @@ function readArguments(): { runs: readonly Run[]; isDry: boolean; isJson: boolea
   const [first, length] = [integer('seed', values.seed, 0), integer('steps', values.steps, 1)];
   const runs = Array.from({ length: integer('seeds', values.seeds, 1) }, (_, index) => ({
     seed: first + index,
-    plan: values.play === undefined ? randomPlan(first + index, length) : parsePlan(values.play),
+    isFull: values.full,
+    plan:
+      values.play === undefined
+        ? randomPlan(first + index, length, values.full)
+        : parsePlan(values.play, values.full),
   }));
   return { runs, isDry: values['dry-run'], isJson: values.output === 'json' };
 }
@@ -66,16 +74,18 @@ try {
 const { runs, isDry, isJson } = options;
 if (!isDry && !putEtcdOnPath())
   exitWith('There is no etcd: install etcd-server, or set ETCD_BIN.\n');
+// An instance that runs from the sources needs more memory than the one that is shipped.
+if (!isDry) useBundles();
 const tell = (line: string): void => void process[isJson ? 'stderr' : 'stdout'].write(`${line}\n`);
 
 // A signal calls `process.exit`, so that the exit handlers run and stop the cluster's processes.
 for (const signal of ['SIGINT', 'SIGTERM']) process.on(signal, () => process.exit(1));
 
-for (const { seed, plan } of runs) {
+for (const { seed, plan, isFull } of runs) {
   tell(`Seed ${seed}: ${formatPlan(plan)}`);
   if (isDry) continue;
   const startedMs = performance.now();
-  const { failure, counts } = await play({ seed, plan, tell });
+  const { failure, counts } = await play({ seed, plan, isFull, tell });
   const seconds = Math.round((performance.now() - startedMs) / 1000);
   if (failure !== undefined) {
     process.exitCode = 1;

@@ -16,7 +16,8 @@ export function imageOf({ imageTag }: Shape): string {
   return `localhost/shop:${imageTag}`;
 }
 
-export function manifestOf(shape: Shape, directory: string): object {
+/** `initialReplicas` applies to the storage replica sets that do not exist yet. */
+export function manifestOf(shape: Shape, directory: string, initialReplicas = 1): object {
   return {
     apiVersion: API_VERSION,
     kind: 'Cluster',
@@ -32,6 +33,7 @@ export function manifestOf(shape: Shape, directory: string): object {
         failoverTimeoutSeconds: LEASE_SECONDS,
         fencing: { mode: 'Lease', ttlSeconds: LEASE_SECONDS },
       },
+      rollout: { minLeaderSeconds: 0 },
       config: { setting: { value: shape.setting } },
       backup: { destination: { directory }, archiveIntervalSeconds: 1 },
       replicaSets: [
@@ -39,8 +41,9 @@ export function manifestOf(shape: Shape, directory: string): object {
         {
           name: 'storage',
           count: shape.sets,
-          initialReplicas: 1,
+          initialReplicas,
           roles: ['storage'],
+          resources: { limits: { memory: `${shape.limitMib}Mi` } },
           volume: { size: '1Gi' },
         },
       ],

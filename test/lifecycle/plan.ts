@@ -1,6 +1,6 @@
 /** Builds a plan (the list of steps that the lifecycle test runs) from a random seed or from text, without any I/O. */
 import { SeededRandom } from '@tonearm/runtime/testing';
-import { FIRST_SHAPE, type Shape } from './shape.ts';
+import { firstShape, type Shape } from './shape.ts';
 import type { Step } from './step.ts';
 import { steps } from './steps/all.ts';
 
@@ -18,13 +18,15 @@ export interface PlannedStep {
 
 const OVERLAP_CHANCE = 0.3;
 
-export function randomPlan(seed: number, length: number): readonly PlannedStep[] {
+export function randomPlan(seed: number, length: number, isFull = false): readonly PlannedStep[] {
   const random = new SeededRandom(seed);
   const plan: PlannedStep[] = [];
+  const weightOf = ({ weight, weightIfFull = weight }: Step): number =>
+    isFull ? weightIfFull : weight;
   while (plan.length < length) {
-    const before = plan.at(-1)?.shape ?? FIRST_SHAPE;
+    const before = plan.at(-1)?.shape ?? firstShape(isFull);
     const possible = steps.filter((step) => step.choices(before).length > 0);
-    const step = random.pick(possible.flatMap((one) => Array<Step>(one.weight).fill(one)));
+    const step = random.pick(possible.flatMap((one) => Array<Step>(weightOf(one)).fill(one)));
     const argument = random.pick(step.choices(before));
     const mayOverlap = step.startsWork === true && plan.length < length - 1;
     plan.push(planStep(before, step, argument, mayOverlap && random.chance(OVERLAP_CHANCE)));
@@ -33,12 +35,12 @@ export function randomPlan(seed: number, length: number): readonly PlannedStep[]
 }
 
 /** Parses steps that are separated by commas or spaces. Throws if a step is impossible after the steps before it. */
-export function parsePlan(list: string): readonly PlannedStep[] {
+export function parsePlan(list: string, isFull = false): readonly PlannedStep[] {
   const plan: PlannedStep[] = [];
   const texts = list.split(/[\s,]+/).filter(Boolean);
   if (texts.length === 0) throw new Error('The list has no steps.');
   for (const [index, text] of texts.entries()) {
-    const read = readStep(plan.at(-1)?.shape ?? FIRST_SHAPE, text);
+    const read = readStep(plan.at(-1)?.shape ?? firstShape(isFull), text);
     if (typeof read === 'string') throw new Error(`Step ${index + 1}, "${text}": ${read}.`);
     plan.push(read);
   }

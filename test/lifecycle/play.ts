@@ -3,23 +3,27 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { FULL_CHUNKS } from './ballast.ts';
 import { checks } from './checks/all.ts';
 import { watchOutages } from './checks/archive.ts';
+import { watchMemory } from './checks/memory.ts';
 import { watchConditions } from './checks/ready.ts';
 import { awaitSettled } from './checks/settled.ts';
 import { COUNTER_ROWS, counters } from './fixtures/spaces.ts';
-import { isoTime, messageOf } from './patience.ts';
+import { CLIENT_TIMEOUT_MS, isoTime, messageOf } from './patience.ts';
 import { formatPlan, type PlannedStep } from './plan.ts';
+import { firstShape } from './shape.ts';
 import { backup } from './steps/backup.ts';
 import { PRECISION_MS } from './steps/restore.ts';
 import { write } from './steps/write.ts';
-import { CLIENT_TIMEOUT_MS } from './workload.ts';
 import { World } from './world.ts';
 
 export interface PlayOptions {
   /** The seed for the random choice of rows, restore times and pauses. */
   readonly seed: number;
   readonly plan: readonly PlannedStep[];
+  /** Whether the cluster is filled before the first step. The plan must have been made for that. */
+  readonly isFull?: boolean;
   readonly tell: (line: string) => void;
 }
 
@@ -32,10 +36,13 @@ export interface PlayReport {
 /** The longest pause after a step whose work is meant to overlap with the next step. */
 const OVERLAP_MS = 4000;
 
-export async function play({ seed, plan, tell }: PlayOptions): Promise<PlayReport> {
+export async function play({ seed, plan, isFull = false, tell }: PlayOptions): Promise<PlayReport> {
   const world = new World(seed, (line) => tell(`      ${line}`));
+  world.shape = firstShape(isFull);
   const ended = new AbortController();
-  const watchers = [watchOutages, watchConditions].map((watch) => watch(world, ended.signal));
+  const watchers = [watchOutages, watchConditions, watchMemory].map((watch) =>
+    watch(world, ended.signal),
+  );
   const watching = Promise.all(watchers);
   // The handler only shows when a watcher failed. The `Promise.race` after each step reports the failure.
   watching.catch((error: unknown) => tell(`      ${messageOf(error)}`));
@@ -54,7 +61,7 @@ export async function play({ seed, plan, tell }: PlayOptions): Promise<PlayRepor
   } catch (error) {
     failure = [
       `${place} failed at ${isoTime(Date.now())}: ${messageOf(error)}`,
-      `Replay: npm run lifecycle -- --seed=${seed} --play=${formatPlan(plan)}`,
+      `Replay: npm run lifecycle --${isFull ? ' --full' : ''} --seed=${seed} --play=${formatPlan(plan)}`,
       `Backups: ${world.folder}`,
       ...world.incarnations.map(({ cluster }) => `State and logs: ${cluster.state}`),
     ].join('\n');
@@ -75,6 +82,7 @@ async function begin(world: World): Promise<void> {
   const rows = Array.from({ length: COUNTER_ROWS }, (_, id) => ({ id, value: 0 }));
   const space = (await cluster.client()).space(counters);
   assert.deepEqual((await space.insertMany(rows, { timeoutMs: CLIENT_TIMEOUT_MS })).errors, []);
+  if (world.shape.data === 'full') await world.workload.ballast.add(FULL_CHUNKS);
   await write.run(world, '');
   await backup.run(world, '');
   await settleAndCheck(world);

@@ -1,6 +1,6 @@
 /** Adds what a test needs to use the cluster `shop` under `tonearm up`: its conditions, its admin API and a client. */
 import assert from 'node:assert/strict';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { Cluster } from '@tonearm/operator/api';
 import { type Client, connect } from '@tonearm/runtime/client';
@@ -29,6 +29,7 @@ interface Options {
 const APPLICATION = path.join(import.meta.dirname, 'fixtures');
 /** The timeout for requests that may go to a replica set without a leader. */
 export const SHORT_TIMEOUT_MS = 3000;
+const PROCESSES = 'node/processes.json';
 const REQUEST_MS = 60_000;
 
 export class RunningCluster extends TonearmUp {
@@ -155,14 +156,25 @@ export class RunningCluster extends TonearmUp {
    * PID is also the ID of that process's group.
    */
   pidOf(name: string): number {
-    const records = JSON.parse(this.#read('node/processes.json')) as readonly { pid: number }[];
-    const found = records.find(({ pid }) =>
+    const found = this.pids().find((pid) =>
       name === 'etcd'
         ? processesIn(path.join(this.state, 'etcd/data')).includes(pid)
         : environmentOf(pid)['TONEARM_INSTANCE_NAME'] === name,
     );
     if (found === undefined) throw new Error(`${name} has no process.`);
-    return found.pid;
+    return found;
+  }
+
+  /** Returns the PIDs of the processes that `tonearm up` has started. */
+  pids(): readonly number[] {
+    if (!existsSync(path.join(this.state, PROCESSES))) return [];
+    return (JSON.parse(this.#read(PROCESSES)) as readonly { pid: number }[]).map(({ pid }) => pid);
+  }
+
+  /** Returns the folder of the pod's data volume. */
+  async volumeOf(pod: string): Promise<string> {
+    const { spec } = await this.get<{ spec: { volumeName: string } }>(`pvc/data-${pod}`);
+    return path.join(this.state, 'volumes', spec.volumeName);
   }
 
   /** Waits until the pod has another process than `pid`. */

@@ -10,6 +10,17 @@ export interface Shape {
   readonly sets: number;
   /** The numbers of the storage replica sets that have a second replica. */
   readonly replicated: readonly number[];
+  /** The memory limit of the storages. */
+  readonly limitMib: number;
+  /**
+   * How much the cluster stores. `full` takes about three quarters of the memory of two replica sets with the small limit.
+   * `overfull` takes all of it, and so needs a third set or the large limit.
+   */
+  readonly data: 'little' | 'full' | 'overfull';
+  /** The number of the last step that changed the amount of data or the memory limit. Older data may not fit. */
+  readonly resizedStep: number;
+  /** Whether the newest backup may be older than that step. */
+  readonly isBackupOutdated: boolean;
   readonly imageTag: number;
   readonly migrations: number;
   /** How many extra fields, each with an index, have been added to `account`, the space declared in the application. */
@@ -29,11 +40,18 @@ export interface Shape {
   readonly isStalled: boolean;
 }
 
+/** These limits give 57 and 83 MiB of `memtx_memory`. */
+export const LIMITS_MIB = { small: 256, large: 288 } as const;
+
 export const FIRST_SHAPE: Shape = {
   steps: 0,
   last: '',
   sets: 2,
   replicated: [],
+  limitMib: LIMITS_MIB.small,
+  data: 'little',
+  resizedStep: 0,
+  isBackupOutdated: false,
   imageTag: 1,
   migrations: 0,
   declared: 0,
@@ -44,6 +62,18 @@ export const FIRST_SHAPE: Shape = {
   isBusy: false,
   isStalled: false,
 };
+
+export function firstShape(isFull: boolean): Shape {
+  return isFull ? { ...FIRST_SHAPE, data: 'full' } : FIRST_SHAPE;
+}
+
+export function isSmallest({ sets, limitMib }: Shape): boolean {
+  return sets === FIRST_SHAPE.sets && limitMib === LIMITS_MIB.small;
+}
+
+export function fits(shape: Shape): boolean {
+  return shape.data !== 'overfull' || !isSmallest(shape);
+}
 
 /** Whether the cluster has finished all work, and can do more. */
 export function isCalm({ isEtcdDown, isBusy }: Shape): boolean {

@@ -6,6 +6,8 @@ export interface Step {
   readonly name: string;
   /** How often a random plan picks this step, relative to the other steps that are possible. */
   readonly weight: number;
+  /** Replaces `weight` in a plan for a full cluster. */
+  readonly weightIfFull?: number;
   /**
    * Returns the arguments that are valid in this cluster state, or none if the step is impossible. A repeated argument
    * is picked more often.

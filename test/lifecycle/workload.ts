@@ -7,12 +7,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type Client, ClusterError } from '@tonearm/runtime/client';
 import type { SeededRandom } from '@tonearm/runtime/testing';
 import { parse } from 'yaml';
-import { ignoring } from '../support/wait-until.ts';
+import { isOneOf } from '../support/wait-until.ts';
+import { Ballast } from './ballast.ts';
 import { DISRUPTIONS, POD_DOWN } from './expected-errors.ts';
 import type { storage } from './fixtures/accounts.ts';
 import { ledgerSpaces, rowSpace } from './fixtures/spaces.ts';
 import { type Contents, Ledger } from './ledger.ts';
 import { Mirror } from './mirror.ts';
+import { CLIENT_TIMEOUT_MS, messageOf } from './patience.ts';
 import { type RunningCluster, SHORT_TIMEOUT_MS } from './running-cluster.ts';
 
 /** The prefix of the ledger keys of config sections. The key of a row starts with the name of its space instead. */
@@ -29,7 +31,6 @@ export const ACCOUNTS = 'account';
 const IDS = 300;
 const DELETE_CHANCE = 0.25;
 const LOAD = { writers: 2, pauseMs: 100, consumerPauseMs: 300 };
-export const CLIENT_TIMEOUT_MS = 30_000;
 /**
  * The number of writes to different keys that it takes to reach all replica sets. With three of them, the chance that one
  * gets none of the writes is about 2 in 10,000.
@@ -40,6 +41,8 @@ const UNUSED_ID = 1_000_000;
 
 const WRITTEN = [...ledgerSpaces.map(({ name }) => name), ACCOUNTS];
 const REPEATS = 30;
+/** A cluster that returns these errors is still `Ready`, because it serves reads. */
+const ANSWERS: readonly string[] = ['READ_ONLY', 'DISK_FULL'];
 /** Steps also make the cluster read-only, destroy a replica set, and stop the router, which may then get another port. */
 const EXPECTED = [
   ...DISRUPTIONS,
@@ -47,11 +50,13 @@ const EXPECTED = [
   /\b(READ_ONLY|NO_ROUTE_TO_BUCKET)\b/,
   /The client was closed/,
 ];
-const requireExpected = ignoring(...EXPECTED);
 
 export class Workload {
   ledger = new Ledger();
   mirror = new Mirror();
+  /** Further errors that writes may get, while a step causes them on purpose. */
+  tolerated: readonly RegExp[] = [];
+  readonly ballast: Ballast;
   readonly counts = { acknowledged: 0, rejected: 0, unknown: 0 };
   readonly #cluster: RunningCluster;
   readonly #random: SeededRandom;
@@ -63,6 +68,7 @@ export class Workload {
   constructor(cluster: RunningCluster, random: SeededRandom) {
     this.#cluster = cluster;
     this.#random = random;
+    this.ballast = new Ballast(cluster, this);
   }
 
   /** Continues the stream and the idempotency keys of a cluster that has handed over without loss. */
@@ -82,9 +88,15 @@ export class Workload {
     return (await Promise.all(writes)).flatMap((error) => error ?? []);
   }
 
+  /** Checks that every replica set accepts writes. */
+  async requireWrites(): Promise<void> {
+    const [error] = await this.writeMany(PROBES, CLIENT_TIMEOUT_MS);
+    assert.ok(error === undefined, `A write failed: ${messageOf(error)}`);
+  }
+
   /**
    * Deletes rows that do not exist, which changes nothing but needs the leader of every replica set. Resolves with the first
-   * error. The rejection by a read-only cluster counts as an answer.
+   * error. The rejection by a read-only cluster or for a full disk counts as an answer.
    */
   async probe(): Promise<unknown> {
     const remove = async (id: number): Promise<unknown> =>
@@ -96,7 +108,7 @@ export class Workload {
     );
     return outcomes
       .flatMap((outcome): unknown[] => (outcome.status === 'rejected' ? [outcome.reason] : []))
-      .find((error) => !(error instanceof ClusterError && error.code === 'READ_ONLY'));
+      .find((error) => !(error instanceof ClusterError && ANSWERS.includes(error.code)));
   }
 
   startLoad(): void {
@@ -134,7 +146,9 @@ export class Workload {
 
   /** Reads all rows and config sections that the ledger tracks. `isHurried` selects a short timeout. */
   async read(isHurried = false): Promise<Contents> {
-    const found = new Map<string, number>();
+    const found = new Map(
+      await this.ballast.audit(isHurried ? SHORT_TIMEOUT_MS : CLIENT_TIMEOUT_MS),
+    );
     for (const [name, section] of Object.entries(await this.sections())) {
       if (name.startsWith(NOTE_SECTION))
         found.set(`${CONFIG_KEY}${name}`, (section as { value: number }).value);
@@ -208,9 +222,13 @@ export class Workload {
   async #consume(signal: AbortSignal): Promise<void> {
     const pull = async (): Promise<boolean> => this.mirror.pull(await this.#cluster.client());
     while (!signal.aborted) {
-      await pull().catch(requireExpected);
+      await pull().catch((error: unknown) => this.#requireExpected(error));
       await sleep(LOAD.consumerPauseMs);
     }
+  }
+
+  #requireExpected(error: unknown): void {
+    if (!isOneOf([...EXPECTED, ...this.tolerated], error)) throw error;
   }
 
   async #mutate(
@@ -247,7 +265,7 @@ export class Workload {
     try {
       client = await this.#cluster.client();
     } catch (error) {
-      requireExpected(error);
+      this.#requireExpected(error);
       return error as Error;
     }
     const { ledger, counts } = this;
@@ -263,7 +281,7 @@ export class Workload {
       else await writeRow(client, spaceName, { id, value }, timeoutMs);
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
-      requireExpected(error);
+      this.#requireExpected(error);
       const isUnknown = error.code === 'OUTCOME_UNKNOWN';
       if (!isUnknown) ledger.reject(key);
       counts[isUnknown ? 'unknown' : 'rejected'] += 1;

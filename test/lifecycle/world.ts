@@ -3,6 +3,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { SeededRandom } from '@tonearm/runtime/testing';
+import type { SmallDisk } from '../support/small-disk.ts';
 import { Agreement } from './agreement.ts';
 import { Destination, type Range } from './destination.ts';
 import { manifestOf } from './manifest.ts';
@@ -32,6 +33,10 @@ export class World {
   readonly played: PlayedStep[] = [];
   readonly counts: Record<string, number> = {};
   readonly agreement = new Agreement();
+  /** The file systems that steps have mounted. */
+  readonly disks: SmallDisk[] = [];
+  /** Whether the current step has caused a shortage, which the status may report although clients are served. */
+  hasFault = false;
   shape: Shape = FIRST_SHAPE;
   /** The manifest as it was before the current step. */
   earlierManifest: object = {};
@@ -44,10 +49,16 @@ export class World {
   readonly #incarnations: Incarnation[] = [];
   readonly #destinations = new Map<number, Destination>();
 
+  readonly #unmount = (): void => {
+    process.off('exit', this.#unmount);
+    for (const disk of this.disks) disk.unmount();
+  };
+
   constructor(seed: number, tell: (line: string) => void) {
     this.random = new SeededRandom(seed);
     this.tell = tell;
     this.replaceCluster();
+    process.once('exit', this.#unmount);
   }
 
   get incarnations(): readonly Incarnation[] {
@@ -79,6 +90,15 @@ export class World {
     this.counts[name] = (this.counts[name] ?? 0) + 1;
   }
 
+  /** Runs work that causes a shortage on purpose. Meanwhile the load may get the given errors. */
+  async withFault(errors: readonly RegExp[], work: () => Promise<void>): Promise<void> {
+    this.hasFault = true;
+    this.workload.tolerated = errors;
+    await work();
+    this.hasFault = false;
+    this.workload.tolerated = [];
+  }
+
   /** Creates a new cluster and workload, and makes them the current ones. The caller must start the cluster. */
   replaceCluster(): void {
     const cluster = new RunningCluster();
@@ -98,10 +118,12 @@ export class World {
       await workload.stopLoad().catch((error: unknown) => this.tell(messageOf(error)));
       await cluster.stop();
     }
+    this.#unmount();
   }
 
   async remove(): Promise<void> {
     for (const { cluster } of this.#incarnations) await cluster[Symbol.asyncDispose]();
+    this.#unmount();
     rmSync(this.folder, { recursive: true, force: true, maxRetries: 5 });
   }
 }

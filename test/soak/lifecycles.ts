@@ -12,8 +12,9 @@ export async function runLifecycles({ random, goesOn, tell }: RealRounds): Promi
   const counts: Record<string, number> = {};
   for (let round = 0; goesOn(round); round++) {
     const seed = random.integer(1_000_000_000);
-    tell(`Seed ${seed}`);
-    const { failure } = await play({ seed, plan: randomPlan(seed, STEPS), tell });
+    const isFull = round % 2 === 1;
+    tell(`Seed ${seed}${isFull ? ' on a full cluster' : ''}`);
+    const { failure } = await play({ seed, plan: randomPlan(seed, STEPS, isFull), isFull, tell });
     if (failure !== undefined) violations.push(failure);
     count(counts, 'rounds');
   }

@@ -1,4 +1,5 @@
 import type { ChildProcess } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import { type Environment, processTable as table } from './process-table.ts';
 
@@ -15,6 +16,24 @@ export function isStopped(pid: number): boolean {
 
 export function childrenOf(pid: number): readonly number[] {
   return table.childrenOf(pid);
+}
+
+/**
+ * Returns the anonymous and shared resident memory of a process and its children, which the kernel cannot reclaim when a
+ * container reaches its limit. It needs Linux. A process that has exited counts as 0.
+ */
+export function unreclaimableBytes(pid: number): number {
+  return [pid, ...childrenOf(pid)]
+    .flatMap((one) => [...statusOf(one).matchAll(/^Rss(?:Anon|Shmem):\s+(\d+)/gm)])
+    .reduce((sum, [, kib]) => sum + Number(kib) * 1024, 0);
+}
+
+function statusOf(pid: number): string {
+  try {
+    return readFileSync(`/proc/${pid}/status`, 'utf8');
+  } catch {
+    return '';
+  }
 }
 
 /** Returns the variables with which the process was started, or none if it has exited. */

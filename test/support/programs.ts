@@ -15,7 +15,12 @@ function commandFor(source: string, bundled: string): Command {
     : [...node, '--conditions=source', path.join(root, source)];
 }
 
-export const TONEARM = commandFor('cli/src/main.ts', '.tools/cli/main.js');
+/** Unlike `TONEARM`, this also finds bundles that this process has built after it loaded its modules. */
+export function tonearmCommand(): Command {
+  return commandFor('cli/src/main.ts', '.tools/cli/main.js');
+}
+
+export const TONEARM = tonearmCommand();
 export const KUBECTL_PLUGIN = commandFor('cli/src/kubectl/bin.ts', '.tools/cli/kubectl/bin.js');
 export const STATEBOARD = commandFor(
   'runtime/src/stateboard/main.ts',

@@ -25,7 +25,11 @@ export class SmallDisk {
   }
 
   grow(): void {
-    insist(mount('-o', `remount,size=${LARGE}`, this.#folder));
+    this.resize(LARGE);
+  }
+
+  resize(size: string): void {
+    insist(mount('-o', `remount,size=${size}`, this.#folder));
   }
 
   /** Takes all free space with a file, as another program might. */

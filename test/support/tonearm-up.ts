@@ -8,7 +8,7 @@ import { BaseCluster } from './base-cluster.ts';
 import { EmbeddedApi } from './embedded-api.ts';
 import { isOnPath } from './is-on-path.ts';
 import { killAtExit } from './processes.ts';
-import { type Command, TONEARM } from './programs.ts';
+import { type Command, tonearmCommand } from './programs.ts';
 
 /** Skips a suite on a machine without kubectl. A suite that only uses `get` and `api` does not need this. */
 export const needsKubectl = { skip: !isOnPath('kubectl') && 'no kubectl on the PATH' };
@@ -24,7 +24,7 @@ export class TonearmUp extends BaseCluster {
   readonly #command: Command;
 
   /** `command` is how `tonearm` is run in `folder`. */
-  constructor(command: Command = TONEARM) {
+  constructor(command: Command = tonearmCommand()) {
     super();
     this.#command = command;
   }

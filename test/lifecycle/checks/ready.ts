@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ignoring, NOT_FOUND, UNREACHABLE } from '../../support/wait-until.ts';
 import type { Sample } from '../agreement.ts';
-import { messageOf, STATUS_LAG_MS, untilPasses } from '../patience.ts';
+import { CLIENT_TIMEOUT_MS, messageOf, STATUS_LAG_MS, untilPasses } from '../patience.ts';
 import { describeCondition, SHORT_TIMEOUT_MS } from '../running-cluster.ts';
-import { CLIENT_TIMEOUT_MS, PROBES } from '../workload.ts';
+import { PROBES } from '../workload.ts';
 import type { World } from '../world.ts';
 import { findUnreadyPod } from './settled.ts';
 
@@ -55,6 +55,7 @@ async function observe({
   cluster,
   workload,
   shape,
+  hasFault,
 }: World): Promise<{ readonly sample: Sample; readonly details: string }> {
   const error = await workload.probe();
   const { status } = await cluster.resource();
@@ -63,7 +64,7 @@ async function observe({
   const sample = {
     atMs: performance.now(),
     isServed: error === undefined,
-    hasFault: shape.isEtcdDown || (await findUnreadyPod(cluster)) !== undefined,
+    hasFault: hasFault || shape.isEtcdDown || (await findUnreadyPod(cluster)) !== undefined,
     isReady: ready?.status === 'True',
     isDegraded: degraded?.status === 'True',
     isChanging: find('Progressing')?.status === 'True' || find('Hibernated') !== undefined,

@@ -6,6 +6,7 @@ import { FAILING_OVER } from '../expected-errors.ts';
 import { BUCKETS, imageOf, storageName } from '../manifest.ts';
 import { SETTLE_MS, STATUS_LAG_MS, untilPasses } from '../patience.ts';
 import type { RunningCluster } from '../running-cluster.ts';
+import type { Shape } from '../shape.ts';
 import type { World } from '../world.ts';
 
 interface Pod {
@@ -14,8 +15,8 @@ interface Pod {
   readonly status?: { readonly conditions?: readonly { type: string; status: string }[] };
 }
 
-export async function awaitSettled(world: World): Promise<void> {
-  const { cluster, shape } = world;
+export async function awaitSettled(world: World, shape = world.shape): Promise<void> {
+  const { cluster } = world;
   if (shape.isStalled) return;
   const wanted = {
     Ready: 'True',
@@ -40,7 +41,7 @@ export async function awaitSettled(world: World): Promise<void> {
   // The timeout grows with the number of instances, because a rollout restarts them one at a time.
   const instances = 1 + shape.sets + shape.replicated.length;
   await untilPasses('the cluster to settle', isSettled, (instances * SETTLE_MS) / 2);
-  await requireSpec(world);
+  await requireSpec(world, shape);
   await untilPasses('the bucket counts', () => requireBalance(world), STATUS_LAG_MS);
 }
 
@@ -50,7 +51,7 @@ export async function findUnreadyPod(cluster: RunningCluster): Promise<string | 
   )?.metadata.name;
 }
 
-async function requireSpec({ cluster, shape, workload }: World): Promise<void> {
+async function requireSpec({ cluster, workload }: World, shape: Shape): Promise<void> {
   const pods = (await cluster.api.list<Pod>('pods')).filter(
     ({ metadata }) => metadata.name.includes('-storage-') && !metadata.deletionTimestamp,
   );

@@ -5,16 +5,20 @@
 import type { Step } from '../step.ts';
 import { backup } from './backup.ts';
 import { config, refuse, schema } from './config.ts';
+import { fillDisk } from './fill-disk.ts';
 import { freeze } from './freeze.ts';
 import { importRows } from './import.ts';
 import { kill, restart } from './kill.ts';
 import { loseSet } from './lose-set.ts';
+import { deleteRows, fill, resize } from './memory.ts';
 import { hibernate, readOnly } from './modes.ts';
 import { mutate } from './mutate.ts';
 import { destinationDown, destinationUp, etcdDown, etcdUp } from './outages.ts';
 import { restore } from './restore.ts';
 import { switchSite } from './site.ts';
 import { declare, migrate, moveDestination, replicas, rollout, sets, setting } from './spec.ts';
+import { squeeze } from './squeeze.ts';
+import { withhold } from './withhold.ts';
 import { write } from './write.ts';
 
 export const steps: readonly Step[] = [
@@ -44,4 +48,10 @@ export const steps: readonly Step[] = [
   readOnly,
   hibernate,
   switchSite,
+  fill,
+  deleteRows,
+  resize,
+  squeeze,
+  withhold,
+  fillDisk,
 ];

@@ -5,6 +5,7 @@ import { isOneOf, UNREACHABLE } from '../../support/wait-until.ts';
 import { DISRUPTIONS, POD_DOWN } from '../expected-errors.ts';
 import { API_VERSION, CLUSTER } from '../manifest.ts';
 import { messageOf, untilPasses } from '../patience.ts';
+import { isCalm } from '../shape.ts';
 import { onlyIf, type Step } from '../step.ts';
 import type { World } from '../world.ts';
 
@@ -18,6 +19,7 @@ export const backup: Step = {
   name: 'backup',
   weight: 8,
   choices: ({ isStalled }) => onlyIf(!isStalled, ['', '', 'keep-1', 'keep-2']),
+  next: (shape) => (isCalm(shape) && !shape.isDestinationDown ? { isBackupOutdated: false } : {}),
   async run(world, argument) {
     const { cluster, destination, shape } = world;
     const keep = argument === '' ? undefined : Number(argument.slice('keep-'.length));

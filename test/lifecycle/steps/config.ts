@@ -5,9 +5,9 @@
 import assert from 'node:assert/strict';
 import { isOneOf, UNANSWERED, UNREACHABLE } from '../../support/wait-until.ts';
 import { CONFIG_BUSY, FAILING_OVER, POD_DOWN } from '../expected-errors.ts';
-import { messageOf } from '../patience.ts';
+import { CLIENT_TIMEOUT_MS, messageOf } from '../patience.ts';
 import { onlyIf, type Step } from '../step.ts';
-import { CLIENT_TIMEOUT_MS, CONFIG_KEY, NOTE_SECTION } from '../workload.ts';
+import { CONFIG_KEY, NOTE_SECTION } from '../workload.ts';
 import type { World } from '../world.ts';
 
 /** A change can meet an outage of etcd, another change, or an instance that is restarting. */

@@ -55,11 +55,7 @@ export const loseSet: Step = {
 /** Destroys the data of these pods. Their processes are frozen first, so that none writes to its emptied volume. */
 async function destroyVolumes(cluster: RunningCluster, pods: readonly string[]): Promise<void> {
   const folders: string[] = [];
-  for (const pod of pods) {
-    const resource = `persistentvolumeclaims/data-${pod}`;
-    const { spec } = await cluster.get<{ spec: { volumeName: string } }>(resource);
-    folders.push(path.join(cluster.state, 'volumes', spec.volumeName, 'data'));
-  }
+  for (const pod of pods) folders.push(path.join(await cluster.volumeOf(pod), 'data'));
   const groups = pods.map((pod) => -cluster.pidOf(pod));
   for (const group of groups) process.kill(group, 'SIGSTOP');
   for (const folder of folders) rmSync(folder, { recursive: true });

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { awaitSettled } from '../checks/settled.ts';
 import { counters } from '../fixtures/spaces.ts';
 import { isoTime } from '../patience.ts';
-import { isCalm, type Shape } from '../shape.ts';
+import { fits, isCalm, type Shape } from '../shape.ts';
 import { onlyIf, type Step } from '../step.ts';
 import type { World } from '../world.ts';
 import { importFile } from './import.ts';
@@ -17,10 +17,18 @@ function edited(shape: Shape, meanwhile: string): Partial<Shape> {
   return [migrate, setting].find(({ name }) => name === meanwhile)?.next?.(shape, '') ?? {};
 }
 
+/** Returns the arguments that are possible, which are those whose change the data fits. */
+function possible(shape: Shape, all: readonly string[]): readonly string[] {
+  return onlyIf(
+    isCalm(shape),
+    all.filter((one) => fits({ ...shape, ...edited(shape, one) })),
+  );
+}
+
 export const readOnly: Step = {
   name: 'read-only',
   weight: 8,
-  choices: (shape) => onlyIf(isCalm(shape), ['', 'import', 'kill', 'restart', 'sets', 'migrate']),
+  choices: (shape) => possible(shape, ['', 'import', 'kill', 'restart', 'sets', 'migrate']),
   next: edited,
   async run(world, meanwhile) {
     const { cluster, workload, manifest } = world;
@@ -62,7 +70,7 @@ async function whileReadOnly(world: World, meanwhile: string): Promise<void> {
 export const hibernate: Step = {
   name: 'hibernate',
   weight: 6,
-  choices: (shape) => onlyIf(isCalm(shape), ['', 'restart', 'setting', 'sets', 'migrate']),
+  choices: (shape) => possible(shape, ['', 'restart', 'setting', 'sets', 'migrate']),
   next: edited,
   async run(world, meanwhile) {
     const { cluster, workload, manifest } = world;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
-import { messageOf } from '../patience.ts';
+import { CLIENT_TIMEOUT_MS, messageOf } from '../patience.ts';
 import { onlyIf, type Step } from '../step.ts';
-import { ACCOUNTS, CLIENT_TIMEOUT_MS } from '../workload.ts';
+import { ACCOUNTS } from '../workload.ts';
 
 const MUTATIONS = 50;
 

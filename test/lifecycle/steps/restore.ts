@@ -35,11 +35,15 @@ export const restore: Step = {
   name: 'restore',
   weight: 4,
   isQuiet: true,
-  choices({ steps }) {
-    const all = Array.from({ length: steps }, (_, index) => index + 1);
+  choices({ steps, resizedStep, isBackupOutdated }) {
+    const all = Array.from({ length: steps }, (_, index) => index + 1).filter(
+      (n) => n >= resizedStep,
+    );
     const recent = all.slice(-RECENT_STEPS);
-    const times = [...all, ...recent, ...recent].flatMap((n) => [`after-${n}`, `during-${n}`]);
-    const others = ['latest', 'latest', 'backup'];
+    const times = [...all, ...recent, ...recent].flatMap((n) =>
+      n === resizedStep ? [`after-${n}`] : [`after-${n}`, `during-${n}`],
+    );
+    const others = ['latest', 'latest', isBackupOutdated ? 'latest' : 'backup'];
     return [...times, ...others, ...all.flatMap(() => others).slice(0, times.length / 3)];
   },
   next: () => ({ replicated: [], isDestinationDown: false, isEtcdDown: false }),

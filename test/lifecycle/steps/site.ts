@@ -3,8 +3,9 @@ import assert from 'node:assert/strict';
 import { ClusterError } from '@tonearm/runtime/client';
 import { requireMatch } from '../checks/rows.ts';
 import { Ledger } from '../ledger.ts';
+import { CLIENT_TIMEOUT_MS } from '../patience.ts';
 import { onlyIf, type Step } from '../step.ts';
-import { CLIENT_TIMEOUT_MS, PROBES } from '../workload.ts';
+import { PROBES } from '../workload.ts';
 import type { Incarnation } from '../world.ts';
 
 export function withSpec(manifest: object, changes: object): object {

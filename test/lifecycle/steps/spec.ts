@@ -1,5 +1,6 @@
 /** Steps that only edit the Cluster or ReplicaSet resources. The operator then carries out the change. */
 import { storageName } from '../manifest.ts';
+import { fits } from '../shape.ts';
 import { onlyIf, type Step } from '../step.ts';
 import type { World } from '../world.ts';
 
@@ -12,7 +13,8 @@ export const sets: Step = {
   name: 'sets',
   weight: 7,
   startsWork: true,
-  choices: (shape) => ['2', '3'].filter((count) => Number(count) !== shape.sets),
+  choices: (shape) =>
+    [2, 3].filter((sets) => sets !== shape.sets && fits({ ...shape, sets })).map(String),
   next: (_, count) => ({ sets: Number(count) }),
   run: applyManifest,
 };

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
-import { messageOf } from '../patience.ts';
+import { CLIENT_TIMEOUT_MS, messageOf } from '../patience.ts';
 import { onlyIf, type Step } from '../step.ts';
-import { CLIENT_TIMEOUT_MS } from '../workload.ts';
 
 const BATCHES = 4;
 const BATCH_ROWS = 50;
