@@ -1,6 +1,6 @@
 /**
- * Tests a storage replica set that loses both its volumes under load. The test restores the replica set with the
- * command that a status condition suggests.
+ * Tests a storage replica set that loses both its volumes under load, while a third member joins empty. The test
+ * restores the replica set with the command that a status condition suggests.
  */
 import assert from 'node:assert/strict';
 import path from 'node:path';
@@ -21,6 +21,13 @@ const BUCKETS = 30;
 const ALL = idsIn([1, BUCKETS]);
 const LOST = 'shop-storage-2';
 const PODS = [`${LOST}-0`, `${LOST}-1`];
+const PAUSED = 'tonearm.dev/paused';
+const QUOTA = {
+  apiVersion: 'v1',
+  kind: 'ResourceQuota',
+  metadata: { name: 'no-pods' },
+  spec: { hard: { pods: '0' } },
+};
 /** A write was sent to a leader, and a busy machine has delayed the reply beyond the writer's two seconds. */
 const SLOW_REPLY =
   /\b(OUTCOME_UNKNOWN|PEER_UNREACHABLE|NO_LEADER) .*(no answer|not replicated to all required instances) in time/;
@@ -72,8 +79,24 @@ describe('a storage replica set that loses both volumes under load', needsKubect
     const map = bucketMapSchema.parse(await get('/admin/rebalancer/map'));
     const [others, own] = [bucketsOf(map, 'shop-storage-1'), bucketsOf(map, LOST)];
 
+    // The pause keeps the third member from joining until the other two are lost, and the quota keeps those away until
+    // it has joined.
+    await up.api.patch('clusters/shop', { metadata: { annotations: { [PAUSED]: 'true' } } });
+    await up.awaitConditions({ UpToDate: 'False Paused' });
+    for (const kind of ['replicasets', 'statefulsets'])
+      await up.api.patch(`${kind}/${LOST}`, { spec: { replicas: 3 } });
+    await up.wait('the third pod', async () => (await up.api.list('pods')).length === 6);
+    await up.api.apply(QUOTA);
     await up.kubectl('delete', 'pvc', ...PODS.map((pod) => `data-${pod}`), '--wait=false');
     await up.kubectl('delete', 'pod', ...PODS, '--force', '--grace-period=0');
+    await up.api.patch('clusters/shop', { metadata: { annotations: { [PAUSED]: null } } });
+    await eventually('the quota is quoted, and the third member has joined', async () => {
+      assert.match(await condition('Degraded'), /^PodRejected: .*exceeded quota: no-pods/);
+      assert.match(await condition('SinglePointOfFailure'), /storage-2 has 0 of its 3 members/);
+      const { status } = await up.get<ReplicaSet>(`trs/${LOST}`);
+      assert.equal(status?.members?.[2]?.state, 'RolesConfigured');
+    });
+    await up.api.delete('resourcequotas/no-pods');
     const command = await up.wait(
       'the offer',
       async () =>
@@ -92,14 +115,12 @@ describe('a storage replica set that loses both volumes under load', needsKubect
     );
     assert.ok(time >= archivedUntil);
     await writer.reaches(ALL);
-    await up.wait('both instances', async () =>
-      (await condition('Degraded')).startsWith('Healthy'),
-    );
+    await up.wait('all instances', async () => (await condition('Degraded')).startsWith('Healthy'));
     await writer.stop();
     await eventually('the ReplicaSet is ready too', async () => {
       const { metadata, status } = await up.get<ReplicaSet>(`trs/${LOST}`);
       assert.equal(metadata.annotations?.['tonearm.dev/restore-from-backup'], undefined);
-      assert.equal(status?.readyReplicas, 2);
+      assert.equal(status?.readyReplicas, 3);
     });
 
     const ids = await readIds(client);
