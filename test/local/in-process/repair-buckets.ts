@@ -20,12 +20,14 @@ import { typedCalls } from '../../../runtime/src/test-doubles/protocol/typed-cal
 import { MovingBuckets } from '../../../runtime/src/test-doubles/storages/moving-buckets.ts';
 
 function adminOf(world: MovingBuckets): AdminApi {
+  const ask: GroupKeeper['survey']['ask'] = async () =>
+    [world.a, world.b].map(({ uuid, leader }) => {
+      const buckets = leader.buckets.view();
+      return { uuid, name: uuid.slice(-1), weight: 1, isLocked: false, buckets };
+    });
   const survey: GroupKeeper['survey'] = {
-    ask: async () =>
-      [world.a, world.b].map(({ uuid, leader }) => {
-        const buckets = leader.buckets.view();
-        return { uuid, name: uuid.slice(-1), weight: 1, isLocked: false, buckets };
-      }),
+    ask,
+    askWithIntake: ask,
     call: typedCalls((uuid, method, body) => world.passing(world.setOf(uuid).ask(method, body))),
   };
   const groups = { groups: () => ({ default: {} }) } as unknown as RebalancerApiOptions['groups'];
