@@ -1,6 +1,8 @@
 /** The functions with which the TypeScript client and connectors consume a change stream. `call-access.ts` checks the grant. */
 import { parseBody } from '../../contract/parse-body.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import { asClusterError } from '../../net/internal-calls.ts';
+import { PeerError } from '../../net/peers.ts';
 import {
   isStreamCall,
   readOptionsSchema,
@@ -13,7 +15,14 @@ import type { Caller, CallFunction } from './iproto-context.ts';
 /** Returns a call handler that serves the stream functions, and delegates all other calls to `next`. */
 export function withStreams(router: StreamRouter, next: CallFunction): CallFunction {
   return (procedure, args, caller) =>
-    isStreamCall(procedure) ? call(router, procedure, args, caller) : next(procedure, args, caller);
+    isStreamCall(procedure)
+      ? call(router, procedure, args, caller).catch(withCode)
+      : next(procedure, args, caller);
+}
+
+/** A failed call to a leader gets the error code that it has over HTTP, so that the client can retry it. */
+function withCode(error: unknown): never {
+  throw error instanceof PeerError ? asClusterError(error) : error;
 }
 
 async function call(
