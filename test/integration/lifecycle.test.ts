@@ -7,15 +7,17 @@ import { it } from 'node:test';
 import { parsePlan } from '../lifecycle/plan.ts';
 import { play } from '../lifecycle/play.ts';
 import { putEtcdOnPath } from '../support/etcd.ts';
+import { reasonAgainstMounting } from '../support/small-disk.ts';
 
 const STEPS = `
   destination-down sets:3 write config destination-up restore:after-3
   import replicas:1=2 sets:2 kill:leader-1 read-only hibernate freeze:2 switch-site
+  fill:add squeeze:sets squeeze:limit fill-disk:1 delete
 `;
 
 const skip = !putEtcdOnPath() && 'no etcd';
 
-it('restores to a time between two config changes during an outage, and keeps working', {
+it('restores to a time between two config changes during an outage, and keeps working when it is full', {
   skip,
 }, async () => {
   const lines: string[] = [];
@@ -24,5 +26,10 @@ it('restores to a time between two config changes during an outage, and keeps wo
   assert.ok(failure === undefined, [...lines, failure].join('\n'));
   assert.equal(counts['exact restores'], 1);
   assert.equal(counts['site switchovers'], 1);
+  assert.equal(
+    counts['full disks'],
+    reasonAgainstMounting() === false ? 1 : undefined,
+    lines.join('\n'),
+  );
   assert.equal(counts['refused restores'], undefined, lines.join('\n'));
 });

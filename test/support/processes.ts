@@ -19,12 +19,12 @@ export function childrenOf(pid: number): readonly number[] {
 }
 
 /**
- * Returns the anonymous and shared resident memory of a process and its children, which the kernel cannot reclaim when a
+ * Returns the anonymous resident memory of a process and its children, which the kernel cannot reclaim when a
  * container reaches its limit. It needs Linux. A process that has exited counts as 0.
  */
 export function unreclaimableBytes(pid: number): number {
   return [pid, ...childrenOf(pid)]
-    .flatMap((one) => [...statusOf(one).matchAll(/^Rss(?:Anon|Shmem):\s+(\d+)/gm)])
+    .flatMap((one) => [...statusOf(one).matchAll(/^RssAnon:\s+(\d+)/gm)])
     .reduce((sum, [, kib]) => sum + Number(kib) * 1024, 0);
 }
 

@@ -2,9 +2,12 @@
 import assert from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { environmentOf, unreclaimableBytes } from '../../support/processes.ts';
+import { isoTime } from '../patience.ts';
 import type { World } from '../world.ts';
 
 const WATCH_MS = 50;
+/** A new peak above this share of the limit is printed, to show which step came close. */
+const TOLD_SHARE = 0.9;
 const MIB = 2 ** 20;
 
 /** Samples the memory of each storage's processes, and rejects if it is above the limit with which they were started. */
@@ -18,7 +21,10 @@ export async function watchMemory(world: World, signal: AbortSignal): Promise<vo
       if (!pod.includes('-storage-')) continue;
       const [usedMib, limitMib] = [Math.ceil(unreclaimableBytes(pid) / MIB), Number(limit) / MIB];
       const name = `peak MiB of ${limitMib}`;
-      world.counts[name] = Math.max(world.counts[name] ?? 0, usedMib);
+      const peakMib = world.counts[name] ?? 0;
+      if (usedMib > Math.max(peakMib, TOLD_SHARE * limitMib))
+        world.tell(`${isoTime(Date.now()).slice(11)} ${pod} uses ${usedMib} of ${limitMib} MiB.`);
+      world.counts[name] = Math.max(peakMib, usedMib);
       assert.ok(
         usedMib <= limitMib,
         `${pod} uses ${usedMib} MiB, and its limit is ${limitMib} MiB.`,
