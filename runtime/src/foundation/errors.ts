@@ -244,7 +244,7 @@ const catalog = {
   MEMORY_FULL: {
     status: 507,
     message: 'The memory limit for rows and indexes has been reached.',
-    hint: 'Delete rows, raise `memtx_memory`, or add replica sets.',
+    hint: 'Delete rows, raise the memory limit (or `memtx_memory`, if it is set), or add replica sets.',
   },
   DISK_FULL: {
     status: 507,

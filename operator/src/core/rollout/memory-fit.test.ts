@@ -102,7 +102,9 @@ describe('a memory limit that the data does not fit', () => {
     const room = Math.floor(0.85 * roomMib(256));
     assert.match(
       world.condition('Stalled')?.message ?? '',
-      new RegExp(`storage-1 needs 150 MiB .* room for ${room} MiB\\. The data of 1 more`),
+      new RegExp(
+        `storage-1 needs 150 MiB .* room for ${room} MiB\\. The data of another ReplicaSet`,
+      ),
     );
     world.liveMib = 20;
     assertUpdated(world, '256Mi');

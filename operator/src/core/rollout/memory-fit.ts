@@ -106,7 +106,8 @@ function describeMisfits(misfits: readonly Misfit[]): string | undefined {
   const { set, settings, share } = worst;
   const neededBytes = roundUp(worst.neededBytes);
   const roomMib = Math.floor((share * rowMemoryOf(settings)) / MIB);
-  const more = others.length > 0 ? ` The data of ${others.length} more does not fit either.` : '';
+  const sets = others.length === 1 ? 'another ReplicaSet' : `${others.length} other ReplicaSets`;
+  const more = others.length > 0 ? ` The data of ${sets} does not fit either.` : '';
   return (
     `The rolling update is on hold: ReplicaSet ${set.name} needs ${neededBytes / MIB} MiB for its rows and indexes, ` +
     `but its new memory settings have room for ${roomMib} MiB.${more} ` +

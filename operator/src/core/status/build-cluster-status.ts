@@ -116,7 +116,7 @@ function factsOf(snapshot: ClusterSnapshot, verdicts: readonly Verdict[]): reado
     serving,
     upToDate(verdicts, outage),
     progressing(verdicts, missing),
-    withCapacityWarning(degraded(verdicts), snapshot),
+    withCapacityWarning(degraded(verdicts, hibernated ?? serving), snapshot),
     specValid(verdicts),
     bootstrapped(snapshot),
     singlePointOfFailure(snapshot),
@@ -171,7 +171,7 @@ function progressing(verdicts: readonly Verdict[], missing: MissingReferences | 
 /** The number of problems that the `Degraded` message shows. Further ones appear as the first are fixed. */
 const COMPLAINTS_SHOWN = 3;
 
-function degraded(verdicts: readonly Verdict[]): Fact {
+function degraded(verdicts: readonly Verdict[], serving: Fact): Fact {
   // Issues that instances report go last, because they often follow from what the operator has found.
   const complaints = lastly('CriticalIssue', verdicts)
     .filter(({ kind }) => kind === 'complain')
@@ -182,12 +182,11 @@ function degraded(verdicts: readonly Verdict[]): Fact {
   if (first === undefined && verdicts.some(({ reason }) => reason === WAKING.reason))
     return { type: 'Degraded', status: 'False', ...WAKING };
   if (first === undefined) {
-    return {
-      type: 'Degraded',
-      status: 'False',
-      reason: 'Healthy',
-      message: 'No problems were found.',
-    };
+    const message =
+      serving.status === 'True'
+        ? 'No problems were found.'
+        : 'Nothing has failed, but the cluster is not ready. The condition Ready says why.';
+    return { type: 'Degraded', status: 'False', reason: 'Healthy', message };
   }
   const shown = complaints.slice(0, COMPLAINTS_SHOWN).map(({ message }) => message);
   const more = complaints.length - shown.length;

@@ -74,7 +74,7 @@ function fullMemory({ storage }: ClusterView): readonly Issue[] {
   const percent = Math.floor(part * 100);
   const message =
     `Rows and indexes take ${percent} % of memtx_memory; writes fail when it is full. ` +
-    'Delete rows, raise it, or add replica sets.';
+    'Delete rows, raise the memory limit (or memtx_memory, if it is set), or add replica sets.';
   return [{ level: 'critical', topic: 'memory', message }];
 }
 

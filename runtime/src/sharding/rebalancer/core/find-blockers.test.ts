@@ -85,7 +85,7 @@ describe('rebalancing with little memory', () => {
     assert.deepEqual([state, plan], ['waiting', []]);
     assert.equal(
       reason,
-      'the buckets do not fit a: about 89 MiB are missing, because it would hold about 170 MiB and may fill 85 MiB (85 % of memtx_memory on a-1)',
+      'the buckets do not fit a: about 89 MiB are missing, because it would hold about 174 MiB and may fill 85 MiB (85 % of memtx_memory on a-1)',
     );
   });
 

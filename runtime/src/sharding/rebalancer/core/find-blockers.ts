@@ -82,9 +82,11 @@ function lackOfMemory(
   const isRelief = moves.every(({ from }) => full.includes(from));
   if (isRelief && neededBytes <= RECEIVING_SHARE_MAX * limitBytes) return [];
   const buckets = Math.max(0, Math.floor((roomBytes - heldBytes) / Math.max(1, bucketBytes)));
+  const roomMib = Math.floor(roomBytes / MIB);
+  const missingMib = roughMib(neededBytes - roomBytes);
   const reason =
-    `the buckets do not fit ${taker.name}: about ${roughMib(neededBytes - roomBytes)} MiB are missing, because it ` +
-    `would hold about ${roughMib(neededBytes)} MiB and may fill ${Math.floor(roomBytes / MIB)} MiB ` +
+    `the buckets do not fit ${taker.name}: about ${missingMib} MiB are missing, because it ` +
+    `would hold about ${roomMib + missingMib} MiB and may fill ${roomMib} MiB ` +
     `(${100 * MEMORY_SHARE_MAX} % of memtx_memory on ${memory.smallest.name})`;
   return [{ kind: 'memory', uuid: taker.uuid, buckets, from: full, reason }];
 }

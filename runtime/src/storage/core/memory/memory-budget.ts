@@ -69,7 +69,7 @@ export class MemoryBudget {
   refuse(space: string): never {
     const advice = this.isFreeing()
       ? 'The memory of deleted rows is being compacted, so retry in a few seconds.'
-      : 'Delete rows, raise the option, or add replica sets. Deletes are still accepted.';
+      : 'Delete rows, raise the memory limit (or the option, if it is set), or add replica sets. Deletes are still accepted.';
     throw new ClusterError('MEMORY_FULL', {
       message:
         `Nothing was written to "${space}": rows and indexes take ${this.#usedBytes} of the ` +
