@@ -205,6 +205,8 @@ export class PlanApplier {
         );
       case 'etcd':
         return this.#changeEtcd(snapshot, action);
+      case 'retry-pods':
+        return this.#retryPods(namespace, action);
       case 'open-start-gate':
         return this.#openStartGate({ namespace, name: action.name });
       case 'event':
@@ -337,6 +339,19 @@ export class PlanApplier {
         preconditions: { uid, resourceVersion },
         propagation: resource === 'statefulSets' ? 'Orphan' : 'Background',
       },
+    );
+  }
+
+  async #retryPods(
+    namespace: string,
+    { name, at }: Extract<Action, { kind: 'retry-pods' }>,
+  ): Promise<void> {
+    const { kube, caches } = this.#options;
+    const body = { metadata: { annotations: { [MEMORY.podRetry]: at } } };
+    const patch = { kind: 'merge', body } as const;
+    const options = { fieldManager: FIELD_MANAGERS.spec };
+    caches.statefulSets.offer(
+      await kube.patch(RESOURCES.statefulSets, { namespace, name }, { patch, options }),
     );
   }
 

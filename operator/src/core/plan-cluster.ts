@@ -52,6 +52,7 @@ import { reportNodes } from './rules/report-nodes.ts';
 import { reportPods } from './rules/report-pods.ts';
 import { reportStateProvider } from './rules/report-state-provider.ts';
 import { resizeVolumes } from './rules/resize-volumes.ts';
+import { retryRejectedPods } from './rules/retry-rejected-pods.ts';
 import { rollPods } from './rules/roll-pods.ts';
 import { settleIdentity } from './rules/settle-identity.ts';
 import { skipWhenPaused } from './rules/skip-when-paused.ts';
@@ -101,6 +102,7 @@ const rules: readonly Rule[] = [
   keepReplicaSets,
   withdrawAcceptedLoss,
   keepStatefulSets,
+  retryRejectedPods,
   resizeVolumes,
   keepDisruptionBudgets,
   awaitLeavingPods,

@@ -121,6 +121,8 @@ export type Action =
       /** Deletes the pod without waiting for its kubelet. */
       readonly isForced?: boolean;
     }
+  /** Annotates a StatefulSet, which makes its controller retry the creation of missing pods. */
+  | { readonly kind: 'retry-pods'; readonly name: string; readonly at: string }
   /** Lets the kubelet start a member of a new etcd. */
   | { readonly kind: 'open-start-gate'; readonly name: string }
   | { readonly kind: 'add-finalizer'; readonly name: string }

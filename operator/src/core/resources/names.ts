@@ -32,6 +32,8 @@ export const MEMORY = {
   intent: 'tonearm.dev/intent',
   /** On a ReplicaSet: the `replicas` value that the operator last enforced from the Cluster's template. */
   enforcedReplicas: 'tonearm.dev/enforced-replicas',
+  /** On a StatefulSet: when the operator last made Kubernetes retry a rejected pod. */
+  podRetry: 'tonearm.dev/pod-retry',
   /** On pods and their template: a hash of the user's pod settings from which they were built. */
   revision: 'tonearm.dev/revision',
   /** On pods and their template: the last `tonearm.dev/restart` values of the Cluster and of the ReplicaSet. */

@@ -23,6 +23,23 @@ function degraded(snapshot: ClusterSnapshot): string {
   return `${found?.reason}: ${found?.message}`;
 }
 
+describe('a rejected pod', () => {
+  it('is asked for again every 15 s', () => {
+    const podRejections = new Map([[SET, 'exceeded quota']]);
+    const retried = (annotations: Record<string, string>): readonly string[] => {
+      const statefulSets = healthy.statefulSets.map((set) => ({
+        ...set,
+        metadata: { ...set.metadata, annotations: { ...set.metadata.annotations, ...annotations } },
+      }));
+      const { actions } = planCluster({ ...removePod(healthy, POD), statefulSets, podRejections });
+      return actions.flatMap((action) => (action.kind === 'retry-pods' ? action.name : []));
+    };
+    assert.deepEqual(retried({}), [SET]);
+    assert.deepEqual(retried({ 'tonearm.dev/pod-retry': ago(14) }), []);
+    assert.deepEqual(retried({ 'tonearm.dev/pod-retry': ago(16) }), [SET]);
+  });
+});
+
 describe('the condition Degraded', () => {
   it('quotes the quota that withholds a pod', () => {
     const podRejections = new Map([[SET, `pods "${POD}" is forbidden: exceeded quota: few`]]);
