@@ -15,6 +15,7 @@ import type { RoleContext } from '../roles/api/role-context.ts';
 import type { BucketStorage } from '../sharding/buckets/bucket-storage.ts';
 import { isStreamSpace } from '../storage/core/capture/stream-spaces.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
+import { CallMeter } from './call-meter.ts';
 import { isTooLate } from './core/attempt-times.ts';
 import { callKeyOf, isSameKey, showKey } from './core/call-key.ts';
 import { encodeResult, readInput } from './core/function-values.ts';
@@ -213,7 +214,9 @@ export class FunctionStorage {
         ? { fn, key: request.key, bucketId: request.bucketId, user: request.user }
         : undefined;
     if (keyed !== undefined) requireSameKey(target, input, keyed.key);
-    const tx = openTransaction(engine, { fn, keyed, mayWrite: definition.kind === 'mutation' });
+    const meter = new CallMeter();
+    const mayWrite = definition.kind === 'mutation';
+    const tx = openTransaction(engine, { fn, keyed, mayWrite, meter });
     const jobs = definition.kind === 'mutation' ? this.#options.jobs?.() : undefined;
     if (jobs !== undefined && keyed !== undefined) addJobs(tx, jobs, engine, keyed);
     const result = definition.run(tx, input, this.#contextOf(target, request.user));

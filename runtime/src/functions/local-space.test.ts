@@ -7,6 +7,7 @@ import type { Transaction } from '../roles/api/transaction.ts';
 import { createSpace } from '../sharding/spaces/space-access.ts';
 import { EngineStorage } from '../test-doubles/storages/engine-storage.ts';
 import { SeededRandom } from '../testing/seeded-random.ts';
+import { CallMeter } from './call-meter.ts';
 import type { CallKey } from './core/call-key.ts';
 import { openTransaction } from './local-space.ts';
 
@@ -60,6 +61,7 @@ describe('the transaction of a function', () => {
           fn: 'r.f',
           keyed: key && { fn: 'r.f', key, bucketId: 7 },
           mayWrite,
+          meter: new CallMeter(),
         }),
       ),
     );

@@ -16,6 +16,7 @@ import type { OrderOptions, ScanOptions, Transaction } from '../roles/api/transa
 import { parseConditions } from '../storage/core/conditions.ts';
 import type { Transaction as EngineTransaction, UpdateOperation } from '../storage/core/engine.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
+import type { CallMeter } from './call-meter.ts';
 import { showKey } from './core/call-key.ts';
 import { type KeyedCall, KeyScope } from './key-scope.ts';
 import { LocalScan } from './local-scan.ts';
@@ -28,6 +29,7 @@ export interface RunningCall {
   /** The call's sharding key and bucket. It is undefined for a query over all keys. */
   readonly keyed: KeyedCall | undefined;
   readonly mayWrite: boolean;
+  readonly meter: CallMeter;
 }
 
 /** Stores what a mutation enqueues and cancels. */
@@ -201,6 +203,7 @@ class LocalSpace {
 
   /** Returns an index key as a list of values. Throws if it contains a different sharding key than the call's. */
   #ownKey(key: unknown, index?: string): readonly unknown[] {
+    this.#call.meter.beforeOperation();
     const values: readonly unknown[] = Array.isArray(key) ? key : [key];
     const scope = this.#scope;
     if (scope === undefined) return values;
@@ -242,7 +245,8 @@ class LocalSpace {
 
   /** Returns the sharding key's scope for a write, or throws if the call may not write to this space. */
   #writeScope(): KeyScope {
-    const { fn, mayWrite } = this.#call;
+    const { fn, mayWrite, meter } = this.#call;
+    meter.beforeOperation();
     const { name } = this.#layout;
     if (!mayWrite) {
       const message = `${fn} is a query, and cannot write to space "${name}". Make it a mutation.`;
