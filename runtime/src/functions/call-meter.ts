@@ -2,13 +2,15 @@
 export class CallMeter {
   operations = 0;
   scannedRows = 0;
+  readBytes = 0;
 
   beforeOperation(): void {
     this.operations++;
   }
 
-  /** Counts the rows that a scan has looked at, whether or not they matched. */
-  scanned(rows: number): void {
+  /** Counts the rows that a scan has looked at, whether or not they matched, and the bytes of those it returns. */
+  scanned(rows: number, bytes: number): void {
+    this.readBytes += bytes;
     this.scannedRows += rows;
   }
 }

@@ -11,6 +11,7 @@ import type { OrderOptions } from '../roles/api/transaction.ts';
 import type { Condition } from '../storage/core/conditions.ts';
 import type { Reader } from '../storage/core/engine.ts';
 import type { IndexDefinition } from '../storage/core/spaces/space-definition.ts';
+import type { CallMeter } from './call-meter.ts';
 import type { KeyScope } from './key-scope.ts';
 import type { Row, SpaceLayout } from './space-layout.ts';
 
@@ -46,10 +47,10 @@ export class LocalScan {
     this.plan = { ...plan, filters: [...plan.filters, ...this.#ownFilters(plan)] };
   }
 
-  *tuples(reader: Reader, first: number): Generator<Tuple, void> {
+  *tuples(reader: Reader, meter: CallMeter, first: number): Generator<Tuple, void> {
     let { after } = this.plan;
     for (let left = first; left > 0; ) {
-      const scan = this.#run(reader, {
+      const scan = this.#run(reader, meter, {
         after,
         fields: undefined,
         rowsMax: Math.min(left, BATCH_ROWS),
@@ -63,17 +64,25 @@ export class LocalScan {
     }
   }
 
-  count(reader: Reader): number {
+  count(reader: Reader, meter: CallMeter): number {
     const rowsMax = Number.POSITIVE_INFINITY;
-    return this.#run(reader, { after: undefined, fields: 'none', rowsMax }).taken;
+    return this.#run(reader, meter, { after: undefined, fields: 'none', rowsMax }).taken;
   }
 
-  #run(reader: Reader, limits: Pick<RowScanOptions, 'after' | 'fields' | 'rowsMax'>): RowScan {
+  #run(
+    reader: Reader,
+    meter: CallMeter,
+    limits: Pick<RowScanOptions, 'after' | 'fields' | 'rowsMax'>,
+  ): RowScan {
     const { index, iterator, key, filters } = this.plan;
     const space = this.#layout.stored.definition;
     const bytesMax = Number.POSITIVE_INFINITY;
     const scan = new RowScan({ space, index, iterator, key, filters, bytesMax, ...limits });
-    while (!scan.isOver) scan.step(reader, Math.min(limits.rowsMax, BATCH_ROWS));
+    while (!scan.isOver) {
+      const { seen, byteLength } = scan;
+      scan.step(reader, Math.min(limits.rowsMax, BATCH_ROWS));
+      meter.scanned(scan.seen - seen, scan.byteLength - byteLength);
+    }
     return scan;
   }
 

@@ -48,9 +48,16 @@ export function addJobs(
   jobs: TransactionJobs,
   engine: MemoryTransaction,
   call: KeyedCall & { readonly user: string },
+  meter: CallMeter,
 ): void {
-  tx.enqueue = (job, ...[input, options]) => jobs.enqueue(engine, call, [job, input, options]);
-  tx.cancel = (id) => jobs.cancel(engine, call, id);
+  tx.enqueue = (job, ...[input, options]) => {
+    meter.beforeOperation();
+    return jobs.enqueue(engine, call, [job, input, options]);
+  };
+  tx.cancel = (id) => {
+    meter.beforeOperation();
+    return jobs.cancel(engine, call, id);
+  };
 }
 
 export function openTransaction(engine: EngineTransaction, call: RunningCall): Transaction {
@@ -96,29 +103,33 @@ class LocalSpace {
    * stored on another replica set.
    */
   getBy(index: string | undefined, key: unknown): Row | undefined {
+    this.#call.meter.beforeOperation();
     const tuple = this.#engine.get(this.#layout.name, this.#ownKey(key, index), index);
     if (tuple === undefined || this.#scope?.owns(tuple) === false) return undefined;
     return this.#layout.toRow(tuple);
   }
 
   select(conditions?: unknown, options?: ScanOptions): Row[] {
+    this.#call.meter.beforeOperation();
     return Array.from(this.#scan(conditions, options)(), (tuple) => this.#layout.toRow(tuple));
   }
 
   /** Returns the matching rows. Each iteration scans again, so a second loop over the same result is not empty. */
   pairs(conditions?: unknown, options?: ScanOptions): Iterable<Row> {
+    this.#call.meter.beforeOperation();
     const scan = this.#scan(conditions, options);
     return new ScannedRows(() => this.#scans.read(this.#layout.name, scan()), this.#layout);
   }
 
   page(given: unknown, options: PageOptions & OrderOptions): Page<Row> {
+    this.#call.meter.beforeOperation();
     const layout = this.#layout;
     const { first, index, order } = options;
     const conditions = parseConditions(given);
     const listing = listingOf(layout.name, conditions, [this.#scope?.call.key, index, order]);
     const start = readPageOptions(listing, options);
     const scan = new LocalScan(layout, this.#scope, conditions, { index, order, ...start });
-    const tuples = [...scan.tuples(this.#engine, first + 1)];
+    const tuples = [...scan.tuples(this.#engine, this.#call.meter, first + 1)];
     const rows = tuples.slice(0, first).map((tuple) => layout.toRow(tuple));
     const last = tuples[first - 1];
     if (last === undefined || tuples.length <= first) return { rows, next: null };
@@ -133,17 +144,23 @@ class LocalSpace {
   }
 
   count(given?: unknown): number {
+    this.#call.meter.beforeOperation();
     const conditions = parseConditions(given);
     if (conditions.length === 0 && this.#scope === undefined)
       return this.#engine.count(this.#layout.name);
-    return new LocalScan(this.#layout, this.#scope, conditions, {}).count(this.#engine);
+    return new LocalScan(this.#layout, this.#scope, conditions, {}).count(
+      this.#engine,
+      this.#call.meter,
+    );
   }
 
   insert(row: Row): Row {
+    this.#call.meter.beforeOperation();
     return this.#layout.toRow(this.#engine.insert(this.#layout.name, this.#ownTuple(row)));
   }
 
   replace(row: Row): Row {
+    this.#call.meter.beforeOperation();
     const layout = this.#layout;
     const tuple = this.#ownTuple(row);
     const previous = this.#changing(this.#primaryKeyOf(tuple));
@@ -155,6 +172,7 @@ class LocalSpace {
   }
 
   update(key: unknown, operations: readonly UpdateOperation[]): Row {
+    this.#call.meter.beforeOperation();
     const { name, declared, fixedFields } = this.#layout;
     const parts = this.#ownKey(key);
     const previous = this.#changing(parts);
@@ -172,6 +190,7 @@ class LocalSpace {
   }
 
   upsert(row: Row, operations: readonly UpdateOperation[]): Row {
+    this.#call.meter.beforeOperation();
     const tuple = this.#ownTuple(row);
     const key = this.#primaryKeyOf(tuple);
     if (this.#changing(key) !== undefined) return this.update(key, operations);
@@ -179,6 +198,7 @@ class LocalSpace {
   }
 
   delete(key: unknown): Row | undefined {
+    this.#call.meter.beforeOperation();
     const parts = this.#ownKey(key);
     const tuple = this.#changing(parts);
     if (tuple === undefined) return undefined;
@@ -198,12 +218,11 @@ class LocalSpace {
       index,
       order,
     });
-    return () => scan.tuples(this.#engine, first ?? Number.POSITIVE_INFINITY);
+    return () => scan.tuples(this.#engine, this.#call.meter, first ?? Number.POSITIVE_INFINITY);
   }
 
   /** Returns an index key as a list of values. Throws if it contains a different sharding key than the call's. */
   #ownKey(key: unknown, index?: string): readonly unknown[] {
-    this.#call.meter.beforeOperation();
     const values: readonly unknown[] = Array.isArray(key) ? key : [key];
     const scope = this.#scope;
     if (scope === undefined) return values;
@@ -245,8 +264,7 @@ class LocalSpace {
 
   /** Returns the sharding key's scope for a write, or throws if the call may not write to this space. */
   #writeScope(): KeyScope {
-    const { fn, mayWrite, meter } = this.#call;
-    meter.beforeOperation();
+    const { fn, mayWrite } = this.#call;
     const { name } = this.#layout;
     if (!mayWrite) {
       const message = `${fn} is a query, and cannot write to space "${name}". Make it a mutation.`;
