@@ -70,7 +70,7 @@ module.exports = {
           core,
           internal,
           '^runtime/src/contract/',
-          '^runtime/src/foundation/(app-error|assert|errors|error-numbers|index|suggest)\\.ts$',
+          '^runtime/src/foundation/(app-error|assert|errors|error-numbers|index|native-bytes|suggest)\\.ts$',
           '^operator/src/api/',
           'node_modules/(zod|@noble/hashes|msgpackr|yaml|croner)/',
         ],

@@ -4,6 +4,7 @@
  */
 import type { z } from 'zod';
 import type { Clock } from '../../../runtime/src/foundation/clock.ts';
+import { crc32 } from '../../../runtime/src/foundation/native-bytes.ts';
 import type { InternalHandlers } from '../../../runtime/src/net/peers.ts';
 import { BucketReferences } from '../../../runtime/src/sharding/buckets/bucket-references.ts';
 import type { BucketServiceOptions } from '../../../runtime/src/sharding/buckets/bucket-service.ts';
@@ -16,7 +17,6 @@ import {
   endSchema,
 } from '../../../runtime/src/sharding/core/transfer-messages.ts';
 import type { BucketTable } from '../../../runtime/src/storage/core/memory/bucket-table.ts';
-import { crc32 } from '../../../runtime/src/storage/wal/core/crc32.ts';
 
 /** The faulty replacements for parts of one process. */
 export interface BucketPlanting {

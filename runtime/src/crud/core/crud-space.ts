@@ -7,13 +7,13 @@
 
 import { assert } from '../../foundation/assert.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import { crc32 } from '../../foundation/native-bytes.ts';
 import type { Sharding } from '../../sharding/core/space-sharding.ts';
 import { BUCKET_ID } from '../../storage/core/buckets/sharding-metadata.ts';
 import type {
   IndexDefinition,
   SpaceDefinition,
 } from '../../storage/core/spaces/space-definition.ts';
-import { crc32 } from '../../storage/wal/core/crc32.ts';
 
 export interface CrudSpace {
   readonly definition: SpaceDefinition;

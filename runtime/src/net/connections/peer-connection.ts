@@ -63,7 +63,6 @@ export interface PeerConnectionOptions {
 }
 
 const FIRST_OUTPUT = 4096;
-const LARGEST_KEPT = 1024 * 1024;
 /** Output of this size is written without waiting for the end of the tick. */
 const FLUSH_AT = 256 * 1024;
 /** The minimum number of queued requests for which the output is written before the end of the tick. */
@@ -79,7 +78,7 @@ export class PeerConnection implements ByteSession {
   readonly #reply = new PeerReply();
   readonly #openedMs: number;
   #state: 'greets' | 'shakes hands' | 'open' | 'closed' = 'greets';
-  #out = new MsgpackWriter(FIRST_OUTPUT);
+  #out = new MsgpackWriter(FIRST_OUTPUT, true);
   /** The total number of request bytes passed to the socket. */
   #sent = 0;
   /** The number of calls that have not been passed to the socket yet. */
@@ -301,8 +300,7 @@ export class PeerConnection implements ByteSession {
     this.#sent += out.length;
     this.#gathered = 0;
     this.#connection.send(out.bytes, 0, out.length);
-    out.length = 0;
-    if (out.bytes.length > LARGEST_KEPT) this.#out = new MsgpackWriter(FIRST_OUTPUT);
+    out.clear();
   }
 
   /** Fails the requests that have timed out. */

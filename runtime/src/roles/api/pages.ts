@@ -6,12 +6,12 @@
  * its values.
  */
 import { ClusterError } from '../../foundation/errors.ts';
+import { crc32 } from '../../foundation/native-bytes.ts';
 import { base64, fromBase64 } from '../../net/core/iproto/greeting.ts';
 import { decodeAs, exactKeys } from '../../net/core/msgpack/decode-exact.ts';
 import { encode } from '../../net/core/msgpack/encode.ts';
 import { storable } from '../../net/core/values/values.ts';
 import type { Condition } from '../../storage/core/conditions.ts';
-import { crc32 } from '../../storage/wal/core/crc32.ts';
 
 export interface PageOptions {
   /** The maximum number of rows in the page. */

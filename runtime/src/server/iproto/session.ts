@@ -39,7 +39,6 @@ import { Streams } from './streams.ts';
 const FIRST_OUTPUT = 4096;
 /** Output of this size is sent before the rest of the received requests are executed. */
 const FLUSH_AT = 256 * 1024;
-const LARGEST_KEPT = 1024 * 1024;
 
 export class IprotoSession implements ByteSession, SessionHandle, SessionReplies, FastPathCaller {
   user: SessionUser;
@@ -55,7 +54,7 @@ export class IprotoSession implements ByteSession, SessionHandle, SessionReplies
   readonly #reply: ReplyWriter;
   readonly #held = new PendingReplies();
   readonly #rest = new FrameAssembler();
-  #out = new MsgpackWriter(FIRST_OUTPUT);
+  readonly #out = new MsgpackWriter(FIRST_OUTPUT, true);
   #calls = 0;
   #isWorking = false;
   #isStalled = false;
@@ -464,8 +463,7 @@ export class IprotoSession implements ByteSession, SessionHandle, SessionReplies
     if (out.length === 0 || this.#isClosed) return;
     this.#context.counters.sentBytes += out.length;
     this.#connection.send(out.bytes, 0, out.length);
-    out.length = 0;
-    if (out.bytes.length > LARGEST_KEPT) this.#out = new MsgpackWriter(FIRST_OUTPUT);
+    out.clear();
   }
 
   #endWhenIdle(): void {

@@ -8,12 +8,12 @@
  */
 import { type BucketVersion } from '../../contract/repair.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import { crc32 } from '../../foundation/native-bytes.ts';
 import { serve } from '../../net/peer-method.ts';
 import type { InternalHandlers } from '../../net/peers.ts';
 import type { BucketRow } from '../../storage/core/buckets/bucket-row.ts';
 import type { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
 import type { RowsOfSpace } from '../../storage/core/memory/moving-rows.ts';
-import { crc32 } from '../../storage/wal/core/crc32.ts';
 import type { BucketRequest, BucketResult } from '../peer-methods.ts';
 import { bucketMethods } from '../peer-methods.ts';
 import type { BucketReferences } from './bucket-references.ts';

@@ -9,8 +9,8 @@
 import { z } from 'zod';
 import { uuidSchema } from '../../contract/cluster-config.ts';
 import { bucketStatuses } from '../../contract/sharding.ts';
+import { crc32 } from '../../foundation/native-bytes.ts';
 import type { RowsOfSpace } from '../../storage/core/memory/moving-rows.ts';
-import { crc32 } from '../../storage/wal/core/crc32.ts';
 
 const bucketIdSchema = z.int().min(1);
 

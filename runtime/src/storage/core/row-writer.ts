@@ -6,6 +6,7 @@
  */
 
 import { assert } from '../../foundation/assert.ts';
+import { copyBytes } from '../../foundation/native-bytes.ts';
 import { fieldCount, firstField } from './memory/raw-values.ts';
 import { type Row, RowCodec, rowKinds } from './rows.ts';
 
@@ -44,7 +45,7 @@ export const PAYLOAD_HEADROOM = 64;
 const FIRST_CAPACITY = 64 * 1024;
 /** If the row buffer has grown beyond this size, `take` replaces it with a small one to release the memory. */
 const LARGEST_KEPT = 1024 * 1024;
-/** Up to this size, copying byte by byte is faster than calling `set`. */
+/** Up to this size, copying byte by byte is faster than a native call. */
 const SHORT = 192;
 const ARRAY_32 = 0xdd;
 const ARRAY_HEADER = 5;
@@ -134,9 +135,9 @@ export class RowWriter {
     bytes[at + 5] = space >>> 8;
     bytes[at + 6] = space;
     at += 7;
-    // Most rows are so short that a loop is faster than `set`.
+    // Most rows are so short that a loop is faster than a native call.
     if (size <= SHORT) for (let i = 0; i < size; i++) bytes[at + i] = from[start + i] as number;
-    else bytes.set(from.subarray(start, end), at);
+    else copyBytes(from, start, end, bytes, at);
     this.#length = at + size;
     this.#count += 1;
   }

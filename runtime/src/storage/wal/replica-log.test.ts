@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ClusterError } from '../../foundation/errors.ts';
+import { crc32 } from '../../foundation/native-bytes.ts';
 import { SimulatedDisk } from '../../test-doubles/simulated/simulated-disk.ts';
 import { SeededRandom } from '../../testing/seeded-random.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
-import { crc32 } from './core/crc32.ts';
 import type { Batch } from './core/log-format.ts';
 import { type LogMode, ReplicaLog } from './replica-log.ts';
 

@@ -2,9 +2,9 @@
 import { z } from 'zod';
 import type { Sections } from '../../contract/cluster-config.ts';
 import { setRestoreRecordsOf } from '../../contract/replica-set-restore.ts';
+import { crc32 } from '../../foundation/native-bytes.ts';
 import { restoreOf } from '../../jobs/core/paused.ts';
 import type { EventTuple, Layout } from '../../storage/core/capture/stream-spaces.ts';
-import { crc32 } from '../../storage/wal/core/crc32.ts';
 
 /** The last event of a bucket in a batch. */
 const positionSchema = z.tuple([z.int().min(1), z.int(), z.int()]).readonly();

@@ -11,11 +11,10 @@ const FIRST_CAPACITY = 32;
 const FIRST_BYTES = 1024;
 /** The buffer is compacted only when at least this many bytes at its front are free. */
 const COMPACT_AT = 64 * 1024;
-const LARGEST_KEPT = 1024 * 1024;
 
 export class PendingReplyQueue {
   /** The buffer that holds the queued replies. Encode a reply into it, and then call `add`. */
-  writer = new MsgpackWriter(FIRST_BYTES);
+  readonly writer = new MsgpackWriter(FIRST_BYTES, true);
   #numbers = new Float64Array(FIRST_CAPACITY);
   #ends = new Float64Array(FIRST_CAPACITY);
   #writes = new Uint8Array(FIRST_CAPACITY);
@@ -82,8 +81,7 @@ export class PendingReplyQueue {
       return;
     }
     this.#first = this.#behind = this.#start = 0;
-    this.writer.length = 0;
-    if (this.writer.bytes.length > LARGEST_KEPT) this.writer = new MsgpackWriter(FIRST_BYTES);
+    this.writer.clear();
   }
 
   #compactBytes(): void {

@@ -6,12 +6,14 @@
  */
 
 import { assert } from '../../../foundation/assert.ts';
+import { copyBytes } from '../../../foundation/native-bytes.ts';
 import { DateTime, dateTimeBytes } from '../values/datetime.ts';
 import { Decimal, decimalBytes } from '../values/decimal.ts';
 import { EncodedValue, MapEntries } from '../values/encoded-value.ts';
 import type { Value } from '../values/values.ts';
 import { Extension, extensionType, writeUuid } from './extension.ts';
 import { IN_HEAP_BYTES, pooledCopy } from './pooled-copy.ts';
+import { borrowBuffer, OWN_BYTES_MAX, returnBuffer } from './spare-buffers.ts';
 
 /** The smallest capacity after growth. Every growth allocates outside the V8 heap, so small steps are wasteful. */
 const GROWN_CAPACITY_MIN = 512;
@@ -52,9 +54,24 @@ export class MsgpackWriter {
   length = 0;
   /** A `DataView` of `bytes`. It is created on first use, and again after the buffer has grown. */
   #lazyView: DataView | undefined;
+  readonly #borrows: boolean;
+  /** The writer's own buffer, while `bytes` is a borrowed one. */
+  #own: Uint8Array | undefined;
 
-  constructor(capacity = IN_HEAP_BYTES) {
+  /** A writer that `borrows` takes large buffers from a shared pool, so its owner must keep no view of `bytes`. */
+  constructor(capacity = IN_HEAP_BYTES, borrows = false) {
     this.bytes = new Uint8Array(capacity);
+    this.#borrows = borrows;
+  }
+
+  /** Empties the writer, and returns a borrowed buffer to the pool. */
+  clear(): void {
+    this.length = 0;
+    if (this.#own === undefined) return;
+    returnBuffer(this.bytes);
+    this.bytes = this.#own;
+    this.#own = undefined;
+    this.#lazyView = undefined;
   }
 
   /** Returns a copy of the output, and empties the writer. */
@@ -217,7 +234,7 @@ export class MsgpackWriter {
       for (let index = 0; index < size; index++)
         bytes[length + index] = from[start + index] as number;
     } else {
-      bytes.set(from.subarray(start, end), length);
+      copyBytes(from, start, end, bytes, length);
     }
     this.length = length + size;
   }
@@ -225,8 +242,19 @@ export class MsgpackWriter {
   /** Makes room for `size` more bytes. */
   reserve(size: number): void {
     const needed = this.length + size;
-    if (needed <= this.bytes.length) return;
-    const larger = new Uint8Array(Math.max(needed, 2 * this.bytes.length, GROWN_CAPACITY_MIN));
+    if (needed > this.bytes.length) this.#grow(needed);
+  }
+
+  #grow(needed: number): void {
+    const doubled = Math.max(needed, 2 * this.bytes.length, GROWN_CAPACITY_MIN);
+    let larger: Uint8Array;
+    if (!this.#borrows) larger = new Uint8Array(doubled);
+    else if (needed <= OWN_BYTES_MAX) larger = new Uint8Array(Math.min(doubled, OWN_BYTES_MAX));
+    else {
+      // An outgrown buffer does not return to the pool, because the caller may be copying from it.
+      larger = borrowBuffer(needed);
+      this.#own ??= this.bytes;
+    }
     larger.set(this.bytes.subarray(0, this.length));
     this.bytes = larger;
     this.#lazyView = undefined;

@@ -5,8 +5,9 @@
  * have not been acknowledged, and a cursor for each bucket. A bucket therefore cannot move to a replica set that does not
  * capture the stream, because the spaces are missing there.
  */
+
+import { crc32 } from '../../../foundation/native-bytes.ts';
 import type { Tuple, Value } from '../../../net/core/values/values.ts';
-import { crc32 } from '../../wal/core/crc32.ts';
 import { BUCKET_ID } from '../buckets/sharding-metadata.ts';
 import type { FieldOptions, IndexOptions, SpaceDefinition } from '../spaces/space-definition.ts';
 

@@ -9,6 +9,7 @@
  * they get no new blocks, and moves their tuples into the holes of the others.
  */
 import { assert } from '../../../foundation/assert.ts';
+import { copyBytes } from '../../../foundation/native-bytes.ts';
 import type { MemoryBudget } from './memory-budget.ts';
 import { PageBuffers } from './page-buffers.ts';
 import * as sizes from './size-classes.ts';
@@ -26,7 +27,7 @@ const LARGE_STEP_BYTES = 64 * 1024;
 const FREE_PAGE = 0xff;
 const LARGE_PAGE = 0xfe;
 const NONE = -1;
-/** Up to this size, copying byte by byte is faster than calling `set`. */
+/** Up to this size, copying byte by byte is faster than a native call. */
 const SHORT = 192;
 const CACHE_LINE = 64;
 /** `prefetch` stores its result here, so that the compiler cannot optimize its reads away. */
@@ -140,9 +141,9 @@ export class Arena {
     const at = (handle & PAGE_UNIT_MASK) << UNIT_BITS;
     writeLength(chunk, at, size);
     const to = at + BLOCK_HEADER;
-    // Most tuples are so short that a loop is faster than `set`.
+    // Most tuples are so short that a loop is faster than a native call.
     if (size <= SHORT) for (let i = 0; i < size; i++) chunk[to + i] = bytes[start + i] as number;
-    else chunk.set(bytes.subarray(start, end), to);
+    else copyBytes(bytes, start, end, chunk, to);
     this.#tupleBytes += size;
     this.#count += 1;
     return handle;

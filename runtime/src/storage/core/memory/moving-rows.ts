@@ -6,10 +6,10 @@
  * and the receiver.
  */
 import { ClusterError } from '../../../foundation/errors.ts';
+import { crc32 } from '../../../foundation/native-bytes.ts';
 import { decode } from '../../../net/core/msgpack/decode.ts';
 import { MsgpackWriter } from '../../../net/core/msgpack/encode.ts';
 import { skip } from '../../../net/core/msgpack/skip.ts';
-import { crc32 } from '../../wal/core/crc32.ts';
 import { advanced, type Integer } from '../spaces/sequences.ts';
 import type { IndexPart, SpaceDefinition } from '../spaces/space-definition.ts';
 import { walkBucket } from './bucket-walk.ts';

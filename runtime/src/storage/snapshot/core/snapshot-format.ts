@@ -18,8 +18,8 @@
  */
 import type { Position } from '../../../contract/instance-status.ts';
 import { assert } from '../../../foundation/assert.ts';
+import { crc32 } from '../../../foundation/native-bytes.ts';
 import { PAYLOAD_HEADROOM } from '../../core/row-writer.ts';
-import { crc32 } from '../../wal/core/crc32.ts';
 import type { TermRun } from '../../wal/core/term-history.ts';
 
 export interface SnapshotHeader {

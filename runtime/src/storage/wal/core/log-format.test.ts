@@ -4,8 +4,8 @@ import path from 'node:path';
 import { describe, it } from 'node:test';
 import { crc32 as zlibCrc32 } from 'node:zlib';
 import fc from 'fast-check';
+import { crc32 } from '../../../foundation/native-bytes.ts';
 import { RowCodec } from '../../core/rows.ts';
-import { crc32 } from './crc32.ts';
 import {
   type Batch,
   encodeBatch,

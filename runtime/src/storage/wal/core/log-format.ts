@@ -14,8 +14,8 @@
  *         term 8, first sequence 8, row count 4, synced sequence 8, zero 4, payload.
  */
 import { assert } from '../../../foundation/assert.ts';
+import { crc32 } from '../../../foundation/native-bytes.ts';
 import { PAYLOAD_HEADROOM } from '../../core/row-writer.ts';
-import { crc32 } from './crc32.ts';
 
 /** The rows of one WAL write: complete transactions of a single term. */
 export interface Batch {
