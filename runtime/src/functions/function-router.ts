@@ -30,6 +30,7 @@ import {
   type QueryRequest,
   storageName,
 } from './core/messages.ts';
+import { routeInput } from './core/routed-input.ts';
 
 export interface FunctionRouterOptions {
   readonly router: Pick<RouterService, 'call' | 'readReplica' | 'whole' | 'bucketCount'>;
@@ -56,7 +57,27 @@ export interface FunctionCall {
 
 type Route = Pick<BucketCall, 'role' | 'fn' | 'timeoutMs'> & { readonly group: string };
 
-type Unsent = Omit<MutationRequest, 'isRepeat' | 'waitMs'>;
+/** What the calls of one function share. Building its names for each call would mean hashing them at each lookup. */
+interface Names {
+  readonly role: string;
+  readonly name: string;
+  /** The function's full name, `<role>.<function>`. */
+  readonly full: string;
+  readonly onStorage: string;
+}
+
+/** A mutation that is being sent. */
+interface Sending {
+  readonly call: FunctionCall;
+  readonly route: Route;
+  readonly request: QueryRequest;
+  readonly id: string;
+  readonly isIdempotencyKey: boolean;
+  /** When the retries end, on the wall clock and on the monotonic clock. */
+  readonly deadline: number;
+  readonly deadlineMs: number;
+  isRepeat: boolean;
+}
 
 const RETRY_DELAY_MS = 5;
 const RETRY_DELAY_MS_MAX = 200;
@@ -65,12 +86,19 @@ const RETRY_DELAY_MS_MAX = 200;
  * open, so an attempt that waited for the call's whole timeout would leave no time for a retry.
  */
 const ATTEMPT_MS = 2000;
+/**
+ * One query in this many goes over the network even if it could run locally. A local query needs no turn of the event
+ * loop, so a role that polls one in a loop would otherwise block its instance.
+ */
+const QUERIES_PER_HOP = 256;
 
 export class FunctionRouter {
   readonly #options: FunctionRouterOptions;
   readonly #groups = new WeakMap<Topology, Map<string, readonly string[]>>();
+  readonly #names = new WeakMap<AnyFunction, Names>();
   readonly #idPrefix: string;
   #idCount = 0;
+  #queryCount = 0;
 
   constructor(options: FunctionRouterOptions) {
     this.#options = options;
@@ -83,17 +111,46 @@ export class FunctionRouter {
   }
 
   /** Resolves with the result in MessagePack. `defined` is for a function of the runtime, which no role lists. */
-  async call(call: FunctionCall, defined?: AnyFunction): Promise<Uint8Array> {
-    const definition = defined ?? this.find(call.role, call.name) ?? this.#unknown(call);
-    if (definition.kind === 'mutation') return openOutcome(await this.#mutate(call, definition));
-    if (definition.kind === 'queryAll') return this.#queryAll(call, definition);
-    const { router } = this.#options;
+  call(call: FunctionCall, defined?: AnyFunction): Promise<Uint8Array> {
+    let definition = defined;
+    try {
+      definition ??= this.find(call.role, call.name) ?? this.#unknown(call);
+      if (definition.kind === 'mutation') return this.#mutate(call, definition);
+      if (definition.kind === 'queryAll') return this.#queryAll(call, definition);
+      return this.#query(call, definition) as Promise<Uint8Array>;
+    } catch (error) {
+      const mayHaveRun = definition?.kind === 'mutation' && call.attempt?.isRepeat === true;
+      return Promise.reject(failureOf(call, mayHaveRun, error));
+    }
+  }
+
+  #query(call: FunctionCall, definition: AnyFunction): Promise<unknown> {
+    const { clock, router, callHere } = this.#options;
     const route = this.#routeOf(call, definition);
-    const request = this.#keyedRequest(call, definition, route.group);
-    const read = { ...route, bucketId: request.bucketId, args: [request] };
-    return (await (definition.preferReplica === true
-      ? router.readReplica(read, { preferReplica: true, balance: true })
-      : router.call({ ...read, mode: 'read' }))) as Uint8Array;
+    const request = this.#keyedRequest(call, definition, route);
+    const { group, role, fn, timeoutMs } = route;
+    const { bucketId } = request;
+    const read: BucketCall = {
+      group,
+      role,
+      fn,
+      bucketId,
+      mode: 'read',
+      args: [request],
+      timeoutMs,
+    };
+    if (definition.preferReplica === true)
+      return router.readReplica(read, { preferReplica: true, balance: true });
+    const startedMs = clock.monotonicMs();
+    this.#queryCount = (this.#queryCount + 1) % QUERIES_PER_HOP;
+    const here = this.#queryCount === 0 ? undefined : callHere(read);
+    if (here === undefined) return router.call(read);
+    return here.catch((error: unknown) => {
+      // Only the router can wait for a leader and follow a bucket that has moved.
+      const leftMs = Math.floor(timeoutMs - (clock.monotonicMs() - startedMs));
+      if (!isPassing(error) || leftMs <= 0) throw error;
+      return router.call({ ...read, timeoutMs: leftMs });
+    });
   }
 
   async #queryAll(call: FunctionCall, definition: AnyFunction): Promise<Uint8Array> {
@@ -108,69 +165,83 @@ export class FunctionRouter {
     return ofApplication(() => encodeResult(definition.output, definition.merge?.(parts, parsed)));
   }
 
-  async #mutate(call: FunctionCall, definition: AnyFunction): Promise<Outcome> {
-    const { attempt, options } = call;
-    const state = { isRepeat: attempt?.isRepeat ?? false };
-    try {
-      const route = this.#routeOf(call, definition);
-      const { input, user, key, bucketId } = this.#keyedRequest(call, definition, route.group);
-      const id =
-        options?.idempotencyKey ?? attempt?.id ?? this.#idPrefix + (this.#idCount++).toString(36);
-      const isIdempotencyKey = options?.idempotencyKey != null;
-      const deadline = this.#options.clock.wallMs() + route.timeoutMs;
-      return await this.#retry(
-        route,
-        { input, user, key, bucketId, id, isIdempotencyKey, deadline },
-        state,
-      );
-    } catch (error) {
-      throw state.isRepeat ? mutationUnknown(`${call.role}.${call.name}`, error) : error;
-    }
-  }
-
-  async #retry(route: Route, request: Unsent, state: { isRepeat: boolean }): Promise<Outcome> {
+  #mutate(call: FunctionCall, definition: AnyFunction): Promise<Uint8Array> {
     const { clock, router, callHere } = this.#options;
-    const deadlineMs = clock.monotonicMs() + route.timeoutMs;
-    let { timeoutMs } = route;
+    const { attempt, options } = call;
+    const route = this.#routeOf(call, definition);
+    const sending: Sending = {
+      call,
+      route,
+      request: this.#keyedRequest(call, definition, route),
+      id: options?.idempotencyKey ?? attempt?.id ?? this.#idPrefix + (this.#idCount++).toString(36),
+      isIdempotencyKey: options?.idempotencyKey != null,
+      deadline: clock.wallMs() + route.timeoutMs,
+      deadlineMs: clock.monotonicMs() + route.timeoutMs,
+      isRepeat: attempt?.isRepeat ?? false,
+    };
+    const first = attemptOf(sending, route.timeoutMs);
+    // Only the first attempt may run locally. Retries go through the router, which can wait for a leader and follow a
+    // bucket that has moved.
+    const sent = (callHere(first) ?? router.call(first)) as Promise<Outcome>;
+    return sent.then(openOutcome, (error: unknown) =>
+      this.#retry(sending, error).then(openOutcome),
+    );
+  }
+
+  /** Repeats a mutation whose first attempt has failed, until it has an outcome or another attempt is pointless. */
+  async #retry(sending: Sending, firstError: unknown): Promise<Outcome> {
+    const { clock, router } = this.#options;
+    const { call, route, deadlineMs } = sending;
+    let error = firstError;
     for (let delayMs = RETRY_DELAY_MS; ; delayMs = Math.min(2 * delayMs, RETRY_DELAY_MS_MAX)) {
-      const attempt = attemptOf(route, request, state.isRepeat, timeoutMs);
-      // Only the first attempt may run locally. Retries go through the router, which can wait for a leader and follow a
-      // bucket that has moved.
-      const here = delayMs === RETRY_DELAY_MS ? callHere(attempt) : undefined;
+      sending.isRepeat ||= error instanceof ClusterError && error.code === 'OUTCOME_UNKNOWN';
+      const timeoutMs = Math.floor(deadlineMs - clock.monotonicMs() - delayMs);
+      if (!isWorthRetrying(error, sending) || !isWorthRepeating(timeoutMs, route.timeoutMs))
+        throw failureOf(call, sending.isRepeat, error);
       try {
-        return (await (here ?? router.call(attempt))) as Outcome;
-      } catch (error) {
-        if (!(error instanceof ClusterError)) throw error;
-        state.isRepeat ||= error.code === 'OUTCOME_UNKNOWN';
-        timeoutMs = Math.floor(deadlineMs - clock.monotonicMs() - delayMs);
-        if (!isWorthRetrying(error, request) || !isWorthRepeating(timeoutMs, route.timeoutMs))
-          throw error;
+        await clock.sleep(delayMs);
+        return (await router.call(attemptOf(sending, timeoutMs))) as Outcome;
+      } catch (next) {
+        error = next;
       }
-      await clock.sleep(delayMs);
     }
   }
 
-  #keyedRequest(call: FunctionCall, definition: AnyFunction, group: string): QueryRequest {
+  #keyedRequest(call: FunctionCall, definition: AnyFunction, route: Route): QueryRequest {
     const input = encodeValue(call.input, 'input');
     const given =
-      call.key ?? ofApplication(() => definition.by?.(readInput(definition.input, input)));
-    const key = [...callKeyOf(given, `${call.role}.${call.name}`)];
-    const bucketId = bucketIdStrCrc32(key, requireBuckets(this.#options.router, group));
-    return { input, user: call.user, key, bucketId };
+      call.key ?? ofApplication(() => definition.by?.(routeInput(definition.input, input)));
+    const key = callKeyOf(given, this.#namesOf(call, definition).full) as QueryRequest['key'];
+    const bucketId = bucketIdStrCrc32(key, requireBuckets(this.#options.router, route.group));
+    return { input, user: call.user, key, bucketId, waitMs: route.timeoutMs };
   }
 
-  #routeOf({ role, name, options }: FunctionCall, { kind }: AnyFunction): Route {
-    const { timeoutMs, group = this.groupOf(role) } = readCallOptions(options, kind);
-    return { role, fn: storageName(kind, name), timeoutMs, group };
+  #routeOf(call: FunctionCall, definition: AnyFunction): Route {
+    const { role, onStorage: fn } = this.#namesOf(call, definition);
+    const { timeoutMs, group = this.groupOf(role) } = readCallOptions(
+      call.options,
+      definition.kind,
+    );
+    return { role, fn, timeoutMs, group };
+  }
+
+  #namesOf({ role, name }: FunctionCall, definition: AnyFunction): Names {
+    const known = this.#names.get(definition);
+    // An application may list one definition under several names.
+    if (known?.role === role && known.name === name) return known;
+    const onStorage = storageName(definition.kind, name);
+    const names = { role, name, full: `${role}.${name}`, onStorage };
+    this.#names.set(definition, names);
+    return names;
   }
 
   /** Returns the one vshard group whose replica sets run a role, and throws if there is not exactly one. */
   groupOf(role: string): string {
     const topology = this.#options.topology();
-    const known = this.#groups.get(topology) ?? new Map<string, readonly string[]>();
-    this.#groups.set(topology, known);
+    let known = this.#groups.get(topology);
+    if (known === undefined) this.#groups.set(topology, (known = new Map()));
     const groups = known.get(role) ?? this.#groupsWith(topology, role);
-    const [group] = groups;
+    const group = groups[0];
     if (group === undefined) {
       if (Object.keys(topology.replicasets).length === 0) throw new ClusterError('NOT_READY');
       const message = `No replica set runs the role "${role}". Enable it on the storages.`;
@@ -213,14 +284,10 @@ export class FunctionRouter {
  * Builds the call for one attempt. Fields are copied one by one, because object spread measurably slows short
  * mutations.
  */
-function attemptOf(
-  route: Route,
-  request: Unsent,
-  isRepeat: boolean,
-  timeoutMs: number,
-): BucketCall {
+function attemptOf(sending: Sending, timeoutMs: number): BucketCall {
+  const { route, id, isIdempotencyKey, deadline, isRepeat } = sending;
   const { group, role, fn } = route;
-  const { input, user, key, bucketId, id, isIdempotencyKey, deadline } = request;
+  const { input, user, key, bucketId } = sending.request;
   const requestTimeoutMs = ATTEMPT_MS + route.timeoutMs - timeoutMs;
   const waitMs = Math.min(timeoutMs, requestTimeoutMs);
   const sent: MutationRequest = {
@@ -242,12 +309,18 @@ function attemptOf(
  * the outcome until older records expire. For calls without an idempotency key, that happens within seconds, so a retry
  * may succeed. The records of calls with a key last for hours, so such a call is not retried.
  */
-function isWorthRetrying(
-  error: ClusterError,
-  { isIdempotencyKey }: Pick<MutationRequest, 'isIdempotencyKey'>,
-): boolean {
+function isWorthRetrying(error: unknown, { isIdempotencyKey }: Sending): boolean {
+  if (!(error instanceof ClusterError)) return false;
   if (error.code === 'RECEIPTS_FULL') return !isIdempotencyKey;
-  return error.code === 'OUTCOME_UNKNOWN' || maySucceedSoon(error) || isNotExecuted(error);
+  return error.code === 'OUTCOME_UNKNOWN' || isPassing(error);
+}
+
+function isPassing(error: unknown): boolean {
+  return error instanceof ClusterError && (maySucceedSoon(error) || isNotExecuted(error));
+}
+
+function failureOf({ role, name }: FunctionCall, mayHaveRun: boolean, error: unknown): Error {
+  return mayHaveRun ? mutationUnknown(`${role}.${name}`, error) : (error as Error);
 }
 
 /** Runs application code (a `by` or `merge` callback, or a schema), and wraps its exceptions as a storage would. */

@@ -18,7 +18,7 @@ import type { MemoryTransaction } from '../storage/core/memory/memory-transactio
 import { CallMeter } from './call-meter.ts';
 import { isTooLate } from './core/attempt-times.ts';
 import { callKeyOf, isSameKey, showKey } from './core/call-key.ts';
-import { encodeResult, readInput } from './core/function-values.ts';
+import { encodeResult } from './core/function-values.ts';
 import {
   failure,
   type MutationRequest,
@@ -30,6 +30,7 @@ import {
   queryRequestSchema,
   storageName,
 } from './core/messages.ts';
+import { takeInput } from './core/routed-input.ts';
 import { addJobs, openTransaction, type TransactionJobs } from './local-space.ts';
 import { type ReceiptLimits, type ReceiptSlot, Receipts } from './receipts.ts';
 
@@ -137,8 +138,14 @@ export class FunctionStorage {
       const mutation = mutationRequestSchema.parse(given);
       return this.commitOnce(target, mutation, (engine) => this.runIn(target, mutation, engine));
     }
-    const request = (kind === 'query' ? queryRequestSchema : queryAllRequestSchema).parse(given);
-    return this.#options.storage().read((reader) => this.runIn(target, request, reader));
+    const storage = this.#options.storage();
+    if (kind === 'query') {
+      const query = queryRequestSchema.parse(given);
+      const options = query.waitMs === undefined ? undefined : { timeoutMs: query.waitMs };
+      return storage.read((reader) => this.runIn(target, query, reader), options);
+    }
+    const request = queryAllRequestSchema.parse(given);
+    return storage.read((reader) => this.runIn(target, request, reader));
   }
 
   /** Commits `run`, which returns an encoded result, unless an earlier attempt of the request has an outcome. */
@@ -208,7 +215,7 @@ export class FunctionStorage {
     engine: MemoryTransaction,
   ): Uint8Array {
     const { fn, definition } = target;
-    const input = readInput(definition.input, request.input);
+    const input = takeInput(definition.input, request.input);
     const keyed =
       'key' in request
         ? { fn, key: request.key, bucketId: request.bucketId, user: request.user }

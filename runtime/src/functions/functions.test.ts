@@ -1,5 +1,6 @@
 /** Tests mutations and queries on one real instance, through every way to call them. */
 import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
 import { after, before, describe, it } from 'node:test';
 import { z } from 'zod';
 import type { Client } from '../client/client.ts';
@@ -55,6 +56,12 @@ const bank = defineRole({
       run: (tx, row) => tx(wallets).replace(row),
     }),
     several: query({ ...ofId, run: (tx, id) => tx(wallets).getMany([id]) }),
+    balance: query({ ...ofId, run: (tx, id) => tx(wallets).get(id)?.balance ?? 0 }),
+    generated: query({
+      input: z.object({ id: z.string().default(() => randomUUID()) }),
+      by: ({ id }) => id,
+      run: (_tx, { id }) => id,
+    }),
     absent: query({ ...ofId, output: z.null(), run: (tx, id) => tx(wallets).get(id) }),
     merged: queryAll({
       output: z.object({ parts: z.int() }),
@@ -99,6 +106,27 @@ describe('the functions of a role', () => {
         /^app.bank.transfer was called for the sharding key "ada", but touches a row of "wallet" whose id is "bob"\..* Call a separate function for each key/,
     });
     assert.deepEqual(await role.functions.wallet('ada'), { id: 'ada', balance: 10 });
+  });
+
+  it('reject a key that a default generates, although they run locally', async () => {
+    await assert.rejects(role.functions.generated({}), { code: 'WRONG_SHARDING_KEY' });
+  });
+
+  it('let the event loop turn while a role polls a local query', async () => {
+    let hasTurned = false;
+    setImmediate(() => {
+      hasTurned = true;
+    });
+    for (let polls = 0; polls < 1000 && !hasTurned; polls++) await role.functions.balance('nobody');
+    assert.ok(hasTurned);
+  });
+
+  it('run after the transaction in whose callback they were called', async () => {
+    let called: Promise<number> | undefined;
+    await role.context.atomic(() => {
+      called = role.functions.balance('nobody');
+    });
+    assert.equal(await called, 0);
   });
 
   it('store rows where crud finds them', async () => {

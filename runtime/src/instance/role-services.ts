@@ -258,6 +258,8 @@ export class RoleServices {
   #callHere({ group, bucketId, mode, role, fn, args }: BucketCall): Promise<unknown> | undefined {
     const own = this.#options.replicaSet();
     if (own?.isWritable !== true) return undefined;
+    // A call that is started inside a transaction's callback must not run until that transaction has ended.
+    if (own.storage.isInTransaction) return undefined;
     const { replicaSetUuid, buckets } = own;
     if (this.router.ownerOf(bucketId, group) !== replicaSetUuid) return undefined;
     return buckets.call({ replicaSetUuid, bucketId, mode, role, fn, args });

@@ -255,6 +255,10 @@ export class StorageService {
     return this.#seenTerm <= leader.term && leader.isWritable;
   }
 
+  get isInTransaction(): boolean {
+    return this.#store.engine.isOpen;
+  }
+
   /** Calls the listener whenever a change of `isWritable` is detected. Returns a function that unsubscribes. */
   onWritableChange(listener: (isWritable: boolean) => void): () => void {
     this.#listeners.add(listener);
@@ -308,7 +312,15 @@ export class StorageService {
   }
 
   /** Runs `work`, which must be synchronous, as one transaction. If it throws, nothing is written. */
-  async write<T>(work: (changes: MemoryTransaction) => T, options: WriteOptions = {}): Promise<T> {
+  write<T>(work: (changes: MemoryTransaction) => T, options: WriteOptions = {}): Promise<T> {
+    try {
+      return this.#write(work, options);
+    } catch (error) {
+      return Promise.reject(error as Error);
+    }
+  }
+
+  #write<T>(work: (changes: MemoryTransaction) => T, options: WriteOptions): Promise<T> {
     const leader = this.#requireWritable();
     const timeoutMs = options.timeoutMs ?? this.#limits.writeTimeoutMs;
     const engine = this.#store.usableEngine();
@@ -327,21 +339,19 @@ export class StorageService {
       transaction.rollback();
       // The error may reveal a row that is not acknowledged yet, as a duplicate key error does. So, like the result of
       // a read, the error is returned only once the rows that were read are acknowledged.
-      await leader.wait(this.#awaited(touched), 'NO_LEADER', timeoutMs);
-      throw error;
+      return leader.wait(this.#awaited(touched), 'NO_LEADER', timeoutMs).then(() => {
+        throw error;
+      });
     }
-    const read = this.#awaited(touched);
     // A write with `ack: 'local'`, or to local spaces only, need not wait for the in-sync members. A schema change
     // always waits for them, because later writes depend on it.
     const isLocal = options.ack === 'local' || areLocal(engine, touched);
     const isSchema = engine.schemaVersion !== schemaVersion;
     const written = this.#store.commit(transaction, leader.term);
-    if (written === undefined) await leader.wait(read, 'NO_LEADER', timeoutMs);
-    else {
-      const row = isLocal && !isSchema ? inOwnWal(written) : onInSyncMembers(written);
-      await leader.wait(row, 'OUTCOME_UNKNOWN', timeoutMs);
-    }
-    return result;
+    if (written === undefined)
+      return leader.deliver(result, this.#awaited(touched), 'NO_LEADER', timeoutMs);
+    const row = isLocal && !isSchema ? inOwnWal(written) : onInSyncMembers(written);
+    return leader.deliver(result, row, 'OUTCOME_UNKNOWN', timeoutMs);
   }
 
   /** Builds, without blocking, the indexes that a `replay` of these batches will create. */

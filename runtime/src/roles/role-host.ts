@@ -112,11 +112,8 @@ interface RunningRole {
   readonly abort: AbortController;
   readonly plugins: readonly FastifyPluginAsync[];
   readonly tasks: LeaderTasks;
-  /**
-   * The role's functions, wrapped to detect writes, by name. A wrapper is created when its function is first called in
-   * read mode.
-   */
-  readonly readOnly: Map<string, RoleFunction>;
+  /** The role's functions that have been called so far, by mode and name. */
+  readonly calls: Readonly<Record<'read' | 'write', Map<string, RoleCall>>>;
 }
 
 export interface RoleCall {
@@ -127,6 +124,8 @@ export interface RoleCall {
    * the role's context.
    */
   readonly isMutation?: boolean;
+  /** True if the call is a query from the role's `functions`. It reads synchronously, and only in its own transaction. */
+  readonly isQuery?: boolean;
 }
 
 export class RoleHost {
@@ -268,25 +267,29 @@ export class RoleHost {
         message: `Role "${role}" does not run on this instance.`,
       });
     }
+    const known = running.calls[mode].get(fn);
+    if (known !== undefined) return known;
+    const created = this.#newCall(role, fn, mode, running.context);
+    running.calls[mode].set(fn, created);
+    return created;
+  }
+
+  #newCall(role: string, fn: string, mode: 'read' | 'write', context: RoleContext): RoleCall {
     const call = this.#entryOf(role, fn);
     if (call === undefined) {
       throw new ClusterError('ROLE_FUNCTION_UNKNOWN', {
         message: `Role "${role}" has no function "${fn}".`,
       });
     }
-    const { context, readOnly } = running;
-    if (mode === 'write') {
-      const isMutation = call !== this.#roles.get(role)?.rpc?.[fn];
-      return { call: this.#tellingErrors(role, fn, call), context, isMutation };
-    }
-    let reading = readOnly.get(fn);
-    if (reading === undefined) {
-      const guard = this.#options.allowsCallroWrites === true ? warnOfWrites : rejectWrites;
-      const restrict = readOnlyContexts(context, guard(`${role}.${fn}`, context.logger));
-      reading = this.#tellingErrors(role, fn, (own, ...args) => call(restrict(own), ...args));
-      readOnly.set(fn, reading);
-    }
-    return { call: reading, context };
+    const isRpc = call === this.#roles.get(role)?.rpc?.[fn];
+    if (mode === 'write')
+      return { call: this.#tellingErrors(role, fn, call), context, isMutation: !isRpc };
+    if (!isRpc && fn.startsWith('query.'))
+      return { call: this.#tellingErrors(role, fn, call), context, isQuery: true };
+    const guard = this.#options.allowsCallroWrites === true ? warnOfWrites : rejectWrites;
+    const restrict = readOnlyContexts(context, guard(`${role}.${fn}`, context.logger));
+    const reading: RoleFunction = (own, ...args) => call(restrict(own), ...args);
+    return { call: this.#tellingErrors(role, fn, reading), context };
   }
 
   #entryOf(name: string, fn: string): RoleFunction | undefined {
@@ -501,7 +504,8 @@ export class RoleHost {
       isStarting = false;
     }
     const tasks = this.#tasksOf(role, context);
-    const running = { context, abort, plugins, tasks, readOnly: new Map<string, RoleFunction>() };
+    const calls = { read: new Map<string, RoleCall>(), write: new Map<string, RoleCall>() };
+    const running = { context, abort, plugins, tasks, calls };
     this.#running.set(role.name, running);
     return running;
   }

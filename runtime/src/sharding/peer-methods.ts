@@ -112,7 +112,7 @@ interface BucketRoutes {
 }
 
 export const bucketMethods = {
-  call: { name: 'bucket.call', input: callSchema, output: unchecked<unknown>() },
+  call: { name: 'bucket.call', input: z.compile(callSchema), output: unchecked<unknown>() },
   read: { name: 'bucket.read', input: readSchema, output: unchecked<unknown>() },
   hold: { name: 'bucket.hold', input: reservationSchema, output: heldSchema },
   release: { name: 'bucket.release', input: releaseSchema, output: NO_RESULT },

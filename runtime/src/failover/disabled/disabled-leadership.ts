@@ -98,7 +98,8 @@ export class DisabledLeadership implements LeadershipEngine {
   current(): Leadership {
     const { led } = this.#own;
     if (led !== undefined) {
-      return { kind: 'leader', ...led, deadlineMs: Number.POSITIVE_INFINITY };
+      const { term, inSync } = led;
+      return { kind: 'leader', term, inSync, deadlineMs: Number.POSITIVE_INFINITY };
     }
     const followed = this.#followed;
     if (followed !== undefined) {

@@ -121,7 +121,7 @@ export class EventualLeadership implements LeadershipEngine {
     const { led } = this.#own;
     const deadlineMs = this.#fencedAtMs;
     if (led !== undefined && this.#options.clock.monotonicMs() < deadlineMs) {
-      return { kind: 'leader', ...led, deadlineMs, ack: 'local' };
+      return { kind: 'leader', term: led.term, inSync: led.inSync, deadlineMs, ack: 'local' };
     }
     const { promisedTerm } = this.#options.storage.report();
     if (led !== undefined) {

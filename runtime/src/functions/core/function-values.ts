@@ -9,21 +9,24 @@ import { decode } from '../../net/core/msgpack/decode.ts';
 import { encodeWith, type MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import { DEEPEST } from '../../net/core/msgpack/skip.ts';
 import { storable } from '../../net/core/values/values.ts';
+import { compiledIfPlain } from './plain-schemas.ts';
 
 type Subject = 'input' | 'result';
 
 interface Output {
   readonly writer: MsgpackWriter;
   readonly isSorted: boolean;
-  /** The path to the value that is being written, for error messages. */
+  /** The path to the value that could not be written. It is filled in only while an error is being thrown. */
   readonly path: (string | number)[];
 }
+
+const SMALL_MAP_MAX = 15;
 
 /** Encodes an input or a result. With `isSorted`, equal values get equal bytes whatever their property order. */
 export function encodeValue(value: unknown, subject: Subject, isSorted = false): Uint8Array {
   const path: Output['path'] = [];
   try {
-    return encodeWith((writer) => write({ writer, isSorted, path }, value));
+    return encodeWith((writer) => write({ writer, isSorted, path }, value, 0));
   } catch (cause) {
     if (!(cause instanceof ClusterError)) throw cause;
     const field = fieldOf(path.slice(0, 10)) || subject;
@@ -33,29 +36,49 @@ export function encodeValue(value: unknown, subject: Subject, isSorted = false):
   }
 }
 
-function write(output: Output, value: unknown): void {
-  const { writer, path } = output;
-  if (path.length > DEEPEST) {
+function write(output: Output, value: unknown, depth: number): void {
+  const { writer } = output;
+  if (depth > DEEPEST) {
     const message = `It is nested beyond ${DEEPEST} levels, or contains itself.`;
     throw new ClusterError('REQUEST_INVALID', { message });
   }
   if (Array.isArray(value)) {
     writer.arrayHeader(value.length);
-    for (let at = 0; at < value.length; at++) writeItem(output, at, value[at]);
-  } else if (isPlainObject(value)) {
-    const names = Object.keys(value).filter((name) => value[name] !== undefined);
-    writer.mapHeader(names.length);
-    for (const name of output.isSorted ? names.sort() : names) {
-      writer.value(storable(name, ''));
-      writeItem(output, name, value[name]);
-    }
-  } else writer.value(storable(value, ''));
+    for (let at = 0; at < value.length; at++) writeItem(output, at, value[at], depth);
+  } else if (isPlainObject(value)) writeProperties(output, value, depth);
+  else writer.value(storable(value, ''));
 }
 
-function writeItem(output: Output, step: string | number, value: unknown): void {
-  output.path.push(step);
-  write(output, value);
-  output.path.pop();
+function writeProperties(
+  output: Output,
+  value: Readonly<Record<string, unknown>>,
+  depth: number,
+): void {
+  const { writer } = output;
+  const start = writer.length;
+  let names = Object.keys(value);
+  // A small map has its count in its first byte, which can be corrected once the undefined properties are known.
+  if (names.length > SMALL_MAP_MAX) names = names.filter((name) => value[name] !== undefined);
+  if (output.isSorted) names.sort();
+  writer.mapHeader(names.length);
+  let count = 0;
+  for (const name of names) {
+    const item = value[name];
+    if (item === undefined && names.length <= SMALL_MAP_MAX) continue;
+    writer.value(storable(name, ''));
+    writeItem(output, name, item, depth);
+    count += 1;
+  }
+  if (count < names.length) writer.bytes[start] = 0x80 | count;
+}
+
+function writeItem(output: Output, step: string | number, value: unknown, depth: number): void {
+  try {
+    write(output, value, depth + 1);
+  } catch (error) {
+    output.path.unshift(step);
+    throw error;
+  }
 }
 
 function isPlainObject(value: unknown): value is Readonly<Record<string, unknown>> {
@@ -70,7 +93,7 @@ function isPlainObject(value: unknown): value is Readonly<Record<string, unknown
  */
 export function encodeResult(schema: z.ZodType | undefined, result: unknown): Uint8Array {
   if (schema === undefined) return encodeValue(result, 'result');
-  const parsed = schema.safeParse(result ?? null);
+  const parsed = (compiledIfPlain(schema) ?? schema).safeParse(result ?? null);
   if (parsed.success) return encodeValue(parsed.data, 'result');
   const [issue] = parsed.error.issues;
   const field = fieldOf(issue?.path ?? []) || 'result';
@@ -89,7 +112,8 @@ export function readInput(schema: z.ZodType | undefined, bytes: Uint8Array): unk
   }
   // An omitted input arrives as nil, so the schema is first tried with `undefined`.
   const missing = given === null ? schema.safeParse(undefined) : undefined;
-  const parsed = missing?.success === true ? missing : schema.safeParse(given);
+  const parsed =
+    missing?.success === true ? missing : (compiledIfPlain(schema) ?? schema).safeParse(given);
   if (parsed.success) return parsed.data;
   throw invalidInput(parsed.error.issues[0]);
 }

@@ -10,22 +10,31 @@ export const queryAllRequestSchema = z.object({
   user: z.string(),
 });
 
-export const queryRequestSchema = queryAllRequestSchema.extend({
+const keyedRequestSchema = queryAllRequestSchema.extend({
   key: keySchema,
   bucketId: z.int().min(1),
 });
 
-export const mutationRequestSchema = queryRequestSchema.extend({
-  /** The caller's idempotency key, or a random id that all attempts of one call share. */
-  id: z.string(),
-  isIdempotencyKey: z.boolean(),
-  /** True if an earlier attempt of this call may have run, or may still arrive. */
-  isRepeat: z.boolean(),
-  /** When the caller stops retrying, on the router's wall clock. */
-  deadline: z.number(),
-  /** How long the router waits for this attempt. */
-  waitMs: z.number(),
-});
+export const queryRequestSchema = z.compile(
+  keyedRequestSchema.extend({
+    /** How long the router waits for the result. Version 0.3.0 does not send it. */
+    waitMs: z.number().optional(),
+  }),
+);
+
+export const mutationRequestSchema = z.compile(
+  keyedRequestSchema.extend({
+    /** The caller's idempotency key, or a random id that all attempts of one call share. */
+    id: z.string(),
+    isIdempotencyKey: z.boolean(),
+    /** True if an earlier attempt of this call may have run, or may still arrive. */
+    isRepeat: z.boolean(),
+    /** When the caller stops retrying, on the router's wall clock. */
+    deadline: z.number(),
+    /** How long the router waits for this attempt. */
+    waitMs: z.number(),
+  }),
+);
 
 export type QueryAllRequest = z.infer<typeof queryAllRequestSchema>;
 export type QueryRequest = z.infer<typeof queryRequestSchema>;

@@ -16,18 +16,28 @@ import { storable } from './values/values.ts';
  */
 export function keepEncodings(message: unknown): unknown {
   if (typeof message !== 'object' || message === null) return message;
+  if (message instanceof Uint8Array) return message;
   if (wouldChange(message)) return encoded(message);
-  if (Array.isArray(message)) {
-    const items = message.map(keepEncodings);
-    return items.every((item, at) => Object.is(item, message[at])) ? message : items;
-  }
+  if (Array.isArray(message)) return keepInItems(message);
   if (Object.getPrototypeOf(message) !== Object.prototype) return message;
+  const properties = message as Readonly<Record<string, unknown>>;
   let copy: Record<string, unknown> | undefined;
-  for (const [key, item] of Object.entries(message)) {
+  for (const key of Object.keys(properties)) {
+    const item = properties[key];
     const kept = keepEncodings(item);
     if (!Object.is(kept, item)) (copy ??= { ...message })[key] = kept;
   }
   return copy ?? message;
+}
+
+function keepInItems(items: readonly unknown[]): readonly unknown[] {
+  let copy: unknown[] | undefined;
+  for (let at = 0; at < items.length; at++) {
+    const item = items[at];
+    const kept = keepEncodings(item);
+    if (!Object.is(kept, item)) (copy ??= items.slice())[at] = kept;
+  }
+  return copy ?? items;
 }
 
 /** Returns whether the codec would alter this value. For example, the codec renames an object's key `__proto__`. */

@@ -62,7 +62,8 @@ interface Waiter {
   readonly row: AwaitedRow;
   readonly failure: WaitFailure;
   readonly untilMs: number;
-  readonly resolve: () => void;
+  readonly value: unknown;
+  readonly resolve: (value: never) => void;
   readonly reject: (error: Error) => void;
 }
 
@@ -240,12 +241,17 @@ export class LeaderTerm {
    * be in the leader's WAL. Rejects with the code `failure` if the wait times out or the lease expires.
    */
   wait(row: AwaitedRow, failure: WaitFailure, timeoutMs: number): Promise<void> {
+    return this.deliver(undefined, row, failure, timeoutMs);
+  }
+
+  /** Like `wait`, but resolves with `value`. */
+  deliver<T>(value: T, row: AwaitedRow, failure: WaitFailure, timeoutMs: number): Promise<T> {
     const lease = this.#lease();
     if (lease !== undefined && !isAwaited(row, this.#answered(lease), this.#sequence))
-      return Promise.resolve();
+      return Promise.resolve(value);
     return new Promise((resolve, reject) => {
       const untilMs = this.#now() + timeoutMs;
-      this.#waiters.push({ row, failure, untilMs, resolve, reject });
+      this.#waiters.push({ row, failure, untilMs, value, resolve, reject });
       // Without a lease, `settle` fails this request at once. With a lease, it is not called here, because it would
       // scan thousands of waiters for each new one. The next append or pull calls it anyway.
       if (lease === undefined) this.settle();
@@ -265,7 +271,7 @@ export class LeaderTerm {
       this.#acknowledged = Math.max(this.#acknowledged, acknowledged);
       const answered = this.#answered(lease);
       const done = this.#take(({ row }) => !isAwaited(row, answered, this.#sequence));
-      for (const waiter of done) waiter.resolve();
+      for (const waiter of done) waiter.resolve(waiter.value as never);
       this.#options.held.settle(answered, this.#sequence);
     }
     this.#options.onProgress();

@@ -53,6 +53,7 @@ interface Query {
 
 /** Returns undefined if the name is not of the form `box.space.<space>[.index.<index>]:<method>`. */
 export function parseBoxSpaceCall(name: string): BoxSpaceCall | undefined {
+  if (!name.startsWith('box.')) return undefined;
   const [, space, index, method] =
     /^box\.space\.([^.:]+)(?:\.index\.([^.:]+))?:(\w+)$/.exec(name) ?? [];
   return space === undefined || method === undefined ? undefined : { space, index, method };

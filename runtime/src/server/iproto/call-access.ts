@@ -10,6 +10,7 @@ import { viewId } from '../../storage/core/spaces/schema-views.ts';
 import { isStreamCall } from '../../streams/core/consumer-protocol.ts';
 import { parseBoxSpaceCall } from './box-space-calls.ts';
 import type { SessionUser } from './iproto-users.ts';
+import { splitProcedure } from './procedure-names.ts';
 
 /** Tarantool modules that clients call by name, and the roles that implement them here. */
 const roleOfModule: ReadonlyMap<string, string> = new Map([
@@ -18,7 +19,7 @@ const roleOfModule: ReadonlyMap<string, string> = new Map([
 ]);
 
 export function roleOf(name: string): string {
-  const module = name.slice(0, name.lastIndexOf('.'));
+  const module = splitProcedure(name).role;
   return roleOfModule.get(module) ?? module;
 }
 
@@ -45,7 +46,7 @@ function requireOtherCall(user: SessionUser, name: string, firstArgument: () => 
     const isRead = ['select', 'count', 'len'].includes(ofSpace.method);
     return requireSpace(user, isRead ? 'read' : 'write', ofSpace.space);
   }
-  const fn = name.slice(name.lastIndexOf('.') + 1);
+  const fn = splitProcedure(name).name;
   if (role === CRUD_ROUTER) return requireCrudAccess(user, fn, firstArgument());
   if (!user.grants.mayExecute(role === DDL_MANAGER ? `ddl.${fn}` : name))
     throw executeDenied(name, user.name);

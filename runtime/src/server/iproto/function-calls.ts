@@ -11,6 +11,7 @@ import {
 import type { FunctionCall } from '../../functions/function-router.ts';
 import { EncodedValue } from '../../net/core/values/encoded-value.ts';
 import type { CallFunction } from './iproto-context.ts';
+import { splitProcedure } from './procedure-names.ts';
 
 export interface CallableFunctions {
   /** Returns undefined if there is no such function. */
@@ -28,7 +29,7 @@ const connectorOptionsSchema = z.strictObject({
   idempotency_key: z.string().nullish(),
 });
 
-const clientArgumentsSchema = z.tuple([z.string(), z.unknown(), attemptSchema]);
+const clientArgumentsSchema = z.compile(z.tuple([z.string(), z.unknown(), attemptSchema]));
 
 /**
  * Returns a call handler that runs a mutation or query if the name refers to one, and otherwise delegates to `next`.
@@ -40,33 +41,37 @@ export function withFunctions(
 ): CallFunction {
   return (procedure, args, caller) => {
     if (procedure === CLIENT_CALL) return callForClient(router, clock, args, caller.user);
-    const { role, name } = split(procedure);
+    const { role, name } = splitProcedure(procedure);
     if (router.find(role, name) === undefined) return next(procedure, args, caller);
-    return callForConnector(router, procedure, args, caller.user);
+    try {
+      const options = args.length > 1 ? connectorOptions(procedure, args) : undefined;
+      return router
+        .call({ role, name, input: args[0], user: caller.user, options })
+        .then(asEncoded);
+    } catch (error) {
+      return Promise.reject(error as Error);
+    }
   };
 }
 
-async function callForConnector(
-  router: CallableFunctions,
-  procedure: string,
-  [input, given, ...more]: readonly unknown[],
-  user: string,
-): Promise<EncodedValue> {
-  if (more.length > 0) {
+function connectorOptions(procedure: string, args: readonly unknown[]): FunctionCall['options'] {
+  if (args.length > 2) {
     const message = `${procedure} takes two arguments at most: the input, and a map of options.`;
     throw new ClusterError('REQUEST_INVALID', { message });
   }
+  const given = args[1];
   // An empty array counts as no options, because Lua encodes an empty table as an array.
-  const isEmpty = given == null || (Array.isArray(given) && given.length === 0);
-  const { timeout, vshard_router, idempotency_key } = isEmpty
-    ? {}
-    : parse(connectorOptionsSchema, given);
-  const options = {
+  if (given == null || (Array.isArray(given) && given.length === 0)) return undefined;
+  const { timeout, vshard_router, idempotency_key } = parse(connectorOptionsSchema, given);
+  return {
     timeoutMs: timeout == null ? undefined : 1000 * timeout,
     group: vshard_router ?? undefined,
     idempotencyKey: idempotency_key ?? undefined,
   };
-  return new EncodedValue(await router.call({ ...split(procedure), input, user, options }));
+}
+
+function asEncoded(bytes: Uint8Array): EncodedValue {
+  return new EncodedValue(bytes);
 }
 
 async function callForClient(
@@ -75,16 +80,13 @@ async function callForClient(
   args: readonly unknown[],
   user: string,
 ): Promise<ClientReply> {
-  const [procedure, input, { sentAt, options, ...attempt }] = parse(clientArgumentsSchema, args);
+  const [procedure, input, attempt] = parse(clientArgumentsSchema, args);
+  const { sentAt, options } = attempt;
   const now = clock.wallMs();
   if (!isFresh(sentAt, now)) return { clock: now };
-  const result = await router.call({ ...split(procedure), input, user, options, attempt });
+  const { role, name } = splitProcedure(procedure);
+  const result = await router.call({ role, name, input, user, options, attempt });
   return { result: new EncodedValue(result) };
-}
-
-function split(procedure: string): { readonly role: string; readonly name: string } {
-  const dot = procedure.lastIndexOf('.');
-  return { role: procedure.slice(0, Math.max(0, dot)), name: procedure.slice(dot + 1) };
 }
 
 function parse<T>(schema: z.ZodType<T>, given: unknown): T {

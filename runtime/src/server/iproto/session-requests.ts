@@ -211,7 +211,7 @@ export class SessionRequests implements Watcher {
   #call(request: IprotoRequest): void {
     const { instance, storage } = this.#context;
     const { user } = this.#session;
-    const name = this.#text(request, request.functionAt);
+    const name = this.#name(request, request.functionAt);
     if (name === 'box.info') {
       this.#session.values(request, [boxInfo(instance, storage)]);
       return;
@@ -282,7 +282,7 @@ export class SessionRequests implements Watcher {
         message: 'An internal call needs a method and a body.',
       });
     }
-    const method = this.#reader.value() as string;
+    const method = this.#reader.key() as string;
     this.#session.callBegan();
     const body = bytes.subarray(this.#reader.position, tupleEnd);
     void callInternally(method, body, limits.replyBytes - REPLY_DATA_AT).then((answer) => {
@@ -387,6 +387,12 @@ export class SessionRequests implements Watcher {
     const { watchedKeys } = this.#session.limits();
     if (this.#watched.size >= watchedKeys)
       throw this.#session.overLimit(`A connection watches at most ${watchedKeys} keys.`);
+  }
+
+  /** Reads a string that many requests repeat. The reader returns the same string again, whose hash is then known. */
+  #name(request: IprotoRequest, at: number): string {
+    this.#reader.reset(request.bytes, at);
+    return this.#reader.key() as string;
   }
 
   #text(request: IprotoRequest, at: number): string {

@@ -55,15 +55,30 @@ export class BucketFunctions {
     });
   }
 
-  async run(call: BucketCall, fn: RoleCall): Promise<unknown> {
+  run(call: BucketCall, fn: RoleCall): Promise<unknown> {
     if (call.bucketId === 0) return this.#runForAll(call, fn);
+    if (fn.isQuery === true) return this.#runQuery(call, fn);
     if (call.mode === 'read') return this.#runReading(call, fn);
     const release = this.#options.references.write(call.bucketId);
-    try {
-      return await this.#execute(call, fn);
-    } finally {
-      release();
-    }
+    if (fn.isMutation !== true) return this.#execute(call, fn).finally(release);
+    return start(call, fn).then(
+      (value) => {
+        release();
+        return value;
+      },
+      (error: unknown) => {
+        release();
+        return throwAsWrite(error);
+      },
+    );
+  }
+
+  /** A query has read all its rows when it returns its promise, so its bucket may move while the reply waits. */
+  #runQuery(call: BucketCall, fn: RoleCall): Promise<unknown> {
+    return start(call, fn).then((result) => {
+      this.#options.requireWritable(call.replicaSetUuid);
+      return result;
+    }, throwAsRead);
   }
 
   async #runForAll(call: BucketCall, fn: RoleCall): Promise<MapResponse> {
@@ -106,9 +121,7 @@ export class BucketFunctions {
       references.begin(async () => fn(own, ...(call.args as never[])));
     if (isMutation === true) return run(context).catch(throwAsWrite);
     if (call.mode === 'write') return this.#write(call, run, context);
-    const result = await run(context).catch((error: unknown) => {
-      throw thrownWithin(error, 'read');
-    });
+    const result = await run(context).catch(throwAsRead);
     // Leadership is checked again after the read. If another instance became leader during the call, it may have
     // accepted writes that this result lacks.
     requireWritable(call.replicaSetUuid);
@@ -134,6 +147,18 @@ export class BucketFunctions {
       return throwAsWrite(error);
     }
   }
+}
+
+function start({ args }: BucketCall, { call, context }: RoleCall): Promise<unknown> {
+  try {
+    return Promise.resolve(call(context, ...(args as never[])));
+  } catch (error) {
+    return Promise.reject(error as Error);
+  }
+}
+
+function throwAsRead(error: unknown): never {
+  throw thrownWithin(error, 'read');
 }
 
 function throwAsWrite(error: unknown): never {

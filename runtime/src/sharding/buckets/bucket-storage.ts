@@ -24,7 +24,7 @@ export interface BucketStorage extends Pick<SpaceStorage, 'makeReady'> {
   ): Promise<T>;
   read<T>(
     work: (reader: MemoryTransaction) => T,
-    options?: { readonly consistency?: 'acknowledged' | 'local' },
+    options?: { readonly consistency?: 'acknowledged' | 'local'; readonly timeoutMs?: number },
   ): Promise<T>;
 }
 

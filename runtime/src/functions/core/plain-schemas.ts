@@ -1,0 +1,78 @@
+/**
+ * A plain schema only checks values: it has no defaults, transforms, refinements or other callbacks. It therefore gives
+ * the same result each time, and the application cannot tell how often it ran.
+ */
+import { z } from 'zod';
+
+type Schema = z.core.$ZodType;
+
+const LEAVES: ReadonlySet<string> = new Set([
+  'any',
+  'bigint',
+  'boolean',
+  'enum',
+  'literal',
+  'never',
+  'null',
+  'number',
+  'string',
+  'undefined',
+  'unknown',
+]);
+
+const known = new WeakMap<z.ZodType, z.ZodType | null>();
+
+/**
+ * Returns the compiled form of a plain schema, which is several times as fast, or undefined for any other schema. Those
+ * are not compiled, because a compiled schema runs its callbacks twice for an invalid value.
+ */
+export function compiledIfPlain(schema: z.ZodType): z.ZodType | undefined {
+  let compiled = known.get(schema);
+  if (compiled === undefined) {
+    compiled = isPlain(schema, new Set()) ? z.compile(schema) : null;
+    known.set(schema, compiled);
+  }
+  return compiled ?? undefined;
+}
+
+function isPlain(schema: Schema, parents: ReadonlySet<Schema>): boolean {
+  if (parents.has(schema) || !isOfOwnZod(schema)) return false;
+  const { def } = (schema as z.core.$ZodTypes)._zod;
+  if (def.checks?.some(hasCallback) === true) return false;
+  const inner = new Set(parents).add(schema);
+  return partsOf(def)?.every((part) => part == null || isPlain(part, inner)) === true;
+}
+
+/** An application may bring another version of zod, whose schemas this version's compiler could misread. */
+function isOfOwnZod(schema: Schema): boolean {
+  const { major, minor } = z.core.version;
+  const version = (schema as Partial<Schema>)._zod?.version;
+  return version?.major === major && version.minor === minor;
+}
+
+function hasCallback({ _zod: { def } }: z.core.$ZodCheck<never>): boolean {
+  return def.check === 'custom' || def.check === 'overwrite' || def.check === 'property';
+}
+
+/** Returns the schemas that a schema consists of, or undefined if its type is not plain. */
+function partsOf(
+  def: z.core.$ZodTypes['_zod']['def'],
+): readonly (Schema | null | undefined)[] | undefined {
+  switch (def.type) {
+    case 'object':
+      return [...Object.values(def.shape), def.catchall];
+    case 'array':
+      return [def.element];
+    case 'tuple':
+      return [...def.items, def.rest];
+    case 'record':
+      return [def.keyType, def.valueType];
+    case 'union':
+      return def.options;
+    case 'optional':
+    case 'nullable':
+      return [def.innerType];
+    default:
+      return LEAVES.has(def.type) ? [] : undefined;
+  }
+}
