@@ -12,6 +12,8 @@ import type { StorageService } from '../replication/storage-service.ts';
 import type { AnyFunction, FunctionContext } from '../roles/api/define-function.ts';
 import type { RoleDefinition, RoleFunction } from '../roles/api/define-role.ts';
 import type { RoleContext } from '../roles/api/role-context.ts';
+import type { FailureLog } from '../roles/failure-log.ts';
+import type { FunctionStats } from '../roles/function-stats.ts';
 import type { BucketStorage } from '../sharding/buckets/bucket-storage.ts';
 import { isStreamSpace } from '../storage/core/capture/stream-spaces.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
@@ -39,6 +41,8 @@ export interface FunctionStorageOptions {
   readonly storage: () => BucketStorage & Pick<StorageService, 'write'>;
   readonly roles: () => Iterable<RoleDefinition>;
   readonly clock: Clock;
+  readonly failures?: FailureLog;
+  readonly stats?: FunctionStats;
   readonly limits: ReceiptLimits;
   /** Serves `tx.enqueue` and `tx.cancel`. */
   readonly jobs?: () => TransactionJobs;
@@ -47,6 +51,8 @@ export interface FunctionStorageOptions {
 export interface Target {
   /** The function's full name, `<role>.<function>`. */
   readonly fn: string;
+  /** The name of the mutation job, if the function is one. */
+  readonly job?: string;
   readonly definition: AnyFunction;
   readonly section: string;
   readonly context: RoleContext;
@@ -171,7 +177,8 @@ export class FunctionStorage {
       if (isOnlyAttempt || isOfTheStorage(thrown)) throw thrown;
       // Another attempt of this call may still arrive, and could succeed after the caller was told that the call had
       // failed. To prevent that, the failure is recorded as the call's outcome.
-      const outcome = failure(errorToSend(asRoleError(target, thrown)));
+      this.#options.failures?.recordOnce(target.fn, thrown);
+      const outcome = failure(errorToSend(asRoleError(thrown)));
       return this.#once(slot, request, () => outcome);
     }
   }
@@ -205,14 +212,36 @@ export class FunctionStorage {
     return this.#options.storage().write(write, { timeoutMs: request.waitMs });
   }
 
-  /**
-   * Runs the function and encodes its result. Encoding happens inside the transaction, so that a result that cannot be
-   * sent rolls the writes back.
-   */
+  /** Runs the function, and records the run in the statistics. */
   runIn(
     target: Target,
     request: QueryAllRequest | QueryRequest,
     engine: MemoryTransaction,
+  ): Uint8Array {
+    const { clock, stats } = this.#options;
+    const { fn, job, definition } = target;
+    const counters = stats?.of(job === undefined ? definition.kind : 'job', job ?? fn);
+    const meter = new CallMeter();
+    const startedMs = clock.monotonicMs();
+    try {
+      const result = this.#run(target, request, engine, meter);
+      counters?.returned(clock.monotonicMs() - startedMs, meter.scannedRows);
+      return result;
+    } catch (error) {
+      counters?.threw(clock.monotonicMs() - startedMs, meter.scannedRows, error);
+      throw error;
+    }
+  }
+
+  /**
+   * Runs the function and encodes its result. Encoding happens inside the transaction, so that a result that cannot be
+   * sent rolls the writes back.
+   */
+  #run(
+    target: Target,
+    request: QueryAllRequest | QueryRequest,
+    engine: MemoryTransaction,
+    meter: CallMeter,
   ): Uint8Array {
     const { fn, definition } = target;
     const input = takeInput(definition.input, request.input);
@@ -221,7 +250,6 @@ export class FunctionStorage {
         ? { fn, key: request.key, bucketId: request.bucketId, user: request.user }
         : undefined;
     if (keyed !== undefined) requireSameKey(target, input, keyed.key);
-    const meter = new CallMeter();
     const mayWrite = definition.kind === 'mutation';
     const tx = openTransaction(engine, { fn, keyed, mayWrite, meter });
     const jobs = definition.kind === 'mutation' ? this.#options.jobs?.() : undefined;
@@ -279,12 +307,8 @@ export function isOfTheStorage(error: unknown): boolean {
   return error instanceof ClusterError && (OF_THE_STORAGE.has(error.code) || mayPassOnRetry(error));
 }
 
-function asRoleError(
-  { fn, context }: Pick<Target, 'fn' | 'context'>,
-  error: unknown,
-): ClusterError {
+function asRoleError(error: unknown): ClusterError {
   if (error instanceof ClusterError) return error;
-  context.logger.warn({ fn, error }, 'a function of a role failed');
   const message = error instanceof Error ? error.message : String(error);
   return new ClusterError('ROLE_FAILED', { message });
 }

@@ -14,6 +14,7 @@ import type { Tracing } from '../metrics/tracing.ts';
 import type { InstanceTls } from '../net/adapters/instance-tls.ts';
 import type { PeerConnectionPool } from '../net/connections/peer-connection-pool.ts';
 import type { InternalCalls } from '../net/internal-calls.ts';
+import type { FailureLog } from '../roles/failure-log.ts';
 import type { RoleHost } from '../roles/role-host.ts';
 import { IprotoListener } from '../server/adapters/iproto-listener.ts';
 import { callBoxSpace, parseBoxSpaceCall } from '../server/iproto/box-space-calls.ts';
@@ -50,6 +51,7 @@ export interface BinaryPortOptions {
   readonly tracing: Tracing | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly failures: FailureLog;
 }
 
 export function binaryPort(options: BinaryPortOptions): IprotoServer {
@@ -88,6 +90,7 @@ export function binaryPort(options: BinaryPortOptions): IprotoServer {
     }),
     instance: { uuid, replicaSetUuid: replicaSet.replicaSetUuid, id: 1 },
     logger,
+    failures: options.failures,
     clock,
   });
   // Client connection pools find the leader by watching the instance's state, so the server notifies them whenever the

@@ -3,6 +3,7 @@
  * roles.
  */
 import type { FastifyPluginAsync } from 'fastify';
+import type { FailureLog } from '../roles/failure-log.ts';
 import type { InstanceState } from './core/instance-state.ts';
 
 export interface Health {
@@ -29,7 +30,7 @@ export function describeHealth(
   return { state: name, error, isReady, reason: isReady ? '' : why };
 }
 
-export function healthRoutes(health: () => Health): FastifyPluginAsync {
+export function healthRoutes(health: () => Health, failures: FailureLog): FastifyPluginAsync {
   return async (app) => {
     app.get('/health/live', async () => ({ status: 'ok' }));
     app.get('/health/startup', async () => ({ status: 'ok', state: health().state }));
@@ -39,7 +40,9 @@ export function healthRoutes(health: () => Health): FastifyPluginAsync {
         status: now.isReady ? 'ok' : 'not ready',
         state: now.state,
         ...(now.reason === '' ? {} : { reason: now.reason }),
-        ...(now.error === null ? {} : { error: now.error }),
+        ...(now.error === null
+          ? {}
+          : { error: failures.answerProbe('GET /health/ready', now.error) }),
       });
     });
   };

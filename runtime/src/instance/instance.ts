@@ -274,6 +274,7 @@ export class Instance {
       applicationClock: options.applicationClock ?? systemClock,
       supportsJobs: () => this.#membership.capabilities.has('jobs-and-streams'),
       hasRuntimeWithoutJobs: () => this.#membership.capabilities.isKnownToLack('jobs-and-streams'),
+      exposesErrors: this.#settings.exposesErrors,
       allowsCallroWrites: this.#settings.callroWrites,
       hasCoveredRanges: () => this.#membership.capabilities.has('covered-ranges'),
       logger: this.#logger,
@@ -442,6 +443,7 @@ export class Instance {
       replicaSet: () => this.#replicaSet,
       binaryPort: () => this.#binaryPort,
       crud: () => this.#services.crud.stats.published(),
+      functions: () => this.#services.stats.all,
       failedLogins: () => this.#failedLogins.totals,
       work: () => this.work.figures(),
       capacities: () => this.#capacities(),
@@ -621,6 +623,7 @@ export class Instance {
       replicaSet,
       roles: this.#roles,
       internalCalls: this.#internalCalls,
+      failures: this.#services.failures,
       fastPath: this.#services.fastPath,
       functions: this.#services.functions,
       streams: this.work.streamRouter,
@@ -750,7 +753,7 @@ export class Instance {
 
   async #rebuildHttp(): Promise<void> {
     const routes = this.#roles.httpPlugins();
-    const { functionRoutes } = this.#services;
+    const { functionRoutes, failures } = this.#services;
     if (sameRoutes(this.#routes, routes) && functionRoutes === this.#functionRoutes) return;
     // A request stays with the application that it arrived at, even if roles start before it is handled.
     const isCurrent = (): boolean =>
@@ -765,12 +768,14 @@ export class Instance {
       roles: this.#roles,
       hiddenPages: this.#settings.webUi.hiddenPages,
       logger: this.#logger,
+      failures,
       version: RUNTIME_VERSION,
     });
     const guarded: FastifyPluginAsync[] = [
       operationRoutes({
         operations,
         handlers,
+        failures,
         refreshSession: (request, reply) => this.#auth.http.refreshSession(request, reply),
       }),
       internalRoutes(this.#internalCalls, ({ socket }) => this.#tls?.mayBePeer(socket) !== false),
@@ -778,9 +783,13 @@ export class Instance {
     this.#listener.swap(
       await buildHttpApp({
         logger: this.#logger,
+        failures,
         identify: this.#console.identifyOwner(this.#auth.http.identify),
         guarded,
-        open: [healthRoutes(() => this.#readiness()), metricsRoutes(this.#metrics, this.#tracing)],
+        open: [
+          healthRoutes(() => this.#readiness(), failures),
+          metricsRoutes(this.#metrics, this.#tracing),
+        ],
         application: routes,
         fallbacks: [cartridgeSessionRoutes(this.#auth), this.#webUi.pageRoutes].concat(
           functionRoutes ?? [],

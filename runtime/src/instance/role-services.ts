@@ -31,6 +31,8 @@ import type { PeerConnectionPool } from '../net/connections/peer-connection-pool
 import type { Peers } from '../net/peers.ts';
 import type { AnyRole, RoleDefinition } from '../roles/api/define-role.ts';
 import { appliedHere } from '../roles/applied-here.ts';
+import { FailureLog } from '../roles/failure-log.ts';
+import { FunctionStats } from '../roles/function-stats.ts';
 import { RoleHost, type RoleScope } from '../roles/role-host.ts';
 import { RpcService } from '../roles/rpc-service.ts';
 import { ClusterSchema } from '../schema/ddl/cluster-schema.ts';
@@ -52,6 +54,7 @@ export interface RoleServicesOptions {
   readonly name: string;
   readonly options: ReadonlyMap<string, OptionValue>;
   readonly roles: readonly AnyRole[];
+  readonly exposesErrors: boolean;
   readonly allowsCallroWrites: boolean;
   readonly receipts: ReceiptLimits;
   /** The clock of functions, jobs and streams. */
@@ -85,6 +88,8 @@ export class RoleServices {
   readonly fastPath: CrudFastPath;
   readonly schema: ClusterSchema;
   readonly leaders: Leaders;
+  readonly failures: FailureLog;
+  readonly stats: FunctionStats;
   readonly #fastPathTargets: FastPathTargets;
   readonly #options: RoleServicesOptions;
   /**
@@ -104,6 +109,9 @@ export class RoleServices {
       leaderOf: (of: string) => replicaSet()?.failover.leaderOf(of),
     };
     this.leaders = common;
+    const { exposesErrors } = options;
+    this.failures = new FailureLog({ logger, exposesErrors, sections: () => config()?.sections });
+    this.stats = new FunctionStats({ clock: systemClock, failures: this.failures });
     const groups = () => vshardGroupsOf(config());
     this.router = new RouterService({
       ...common,
@@ -171,6 +179,8 @@ export class RoleServices {
       random: systemRandom,
     });
     const functions = new FunctionStorage({
+      failures: this.failures,
+      stats: this.stats,
       storage: () => this.#requireReplicaSet().storage,
       roles: () => this.host.definitions.values(),
       clock: options.applicationClock,
@@ -229,6 +239,7 @@ export class RoleServices {
       isFrozen,
       clock: systemClock,
       logger,
+      failures: this.failures,
       entryOf: (role, name) => functions.entryOf(role, name) ?? work.entryOf(role, name),
       checkRoles: (all) => JobServices.check(all),
       applySpaces: async (isLeader) => replicaSet()?.schema.declared.apply(isLeader),

@@ -101,7 +101,13 @@ export class JobTargets {
         return result instanceof Promise ? result : null;
       },
     };
-    const target = { fn: `job "${name}"`, definition, section: role.section ?? role.name, context };
+    const target = {
+      fn: `job "${name}"`,
+      job: name,
+      definition,
+      section: role.section ?? role.name,
+      context,
+    };
     return (rows) => this.#functions.runIn(target, { ...delivery, key: [...delivery.key] }, rows);
   }
 

@@ -53,6 +53,7 @@ export interface MetricsServiceOptions {
     | undefined;
   readonly binaryPort: () => Snapshot['binaryPort'];
   readonly crud: () => Snapshot['crud'];
+  readonly functions: () => Snapshot['functions'];
   readonly failedLogins: () => Snapshot['failedLogins'];
   readonly capacities: () => Snapshot['capacities'];
   readonly work?: () => Promise<Pick<Snapshot, 'jobs' | 'streams'>>;
@@ -202,6 +203,7 @@ export class MetricsService {
       sent: replicaSet?.buckets.sent,
       binaryPort: options.binaryPort(),
       crud: options.crud(),
+      functions: options.functions(),
       failedLogins: options.failedLogins(),
     };
   }

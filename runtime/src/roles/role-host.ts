@@ -30,6 +30,7 @@ import {
   orderRoles,
   type RoleDeclaration,
 } from './core/order-roles.ts';
+import type { FailureLog } from './failure-log.ts';
 import { LeaderTasks } from './leader-tasks.ts';
 import { runPatchHooks } from './patch-hooks.ts';
 import { readOnlyContexts, rejectWrites, warnOfWrites } from './read-only-context.ts';
@@ -56,6 +57,8 @@ export interface RoleHostOptions {
   readonly name?: string;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Logs the unexpected errors of functions. */
+  readonly failures?: FailureLog;
   readonly makeContext: (scope: RoleScope) => RoleContext;
   /** Looks up a function whose name is not among the role's `rpc` functions. */
   readonly entryOf?: (role: RoleDefinition, name: string) => RoleFunction | undefined;
@@ -304,14 +307,14 @@ export class RoleHost {
   }
 
   /**
-   * Wraps a function so that its errors can be sent to a caller on another instance. An error that has no error code
-   * is logged, and becomes ROLE_FAILED with the same message.
+   * Wraps a function so that its errors can be sent to a caller on another instance. An error with status 500 is
+   * logged, and one that has no error code becomes ROLE_FAILED with the same message.
    */
   #tellingErrors(role: string, fn: string, call: RoleFunction): RoleFunction {
     const fail = (error: unknown): never => {
       markOrigin(error, `${role}.${fn} on ${this.#options.name ?? 'an instance'}, called by`);
+      this.#options.failures?.recordOnce(`${role}.${fn}`, error);
       if (error instanceof ClusterError || error instanceof PeerError) throw error;
-      this.#options.logger.warn({ role, fn, error }, 'a function of a role failed');
       const message = error instanceof Error ? error.message : String(error);
       throw new ClusterError('ROLE_FAILED', { message, cause: error });
     };

@@ -5,6 +5,7 @@
 import { backupMetrics } from './backup-metrics.ts';
 import { clusterMetrics } from './cluster-metrics.ts';
 import type { BuiltInMetric } from './definition.ts';
+import { functionMetrics } from './function-metrics.ts';
 import { jobMetrics } from './job-metrics.ts';
 import { processMetrics } from './process-metrics.ts';
 import { requestMetrics } from './request-metrics.ts';
@@ -14,6 +15,7 @@ export const builtInMetrics: readonly BuiltInMetric[] = [
   ...clusterMetrics,
   ...storageMetrics,
   ...backupMetrics,
+  ...functionMetrics,
   ...jobMetrics,
   ...requestMetrics,
   ...processMetrics,

@@ -9,6 +9,7 @@ import type { InstanceStatus } from '../../contract/instance-status.ts';
 import type { CrudFigures } from '../../crud/router/crud-stats.ts';
 import type { JobFigures } from '../../jobs/job-service.ts';
 import type { StorageFigures } from '../../replication/storage-figures.ts';
+import type { FunctionCounters } from '../../roles/function-stats.ts';
 import type { IprotoServer } from '../../server/iproto/iproto-server.ts';
 import type { SentBuckets } from '../../sharding/buckets/bucket-sender.ts';
 import type { EngineStats } from '../../storage/core/memory/engine-stats.ts';
@@ -39,6 +40,7 @@ export interface Snapshot {
   readonly engine: EngineStats | undefined;
   readonly backup?: BackupFigures | undefined;
   readonly standby?: StandbyFigures | undefined;
+  readonly functions?: readonly FunctionCounters[] | undefined;
   readonly jobs?: JobFigures;
   readonly streams?: readonly StreamFigures[];
   readonly sent: Readonly<SentBuckets> | undefined;

@@ -22,6 +22,7 @@ const groups = [
   'http',
   'sharding',
   'crud',
+  'functions',
   'jobs',
 ] as const;
 export type Group = (typeof groups)[number];

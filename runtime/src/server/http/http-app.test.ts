@@ -8,6 +8,7 @@ import type { ClusterConfig } from '../../contract/cluster-config.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { silentLogger } from '../../foundation/logger.ts';
 import { healthRoutes } from '../../instance/health-routes.ts';
+import { FailureLog } from '../../roles/failure-log.ts';
 import { adminRoutes } from '../../test-doubles/protocol/admin-routes.ts';
 import { identifyByHeader } from '../../test-doubles/protocol/identify-by-header.ts';
 import { buildHttpApp, type HttpAppOptions } from './http-app.ts';
@@ -31,12 +32,15 @@ function appWith(api: Partial<AdminApi>) {
     identify: identifyByHeader('right'),
     guarded: [adminRoutes(complete)],
     open: [
-      healthRoutes(() => ({
-        state: 'Unconfigured',
-        error: null,
-        isReady: false,
-        reason: 'waits to join',
-      })),
+      healthRoutes(
+        () => ({
+          state: 'Unconfigured',
+          error: null,
+          isReady: false,
+          reason: 'waits to join',
+        }),
+        new FailureLog({ logger: silentLogger }),
+      ),
     ],
     application: ofRoles(async (app) => {
       app.post('/thing', async (request) => ({ got: request.body }));

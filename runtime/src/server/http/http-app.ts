@@ -11,13 +11,17 @@ import type { Identify } from '../../auth/route-rights.ts';
 import { ClusterError, renderError } from '../../foundation/errors.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import { asClusterError } from '../../net/internal-calls.ts';
+import { FailureLog } from '../../roles/failure-log.ts';
 import { enforceRights, requireDeclaredRights } from './enforce-rights.ts';
 import { readJsonBodies } from './json-bodies.ts';
 import { lazyCompilers } from './lazy-compilers.ts';
+import { publicErrorOf } from './public-error.ts';
 import { useZodSchemas } from './zod-schemas.ts';
 
 export interface HttpAppOptions {
   readonly logger: Logger;
+  /** Default: one that writes to `logger`. */
+  readonly failures?: FailureLog;
   readonly identify: Identify;
   /** The admin API and internal calls. Each of these routes must declare its right with `needs`. */
   readonly guarded: readonly FastifyPluginAsync[];
@@ -64,10 +68,11 @@ async function assemble(
   options: HttpAppOptions,
   compilers: FastifyServerOptions,
 ): Promise<{ readonly app: FastifyInstance; readonly checksHeaders: boolean }> {
+  const { failures = new FailureLog(options) } = options;
   const app = fastify({
     logger: false,
     routerOptions: { ignoreTrailingSlash: true, maxParamLength: PARAMETER_LENGTH_MAX },
-    frameworkErrors: (error, _request, reply) => void answerError(error, reply),
+    frameworkErrors: (error, _request, reply) => void answerError(error, reply, failures),
     ...compilers,
     ...withPrefix(options.adminPrefix ?? ''),
   });
@@ -77,7 +82,7 @@ async function assemble(
   });
   useZodSchemas(app);
   readJsonBodies(app);
-  answerErrors(app, options);
+  answerErrors(app, options, failures);
   try {
     await register(app, options);
   } catch (error) {
@@ -148,16 +153,10 @@ function routesFailed(roles: readonly string[], error: unknown): ClusterError {
   });
 }
 
-function answerErrors(app: FastifyInstance, options: HttpAppOptions): void {
-  app.setErrorHandler(async (error: FastifyError, request, reply) => {
-    const { code } = await answerError(error, reply);
-    if (code === 'INTERNAL') {
-      options.logger.error(
-        { error, method: request.method, url: request.url.replaceAll(/(password=)[^&]*/g, '$1…') },
-        'a request failed unexpectedly',
-      );
-    }
-  });
+function answerErrors(app: FastifyInstance, options: HttpAppOptions, failures: FailureLog): void {
+  app.setErrorHandler((error: FastifyError, _request, reply) =>
+    answerError(error, reply, failures),
+  );
   app.setNotFoundHandler(async (request, reply) => {
     const error = judgeMissing(`${request.method} ${request.url}`, options.missing?.() ?? '');
     await reply.code(error.status).send(renderError(error));
@@ -168,12 +167,15 @@ function answerErrors(app: FastifyInstance, options: HttpAppOptions): void {
  * Sends the error response. For one of Fastify's own errors, the status that Fastify chose (such as 413 or 415) is
  * kept, because it is more specific than the 400 of REQUEST_INVALID.
  */
-async function answerError(error: FastifyError, reply: FastifyReply): Promise<ClusterError> {
-  const answer = asAnswer(error, reply.request);
+async function answerError(
+  error: FastifyError,
+  reply: FastifyReply,
+  failures: FailureLog,
+): Promise<void> {
+  const answer = publicErrorOf(failures, reply.request)(asAnswer(error, reply.request), error);
   const isOfFastify = answer.code === 'REQUEST_INVALID' && !(error instanceof ClusterError);
   const status = isOfFastify ? (error.statusCode ?? answer.status) : answer.status;
   await reply.code(status).send(renderError(answer));
-  return answer;
 }
 
 /**

@@ -5,6 +5,7 @@ import type { Clock } from '../../foundation/clock.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import type { PeerConnection } from '../../net/connections/peer-connection.ts';
 import type { ProtocolError } from '../../net/core/iproto/describe-error.ts';
+import type { FailureLog } from '../../roles/failure-log.ts';
 import type { IprotoStorage } from '../../storage/iproto-storage.ts';
 import type { DataRequests } from './data-requests.ts';
 import type { Events } from './events.ts';
@@ -159,6 +160,7 @@ export interface IprotoContext {
   readonly leaderLink: () => PeerConnection | undefined;
   readonly users: IprotoUsers;
   readonly logger: Logger;
+  readonly failures: FailureLog;
   readonly clock: Clock;
   readonly limits: IprotoLimits;
   readonly instance: InstanceIdentity;

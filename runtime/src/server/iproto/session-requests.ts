@@ -32,6 +32,7 @@ import { requireCall } from './call-access.ts';
 import type { Watcher } from './events.ts';
 import type { IprotoContext } from './iproto-context.ts';
 import type { SessionUser } from './iproto-users.ts';
+import { calledName, publicError } from './public-error.ts';
 import type { SessionReplies } from './session-replies.ts';
 import type { Stream } from './streams.ts';
 
@@ -304,7 +305,8 @@ export class SessionRequests implements Watcher {
       const values = call.type === requestType.CALL ? callResult(result) : call16Result(result);
       answer = () => this.#session.values(call, values);
     } catch (error) {
-      answer = () => this.#session.error(call, describeCallError(error));
+      const shown = publicError(this.#context.failures, user, `CALL ${calledName(call)}`, error);
+      answer = () => this.#session.error(call, describeCallError(shown));
     }
     this.callBytes -= call.size;
     const { busy } = call;

@@ -32,6 +32,7 @@ import type { Value } from '../../net/core/values/values.ts';
 import { ForwardedRequests } from './forwarded-requests.ts';
 import type { IprotoContext, SessionHandle, SessionLimits } from './iproto-context.ts';
 import type { SessionUser } from './iproto-users.ts';
+import { publicError } from './public-error.ts';
 import type { SessionReplies } from './session-replies.ts';
 import { SessionRequests } from './session-requests.ts';
 import { Streams } from './streams.ts';
@@ -219,10 +220,8 @@ export class IprotoSession implements ByteSession, SessionHandle, SessionReplies
   }
 
   refuse(head: ReplyHead, error: unknown, after = NO_WAIT): void {
-    if (!(error instanceof ClusterError)) {
-      this.#context.logger.error({ error }, 'a request of a client failed unexpectedly');
-    }
-    this.error(head, describeError(error), after);
+    const shown = publicError(this.#context.failures, this.user, 'request', error);
+    this.error(head, describeError(shown), after);
   }
 
   okWhen(awaited: AwaitedRow, head: ReplyHead): void {

@@ -2,11 +2,18 @@ import type { FastifyPluginAsync } from 'fastify';
 import type { AdminApi } from '../../admin/admin-service.ts';
 import type { AdminServices } from '../../admin/operations/implementation.ts';
 import { Operations } from '../../admin/operations/operations.ts';
+import { silentLogger } from '../../foundation/logger.ts';
+import { FailureLog } from '../../roles/failure-log.ts';
 import { operationRoutes } from '../../server/http/operations/operation-routes.ts';
 
 /** Builds the real admin routes on top of a test's own `AdminApi`, without any other service. */
 export function adminRoutes(api: AdminApi): FastifyPluginAsync {
   const services = { admin: { as: () => api } } as unknown as AdminServices;
   const operations = new Operations(services, { audit: () => undefined });
-  return operationRoutes({ operations, handlers: {}, refreshSession: async () => undefined });
+  return operationRoutes({
+    operations,
+    handlers: {},
+    failures: new FailureLog({ logger: silentLogger }),
+    refreshSession: async () => undefined,
+  });
 }

@@ -168,6 +168,12 @@ export const optionDefinitions = {
     description:
       'What unauthenticated binary protocol connections may do: `none`, `read` or `write`.',
   },
+  expose_errors: {
+    type: 'boolean',
+    default: true,
+    description:
+      'Send the message of an unexpected error to anonymous callers. With `false`, which new applications set, they get a [reference to the log](../guides/security.md#error-messages) instead.',
+  },
   connections_limit: {
     type: 'number',
     default: 10_000,
@@ -275,6 +281,7 @@ export interface InstanceOptions {
   readonly memoryLimitBytes: number;
   readonly memoryBytes: number;
   readonly guestAccess: GuestAccess;
+  readonly exposesErrors: boolean;
   readonly connectionsLimit: number;
   readonly callroWrites: boolean;
   readonly receipts: {
@@ -372,6 +379,7 @@ export function buildInstanceOptions(
     memoryLimitBytes,
     memoryBytes: readRowMemory(given, memoryLimitBytes),
     guestAccess: readOneOf('guest_access', read.text('guest_access'), ['none', 'read', 'write']),
+    exposesErrors: read.flag('expose_errors'),
     connectionsLimit: readAtLeast(read, 'connections_limit', 1),
     callroWrites: read.flag('callro_writes'),
     receipts: readReceipts(read, readRowMemory(given, memoryLimitBytes)),

@@ -31,12 +31,12 @@ export class Engine {
     try {
       result = await app.graphql(query, context, variables ?? {}, operationName || undefined);
     } catch (error) {
-      return { errors: causesOf(error).map((cause) => this.#render(cause, true)) };
+      return { errors: causesOf(error).map((cause) => render(cause, true, options)) };
     }
     const { data, errors } = result;
     return {
       ...(data === undefined ? {} : { data }),
-      ...(errors && { errors: errors.map((one) => this.#render(one, one.path === undefined)) }),
+      ...(errors && { errors: errors.map((one) => render(one, one.path === undefined, options)) }),
     };
   }
 
@@ -71,19 +71,21 @@ export class Engine {
     await app.ready();
     return app;
   }
+}
 
-  #render(error: unknown, isOfRequest: boolean): ReturnType<typeof renderGraphqlError> {
-    const located = error instanceof GraphQLError ? error : undefined;
-    const cause = located?.originalError ?? error;
-    const known =
-      isOfRequest && !(cause instanceof ClusterError)
-        ? new ClusterError('REQUEST_INVALID', { message: requestMessage(error) })
-        : asClusterError(cause);
-    if (known.code === 'INTERNAL')
-      this.#logger.error({ error: cause, path: located?.path }, 'a GraphQL resolver failed');
-    const { locations, path } = located ?? {};
-    return { ...renderGraphqlError(known), locations, path };
-  }
+function render(
+  error: unknown,
+  isOfRequest: boolean,
+  { publicError }: ExecutionOptions,
+): ReturnType<typeof renderGraphqlError> {
+  const located = error instanceof GraphQLError ? error : undefined;
+  const cause = located?.originalError ?? error;
+  const known =
+    isOfRequest && !(cause instanceof ClusterError)
+      ? new ClusterError('REQUEST_INVALID', { message: requestMessage(error) })
+      : asClusterError(cause);
+  const { locations, path } = located ?? {};
+  return { ...renderGraphqlError(publicError(known, cause)), locations, path };
 }
 
 /** Unwraps the syntax and validation errors that mercurius puts inside one error. */

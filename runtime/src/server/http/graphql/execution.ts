@@ -12,6 +12,7 @@ import { Exclusive } from '../../../foundation/exclusive.ts';
 import { asClusterError } from '../../../net/internal-calls.ts';
 import type { GraphqlField } from '../../../roles/api/role-graphql.ts';
 import type { ActiveRole } from '../../../roles/role-host.ts';
+import type { PublicError } from '../public-error.ts';
 import type { Binding, Request } from './operation.ts';
 import type { Scene } from './topology-objects.ts';
 
@@ -23,6 +24,7 @@ export interface ExecutionOptions {
   readonly hiddenPages: readonly string[];
   /** The running roles that have a `graphql` definition. */
   readonly roles: readonly ActiveRole[];
+  readonly publicError: PublicError;
 }
 
 interface Field {

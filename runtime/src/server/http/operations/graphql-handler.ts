@@ -9,9 +9,11 @@ import { parseBody } from '../../../contract/parse-body.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
 import type { Logger } from '../../../foundation/logger.ts';
 import { asClusterError } from '../../../net/internal-calls.ts';
+import type { FailureLog } from '../../../roles/failure-log.ts';
 import type { RoleHost } from '../../../roles/role-host.ts';
 import type { Engine } from '../graphql/engine.ts';
 import { renderGraphqlError } from '../graphql/messages.ts';
+import { publicErrorOf } from '../public-error.ts';
 import { acceptTextBodies } from '../text-bodies.ts';
 import type { HttpHandler } from './http-handler.ts';
 
@@ -20,18 +22,19 @@ export interface GraphqlOptions {
   readonly roles: Pick<RoleHost, 'activeRoles'>;
   readonly hiddenPages: readonly string[];
   readonly logger: Logger;
+  readonly failures: FailureLog;
 }
 
 export function graphqlHandler(options: GraphqlOptions): HttpHandler<'runGraphql'> {
-  const { operations, hiddenPages, logger } = options;
+  const { operations, hiddenPages, logger, failures } = options;
   let engine: Promise<Engine> | undefined;
   return {
     setUp: (scope) => {
       // Any content type is accepted. Cartridge reads the body as JSON whatever its type, and scripts rely on that.
       acceptTextBodies(scope);
-      answerErrors(scope, logger);
+      answerErrors(scope, failures);
     },
-    handle: async ({ input, caller, refreshSession, reply }, { admin, cluster }) => {
+    handle: async ({ input, caller, refreshSession, request, reply }, { admin, cluster }) => {
       const body = parseBody(graphqlRequestSchema, parseJson(input));
       engine ??= import('../graphql/engine.ts').then((loaded) => new loaded.Engine(logger));
       void reply.header('cache-control', 'no-store');
@@ -42,22 +45,22 @@ export function graphqlHandler(options: GraphqlOptions): HttpHandler<'runGraphql
         cluster,
         roles: options.roles.activeRoles.filter(({ role }) => role.graphql !== undefined),
         hiddenPages,
+        publicError: publicErrorOf(failures, request),
       });
     },
   };
 }
 
-function answerErrors(scope: FastifyInstance, logger: Logger): void {
-  scope.setErrorHandler(async (error: FastifyError, _request, reply) => {
+function answerErrors(scope: FastifyInstance, failures: FailureLog): void {
+  scope.setErrorHandler(async (error: FastifyError, request, reply) => {
     // Fastify's own errors, such as the one for an oversized body, carry an HTTP status. Any other error defaults to
     // 500.
     const { statusCode = 500, message } = error;
     const isBad = statusCode < 500;
     const known = isBad ? new ClusterError('REQUEST_INVALID', { message }) : asClusterError(error);
-    if (known.code === 'INTERNAL') logger.error({ error }, 'a GraphQL request failed');
     await reply
       .code(isBad ? statusCode : known.status)
-      .send({ errors: [renderGraphqlError(known)] });
+      .send({ errors: [renderGraphqlError(publicErrorOf(failures, request)(known, error))] });
   });
 }
 

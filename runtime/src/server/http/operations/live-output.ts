@@ -3,11 +3,12 @@
  * newline-delimited JSON, and is used only if the client's `Accept` header asks for that format.
  */
 import { PassThrough } from 'node:stream';
-import type { FastifyReply, FastifyRequest } from 'fastify';
+import type { FastifyReply } from 'fastify';
 import type { Origin } from '../../../admin/operations/implementation.ts';
 import { bounded } from '../../../admin/run-admin-function.ts';
-import { renderError } from '../../../foundation/errors.ts';
 import { asClusterError } from '../../../net/internal-calls.ts';
+import type { FailureLog } from '../../../roles/failure-log.ts';
+import { publicErrorOf } from '../public-error.ts';
 
 const LINES = 'application/x-ndjson';
 
@@ -16,10 +17,11 @@ const LINES = 'application/x-ndjson';
  * lines, and the last one holds the operation's result or error.
  */
 export async function withLiveOutput(
-  request: FastifyRequest,
   reply: FastifyReply,
+  failures: FailureLog,
   run: (live: Pick<Origin, 'signal' | 'openOutput'>) => Promise<unknown>,
 ): Promise<unknown> {
+  const { request } = reply;
   const gone = new AbortController();
   reply.raw.once('close', () => gone.abort(new Error('the caller has disconnected')));
   const { signal } = gone;
@@ -47,7 +49,7 @@ export async function withLiveOutput(
     write({ result: (returned as { readonly result: unknown }).result });
   } catch (error) {
     if (!output.isOpen) throw error;
-    const { code, message } = renderError(asClusterError(error));
+    const { code, message } = publicErrorOf(failures, request)(asClusterError(error), error);
     write({ error: { code, message } });
   }
   stream.end();

@@ -18,6 +18,7 @@ import {
   operationNames,
 } from '../../../contract/operations/table.ts';
 import { ClusterError } from '../../../foundation/errors.ts';
+import type { FailureLog } from '../../../roles/failure-log.ts';
 import { acceptTextBodies } from '../text-bodies.ts';
 import type { HttpCall, HttpHandler, HttpHandlers } from './http-handler.ts';
 import { withLiveOutput } from './live-output.ts';
@@ -28,6 +29,7 @@ export interface OperationRoutesOptions {
    * The handlers of the operations that only HTTP serves. Such an operation gets no route if it has no handler here.
    */
   readonly handlers: Partial<HttpHandlers>;
+  readonly failures: FailureLog;
   readonly refreshSession: (request: FastifyRequest, reply: FastifyReply) => Promise<void>;
 }
 
@@ -73,7 +75,7 @@ function addRoute(
   scope: FastifyInstance,
   name: OperationName,
   handler: HttpHandler<OperationName> | undefined,
-  { operations, refreshSession }: OperationRoutesOptions,
+  { operations, failures, refreshSession }: OperationRoutesOptions,
 ): void {
   const declaration = declarationOf(name);
   const route = routeOptionsOf(name);
@@ -96,7 +98,7 @@ function addRoute(
         handler &&
         ((call, services) =>
           handler.handle({ ...call, request, reply } as HttpCall<OperationName>, services));
-      return withLiveOutput(request, reply, async (live) => {
+      return withLiveOutput(reply, failures, async (live) => {
         const origin = {
           ...originOf(request),
           ...live,

@@ -1,0 +1,17 @@
+import type { FastifyRequest } from 'fastify';
+import { callerOf } from '../../auth/route-rights.ts';
+import type { ClusterError } from '../../foundation/errors.ts';
+import type { FailureLog } from '../../roles/failure-log.ts';
+
+/** Returns the error that the caller of an HTTP request may see. `thrown` is the original, which is what gets logged. */
+export type PublicError = (error: ClusterError, thrown: unknown) => ClusterError;
+
+export function publicErrorOf(failures: FailureLog, request: FastifyRequest): PublicError {
+  return (error, thrown) => {
+    if (error.status < 500) return error;
+    const { method, routeOptions } = request;
+    const url = request.url.slice(0, 500).replaceAll(/(password=)[^&]*/g, '$1…');
+    const place = { route: `${method} ${routeOptions.url ?? '*'}`, fields: { method, url } };
+    return failures.answer(place, { error, thrown }, callerOf(request).via === 'anonymous');
+  };
+}
