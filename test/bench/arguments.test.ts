@@ -9,7 +9,7 @@ const defaults: BenchOptions = {
   rows: 1_000_000,
   sizes: [100_000, 1_000_000, 10_000_000],
   instances: 100,
-  competitors: ['tonearm', 'tarantool', 'redis'],
+  competitors: ['tonearm', 'tarantool', 'redis', 'postgresql'],
   only: [],
   output: 'table',
   json: undefined,
@@ -79,11 +79,11 @@ describe('the arguments of the benchmark', () => {
     assert.equal(refusal('--seconds='), '--seconds must be a number above 0, not ""');
     assert.equal(
       refusal('--targets=tarantool,mysql'),
-      '--targets is one of tonearm, tarantool, redis, not "mysql"',
+      '--targets is one of tonearm, tarantool, redis, postgresql, not "mysql"',
     );
     assert.equal(
       refusal('speed'),
-      'the suite is one of storage, growth, replication, join, pauses, start, failover, rebalance, sharding, shards, backup, admin, footprint, release, fleet, tls, checkout, transfer, capture, large-key, develop, scale, ycsb, keys, recovery, jobs, not "speed"',
+      'the suite is one of storage, growth, replication, join, pauses, start, failover, rebalance, sharding, shards, backup, admin, footprint, release, fleet, tls, functions, shop, memory, transfer, capture, large-key, develop, scale, ycsb, keys, recovery, jobs, not "speed"',
     );
     assert.equal(refusal('storage', 'growth'), 'one suite at a time, not storage growth');
     assert.match(refusal('--turbo') ?? '', /Unknown option '--turbo'/);

@@ -4,7 +4,7 @@ import { parseArgs } from 'node:util';
 export const suiteNames = [
   ...(['storage', 'growth', 'replication', 'join', 'pauses', 'start', 'failover'] as const),
   ...(['rebalance', 'sharding', 'shards', 'backup', 'admin'] as const),
-  ...(['footprint', 'release', 'fleet', 'tls', 'checkout', 'transfer'] as const),
+  ...(['footprint', 'release', 'fleet', 'tls', 'functions', 'shop', 'memory', 'transfer'] as const),
   'capture',
   'large-key',
   'develop',
@@ -16,7 +16,7 @@ export const suiteNames = [
 ] as const;
 export type SuiteName = (typeof suiteNames)[number];
 
-export const competitors = ['tonearm', 'tarantool', 'redis'] as const;
+export const competitors = ['tonearm', 'tarantool', 'redis', 'postgresql'] as const;
 export type Competitor = (typeof competitors)[number];
 
 export interface BenchOptions {
@@ -52,7 +52,7 @@ export type ParsedArguments =
 export const help = `npm run bench -- [SUITE] [OPTIONS]
 
 Suites
-  storage       one instance beside Tarantool and Redis: writes, reads, memory, recovery (default)
+  storage       one instance beside Tarantool and Redis: writes, reads, recovery (default)
   footprint     startup CPU, memory and idle CPU of a storage leader, beside a bare Node process
   release       CPU time per request, beside release 0.1.0
   fleet         time, memory and CPU of the operator with many replica sets, on a real API server (needs micromamba)
@@ -60,7 +60,7 @@ Suites
   growth        inserts and gets at growing numbers of rows, beside Tarantool
   ycsb          the YCSB workloads A, B, C and E on one instance, beside Tarantool
   keys          inserts, range selects and recovery with keys such as UUIDv7, URLs and decimals, beside Tarantool
-  recovery      only the memory and recovery part of storage, with random keys and with keys that share a prefix
+  recovery      only the recovery part of storage, with random keys and with keys that share a prefix
   replication   what followers cost a writer, beside Tarantool with an asynchronous replica
   join          how long a new follower takes until it has all rows, beside a replica of Tarantool
   pauses        how long the main loop stands still at most while an instance does what takes long
@@ -69,7 +69,9 @@ Suites
   large-key     the longest write pause of one key while its rows move to another replica set
   sharding      rows through a router, by crud.* and over HTTP, beside Tarantool without one
   tls           crud.* with TLS between the instances, beside plaintext
-  checkout      a mutation with its receipt, beside the same logic as a Lua procedure on Tarantool
+  functions     CPU time of a mutation, queries, scans and YCSB E, beside the same logic in Lua on Tarantool
+  shop          the shop's checkout over HTTP, beside Fastify with a transaction or a stored function in PostgreSQL
+  memory        memory per row apart from the fixed cost, beside Tarantool
   capture       inserts with a change stream on their space or on another, beside inserts without a stream
   shards        memory and latency of a router in front of 1 to 40 replica sets
   admin         the cost of metrics; a topology query and a config commit on 20 instances; writes beside a large batch
@@ -80,19 +82,19 @@ Suites
   develop       in a new project: tonearm --help, the start of a test cluster, and save to new response
 
 Options
-  --rounds=N       measure everything N times and show medians (5; start, rebalance, large-key, backup, transfer, ycsb, keys: 3)
-  --seconds=N      of each measurement, after a warm-up (1)
-  --rows=N         in the space before it is measured (1000000; replication, sharding, release, tls, checkout: 100000; rebalance, ycsb, keys: 200000; large-key: 300000; transfer: 500000; scale: 10000; jobs: 20000)
+  --rounds=N       measure everything N times and show medians (5; start, rebalance, large-key, backup, transfer, ycsb, keys, shop, memory: 3)
+  --seconds=N      of each measurement, after a warm-up (1; shop: 5)
+  --rows=N         in the space before it is measured (1000000; replication, sharding, release, tls: 100000; rebalance, ycsb, keys: 200000; large-key: 300000; transfer: 500000; scale: 10000; jobs, functions: 20000; shop: 2000 customers)
   --sizes=N,N      growth, backup: numbers of rows (100000,1000000,10000000); fleet: of replica sets (50,500); shards: (1,5,10,20,40); failover: of idle instances (5,20,50)
   --instances=N    scale: the size of the cluster before it grows by a tenth; at least 6 (100)
   --keep=DIR       scale: keep all logs there, and CPU profiles of a router and a storage leader
-  --targets=A,B    who is measured (tonearm,tarantool,redis; who is not installed is left out)
-  --only=TEXT,…    storage, pauses, failover, admin, fleet, sharding, ycsb, keys, recovery: only what has one of the texts in its name
+  --targets=A,B    who is measured (tonearm,tarantool,redis,postgresql; who is not installed is left out)
+  --only=TEXT,…    storage, pauses, failover, admin, fleet, sharding, ycsb, keys, recovery, functions, shop: only what has one of the texts in its name
   --output=FORMAT  table or json (table)
   --json=FILE      write the results there as well
   --compare=FILE   show how the ratios have changed since an earlier --json
   --folder=DIR     where servers keep their data (a temporary folder)
-  --install        install Debian's redis-server, for sharding and shards wrk, when it is missing (needs root)
+  --install        install Debian's redis-server, or wrk and postgresql for the suites that use them, if missing (needs root)
   --sources        run instances from the sources with a compile cache, not from the bundle as a pod does
   --cold           start: with an empty cache of compiled code each time
 `;
@@ -127,7 +129,8 @@ const ROWS: Readonly<Partial<Record<SuiteName, number>>> = {
   sharding: 100_000,
   release: 100_000,
   tls: 100_000,
-  checkout: 100_000,
+  functions: 20_000,
+  shop: 2000,
   transfer: 500_000,
   scale: 10_000,
   jobs: 20_000,
@@ -141,8 +144,11 @@ const ROUNDS: Readonly<Partial<Record<SuiteName, number>>> = {
   keys: 3,
   backup: 3,
   transfer: 3,
+  shop: 3,
+  memory: 3,
 };
 const ROUNDS_USUAL = 5;
+const SECONDS: Readonly<Partial<Record<SuiteName, number>>> = { shop: 5 };
 
 class Refusal extends Error {}
 
@@ -174,7 +180,7 @@ function build(
   return {
     suite,
     rounds: whole('--rounds', given('rounds') ?? String(rounds)),
-    seconds: positive('--seconds', given('seconds') ?? '1'),
+    seconds: positive('--seconds', given('seconds') ?? usualSeconds(suite)),
     rows: whole('--rows', given('rows') ?? String(rows)),
     sizes: list(given('sizes') ?? usualSizes(suite)).map((size) => whole('--sizes', size)),
     instances: clusterSize(given('instances')),
@@ -206,6 +212,10 @@ function clusterSize(given = '100'): number {
   const instances = whole('--instances', given);
   if (instances < 6) throw new Refusal(`--instances must be at least 6, not "${given}"`);
   return instances;
+}
+
+function usualSeconds(suite: SuiteName): string {
+  return String(SECONDS[suite] ?? 1);
 }
 
 function usualSizes(suite: SuiteName): string {

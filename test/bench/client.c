@@ -5,14 +5,14 @@
  * Each response is checked: it must succeed, match a request in flight, and contain the row that was requested or
  * written. A server that responds quickly but wrongly therefore shows errors.
  *
- *   client NAME=VALUE …     port, operation, connections, depth, seconds (or count), keys, next, kind, space, user, password
+ *   client NAME=VALUE …     port, operation, connections, depth, seconds (or count), keys, next, kind, call, space, user, password
  *
  * The operations are:
  *   ping, get, insert       single requests
  *   mix                     nine gets for each insert
  *   select                  ten rows by salary
  *   crud-get, crud-insert   calls of a router's crud functions
- *   deposit, checkout       calls of the shop's functions
+ *   deposit, checkout       calls of the shop's functions, for new and for existing customers; `call` names another one
  *   redis-get, redis-set    Redis commands
  *   ycsb-load, ycsb-a, …    the load phase and the workloads A, B, C and E of YCSB; see `ycsb.h`
  *   key-insert, key-select  rows whose primary key is of the given `kind`; see `keys.h`
@@ -49,7 +49,7 @@ static struct {
   int port, operation, connections, depth, space, kind;
   double seconds, warm_up;
   uint64_t count, keys, next;
-  const char *operation_name, *user, *password;
+  const char *operation_name, *call, *user, *password;
 } options = {.operation = -1, .connections = 1, .depth = 1, .space = 512, .warm_up = 0.3,
              .keys = 1, .user = "", .password = ""};
 
@@ -265,7 +265,8 @@ static uint8_t *put_call(uint8_t *at, struct slot *slot, uint64_t key) {
 /* The one argument is {customer_id, amount}. */
 static uint8_t *put_shop_call(uint8_t *at, struct slot *slot) {
   int is_deposit = slot->operation == DEPOSIT;
-  const char *name = is_deposit ? "bench.employees.deposit" : "bench.employees.checkout";
+  static char name[32];
+  if (!*name) snprintf(name, sizeof name, "bench.employees.%s", options.call ? options.call : options.operation_name);
   *at++ = 0x82, *at++ = 0x22, at = put_text(at, name, strlen(name));
   *at++ = 0x21, *at++ = 0x91, *at++ = 0x82;
   at = put_text(at, "customer_id", 11), at = put_text(at, slot->id, ID_BYTES);
@@ -605,6 +606,7 @@ static void read_options(int count, char **arguments) {
     else if (!strcmp(name, "count")) options.count = strtoull(value, NULL, 10);
     else if (!strcmp(name, "keys")) options.keys = strtoull(value, NULL, 10);
     else if (!strcmp(name, "next")) options.next = strtoull(value, NULL, 10);
+    else if (!strcmp(name, "call")) options.call = value;
     else if (!strcmp(name, "user")) options.user = value;
     else if (!strcmp(name, "password")) options.password = value;
     else if (!strcmp(name, "kind")) {

@@ -33,6 +33,8 @@ export interface Load {
   readonly operation: Operation;
   /** The form of the primary keys. Default: `hex`. Operations on employees support only `hex` and `customer`. */
   readonly kind?: KeyKind;
+  /** The function that `deposit` or `checkout` calls in place of the one of that name. */
+  readonly call?: string;
   readonly connections: number;
   readonly depth: number;
   /**

@@ -6,7 +6,14 @@
  */
 import { median } from './statistics.ts';
 
-export type Unit = 'per-second' | 'ms' | 'seconds' | 'cpu-seconds' | 'bytes' | 'percent';
+export type Unit =
+  | 'per-second'
+  | 'microseconds'
+  | 'ms'
+  | 'seconds'
+  | 'cpu-seconds'
+  | 'bytes'
+  | 'percent';
 
 export interface Goal {
   readonly bound: 'at-least' | 'at-most';

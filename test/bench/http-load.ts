@@ -1,12 +1,8 @@
 /** Sends HTTP load to the employees example with wrk. Each route is warmed up before its first measurement. */
-import { execFile } from 'node:child_process';
-import path from 'node:path';
-import { promisify } from 'node:util';
 import type { LocalCluster } from '../support/local-cluster.ts';
 import { cpuSecondsOf } from './targets/server-process.ts';
+import { runWrk } from './wrk.ts';
 
-const run = promisify(execFile);
-const SCRIPT = path.join(import.meta.dirname, 'targets/employees.lua');
 export const HTTP_CALLERS = 64;
 /** A route runs at about half speed until it is JIT-compiled, and wrk has no warm-up of its own. */
 const WARM_UP_SECONDS = 8;
@@ -15,7 +11,6 @@ const KNOWN = 1000;
 /** The number of employees who are added with the high salary. A salary search returns exactly these rows. */
 const RANGE_ROWS = 10;
 const SALARIES = { high: 500_000, usual: 1000 };
-const MS_PER_UNIT: Readonly<Record<string, number>> = { us: 0.001, ms: 1, s: 1000 };
 
 export type HttpOperation = 'post' | 'get' | 'range';
 
@@ -88,20 +83,12 @@ export class HttpLoad {
     seconds: number,
     callers: number,
   ): Promise<{ readonly requests: number } & Pick<HttpSample, 'opsPerSecond' | 'p50Ms'>> {
-    const flags = ['-t1', `-c${callers}`, `-d${Math.ceil(seconds)}s`, '--latency', '-s', SCRIPT];
-    const given = [operation, this.#nextEmployee, KNOWN, SALARIES.high].map(String);
-    const { stdout } = await run('wrk', [...flags, this.#url, '--', ...given]);
-    const faults = /Non-2xx or 3xx responses: (\d+)/.exec(stdout)?.[1];
-    if (faults !== undefined) throw new Error(`${faults} answers to ${operation} were errors`);
-    const requests = Number(/(\d+) requests in/.exec(stdout)?.[1]);
+    const script = ['employees.lua', operation, this.#nextEmployee, KNOWN, SALARIES.high] as const;
+    const load = { url: this.#url, script, callers, seconds };
+    const { requests, opsPerSecond, p50Ms } = await runWrk(load);
     // When wrk stops, each caller may have one request in flight. wrk does not count it, but it may have added a row.
     // One extra ID per caller is therefore skipped, so that no ID is used twice.
     if (operation === 'post') this.#nextEmployee += requests + callers;
-    const [, median, unit = ''] = /50%\s+([\d.]+)(\w+)/.exec(stdout) ?? [];
-    return {
-      requests,
-      opsPerSecond: Number(/Requests\/sec:\s+([\d.]+)/.exec(stdout)?.[1]),
-      p50Ms: Number(median) * (MS_PER_UNIT[unit] ?? Number.NaN),
-    };
+    return { requests, opsPerSecond, p50Ms };
   }
 }

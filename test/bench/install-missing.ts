@@ -5,19 +5,31 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { isOnPath } from '../support/is-on-path.ts';
+import { findPostgres } from '../support/postgres.ts';
 import type { SuiteName } from './arguments.ts';
 
 /** Debian packages run this script before starting a service, and exit code 101 forbids the start. */
 const POLICY = '/usr/sbin/policy-rc.d';
 
+const PACKAGES: Readonly<Partial<Record<SuiteName, readonly string[]>>> = {
+  sharding: ['wrk'],
+  shards: ['wrk'],
+  shop: ['wrk', 'postgresql'],
+};
+
+/** Every package but PostgreSQL puts a program of its own name on the PATH. */
+function isInstalled(name: string): boolean {
+  return name === 'postgresql' ? findPostgres() !== undefined : isOnPath(name);
+}
+
 export function installMissing(suite: SuiteName): void {
-  // Each program has the same name as its package.
-  const program = suite === 'sharding' || suite === 'shards' ? 'wrk' : 'redis-server';
-  if (isOnPath(program)) return;
+  const needed = PACKAGES[suite] ?? ['redis-server'];
+  const missing = needed.filter((name) => !isInstalled(name));
+  if (missing.length === 0) return;
   const isOurs = !existsSync(POLICY);
   if (isOurs) writeFileSync(POLICY, '#!/bin/sh\nexit 101\n', { mode: 0o755 });
   try {
-    execFileSync('apt-get', ['install', '-y', '--no-install-recommends', program], {
+    execFileSync('apt-get', ['install', '-y', '--no-install-recommends', ...missing], {
       stdio: ['ignore', 'ignore', 'inherit'],
       env: { ...process.env, DEBIAN_FRONTEND: 'noninteractive' },
     });

@@ -8,12 +8,12 @@ import { runAdmin } from './admin.ts';
 import { type BenchOptions, help, parseArguments } from './arguments.ts';
 import { runBackup } from './backup.ts';
 import { runCapture } from './capture.ts';
-import { runCheckout } from './checkout.ts';
 import { compareRuns, type EarlierRatio, type SuiteResult } from './comparison.ts';
 import { renderWaits, runDevelop } from './develop.ts';
 import { type FailoverReport, runFailover } from './failover.ts';
 import { runFleet } from './fleet.ts';
 import { runFootprint } from './footprint.ts';
+import { runFunctions } from './functions.ts';
 import { runGrowth } from './growth.ts';
 import { installMissing } from './install-missing.ts';
 import { runJobs } from './jobs.ts';
@@ -35,10 +35,12 @@ import {
   renderShards,
 } from './render.ts';
 import { runReplication } from './replication.ts';
+import { runRowMemory } from './row-memory.ts';
 import { runScale } from './scale.ts';
 import { Session } from './session.ts';
 import { runSharding } from './sharding.ts';
 import { runShards } from './shards.ts';
+import { runShop } from './shop.ts';
 import { runStart } from './start.ts';
 import { runStorage } from './storage.ts';
 import { runRecovery } from './storage-recovery.ts';
@@ -73,7 +75,9 @@ const suites = {
   backup: runBackup,
   sharding: runSharding,
   tls: runTls,
-  checkout: runCheckout,
+  functions: runFunctions,
+  shop: runShop,
+  memory: runRowMemory,
   capture: runCapture,
   jobs: runJobs,
   transfer: runTransfer,
@@ -230,6 +234,7 @@ switch (parsed.kind) {
     break;
   case 'run':
     if (parsed.options.install) installMissing(parsed.options.suite);
-    if (!parsed.options.sources) usePackedRuntime(['examples/employees', 'test/bench']);
+    if (!parsed.options.sources)
+      usePackedRuntime(['examples/employees', 'examples/shop', 'test/bench']);
     await run(parsed.options);
 }

@@ -216,6 +216,8 @@ export function renderFigure(figure: number | null, unit: Unit): string {
     case 'per-second':
       if (figure >= 1e6) return `${(figure / 1e6).toFixed(2)}M/s`;
       return figure >= 1e4 ? `${(figure / 1e3).toFixed(0)}k/s` : `${figure.toFixed(0)}/s`;
+    case 'microseconds':
+      return `${figure.toFixed(figure < 10 ? 2 : 0)} µs`;
     case 'ms':
       return `${figure.toFixed(2)} ms`;
     case 'seconds':

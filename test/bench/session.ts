@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { loadavg, tmpdir } from 'node:os';
 import path from 'node:path';
+import { findPostgres } from '../support/postgres.ts';
 import type { BenchOptions, Competitor } from './arguments.ts';
 import { Client, type KeyKind, type Operation } from './client.ts';
 import { Subject } from './subject.ts';
@@ -11,6 +12,7 @@ import type { Target } from './targets/target.ts';
 export interface Machine {
   readonly tarantool: string | undefined;
   readonly redis: string | undefined;
+  readonly postgresql: string | undefined;
 }
 
 /** If the one-minute load average before the run exceeds this value, something else is using the machine. */
@@ -30,7 +32,11 @@ export class Session implements AsyncDisposable {
   private constructor(options: BenchOptions, client: Client) {
     this.options = options;
     this.client = client;
-    this.versions = { tarantool: versionOf('tarantool'), redis: versionOf('redis-server') };
+    this.versions = {
+      tarantool: versionOf('tarantool'),
+      redis: versionOf('redis-server'),
+      postgresql: versionOf(path.join(findPostgres() ?? '', 'postgres')),
+    };
     const parent = options.folder ?? tmpdir();
     mkdirSync(parent, { recursive: true });
     this.#folder = mkdtempSync(path.join(parent, 'tonearm-bench-'));
@@ -53,7 +59,7 @@ export class Session implements AsyncDisposable {
   takesPart(competitor: Competitor): boolean {
     if (!this.options.competitors.includes(competitor)) return false;
     if (competitor === 'tonearm' || this.versions[competitor] !== undefined) return true;
-    const hint = competitor === 'redis' ? '; --install installs it' : '';
+    const hint = competitor === 'tarantool' ? '' : '; --install installs it';
     this.note(`${competitor} is not installed, and was left out${hint}`);
     return false;
   }

@@ -1,5 +1,4 @@
-/** Measures the memory per row, and how long a killed server takes to serve its rows again. */
-import { setTimeout as delay } from 'node:timers/promises';
+/** Measures how long a killed server takes to serve its rows again. */
 import { buildTarget, titles } from './build-target.ts';
 import {
   buildComparison,
@@ -17,8 +16,6 @@ const SIDES = ['ours', 'tarantool-tree'] as const;
 type Side = (typeof SIDES)[number];
 type Figures = Record<Side, number[]>;
 
-/** A server needs this long after a load to free or flush its temporary memory. */
-const SETTLE_MS = 2000;
 /** The goals apply to this number of rows. */
 const GOAL_ROWS = 1_000_000;
 
@@ -49,7 +46,6 @@ async function measureWith(
   session: Session,
   { name, kind, suffix }: Keys,
 ): Promise<readonly Comparison[]> {
-  const memory: Figures = { ours: [], 'tarantool-tree': [] };
   const log: Figures = { ours: [], 'tarantool-tree': [] };
   const snapshot: Figures = { ours: [], 'tarantool-tree': [] };
   const subjects: { readonly side: Side; readonly subject: Subject }[] = [];
@@ -57,7 +53,7 @@ async function measureWith(
     const target = await buildTarget(session, side, 'write');
     const subject = target === undefined ? undefined : await session.open(target, 'insert', kind);
     if (subject === undefined) continue;
-    memory[side].push(await bytesPerRow(session, subject));
+    await subject.load(session.options.rows);
     subjects.push({ side, subject });
   }
   const recoverAll = async (what: string, figures: Figures): Promise<void> => {
@@ -87,21 +83,9 @@ async function measureWith(
     theirs: figures['tarantool-tree'],
   });
   return [
-    buildComparison({ ...input('memory', 'memory of a row', memory, atMost(1.25)), unit: 'bytes' }),
     buildComparison(input('recovery-snapshot', 'recovery from snapshot', snapshot, atMost(1.5))),
     buildComparison(input('recovery-log', 'recovery from log', log, atMost(3, 'ours'))),
   ];
-}
-
-/** Measures the growth of resident memory, so the process's base memory is excluded. */
-async function bytesPerRow(session: Session, subject: Subject): Promise<number> {
-  const { rows } = session.options;
-  const before = subject.target.residentBytes();
-  await subject.load(rows);
-  await delay(SETTLE_MS);
-  const bytes = (subject.target.residentBytes() - before) / rows;
-  session.say(`${subject.target.name}: ${bytes.toFixed(0)} bytes for a row`);
-  return bytes;
 }
 
 async function keepThoseWithSnapshot(

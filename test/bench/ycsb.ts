@@ -10,6 +10,7 @@ import { buildComparison, type Comparison, type SuiteResult } from './comparison
 import { renderFigure } from './render.ts';
 import type { Session } from './session.ts';
 import { orderOfRound } from './statistics.ts';
+import { atMost } from './storage-plan.ts';
 import type { Sample, Shape, Subject } from './subject.ts';
 import { Tarantool } from './targets/tarantool.ts';
 import type { Target } from './targets/target.ts';
@@ -49,16 +50,27 @@ const measurements = workloads.flatMap(({ title, operation }) =>
  */
 const ROWS_PER_RECORD = 8;
 
+/** Measures the CPU time per request of workload E with pipelining, after one round that warms both servers up. */
+export async function measureScans(session: Session): Promise<readonly Comparison[]> {
+  const entrants = await openBoth(session);
+  const shape = { operation: 'ycsb-e', connections: 16, depth: 16 } as const;
+  for (const { subject } of entrants) await subject.measure(shape, session.options.seconds);
+  const { ours, theirs } = await measure(session, entrants, { name: 'YCSB E', shape });
+  const comparison = buildComparison({
+    id: 'YCSB E',
+    title: 'YCSB E, CPU per call',
+    against: 'Tarantool',
+    unit: 'microseconds',
+    goal: atMost(1.6),
+    ours: ours.map((sample) => sample.cpuSecondsPerMillion),
+    theirs: theirs.map((sample) => sample.cpuSecondsPerMillion),
+  });
+  return [comparison];
+}
+
 export async function runYcsb(session: Session): Promise<SuiteResult> {
-  const { only, rows } = session.options;
-  const entrants: Entrant[] = [];
-  for (const side of ['ours', 'theirs'] as const) {
-    const target = await targetOf(session, side);
-    const subject = target && (await session.open(target, 'ycsb-load'));
-    if (subject === undefined) continue;
-    await subject.load(rows);
-    entrants.push({ side, subject });
-  }
+  const { only } = session.options;
+  const entrants = await openBoth(session);
   const samples = new Map<string, Samples>();
   for (const measurement of measurements) {
     if (only.length > 0 && !only.some((text) => measurement.name.includes(text))) continue;
@@ -66,6 +78,18 @@ export async function runYcsb(session: Session): Promise<SuiteResult> {
   }
   const comparisons = [...samples].flatMap(([name, taken]) => compare(name, taken));
   return { comparisons, samples: Object.fromEntries(samples) };
+}
+
+async function openBoth(session: Session): Promise<readonly Entrant[]> {
+  const entrants: Entrant[] = [];
+  for (const side of ['ours', 'theirs'] as const) {
+    const target = await targetOf(session, side);
+    const subject = target && (await session.open(target, 'ycsb-load'));
+    if (subject === undefined) continue;
+    await subject.load(session.options.rows);
+    entrants.push({ side, subject });
+  }
+  return entrants;
 }
 
 async function targetOf(session: Session, side: Side): Promise<Target | undefined> {

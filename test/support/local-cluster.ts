@@ -26,11 +26,11 @@ import {
   setUuid,
 } from './first-config.ts';
 import { LaunchedCluster } from './launched-cluster.ts';
-import { type LocalInstance, NOT_SERVING } from './local-instance.ts';
+import { type LocalInstance, type LocalInstanceOptions, NOT_SERVING } from './local-instance.ts';
 import { settled } from './settled.ts';
 import { despite } from './wait-until.ts';
 
-export interface LocalClusterOptions {
+export interface LocalClusterOptions extends Pick<LocalInstanceOptions, 'commandOf'> {
   /**
    * The state provider, or `stateboard` for one that starts and stops with the cluster. If it is undefined, the cluster
    * uses the failover mode `eventual`, which needs none.
@@ -56,6 +56,8 @@ export interface LocalClusterOptions {
    * slowly to finish the prepare phase in time.
    */
   readonly patienceMs?: number;
+  /** Sections that the first config has in addition to the topology. */
+  readonly config?: ClusterLayout['config'];
   /** Additional environment variables for all instances. */
   readonly environment?: Readonly<Record<string, string>>;
 }
@@ -212,8 +214,8 @@ export class LocalCluster extends LaunchedCluster {
   }
 
   #layout(membersOf: MembersOf, provider: StateProviderConfig | undefined): ClusterLayout {
-    const { fencingTtlSeconds, allCoordinate = false } = this.#options;
-    return employeesLayout({
+    const { fencingTtlSeconds, allCoordinate = false, config = {} } = this.#options;
+    const layout = employeesLayout({
       routers: membersOf(this.routers),
       storages: this.storages.map(membersOf),
       provider,
@@ -221,5 +223,6 @@ export class LocalCluster extends LaunchedCluster {
       allCoordinate,
       bucketCount: this.#bucketCount,
     });
+    return { ...layout, config };
   }
 }

@@ -6,7 +6,7 @@ import {
   InstanceProcess,
   type InstanceProcessSpec,
 } from '../../runtime/src/testing/cluster/instance-process.ts';
-import { instanceCommand } from './instance-command.ts';
+import { type InstanceCommand, instanceCommand } from './instance-command.ts';
 import { childrenOf, endWithTheTest, isAlive } from './processes.ts';
 import { ignoring, UNANSWERED, UNREACHABLE, waitUntil } from './wait-until.ts';
 
@@ -22,16 +22,20 @@ export interface LocalInstanceOptions extends InstanceProcessSpec {
   /** The application's entry file. Default: the employees example. */
   readonly application?: string;
   readonly environment?: Readonly<Record<string, string>>;
+  /** Is asked at each start, and may return the command of another release in place of this tree's. */
+  readonly commandOf?: (name: string) => InstanceCommand | undefined;
 }
 
 export class LocalInstance extends InstanceProcess {
   readonly #application: string;
   readonly #environment: Readonly<Record<string, string>>;
+  readonly #commandOf: LocalInstanceOptions['commandOf'];
 
   constructor(options: LocalInstanceOptions) {
     super(options);
     this.#application = options.application ?? path.join(root, 'examples/employees/main.ts');
     this.#environment = options.environment ?? {};
+    this.#commandOf = options.commandOf;
   }
 
   /**
@@ -57,7 +61,8 @@ export class LocalInstance extends InstanceProcess {
 
   start(): void {
     mkdirSync(this.workdir, { recursive: true });
-    const { args, environment } = instanceCommand(this.#application);
+    const { args, environment } =
+      this.#commandOf?.(this.name) ?? instanceCommand(this.#application);
     const child = this.spawn(args, {
       ...environment,
       ...this.identity,

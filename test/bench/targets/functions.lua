@@ -1,4 +1,4 @@
--- The checkout of checkout-application.ts, without a receipt: tarantool checkout.lua PORT FOLDER INDEX LOG_MODE MEMORY
+-- The functions of functions-application.ts, without receipts: tarantool functions.lua PORT FOLDER INDEX LOG_MODE MEMORY
 local digest = require('digest')
 local fiber = require('fiber')
 local port, folder, _, log_mode, memory = unpack(arg)
@@ -41,6 +41,21 @@ local function checkout(id, amount, bucket_id)
     return { id, wallet[4], wallet[3] }
 end
 
+local HISTORY, REGULARS = 1000, 20
+
+local function fill(id, _, bucket_id)
+    for number = 1, HISTORY do
+        orders:insert({ bucket_id, id, number, 1, math.floor(fiber.time() * 1000) })
+    end
+    wallets:update(id, { { '=', 4, HISTORY } })
+    return { id }
+end
+
+local function counted(id, found, expected)
+    if found ~= expected then error('The scan found ' .. found .. ' rows, and not ' .. expected .. '.') end
+    return { id, found }
+end
+
 rawset(_G, 'bench', { employees = {
     deposit = function(input)
         local id, amount, bucket_id = checked(input)
@@ -49,6 +64,36 @@ rawset(_G, 'bench', { employees = {
     end,
     checkout = function(input)
         return box.atomic(checkout, checked(input))
+    end,
+    fill = function(input)
+        return box.atomic(fill, checked(input))
+    end,
+    balance = function(input)
+        local id = checked(input)
+        local wallet = wallets:get(id)
+        if wallet == nil then error('NOT_FOUND') end
+        return { id, wallet[3] }
+    end,
+    latest = function(input)
+        local id = checked(input)
+        local rows = orders:select(id, { iterator = 'REQ', limit = 10 })
+        if #rows ~= 10 then error('The scan found ' .. #rows .. ' rows, and not 10.') end
+        return { id, rows }
+    end,
+    spent = function(input)
+        local id, sum = checked(input), 0
+        for _, order in orders:pairs(id) do sum = sum + order[4] end
+        return counted(id, sum, HISTORY)
+    end,
+    paged = function(input)
+        local id, sum = checked(input), 0
+        for _, order in ipairs(orders:select(id, { limit = HISTORY })) do sum = sum + order[4] end
+        return counted(id, sum, HISTORY)
+    end,
+    revenue = function(input)
+        local id, sum = checked(input), 0
+        for _, order in orders:pairs() do sum = sum + order[4] end
+        return counted(id, sum, REGULARS * HISTORY)
     end,
 } })
 box.schema.user.grant('guest', 'read,write,execute', 'universe')
