@@ -33,12 +33,13 @@ type Options = MutationCallOptions & Pick<CallOptions, 'signal'>;
 
 const KIND = { isRead: true, isWhole: true, isCrud: false } as const;
 
-/** A router returns these errors without contacting the storage, so they do not show whether an earlier attempt ran. */
+/** These errors arise before the storage looks for a receipt, so they do not show whether an earlier attempt ran. */
 const BEFORE_THE_CALL: ReadonlySet<ErrorCode> = new Set([
   'UNAUTHORIZED',
   'ROLE_UNKNOWN',
   'ROLE_FUNCTION_UNKNOWN',
   'STATE_FORBIDS',
+  'OVERLOADED',
 ]);
 
 export class RoleFunctions {

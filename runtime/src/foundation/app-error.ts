@@ -33,8 +33,9 @@ const SHARED_CODES: ReadonlySet<ErrorCode> = new Set([
   'DUPLICATE_KEY',
   'LOGIN_FAILED',
   'TOO_MANY_ATTEMPTS',
-  // Applications for releases up to 0.3.0 were free to use this code.
+  // Applications for releases up to 0.3.0 were free to use these codes.
   'DISK_FULL',
+  'OVERLOADED',
 ]);
 
 /**

@@ -216,6 +216,11 @@ const catalog = {
       'The call arrived long after its deadline, or the clocks of the instances differ by more than 10 seconds.',
     hint: 'Nothing was applied. If it happens again, synchronize the clocks.',
   },
+  OVERLOADED: {
+    status: 503,
+    message: 'The storage receives more calls than it can run.',
+    hint: 'The call was not run, and routers do not retry it. Retry after the seconds in the `Retry-After` header or in `details.retryAfter`. If it lasts, make the function cheaper or add replica sets.',
+  },
   RECEIPTS_FULL: {
     status: 503,
     message: 'The receipts of mutations have reached their memory limit.',

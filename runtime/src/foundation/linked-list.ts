@@ -31,6 +31,21 @@ export class LinkedList<T> {
     return () => this.#remove(node);
   }
 
+  /** Removes and returns the first value. */
+  shift(): T | undefined {
+    const node = this.#first;
+    if (node !== undefined) this.#remove(node);
+    return node?.value;
+  }
+
+  removeWhere(isRemoved: (value: T) => boolean): void {
+    for (let node = this.#first; node !== undefined; ) {
+      const { next } = node;
+      if (isRemoved(node.value)) this.#remove(node);
+      node = next;
+    }
+  }
+
   toArray(): T[] {
     const values: T[] = [];
     for (let node = this.#first; node !== undefined; node = node.next) values.push(node.value);

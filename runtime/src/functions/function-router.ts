@@ -311,6 +311,7 @@ function attemptOf(sending: Sending, timeoutMs: number): BucketCall {
  */
 function isWorthRetrying(error: unknown, { isIdempotencyKey }: Sending): boolean {
   if (!(error instanceof ClusterError)) return false;
+  if (error.code === 'OVERLOADED') return false;
   if (error.code === 'RECEIPTS_FULL') return !isIdempotencyKey;
   return error.code === 'OUTCOME_UNKNOWN' || isPassing(error);
 }

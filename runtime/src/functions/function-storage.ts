@@ -46,6 +46,8 @@ export interface FunctionStorageOptions {
   readonly limits: ReceiptLimits;
   /** Serves `tx.enqueue` and `tx.cancel`. */
   readonly jobs?: () => TransactionJobs;
+  /** Returns how long the caller of the running function still waits, or Infinity if that is not known. */
+  readonly leftMs?: () => number;
 }
 
 export interface Target {

@@ -186,6 +186,7 @@ export class RoleServices {
       clock: options.applicationClock,
       limits: options.receipts,
       jobs: () => this.work.jobs.storage,
+      leftMs: () => this.#requireReplicaSet().buckets.queue.leftMs(),
     });
     const work = new JobServices({
       clock: options.applicationClock,
@@ -266,14 +267,15 @@ export class RoleServices {
     return this.crud.info.spaces({ group, cached });
   }
 
-  #callHere({ group, bucketId, mode, role, fn, args }: BucketCall): Promise<unknown> | undefined {
+  #callHere(call: BucketCall): Promise<unknown> | undefined {
+    const { group, bucketId, mode, role, fn, args, timeoutMs } = call;
     const own = this.#options.replicaSet();
     if (own?.isWritable !== true) return undefined;
     // A call that is started inside a transaction's callback must not run until that transaction has ended.
     if (own.storage.isInTransaction) return undefined;
     const { replicaSetUuid, buckets } = own;
     if (this.router.ownerOf(bucketId, group) !== replicaSetUuid) return undefined;
-    return buckets.call({ replicaSetUuid, bucketId, mode, role, fn, args });
+    return buckets.call({ replicaSetUuid, bucketId, mode, role, fn, args, timeoutMs });
   }
 
   /**

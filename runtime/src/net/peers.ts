@@ -12,6 +12,11 @@ export interface Peers {
 
 export interface PeerCallOptions {
   readonly timeoutMs: number;
+  /**
+   * If this exceeds `timeoutMs`, the call waits this long in all, unless the peer's connection is silent for
+   * `timeoutMs`. A transport that cannot tell uses `timeoutMs` alone.
+   */
+  readonly patienceMs?: number;
   readonly signal?: AbortSignal;
   /** If true, the request is written before `call` returns, rather than with the other calls of this tick. */
   readonly isUrgent?: boolean;

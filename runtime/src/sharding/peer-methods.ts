@@ -16,6 +16,13 @@ import {
   outcomeSchema,
 } from './core/transfer-messages.ts';
 
+/** The fields from which a storage derives a call's deadline. See `QueuedCall`. */
+const timing = {
+  timeoutMs: z.number().optional(),
+  sender: z.number().optional(),
+  sentMs: z.number().optional(),
+};
+
 const callSchema = z.object({
   replicaSetUuid: z.string(),
   /** The bucket that the function is called for, or 0 for a call on all buckets of the replica set. */
@@ -26,6 +33,7 @@ const callSchema = z.object({
   args: z.array(z.unknown()),
   /** The id of a bucket reservation that `bucket.hold` returned. The reservation is released when this call ends. */
   hold: z.string().optional(),
+  ...timing,
 });
 
 const readSchema = z.object({
@@ -35,6 +43,7 @@ const readSchema = z.object({
   role: z.string(),
   fn: z.string(),
   args: z.array(z.unknown()),
+  ...timing,
 });
 
 /** The longest time for which a bucket reservation waits for its call. */

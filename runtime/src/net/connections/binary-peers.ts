@@ -17,7 +17,7 @@ import { keepEncodings } from '../core/keep-encodings.ts';
 import type { MsgpackWriter } from '../core/msgpack/encode.ts';
 import { type PeerCallOptions, PeerError, type Peers } from '../peers.ts';
 import type { PeerConnectionPool } from './peer-connection-pool.ts';
-import type { Loss, PeerRequest } from './peer-request.ts';
+import type { Loss, Patience, PeerRequest } from './peer-request.ts';
 
 /**
  * A call larger than this is rejected without being sent. Otherwise the server would close the connection, and all the
@@ -46,7 +46,7 @@ export class BinaryPeers implements Peers {
     address: string,
     method: string,
     body: unknown,
-    { timeoutMs, signal, isUrgent }: PeerCallOptions,
+    { timeoutMs, patienceMs = timeoutMs, signal, isUrgent }: PeerCallOptions,
   ): Promise<unknown> {
     return new Promise((resolve, reject) => {
       const sent = this.#keepsEncodings() ? keepEncodings(body) : body;
@@ -55,7 +55,11 @@ export class BinaryPeers implements Peers {
       if (signal?.aborted === true) call.lost('not-sent', 'it was cancelled');
       else if (connection.isFull) call.lost('not-sent', 'the peer is not reading its connection');
       else {
-        connection.send(call, timeoutMs);
+        // A patient call is first looked at early, so that a ping can still break the silence of a busy peer in time.
+        const firstMs = patienceMs > timeoutMs ? timeoutMs / 2 : timeoutMs;
+        if (patienceMs > timeoutMs)
+          call.patience = { extraMs: patienceMs - firstMs, silenceMs: timeoutMs };
+        connection.send(call, firstMs);
         if (signal !== undefined)
           call.endWith(signal, () => connection.giveUp(call, 'it was cancelled'));
         if (isUrgent === true) connection.wake();
@@ -71,6 +75,7 @@ interface Settle {
 
 class Call implements PeerRequest {
   readonly type = requestType.CALL;
+  patience: Patience | undefined;
   readonly #what: string;
   readonly #method: string;
   readonly #body: Uint8Array;

@@ -25,6 +25,7 @@ import { MsgpackWriter } from '../core/msgpack/encode.ts';
 import { FrameAssembler } from './frame-assembler.ts';
 import { type PeerLogin, shakeHands, tellsOfShutdown, watchShutdown } from './peer-handshake.ts';
 import type { Loss, PeerRequest } from './peer-request.ts';
+import { Ping } from './ping.ts';
 
 export interface PeerConnectionLimits {
   /** The time allowed for connecting and authenticating. */
@@ -67,6 +68,8 @@ const FIRST_OUTPUT = 4096;
 const FLUSH_AT = 256 * 1024;
 /** The minimum number of queued requests for which the output is written before the end of the tick. */
 const BATCH_LEAST = 32;
+/** How often a request that has outlasted its timeout is checked. */
+const RECHECK_MS = 250;
 const FOREIGN = 'the server at this address is not a Tonearm instance';
 
 export class PeerConnection implements ByteSession {
@@ -93,6 +96,7 @@ export class PeerConnection implements ByteSession {
   #silentSinceMs: number | undefined;
   #askedMs: number;
   #isRetired = false;
+  #ping: 'none' | 'wanted' | 'sent' = 'none';
 
   constructor(options: PeerConnectionOptions) {
     const { address, dialer, clock, limits } = options;
@@ -324,7 +328,7 @@ export class PeerConnection implements ByteSession {
     const silentMs = nowMs - (this.#silentSinceMs ?? nowMs);
     let isSilent = false;
     for (const place of this.#open.places()) {
-      const dueMs = this.#open.dueMs(place);
+      const dueMs = this.#extended(place, nowMs, silentMs);
       if (dueMs > nowMs) nextMs = Math.min(nextMs, dueMs);
       else {
         isSilent = silentMs >= limits.silenceMs;
@@ -333,8 +337,36 @@ export class PeerConnection implements ByteSession {
     }
     this.#alarm.set(nextMs);
     if (isSilent) this.retire(isSilent);
+    this.#pingIfWanted();
     this.#retireUnused(nowMs);
     this.#endWhenIdle();
+  }
+
+  /** Returns when a request is due, after extending the timeout of a patient one whose peer is not silent. */
+  #extended(place: number, nowMs: number, silentMs: number): number {
+    const dueMs = this.#open.dueMs(place);
+    const patience = dueMs > nowMs ? undefined : this.#open.at(place)?.patience;
+    if (patience === undefined) return dueMs;
+    const { extraMs, silenceMs } = patience;
+    // The extension ends on a multiple of `RECHECK_MS`, so that one pass serves many requests.
+    const stepMs = RECHECK_MS - (nowMs % RECHECK_MS);
+    const laterMs = Math.min(dueMs + extraMs, nowMs + Math.min(stepMs, silenceMs - silentMs));
+    if (laterMs <= nowMs) return dueMs;
+    patience.extraMs -= laterMs - dueMs;
+    this.#open.postpone(place, laterMs);
+    if (this.#ping === 'none' && silentMs >= silenceMs / 4) this.#ping = 'wanted';
+    return laterMs;
+  }
+
+  /** A peer that is working through a long queue may have nothing to send for a while, but it answers a ping. */
+  #pingIfWanted(): void {
+    if (this.#ping !== 'wanted') return;
+    const over = (): void => {
+      this.#ping = 'none';
+    };
+    if (!this.isReady) return over();
+    this.#ping = 'sent';
+    this.send(new Ping({ answered: over, lost: over }), this.#options.limits.silenceMs);
   }
 
   #retireUnused(nowMs: number): void {

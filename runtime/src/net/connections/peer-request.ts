@@ -8,7 +8,14 @@ import type { MsgpackWriter } from '../core/msgpack/encode.ts';
  */
 export type Loss = 'not-sent' | 'unknown' | 'refused';
 
+export interface Patience {
+  extraMs: number;
+  readonly silenceMs: number;
+}
+
 export interface PeerRequest extends RequestHead {
+  /** If set, the request outlasts its timeout by up to `extraMs`, until the peer has been silent for `silenceMs`. */
+  readonly patience?: Patience | undefined;
   writeBody(out: MsgpackWriter): void;
   /** The reply's bytes are valid only until this returns. */
   answered(reply: PeerReply): void;

@@ -55,6 +55,11 @@ export function isNotExecuted(error: ClusterError): boolean {
   return error.details?.[PROOF] === false && !(error instanceof AppError);
 }
 
+/** Returns whether a storage has shed the call. Sending it again at once would only add to the load. */
+export function isOverloaded(error: ClusterError): boolean {
+  return error.code === 'OVERLOADED' && !(error instanceof AppError);
+}
+
 /** Returns the current leader as named in a peer's rejection. The caller may not have learned of that leader yet. */
 export function leaderInRefusal(
   error: ClusterError,
@@ -85,6 +90,7 @@ export function thrownWithin(error: unknown, mode: 'read' | 'write'): unknown {
   if (!(error instanceof ClusterError)) return error;
   if (mode === 'write' && error.code === 'NO_LEADER') return stoppedHalfWay(error);
   if (mode === 'write' && OF_OTHERS.has(error.code)) return outcomeUnknown(error);
+  if (mode === 'write' && isOverloaded(error)) return outcomeUnknown(error);
   if (!isNotExecuted(error)) return error;
   const { [PROOF]: _proof, ...details } = error.details ?? {};
   return rebuilt(error, Object.keys(details).length === 0 ? undefined : details);

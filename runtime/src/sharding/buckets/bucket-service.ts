@@ -35,6 +35,7 @@ import {
 import type { recoverBucket } from '../core/recover-bucket.ts';
 import type { BucketRequest } from '../peer-methods.ts';
 import { bucketMethods } from '../peer-methods.ts';
+import { CallQueue } from '../queue/call-queue.ts';
 import { RowWarnings } from '../spaces/row-warnings.ts';
 import { createSpace, type SpaceStorage } from '../spaces/space-access.ts';
 import { askElsewhere } from './ask-elsewhere.ts';
@@ -95,6 +96,7 @@ export interface BucketServiceOptions
 
 export class BucketService {
   readonly warnings: RowWarnings;
+  readonly queue: CallQueue;
   readonly #options: BucketServiceOptions;
   readonly #news: LeaderNews;
   readonly #references: BucketReferences;
@@ -111,6 +113,7 @@ export class BucketService {
     const { clock, leaderOf, replicaSetUuid } = options;
     const references = options.references ?? new BucketReferences(clock);
     this.#references = references;
+    this.queue = new CallQueue({ clock, name: () => (options.nameOf ?? String)(replicaSetUuid) });
     this.warnings = new RowWarnings(options.logger, options.bucketCount ?? (() => 0));
     this.#functions = new BucketFunctions({
       warnings: this.warnings,
@@ -201,7 +204,17 @@ export class BucketService {
     return this.#callHandler[1](body);
   }
 
-  readonly #callHandler = serve(bucketMethods.call, async (call) => {
+  /**
+   * Starts a validated call when the queue lets it. A call with a bucket reservation does not wait, because it is one
+   * part of a write to all replica sets, and rejecting it would leave that write partly done.
+   */
+  admit(call: BucketRequest<'call'>): Promise<unknown> {
+    return call.hold === undefined ? this.queue.run(call, this.#run) : this.#run(call);
+  }
+
+  readonly #callHandler = serve(bucketMethods.call, (call) => this.admit(call));
+
+  readonly #run = async (call: BucketRequest<'call'>): Promise<unknown> => {
     const { hold } = call;
     this.#entered++;
     try {
@@ -211,7 +224,7 @@ export class BucketService {
       this.#entered--;
       if (this.#entered === 0) this.#drained();
     }
-  });
+  };
 
   /**
    * Creates the buckets that the config assigns to this replica set, on the leader. It creates only those that have

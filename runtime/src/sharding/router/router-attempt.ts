@@ -6,6 +6,7 @@ import { ClusterError, type ErrorCode } from '../../foundation/errors.ts';
 import {
   destinationInRefusal,
   isNotExecuted,
+  isOverloaded,
   leaderInRefusal,
   maySucceedSoon,
   outcomeUnknown,
@@ -38,7 +39,7 @@ export function judge(
   if (!(error instanceof ClusterError)) return { kind: 'failed', error: error as Error };
   gate.heard();
   const isRepeatable = isNotExecuted(error) || (call.mode === 'read' && maySucceedSoon(error));
-  if (!isRepeatable) return { kind: 'failed', error };
+  if (!isRepeatable || isOverloaded(error)) return { kind: 'failed', error };
   const { code, message: reason } = error;
   if (!isNotExecuted(error)) return { kind: 'later', reason, code };
   if (code === 'WRONG_BUCKET') return { kind: 'moved', to: destinationInRefusal(error), reason };

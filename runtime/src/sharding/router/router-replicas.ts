@@ -25,6 +25,7 @@ export interface RouterReplicasOptions {
   readonly ownUuid: string;
   readonly leaderOf: (replicaSetUuid: string) => KnownLeader | undefined;
   readonly routes: RouterRoutes;
+  readonly sender: number;
   /**
    * Runs the call on the leader. `owner` returns the replica set that owns the bucket, which may change between
    * retries.
@@ -90,12 +91,13 @@ export class RouterReplicas {
     call: BucketCall,
     replicaSetUuid: string | undefined,
   ): Promise<{ readonly value: unknown } | undefined> {
-    const { peers, topology } = this.#options;
+    const { peers, topology, sender, clock } = this.#options;
     const { bucketId, role, fn, args, requestTimeoutMs = call.timeoutMs } = call;
     const timeoutMs = Math.min(requestTimeoutMs, call.timeoutMs);
     const server = topology().servers[uuid];
     if (typeof server !== 'object' || replicaSetUuid === undefined) return undefined;
-    const body = { replicaSetUuid, bucketId, role, fn, args };
+    const sentMs = Math.ceil(clock.monotonicMs());
+    const body = { replicaSetUuid, bucketId, role, fn, args, timeoutMs, sender, sentMs };
     try {
       return { value: await callPeer(peers, server.uri, bucketMethods.read, body, { timeoutMs }) };
     } catch (error) {

@@ -19,6 +19,7 @@ import { callPeer } from '../../net/peer-method.ts';
 import type { Peers } from '../../net/peers.ts';
 import { type MapResponse, mapResponseSchema } from '../../storage/core/buckets/bucket-cover.ts';
 import { type BucketCall, DEFAULT_GROUP, requireBuckets } from '../buckets/bucket-call.ts';
+import { bucketIdStrCrc32 } from '../core/bucket-id.ts';
 import { bucketMethods } from '../peer-methods.ts';
 import { isWorthRepeating } from './core/call-timeout.ts';
 import { estimateBytes } from './core/estimate-bytes.ts';
@@ -74,6 +75,7 @@ const RETRY_GROWTH = 1.5;
 const MOVES_AT_ONCE = 3;
 /** The timeout of the router's own requests, such as route discovery. */
 const ASK_TIMEOUT_MS = 2000;
+const SENDERS = 2 ** 30;
 
 /**
  * A map call may wait for an unavailable replica set that turns out to have no buckets left. It then gets this
@@ -96,9 +98,12 @@ export class RouterService {
   readonly #options: RouterOptions;
   readonly #gates = new Map<string, ReplicaSetGate>();
   readonly #budget: WaitingCallBudget;
+  /** Identifies this process's monotonic clock to the storages. */
+  readonly #sender: number;
 
   constructor(options: RouterOptions) {
     this.#options = options;
+    this.#sender = bucketIdStrCrc32([options.ownUuid, options.clock.wallMs()], SENDERS);
     const { heldCalls, heldBytes } = { ...defaultRouterLimits, ...options.limits };
     this.#budget = { maxCalls: heldCalls, maxBytes: heldBytes, calls: 0, bytes: 0 };
     this.routes = new RouterRoutes({
@@ -113,6 +118,7 @@ export class RouterService {
     this.#replicas = new RouterReplicas({
       ...options,
       routes: this.routes,
+      sender: this.#sender,
       callLeader: (call, owner) => this.#retry(call, owner),
     });
   }
@@ -272,10 +278,23 @@ export class RouterService {
     const sentMs = this.#options.clock.monotonicMs();
     const { bucketId, mode, role, fn, args, requestTimeoutMs = call.timeoutMs } = call;
     const timeoutMs = Math.max(1, Math.min(requestTimeoutMs, deadlineMs - sentMs));
-    const body = { replicaSetUuid, bucketId, mode, role, fn, args };
+    // A write's attempt ends early only to recover from a lost reply, so it may wait in a queue until the call's deadline.
+    const patienceMs = mode === 'write' ? Math.max(timeoutMs, deadlineMs - sentMs) : timeoutMs;
+    const body = {
+      replicaSetUuid,
+      bucketId,
+      mode,
+      role,
+      fn,
+      args,
+      timeoutMs: Math.ceil(patienceMs),
+      sender: this.#sender,
+      sentMs: Math.ceil(sentMs),
+    };
     return new Promise((resolve) => {
       const answer = callPeer(this.#options.peers, address, bucketMethods.call, body, {
         timeoutMs,
+        patienceMs,
       });
       const landed = gate.sent({
         leader,

@@ -80,6 +80,14 @@ export class OpenRequests<T> implements Ticket {
     return this.#requests.flatMap((request, place) => (request === undefined ? [] : [place]));
   }
 
+  at(place: number): T | undefined {
+    return this.#requests[place];
+  }
+
+  postpone(place: number, dueMs: number): void {
+    this.#dueMs[place] = dueMs;
+  }
+
   dueMs(place: number): number {
     return this.#dueMs[place] as number;
   }

@@ -1,0 +1,246 @@
+/**
+ * The one entry through which a storage starts the calls of routers, including those of its own router.
+ *
+ * A call starts at once while the current turn of the event loop has spent less than a slice on calls. Otherwise it
+ * waits, and the queue starts one slice of calls per turn. Leases, replication, admin calls and bucket transfers do not
+ * pass here, so they run between the slices.
+ *
+ * A call that cannot end before its deadline is rejected with OVERLOADED, as early as that is known, and never starts.
+ * A burst may therefore wait for as long as its deadlines allow. Under a lasting overload the queue is kept short, so
+ * that the storage is back to normal soon after the load ends.
+ */
+import { AsyncResource } from 'node:async_hooks';
+import { afterPromises } from '../../foundation/after-tick.ts';
+import type { Clock } from '../../foundation/clock.ts';
+import { estimateBytes } from '../router/core/estimate-bytes.ts';
+import { Backlog, type BacklogLimits, type Waiting } from './core/backlog.ts';
+import { LeastMean } from './core/least-mean.ts';
+import { OverloadWatch } from './core/overload-watch.ts';
+import {
+  isOpenEnded,
+  laneOf,
+  overloaded,
+  type QueuedCall,
+  type Rejection,
+} from './core/queued-call.ts';
+import { TransitDelays } from './core/transit-delays.ts';
+
+export interface CallQueueOptions {
+  readonly clock: Clock;
+  /** Returns the name of this replica set, for error messages. */
+  readonly name: () => string;
+  readonly limits?: BacklogLimits;
+}
+
+interface Entry extends Waiting {
+  readonly call: QueuedCall;
+  readonly start: () => Promise<unknown>;
+  /** Keeps the call's trace context while it waits. */
+  readonly scope: AsyncResource;
+  readonly arrivedMs: number;
+  readonly deadlineMs: number;
+  /** When the call must have run, so that its reply still reaches the caller. */
+  readonly dueMs: number;
+  readonly resolve: (reply: Promise<unknown>) => void;
+}
+
+const LIMITS: BacklogLimits = { calls: 50_000, bytes: 128 * 1024 * 1024 };
+const SLICE_MS = 10;
+/** The end of a turn is awaited only once calls have taken this long, which saves a timer for most calls. */
+const NOTICED_MS = 1;
+/** How many open-ended calls may start before the time of their promise callbacks has been measured. */
+const UNMEASURED_MAX = 16;
+/** The timeout that is assumed for a call of a router up to version 0.3.0, which sends none. */
+const TIMEOUT_MS_ASSUMED = 10_000;
+/** A waiting call keeps a tenth of its timeout, and at most this much, for its commit and its reply. */
+const REPLY_MS_MAX = 500;
+/** A call that need not wait is dropped only this long after its deadline, when its caller has certainly left. */
+const EXPIRED_MS = 100;
+/** The longest expected wait that is accepted during a lasting overload. A call that has waited twice as long is dropped. */
+const SHORT_WAIT_MS = 400;
+const SWEEP_INTERVAL_MS = 50;
+
+export class CallQueue {
+  /** Totals since the start. `waited` and `waitedMs` count the calls that started after waiting. */
+  readonly totals = { waited: 0, waitedMs: 0, rejected: { deadline: 0, full: 0, overload: 0 } };
+  readonly #options: CallQueueOptions;
+  readonly #clock: Clock;
+  readonly #backlog: Backlog<Entry>;
+  readonly #transit = new TransitDelays();
+  readonly #watch = new OverloadWatch();
+  /** The length of a turn per millisecond of calls in it. */
+  readonly #stretch = new LeastMean();
+  #spentMs = 0;
+  #unmeasured = 0;
+  #isWorking = false;
+  #sweptMs = Number.NEGATIVE_INFINITY;
+  #deadlineMs = Number.POSITIVE_INFINITY;
+
+  constructor(options: CallQueueOptions) {
+    this.#options = options;
+    this.#clock = options.clock;
+    this.#backlog = new Backlog(options.limits ?? LIMITS);
+  }
+
+  get length(): number {
+    return this.#backlog.calls;
+  }
+
+  get bytes(): number {
+    return this.#backlog.bytes;
+  }
+
+  /**
+   * Returns how long the caller of the running call still waits. It is Infinity if the caller has not said so, and after
+   * the call's first `await`.
+   */
+  leftMs(): number {
+    return this.#deadlineMs - this.#clock.monotonicMs();
+  }
+
+  /** Calls `start` now or later, or rejects with OVERLOADED without calling it. */
+  run<Call extends QueuedCall>(
+    call: Call,
+    start: (call: Call) => Promise<unknown>,
+  ): Promise<unknown> {
+    const nowMs = this.#clock.monotonicMs();
+    const { timeoutMs = Number.POSITIVE_INFINITY, sender, sentMs } = call;
+    const delayMs =
+      sender === undefined || sentMs === undefined ? 0 : this.#transit.of(sender, sentMs, nowMs);
+    const deadlineMs = nowMs + timeoutMs - delayMs;
+    const isIdle = this.#backlog.calls === 0;
+    this.#watch.advance(nowMs, isIdle);
+    this.#watch.arrived++;
+    if (nowMs > deadlineMs + EXPIRED_MS) return this.#reject(call, 'deadline', 0);
+    if (isIdle && this.#spentMs < SLICE_MS && this.#unmeasured < UNMEASURED_MAX)
+      return this.#start(call, start, deadlineMs, nowMs);
+    return this.#enqueue(call, () => start(call), deadlineMs, nowMs);
+  }
+
+  #start<Call extends QueuedCall>(
+    call: Call,
+    start: (call: Call) => Promise<unknown>,
+    deadlineMs: number,
+    nowMs: number,
+  ): Promise<unknown> {
+    const outerMs = this.#deadlineMs;
+    const spentMs = this.#spentMs;
+    this.#deadlineMs = deadlineMs;
+    this.#watch.started++;
+    try {
+      return start(call);
+    } finally {
+      this.#deadlineMs = outerMs;
+      if (isOpenEnded(call) && this.#unmeasured++ === 0) void this.#measure(nowMs - spentMs);
+      this.#spend(nowMs - spentMs);
+    }
+  }
+
+  /** Counts the time since `sinceMs` as spent on calls in this turn. */
+  #spend(sinceMs: number): void {
+    this.#spentMs = this.#clock.monotonicMs() - sinceMs;
+    if (this.#spentMs >= NOTICED_MS && !this.#isWorking) void this.#work();
+  }
+
+  async #measure(sinceMs: number): Promise<void> {
+    await afterPromises();
+    this.#unmeasured = 0;
+    this.#spend(sinceMs);
+  }
+
+  #enqueue(
+    call: QueuedCall,
+    start: () => Promise<unknown>,
+    deadlineMs: number,
+    arrivedMs: number,
+  ): Promise<unknown> {
+    const backlog = this.#backlog;
+    const { bucketId, timeoutMs = TIMEOUT_MS_ASSUMED } = call;
+    const lane = laneOf(call);
+    const dueMs =
+      Math.min(deadlineMs, arrivedMs + timeoutMs) - Math.min(timeoutMs / 10, REPLY_MS_MAX);
+    const waitMs = backlog.aheadMs(lane, bucketId) * Math.max(1, this.#stretch.value);
+    if (!backlog.hasRoom(lane, bucketId)) return this.#reject(call, 'full', waitMs);
+    if (arrivedMs + waitMs > dueMs) return this.#reject(call, 'deadline', waitMs);
+    if (this.#watch.isLasting && waitMs > SHORT_WAIT_MS)
+      return this.#reject(call, 'overload', waitMs);
+    return new Promise((resolve) => {
+      const bytes = estimateBytes(call.args);
+      const scope = new AsyncResource('CallQueue');
+      backlog.add({
+        lane,
+        bucketId,
+        bytes,
+        call,
+        start,
+        scope,
+        arrivedMs,
+        deadlineMs,
+        dueMs,
+        resolve,
+      });
+      if (!this.#isWorking) void this.#work();
+    });
+  }
+
+  /** Starts one slice of the waiting calls per turn, until none waits and a turn has begun without a slice. */
+  async #work(): Promise<void> {
+    this.#isWorking = true;
+    if (this.#backlog.calls > 0) {
+      await afterPromises();
+      await this.#runSlice();
+    }
+    let beganMs: number | undefined;
+    while (this.#backlog.calls > 0 || this.#spentMs >= NOTICED_MS) {
+      await this.#clock.sleep(0);
+      const nowMs = this.#clock.monotonicMs();
+      if (beganMs !== undefined && this.#spentMs >= SLICE_MS)
+        this.#stretch.add(nowMs - beganMs, this.#spentMs);
+      beganMs = nowMs;
+      this.#spentMs = 0;
+      this.#watch.advance(nowMs, this.#backlog.calls === 0);
+      this.#sweep(nowMs);
+      await this.#runSlice();
+    }
+    this.#isWorking = false;
+  }
+
+  async #runSlice(): Promise<void> {
+    while (this.#spentMs < SLICE_MS) {
+      const entry = this.#backlog.take();
+      if (entry === undefined) return;
+      const nowMs = this.#clock.monotonicMs();
+      if (this.#drops(entry, nowMs)) continue;
+      const { call, start, scope, deadlineMs } = entry;
+      const spentMs = this.#spentMs;
+      this.totals.waited++;
+      this.totals.waitedMs += nowMs - entry.arrivedMs;
+      entry.resolve(scope.runInAsyncScope(() => this.#start(call, start, deadlineMs, nowMs)));
+      if (isOpenEnded(call)) await afterPromises();
+      this.#backlog.charge(entry.lane, this.#spentMs - spentMs);
+    }
+  }
+
+  /** Rejects the calls that have waited too long, while their callers can still learn that they did not run. */
+  #sweep(nowMs: number): void {
+    if (nowMs - this.#sweptMs < SWEEP_INTERVAL_MS) return;
+    this.#sweptMs = nowMs;
+    this.#backlog.sweep((entry) => this.#drops(entry, nowMs));
+  }
+
+  /** Rejects a waiting call if it can no longer succeed, and returns whether it did. */
+  #drops({ call, lane, arrivedMs, dueMs, resolve }: Entry, nowMs: number): boolean {
+    const waitedMs = nowMs - arrivedMs;
+    const costMs = this.#backlog.costMs(lane);
+    const isStale = this.#watch.isLasting && waitedMs > 2 * Math.max(SHORT_WAIT_MS, costMs);
+    if (nowMs + costMs <= dueMs && !isStale) return false;
+    resolve(this.#reject(call, isStale ? 'overload' : 'deadline', waitedMs));
+    return true;
+  }
+
+  #reject(call: QueuedCall, why: Rejection, waitMs: number): Promise<never> {
+    this.#watch.rejected++;
+    this.totals.rejected[why]++;
+    return Promise.reject(overloaded(call, { why, waitMs, replicaSet: this.#options.name() }));
+  }
+}
