@@ -11,7 +11,12 @@ import type { Clock } from '../foundation/clock.ts';
 import { ClusterError, type ErrorCode } from '../foundation/errors.ts';
 import type { Random } from '../foundation/random.ts';
 import { mutationUnknown, readCallOptions } from '../functions/core/call-options.ts';
-import { CLIENT_CALL, type ClientReply } from '../functions/core/client-protocol.ts';
+import {
+  CLIENT_CALL,
+  type ClientReply,
+  RELEASED_MAX,
+  type SpentReceipt,
+} from '../functions/core/client-protocol.ts';
 import { encodeValue } from '../functions/core/function-values.ts';
 import { maySucceedSoon } from '../net/core/execution-proof.ts';
 import { EncodedValue } from '../net/core/values/encoded-value.ts';
@@ -46,6 +51,8 @@ export class RoleFunctions {
   readonly #options: RoleFunctionsOptions;
   readonly #cluster: ClusterClock;
   readonly #idPrefix: string;
+  /** The receipts of finished calls. The next call releases them, which saves a request. */
+  readonly #spent: SpentReceipt[] = [];
   #idCount = 0;
 
   constructor(options: RoleFunctionsOptions) {
@@ -82,10 +89,12 @@ export class RoleFunctions {
     });
     const id = this.#idPrefix + (this.#idCount++).toString(36);
     const options = { group: group ?? null, idempotencyKey: given.idempotencyKey ?? null };
-    const retries = new Attempts(id, options, this.#cluster);
+    const retries = new Attempts(id, options, this.#cluster, this.#spent);
     try {
       const [reply] = await calls.run({ ...KIND, frame, retries }, { timeoutMs, signal });
-      return (reply as { readonly result: unknown }).result;
+      const { result, receipt } = reply as Exclude<ClientReply, { readonly clock: number }>;
+      if (receipt !== undefined) this.#spent.push(receipt);
+      return result;
     } catch (error) {
       throw retries.isUncertain ? mutationUnknown(fn, error) : error;
     }
@@ -119,8 +128,15 @@ class Attempts implements OwnRetries {
   readonly #id: string;
   readonly #options: Readonly<Record<string, Value>>;
   readonly #cluster: ClusterClock;
+  readonly #spent: SpentReceipt[];
 
-  constructor(id: string, options: Readonly<Record<string, Value>>, cluster: ClusterClock) {
+  constructor(
+    id: string,
+    options: Readonly<Record<string, Value>>,
+    cluster: ClusterClock,
+    spent: SpentReceipt[],
+  ) {
+    this.#spent = spent;
     this.#id = id;
     this.#options = options;
     this.#cluster = cluster;
@@ -128,7 +144,14 @@ class Attempts implements OwnRetries {
 
   lastArgument(timeoutMs: number): Value {
     const options = { ...this.#options, timeoutMs: Math.ceil(timeoutMs) };
-    return { id: this.#id, isRepeat: this.isUncertain, sentAt: this.#cluster.now(), options };
+    const released = this.#spent.splice(0, RELEASED_MAX);
+    return {
+      id: this.#id,
+      isRepeat: this.isUncertain,
+      sentAt: this.#cluster.now(),
+      options,
+      released,
+    };
   }
 
   judge(outcome: Outcome): Verdict {

@@ -43,6 +43,8 @@ export const capabilities = [
   'writable-transfers',
   /** Restores a lost replica set although some of its members are running, if they have never synced. */
   'restore-despite-empty-members',
+  /** Deletes the receipts of mutations that a router releases. */
+  'receipt-release',
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

@@ -22,6 +22,7 @@ import { isWorthRepeating } from '../sharding/router/core/call-timeout.ts';
 import type { RouterService } from '../sharding/router/router-service.ts';
 import { type CallKey, callKeyOf } from './core/call-key.ts';
 import { mutationUnknown, readCallOptions } from './core/call-options.ts';
+import type { SpentReceipt } from './core/client-protocol.ts';
 import { encodeResult, encodeValue, readInput } from './core/function-values.ts';
 import {
   type MutationRequest,
@@ -31,15 +32,24 @@ import {
   storageName,
 } from './core/messages.ts';
 import { routeInput } from './core/routed-input.ts';
+import type { ReceiptReleases } from './receipt-releases.ts';
 
 export interface FunctionRouterOptions {
   readonly router: Pick<RouterService, 'call' | 'readReplica' | 'whole' | 'bucketCount'>;
   /** Runs the call without a network hop if this instance leads the bucket's replica set. Otherwise it returns undefined. */
   readonly callHere: (call: BucketCall) => Promise<unknown> | undefined;
+  readonly releases: Pick<ReceiptReleases, 'add'>;
   readonly roles: () => Pick<RoleHost, 'definitions' | 'enabled'>;
   readonly topology: () => Topology;
   readonly clock: Clock;
   readonly random: Random;
+}
+
+export interface ClientAttempt {
+  readonly id: string;
+  readonly isRepeat: boolean;
+  /** The router sets this if the call's receipt is no longer needed once the client has the outcome. */
+  spent?: SpentReceipt;
 }
 
 export interface FunctionCall {
@@ -50,7 +60,7 @@ export interface FunctionCall {
   /** The caller's options, not validated yet. */
   readonly options: MutationCallOptions | undefined;
   /** Set by a client that retries by itself, perhaps through another router. */
-  readonly attempt?: { readonly id: string; readonly isRepeat: boolean } | undefined;
+  readonly attempt?: ClientAttempt | undefined;
   /** The sharding key, if the runtime has built the input itself. The router then leaves its validation to the storage. */
   readonly key?: CallKey;
 }
@@ -183,9 +193,23 @@ export class FunctionRouter {
     // Only the first attempt may run locally. Retries go through the router, which can wait for a leader and follow a
     // bucket that has moved.
     const sent = (callHere(first) ?? router.call(first)) as Promise<Outcome>;
-    return sent.then(openOutcome, (error: unknown) =>
-      this.#retry(sending, error).then(openOutcome),
-    );
+    const finish = (outcome: Outcome): Uint8Array => this.#finish(sending, outcome);
+    return sent.then(finish, (error: unknown) => this.#retry(sending, error).then(finish));
+  }
+
+  /** Opens a mutation's outcome, and releases its receipt if it can. A client does that once the outcome has reached it. */
+  #finish(sending: Sending, outcome: Outcome): Uint8Array {
+    const { call, route, request, id } = sending;
+    if (!sending.isRepeat && !sending.isIdempotencyKey) {
+      const receipt: SpentReceipt = [route.group, request.bucketId, id, outcome[1].length];
+      if (call.attempt === undefined) this.release(receipt);
+      else call.attempt.spent = receipt;
+    }
+    return openOutcome(outcome);
+  }
+
+  release(receipt: SpentReceipt): void {
+    this.#options.releases.add(receipt);
   }
 
   /** Repeats a mutation whose first attempt has failed, until it has an outcome or another attempt is pointless. */

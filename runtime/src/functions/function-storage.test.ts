@@ -292,13 +292,13 @@ describe('receipts', () => {
 
   it('of a moving bucket are kept, and do not stop the sweep', async () => {
     const world = await World.start();
-    for (let count = 0; count < 600; count++) await world.add(`id-${count}`, 0);
+    for (let count = 0; count < 1200; count++) await world.add(`id-${count}`, 0);
     await world.storage.write((transaction) =>
       transaction.insert('_receipt', [2, 'x', world.now + 45_000, true, new Uint8Array(1)]),
     );
     await world.setBuckets([1], 'sending');
     await world.sweep(50_000);
-    assert.equal(await world.count('_receipt'), 600);
+    assert.equal(await world.count('_receipt'), 1200);
   });
 
   it('have no space and no timer in an application without mutations', async () => {

@@ -8,6 +8,8 @@ import type { Clock } from '../foundation/clock.ts';
 import { ClusterError, type ErrorCode, mayPassOnRetry } from '../foundation/errors.ts';
 import { refuseThenable } from '../foundation/refuse-thenable.ts';
 import { errorToSend } from '../net/core/internal-codec.ts';
+import { serve } from '../net/peer-method.ts';
+import type { InternalHandlers } from '../net/peers.ts';
 import type { StorageService } from '../replication/storage-service.ts';
 import type { AnyFunction, FunctionContext } from '../roles/api/define-function.ts';
 import type { RoleDefinition, RoleFunction } from '../roles/api/define-role.ts';
@@ -34,6 +36,7 @@ import {
 } from './core/messages.ts';
 import { takeInput } from './core/routed-input.ts';
 import { addJobs, openTransaction, type TransactionJobs } from './local-space.ts';
+import { functionMethods } from './peer-methods.ts';
 import { type ReceiptLimits, type ReceiptSlot, Receipts } from './receipts.ts';
 
 export interface FunctionStorageOptions {
@@ -124,6 +127,14 @@ export class FunctionStorage {
 
   async sweep(signal: AbortSignal): Promise<void> {
     if (this.#hasReceipts) await this.receipts.sweep(this.#options.storage(), signal);
+  }
+
+  handlers(): InternalHandlers {
+    return new Map([
+      serve(functionMethods.release, ({ bucketIds, ids }) =>
+        this.#options.storage().write((rows) => Receipts.release(rows, bucketIds, ids)),
+      ),
+    ]);
   }
 
   #entriesOf({

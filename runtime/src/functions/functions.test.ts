@@ -189,6 +189,22 @@ describe('the functions of a role', () => {
     );
   });
 
+  it('release their receipts, however they are called', async () => {
+    const input = { id: 'ida', amount: 1 };
+    const callers = [
+      () => role.functions.deposit(input),
+      () => client.role<typeof bank>('app.bank').deposit(input),
+      () => client.call('app.bank.deposit', [input]),
+    ];
+    for (const call of callers)
+      for (let round = 0; round < 20; round++) await Promise.all(Array.from({ length: 50 }, call));
+    assert.deepEqual(await role.functions.wallet('ida'), { id: 'ida', balance: 3000 });
+    await client.space(wallets).delete('ida');
+    // A busy machine can add retries, whose receipts stay. A caller that released none would leave 1000.
+    const receipts = await role.context.space('_receipt').count();
+    assert.ok(receipts < 1000, `${receipts} receipts`);
+  });
+
   it('are not confused with rpc functions by the client, which would retry those', async () => {
     const untyped = client.role<typeof bank>('app.bank') as unknown as {
       legacy(): Promise<unknown>;

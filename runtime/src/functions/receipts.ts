@@ -5,14 +5,16 @@
  * A receipt is a row of a sharded system space, written in the mutation's own transaction. Replication, bucket moves and
  * backups therefore carry it together with the mutation's rows, and whichever attempt arrives second finds it.
  *
- * A receipt is never evicted early. When receipts reach their memory limit, new mutations are rejected instead.
+ * A receipt stays until it expires, or its caller releases it (see `receipt-releases.ts`). It is never evicted: when
+ * receipts reach their memory limit, new mutations are rejected instead.
  */
 import { sha256 } from '@noble/hashes/sha2.js';
 import type { Usage } from '../contract/capacity.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { decode } from '../net/core/msgpack/decode.ts';
-import { compareValues, type Tuple } from '../net/core/values/values.ts';
+import type { MsgpackWriter } from '../net/core/msgpack/encode.ts';
+import { compareValues } from '../net/core/values/values.ts';
 import type { SpaceDefinition } from '../roles/api/space-definition.ts';
 import type { BucketStorage } from '../sharding/buckets/bucket-storage.ts';
 import { createSpaceIn } from '../sharding/spaces/space-access.ts';
@@ -40,7 +42,8 @@ const SPACES = [CALL_RECEIPTS, KEY_RECEIPTS] as const;
 
 const JOB_PREFIX = 'job:';
 const EXPIRY_INDEX = 'expires';
-const SWEEP_ROWS = 500;
+const SWEEP_ROWS = 1000;
+const RECEIPT_FIELDS = 6;
 /**
  * The estimated index memory per receipt. The measured size of an index is not used, because it does not fall when rows
  * are deleted: the index keeps its nodes for reuse.
@@ -80,7 +83,8 @@ type Receipt = readonly [
 /** The space and key under which one call's receipt (its recorded outcome) is stored. */
 export interface ReceiptSlot {
   readonly space: (typeof SPACES)[number];
-  readonly key: readonly [bucketId: number, id: string | Uint8Array];
+  readonly bucketId: number;
+  readonly id: string | Uint8Array;
   readonly expires: number;
   /**
    * A hash of the function name and input, to detect an idempotency key that is reused for a different request. It is
@@ -91,7 +95,7 @@ export interface ReceiptSlot {
 
 /** The receipt of a mutation job. The prefix keeps it apart from those of calls. */
 export function jobReceiptSlot(bucketId: number, jobId: string, expires: number): ReceiptSlot {
-  return { space: CALL_RECEIPTS, key: [bucketId, JOB_PREFIX + jobId], expires, requestHash: null };
+  return { space: CALL_RECEIPTS, bucketId, id: JOB_PREFIX + jobId, expires, requestHash: null };
 }
 
 /** Returns the memory that idempotency keys use, and how much they may use now. */
@@ -141,10 +145,11 @@ export class Receipts {
     const { bucketId, id, user, key } = request;
     const expires = receiptExpiry(request.deadline);
     if (!request.isIdempotencyKey)
-      return { space: CALL_RECEIPTS, key: [bucketId, id], expires, requestHash: null };
+      return { space: CALL_RECEIPTS, bucketId, id, expires, requestHash: null };
     return {
       space: KEY_RECEIPTS,
-      key: [bucketId, digest([user, key, id])],
+      bucketId,
+      id: digest([user, key, id]),
       expires: Math.max(
         expires,
         Math.ceil(this.#clock.wallMs() + this.#limits.idempotencyKeyTtlMs),
@@ -155,7 +160,9 @@ export class Receipts {
 
   /** The outcome of an earlier attempt, or `'reused'` if the idempotency key belongs to another request. */
   find(reader: MemoryTransaction, slot: ReceiptSlot): Outcome | 'reused' | undefined {
-    const receipt = reader.get(slot.space, slot.key) as Receipt | undefined;
+    const rows = reader.encodedRows(slot.space);
+    writeKey(rows.writer, slot.bucketId, slot.id);
+    const receipt = rows.get() as Receipt | undefined;
     if (receipt === undefined) return undefined;
     const [, , , isSuccess, outcome, requestHash] = receipt;
     return compareValues(requestHash, slot.requestHash) === 0 ? [isSuccess, outcome] : 'reused';
@@ -180,39 +187,59 @@ export class Receipts {
   }
 
   record(transaction: MemoryTransaction, slot: ReceiptSlot, outcome: Outcome): void {
-    const receipt: Receipt = [...slot.key, slot.expires, ...outcome, slot.requestHash];
-    transaction.replace(slot.space, receipt);
+    const rows = transaction.encodedRows(slot.space);
+    const { writer } = rows;
+    writer.arrayHeader(RECEIPT_FIELDS);
+    writer.value(slot.bucketId);
+    writer.value(slot.id);
+    writer.value(slot.expires);
+    writer.value(outcome[0]);
+    writer.binary(outcome[1]);
+    writer.value(slot.requestHash);
+    rows.replace();
   }
 
-  /** Deletes expired receipts, in transactions that are short enough for other requests to run between them. */
+  /** Deletes the receipts of finished calls. Those of a bucket that is moving stay until they expire. */
+  static release(
+    transaction: MemoryTransaction,
+    bucketIds: readonly number[],
+    ids: readonly string[],
+  ): void {
+    const rows = transaction.encodedRows(CALL_RECEIPTS);
+    bucketIds.forEach((bucketId, at) => {
+      const id = ids[at];
+      // The ids come from clients too, which must not reach the receipts of jobs. Only those have a colon.
+      if (id === undefined || id.includes(':')) return;
+      writeKey(rows.writer, bucketId, id);
+      rows.delete();
+    });
+  }
+
+  /**
+   * Deletes expired receipts, in transactions that are short enough for other requests to run between them. Receipts in
+   * a bucket that is moving are skipped, and the bucket's next owner deletes them.
+   */
   async sweep(storage: BucketStorage, signal: AbortSignal): Promise<void> {
     for (const space of SPACES) {
-      let after: Tuple | undefined;
+      let after: Uint8Array | undefined;
       do {
-        after = await storage.write((transaction) =>
-          this.#sweepBatch(storage, transaction, { space, after }),
-        );
+        const batch = {
+          index: EXPIRY_INDEX,
+          below: this.#clock.wallMs(),
+          limit: SWEEP_ROWS,
+          after,
+        };
+        after = await storage.write((rows) => rows.encodedRows(space).deleteBelow(batch));
         await this.#clock.sleep(0, signal);
       } while (after !== undefined);
     }
   }
+}
 
-  /** Deletes one batch of expired receipts. Returns where the next batch starts, if there is one. */
-  #sweepBatch(
-    { buckets }: BucketStorage,
-    transaction: MemoryTransaction,
-    { space, after }: { readonly space: string; readonly after: Tuple | undefined },
-  ): Tuple | undefined {
-    const now = this.#clock.wallMs();
-    const options = { index: EXPIRY_INDEX, limit: SWEEP_ROWS, ...(after && { after }) };
-    const oldest = transaction.select(space, [], options) as readonly Receipt[];
-    for (const [bucketId, id, expires] of oldest) {
-      if (expires >= now) return undefined;
-      // Receipts in a bucket that is moving are skipped. The bucket's next owner deletes them.
-      if (buckets.isWritable(bucketId)) transaction.delete(space, [bucketId, id]);
-    }
-    return oldest.length < SWEEP_ROWS ? undefined : oldest.at(-1);
-  }
+function writeKey(writer: MsgpackWriter, bucketId: number, id: ReceiptSlot['id']): void {
+  writer.arrayHeader(2);
+  writer.value(bucketId);
+  writer.value(id);
 }
 
 function digest(value: unknown): Uint8Array {

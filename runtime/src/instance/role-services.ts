@@ -24,6 +24,7 @@ import type { Logger } from '../foundation/logger.ts';
 import { systemRandom } from '../foundation/random.ts';
 import { FunctionRouter } from '../functions/function-router.ts';
 import { FunctionStorage } from '../functions/function-storage.ts';
+import { ReceiptReleases } from '../functions/receipt-releases.ts';
 import type { ReceiptLimits } from '../functions/receipts.ts';
 import type { MetricsService } from '../metrics/metrics-service.ts';
 import type { Tracing } from '../metrics/tracing.ts';
@@ -63,6 +64,8 @@ export interface RoleServicesOptions {
   readonly supportsJobs: () => boolean;
   /** Whether some instance is known to have a runtime without them. */
   readonly hasRuntimeWithoutJobs: () => boolean;
+  /** Whether every instance accepts the early release of receipts. */
+  readonly releasesReceipts: () => boolean;
   readonly logger: Logger;
   readonly peers: Peers;
   readonly links: PeerConnectionPool;
@@ -84,6 +87,7 @@ export class RoleServices {
   readonly forwarder: WriteForwarder;
   readonly crud: CrudRouter;
   readonly functions: FunctionRouter;
+  readonly functionStorage: FunctionStorage;
   readonly work: JobServices;
   readonly fastPath: CrudFastPath;
   readonly schema: ClusterSchema;
@@ -173,6 +177,11 @@ export class RoleServices {
     this.functions = new FunctionRouter({
       router: this.router,
       callHere: (call) => this.#callHere(call),
+      releases: new ReceiptReleases({
+        ownerOf: (group, bucketId) => this.router.routes.of(group)?.ownerOf(bucketId),
+        router: this.router,
+        isSupported: options.releasesReceipts,
+      }),
       roles: () => this.host,
       topology: common.topology,
       clock: options.applicationClock,
@@ -188,6 +197,7 @@ export class RoleServices {
       jobs: () => this.work.jobs.storage,
       leftMs: () => this.#requireReplicaSet().buckets.queue.leftMs(),
     });
+    this.functionStorage = functions;
     const work = new JobServices({
       clock: options.applicationClock,
       logger,

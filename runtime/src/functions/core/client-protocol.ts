@@ -9,6 +9,23 @@ import { z } from 'zod';
 
 export const CLIENT_CALL = 'tonearm.call';
 
+/** Names a receipt that no attempt can need once the caller has the outcome. `receipt-releases.ts` has the rule. */
+const spentReceiptSchema = z.tuple([
+  z.string(),
+  z.int().min(1),
+  z.string().max(64),
+  z.int().min(0),
+]);
+export type SpentReceipt = readonly [
+  group: string,
+  bucketId: number,
+  id: string,
+  outcomeBytes: number,
+];
+
+/** The most receipts that one attempt releases. */
+export const RELEASED_MAX = 256;
+
 export const attemptSchema = z.object({
   /** A random id that all attempts of one call share. */
   id: z.string().min(16).max(64),
@@ -16,10 +33,15 @@ export const attemptSchema = z.object({
   /** When the attempt was sent, on the cluster's wall clock as the client estimates it. */
   sentAt: z.number(),
   options: z.looseObject({}),
+  /** The `receipt` of earlier replies. Routers of 0.3.0 ignore the field, and its clients do not send it. */
+  released: z.array(spentReceiptSchema).max(RELEASED_MAX).optional(),
 });
 
 /**
  * The router's reply. If `sentAt` is too far from the router's clock, the router does not run the call and returns its
- * current time as `clock`.
+ * current time as `clock`. A result has a `receipt` if the client may release that with a later call. The router cannot
+ * release it, because the client retries if the reply is lost.
  */
-export type ClientReply = { readonly result: unknown } | { readonly clock: number };
+export type ClientReply =
+  | { readonly result: unknown; readonly receipt?: SpentReceipt }
+  | { readonly clock: number };

@@ -7,8 +7,9 @@ import {
   attemptSchema,
   CLIENT_CALL,
   type ClientReply,
+  type SpentReceipt,
 } from '../../functions/core/client-protocol.ts';
-import type { FunctionCall } from '../../functions/function-router.ts';
+import type { ClientAttempt, FunctionCall } from '../../functions/function-router.ts';
 import { EncodedValue } from '../../net/core/values/encoded-value.ts';
 import type { CallFunction } from './iproto-context.ts';
 import { splitProcedure } from './procedure-names.ts';
@@ -18,6 +19,7 @@ export interface CallableFunctions {
   find(role: string, name: string): unknown;
   /** Resolves with the result in MessagePack. */
   call(call: FunctionCall): Promise<Uint8Array>;
+  release(receipt: SpentReceipt): void;
 }
 
 /**
@@ -80,13 +82,18 @@ async function callForClient(
   args: readonly unknown[],
   user: string,
 ): Promise<ClientReply> {
-  const [procedure, input, attempt] = parse(clientArgumentsSchema, args);
-  const { sentAt, options } = attempt;
+  const [procedure, input, { id, isRepeat, sentAt, options, released }] = parse(
+    clientArgumentsSchema,
+    args,
+  );
+  for (const receipt of released ?? []) router.release(receipt);
   const now = clock.wallMs();
   if (!isFresh(sentAt, now)) return { clock: now };
+  const attempt: ClientAttempt = { id, isRepeat };
   const { role, name } = splitProcedure(procedure);
-  const result = await router.call({ role, name, input, user, options, attempt });
-  return { result: new EncodedValue(result) };
+  const result = new EncodedValue(await router.call({ role, name, input, user, options, attempt }));
+  const receipt = attempt.spent;
+  return receipt === undefined || released === undefined ? { result } : { result, receipt };
 }
 
 function parse<T>(schema: z.ZodType<T>, given: unknown): T {

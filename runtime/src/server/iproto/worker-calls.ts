@@ -15,6 +15,7 @@ export function withEnqueue(workers: JobWorkers, functions: CallableFunctions): 
       isEnqueue(call.role, call.name)
         ? workers.enqueue(call.role.slice(JOB_CALLS.length), call).then((id) => encode(id))
         : functions.call(call),
+    release: (receipt) => functions.release(receipt),
   };
 }
 

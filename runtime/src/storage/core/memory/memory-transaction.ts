@@ -32,6 +32,7 @@ import {
 import { encodeKey, encodeTuple } from '../spaces/tuple-bytes.ts';
 import { countHidden } from './bucket-walk.ts';
 import { encodedOperations } from './encoded-operations.ts';
+import { EncodedRows } from './encoded-rows.ts';
 import type { MemoryIndex } from './indexes/memory-index.ts';
 import { liveMemoryBytes } from './live-memory.ts';
 import type { MemoryRows } from './memory-rows.ts';
@@ -73,6 +74,11 @@ export class MemoryTransaction implements OpenTransaction {
   get moving(): MovingRows {
     assert(!this.#ended, 'a transaction must not be used after it ends');
     return new MovingRows(this.#engine, this.touched);
+  }
+
+  /** The operations on a system space whose rows the runtime encodes itself. */
+  encodedRows(name: string): EncodedRows {
+    return new EncodedRows(this.#engine, this.#space(name), this.#writer);
   }
 
   /**
