@@ -7,6 +7,7 @@
 
 import type { z } from 'zod';
 import { brokenRule } from '../../contract/broken-rule.ts';
+import { parseBounded } from '../../contract/parse-bounded.ts';
 import { assert } from '../../foundation/assert.ts';
 import { errorNumber } from '../../foundation/error-numbers.ts';
 import { ClusterError } from '../../foundation/errors.ts';
@@ -96,7 +97,7 @@ function objectsIn(args: BatchArguments): readonly GivenRow[] {
 }
 
 export function parseArguments(definition: CrudFunction, given: unknown): unknown {
-  const parsed = definition.args.safeParse(given);
+  const parsed = parseBounded(definition.args, given);
   if (parsed.success) return parsed.data;
   throw invalidArgument(parsed.error.issues[0]);
 }
@@ -117,7 +118,7 @@ export async function parseBatchArguments(
   let args: object = {};
   let offset = 0;
   for await (const rows of batch.inTurns(turns)) {
-    const parsed = definition.args.safeParse({ ...given, [name]: rows });
+    const parsed = parseBounded(definition.args, { ...given, [name]: rows });
     if (!parsed.success) throw invalidArgument(shifted(parsed.error.issues[0], name, offset));
     args = parsed.data;
     offset += rows.length;

@@ -4,6 +4,7 @@
  */
 import type { z } from 'zod';
 import { brokenRule } from '../../contract/broken-rule.ts';
+import { parseBounded } from '../../contract/parse-bounded.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { decode } from '../../net/core/msgpack/decode.ts';
 import { encodeWith, type MsgpackWriter } from '../../net/core/msgpack/encode.ts';
@@ -93,7 +94,7 @@ function isPlainObject(value: unknown): value is Readonly<Record<string, unknown
  */
 export function encodeResult(schema: z.ZodType | undefined, result: unknown): Uint8Array {
   if (schema === undefined) return encodeValue(result, 'result');
-  const parsed = (compiledIfPlain(schema) ?? schema).safeParse(result ?? null);
+  const parsed = parseBounded(schema, result ?? null, compiledIfPlain(schema));
   if (parsed.success) return encodeValue(parsed.data, 'result');
   const [issue] = parsed.error.issues;
   const field = fieldOf(issue?.path ?? []) || 'result';
@@ -113,7 +114,7 @@ export function readInput(schema: z.ZodType | undefined, bytes: Uint8Array): unk
   // An omitted input arrives as nil, so the schema is first tried with `undefined`.
   const missing = given === null ? schema.safeParse(undefined) : undefined;
   const parsed =
-    missing?.success === true ? missing : (compiledIfPlain(schema) ?? schema).safeParse(given);
+    missing?.success === true ? missing : parseBounded(schema, given, compiledIfPlain(schema));
   if (parsed.success) return parsed.data;
   throw invalidInput(parsed.error.issues[0]);
 }

@@ -175,6 +175,8 @@ async function answerError(
   const answer = publicErrorOf(failures, reply.request)(asAnswer(error, reply.request), error);
   const isOfFastify = answer.code === 'REQUEST_INVALID' && !(error instanceof ClusterError);
   const status = isOfFastify ? (error.statusCode ?? answer.status) : answer.status;
+  const retryAfter = answer.code === 'OVERLOADED' ? answer.details?.['retryAfter'] : undefined;
+  if (typeof retryAfter === 'number') void reply.header('retry-after', retryAfter);
   await reply.code(status).send(renderError(answer));
 }
 

@@ -5,6 +5,7 @@
 import type { FastifyInstance, FastifySchemaCompiler, FastifySerializerCompiler } from 'fastify';
 import type { z } from 'zod';
 import { brokenRule } from '../../contract/broken-rule.ts';
+import { parseBounded } from '../../contract/parse-bounded.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 
 export function useZodSchemas(app: FastifyInstance): void {
@@ -40,7 +41,7 @@ function areZod(schemas: readonly unknown[], route: string): boolean {
 const compileValidator: FastifySchemaCompiler<unknown> =
   ({ schema, httpPart = 'request' }) =>
   (input: unknown) => {
-    let parsed = (schema as z.ZodType).safeParse(input);
+    let parsed = parseBounded(schema as z.ZodType, input);
     // For a request without a body, Fastify passes null, but zod's optional and default schemas expect undefined. A
     // rejected null is therefore tried again as undefined.
     if (!parsed.success && input === null) parsed = (schema as z.ZodType).safeParse(undefined);
@@ -51,7 +52,7 @@ const compileValidator: FastifySchemaCompiler<unknown> =
 const compileSerializer: FastifySerializerCompiler<unknown> =
   ({ schema, method, url }) =>
   (output: unknown) => {
-    const parsed = (schema as z.ZodType).safeParse(output);
+    const parsed = parseBounded(schema as z.ZodType, output);
     if (parsed.success) return JSON.stringify(parsed.data);
     const { message } = firstProblem(parsed.error, 'response');
     throw new ClusterError('ROLE_FAILED', {

@@ -1,0 +1,75 @@
+/**
+ * Validates untrusted values at a bounded cost. zod reports every invalid item of an array or record, at hundreds of
+ * bytes each, although callers are told only about the first.
+ *
+ * zod's internal option `abortEarly` is not enough, because it stops neither in records nor at a failed check such as
+ * `min`. Each collection in a schema therefore gets a wrapper that ends it after a few issues. The wrapper acts only
+ * during `parseBounded`, so the application's own calls of its schemas still get every issue.
+ */
+import type { z } from 'zod';
+
+type Schema = z.core.$ZodType;
+type Issue = z.core.$ZodRawIssue;
+
+const ISSUES_MAX = 16;
+const COLLECTIONS: ReadonlySet<string> = new Set(['array', 'record', 'tuple', 'map', 'set']);
+const BOUNDED = { isBounded: true } as z.core.ParseContext<z.core.$ZodIssue>;
+const ENOUGH = new Error('The collection has enough issues.');
+
+const prepared = new WeakSet<object>();
+
+/** Like `schema.safeParse`, with the same first issue. `parser` may be a compiled form of `schema`. */
+export function parseBounded<T>(
+  schema: z.ZodType<T>,
+  value: unknown,
+  parser: z.ZodType<T> = schema,
+): z.ZodSafeParseResult<T> {
+  prepare(schema);
+  return parser.safeParse(value, BOUNDED);
+}
+
+function prepare(schema: Schema): void {
+  if (prepared.has(schema) || !isSchema(schema)) return;
+  prepared.add(schema);
+  const { def, innerType } = schema._zod as z.core.$ZodLazy['_zod'];
+  const { shape = {}, catchall } = def as Partial<Pick<z.core.$ZodObjectDef, 'shape' | 'catchall'>>;
+  if (COLLECTIONS.has(def.type) || catchall !== undefined) bound(schema);
+  // A default is skipped, because reading it calls the application's function.
+  const parts = Object.keys(def).flatMap((key): unknown =>
+    key === 'defaultValue' ? [] : Reflect.get(def, key),
+  );
+  for (const part of [innerType, ...parts, ...Object.values(shape)])
+    if (isSchema(part)) prepare(part);
+}
+
+function isSchema(value: unknown): value is Schema {
+  return typeof (value as Partial<Schema> | null | undefined)?._zod?.run === 'function';
+}
+
+function bound({ _zod: internals }: Schema): void {
+  const run = internals.run.bind(internals);
+  internals.run = (payload, context) => {
+    if (!('isBounded' in context) || payload.issues.length > 0) return run(payload, context);
+    const { issues } = payload;
+    const few = new FewIssues();
+    payload.issues = few;
+    try {
+      const result = run(payload, context);
+      if (result !== payload) return result;
+    } catch (error) {
+      if (error !== ENOUGH) throw error;
+      // The value is only partly parsed, so the refinements around it must not run.
+      few[few.length - 1] = { ...few.at(-1), continue: false } as Issue;
+    }
+    issues.push(...payload.issues);
+    payload.issues = issues;
+    return payload;
+  };
+}
+
+class FewIssues extends Array<Issue> {
+  override push(...issues: Issue[]): number {
+    if (super.push(...issues) > ISSUES_MAX) throw ENOUGH;
+    return this.length;
+  }
+}
