@@ -5,11 +5,14 @@
  * fails, even if that row happens to be stored on the same instance.
  */
 import { ClusterError } from '../foundation/errors.ts';
+import { decode } from '../net/core/msgpack/decode.ts';
 import { plainValue } from '../net/core/msgpack/decode-exact.ts';
 import { DEFAULT_SHARDING_FUNCTION } from '../sharding/core/sharding-functions.ts';
+import { locateField, MISSING } from '../storage/core/memory/raw-values.ts';
 import { type FieldFormat, fieldValue } from '../storage/core/spaces/field-types.ts';
 import { showValue } from '../storage/core/spaces/show-value.ts';
 import { type CallKey, isSamePart, showKey } from './core/call-key.ts';
+import { isShortStringAt } from './row-decoder.ts';
 import type { SpaceLayout } from './space-layout.ts';
 
 export interface KeyedCall {
@@ -39,8 +42,8 @@ export class KeyScope {
         `uses space "${name}", whose sharding key is (${stored.sharding.key.join(', ')}). Return one value for each of these fields from "by".`,
       );
     }
-    for (const [at, field] of keyFields.entries()) {
-      const format = stored.definition.format[field];
+    for (let at = 0; at < keyFields.length; at++) {
+      const format = stored.definition.format[keyFields[at] as number];
       if (format === undefined || canHold(format, call.key[at])) continue;
       throw this.#wrongKey(
         `the field ${format.name} of "${name}" is of type ${format.type}. ${AS_STORED}`,
@@ -48,8 +51,7 @@ export class KeyScope {
     }
     // The call was routed to its bucket by the default sharding function. The other sharding function computes the same
     // bucket only for strings. So a space that uses it is allowed only if all fields of its sharding key are strings.
-    const isString = (field: number): boolean => stored.definition.format[field]?.type === 'string';
-    if (stored.sharding.func !== DEFAULT_SHARDING_FUNCTION && !keyFields.every(isString)) {
+    if (stored.sharding.func !== DEFAULT_SHARDING_FUNCTION && !layout.keyParts.every(isString)) {
       throw new ClusterError('NOT_SUPPORTED', {
         message: `${call.fn} cannot use space "${name}", which is sharded by ${stored.sharding.func}. Use crud or vshard.callrw for it.`,
       });
@@ -65,11 +67,14 @@ export class KeyScope {
     return field === bucketField ? this.call.bucketId : this.call.key[keyFields.indexOf(field)];
   }
 
-  owns(tuple: readonly unknown[]): boolean {
-    const { key } = this.call;
-    return this.#layout.keyFields.every((field, at) =>
-      isSamePart(plainValue(tuple[field]), key[at]),
-    );
+  /** Whether the stored tuple at `start` has the call's sharding key. */
+  owns(bytes: Uint8Array, start: number): boolean {
+    return this.#foreignField(bytes, start) < 0;
+  }
+
+  requireStored(bytes: Uint8Array, start: number): void {
+    const field = this.#foreignField(bytes, start);
+    if (field >= 0) this.#requireValue(field, valueAt(bytes, locateField(bytes, start, field)));
   }
 
   requireRow(tuple: readonly unknown[]): void {
@@ -87,8 +92,21 @@ export class KeyScope {
     }
   }
 
+  /** Returns the first field of a stored tuple that differs from the call's sharding key, or -1. */
+  #foreignField(bytes: Uint8Array, start: number): number {
+    const { keyFields } = this.#layout;
+    for (let part = 0; part < keyFields.length; part++) {
+      const field = keyFields[part] as number;
+      const own = this.call.key[part];
+      const at = locateField(bytes, start, field);
+      if (!isShortStringAt(bytes, at, own) && !isSamePart(valueAt(bytes, at), own)) return field;
+    }
+    return -1;
+  }
+
   #requireValue(field: number, given: unknown): void {
     const own = this.valueOf(field);
+    if (given === own) return;
     const { name, type } = this.#layout.stored.definition.format[field] ?? {};
     const plain = plainValue(given);
     // The engine stores and hashes a UUID in lower case.
@@ -104,6 +122,14 @@ export class KeyScope {
       message: `${fn} was called for the sharding key ${showKey(key)}, but ${what}`,
     });
   }
+}
+
+function isString({ type }: Pick<FieldFormat, 'type'>): boolean {
+  return type === 'string';
+}
+
+function valueAt(bytes: Uint8Array, at: number): unknown {
+  return at === MISSING ? null : decode(bytes, at);
 }
 
 /** Returns whether a field can hold this part of the sharding key. If it cannot, every scan would silently be empty. */

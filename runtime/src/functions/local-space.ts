@@ -1,7 +1,7 @@
 /** What `tx(space)` returns: the rows of one space within a function's transaction. */
 import { ClusterError } from '../foundation/errors.ts';
+import { copyTuple } from '../net/core/msgpack/decode-exact.ts';
 import { exactItem } from '../net/core/values/remembered.ts';
-import type { Tuple } from '../net/core/values/values.ts';
 import { type DefinedSpace, isDeclaredSpace } from '../roles/api/define-space.ts';
 import type { AnyJob } from '../roles/api/defined-job.ts';
 import {
@@ -11,17 +11,18 @@ import {
   readPageOptions,
   writeCursor,
 } from '../roles/api/pages.ts';
-import { checkUpdatedRow, rowToWrite } from '../roles/api/space-validator.ts';
+import { checkUpdatedRow } from '../roles/api/space-validator.ts';
 import type { OrderOptions, ScanOptions, Transaction } from '../roles/api/transaction.ts';
-import { parseConditions } from '../storage/core/conditions.ts';
-import type { Transaction as EngineTransaction, UpdateOperation } from '../storage/core/engine.ts';
+import { type Condition, parseConditions } from '../storage/core/conditions.ts';
+import type { UpdateOperation } from '../storage/core/engine.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
 import type { CallMeter } from './call-meter.ts';
 import { showKey } from './core/call-key.ts';
 import { type KeyedCall, KeyScope } from './key-scope.ts';
+import { type LocalPlan, planScan } from './local-plan.ts';
 import { LocalScan } from './local-scan.ts';
-import { OpenScans } from './open-scans.ts';
-import { type Row, SpaceLayout } from './space-layout.ts';
+import type { Row } from './row-decoder.ts';
+import { SpaceLayout } from './space-layout.ts';
 
 export interface RunningCall {
   /** The function's full name, `<role>.<function>`. */
@@ -60,16 +61,14 @@ export function addJobs(
   };
 }
 
-export function openTransaction(engine: EngineTransaction, call: RunningCall): Transaction {
-  const scans = new OpenScans();
-  const open = (space: DefinedSpace): LocalSpace => new LocalSpace(engine, call, scans, space);
+export function openTransaction(engine: MemoryTransaction, call: RunningCall): Transaction {
+  const open = (space: DefinedSpace): LocalSpace => new LocalSpace(engine, call, space);
   return open as unknown as Transaction;
 }
 
 class LocalSpace {
-  readonly #engine: EngineTransaction;
+  readonly #engine: MemoryTransaction;
   readonly #call: RunningCall;
-  readonly #scans: OpenScans;
   readonly #layout: SpaceLayout;
   /**
    * Confines access to the call's sharding key. It is undefined where all rows may be read: in a query over all keys,
@@ -77,10 +76,9 @@ class LocalSpace {
    */
   readonly #scope: KeyScope | undefined;
 
-  constructor(engine: EngineTransaction, call: RunningCall, scans: OpenScans, space: DefinedSpace) {
+  constructor(engine: MemoryTransaction, call: RunningCall, space: DefinedSpace) {
     this.#engine = engine;
     this.#call = call;
-    this.#scans = scans;
     this.#layout = SpaceLayout.of(engine, space);
     const keyed = this.#layout.bucketField === undefined ? undefined : call.keyed;
     this.#scope = keyed && new KeyScope(keyed, this.#layout);
@@ -104,21 +102,25 @@ class LocalSpace {
    */
   getBy(index: string | undefined, key: unknown): Row | undefined {
     this.#call.meter.beforeOperation();
-    const tuple = this.#engine.get(this.#layout.name, this.#ownKey(key, index), index);
-    if (tuple === undefined || this.#scope?.owns(tuple) === false) return undefined;
-    return this.#layout.toRow(tuple);
+    const handle = this.#engine.find(this.#layout.name, this.#ownKey(key, index), index);
+    if (handle === 0) return undefined;
+    const { arena } = this.#engine;
+    const isOwn = this.#scope?.owns(arena.chunkOf(handle), arena.startOf(handle)) ?? true;
+    return isOwn ? this.#rowAt(handle) : undefined;
   }
 
-  select(conditions?: unknown, options?: ScanOptions): Row[] {
+  select(conditions?: unknown, options: ScanOptions = {}): Row[] {
     this.#call.meter.beforeOperation();
-    return Array.from(this.#scan(conditions, options)(), (tuple) => this.#layout.toRow(tuple));
+    const first = firstOf(options);
+    return this.#scan(this.#plan(parseConditions(conditions), options), first).all();
   }
 
   /** Returns the matching rows. Each iteration scans again, so a second loop over the same result is not empty. */
-  pairs(conditions?: unknown, options?: ScanOptions): Iterable<Row> {
+  pairs(conditions?: unknown, options: ScanOptions = {}): Iterable<Row> {
     this.#call.meter.beforeOperation();
-    const scan = this.#scan(conditions, options);
-    return new ScannedRows(() => this.#scans.read(this.#layout.name, scan()), this.#layout);
+    const first = firstOf(options);
+    const plan = this.#plan(parseConditions(conditions), options);
+    return new ScannedRows(() => this.#scan(plan, first));
   }
 
   page(given: unknown, options: PageOptions & OrderOptions): Page<Row> {
@@ -128,19 +130,17 @@ class LocalSpace {
     const conditions = parseConditions(given);
     const listing = listingOf(layout.name, conditions, [this.#scope?.call.key, index, order]);
     const start = readPageOptions(listing, options);
-    const scan = new LocalScan(layout, this.#scope, conditions, { index, order, ...start });
-    const tuples = [...scan.tuples(this.#engine, this.#call.meter, first + 1)];
-    const rows = tuples.slice(0, first).map((tuple) => layout.toRow(tuple));
-    const last = tuples[first - 1];
-    if (last === undefined || tuples.length <= first) return { rows, next: null };
+    const plan = this.#plan(conditions, { index: start?.index ?? index, order }, start?.after);
+    const { rows, end } = this.#scan(plan, first + 1).page();
+    if (end === undefined) return { rows, next: null };
     const { format } = layout.stored.definition;
     const after = Object.fromEntries(
-      scan.plan.order.map(({ field }) => [
+      plan.order.map(({ field }) => [
         format[field]?.name ?? '',
-        exactItem(last, field, last[field] ?? null),
+        exactItem(end, field, end[field] ?? null),
       ]),
     );
-    return { rows, next: writeCursor(listing, { index: scan.plan.index.name, after }) };
+    return { rows, next: writeCursor(listing, { index: plan.index.name, after }) };
   }
 
   count(given?: unknown): number {
@@ -148,77 +148,81 @@ class LocalSpace {
     const conditions = parseConditions(given);
     if (conditions.length === 0 && this.#scope === undefined)
       return this.#engine.count(this.#layout.name);
-    return new LocalScan(this.#layout, this.#scope, conditions, {}).count(
-      this.#engine,
-      this.#call.meter,
-    );
+    return this.#scan(this.#plan(conditions, {})).count();
   }
 
   insert(row: Row): Row {
     this.#call.meter.beforeOperation();
-    return this.#layout.toRow(this.#engine.insert(this.#layout.name, this.#ownTuple(row)));
+    return this.#rowAt(this.#engine.put(this.#layout.name, this.#ownTuple(row), 'insert'));
   }
 
   replace(row: Row): Row {
     this.#call.meter.beforeOperation();
-    const layout = this.#layout;
+    const { name, undeclaredFields } = this.#layout;
     const tuple = this.#ownTuple(row);
-    const previous = this.#changing(this.#primaryKeyOf(tuple));
+    const handle = this.#changing(this.#primaryKeyOf(tuple));
     // Stored fields that this code does not declare keep their values, so that during a rollout old code does not erase
     // what newer code has written.
-    if (previous !== undefined)
-      for (const at of layout.undeclaredFields) tuple[at] ??= exactItem(previous, at, previous[at]);
-    return layout.toRow(this.#engine.replace(layout.name, tuple));
+    if (handle !== 0 && undeclaredFields.length > 0) {
+      const { arena } = this.#engine;
+      const previous = copyTuple(arena.chunkOf(handle), arena.startOf(handle));
+      for (const at of undeclaredFields) tuple[at] ??= previous[at];
+    }
+    return this.#rowAt(this.#engine.put(name, tuple, 'replace'));
   }
 
   update(key: unknown, operations: readonly UpdateOperation[]): Row {
     this.#call.meter.beforeOperation();
-    const { name, declared, fixedFields } = this.#layout;
-    const parts = this.#ownKey(key);
-    const previous = this.#changing(parts);
-    const tuple = previous && this.#engine.update(name, parts, operations, fixedFields);
-    if (previous === undefined || tuple === undefined) return this.#notFound(key);
-    const row = this.#layout.toRow(tuple);
-    try {
-      if (isDeclaredSpace(declared)) checkUpdatedRow(declared, row);
-    } catch (error) {
-      // The previous row is put back, because the function may catch the error and still commit.
-      this.#engine.replace(name, previous);
-      throw error;
-    }
-    return row;
+    const handle = this.#changing(this.#ownKey(key));
+    return handle === 0 ? this.#notFound(key) : this.#updateAt(handle, operations);
   }
 
   upsert(row: Row, operations: readonly UpdateOperation[]): Row {
     this.#call.meter.beforeOperation();
     const tuple = this.#ownTuple(row);
-    const key = this.#primaryKeyOf(tuple);
-    if (this.#changing(key) !== undefined) return this.update(key, operations);
-    return this.#layout.toRow(this.#engine.insert(this.#layout.name, tuple));
+    const handle = this.#changing(this.#primaryKeyOf(tuple));
+    if (handle !== 0) return this.#updateAt(handle, operations);
+    return this.#rowAt(this.#engine.put(this.#layout.name, tuple, 'insert'));
   }
 
   delete(key: unknown): Row | undefined {
     this.#call.meter.beforeOperation();
-    const parts = this.#ownKey(key);
-    const tuple = this.#changing(parts);
-    if (tuple === undefined) return undefined;
-    this.#engine.delete(this.#layout.name, parts);
-    return this.#layout.toRow(tuple);
+    const handle = this.#changing(this.#ownKey(key));
+    if (handle === 0) return undefined;
+    const row = this.#rowAt(handle);
+    this.#engine.deleteAt(this.#layout.name, handle);
+    return row;
   }
 
-  #scan(
-    conditions: unknown,
-    { first, index, order }: ScanOptions = {},
-  ): () => Generator<Tuple, void> {
-    if (first !== undefined && (!Number.isSafeInteger(first) || first < 0)) {
-      const message = `first must be a non-negative integer, not ${first}.`;
-      throw new ClusterError('REQUEST_INVALID', { field: 'first', message });
+  #updateAt(previous: number, operations: readonly UpdateOperation[]): Row {
+    const { name, declared, fixedFields } = this.#layout;
+    const row = this.#rowAt(this.#engine.updateAt(name, previous, operations, fixedFields));
+    try {
+      if (isDeclaredSpace(declared)) checkUpdatedRow(declared, row);
+    } catch (error) {
+      // The previous row is put back, because the function may catch the error and still commit.
+      this.#engine.putBack(name, previous);
+      throw error;
     }
-    const scan = new LocalScan(this.#layout, this.#scope, parseConditions(conditions), {
-      index,
-      order,
-    });
-    return () => scan.tuples(this.#engine, this.#call.meter, first ?? Number.POSITIVE_INFINITY);
+    return row;
+  }
+
+  #rowAt(handle: number): Row {
+    const { arena } = this.#engine;
+    const key = this.#scope?.call.key[0];
+    return this.#layout.decoder.decode(arena.chunkOf(handle), arena.startOf(handle), key);
+  }
+
+  #plan(conditions: readonly Condition[], options: OrderOptions, after?: Row): LocalPlan {
+    const { index, order } = options;
+    return planScan(this.#layout, this.#scope, conditions, { index, order, after });
+  }
+
+  #scan(plan: LocalPlan, first?: number): LocalScan {
+    const { name: space, decoder } = this.#layout;
+    const key = this.#scope?.call.key[0];
+    const source = { engine: this.#engine, meter: this.#call.meter, space, decoder, key };
+    return new LocalScan(source, plan, first);
   }
 
   /** Returns an index key as a list of values. Throws if it contains a different sharding key than the call's. */
@@ -239,12 +243,8 @@ class LocalSpace {
 
   #ownTuple(given: Row): unknown[] {
     const scope = this.#writeScope();
-    const layout = this.#layout;
-    const { declared, bucketField = 0 } = layout;
-    const tuple = layout.toTuple(
-      isDeclaredSpace(declared) ? rowToWrite(declared, given) : given,
-      given,
-    );
+    const { bucketField = 0 } = this.#layout;
+    const tuple = this.#layout.toTuple(given);
     scope.requireRow(tuple);
     tuple[bucketField] = scope.call.bucketId;
     return tuple;
@@ -254,12 +254,13 @@ class LocalSpace {
     return this.#layout.stored.definition.indexes[0]?.parts.map(({ field }) => tuple[field]) ?? [];
   }
 
-  /** Returns the row that a write is about to change, if it exists. Throws if it belongs to another sharding key. */
-  #changing(key: readonly unknown[]): Tuple | undefined {
+  /** Returns the handle of the row that a write is about to change, or 0. Throws if it has another sharding key. */
+  #changing(key: readonly unknown[]): number {
     const scope = this.#writeScope();
-    const tuple = this.#engine.get(this.#layout.name, key);
-    if (tuple !== undefined) scope.requireRow(tuple);
-    return tuple;
+    const handle = this.#engine.find(this.#layout.name, key);
+    const { arena } = this.#engine;
+    if (handle !== 0) scope.requireStored(arena.chunkOf(handle), arena.startOf(handle));
+    return handle;
   }
 
   /** Returns the sharding key's scope for a write, or throws if the call may not write to this space. */
@@ -270,7 +271,6 @@ class LocalSpace {
       const message = `${fn} is a query, and cannot write to space "${name}". Make it a mutation.`;
       throw new ClusterError('WRITE_IN_READ_CALL', { message });
     }
-    this.#scans.beforeWrite(name);
     if (this.#scope !== undefined) return this.#scope;
     throw new ClusterError('WRONG_SHARDING_KEY', {
       message:
@@ -287,16 +287,20 @@ class LocalSpace {
   }
 }
 
-class ScannedRows implements Iterable<Row> {
-  readonly #scan: () => Iterable<Tuple>;
-  readonly #layout: SpaceLayout;
+function firstOf({ first }: ScanOptions): number | undefined {
+  if (first === undefined || (Number.isSafeInteger(first) && first >= 0)) return first;
+  const message = `first must be a non-negative integer, not ${first}.`;
+  throw new ClusterError('REQUEST_INVALID', { field: 'first', message });
+}
 
-  constructor(scan: () => Iterable<Tuple>, layout: SpaceLayout) {
+class ScannedRows implements Iterable<Row> {
+  readonly #scan: () => LocalScan;
+
+  constructor(scan: () => LocalScan) {
     this.#scan = scan;
-    this.#layout = layout;
   }
 
-  *[Symbol.iterator](): Iterator<Row> {
-    for (const tuple of this.#scan()) yield this.#layout.toRow(tuple);
+  [Symbol.iterator](): Iterator<Row> {
+    return this.#scan().each();
   }
 }

@@ -4,16 +4,25 @@
  */
 import type { CrudSpace } from '../crud/core/crud-space.ts';
 import { ClusterError } from '../foundation/errors.ts';
-import { exactItem, rememberFields } from '../net/core/values/remembered.ts';
-import { setKey, type Tuple, type Value } from '../net/core/values/values.ts';
+import { exactItem, isRemembered } from '../net/core/values/remembered.ts';
 import { type DefinedSpace, isDeclaredSpace } from '../roles/api/define-space.ts';
+import { withDefaults } from '../roles/api/space-validator.ts';
 import { DEFAULT_SHARDING_FUNCTION } from '../sharding/core/sharding-functions.ts';
 import { readSharding } from '../sharding/core/space-sharding.ts';
-import { bucketFieldIn } from '../storage/core/buckets/sharding-metadata.ts';
+import { BUCKET_ID, bucketFieldIn } from '../storage/core/buckets/sharding-metadata.ts';
 import type { Reader } from '../storage/core/engine.ts';
-import type { SpaceDefinition } from '../storage/core/spaces/space-definition.ts';
+import {
+  type IndexDefinition,
+  type IndexPart,
+  orderParts,
+  type SpaceDefinition,
+} from '../storage/core/spaces/space-definition.ts';
+import { type Row, RowDecoder } from './row-decoder.ts';
 
-export type Row = Readonly<Record<string, unknown>>;
+interface KeyedIndex {
+  readonly index: IndexDefinition;
+  readonly order: readonly IndexPart[];
+}
 
 /** Caches layouts by the stored definition, which the engine replaces with a new object whenever a space changes. */
 const layouts = new WeakMap<SpaceDefinition, WeakMap<DefinedSpace, SpaceLayout>>();
@@ -30,9 +39,12 @@ export class SpaceLayout {
   readonly fixedFields: readonly number[];
   /** The positions of stored fields that this code does not declare, such as fields that a newer version has added. */
   readonly undeclaredFields: readonly number[];
-  /** Each declared field's position in a tuple. It is -1 on a follower that has not received a new field yet. */
-  readonly #fields: readonly (readonly [name: string, position: number])[];
-  readonly #storedNames: readonly string[];
+  /** The sharding key's fields, as a filter compares them. */
+  readonly keyParts: readonly IndexPart[];
+  readonly decoder: RowDecoder;
+  readonly #positions: ReadonlyMap<string, number>;
+  readonly #nils: readonly null[];
+  readonly #keyedIndexes = new Map<string | undefined, KeyedIndex>();
 
   static of(reader: Reader, declared: DefinedSpace): SpaceLayout {
     const definition = reader.space(declared.name);
@@ -66,33 +78,63 @@ export class SpaceLayout {
     this.undeclaredFields = stored.flatMap((name, at) =>
       names.includes(name) || at === this.bucketField ? [] : [at],
     );
-    this.#fields = names.map((name) => [name, stored.indexOf(name)]);
-    this.#storedNames = stored;
+    this.keyParts = this.keyFields.map((field) => ({
+      field,
+      type: definition.format[field]?.type ?? 'scalar',
+      isNullable: false,
+    }));
+    this.decoder = new RowDecoder(stored, names, this.keyFields[0]);
+    this.#positions = new Map(stored.map((name, at) => [name, at]));
+    this.#nils = stored.map(() => null);
+    const [primary] = definition.indexes;
+    for (const index of definition.indexes) {
+      if (primary === undefined || !this.#isKeyed(index)) continue;
+      const keyed = { index, order: orderParts(index, primary) };
+      this.#keyedIndexes.set(index.name, keyed);
+      if (index === primary) this.#keyedIndexes.set(undefined, keyed);
+    }
   }
 
-  /** Converts a stored tuple to a row object that has exactly the declared fields. */
-  toRow(tuple: Tuple): Row {
-    const row: Record<string, Value> = {};
-    for (const [name, position] of this.#fields) setKey(row, name, tuple[position] ?? null);
-    rememberFields(tuple, row, this.stored.definition.format);
-    return row;
+  /** Returns the named index, or else the primary one, if the rows of each sharding key are exactly one range of it. */
+  keyedIndex(name: string | undefined): KeyedIndex | undefined {
+    return this.#keyedIndexes.get(name);
   }
 
   /**
-   * Converts `row` to a tuple. `given` is the caller's object that `row` was made from. Values that are unchanged since
-   * `given` was read keep their original MessagePack encoding.
+   * Validates a row against the declaration, and returns one value for each stored field. Values that are unchanged
+   * since `given` was read keep their original MessagePack encoding.
    */
-  toTuple(row: Row, given: Row): unknown[] {
-    const names = this.#storedNames;
+  toTuple(given: Row): unknown[] {
+    const { declared } = this;
+    const isDeclared = isDeclaredSpace(declared);
+    const row = isDeclared ? withDefaults(declared, given) : given;
+    const hasEncodings = isRemembered(given);
+    const tuple: unknown[] = this.#nils.slice();
     for (const name of Object.keys(row)) {
-      if (names.includes(name)) continue;
-      throw new ClusterError('TUPLE_INVALID', {
-        field: name,
-        message: `Space "${this.name}" has no field "${name}".`,
-      });
+      // A bucket id may have been copied from another row.
+      if (isDeclared && name === BUCKET_ID) continue;
+      const at = this.#positions.get(name) ?? this.#refuseField(name);
+      tuple[at] = (hasEncodings ? exactItem(given, name, row[name]) : row[name]) ?? null;
     }
-    return names.map(
-      (name) => (Object.hasOwn(row, name) ? exactItem(given, name, row[name]) : null) ?? null,
+    return tuple;
+  }
+
+  #isKeyed({ type, parts }: IndexDefinition): boolean {
+    if (type === 'hash' || parts.some(({ excludeNull }) => excludeNull)) return false;
+    const end = parts.findIndex(({ field }) => !this.fixedFields.includes(field));
+    const leading = end < 0 ? parts : parts.slice(0, end);
+    const { format } = this.stored.definition;
+    return (
+      leading.every(
+        (part) => part.collation === undefined && part.type === format[part.field]?.type,
+      ) && this.keyFields.every((key) => leading.some(({ field }) => field === key))
     );
+  }
+
+  #refuseField(name: string): never {
+    throw new ClusterError('TUPLE_INVALID', {
+      field: name,
+      message: `Space "${this.name}" has no field "${name}".`,
+    });
   }
 }

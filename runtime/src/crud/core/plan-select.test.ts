@@ -173,7 +173,46 @@ describe('planSelect', () => {
     [
       'honours a bucket together with a range of buckets',
       { conditions: [['>=', 'bucket_id', 3]], bucketId: 7 },
-      ['bucket_id GE', [3], [['=', ['bucket_id'], [7]]], 7],
+      ['bucket_id EQ', [7], [['>=', ['bucket_id'], [3]]], 7],
+    ],
+    [
+      'joins equalities on the leading parts of the index',
+      {
+        conditions: [
+          ['=', 'surname', 'B'],
+          ['=', 'name', 'Ann'],
+        ],
+      },
+      ['who EQ', ['Ann', 'B'], [], null],
+    ],
+    [
+      'starts and ends at the bounds of the part after an equality',
+      {
+        conditions: [
+          ['=', 'name', 'Ann'],
+          ['<', 'surname', 'M'],
+          ['>', 'surname', 'B'],
+        ],
+      },
+      [
+        'who GT',
+        ['Ann', 'B'],
+        [
+          ['=', ['name'], ['Ann']],
+          ['<', ['name', 'surname'], ['Ann', 'M']],
+        ],
+        null,
+      ],
+    ],
+    [
+      'starts at the tighter of two bounds',
+      {
+        conditions: [
+          ['>', 'id', 5],
+          ['>=', 'id', 90],
+        ],
+      },
+      ['pk GE', [90], [['>', ['id'], [5]]], null],
     ],
     [
       'uses an index that excludes nil if nil cannot match',
@@ -270,6 +309,17 @@ describe('planSelect', () => {
   for (const [name, query, wanted] of cases) {
     it(name, () => assert.deepEqual(told(query), wanted));
   }
+
+  it('exempts an equality from the limit on scanned rows when a bound narrows it further', () => {
+    assert.ok(
+      plan({
+        conditions: [
+          ['=', 'name', 'Ann'],
+          ['>', 'surname', 'B'],
+        ],
+      }).isNarrow,
+    );
+  });
 
   it('appends the fields that the next page needs to the requested ones', () => {
     const { fields } = plan({ conditions: [['=', 'who', 'A']], fields: ['age', 'surname'] });

@@ -2,9 +2,9 @@
  * The query planner of `crud.select` and `crud.count`. It chooses the index, start key, direction, filters and replica
  * sets for a list of conditions.
  *
- * The first condition that an index can serve determines the index, and so the order of the rows. All other conditions
- * are filters. If no index can serve any condition, rows come in primary key order. A hash primary index has no order,
- * so in that case they come in bucket order.
+ * The first condition that an index can serve determines the index, and so the order of the rows. Other conditions on
+ * that index's leading parts narrow the range, and the rest are filters. If no index can serve any condition, rows come
+ * in primary key order. A hash primary index has no order, so in that case they come in bucket order.
  *
  * To return the page before a given row, the scan runs backwards from that row. A range condition then ends the scan
  * instead of starting it. For example, with `age > 30`, the scan goes down from the given row until it reaches age 30.
@@ -31,6 +31,7 @@ import { bucketFieldOf, type CrudSpace, primaryOf } from './crud-space.ts';
 import { fieldNumbers, withHelpers } from './fields.ts';
 import type { RowObject } from './flatten.ts';
 import type { RowOrder } from './merge-rows.ts';
+import { isDownward, iteratorOf, narrowRange } from './narrow-range.ts';
 import { type ResolvedCondition, resolveConditions } from './resolve-conditions.ts';
 import type { RowFilter } from './row-filters.ts';
 
@@ -89,18 +90,23 @@ export function planSelect(space: CrudSpace, query: SelectQuery, bucketCount: nu
   const filtered = conditions.filter((one) => one !== scan.condition || range.isOpen);
   const bound = bucket.isBound ? [boundTo(space, bucket)] : [];
   const fields = withHelpers(fieldNumbers(definition, query.fields), scan.order);
-  return {
-    index: scan.index,
+  const { iterator, key, filters } = narrowRange(scan.index, {
     iterator: range.iterator,
     key: storedKey(definition, scan.index, range.key),
     filters: [...filtered, ...bound].flatMap((one) => filterOf(one, scan.index, range.iterator)),
+  });
+  return {
+    index: scan.index,
+    iterator,
+    key,
+    filters,
     after: query.after && behind(space, { after: query.after, fields, scan }),
     limit: query.first === undefined ? undefined : Math.abs(query.first),
     isReversed,
     fields,
     order: scan.order,
     bucketId: bucket.bucketId,
-    isNarrow: isEquality(range.iterator) && range.key.length > 0,
+    isNarrow: hasEqualPrefix(range) || hasEqualPrefix({ iterator, key }),
     reasons: [scan.reason, bucket.reason],
   };
 }
@@ -186,16 +192,8 @@ interface ScanRange {
   readonly isOpen: boolean;
 }
 
-const iterators: Readonly<Record<Operator, IteratorType>> = {
-  '=': 'EQ',
-  '>': 'GT',
-  '>=': 'GE',
-  '<': 'LT',
-  '<=': 'LE',
-};
-
 function forwards({ operator, key }: Scan): ScanRange {
-  return { iterator: iterators[operator], key, isOpen: false };
+  return { iterator: iteratorOf[operator], key, isOpen: false };
 }
 
 function backwards({ operator, key }: Scan): ScanRange {
@@ -204,8 +202,8 @@ function backwards({ operator, key }: Scan): ScanRange {
   return { iterator, key: [], isOpen: true };
 }
 
-function isEquality(iterator: IteratorType): boolean {
-  return iterator === 'EQ' || iterator === 'REQ';
+function hasEqualPrefix({ iterator, key }: Pick<ScanRange, 'iterator' | 'key'>): boolean {
+  return (iterator === 'EQ' || iterator === 'REQ') && key.length > 0;
 }
 
 function boundTo(space: CrudSpace, { bucketId }: BucketChoice): ResolvedCondition {
@@ -241,10 +239,6 @@ export function rowOrderOf({ order, fields, iterator }: SelectPlan): RowOrder {
     })),
     isDownward: isDownward(iterator),
   };
-}
-
-function isDownward(iterator: IteratorType): boolean {
-  return iterator === 'LE' || iterator === 'LT' || iterator === 'REQ';
 }
 
 interface PageEnd {

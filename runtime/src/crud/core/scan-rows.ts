@@ -63,11 +63,6 @@ export class RowScan {
     return this.isLast || this.taken >= rowsMax || this.#byteLength >= bytesMax;
   }
 
-  /** The size of the copied rows. */
-  get byteLength(): number {
-    return this.#byteLength;
-  }
-
   /** The matching rows as concatenated tuples. */
   get rows(): Uint8Array {
     return joinRows(this.#rows);

@@ -7,6 +7,7 @@ import { ClusterError } from '../../foundation/errors.ts';
 import { DateTime } from '../../net/core/values/datetime.ts';
 import { Decimal } from '../../net/core/values/decimal.ts';
 import { rememberCopy } from '../../net/core/values/remembered.ts';
+import { setKey, type Value } from '../../net/core/values/values.ts';
 import { BUCKET_ID } from '../../storage/core/buckets/sharding-metadata.ts';
 import type { FieldType } from '../../storage/core/spaces/field-types.ts';
 import type { FieldSpec, FieldSpecs } from './space-declaration.ts';
@@ -70,26 +71,27 @@ export function rowValidator({ fields }: Declared): z.ZodType {
 }
 
 interface FieldCheck {
+  readonly name: string;
   readonly schema: z.ZodType;
   /** True if the field has an element type or a schema, which the engine cannot check. */
   readonly isNarrowed: boolean;
 }
 
-const checksByFields = new WeakMap<FieldSpecs, ReadonlyMap<string, FieldCheck>>();
+const checksByFields = new WeakMap<FieldSpecs, readonly FieldCheck[]>();
 
 /**
  * Returns validators for the fields that have a default, an element type or a schema. The storage engine checks the
  * other fields, so those are not validated twice.
  */
-function checksOf({ fields }: Declared): ReadonlyMap<string, FieldCheck> {
+function checksOf({ fields }: Declared): readonly FieldCheck[] {
   const known = checksByFields.get(fields);
   if (known !== undefined) return known;
-  const checks = new Map<string, FieldCheck>();
+  const checks: FieldCheck[] = [];
   for (const [name, given] of Object.entries(fields)) {
     const spec = fieldSpec(given);
     const isNarrowed = spec.of !== undefined || spec.schema !== undefined;
     const hasDefault = spec.default !== undefined;
-    if (isNarrowed || hasDefault) checks.set(name, { schema: fieldSchema(spec), isNarrowed });
+    if (isNarrowed || hasDefault) checks.push({ name, schema: fieldSchema(spec), isNarrowed });
   }
   checksByFields.set(fields, checks);
   return checks;
@@ -102,19 +104,29 @@ function checksOf({ fields }: Declared): ReadonlyMap<string, FieldCheck> {
  */
 export function rowToWrite(space: Declared, row: Row): Record<string, unknown> {
   const { [BUCKET_ID]: _bucket, ...written }: Record<string, unknown> = row;
-  for (const [name, { schema, isNarrowed }] of checksOf(space)) {
+  rememberCopy(row, written);
+  return withDefaults(space, written);
+}
+
+/** Validates a row. Returns the row itself, or a copy if a default has to be filled in. */
+export function withDefaults(space: Declared, row: Row): Row {
+  let filled: Record<string, Value> | undefined;
+  for (const { name, schema, isNarrowed } of checksOf(space)) {
+    const value = Object.hasOwn(row, name) ? row[name] : undefined;
     // A value that the caller gave is validated, but the original is stored rather than zod's output. zod would strip
     // any nested keys that a newer version of the application has added.
-    if (written[name] === undefined) written[name] = parseField(space, name, schema, undefined);
-    else if (isNarrowed) parseField(space, name, schema, written[name]);
+    if (value === undefined) {
+      filled ??= { ...(row as Record<string, Value>) };
+      setKey(filled, name, parseField(space, name, schema, undefined) as Value);
+    } else if (isNarrowed) parseField(space, name, schema, value);
   }
-  rememberCopy(row, written);
-  return written;
+  if (filled !== undefined) rememberCopy(row, filled);
+  return filled ?? row;
 }
 
 /** Checks a row that an update has produced. Its transaction must roll back if this throws. */
 export function checkUpdatedRow(space: Declared, row: Row): void {
-  for (const [name, { schema, isNarrowed }] of checksOf(space))
+  for (const { name, schema, isNarrowed } of checksOf(space))
     if (isNarrowed) parseField(space, name, schema, row[name]);
 }
 
@@ -128,15 +140,15 @@ export function checkAssignments(
 ): void {
   for (const [operator, name, value] of operations) {
     if (operator !== '=' || typeof name !== 'string') continue;
-    const check = checksOf(space).get(name);
+    const check = checksOf(space).find((each) => each.name === name);
     if (check?.isNarrowed === true) parseField(space, name, check.schema, value);
   }
 }
 
 function parseField(space: Declared, name: string, schema: z.ZodType, value: unknown): unknown {
-  const { data, error } = schema.safeParse(value);
-  const issue = error?.issues[0];
-  if (issue === undefined) return data;
+  const parsed = schema.safeParse(value);
+  const issue = parsed.success ? undefined : parsed.error.issues[0];
+  if (issue === undefined) return parsed.data;
   const path = issue.path.map((part) =>
     typeof part === 'number' ? `[${part}]` : `.${String(part)}`,
   );

@@ -3,7 +3,12 @@
  * loses information, the original encoding is recorded so that the value can be written back unchanged.
  */
 import { EncodedValue } from '../values/encoded-value.ts';
-import { type RememberedKey, rememberItem, rememberKeys } from '../values/remembered.ts';
+import {
+  type RememberedItem,
+  type RememberedKey,
+  rememberItem,
+  rememberKeys,
+} from '../values/remembered.ts';
 import { setKey, type Value } from '../values/values.ts';
 import { decode, keyText, MsgpackReader } from './decode.ts';
 import { pooledCopy } from './pooled-copy.ts';
@@ -26,9 +31,20 @@ export function readRemembering(reader: MsgpackReader): Value {
 export function readItem(reader: MsgpackReader, container: object, place: string | number): Value {
   const { bytes, position: start } = reader;
   const plain = readRemembering(reader);
-  if (isLossy(plain, bytes[start] as number))
-    rememberItem(container, place, { plain, encoded: copy(bytes, start, reader.position) });
+  const item = lossyItem(plain, bytes, start, reader.position);
+  if (item !== undefined) rememberItem(container, place, item);
   return plain;
+}
+
+/** Returns what to remember about the value that these bytes decode to, or undefined if decoding lost nothing. */
+export function lossyItem(
+  plain: Value,
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+): RememberedItem | undefined {
+  if (!isLossy(plain, bytes[start] as number)) return undefined;
+  return { plain, encoded: copy(bytes, start, end) };
 }
 
 function readArray(reader: MsgpackReader): Value {

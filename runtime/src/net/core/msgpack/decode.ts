@@ -267,7 +267,7 @@ function knownExtension(
 }
 
 /** Returns whether `text` is ASCII, and the bytes from `start` on spell it. */
-function isAsciiAt(bytes: Uint8Array, start: number, text: string): boolean {
+export function isAsciiAt(bytes: Uint8Array, start: number, text: string): boolean {
   for (let at = 0; at < text.length; at++) {
     const unit = text.charCodeAt(at);
     if (unit >= 0x80 || unit !== bytes[start + at]) return false;

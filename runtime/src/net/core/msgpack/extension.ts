@@ -14,15 +14,20 @@ export class Extension {
   }
 }
 
-const HEX = Array.from({ length: 256 }, (_, byte) => byte.toString(16).padStart(2, '0'));
+const HEX_DIGITS = Array.from('0123456789abcdef', (text) => text.charCodeAt(0));
+/** The position in a UUID's text of each byte's first digit. */
+const DIGIT_PLACES = [0, 2, 4, 6, 9, 11, 14, 16, 19, 21, 24, 26, 28, 30, 32, 34];
+/** A scratch array for building the text in one call. Its hyphens are never overwritten. */
+const uuidUnits = Array.from({ length: 36 }, () => 0x2d);
 
 export function uuidText(bytes: Uint8Array, start: number): string {
-  let text = '';
   for (let index = 0; index < 16; index++) {
-    if (index === 4 || index === 6 || index === 8 || index === 10) text += '-';
-    text += HEX[bytes[start + index] ?? 0] ?? '';
+    const byte = bytes[start + index] ?? 0;
+    const place = DIGIT_PLACES[index] as number;
+    uuidUnits[place] = HEX_DIGITS[byte >> 4] as number;
+    uuidUnits[place + 1] = HEX_DIGITS[byte & 0x0f] as number;
   }
-  return text;
+  return String.fromCharCode(...uuidUnits);
 }
 
 /** Writes a UUID's 16 bytes at `start`. `text` must be a UUID in hexadecimal digits with its four hyphens. */

@@ -9,7 +9,7 @@ import type { EncodedValue } from './encoded-value.ts';
 
 type Place = string | number;
 
-interface RememberedItem {
+export interface RememberedItem {
   readonly plain: unknown;
   readonly encoded: EncodedValue;
 }

@@ -129,6 +129,11 @@ export class MemoryRows {
     return this.#open !== undefined;
   }
 
+  /** The changes of the open transaction, in order. All their handles stay valid until it ends. */
+  get openChanges(): readonly (DataChange | SchemaChange)[] {
+    return this.#open?.done ?? [];
+  }
+
   /**
    * Returns the encoding buffer that all transactions reuse, because allocating a buffer would take longer than most
    * transactions do.

@@ -30,6 +30,8 @@ import {
   storedTuple,
 } from '../spaces/space-definition.ts';
 import { encodeKey, encodeTuple } from '../spaces/tuple-bytes.ts';
+import { writeKey, writeTuple } from '../spaces/write-values.ts';
+import type { Arena } from './arena.ts';
 import { countHidden } from './bucket-walk.ts';
 import { encodedOperations } from './encoded-operations.ts';
 import { EncodedRows } from './encoded-rows.ts';
@@ -41,6 +43,8 @@ import type { MemorySpace } from './memory-space.ts';
 import { MovingRows } from './moving-rows.ts';
 import { fieldCount } from './raw-values.ts';
 import { iterators, noOrder, Selection } from './selection.ts';
+import { type SimpleUpdate, writeSimpleUpdate } from './simple-update.ts';
+import { type StableRange, StableScan } from './stable-scan.ts';
 
 export class MemoryTransaction implements OpenTransaction {
   readonly touched = new Set<number>();
@@ -52,6 +56,8 @@ export class MemoryTransaction implements OpenTransaction {
   readonly #engine: MemoryRows;
   readonly #schema: MemorySchema;
   readonly #writer: MsgpackWriter;
+  /** True while a caller's row is being encoded into `#writer`. A getter of that row may use the transaction too. */
+  #isEncoding = false;
   #ended = false;
 
   constructor(engine: MemoryRows) {
@@ -147,12 +153,88 @@ export class MemoryTransaction implements OpenTransaction {
   }
 
   get(spaceName: string, key: readonly unknown[], indexName?: string): Tuple | undefined {
+    const handle = this.find(spaceName, key, indexName);
+    return handle === 0 ? undefined : this.#tuple(handle);
+  }
+
+  /** The memory in which the handles of `find`, `put` and `updateAt` locate their tuples. */
+  get arena(): Pick<Arena, 'chunkOf' | 'startOf' | 'sizeOf'> {
+    return this.#engine.memory.arena;
+  }
+
+  /** Like `get`, but returns the row's handle, or 0. The handle is valid until the next lookup or scan. */
+  find(spaceName: string, key: readonly unknown[], indexName?: string): number {
     this.#engine.operations.select += 1;
     const space = this.#space(spaceName);
     const handle = this.#find(space, space.indexByName(indexName), key);
-    return handle === 0 || space.sharding?.isHidden(handle, this.seen) === true
-      ? undefined
-      : this.#tuple(handle);
+    return handle === 0 || space.sharding?.isHidden(handle, this.seen) === true ? 0 : handle;
+  }
+
+  /** Opens a scan that the later writes of this transaction do not disturb. */
+  openScan(spaceName: string, range: StableRange): StableScan {
+    return new StableScan(this.#engine, this, this.#space(spaceName), range);
+  }
+
+  /** Returns an empty writer that is valid until the next operation. */
+  scratch(): MsgpackWriter {
+    assert(!this.#ended, 'a transaction must not be used after it ends');
+    if (this.#isEncoding) return new MsgpackWriter();
+    this.#writer.length = 0;
+    return this.#writer;
+  }
+
+  /** Like `insert` or `replace`, for a row with one value for each field of the format. Returns the row's handle. */
+  put(spaceName: string, values: readonly unknown[], how: 'insert' | 'replace'): number {
+    this.#engine.operations[how] += 1;
+    const space = this.#space(spaceName);
+    const filled = space.sequenceField < 0 ? values : this.#stored(space, values);
+    const writer = this.scratch();
+    const wasEncoding = this.#isEncoding;
+    this.#isEncoding = true;
+    try {
+      writeTuple(space.definition.format, filled, writer);
+    } finally {
+      this.#isEncoding = wasEncoding;
+    }
+    const { bytes, length } = located(space, writer);
+    return this.#engine[how](space, bytes, 0, length);
+  }
+
+  /** Updates the row that `find` has just returned, and returns its new handle. */
+  updateAt(
+    spaceName: string,
+    handle: number,
+    operations: readonly UpdateOperation[],
+    kept: readonly number[],
+  ): number {
+    this.#engine.operations.update += 1;
+    const space = this.#space(spaceName);
+    const writer = this.scratch();
+    if (this.#writeUpdate(space, handle, { operations, kept, writer })) {
+      const { bytes, length } = writer;
+      space.check.check(bytes, 0, length);
+      if (kept.length > 0) space.sharding?.requireStaysHere(handle, bytes, space.check.positions);
+      return this.#engine.replace(space, bytes, 0, length);
+    }
+    const encoded = encodedOperations(space, operations, () => this.#fieldCount(handle));
+    return this.#engine.update(space, handle, encoded, { ...space.repeatableFields, kept });
+  }
+
+  /** Deletes the row that `find` has just returned. */
+  deleteAt(spaceName: string, handle: number): void {
+    this.#engine.operations.delete += 1;
+    this.#engine.remove(this.#space(spaceName), handle);
+  }
+
+  /** Stores a tuple again that this transaction has replaced. */
+  putBack(spaceName: string, handle: number): void {
+    const space = this.#space(spaceName);
+    const { arena } = this;
+    const start = arena.startOf(handle);
+    const writer = this.scratch();
+    writer.raw(arena.chunkOf(handle), start, start + arena.sizeOf(handle));
+    space.check.locate(writer.bytes, 0);
+    this.#engine.replace(space, writer.bytes, 0, writer.length);
   }
 
   select(space: string, key: readonly unknown[], options: SelectOptions = {}): readonly Tuple[] {
@@ -228,13 +310,12 @@ export class MemoryTransaction implements OpenTransaction {
     kept: readonly number[] = [],
     decoder?: TupleDecoder,
   ): Tuple | undefined {
-    this.#engine.operations.update += 1;
     const space = this.#space(spaceName);
     const handle = this.#find(space, space.primary(), key);
-    if (handle === 0) return undefined;
-    const encoded = encodedOperations(space, operations, () => this.#fieldCount(handle));
-    const fields = { ...space.repeatableFields, kept };
-    return this.#tuple(this.#engine.update(space, handle, encoded, fields), decoder);
+    if (handle !== 0)
+      return this.#tuple(this.updateAt(spaceName, handle, operations, kept), decoder);
+    this.#engine.operations.update += 1;
+    return undefined;
   }
 
   upsert(
@@ -371,28 +452,32 @@ export class MemoryTransaction implements OpenTransaction {
 
   /** Encodes the tuple, and records its field offsets in `space.check`. */
   #encoded(space: MemorySpace, tuple: Tuple): MsgpackWriter {
-    const writer = this.#writer;
-    writer.length = 0;
+    const writer = this.scratch();
     encodeTuple(space.definition, tuple, writer);
-    space.check.checkSize(writer.length);
-    if (isNestedBeyond(writer.bytes, 0, writer.length, DEEPEST)) refuseNesting(space);
-    space.check.locate(writer.bytes, 0);
-    return writer;
+    return located(space, writer);
+  }
+
+  #writeUpdate(space: MemorySpace, handle: number, update: SimpleUpdate): boolean {
+    const wasEncoding = this.#isEncoding;
+    this.#isEncoding = true;
+    try {
+      return writeSimpleUpdate(space, this.#engine.memory.arena, handle, update);
+    } finally {
+      this.#isEncoding = wasEncoding;
+    }
   }
 
   #find(space: MemorySpace, index: MemoryIndex, key: readonly unknown[]): number {
     const { definition } = index;
-    const stored = storedKey(space.definition, definition, key);
-    if (!definition.unique || stored.length !== definition.parts.length) {
+    const writer = this.scratch();
+    writeKey(space.definition, definition, key, writer);
+    if (!definition.unique || key.length !== definition.parts.length) {
       const name = `${space.name}.${definition.name}`;
       throw new ClusterError('TUPLE_INVALID', {
         field: name,
         message: `"get" needs a full key of a unique index. Either "${name}" is not unique, or the key is partial.`,
       });
     }
-    const writer = this.#writer;
-    writer.length = 0;
-    encodeKey(definition, stored, writer);
     space.overlay?.warmKey(index, writer.bytes, 0);
     return index.findKey(writer.bytes, 0);
   }
@@ -439,6 +524,14 @@ export class MemoryTransaction implements OpenTransaction {
       visit(handle);
     }
   }
+}
+
+/** Checks the size and nesting of an encoded tuple, and records its field offsets in `space.check`. */
+function located(space: MemorySpace, writer: MsgpackWriter): MsgpackWriter {
+  space.check.checkSize(writer.length);
+  if (isNestedBeyond(writer.bytes, 0, writer.length, DEEPEST)) refuseNesting(space);
+  space.check.locate(writer.bytes, 0);
+  return writer;
 }
 
 function plainTuple(bytes: Uint8Array, at: number): Tuple {

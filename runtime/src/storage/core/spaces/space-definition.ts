@@ -336,23 +336,38 @@ export function storedKey(
   index: IndexDefinition,
   key: readonly unknown[],
 ): readonly Value[] {
-  if (key.length > index.parts.length) {
-    throw new ClusterError('TUPLE_INVALID', {
-      field: `${space.name}.${index.name}`,
-      message:
-        `A key of "${space.name}.${index.name}" has at most ${index.parts.length} parts, ` +
-        `not ${key.length}.`,
-      protocolNumber: errorNumber.KEY_PART_COUNT,
-    });
-  }
-  return key.map((value, position) => {
-    const part = index.parts[position];
-    const name = space.format[part?.field ?? 0]?.name ?? `[${position}]`;
-    return fieldValue(exactPart(key, position, value), {
-      name,
-      type: part?.type ?? 'any',
-      isNullable: part?.isNullable ?? true,
-    });
+  requireKeyLength(space, index, key);
+  return key.map((_, position) => keyPartValue(space, index, key, position));
+}
+
+export function requireKeyLength(
+  space: SpaceDefinition,
+  index: IndexDefinition,
+  key: readonly unknown[],
+): void {
+  if (key.length <= index.parts.length) return;
+  throw new ClusterError('TUPLE_INVALID', {
+    field: `${space.name}.${index.name}`,
+    message:
+      `A key of "${space.name}.${index.name}" has at most ${index.parts.length} parts, ` +
+      `not ${key.length}.`,
+    protocolNumber: errorNumber.KEY_PART_COUNT,
+  });
+}
+
+/** Checks one part of a key, and returns it in its stored form. */
+export function keyPartValue(
+  space: SpaceDefinition,
+  index: IndexDefinition,
+  key: readonly unknown[],
+  position: number,
+): Value {
+  const part = index.parts[position];
+  const name = space.format[part?.field ?? 0]?.name ?? `[${position}]`;
+  return fieldValue(exactPart(key, position, key[position]), {
+    name,
+    type: part?.type ?? 'any',
+    isNullable: part?.isNullable ?? true,
   });
 }
 

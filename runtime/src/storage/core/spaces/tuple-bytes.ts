@@ -30,7 +30,11 @@ export function encodeKey(
   }
 }
 
-function encodeField(type: FieldType | undefined, value: Value, writer: MsgpackWriter): void {
+export function encodeField(
+  type: FieldType | undefined,
+  value: Value,
+  writer: MsgpackWriter,
+): void {
   if (type === 'uuid' && typeof value === 'string') writer.uuid(value);
   else writer.value(value);
 }

@@ -1,0 +1,85 @@
+/** Decodes stored tuples straight into row objects. */
+import { isAsciiAt, MsgpackReader } from '../net/core/msgpack/decode.ts';
+import { lossyItem, readRemembering } from '../net/core/msgpack/decode-remembering.ts';
+import { skip } from '../net/core/msgpack/skip.ts';
+import { type RememberedItem, rememberItem } from '../net/core/values/remembered.ts';
+import type { Value } from '../net/core/values/values.ts';
+
+export type Row = Readonly<Record<string, unknown>>;
+
+type RowBuilder = (values: readonly Value[]) => Row;
+
+const reader = new MsgpackReader(new Uint8Array());
+let builders = 0;
+
+export class RowDecoder {
+  /** The name of each stored field up to the last declared one, or undefined for a field that rows do not have. */
+  readonly #names: readonly (string | undefined)[];
+  readonly #values: Value[];
+  readonly #build: RowBuilder;
+  readonly #keyField: number;
+
+  /** A declared field that is not stored is null. That happens on a follower that has not received a new field yet. */
+  constructor(stored: readonly string[], declared: readonly string[], keyField = -1) {
+    const positions = declared.map((name) => stored.indexOf(name));
+    this.#names = stored
+      .slice(0, Math.max(-1, ...positions) + 1)
+      .map((name) => (declared.includes(name) ? name : undefined));
+    this.#values = this.#names.map(() => null);
+    this.#build = rowBuilder(declared, positions);
+    this.#keyField = keyField;
+  }
+
+  /**
+   * Returns a row that has exactly the declared fields. A value whose encoding JavaScript cannot represent is
+   * remembered. `key` is the likely value of the key field, which then need not be decoded again for every row.
+   */
+  decode(bytes: Uint8Array, start: number, key?: unknown): Row {
+    const names = this.#names;
+    const values = this.#values;
+    reader.reset(bytes, start);
+    const count = reader.arrayHeader();
+    let lossy: (readonly [string, RememberedItem])[] | undefined;
+    for (let field = 0; field < names.length; field++) {
+      const name = names[field];
+      const at = reader.position;
+      if (field >= count) values[field] = null;
+      else if (name === undefined) reader.position = skip(bytes, at);
+      else if (field === this.#keyField && isShortStringAt(bytes, at, key)) {
+        values[field] = key;
+        reader.position = at + 1 + key.length;
+      } else {
+        const value = readRemembering(reader);
+        const item = lossyItem(value, bytes, at, reader.position);
+        values[field] = value;
+        if (item !== undefined) lossy = [...(lossy ?? []), [name, item]];
+      }
+    }
+    return remembering(this.#build(values), lossy);
+  }
+}
+
+function remembering(row: Row, lossy?: readonly (readonly [string, RememberedItem])[]): Row {
+  if (lossy !== undefined) for (const [name, item] of lossy) rememberItem(row, name, item);
+  return row;
+}
+
+/** Whether `text` is an ASCII string of under 32 characters, and the value at `at` is that string. */
+export function isShortStringAt(bytes: Uint8Array, at: number, text: unknown): text is string {
+  if (typeof text !== 'string' || text.length >= 32) return false;
+  return bytes[at] === (0xa0 | text.length) && isAsciiAt(bytes, at + 1, text);
+}
+
+/**
+ * Compiles an object literal, because V8 builds one several times faster than it sets properties in a loop. The source
+ * contains only numbers. The names are passed as values, and a computed key is an own property even for `__proto__`.
+ */
+function rowBuilder(names: readonly string[], positions: readonly number[]): RowBuilder {
+  const properties = positions.map(
+    (position, at) => `[names[${at}]]: ${position < 0 ? 'null' : `values[${position}]`}`,
+  );
+  // V8 shares its type feedback among functions with the same source, so each builder gets a number of its own.
+  builders += 1;
+  const source = `return function row${builders}(values) { return { ${properties.join(', ')} }; };`;
+  return (new Function('names', source) as (names: readonly string[]) => RowBuilder)(names);
+}
