@@ -231,6 +231,11 @@ const catalog = {
     message: 'The backlog of a change stream has reached its limit.',
     hint: 'Nothing was applied. Run or resume the consumer of the stream, raise its `backlogBytes`, or drop it.',
   },
+  BUDGET_EXCEEDED: {
+    status: 500,
+    message: 'A function exceeded its budget of time, writes or memory.',
+    hint: 'The transaction was rolled back, and a retry would fail too. The message names the function and the limit. Correct the function, split its work, or raise its `budget`.',
+  },
   ANSWER_NOT_SENT: {
     status: 500,
     message: 'The result of the function is too large or cannot be encoded.',

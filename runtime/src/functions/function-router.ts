@@ -32,6 +32,7 @@ import {
   storageName,
 } from './core/messages.ts';
 import { routeInput } from './core/routed-input.ts';
+import { FunctionBudgets } from './function-budgets.ts';
 import type { ReceiptReleases } from './receipt-releases.ts';
 
 export interface FunctionRouterOptions {
@@ -43,6 +44,8 @@ export interface FunctionRouterOptions {
   readonly topology: () => Topology;
   readonly clock: Clock;
   readonly random: Random;
+  /** Default: the limits of an instance that has no successor. */
+  readonly budgets?: FunctionBudgets;
 }
 
 export interface ClientAttempt {
@@ -106,12 +109,14 @@ export class FunctionRouter {
   readonly #options: FunctionRouterOptions;
   readonly #groups = new WeakMap<Topology, Map<string, readonly string[]>>();
   readonly #names = new WeakMap<AnyFunction, Names>();
+  readonly #budgets: FunctionBudgets;
   readonly #idPrefix: string;
   #idCount = 0;
   #queryCount = 0;
 
   constructor(options: FunctionRouterOptions) {
     this.#options = options;
+    this.#budgets = options.budgets ?? new FunctionBudgets({ clock: options.clock });
     this.#idPrefix = options.random.uuid().replaceAll('-', '').slice(-20);
   }
 
@@ -166,13 +171,17 @@ export class FunctionRouter {
   async #queryAll(call: FunctionCall, definition: AnyFunction): Promise<Uint8Array> {
     const route = this.#routeOf(call, definition);
     const input = encodeValue(call.input, 'input');
-    const parsed = ofApplication(() => readInput(definition.input, input));
+    const parsed = this.#ofApplication(call, definition, route, () =>
+      readInput(definition.input, input),
+    );
     const answers = await this.#options.router.whole.read({
       ...route,
       args: [{ input, user: call.user }],
     });
     const parts = [...answers.values()].map((part) => decode(part as Uint8Array));
-    return ofApplication(() => encodeResult(definition.output, definition.merge?.(parts, parsed)));
+    return this.#ofApplication(call, definition, route, () =>
+      encodeResult(definition.output, definition.merge?.(parts, parsed)),
+    );
   }
 
   #mutate(call: FunctionCall, definition: AnyFunction): Promise<Uint8Array> {
@@ -234,10 +243,25 @@ export class FunctionRouter {
   #keyedRequest(call: FunctionCall, definition: AnyFunction, route: Route): QueryRequest {
     const input = encodeValue(call.input, 'input');
     const given =
-      call.key ?? ofApplication(() => definition.by?.(routeInput(definition.input, input)));
+      call.key ??
+      this.#ofApplication(call, definition, route, () =>
+        definition.by?.(routeInput(definition.input, input)),
+      );
     const key = callKeyOf(given, this.#namesOf(call, definition).full) as QueryRequest['key'];
     const bucketId = bucketIdStrCrc32(key, requireBuckets(this.#options.router, route.group));
     return { input, user: call.user, key, bucketId, waitMs: route.timeoutMs };
+  }
+
+  /** Runs application code (a `by` or `merge` callback, or a schema), and wraps its exceptions as a storage would. */
+  #ofApplication<T>(call: FunctionCall, definition: AnyFunction, route: Route, work: () => T): T {
+    const limits = this.#budgets.limitsOf(definition, route.timeoutMs);
+    try {
+      return this.#budgets.enforceOutside(this.#namesOf(call, definition).full, limits, work);
+    } catch (error) {
+      if (error instanceof ClusterError) throw error;
+      const message = error instanceof Error ? error.message : String(error);
+      throw new ClusterError('ROLE_FAILED', { message, cause: error });
+    }
   }
 
   #routeOf(call: FunctionCall, definition: AnyFunction): Route {
@@ -346,15 +370,4 @@ function isPassing(error: unknown): boolean {
 
 function failureOf({ role, name }: FunctionCall, mayHaveRun: boolean, error: unknown): Error {
   return mayHaveRun ? mutationUnknown(`${role}.${name}`, error) : (error as Error);
-}
-
-/** Runs application code (a `by` or `merge` callback, or a schema), and wraps its exceptions as a storage would. */
-function ofApplication<T>(work: () => T): T {
-  try {
-    return work();
-  } catch (error) {
-    if (error instanceof ClusterError) throw error;
-    const message = error instanceof Error ? error.message : String(error);
-    throw new ClusterError('ROLE_FAILED', { message, cause: error });
-  }
 }

@@ -6,6 +6,7 @@ import type { z } from 'zod';
 import { AppError } from '../foundation/app-error.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError, type ErrorCode, mayPassOnRetry } from '../foundation/errors.ts';
+import { crc32 } from '../foundation/native-bytes.ts';
 import { refuseThenable } from '../foundation/refuse-thenable.ts';
 import { errorToSend } from '../net/core/internal-codec.ts';
 import { serve } from '../net/peer-method.ts';
@@ -19,7 +20,7 @@ import type { FunctionStats } from '../roles/function-stats.ts';
 import type { BucketStorage } from '../sharding/buckets/bucket-storage.ts';
 import { isStreamSpace } from '../storage/core/capture/stream-spaces.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
-import { CallMeter } from './call-meter.ts';
+import type { CallMeter } from './call-meter.ts';
 import { isTooLate } from './core/attempt-times.ts';
 import { callKeyOf, isSameKey, showKey } from './core/call-key.ts';
 import { encodeResult } from './core/function-values.ts';
@@ -35,6 +36,7 @@ import {
   storageName,
 } from './core/messages.ts';
 import { takeInput } from './core/routed-input.ts';
+import { FunctionBudgets, isBudgetExceeded } from './function-budgets.ts';
 import { addJobs, openTransaction, type TransactionJobs } from './local-space.ts';
 import { functionMethods } from './peer-methods.ts';
 import { type ReceiptLimits, type ReceiptSlot, Receipts } from './receipts.ts';
@@ -47,6 +49,8 @@ export interface FunctionStorageOptions {
   readonly failures?: FailureLog;
   readonly stats?: FunctionStats;
   readonly limits: ReceiptLimits;
+  /** Default: the limits of an instance that has no successor and no memory limit. */
+  readonly budgets?: FunctionBudgets;
   /** Serves `tx.enqueue` and `tx.cancel`. */
   readonly jobs?: () => TransactionJobs;
   /** Returns how long the caller of the running function still waits, or Infinity if that is not known. */
@@ -86,10 +90,12 @@ export class FunctionStorage {
   readonly receipts: Receipts;
   readonly #options: FunctionStorageOptions;
   readonly #entries = new WeakMap<RoleDefinition, ReadonlyMap<string, RoleFunction>>();
+  readonly #budgets: FunctionBudgets;
   #hasReceipts = false;
 
   constructor(options: FunctionStorageOptions) {
     this.#options = options;
+    this.#budgets = options.budgets ?? new FunctionBudgets({ clock: options.clock });
     this.receipts = new Receipts(options.limits, options.clock);
   }
 
@@ -186,7 +192,9 @@ export class FunctionStorage {
         return await this.#once(slot, request, ifShrinking(work, thrown), true);
       }
     } catch (thrown) {
-      const isOnlyAttempt = !request.isRepeat && !request.isIdempotencyKey;
+      // A run that has used up its budget may have outlasted the router's wait, so the next attempt may be on its way.
+      const isOnlyAttempt =
+        !request.isRepeat && !request.isIdempotencyKey && !isBudgetExceeded(thrown);
       if (isOnlyAttempt || isOfTheStorage(thrown)) throw thrown;
       // Another attempt of this call may still arrive, and could succeed after the caller was told that the call had
       // failed. To prevent that, the failure is recorded as the call's outcome.
@@ -225,23 +233,26 @@ export class FunctionStorage {
     return this.#options.storage().write(write, { timeoutMs: request.waitMs });
   }
 
-  /** Runs the function, and records the run in the statistics. */
+  /** Runs the function within its budget, and records the run in the statistics. */
   runIn(
     target: Target,
     request: QueryAllRequest | QueryRequest,
     engine: MemoryTransaction,
   ): Uint8Array {
-    const { clock, stats } = this.#options;
+    const { stats } = this.#options;
     const { fn, job, definition } = target;
     const counters = stats?.of(job === undefined ? definition.kind : 'job', job ?? fn);
-    const meter = new CallMeter();
-    const startedMs = clock.monotonicMs();
+    const budgets = this.#budgets;
+    const run = budgets.start(fn, budgets.limitsOf(definition, this.#options.leftMs?.()), engine);
+    const { meter, startedMs } = run;
     try {
-      const result = this.#run(target, request, engine, meter);
-      counters?.returned(clock.monotonicMs() - startedMs, meter.scannedRows);
+      const result = budgets.enforce(run, crc32(request.input) | 0, () =>
+        this.#run(target, request, engine, meter),
+      );
+      counters?.returned(meter.elapsedMs, meter.scannedRows);
       return result;
     } catch (error) {
-      counters?.threw(clock.monotonicMs() - startedMs, meter.scannedRows, error);
+      counters?.threw(budgets.clock.monotonicMs() - startedMs, meter.scannedRows, error);
       throw error;
     }
   }

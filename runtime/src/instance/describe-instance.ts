@@ -52,6 +52,7 @@ export interface DescribedInstance {
   readonly lifecycle: InstanceLifecycle;
   readonly config: ConfigService;
   readonly roles: RoleHost;
+  readonly budgets: { issues(): readonly Issue[] };
   readonly keyring: Keyring;
   readonly capacities: readonly Capacity[];
   readonly tls: Pick<InstanceTls, 'describe' | 'issues'> | undefined;
@@ -84,7 +85,7 @@ export async function describeInstance(instance: DescribedInstance): Promise<Ins
     replicaSet: replicaSet === undefined ? null : describeReplicaSet(replicaSet),
     ...describeFailover(replicaSet),
     roles: [...roles.runningRoles],
-    issues: issuesOf(instance, membership),
+    issues: [...issuesOf(instance, membership), ...instance.budgets.issues()],
     ...describeMemory(replicaSet),
     ...describeStranded(replicaSet),
     rebalancers: replicaSet?.rebalancer.views() ?? [],

@@ -46,6 +46,8 @@ import { readBootId } from '../foundation/machine.ts';
 import { systemRandom } from '../foundation/random.ts';
 import { TaskRegistry } from '../foundation/task-registry.ts';
 import { within } from '../foundation/within.ts';
+import { stallLimitMs } from '../functions/core/default-limits.ts';
+import { FunctionBudgets } from '../functions/function-budgets.ts';
 import { HeldLeadership } from '../launcher/held-leadership.ts';
 import { connectToLauncher } from '../launcher/parent.ts';
 import { instanceMethods } from '../membership/peer-methods.ts';
@@ -173,6 +175,7 @@ export class Instance {
   readonly #backups: BackupServices;
   readonly #metrics: MetricsService;
   readonly #tracing: Tracing | undefined;
+  readonly #budgets: FunctionBudgets;
   readonly #services: RoleServices;
   readonly #webUi: WebUiServices;
   readonly #roles: RoleHost;
@@ -265,7 +268,15 @@ export class Instance {
           mayPropagate: () => this.#membership.capabilities.has('tolerant-readers'),
         })
       : undefined;
+    this.#budgets = new FunctionBudgets({
+      clock: systemClock,
+      logger: this.#logger,
+      budget: this.#settings.functionBudget,
+      memoryLimitBytes: this.#settings.memoryLimitBytes,
+      stallMs: () => stallLimitMs(topologyOf(this.#config.active), this.#identity.uuid),
+    });
     this.#services = new RoleServices({
+      budgets: this.#budgets,
       uuid: this.#identity.uuid,
       name: this.#settings.instanceName,
       options: options.application ?? new Map(),
@@ -689,6 +700,7 @@ export class Instance {
       rotation: this.#rotation,
       keyring: this.#keyring,
       tls: this.#tls,
+      budgets: this.#budgets,
     });
   }
 

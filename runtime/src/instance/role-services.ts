@@ -22,6 +22,7 @@ import type { Leaders } from '../failover/ask-leader.ts';
 import { type Clock, systemClock } from '../foundation/clock.ts';
 import type { Logger } from '../foundation/logger.ts';
 import { systemRandom } from '../foundation/random.ts';
+import type { FunctionBudgets } from '../functions/function-budgets.ts';
 import { FunctionRouter } from '../functions/function-router.ts';
 import { FunctionStorage } from '../functions/function-storage.ts';
 import { ReceiptReleases } from '../functions/receipt-releases.ts';
@@ -58,6 +59,7 @@ export interface RoleServicesOptions {
   readonly exposesErrors: boolean;
   readonly allowsCallroWrites: boolean;
   readonly receipts: ReceiptLimits;
+  readonly budgets: FunctionBudgets;
   /** The clock of functions, jobs and streams. */
   readonly applicationClock: Clock;
   /** Whether every instance has a runtime with jobs and streams. */
@@ -175,6 +177,7 @@ export class RoleServices {
     const replicaSetUuid = () => replicaSet()?.replicaSetUuid;
     this.forwarder = new WriteForwarder({ ...common, ownUuid: uuid, replicaSetUuid, storage });
     this.functions = new FunctionRouter({
+      budgets: options.budgets,
       router: this.router,
       callHere: (call) => this.#callHere(call),
       releases: new ReceiptReleases({
@@ -194,6 +197,7 @@ export class RoleServices {
       roles: () => this.host.definitions.values(),
       clock: options.applicationClock,
       limits: options.receipts,
+      budgets: options.budgets,
       jobs: () => this.work.jobs.storage,
       leftMs: () => this.#requireReplicaSet().buckets.queue.leftMs(),
     });

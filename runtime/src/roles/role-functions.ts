@@ -1,4 +1,5 @@
 /** Validates the `functions` that a role declares, because Node runs TypeScript without checking types. */
+import { z } from 'zod';
 import { didYouMean } from '../foundation/suggest.ts';
 import type { AnyFunction, FunctionKind } from './api/define-function.ts';
 import type { RoleDefinition } from './api/define-role.ts';
@@ -7,6 +8,12 @@ type Declaring = Pick<
   RoleDefinition,
   'name' | 'functions' | 'rpc' | 'dependencies' | 'jobs' | 'streams'
 >;
+
+const limit = z.number().positive().optional();
+
+export const budgetSchema: z.ZodType = z
+  .strictObject({ timeMs: limit, writtenBytes: limit, memoryBytes: limit, resultBytes: limit })
+  .optional();
 
 const REQUIRED: Readonly<Record<FunctionKind, readonly ('by' | 'run' | 'merge')[]>> = {
   mutation: ['by', 'run'],
@@ -64,8 +71,10 @@ function faultOfOptions(definition: Partial<AnyFunction>, kind: FunctionKind): s
     if (schema !== undefined && typeof schema.safeParse !== 'function')
       return `"${option}" must be a zod schema`;
   }
+  if (!budgetSchema.safeParse(definition.budget).success)
+    return '"budget" may only have timeMs, writtenBytes, memoryBytes and resultBytes, each a positive number';
   const ofKind = kind === 'query' ? ['preferReplica'] : [];
-  const known = ['kind', 'input', 'output', 'description', ...REQUIRED[kind], ...ofKind];
+  const known = ['kind', 'input', 'output', 'description', 'budget', ...REQUIRED[kind], ...ofKind];
   const other = Object.keys(definition).find((key) => !known.includes(key));
   return other && `a ${kind} has no option "${other}"${didYouMean(other, known)}`;
 }

@@ -7,6 +7,7 @@ import { BUCKET_ID } from '../storage/core/buckets/sharding-metadata.ts';
 import type { RoleDefinition } from './api/define-role.ts';
 import type { AnyStream } from './api/define-stream.ts';
 import type { AnyJob } from './api/defined-job.ts';
+import { budgetSchema } from './role-functions.ts';
 
 type Declaring = Pick<RoleDefinition, 'name' | 'jobs' | 'streams'>;
 
@@ -38,7 +39,7 @@ const common = {
 
 const jobShapes: Readonly<Record<JobKind, z.ZodRawShape>> = {
   handler: { ...common, run: callback, concurrency, timeoutMs: duration },
-  mutation: { ...common, run: callback, by: callback, concurrency },
+  mutation: { ...common, run: callback, by: callback, concurrency, budget: budgetSchema },
   external: { ...common, leaseMs: duration },
 };
 

@@ -1,5 +1,6 @@
 /** Defines the `functions` of a role, which run on the storage that holds the data (`docs/reference/functions.md`). */
 import type { z } from 'zod';
+import type { Budget } from '../../foundation/budget.ts';
 import type { Logger } from '../../foundation/logger.ts';
 import type { ReadTransaction, Transaction } from './transaction.ts';
 
@@ -33,6 +34,8 @@ interface WithInput<Schema> {
   readonly input?: Schema;
   /** The summary of the function in the OpenAPI document. */
   readonly description?: string;
+  /** The limits on one run. Default: those of the application, from the options `function_*_limit`. */
+  readonly budget?: Budget;
 }
 
 interface WithOutput<Output> {
@@ -91,6 +94,7 @@ export interface AnyFunction {
   readonly input?: z.ZodType;
   readonly output?: z.ZodType;
   readonly description?: string;
+  readonly budget?: Budget;
   readonly preferReplica?: boolean;
   readonly by?: (input: unknown) => unknown;
   readonly run: (tx: Transaction, input: unknown, context: FunctionContext) => unknown;

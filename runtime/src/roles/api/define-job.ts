@@ -1,5 +1,6 @@
 /** Defines the `jobs` of a role (`docs/reference/jobs.md`). */
 import type { z } from 'zod';
+import type { Budget } from '../../foundation/budget.ts';
 import type { FunctionContext, ShardingKey, Synchronous } from './define-function.ts';
 import type { AnyJob, Backoff, DefinedJob, ExternalJob } from './defined-job.ts';
 import type { RoleContext } from './role-context.ts';
@@ -57,6 +58,8 @@ export interface JobOptions<Schema extends z.ZodType>
 export interface MutationJobOptions<Schema extends z.ZodType> extends CommonOptions<Schema> {
   /** Returns the sharding key whose rows the job changes. It may differ from the key that enqueues the job. */
   readonly by: (input: z.output<Schema>) => ShardingKey;
+  /** The limits on one run. Default: those of the application, from the options `function_*_limit`. */
+  readonly budget?: Budget;
   /** How many of these jobs the leader of each replica set sends at once. Default: 256. */
   readonly concurrency?: number;
   readonly run: (

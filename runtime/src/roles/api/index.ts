@@ -1,6 +1,7 @@
 export { hasRight, type Identity, type Right } from '../../auth/core/identity.ts';
 export { callerOf, needs } from '../../auth/route-rights.ts';
 export { AppError, type AppErrorOptions } from '../../foundation/app-error.ts';
+export type { Budget } from '../../foundation/budget.ts';
 export { ClusterError, type ErrorCode } from '../../foundation/errors.ts';
 export { DateTime } from '../../net/core/values/datetime.ts';
 export { Decimal, decimal } from '../../net/core/values/decimal.ts';

@@ -185,6 +185,30 @@ export const optionDefinitions = {
     description:
       'Let functions write when they are [called for reading](role-api.md#calls-by-bucket), with a warning. A retry can repeat such a write, so new applications set this to `false`.',
   },
+  function_time_limit: {
+    type: 'number',
+    default: 0,
+    description:
+      'The CPU time that one run of a function may take, in seconds. 0 stops it only before it [costs the leadership or the deadline](functions.md#budgets).',
+  },
+  function_write_limit: {
+    type: 'number',
+    default: 0,
+    description:
+      'The bytes that one run of a mutation may write. 0 means as many as fit in the memory limit.',
+  },
+  function_memory_limit: {
+    type: 'number',
+    default: 0,
+    description:
+      'The bytes of memory that one run of a function may take. 0 means 70% of the JavaScript heap limit.',
+  },
+  function_result_limit: {
+    type: 'number',
+    default: 0,
+    description:
+      'The size of the result of a function, in bytes. 0 means the maximum: 16 MiB for a mutation, and 64 MiB for a query.',
+  },
   receipt_memory: {
     type: 'number',
     default: 0,
@@ -284,6 +308,10 @@ export interface InstanceOptions {
   readonly exposesErrors: boolean;
   readonly connectionsLimit: number;
   readonly callroWrites: boolean;
+  /** The application's limits on one run of a function. A limit that is not set is absent. */
+  readonly functionBudget: Readonly<
+    Partial<Record<'timeMs' | 'writtenBytes' | 'memoryBytes' | 'resultBytes', number>>
+  >;
   readonly receipts: {
     readonly bytes: number;
     readonly keysUseFreeMemory: boolean;
@@ -382,6 +410,7 @@ export function buildInstanceOptions(
     exposesErrors: read.flag('expose_errors'),
     connectionsLimit: readAtLeast(read, 'connections_limit', 1),
     callroWrites: read.flag('callro_writes'),
+    functionBudget: readFunctionBudget(read),
     receipts: readReceipts(read, readRowMemory(given, memoryLimitBytes)),
     consoleSocket: read.text('console_sock'),
     consoleRemote: read.flag('console_remote'),
@@ -526,6 +555,16 @@ function readRowMemory(given: ReadonlyMap<string, OptionValue>, limitBytes: numb
   return given.has('memtx_memory') || limitBytes === Infinity
     ? readAtLeast(reader(given), 'memtx_memory', ROW_MEMORY_MIN_BYTES)
     : rowMemoryFor(limitBytes);
+}
+
+function readFunctionBudget(read: Reader): InstanceOptions['functionBudget'] {
+  const limits = {
+    timeMs: 1000 * readAtLeast(read, 'function_time_limit', 0),
+    writtenBytes: readAtLeast(read, 'function_write_limit', 0),
+    memoryBytes: readAtLeast(read, 'function_memory_limit', 0),
+    resultBytes: readAtLeast(read, 'function_result_limit', 0),
+  };
+  return Object.fromEntries(Object.entries(limits).filter(([, limit]) => limit > 0));
 }
 
 function readReceipts(

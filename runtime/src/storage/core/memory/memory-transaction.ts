@@ -109,6 +109,11 @@ export class MemoryTransaction implements OpenTransaction {
     return tupleBytes + size * overhead;
   }
 
+  /** The size of the WAL rows that wait for the next batch, including those of this transaction. */
+  get bufferedBytes(): number {
+    return this.#engine.rows.byteLength;
+  }
+
   /** The memory that rows and indexes need, and their limit. */
   get memoryUse(): MemoryUse {
     const { memory } = this.#engine;

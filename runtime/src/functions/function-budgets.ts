@@ -1,0 +1,178 @@
+/** Gives each run of a function its limits, runs it under them, and reports the functions that reach or near them. */
+import type { Issue } from '../contract/instance-status.ts';
+import { type Budget, MIB, showBytes } from '../foundation/budget.ts';
+import type { Clock } from '../foundation/clock.ts';
+import { ClusterError } from '../foundation/errors.ts';
+import type { Logger } from '../foundation/logger.ts';
+import { type ProcessUsage, RUN_MEMORY_BYTES, systemUsage } from '../foundation/process-usage.ts';
+import { type RunLimits, runGuarded } from '../foundation/running-code.ts';
+import type { AnyFunction } from '../roles/api/define-function.ts';
+import { CallMeter, type Gauges, type MeteredRun } from './call-meter.ts';
+import { defaultTimeMs, RESULT_BYTES_MAX } from './core/default-limits.ts';
+
+export interface FunctionBudgetsOptions {
+  readonly clock: Clock;
+  readonly logger?: Logger;
+  /** The application's limits, which a function's own `budget` overrides. */
+  readonly budget?: Budget;
+  readonly memoryLimitBytes?: number;
+  /** Returns how long this instance may stall before another takes its place. */
+  readonly stallMs?: () => number;
+  /** Returns the name of an instance that was lost while it ran this call, if there is one. */
+  readonly victimOf?: (fn: string, fingerprint: number) => string | undefined;
+  readonly usage?: ProcessUsage;
+}
+
+export interface BudgetedRun extends MeteredRun {
+  readonly meter: CallMeter;
+}
+
+/** A run is reported from this usage on, or from half of its limit if that is less. */
+const WARN_MS = 1000;
+const WARN_WRITTEN_BYTES = 16 * MIB;
+const ISSUE_MS = 300_000;
+const LOG_EVERY_MS = 60_000;
+
+/** Reading the CPU time takes a system call, so runs that start within this time share one reading. */
+const CPU_READING_MS = 10;
+
+interface Finding {
+  readonly message: string;
+  readonly atMs: number;
+  readonly loggedMs: number;
+}
+
+export class FunctionBudgets implements Gauges {
+  readonly clock: Clock;
+  readonly memoryLimitBytes: number;
+  readonly #options: FunctionBudgetsOptions;
+  readonly #usage: ProcessUsage;
+  readonly #findings = new Map<string, Finding>();
+  #cpuMs = 0;
+  #cpuReadMs = Number.NEGATIVE_INFINITY;
+
+  constructor(options: FunctionBudgetsOptions) {
+    this.#options = options;
+    this.#usage = options.usage ?? systemUsage;
+    this.clock = options.clock;
+    this.memoryLimitBytes = options.memoryLimitBytes ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** Returns the limits of a function whose caller waits for `waitsMs`. */
+  limitsOf(definition: Pick<AnyFunction, 'kind' | 'budget'>, waitsMs?: number): Required<Budget> {
+    const own = definition.budget ?? NO_BUDGET;
+    const shared = this.#options.budget ?? NO_BUDGET;
+    const resultMax = RESULT_BYTES_MAX[definition.kind === 'mutation' ? 'write' : 'read'];
+    return {
+      timeMs: own.timeMs ?? shared.timeMs ?? this.#defaultMs(waitsMs),
+      writtenBytes: own.writtenBytes ?? shared.writtenBytes ?? Number.POSITIVE_INFINITY,
+      memoryBytes: own.memoryBytes ?? shared.memoryBytes ?? RUN_MEMORY_BYTES,
+      resultBytes: Math.min(own.resultBytes ?? shared.resultBytes ?? resultMax, resultMax),
+    };
+  }
+
+  /** Returns the limits of a job or stream handler. The application's limits for functions only ever raise them. */
+  handlerLimits(): RunLimits {
+    const { timeMs = 0, memoryBytes = 0 } = this.#options.budget ?? NO_BUDGET;
+    return {
+      timeMs: Math.max(timeMs, this.#defaultMs(undefined)),
+      memoryBytes: Math.max(memoryBytes, RUN_MEMORY_BYTES),
+    };
+  }
+
+  start(fn: string, limits: Required<Budget>, engine: MeteredRun['engine']): BudgetedRun {
+    const startedMs = this.clock.monotonicMs();
+    if (startedMs - this.#cpuReadMs > CPU_READING_MS) {
+      this.#cpuMs = this.#usage.cpuMs();
+      this.#cpuReadMs = startedMs;
+    }
+    const run = { fn, limits, startedMs, gauges: this, engine, meter: UNSTARTED };
+    run.meter = new CallMeter(run);
+    return run;
+  }
+
+  /** Calls `work`, which returns the encoded result. Throws BUDGET_EXCEEDED if the run must be rolled back. */
+  enforce(run: BudgetedRun, fingerprint: number, work: () => Uint8Array): Uint8Array {
+    const { fn, limits, meter } = run;
+    try {
+      const victim = this.#options.victimOf?.(fn, fingerprint);
+      if (victim !== undefined) throw suspected(fn, victim);
+      const result = runGuarded(fn, work, limits, fingerprint);
+      meter.finish(result.length);
+      this.#warnIfLarge(run);
+      return result;
+    } catch (thrown) {
+      const error = meter.exceeded ?? thrown;
+      if (isBudgetExceeded(error)) this.#note(fn, error.message);
+      throw error;
+    }
+  }
+
+  /** Calls application code that runs outside a transaction: a schema, `by` or `merge`. */
+  enforceOutside<T>(fn: string, limits: RunLimits, work: () => T): T {
+    try {
+      return runGuarded(fn, work, limits);
+    } catch (error) {
+      if (isBudgetExceeded(error)) this.#note(fn, error.message);
+      throw error;
+    }
+  }
+
+  cpuMsSince(startedMs: number): number {
+    return this.#usage.cpuMs() - this.#cpuMs - (startedMs - this.#cpuReadMs);
+  }
+
+  residentBytes(): number {
+    return this.#usage.residentBytes();
+  }
+
+  issues(): readonly Issue[] {
+    const sinceMs = this.clock.monotonicMs() - ISSUE_MS;
+    return [...this.#findings.values()]
+      .filter(({ atMs }) => atMs > sinceMs)
+      .map(({ message }) => ({ level: 'warning', topic: 'functions', message }));
+  }
+
+  #defaultMs(waitsMs: number | undefined): number {
+    return defaultTimeMs(this.#options.stallMs?.() ?? Number.POSITIVE_INFINITY, waitsMs);
+  }
+
+  #warnIfLarge({ fn, limits, meter, startedMs }: BudgetedRun): void {
+    const warnMs = Math.min(WARN_MS, limits.timeMs / 2);
+    const cpuMs = meter.elapsedMs > warnMs ? this.cpuMsSince(startedMs) : 0;
+    if (cpuMs > warnMs)
+      this.#note(
+        fn,
+        `${fn} blocked the instance for ${Math.round(cpuMs)} ms, and is stopped at ${Math.round(limits.timeMs)} ms. Split its work into several calls.`,
+      );
+    else if (meter.writtenBytes > Math.min(WARN_WRITTEN_BYTES, limits.writtenBytes / 2))
+      this.#note(
+        fn,
+        `${fn} wrote ${showBytes(meter.writtenBytes)} in one transaction, and is stopped if it outgrows its budget or the memory of the instance. Write the rows in several calls.`,
+      );
+  }
+
+  #note(fn: string, message: string): void {
+    const atMs = this.clock.monotonicMs();
+    let loggedMs = this.#findings.get(fn)?.loggedMs ?? Number.NEGATIVE_INFINITY;
+    if (atMs - loggedMs >= LOG_EVERY_MS) {
+      loggedMs = atMs;
+      this.#options.logger?.warn({ fn, finding: message }, 'a function strains its budget');
+    }
+    this.#findings.set(fn, { message, atMs, loggedMs });
+  }
+}
+
+const NO_BUDGET: Budget = {};
+const UNSTARTED = new CallMeter();
+
+export function isBudgetExceeded(error: unknown): error is ClusterError {
+  return error instanceof ClusterError && error.code === 'BUDGET_EXCEEDED';
+}
+
+function suspected(fn: string, victim: string): ClusterError {
+  return new ClusterError('BUDGET_EXCEEDED', {
+    message: `${fn} was not run, because ${victim} hung or died while it ran the same call. Correct the function or the input before you try again.`,
+    details: { fn, limit: 'process' },
+  });
+}
