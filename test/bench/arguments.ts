@@ -6,6 +6,7 @@ export const suiteNames = [
   ...(['rebalance', 'sharding', 'shards', 'backup', 'admin'] as const),
   ...(['footprint', 'release', 'fleet', 'tls', 'functions', 'shop', 'memory', 'transfer'] as const),
   'capture',
+  'sustained',
   'large-key',
   'develop',
   'scale',
@@ -71,6 +72,7 @@ Suites
   tls           crud.* with TLS between the instances, beside plaintext
   functions     CPU time of a mutation, queries, scans and YCSB E, beside the same logic in Lua on Tarantool
   shop          the shop's checkout over HTTP, beside Fastify with a transaction or a stored function in PostgreSQL
+  sustained     minutes of the shop's deposits at full speed: errors, the longest pause, and whether the rate lasts
   memory        memory per row apart from the fixed cost, beside Tarantool
   capture       inserts with a change stream on their space or on another, beside inserts without a stream
   shards        memory and latency of a router in front of 1 to 40 replica sets
@@ -83,8 +85,8 @@ Suites
 
 Options
   --rounds=N       measure everything N times and show medians (5; start, rebalance, large-key, backup, transfer, ycsb, keys, shop, memory: 3)
-  --seconds=N      of each measurement, after a warm-up (1; shop: 5)
-  --rows=N         in the space before it is measured (1000000; replication, sharding, release, tls: 100000; rebalance, ycsb, keys: 200000; large-key: 300000; transfer: 500000; scale: 10000; jobs, functions: 20000; shop: 2000 customers)
+  --seconds=N      of each measurement, after a warm-up (1; sustained: 180; shop: 5)
+  --rows=N         in the space before it is measured (1000000; replication, sharding, release, tls: 100000; rebalance, ycsb, keys: 200000; large-key: 300000; transfer: 500000; scale: 10000; jobs, functions: 20000; shop, sustained: 2000 customers)
   --sizes=N,N      growth, backup: numbers of rows (100000,1000000,10000000); fleet: of replica sets (50,500); shards: (1,5,10,20,40); failover: of idle instances (5,20,50)
   --instances=N    scale: the size of the cluster before it grows by a tenth; at least 6 (100)
   --keep=DIR       scale: keep all logs there, and CPU profiles of a router and a storage leader
@@ -131,6 +133,7 @@ const ROWS: Readonly<Partial<Record<SuiteName, number>>> = {
   tls: 100_000,
   functions: 20_000,
   shop: 2000,
+  sustained: 2000,
   transfer: 500_000,
   scale: 10_000,
   jobs: 20_000,
@@ -148,7 +151,7 @@ const ROUNDS: Readonly<Partial<Record<SuiteName, number>>> = {
   memory: 3,
 };
 const ROUNDS_USUAL = 5;
-const SECONDS: Readonly<Partial<Record<SuiteName, number>>> = { shop: 5 };
+const SECONDS: Readonly<Partial<Record<SuiteName, number>>> = { sustained: 180, shop: 5 };
 
 class Refusal extends Error {}
 

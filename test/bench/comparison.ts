@@ -13,6 +13,7 @@ export type Unit =
   | 'seconds'
   | 'cpu-seconds'
   | 'bytes'
+  | 'count'
   | 'percent';
 
 export interface Goal {

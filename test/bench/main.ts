@@ -44,6 +44,7 @@ import { runShop } from './shop.ts';
 import { runStart } from './start.ts';
 import { runStorage } from './storage.ts';
 import { runRecovery } from './storage-recovery.ts';
+import { runSustained } from './sustained.ts';
 import { runTls } from './tls.ts';
 import { runTransfer } from './transfer.ts';
 import { runYcsb } from './ycsb.ts';
@@ -78,6 +79,7 @@ const suites = {
   functions: runFunctions,
   shop: runShop,
   memory: runRowMemory,
+  sustained: runSustained,
   capture: runCapture,
   jobs: runJobs,
   transfer: runTransfer,

@@ -227,6 +227,8 @@ export function renderFigure(figure: number | null, unit: Unit): string {
       return figure >= 1024 ** 2
         ? `${(figure / 1024 ** 2).toFixed(0)} MiB`
         : `${figure.toFixed(0)} B`;
+    case 'count':
+      return figure.toFixed(0);
     case 'percent':
       return `${figure.toFixed(2)} %`;
   }

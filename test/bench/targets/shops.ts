@@ -25,7 +25,7 @@ export interface Shop {
   tune?(): Promise<void>;
 }
 
-const BALANCE = 1e12;
+export const BALANCE = 1e12;
 const POSTGRES_SETTINGS = [
   'synchronous_commit=remote_write',
   // Images of full pages protect against a machine crash, which a server without fsync does not survive anyway.
@@ -34,7 +34,14 @@ const POSTGRES_SETTINGS = [
   'max_wal_size=4GB',
 ];
 
-export async function startTonearmShop({ resources, options }: Session): Promise<Shop> {
+interface ShopCluster {
+  readonly cluster: LocalCluster;
+  readonly addresses: string;
+  readonly orders: () => Promise<number>;
+}
+
+/** Starts the cluster, and registers the customers `customer-1`, `customer-2` and so on. */
+export async function startShopCluster({ resources, options }: Session): Promise<ShopCluster> {
   const cluster = resources.use(
     await LocalCluster.start({
       provider: 'stateboard',
@@ -45,8 +52,7 @@ export async function startTonearmShop({ resources, options }: Session): Promise
       environment: { TONEARM_LOG_LEVEL: 'info', TONEARM_WAL_MODE: 'write' },
     }),
   );
-  const leader = await cluster.settled(0);
-  const followers = cluster.storages.flat().filter((instance) => instance !== leader);
+  await cluster.settled(0);
   const addresses = `127.0.0.1:${cluster.router.port}`;
   const client = resources.use(await connect({ addresses, password: COOKIE, timeoutMs: 60_000 }));
   const store = client.role<typeof shop>('app.roles.shop');
@@ -59,13 +65,20 @@ export async function startTonearmShop({ resources, options }: Session): Promise
     }
   };
   await Promise.all(Array.from({ length: 32 }, register));
+  return { cluster, addresses, orders: async () => (await store.report({ since: 0 })).orders };
+}
+
+export async function startTonearmShop(session: Session): Promise<Shop> {
+  const { cluster, orders } = await startShopCluster(session);
+  const leader = await cluster.settled(0);
+  const followers = cluster.storages.flat().filter((instance) => instance !== leader);
   return {
     url: cluster.router.url,
     cpuSeconds: () => [cluster.router, leader, ...followers].map(({ pid }) => cpuOfFamily(pid)),
     async orders() {
       const { replicaSet } = await leader.status();
       assert.equal(replicaSet?.inSync.length, 2, 'The follower has left the in-sync set.');
-      return (await store.report({ since: 0 })).orders;
+      return orders();
     },
   };
 }
