@@ -37,7 +37,7 @@ const increment = mutation({
     ' '.repeat(size),
   ],
 });
-const role: RoleDefinition = { name: 'counting', functions: { increment } as never };
+const role: RoleDefinition = { name: 'counting', functions: { increment } };
 
 class World {
   now = 1_700_000_000_000;
@@ -76,7 +76,7 @@ class World {
         router: { ask } as never,
         isSupported: () => this.releases,
       }),
-      roles: () => roles as never,
+      roles: () => roles,
       topology: () => topology as never,
       clock,
       random: new SeededRandom(1),
