@@ -8,6 +8,7 @@ export const suiteNames = [
   'capture',
   'sustained',
   'large-key',
+  'overload',
   'develop',
   'scale',
   'ycsb',
@@ -68,6 +69,7 @@ Suites
   failover      gaps, failed and lost writes after faults; what an idle cluster costs
   rebalance     how long a second replica set takes until it has its share of 1500 buckets, under load
   large-key     the longest write pause of one key while its rows move to another replica set
+  overload      what a storage completes at 3 and 10 times its capacity, and how soon it is normal afterwards
   sharding      rows through a router, by crud.* and over HTTP, beside Tarantool without one
   tls           crud.* with TLS between the instances, beside plaintext
   functions     CPU time of a mutation, queries, scans and YCSB E, beside the same logic in Lua on Tarantool

@@ -20,6 +20,7 @@ import { runJobs } from './jobs.ts';
 import { runJoin } from './join.ts';
 import { runKeys } from './keys.ts';
 import { renderLargeKey, runLargeKey } from './large-key.ts';
+import { renderOverload, runOverload } from './overload.ts';
 import { type Pause, runPauses } from './pauses.ts';
 import { type RebalanceFigure, runRebalance } from './rebalance.ts';
 import { runRelease } from './release.ts';
@@ -155,11 +156,18 @@ function readEarlier(file: string): readonly EarlierRatio[] {
   });
 }
 
-function isMove(suite: string): suite is 'rebalance' | 'large-key' {
-  return suite === 'rebalance' || suite === 'large-key';
+function isUnderLoad(suite: string): suite is 'rebalance' | 'large-key' | 'overload' {
+  return suite === 'rebalance' || suite === 'large-key' || suite === 'overload';
 }
 
-async function runMove(options: BenchOptions): Promise<void> {
+async function runUnderLoad(options: BenchOptions): Promise<void> {
+  if (options.suite === 'overload') {
+    const report = await withSession(options, 'overload', async (session) => ({
+      overload: await runOverload(session),
+    }));
+    print(report, renderOverload(report.overload));
+    return;
+  }
   if (options.suite === 'large-key') {
     const report = await withSession(options, 'large-key', async (session) => ({
       largeKey: await runLargeKey(session),
@@ -191,8 +199,8 @@ async function run(options: BenchOptions): Promise<void> {
     print(report, renderPauses(report.pauses));
     return;
   }
-  if (isMove(options.suite)) {
-    await runMove(options);
+  if (isUnderLoad(options.suite)) {
+    await runUnderLoad(options);
     return;
   }
   if (options.suite === 'shards') {

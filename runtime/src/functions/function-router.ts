@@ -11,7 +11,7 @@ import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { Random } from '../foundation/random.ts';
 import { didYouMean } from '../foundation/suggest.ts';
-import { isNotExecuted, maySucceedSoon } from '../net/core/execution-proof.ts';
+import { isNotExecuted, isOverloaded, maySucceedSoon } from '../net/core/execution-proof.ts';
 import { decode } from '../net/core/msgpack/decode.ts';
 import type { AnyFunction } from '../roles/api/define-function.ts';
 import type { MutationCallOptions } from '../roles/api/function-client.ts';
@@ -359,13 +359,13 @@ function attemptOf(sending: Sending, timeoutMs: number): BucketCall {
  */
 function isWorthRetrying(error: unknown, { isIdempotencyKey }: Sending): boolean {
   if (!(error instanceof ClusterError)) return false;
-  if (error.code === 'OVERLOADED') return false;
   if (error.code === 'RECEIPTS_FULL') return !isIdempotencyKey;
   return error.code === 'OUTCOME_UNKNOWN' || isPassing(error);
 }
 
 function isPassing(error: unknown): boolean {
-  return error instanceof ClusterError && (maySucceedSoon(error) || isNotExecuted(error));
+  if (!(error instanceof ClusterError) || isOverloaded(error)) return false;
+  return maySucceedSoon(error) || isNotExecuted(error);
 }
 
 function failureOf({ role, name }: FunctionCall, mayHaveRun: boolean, error: unknown): Error {

@@ -89,6 +89,7 @@ export class JobCalls {
       } catch (error) {
         if (!isWorthRetrying(error, isOnce)) throw lost ?? error;
         if (error.code === 'OUTCOME_UNKNOWN') lost = error;
+        if (error.code === 'OVERLOADED') delayMs = RETRY_DELAY_MS_MAX;
         if (signal?.aborted === true || clock.monotonicMs() + delayMs >= deadlineMs)
           throw lost ?? error;
       }

@@ -201,6 +201,7 @@ export class MetricsService {
       standby: replicaSet?.standby.figures(),
       engine: replicaSet?.storage.engineStats(),
       sent: replicaSet?.buckets.sent,
+      queue: replicaSet?.buckets.queue,
       binaryPort: options.binaryPort(),
       crud: options.crud(),
       functions: options.functions(),

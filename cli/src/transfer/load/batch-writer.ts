@@ -6,6 +6,7 @@
  * insert did succeed, the retry fails as a duplicate. The stored row is then compared with the sent one, and counts as
  * imported if they are equal.
  */
+import { setTimeout as delay } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { decode, encode, type Tuple, type Value } from '@tonearm/runtime/wire';
 import { CommandError } from '../../command-error.ts';
@@ -18,6 +19,7 @@ import type { Send } from './destination.ts';
 export type OnConflict = 'reject' | 'skip' | 'replace';
 
 const ATTEMPTS = 3;
+const OVERLOAD_PAUSE_MS = 2000;
 const PARALLEL_READS = 16;
 /** The error codes that reject a single row. Any other error is about the cluster. */
 const ROW_ERRORS = ['TUPLE_INVALID', 'DUPLICATE_KEY', 'REQUEST_INVALID'];
@@ -31,6 +33,7 @@ const NOT_WRITTEN = [
   'STREAM_FULL',
   'DISK_FULL',
   'READ_ONLY',
+  'OVERLOADED',
 ];
 const MAY_BE_STORED =
   'the outcome of its write is unknown, and a cluster older than 0.3.0 cannot repeat it safely. Check whether the row is stored before you import it again.';
@@ -128,6 +131,7 @@ export class BatchWriter {
       const failure = errors.find((error) => error !== undefined && !isOfRow(error));
       if (failure !== undefined && attempt === ATTEMPTS)
         throw new CommandError(`${failure.err} (${failure.code})`);
+      if (failure?.code === 'OVERLOADED') await delay(attempt * OVERLOAD_PAUSE_MS);
     }
   }
 

@@ -52,6 +52,12 @@ export interface KnownIndex extends Pick<KnownSpace, 'schemaVersion' | 'id'> {
   readonly topology: Topology;
 }
 
+/**
+ * A plain request has no deadline and bypasses the storage's queue. Once this many requests are unanswered, calls take
+ * the general path, on which the storage can shed them.
+ */
+const IN_FLIGHT_MAX = 32_768;
+
 /** The leader of a replica set and the connection to it. A target is replaced when either changes. */
 export class FastPathTarget {
   readonly gate: ReplicaSetGate;
@@ -74,7 +80,7 @@ export class FastPathTarget {
   }
 
   get isUsable(): boolean {
-    return this.gate.isCalm && this.link.isReady;
+    return this.gate.isCalm && this.link.isReady && this.link.requestsInFlight < IN_FLIGHT_MAX;
   }
 
   /** Whether a call may be sent to this leader now. It is false if the router would make the call wait for a leader. */

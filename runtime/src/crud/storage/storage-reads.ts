@@ -22,6 +22,7 @@ import type {
   SelectResult,
   Stale,
 } from '../core/storage-messages.ts';
+import { LongScans } from './long-scans.ts';
 import { type MadeFor, openCrudSpace } from './storage-spaces.ts';
 
 export interface StorageReadsOptions {
@@ -37,9 +38,11 @@ const STEP_ROWS = 256;
 
 export class StorageReads {
   readonly #options: StorageReadsOptions;
+  readonly #longScans: LongScans;
 
   constructor(options: StorageReadsOptions) {
     this.#options = options;
+    this.#longScans = new LongScans(options.clock);
   }
 
   async get(request: GetRequest): Promise<RowsResult | Stale> {
@@ -112,7 +115,7 @@ export class StorageReads {
     const deadlineMs = clock.monotonicMs() + patienceMs;
     const seenMax = request.seenMax ?? Number.POSITIVE_INFINITY;
     let scan: RowScan | undefined;
-    for (;;) {
+    const slice = async (): Promise<RowScan | Stale | undefined> => {
       const beganMs = clock.monotonicMs();
       const worked = await this.#read(request, (reader, space) => {
         scan ??= new RowScan({ ...scanOf(space, request), ...limits });
@@ -123,7 +126,15 @@ export class StorageReads {
       const isOver = 'kind' in worked || worked.isOver || worked.seen >= seenMax;
       if (isOver || clock.monotonicMs() >= deadlineMs) return worked;
       await clock.sleep(PAUSE_RATIO * (clock.monotonicMs() - beganMs));
-    }
+      return undefined;
+    };
+    const rest = async (): Promise<RowScan | Stale> => {
+      for (;;) {
+        const result = await slice();
+        if (result !== undefined) return result;
+      }
+    };
+    return (await slice()) ?? this.#longScans.run(deadlineMs - clock.monotonicMs(), rest);
   }
 
   #work(

@@ -179,6 +179,32 @@ export const clusterMetrics: readonly BuiltInMetric[] = [
       'Failed attempts to move buckets; they are retried',
       ({ sent }) => sent?.failures,
     ),
+    gauge(
+      'tonearm_call_queue_length',
+      "Calls that wait in the storage's queue",
+      ({ queue }) => queue?.length,
+    ),
+    gauge(
+      'tonearm_call_queue_bytes',
+      'Estimated size of their arguments',
+      ({ queue }) => queue?.bytes,
+    ),
+    counter(
+      'tonearm_call_queue_delayed_total',
+      'Calls that started after waiting in the queue',
+      ({ queue }) => queue?.totals.waited,
+    ),
+    counter(
+      'tonearm_call_queue_delay_seconds_total',
+      'Time that those calls waited',
+      ({ queue }) => queue && queue.totals.waitedMs / 1000,
+    ),
+    counter(
+      'tonearm_call_queue_rejected_total',
+      'Calls that the queue rejected with `OVERLOADED`, by reason: `deadline`, `full` or a lasting `overload`',
+      ({ queue }) => byLabel('reason', queue?.totals.rejected ?? {}),
+      ['reason'],
+    ),
     rebalancer(
       'tonearm_rebalancer_buckets_left',
       'Buckets that are still to move',

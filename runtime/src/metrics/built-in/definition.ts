@@ -12,6 +12,7 @@ import type { StorageFigures } from '../../replication/storage-figures.ts';
 import type { FunctionCounters } from '../../roles/function-stats.ts';
 import type { IprotoServer } from '../../server/iproto/iproto-server.ts';
 import type { SentBuckets } from '../../sharding/buckets/bucket-sender.ts';
+import type { CallQueue } from '../../sharding/queue/call-queue.ts';
 import type { EngineStats } from '../../storage/core/memory/engine-stats.ts';
 import type { DiskSpace } from '../../storage/disk.ts';
 import type { StreamFigures } from '../../streams/stream-service.ts';
@@ -44,6 +45,7 @@ export interface Snapshot {
   readonly jobs?: JobFigures;
   readonly streams?: readonly StreamFigures[];
   readonly sent: Readonly<SentBuckets> | undefined;
+  readonly queue?: Pick<CallQueue, 'length' | 'bytes' | 'totals'> | undefined;
   readonly binaryPort:
     | Pick<IprotoServer, 'counters' | 'connections' | 'requestsInFlight'>
     | undefined;

@@ -12,7 +12,7 @@ import { frameLength, IprotoRequest } from '../core/iproto/request.ts';
 import { MsgpackWriter } from '../core/msgpack/encode.ts';
 import type { PeerConnectionLimits } from './peer-connection.ts';
 import { PeerConnectionPool } from './peer-connection-pool.ts';
-import type { Loss, PeerRequest } from './peer-request.ts';
+import type { Loss, Patience, PeerRequest } from './peer-request.ts';
 
 /** The peer's end of a connection. */
 class Wire implements ByteConnection {
@@ -51,6 +51,12 @@ class Wire implements ByteConnection {
     const out = new MsgpackWriter();
     for (const head of this.#unanswered.splice(0, count)) writeOk(out, head, 1);
     this.#give(out.take());
+  }
+
+  /** Replies to the newest request only. */
+  answerLast(): void {
+    this.#unanswered.unshift(...this.#unanswered.splice(-1));
+    this.answer();
   }
 
   turn(): void {
@@ -125,10 +131,11 @@ class World implements ByteDialer {
     return wire;
   }
 
-  ask(timeoutMs: number): { outcome: string } {
+  ask(timeoutMs: number, patience?: Patience): { outcome: string } {
     const seen = { outcome: 'waits' };
     const request: PeerRequest = {
       type: requestType.CALL,
+      patience,
       writeBody: (out) => out.mapHeader(0),
       answered: ({ code }: PeerReply) => {
         seen.outcome = `answered ${code}`;
@@ -175,6 +182,31 @@ describe('a peer connection', () => {
     assert.deepEqual(asked, Array(2).fill({ outcome: 'answered 0' }));
     assert.equal(world.wires.length, 1);
   });
+
+  for (const [pings, lostMs] of [
+    [0, 2000],
+    [2, 4000],
+    [Infinity, 10_000],
+  ] as const) {
+    it(`lets a patient request wait until ${lostMs} ms if the peer answers ${pings} pings`, async () => {
+      const world = new World();
+      const asked = world.ask(1000, { extraMs: 9000, silenceMs: 2000 });
+      const wire = world.last;
+      wire.greet();
+      for (let answered = 0; asked.outcome === 'waits'; await world.clock.advance(250)) {
+        const { length } = wire.writes;
+        wire.turn();
+        if (wire.writes.length > length && answered++ < pings) wire.answerLast();
+      }
+
+      assert.equal(asked.outcome, 'unknown');
+      assert.ok(
+        Math.abs(world.clock.monotonicMs() - lostMs) <= 500,
+        `${world.clock.monotonicMs()} ms`,
+      );
+      assert.deepEqual(new Set(wire.writes.slice(2).flat()), new Set([PING]));
+    });
+  }
 
   it('sends batches of a large burst before the tick ends', () => {
     const world = new World();

@@ -167,7 +167,7 @@ export class BucketService {
   }
 
   issues(): readonly Issue[] {
-    return this.#moves.issues();
+    return [...this.#moves.issues(), ...this.queue.issues()];
   }
 
   /**

@@ -10,6 +10,7 @@
  * that the storage is back to normal soon after the load ends.
  */
 import { AsyncResource } from 'node:async_hooks';
+import type { Issue } from '../../contract/instance-status.ts';
 import { afterPromises } from '../../foundation/after-tick.ts';
 import type { Clock } from '../../foundation/clock.ts';
 import { estimateBytes } from '../router/core/estimate-bytes.ts';
@@ -19,6 +20,7 @@ import { OverloadWatch } from './core/overload-watch.ts';
 import {
   isOpenEnded,
   laneOf,
+  nameOf,
   overloaded,
   type QueuedCall,
   type Rejection,
@@ -59,6 +61,8 @@ const EXPIRED_MS = 100;
 /** The longest expected wait that is accepted during a lasting overload. A call that has waited twice as long is dropped. */
 const SHORT_WAIT_MS = 400;
 const SWEEP_INTERVAL_MS = 50;
+/** How long the issue stays after a lasting overload. */
+const ISSUE_MS = 10_000;
 
 export class CallQueue {
   /** Totals since the start. `waited` and `waitedMs` count the calls that started after waiting. */
@@ -73,6 +77,7 @@ export class CallQueue {
   #spentMs = 0;
   #unmeasured = 0;
   #isWorking = false;
+  #rejectedName = '';
   #sweptMs = Number.NEGATIVE_INFINITY;
   #deadlineMs = Number.POSITIVE_INFINITY;
 
@@ -96,6 +101,12 @@ export class CallQueue {
    */
   leftMs(): number {
     return this.#deadlineMs - this.#clock.monotonicMs();
+  }
+
+  issues(): readonly Issue[] {
+    if (this.#clock.monotonicMs() - this.#watch.lastedMs > ISSUE_MS) return [];
+    const message = `The storage receives more calls than it can run, and rejects some with OVERLOADED, most recently ${this.#rejectedName}. Make the busiest functions cheaper, or add replica sets.`;
+    return [{ level: 'warning', topic: 'overload', message }];
   }
 
   /** Calls `start` now or later, or rejects with OVERLOADED without calling it. */
@@ -241,6 +252,7 @@ export class CallQueue {
   #reject(call: QueuedCall, why: Rejection, waitMs: number): Promise<never> {
     this.#watch.rejected++;
     this.totals.rejected[why]++;
+    this.#rejectedName = nameOf(call);
     return Promise.reject(overloaded(call, { why, waitMs, replicaSet: this.#options.name() }));
   }
 }

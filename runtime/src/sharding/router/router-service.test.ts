@@ -106,6 +106,14 @@ function failsWith(code: ErrorCode): (error: unknown) => boolean {
 }
 
 describe('RouterService', () => {
+  for (const mode of ['read', 'write'] as const) {
+    it(`does not send a ${mode} again to a storage that is overloaded`, async () => {
+      const { call, asked } = routerWith([notEntered('OVERLOADED'), { value: 42 }]);
+      await assert.rejects(call({ mode }), failsWith('OVERLOADED'));
+      assert.equal(asked.length, 1);
+    });
+  }
+
   it('calls the leader of the owner', async () => {
     const { call, asked } = routerWith([{ value: 42 }]);
     assert.equal(await call(), 42);

@@ -10,6 +10,8 @@ export class OverloadWatch {
   arrived = 0;
   started = 0;
   rejected = 0;
+  /** When the last window of a lasting overload ended. */
+  lastedMs = Number.NEGATIVE_INFINITY;
   #sinceMs = Number.NEGATIVE_INFINITY;
   #strained = 0;
 
@@ -24,6 +26,7 @@ export class OverloadWatch {
     const hasPaused = isIdle && elapsedMs >= 2 * WINDOW_MS;
     const isStrained = this.rejected > 0 && this.arrived > EXCESS_LEAST * this.started;
     this.#strained = isStrained && !hasPaused ? this.#strained + 1 : 0;
+    if (this.isLasting) this.lastedMs = nowMs;
     this.#sinceMs = nowMs;
     this.arrived = this.started = this.rejected = 0;
   }

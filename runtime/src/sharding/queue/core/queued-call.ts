@@ -38,8 +38,13 @@ export function isOpenEnded({ role, fn }: QueuedCall): boolean {
   return !fn.includes('.') && role !== CRUD_STORAGE;
 }
 
+/** Returns the function's name as its callers know it. */
+export function nameOf({ role, fn }: QueuedCall): string {
+  return `${role}.${fn.replace(/^(mutation|query\w*)\./, '')}`;
+}
+
 export function overloaded(
-  { role, fn, timeoutMs }: QueuedCall,
+  call: QueuedCall,
   {
     why,
     waitMs,
@@ -47,11 +52,10 @@ export function overloaded(
   }: { readonly why: Rejection; readonly waitMs: number; readonly replicaSet: string },
 ): Error {
   const retryAfter = Math.min(Math.max(1, Math.ceil(waitMs / 1000)), RETRY_AFTER_MAX);
-  const name = `${role}.${fn.slice(fn.indexOf('.') + 1)}`;
-  const message = `Replica set ${replicaSet} is overloaded: ${REASONS[why]}. It did not run ${name}. Try again in ${retryAfter} s.`;
+  const message = `Replica set ${replicaSet} is overloaded: ${REASONS[why]}. It did not run ${nameOf(call)}. Try again in ${retryAfter} s.`;
   // A router up to version 0.3.0 would report the unknown code as INTERNAL, and would keep resending a call that is
   // marked as not executed. It passes an application's error on unchanged.
-  if (timeoutMs === undefined)
+  if (call.timeoutMs === undefined)
     return new AppError('OVERLOADED', { message, details: { retryAfter } });
   return new ClusterError('OVERLOADED', { message, details: { executed: false, retryAfter } });
 }

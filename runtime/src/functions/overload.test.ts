@@ -1,0 +1,119 @@
+/** Tests what callers see when a storage sheds their calls. */
+import assert from 'node:assert/strict';
+import { after, before, describe, it } from 'node:test';
+import { z } from 'zod';
+import type { OwnRetries } from '../client/calls.ts';
+import { RoleFunctions } from '../client/role-functions.ts';
+import { ClusterError, type ErrorCode } from '../foundation/errors.ts';
+import { mutation } from '../roles/api/define-function.ts';
+import { defineRole } from '../roles/api/define-role.ts';
+import { SeededRandom } from '../testing/seeded-random.ts';
+import { startRole } from '../testing/start-role.ts';
+import { FunctionRouter } from './function-router.ts';
+
+const cell = new Int32Array(new SharedArrayBuffer(4));
+const ran: number[] = [];
+const shed: number[] = [];
+
+const slow = defineRole({
+  name: 'app.slow',
+  functions: {
+    work: mutation({
+      input: z.int(),
+      by: (id) => id,
+      run(_tx, id) {
+        ran.push(id);
+        Atomics.wait(cell, 0, 0, 20);
+      },
+    }),
+  },
+  init(context) {
+    const flood = async (): Promise<object> => {
+      const outcomes = await Promise.allSettled(
+        ids(100).map((id) => context.call(slow).work(id, { timeoutMs: 200 })),
+      );
+      shed.push(
+        ...ids(100).filter(
+          (id) => (outcomes[id] as PromiseRejectedResult).reason?.code === 'OVERLOADED',
+        ),
+      );
+      const last = outcomes.at(-1);
+      if (last?.status === 'rejected') throw last.reason;
+      return {};
+    };
+    context.http.register(async (app) => void app.post('/flood', flood));
+  },
+});
+
+const ids = (count: number): number[] => Array.from({ length: count }, (_, id) => id);
+
+describe('an overloaded storage', () => {
+  const start = () => startRole(slow);
+  let role: Awaited<ReturnType<typeof start>>;
+  before(async () => {
+    role = await start();
+  });
+  after(() => role.stop());
+
+  it("responds to a role's route with 503 and Retry-After, and counts the rejections", async () => {
+    const response = await fetch(`${role.url}/flood`, { method: 'POST' });
+    const { code } = (await response.json()) as { code: string };
+
+    assert.deepEqual([response.status, code], [503, 'OVERLOADED']);
+    assert.match(response.headers.get('retry-after') ?? '', /^[1-9]\d*$/);
+    assert.ok(shed.length >= 90 && shed.every((id) => !ran.includes(id)), `${ran.join()} ran`);
+    const metrics = await (await fetch(`${role.url}/metrics`)).text();
+    assert.match(metrics, /^tonearm_call_queue_rejected_total\{.*reason="deadline".*\} [1-9]/m);
+  });
+});
+
+describe('a mutation that is shed', () => {
+  const clock = { wallMs: () => 0, monotonicMs: () => 0, sleep: async () => undefined };
+  const random = new SeededRandom(1);
+  const errorOf = (code: ErrorCode = 'INTERNAL'): ClusterError =>
+    new ClusterError(code, code === 'OVERLOADED' ? { details: { executed: false } } : {});
+
+  function throughRouter(next: () => ClusterError): Promise<unknown> {
+    const topology = { replicasets: { set: { roles: [slow.name], vshard_group: 'default' } } };
+    const roles = { definitions: new Map([[slow.name, slow]]), enabled: () => [slow.name] };
+    const router = { call: () => Promise.reject(next()), bucketCount: () => 1 };
+    const options = {
+      router,
+      callHere: () => undefined,
+      roles: () => roles,
+      topology: () => topology,
+      clock,
+      random,
+    };
+    const call = { role: slow.name, name: 'work', input: 1, user: 'ada', options: undefined };
+    return new FunctionRouter(options as never).call(call);
+  }
+
+  function throughClient(next: () => ClusterError): Promise<unknown> {
+    const run = async ({ retries }: { readonly retries: OwnRetries }): Promise<never> => {
+      for (;;) {
+        const verdict = retries.judge({ kind: 'refused', error: next() });
+        if (verdict.kind === 'failed') throw verdict.error;
+      }
+    };
+    return new RoleFunctions({ calls: { run }, clock, random } as never).call(
+      'app.slow.work',
+      1,
+      {},
+    );
+  }
+
+  for (const [caller, call] of Object.entries({ router: throughRouter, client: throughClient })) {
+    it(`is not retried by the ${caller}, and proves nothing about an earlier attempt`, async () => {
+      const cases: ErrorCode[][] = [['OVERLOADED'], ['OUTCOME_UNKNOWN', 'OVERLOADED']];
+      for (const codes of cases) {
+        const left: ErrorCode[] = [...codes, 'INTERNAL'];
+        await assert.rejects(
+          call(() => errorOf(left.shift())),
+          { code: codes[0] },
+        );
+        assert.deepEqual(left, ['INTERNAL']);
+      }
+    });
+  }
+});

@@ -1,0 +1,233 @@
+/** Tests a storage's queue on a clock that the calls advance by their cost. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { AppError } from '../../foundation/app-error.ts';
+import type { Clock } from '../../foundation/clock.ts';
+import type { ClusterError } from '../../foundation/errors.ts';
+import { isNotExecuted, thrownWithin } from '../../net/core/execution-proof.ts';
+import { errorToSend } from '../../net/core/internal-codec.ts';
+import { CallQueue } from './call-queue.ts';
+import type { BacklogLimits } from './core/backlog.ts';
+import type { QueuedCall } from './core/queued-call.ts';
+
+interface Sent {
+  readonly sentMs: number;
+  ranMs?: number;
+  rejectedMs?: number;
+  error?: ClusterError;
+}
+
+class Storage implements Clock {
+  nowMs = 0;
+  longestTurnMs = 0;
+  readonly queue: CallQueue;
+  #sleepers: (() => void)[] = [];
+  #buckets = 0;
+
+  constructor(limits?: BacklogLimits) {
+    this.queue = new CallQueue({ clock: this, name: () => 'storage-1', ...(limits && { limits }) });
+  }
+
+  readonly monotonicMs = (): number => this.nowMs;
+  readonly wallMs = this.monotonicMs;
+  readonly sleep = (): Promise<void> => new Promise((resolve) => this.#sleepers.push(resolve));
+
+  send(costMs: number, fields: Partial<QueuedCall> = {}): Sent {
+    const sent: Sent = { sentMs: this.nowMs };
+    const bucketId = ++this.#buckets;
+    const call = {
+      bucketId,
+      role: 'shop',
+      fn: 'mutation.pay',
+      args: [],
+      timeoutMs: 10_000,
+      ...fields,
+    };
+    const start = async (): Promise<void> => {
+      if (!call.fn.includes('.')) await Promise.resolve();
+      sent.ranMs = this.nowMs += costMs;
+    };
+    this.queue.run(call, start).catch((error: ClusterError) => {
+      Object.assign(sent, { error, rejectedMs: this.nowMs });
+    });
+    return sent;
+  }
+
+  burst(count: number, costMs: number, fields: Partial<QueuedCall> = {}): Sent[] {
+    return Array.from({ length: count }, () => this.send(costMs, fields));
+  }
+
+  /** Runs turns of the event loop until `isOver`. `poll` stands for reading the sockets. */
+  async turns(isOver: () => boolean, poll?: () => void): Promise<void> {
+    do {
+      const beganMs = this.nowMs;
+      poll?.();
+      for (const wake of this.#sleepers.splice(0)) wake();
+      await new Promise(setImmediate);
+      this.longestTurnMs = Math.max(this.longestTurnMs, this.nowMs - beganMs);
+      if (this.nowMs === beganMs) this.nowMs++;
+    } while (!isOver());
+  }
+
+  drain(): Promise<void> {
+    return this.turns(() => this.queue.length === 0);
+  }
+
+  /** Sends calls at a fixed rate, whatever their outcome. */
+  async offer(seconds: number, everyMs: number, send: (count: number) => Sent): Promise<Sent[]> {
+    const all: Sent[] = [];
+    const beganMs = this.nowMs;
+    await this.turns(
+      () => this.nowMs >= beganMs + 1000 * seconds,
+      () => {
+        const due = (this.nowMs - beganMs) / everyMs;
+        while (all.length <= due) all.push(send(all.length));
+      },
+    );
+    return all;
+  }
+}
+
+const ran = (all: readonly Sent[]): Sent[] => all.filter(({ ranMs }) => ranMs !== undefined);
+const longestMs = (all: readonly Sent[]): number =>
+  Math.max(
+    ...all.map(({ sentMs, ranMs, rejectedMs }) => (ranMs ?? rejectedMs ?? Infinity) - sentMs),
+  );
+
+describe("a storage's queue", () => {
+  it('starts a call at once, and tells it the time that is left', async () => {
+    const { queue } = new Storage();
+    const call = { bucketId: 1, role: 'shop', fn: 'query.get', args: [], timeoutMs: 700 };
+
+    assert.equal(await queue.run(call, async () => queue.leftMs()), 700);
+    assert.deepEqual([queue.totals.waited, queue.leftMs()], [0, Infinity]);
+  });
+
+  for (const fn of ['mutation.pay', 'worksAfterAwait']) {
+    it(`runs all of a burst of ${fn} that fits its deadlines, in short turns`, async () => {
+      const storage = new Storage();
+      const burst = storage.burst(1000, 5, { fn });
+      await new Promise(setImmediate);
+      assert.ok(storage.nowMs <= 80, `the first turn took ${storage.nowMs} ms`);
+      const later = await storage.offer(3, 100, () => storage.send(5, { fn }));
+      await storage.drain();
+
+      assert.equal(ran([...burst, ...later]).length, 1000 + later.length);
+      assert.ok(storage.longestTurnMs <= 15, `${storage.longestTurnMs} ms`);
+    });
+  }
+
+  it('rejects what does not fit before its deadline, and at once when the cost is known', async () => {
+    const storage = new Storage();
+    const burst = storage.burst(400, 5, { timeoutMs: 1000 });
+    await storage.turns(() => storage.nowMs > 100);
+    const late = storage.send(5, { timeoutMs: 1000 });
+    await storage.drain();
+
+    assert.ok(ran(burst).length >= 175 && longestMs(burst) < 1000);
+    assert.ok(burst.every(({ ranMs, error }) => (ranMs === undefined) !== (error === undefined)));
+    assert.ok(longestMs([late]) <= 10 && late.error !== undefined && isNotExecuted(late.error));
+    assert.match(
+      late.error.message,
+      /^Replica set storage-1 is overloaded: .* It did not run shop.pay\./,
+    );
+    assert.equal(late.error.details?.['retryAfter'], 2);
+    assert.equal((thrownWithin(late.error, 'write') as ClusterError).code, 'OUTCOME_UNKNOWN');
+  });
+
+  for (const [times, costMs] of [
+    [3, 20],
+    [10, 20],
+    [3, 1500],
+  ] as const) {
+    it(`keeps its capacity and recovers at ${times} times the capacity of ${costMs} ms calls`, async () => {
+      const storage = new Storage();
+      const seconds = costMs < 100 ? 10 : 60;
+      const all = await storage.offer(seconds, costMs / times, () => storage.send(costMs));
+      const endMs = storage.nowMs;
+      assert.equal(storage.queue.issues()[0]?.topic, 'overload');
+      assert.ok(ran(all).length * costMs >= 0.9 * endMs);
+      await storage.drain();
+
+      assert.ok(longestMs(ran(all)) < 10_000);
+      assert.ok(storage.nowMs - endMs <= Math.max(1000, 2 * costMs), `${storage.nowMs - endMs} ms`);
+      storage.nowMs += 20_000;
+      const burst = storage.burst(3, 1000);
+      await storage.drain();
+      assert.deepEqual([ran(burst).length, storage.queue.issues()], [3, []]);
+    });
+  }
+
+  for (const [what, busy] of [
+    ['key', { bucketId: 0 }],
+    ['function', { fn: 'mutation.report' }],
+  ] as const) {
+    it(`serves the others while one ${what} is overloaded`, async () => {
+      const storage = new Storage();
+      const all = await storage.offer(8, 4, (count) =>
+        count % 25 === 0 ? storage.send(1) : storage.send(20, busy),
+      );
+      await storage.drain();
+      const others = all.filter((_sent, count) => count % 25 === 0);
+
+      assert.equal(ran(others).length, others.length);
+      assert.ok(longestMs(others) < 100, `${longestMs(others)} ms`);
+      assert.ok(storage.queue.totals.rejected.overload > 0);
+      const order = ran(all.filter((sent) => !others.includes(sent))).map(({ ranMs = 0 }) => ranMs);
+      assert.deepEqual(
+        order,
+        order.toSorted((a, b) => a - b),
+      );
+    });
+  }
+
+  it('is bounded in calls and bytes, and one key cannot fill it', async () => {
+    for (const args of [[], ['x'.repeat(10_000)]]) {
+      const storage = new Storage({ calls: 100, bytes: 200_000 });
+      storage.burst(200, 10, { bucketId: 0, args });
+      const other = storage.send(10, { args });
+      storage.burst(200, 10, { args });
+      assert.ok(storage.queue.length <= 100 && storage.queue.bytes <= 200_000);
+      await storage.drain();
+
+      assert.ok(other.ranMs !== undefined && storage.queue.totals.rejected.full > 200);
+      assert.equal(storage.queue.bytes, 0);
+    }
+  });
+
+  it('rejects nothing because the process was starved once', async () => {
+    const storage = new Storage();
+    const all = [...storage.burst(5, 5), storage.send(3000), ...storage.burst(100, 5)];
+    await storage.turns(() => storage.nowMs > 3000);
+    all.push(...storage.burst(100, 5));
+    await storage.drain();
+
+    assert.equal(ran(all).length, all.length);
+  });
+
+  it('does not run a call that expired in a socket buffer, whatever the clocks show', async () => {
+    const storage = new Storage();
+    const send = (sender: number, sentMs: number): Sent =>
+      storage.send(0, { sender, sentMs, timeoutMs: 1000 });
+    const first = [send(1, 50_000), send(2, 0)];
+    storage.nowMs += 5000;
+    const [expired, fresh] = [send(1, 50_010), send(1, 54_500)];
+    storage.nowMs += 3_600_000;
+    const ofSlowClock = send(2, 0.99 * storage.nowMs);
+    await storage.drain();
+
+    assert.equal(expired.error?.code, 'OVERLOADED');
+    assert.equal(ran([...first, expired, fresh, ofSlowClock]).length, 4);
+  });
+
+  it('gives a router of version 0.3.0 an error that it passes on without a retry', async () => {
+    const storage = new Storage({ calls: 1, bytes: 1000 });
+    const last = storage.burst(3, 10, { timeoutMs: undefined }).at(-1);
+    await storage.drain();
+
+    assert.ok(last?.error instanceof AppError);
+    const { code, details } = errorToSend(last.error);
+    const appError = { code: 'OVERLOADED', status: 503, details: { retryAfter: 1 } };
+    assert.deepEqual([code, details], ['ROLE_FAILED', { appError }]);
+  });
+});
