@@ -6,7 +6,7 @@
  */
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
-import { failureOf } from '../jobs/core/transitions.ts';
+import { failureOf } from '../jobs/core/failure.ts';
 import { type TakenJob, WORKER_WAIT_MS, type WorkRequest } from '../jobs/core/worker-protocol.ts';
 import type { JobAttempt } from '../roles/api/define-job.ts';
 import type { CallOptions } from './calls.ts';

@@ -357,7 +357,7 @@ export class Instance {
 
   /** Shuts everything down. `last` runs when nothing else writes to the data directory, before its lock is released. */
   async #close(last?: () => Promise<void>): Promise<void> {
-    await this.#listener.drain(DRAIN_MS);
+    await Promise.all([this.#listener.drain(DRAIN_MS), this.work.drain()]);
     const clientsGone = this.#binaryPort?.closeClients(GRACE_MS);
     // A router waits for its clients to disconnect, because their calls need its roles to keep running. A storage does
     // not wait, because that would delay the switchover to a new leader.
@@ -370,6 +370,7 @@ export class Instance {
     await this.#events.leave();
     await clientsGone;
     this.#console.close();
+    this.work.close();
     await Promise.all([this.#binaryPort?.close(GRACE_MS), this.#listener.close(GRACE_MS)]);
     // The wait for background tasks is limited. One of them may be waiting for a role's hook that never returns.
     await within(systemClock, GRACE_MS, this.#tasks.close());

@@ -10,6 +10,7 @@ import { systemRandom } from '../foundation/random.ts';
 import type { FunctionRouter } from '../functions/function-router.ts';
 import type { FunctionStorage } from '../functions/function-storage.ts';
 import { nextCronTime } from '../jobs/adapters/cron.ts';
+import { Isolation } from '../jobs/core/isolation.ts';
 import { JOB_SPACE } from '../jobs/core/job-row.ts';
 import { STORAGE_ROLE } from '../jobs/core/messages.ts';
 import { describeMissingRoles } from '../jobs/core/uneven-roles.ts';
@@ -29,6 +30,7 @@ import type { RoleHost } from '../roles/role-host.ts';
 import type { RouterService } from '../sharding/router/router-service.ts';
 import { BUCKET_SPACE } from '../storage/core/buckets/bucket-row.ts';
 import { cursorName, logName } from '../storage/core/capture/stream-spaces.ts';
+import { streamMethods } from '../streams/peer-methods.ts';
 import { StreamRouter } from '../streams/stream-router.ts';
 import { type StreamFigures, StreamService } from '../streams/stream-service.ts';
 
@@ -71,6 +73,7 @@ export class JobServices implements StorageWork {
     const { clock, logger, roles, config, replicaSet, router, callHere, isSupported } = options;
     const host: WorkHost = {
       ...{ clock, logger, roles, isSupported, random: systemRandom },
+      isolation: new Isolation(clock),
       sections: () => config()?.sections ?? NO_SECTIONS,
       hasOlderRuntime: options.hasOlderRuntime,
       replicaSetUuid: () => replicaSet().replicaSetUuid,
@@ -91,7 +94,11 @@ export class JobServices implements StorageWork {
     const calls = new JobCalls({ clock, callHere, call: (call) => router.call(call) });
     const functions = options.functionStorage;
     this.jobs = new JobService({ host, catalog, calls, functions, nextCronTime });
-    this.streams = new StreamService(host, () => this.#watchCommits());
+    this.streams = new StreamService(
+      host,
+      () => this.#watchCommits(),
+      (name, lease) => router.ask(host.replicaSetUuid(), streamMethods.giveBack, { name, lease }),
+    );
     const storages = this.#storages();
     this.jobRouter = new JobRouter({
       ...{ ...storages, catalog, calls, random: systemRandom },
@@ -135,6 +142,16 @@ export class JobServices implements StorageWork {
 
   get hasJobs(): boolean {
     return this.jobs.storage.isUsed;
+  }
+
+  /** Runs first when the instance stops, while it can still report jobs and lead its replica set. */
+  drain(): Promise<void> {
+    return this.jobs.runner.drain();
+  }
+
+  /** Ends the background work of the routers. */
+  close(): void {
+    this.jobRouter.lostClaims.close();
   }
 
   stop(): Promise<void> {

@@ -8,6 +8,7 @@ import { systemClock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { createLogger, type Logger } from '../foundation/logger.ts';
 import { shrinkHeap } from '../foundation/shrink-heap.ts';
+import { containStrayError } from '../foundation/stray-errors.ts';
 import type { Migration } from '../roles/api/define-migration.ts';
 import type { AnyRole } from '../roles/api/define-role.ts';
 import { keysOf, keyWarner, unknownKeys, unknownMigrationKeys } from '../roles/unknown-keys.ts';
@@ -159,9 +160,13 @@ function readOrExit(options: ClusterOptions): Settings {
   }
 }
 
-/** Logs crashes without handling them. Node still exits, unless the application has its own handler. */
+/**
+ * Logs crashes without handling them. Node still exits, unless the application has its own handler, or the error is that
+ * of a function, a job or a stream handler.
+ */
 function logCrashes(logger: Logger): void {
   process.on('uncaughtExceptionMonitor', (error, origin) => {
+    if (containStrayError(error)) return;
     // `tonearm up` detects crashes by searching the log for these exact messages.
     const isRejection = origin === 'unhandledRejection';
     logger.error({ error }, isRejection ? 'unhandled rejection' : 'uncaught exception');

@@ -4,12 +4,13 @@
  * An attempt holds neither its bucket nor this instance's leadership. It goes on through a transfer or a switchover, and
  * renews its lease with whichever leader has the job by then.
  */
-import { scrubError } from '../config/core/secret-sections.ts';
+import { ClusterError } from '../foundation/errors.ts';
 import { readInput } from '../functions/core/function-values.ts';
 import type { JobAttempt } from '../roles/api/define-job.ts';
 import type { AnyJob } from '../roles/api/defined-job.ts';
 import type { RoleContext } from '../roles/api/role-context.ts';
 import { BucketBoundContext } from './bucket-bound-context.ts';
+import { failureOf } from './core/failure.ts';
 import { type Job, jobId } from './core/job-row.ts';
 import {
   DELIVER,
@@ -20,10 +21,12 @@ import {
   STORAGE_ROLE,
 } from './core/messages.ts';
 import { RUNNER_LEASE_MS } from './core/new-job.ts';
-import { backoffOf, failureOf } from './core/transitions.ts';
+import { backoffOf, isSuspect } from './core/transitions.ts';
 import type { JobCalls, Patience } from './job-calls.ts';
+import type { JobStorage } from './job-storage.ts';
 import { ownCause } from './record-cause.ts';
-import type { WorkHost } from './work-host.ts';
+import { runHandler } from './run-handler.ts';
+import { loggedError, scrubbedFailure, type WorkHost } from './work-host.ts';
 
 /** What to tell the job's storage. Undefined leaves the job to the end of its lease. */
 export type Report = JobAction | undefined;
@@ -34,42 +37,53 @@ const LEASE_MARGIN_MS = RUNNER_LEASE_MS / 10;
 /** A delivery gives up early enough for its report to arrive within the lease. */
 const DELIVERY_MS = RUNNER_LEASE_MS / 2;
 const REDELIVERY = { firstMs: 100, maxMs: 5000 };
-/** How long a handler has to end after its role has stopped. */
-const STOP_MS = 500;
+/** How long a handler has to end after its role or its instance has begun to stop. Its job is then given back. */
+export const STOP_MS = 2000;
+/** A handler that has not ended by then runs until its process exits, and its next attempt should not overlap it. */
+const ABANDONED_DELAY_MS = 3000;
 
 export class JobAttempts {
   readonly #host: WorkHost;
   readonly #calls: JobCalls;
+  readonly #storage: Pick<JobStorage, 'act'>;
 
-  constructor(host: WorkHost, calls: JobCalls) {
+  constructor(host: WorkHost, calls: JobCalls, storage: Pick<JobStorage, 'act'>) {
+    this.#storage = storage;
     this.#host = host;
     this.#calls = calls;
   }
 
-  async handle(job: Job, definition: AnyJob, context: RoleContext): Promise<Report> {
+  /** `stopping` aborts when the job's role or the instance begins to stop. */
+  async handle(
+    job: Job,
+    definition: AnyJob,
+    context: RoleContext,
+    stopping: AbortSignal,
+  ): Promise<Report> {
     const ended = new AbortController();
     const abort = new AbortController();
     let giveUp = (): void => undefined;
-    const stopped = new Promise<undefined>((resolve) => {
-      giveUp = () => resolve(undefined);
+    const stopped = new Promise<Report>((resolve) => {
+      giveUp = () =>
+        resolve({ kind: 'release', attempt: job.attempt, delayMs: ABANDONED_DELAY_MS });
     });
     const stop = (): void => {
-      abort.abort(context.signal.reason);
+      abort.abort(stopping.reason);
       this.#host.clock.sleep(STOP_MS, ended.signal).then(giveUp, giveUp);
     };
     // A claim that was acknowledged late, or whose process was frozen, has too little of its lease left to start safely.
     const isStale = job.leaseUntil - this.#host.clock.wallMs() < RUNNER_LEASE_MS / 2;
-    if (isStale || context.signal.aborted) return { kind: 'release', attempt: job.attempt };
-    context.signal.addEventListener('abort', stop, { once: true });
+    if (isStale || stopping.aborted) return { kind: 'release', attempt: job.attempt };
+    stopping.addEventListener('abort', stop, { once: true });
     try {
       return await Promise.race([
-        this.#run(job, definition, context, abort.signal),
+        this.#run(job, definition, context, { signal: abort.signal, stopping }),
         this.#keepLease(job, definition, abort, ended.signal),
         stopped,
       ]);
     } finally {
       ended.abort('the attempt has ended');
-      context.signal.removeEventListener('abort', stop);
+      stopping.removeEventListener('abort', stop);
     }
   }
 
@@ -80,10 +94,13 @@ export class JobAttempts {
     const [group, bucketId, key] = target;
     const ofJob = { name, id: jobId(job), attempt, enqueuedAt, deadline };
     const cause = ownCause(this.#host);
-    const delivery: Delivery = { ...ofJob, bucketId, key, input, user, cause };
+    const suspect = isSuspect(job) ? { failedAttempt: job.failedAttempt } : null;
+    const delivery: Delivery = { ...ofJob, bucketId, key, input, user, cause, suspect };
     try {
       const address = { group, bucketId, role, fn: DELIVER };
-      const { reply } = await this.#calls.send(address, delivery, this.#patience(DELIVERY_MS));
+      // An attempt without a reply may have hung its target, so the next leader must get it only as a suspect.
+      const patience = { ...this.#patience(DELIVERY_MS), isOnce: true };
+      const { reply } = await this.#calls.send(address, delivery, patience);
       const outcome = reply as DeliveryOutcome;
       return 'cause' in outcome
         ? { kind: 'finish', attempt, ...outcome }
@@ -91,7 +108,8 @@ export class JobAttempts {
     } catch (thrown) {
       if (this.#host.signal().aborted) return undefined;
       const delayMs = backoffOf(REDELIVERY, attempt - job.failures, this.#host.random.fraction());
-      return { kind: 'release', attempt, delayMs, error: failureOf(thrown).error };
+      const isUnanswered = thrown instanceof ClusterError && thrown.code === 'OUTCOME_UNKNOWN';
+      return { kind: 'release', attempt, delayMs, isUnanswered, error: failureOf(thrown).error };
     }
   }
 
@@ -99,7 +117,12 @@ export class JobAttempts {
   async report(job: Job, report: Report): Promise<void> {
     if (report === undefined) return;
     try {
-      await this.#calls.act(job, report, this.#patience(RUNNER_LEASE_MS));
+      const { bucketId, number, tag } = job;
+      const storage = this.#host.storage();
+      // Roles that are stopping serve no calls, although their instance may still lead.
+      if (this.#host.signal().aborted && storage.isWritable && storage.buckets.isWritable(bucketId))
+        await this.#storage.act({ bucketId, number, tag, name: null, action: report });
+      else await this.#calls.act(job, report, this.#patience(RUNNER_LEASE_MS));
     } catch (error) {
       this.#host.logger.debug({ job: job.name, id: jobId(job), error }, 'a job was not reported');
     }
@@ -129,23 +152,35 @@ export class JobAttempts {
     job: Job,
     definition: AnyJob,
     context: RoleContext,
-    signal: AbortSignal,
+    { signal, stopping }: { readonly signal: AbortSignal; readonly stopping: AbortSignal },
   ): Promise<Report> {
     const { name, attempt, enqueuedAt } = job;
-    const info: JobAttempt = { id: jobId(job), attempt, enqueuedAt, signal };
+    const id = jobId(job);
     const bound = new BucketBoundContext(context, () =>
       this.#host.storage().buckets.isReadable(job.bucketId),
     );
+    const named = { job: name, id, attempt };
+    if (isSuspect(job)) context.logger.warn(named, 'a job that has lost attempts runs alone');
     try {
-      const input = readInput(definition.input, job.input);
-      await definition.run?.(bound.context as never, input, info as never);
+      await runHandler({
+        clock: this.#host.clock,
+        signal,
+        handler: (own) => {
+          const info: JobAttempt = { id, attempt, enqueuedAt, signal: own };
+          const input = readInput(definition.input, job.input);
+          return definition.run?.(bound.context as never, input, info as never);
+        },
+        onLateError: (thrown) => {
+          const error = loggedError(scrubbedFailure(this.#host, thrown));
+          context.logger.error({ ...named, error }, 'a job left an error unhandled');
+        },
+      });
       return { kind: bound.hasMissedBucket ? 'release' : 'finish', attempt };
     } catch (thrown) {
-      if (context.signal.aborted || bound.hasMissedBucket) return { kind: 'release', attempt };
-      const { isFinal } = failureOf(thrown);
-      const error = scrubError(thrown, this.#host.sections());
-      context.logger.warn({ job: name, id: info.id, attempt, error }, 'a job failed');
-      return { kind: 'fail', attempt, error: failureOf(error).error, isFinal };
+      if (stopping.aborted || bound.hasMissedBucket) return { kind: 'release', attempt };
+      const failure = scrubbedFailure(this.#host, thrown);
+      context.logger.warn({ ...named, error: loggedError(failure) }, 'a job failed');
+      return { kind: 'fail', attempt, ...failure };
     }
   }
 

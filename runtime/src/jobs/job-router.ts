@@ -3,6 +3,7 @@ import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { Random } from '../foundation/random.ts';
 import type { FunctionCall, FunctionRouter } from '../functions/function-router.ts';
+import { isNotExecuted } from '../net/core/execution-proof.ts';
 import { decode } from '../net/core/msgpack/decode.ts';
 import type { AnyFunction } from '../roles/api/define-function.ts';
 import type { AnyJob, Jobs, OutsideEnqueueOptions } from '../roles/api/defined-job.ts';
@@ -15,6 +16,7 @@ import type { JobCalls } from './job-calls.ts';
 import type { JobCatalog } from './job-catalog.ts';
 import type { JobCounts, JobTable } from './job-table.ts';
 import { HELD_MS, LeaderSearch, type Search } from './leader-search.ts';
+import { LostClaims } from './lost-claims.ts';
 import { jobMethods } from './peer-methods.ts';
 
 /** How jobs and streams reach the storages. */
@@ -60,6 +62,7 @@ export async function readStorages<T>(
 export class JobRouter {
   /** Finishes, fails, releases, touches, buries, retries, cancels or reads one job. */
   readonly act: JobCalls['act'];
+  readonly lostClaims: LostClaims;
   readonly #options: JobRouterOptions;
   readonly #search: LeaderSearch;
 
@@ -67,6 +70,9 @@ export class JobRouter {
     this.#options = options;
     const { router, calls } = options;
     this.act = calls.act.bind(calls);
+    this.lostClaims = new LostClaims(options.clock, (set, name, ids) =>
+      router.ask(set, jobMethods.revoke, { name, ids }),
+    );
     this.#search = new LeaderSearch({
       ...options,
       wait: (set, name, waitMs) =>
@@ -123,14 +129,25 @@ export class JobRouter {
     return decode(await this.#options.functions.call(call, putFunction)) as string;
   }
 
-  /** Claims up to `count` jobs of one replica set for a worker. If the reply is lost, they wait for the end of their lease. */
+  /** Claims up to `count` jobs of one replica set for a worker. It rejects, and keeps none, if the worker has left. */
   async take(search: Search & { readonly count: number }): Promise<readonly Job[]> {
-    const { name, count } = search;
-    const found = await this.#search.find(search, async (set) => {
-      const jobs = await this.#options.router.ask(set, jobMethods.claim, { name, count });
+    const { name, count, signal } = search;
+    const jobs = (await this.#search.find(search, (set) => this.#claim(set, name, count))) ?? [];
+    if (signal?.aborted !== true) return jobs;
+    await Promise.all(jobs.map((job) => this.act(job, { kind: 'release', attempt: job.attempt })));
+    throw signal.reason as Error;
+  }
+
+  async #claim(set: string, name: string, count: number): Promise<readonly Job[] | undefined> {
+    const { router, random } = this.#options;
+    const id = random.uuid();
+    try {
+      const jobs = await router.ask(set, jobMethods.claim, { name, count, id });
       return jobs.length > 0 ? jobs : undefined;
-    });
-    return found ?? [];
+    } catch (error) {
+      if (mayHaveClaimed(error)) this.lostClaims.add(set, name, id);
+      throw error;
+    }
   }
 
   /** Resolves with true as soon as `take` would find a job, and with false at the timeout. It claims nothing. */
@@ -159,6 +176,11 @@ export class JobRouter {
     const hasMore = ends.length > 0 || jobs.length < all.length;
     return { jobs, next: hasMore && last !== undefined ? placeOf(last) : null };
   }
+}
+
+function mayHaveClaimed(error: unknown): boolean {
+  if (!(error instanceof ClusterError)) return true;
+  return !isNotExecuted(error) && error.code !== 'NO_LEADER' && error.code !== 'REQUEST_INVALID';
 }
 
 function compareJobs(a: Job, b: Job): number {

@@ -4,11 +4,19 @@
  * One transaction makes the jobs ready whose time has come, enqueues recurring ones, and claims as many as the concurrency
  * limits allow. The runner then sleeps until the next stored time, or until a job, a bucket or the config changes.
  */
+import { within } from '../foundation/within.ts';
 import type { AnyJob } from '../roles/api/defined-job.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
-import type { Job } from './core/job-row.ts';
-import { woken as stateAfterWaking } from './core/transitions.ts';
-import type { JobAttempts, Report } from './job-attempts.ts';
+import { ASK_AGAIN_MS, type Leave } from './core/isolation.ts';
+import { type Job, jobId } from './core/job-row.ts';
+import {
+  type Expiry,
+  isHarmful,
+  isSuspect,
+  type Next,
+  woken as stateAfterWaking,
+} from './core/transitions.ts';
+import { type JobAttempts, type Report, STOP_MS } from './job-attempts.ts';
 import type { JobCatalog } from './job-catalog.ts';
 import { advanceSchedule, dropSchedules, type NextCronTime } from './job-schedules.ts';
 import type { JobStorage } from './job-storage.ts';
@@ -26,10 +34,12 @@ export interface JobRunnerOptions {
 interface Claim {
   readonly job: Job;
   readonly start: (job: Job) => Promise<Report>;
+  /** It is set for a handler. */
+  readonly leave: Leave | undefined;
 }
 
 interface Pass {
-  readonly woken: readonly Job[];
+  readonly woken: readonly (readonly [before: Job, after: Next])[];
   readonly claims: readonly Claim[];
   readonly nextAt: number;
 }
@@ -37,16 +47,28 @@ interface Pass {
 const CONCURRENCY = { handler: 16, mutation: 256, external: 0 } as const;
 /** Only an upgrade from a runtime without jobs waits for the capability, so it has no notification. */
 const CAPABILITY_CHECK_MS = 250;
+/** How long a stopping instance waits for the reports of its handlers. */
+const REPORTS_MS = 2000;
 
 export class JobRunner {
   /** When the runner next has work without a notification, on the wall clock. */
   nextAt = Number.POSITIVE_INFINITY;
   /** True while jobs wait for instances with an older runtime. */
   awaitsUpgrade = false;
+  /** The recurring jobs that are not enqueued, because their last run has harmed its processes. */
+  readonly heldSchedules = new Set<string>();
   readonly #options: JobRunnerOptions;
   readonly #running = new Map<string, number>();
   /** These promises never reject. */
   readonly #background = new Set<Promise<void>>();
+  /** The attempts of handlers among them. */
+  readonly #handlers = new Set<Promise<void>>();
+  readonly #draining = new AbortController();
+  /** For each role's signal, one that also aborts when the instance begins to stop. */
+  readonly #stopping = new WeakMap<AbortSignal, AbortSignal>();
+  #passing = Promise.resolve();
+  /** Since when this instance has been taking reports, on the wall clock. */
+  #leadsSince = 0;
   /** The version of the notifier at the start of the last pass that has ended. */
   #seen = -1;
 
@@ -64,12 +86,13 @@ export class JobRunner {
 
   async run(signal: AbortSignal): Promise<void> {
     const { host, storage } = this.#options;
+    this.#leadsSince = Math.floor(host.clock.wallMs());
     while (!signal.aborted) {
       const seen = storage.changes.version;
       this.nextAt = Number.POSITIVE_INFINITY;
       this.#seen = -1;
-      if (storage.isUsed && host.roles().appliedAsLeader)
-        this.#start(await storage.write((table, rows) => this.#pass(table, rows)));
+      if (storage.isUsed && host.roles().appliedAsLeader && !this.#draining.signal.aborted)
+        await this.#turn();
       this.#seen = seen;
       await storage.changes.wait(seen, this.nextAt - host.clock.wallMs(), signal);
     }
@@ -80,14 +103,46 @@ export class JobRunner {
     await Promise.all(this.#background);
   }
 
-  #pass(table: JobTable, rows: MemoryTransaction): Pass {
+  /** Starts no more jobs, and lets the running handlers end or gives their jobs back. The instance must still serve calls. */
+  async drain(): Promise<void> {
+    this.#draining.abort(new Error('the instance stops'));
+    const reported = async (): Promise<void> => {
+      await this.#passing.catch(() => undefined);
+      await Promise.all(this.#handlers);
+    };
+    await within(this.#options.host.clock, STOP_MS + REPORTS_MS, reported());
+  }
+
+  async #turn(): Promise<void> {
+    const admitted: Leave[] = [];
+    this.#passing = this.#options.storage
+      .write((table, rows) => this.#pass(table, rows, admitted))
+      .then((pass) => this.#start(pass));
+    try {
+      await this.#passing;
+    } catch (error) {
+      for (const leave of admitted) leave();
+      throw error;
+    }
+  }
+
+  /** A worker cannot report while there is no leader, or while the cluster is read-only, so such a lease costs it nothing. */
+  #expiryOf({ name, leaseUntil, leaseMs }: Job): Expiry {
+    if (this.#options.catalog.all.get(name)?.definition.kind === 'handler') return 'loss';
+    return leaseUntil - leaseMs < this.#leadsSince ? 'nothing' : 'failure';
+  }
+
+  #pass(table: JobTable, rows: MemoryTransaction, admitted: Leave[]): Pass {
     const { host, catalog, storage } = this.#options;
     this.awaitsUpgrade = !storage.open(rows);
     if (this.awaitsUpgrade)
       return { woken: [], claims: [], nextAt: table.now + CAPABILITY_CHECK_MS };
     if (!catalog.isNeeded) dropSchedules(rows, host.storage().buckets);
-    const woken = table.wake();
-    for (const job of woken) storage.tubeCalls.changed(job, stateAfterWaking(job, table.now));
+    const woken = table
+      .wake((job) => this.#expiryOf(job))
+      .map((job) => [job, stateAfterWaking(job, table.now, this.#expiryOf(job))] as const);
+    for (const [before, after] of woken) storage.tubeCalls.changed(before, after);
+    this.heldSchedules.clear();
     const claims: Claim[] = [];
     let nextAt = Number.POSITIVE_INFINITY;
     for (const declared of catalog.all.values()) {
@@ -97,8 +152,17 @@ export class JobRunner {
       const start = this.#starterOf(declared);
       if (start === undefined) continue;
       const free = concurrency - (this.#running.get(name) ?? 0);
-      for (const job of table.claim(name, free, kind === 'mutation'))
-        if (!storage.buryIfRestored(table, job)) claims.push({ job, start });
+      const first = admitted.length;
+      const admits = (job: Job): boolean => {
+        const leave = host.isolation.admit(isSuspect(job));
+        if (leave === undefined) nextAt = Math.min(nextAt, table.now + ASK_AGAIN_MS);
+        else admitted.push(leave);
+        return leave !== undefined;
+      };
+      const jobs = table.claim(name, free, kind === 'mutation' ? { isMutation: true } : { admits });
+      for (const [at, job] of jobs.entries())
+        if (!storage.buryIfRestored(table, job))
+          claims.push({ job, start, leave: admitted[first + at] });
     }
     return { woken, claims, nextAt: Math.min(nextAt, table.nextWakeAt) };
   }
@@ -109,7 +173,13 @@ export class JobRunner {
     if (definition.kind === 'mutation') return (job) => attempts.deliver(job, role.name);
     const context = host.roles().contextOf(role.name);
     if (definition.kind === 'external' || context === undefined) return undefined;
-    return (job) => attempts.handle(job, definition, context);
+    return (job) => attempts.handle(job, definition, context, this.#stoppingOf(context.signal));
+  }
+
+  #stoppingOf(role: AbortSignal): AbortSignal {
+    const signal = this.#stopping.get(role) ?? AbortSignal.any([role, this.#draining.signal]);
+    this.#stopping.set(role, signal);
+    return signal;
   }
 
   #schedule(table: JobTable, rows: MemoryTransaction, declared: Declared<AnyJob>): number {
@@ -128,20 +198,31 @@ export class JobRunner {
       user: `role:${role.name}`,
     };
     const enqueue = (): string => storage.enqueue(rows, call, [job, undefined, undefined]);
-    return advanceSchedule(rows, table, { job, bucketId, nextTime, enqueue });
+    const onHeld = (): void => void this.heldSchedules.add(job.name);
+    return advanceSchedule(rows, table, { job, bucketId, nextTime, enqueue, onHeld });
   }
 
   #start({ woken, claims, nextAt }: Pass): void {
-    const { storage, attempts } = this.#options;
     this.nextAt = nextAt;
-    for (const job of woken) {
-      if (job.state === 'done') this.#track(attempts.settle(job));
-      if (job.state === 'running') storage.count(job.name, job.isInDoubt ? 'postponed' : 'failed');
+    for (const [job, next] of woken) {
+      if (job.state === 'done') this.#track(this.#options.attempts.settle(job));
+      if (job.state === 'running') this.#expired(job, next);
     }
-    for (const claim of claims) this.#track(this.#attempt(claim));
+    for (const claim of claims) this.#track(this.#attempt(claim), claim.leave !== undefined);
   }
 
-  async #attempt({ job, start }: Claim): Promise<void> {
+  #expired(job: Job, next: Next): void {
+    const { storage, host } = this.#options;
+    const isFree = next?.name === job.name && next.failures === job.failures;
+    storage.count(job.name, isFree ? 'postponed' : 'failed');
+    if (next === null || !isHarmful(next)) return;
+    host.logger.error(
+      { job: job.name, id: jobId(job) },
+      'a job is dead, because it kept hanging or ending its process',
+    );
+  }
+
+  async #attempt({ job, start, leave }: Claim): Promise<void> {
     const { storage, attempts } = this.#options;
     const count = (change: number): void =>
       void this.#running.set(job.name, (this.#running.get(job.name) ?? 0) + change);
@@ -152,17 +233,22 @@ export class JobRunner {
     } finally {
       // The slot is free before the report is acknowledged, so that the next claim can share its WAL batch.
       count(-1);
+      leave?.();
       storage.changes.notify();
     }
     await attempts.report(job, report);
   }
 
-  #track(work: Promise<void>): void {
+  #track(work: Promise<void>, isHandler = false): void {
     const tracked = work
       .catch((error: unknown) =>
         this.#options.host.logger.error({ error }, 'an attempt of a job broke off'),
       )
-      .finally(() => this.#background.delete(tracked));
+      .finally(() => {
+        this.#background.delete(tracked);
+        this.#handlers.delete(tracked);
+      });
     this.#background.add(tracked);
+    if (isHandler) this.#handlers.add(tracked);
   }
 }

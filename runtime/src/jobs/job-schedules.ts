@@ -13,6 +13,7 @@ import type { Transaction } from '../storage/core/engine.ts';
 import type { BucketTable } from '../storage/core/memory/bucket-table.ts';
 import { readJobId } from './core/job-row.ts';
 import { checkInput } from './core/new-job.ts';
+import { isHarmful } from './core/transitions.ts';
 import type { JobTable } from './job-table.ts';
 
 export type NextCronTime = (cron: string, timeZone: string, afterMs: number) => number | undefined;
@@ -47,6 +48,8 @@ export interface Schedule {
   readonly nextTime: NextCronTime;
   /** Enqueues the job, and returns its ID. */
   readonly enqueue: () => string;
+  /** Called instead if the last job kept hanging or ending its process, because each further one would do the same. */
+  readonly onHeld: () => void;
 }
 
 /** Enqueues the job if its time has come, and returns when to look again. */
@@ -59,7 +62,7 @@ export function advanceSchedule(rows: Transaction, table: JobTable, schedule: Sc
   if (stored?.[2] === expression) {
     if (stored[3] > table.now) return stored[3];
     // The end of the pending job wakes the runner.
-    if (isPending(table, lastJob)) return Number.POSITIVE_INFINITY;
+    if (mustWait(table, lastJob, schedule)) return Number.POSITIVE_INFINITY;
     lastJob = enqueue();
   }
   const nextAt = nextTime(cron, timeZone, table.now) ?? Number.MAX_SAFE_INTEGER;
@@ -76,9 +79,11 @@ export function dropSchedules(rows: Transaction, buckets: BucketTable): void {
     if (buckets.isWritable(bucketId as number)) rows.delete(scheduleSpace.name, [bucketId, name]);
 }
 
-function isPending(table: JobTable, id: string | null): boolean {
-  const state = id === null ? undefined : table.get(readJobId(id))?.state;
-  return state !== undefined && state !== 'dead' && state !== 'done';
+function mustWait(table: JobTable, id: string | null, { onHeld }: Schedule): boolean {
+  const last = id === null ? undefined : table.get(readJobId(id));
+  if (last === undefined) return false;
+  if (isHarmful(last)) onHeld();
+  return isHarmful(last) || (last.state !== 'dead' && last.state !== 'done');
 }
 
 /** Throws a `TypeError` for the first invalid cron expression, time zone, or key of a recurring job. */

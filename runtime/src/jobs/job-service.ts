@@ -69,7 +69,7 @@ export class JobService {
     const { host, catalog, calls, functions, nextCronTime } = options;
     const storage = new JobStorage(host, catalog);
     const targets = new JobTargets(host, catalog, functions);
-    const attempts = new JobAttempts(host, calls);
+    const attempts = new JobAttempts(host, calls, storage);
     this.storage = storage;
     this.runner = new JobRunner({ host, catalog, storage, attempts, nextCronTime });
     this.#deliver = (context, given: unknown) =>
@@ -92,7 +92,10 @@ export class JobService {
 
   handlers(): InternalHandlers {
     return new Map([
-      serve(jobMethods.claim, async ({ name, count }) => this.storage.claim(name, count)),
+      serve(jobMethods.claim, async ({ name, count, id }) =>
+        this.storage.claim(name, count, id ?? null),
+      ),
+      serve(jobMethods.revoke, async ({ name, ids }) => this.storage.revoke(name, ids)),
       serve(jobMethods.wait, async ({ name, waitMs }) => this.storage.wait(name, waitMs)),
       ...tubeHandlers(this.#options.host, this.storage),
     ]);
@@ -109,6 +112,10 @@ export class JobService {
     if (this.runner.awaitsUpgrade)
       messages.push(
         'Jobs are stored but do not start until every instance has a runtime with jobs.',
+      );
+    for (const name of this.runner.heldSchedules)
+      messages.push(
+        `The schedule of job "${name}" is held back, because its last run kept hanging or ending its process. Fix the code, and then run "tonearm job retry ${name}".`,
       );
     return messages.map((message) => ({ topic: 'jobs', message }));
   }

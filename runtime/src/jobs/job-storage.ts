@@ -37,6 +37,8 @@ const OUTCOMES: Partial<Record<ActRequest['action']['kind'], AttemptOutcome>> = 
   release: 'postponed',
 };
 
+const REVOKED_MAX = 10_000;
+
 export class JobStorage implements TransactionJobs {
   readonly changes: Notifier;
   /** The attempts that have ended on this instance since it started, by job name. */
@@ -47,6 +49,8 @@ export class JobStorage implements TransactionJobs {
   readonly #host: WorkHost;
   readonly #catalog: JobCatalog;
   readonly #tagPrefix: string;
+  /** The latest revoked claims, because a claim can arrive after its revocation. */
+  readonly #revoked = new Set<string>();
   #tagCount = 0;
   #turn = 0;
 
@@ -181,13 +185,29 @@ export class JobStorage implements TransactionJobs {
   }
 
   /** Claims jobs for a worker outside the cluster. */
-  async claim(name: string, count: number): Promise<readonly Job[]> {
+  async claim(name: string, count: number, claimId: string | null): Promise<readonly Job[]> {
     this.#requireExternal(name);
     const jobs = await this.write((table, rows) =>
-      this.#mayStart(rows, name) ? table.claim(name, count, false) : [],
+      this.#mayStart(rows, name) && !this.#revoked.has(claimId ?? '')
+        ? table.claim(name, count, { claimId })
+        : [],
     );
     this.tubeCalls.add(name, 'take', jobs.length);
     return jobs;
+  }
+
+  /** Gives back the jobs of claims that reached no worker. */
+  async revoke(name: string, claimIds: readonly string[]): Promise<void> {
+    requireLeading(this.#host);
+    for (const id of claimIds) this.#revoked.add(id);
+    for (const id of this.#revoked) {
+      if (this.#revoked.size <= REVOKED_MAX) break;
+      this.#revoked.delete(id);
+    }
+    const isDone = await this.write(
+      (table, rows) => !hasJobs(rows) || table.revoke(name, new Set(claimIds)),
+    );
+    if (!isDone) throw new ClusterError('BUCKET_MOVING');
   }
 
   /** Resolves with true as soon as `claim` would find a job. */
@@ -232,7 +252,7 @@ export class JobStorage implements TransactionJobs {
 /** Each transaction gets the reserve anew, so the errors of a large backlog could otherwise use any amount of memory. */
 function withinMemory(rows: MemoryTransaction, job: Job, next: Job | null): Job | null {
   if (next?.error == null || !rows.isBeyondMemoryLimit) return next;
-  return { ...next, error: job.error };
+  return { ...next, error: job.error, stack: job.stack };
 }
 
 function hasJobs(reader: Reader): boolean {

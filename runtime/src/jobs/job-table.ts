@@ -17,7 +17,14 @@ import {
   wakeAtOf,
 } from './core/job-row.ts';
 import type { ListRequest, NewJob } from './core/messages.ts';
-import { claimed, type Next, scheduled, woken } from './core/transitions.ts';
+import {
+  claimed,
+  type Expiry,
+  isSuspect,
+  type Next,
+  scheduled,
+  woken,
+} from './core/transitions.ts';
 import { lowestNumberOf } from './tubes/core/tube-task.ts';
 
 /** A transaction rewrites about this much at most, so that other requests can run between two of them. */
@@ -37,6 +44,13 @@ export interface JobOrigin {
   readonly tag: string;
   /** The time in microseconds, later than that of any job before. */
   readonly turn: number;
+}
+
+export interface ClaimOptions {
+  readonly isMutation?: boolean;
+  readonly claimId?: string | null;
+  /** It is asked just before each job is claimed. Default: all are. */
+  readonly admits?: (job: Job) => boolean;
 }
 
 export class JobTable {
@@ -86,6 +100,10 @@ export class JobTable {
       error: null,
       target: given.target,
       isInDoubt: false,
+      lost: 0,
+      failedAttempt: 0,
+      stack: null,
+      claimId: null,
     };
     this.#rows.insert(JOB_SPACE, jobTuple(job));
     return job;
@@ -110,11 +128,20 @@ export class JobTable {
     }
   }
 
-  claim(name: string, count: number, isMutation: boolean): Job[] {
+  claim(
+    name: string,
+    count: number,
+    { isMutation = false, claimId = null, admits }: ClaimOptions,
+  ): Job[] {
     const jobs: Job[] = [];
     let bytes = 0;
     for (const job of count > 0 ? this.ready(name, isMutation) : []) {
-      const next = claimed(job, this.now);
+      if (admits?.(job) === false) {
+        // A suspect may wait for another one while ordinary jobs can start.
+        if (isSuspect(job)) continue;
+        break;
+      }
+      const next = claimed(job, this.now, claimId);
       this.change(job, next);
       bytes += job.input.length;
       if (jobs.push(next) >= Math.min(count, BATCH_ROWS) || bytes >= BATCH_BYTES) break;
@@ -122,8 +149,18 @@ export class JobTable {
     return jobs;
   }
 
+  /** Makes the jobs of these claims ready again. Returns false if some are left, because their bucket is being sent. */
+  revoke(name: string, claimIds: ReadonlySet<string>): boolean {
+    const taken: Job[] = [];
+    for (const job of this.#scan([name, 'running'], { index: QUEUE_INDEX }))
+      if (job.claimId !== null && claimIds.has(job.claimId)) taken.push(job);
+    const own = taken.filter(({ bucketId }) => this.#buckets.isWritable(bucketId));
+    for (const job of own) this.change(job, { ...job, state: 'ready', claimId: null });
+    return own.length === taken.length;
+  }
+
   /** Changes a batch of the jobs whose time has come, and returns them as they were. */
-  wake(): Job[] {
+  wake(expiryOf: (job: Job) => Expiry = () => 'failure'): Job[] {
     const due: Job[] = [];
     let bytes = 0;
     for (const job of this.#timers()) {
@@ -134,7 +171,7 @@ export class JobTable {
     for (const found of due) {
       // Deleting an earlier job of the batch may have unblocked this one.
       const job = found.state === 'blocked' ? (this.get(found) ?? found) : found;
-      this.change(job, woken(job, this.now));
+      this.change(job, woken(job, this.now, expiryOf(job)));
     }
     return due;
   }

@@ -7,32 +7,43 @@
  *
  * A failure gets a receipt with its attempt number, which rejects that attempt and all earlier ones. So once a failure is
  * reported, the job has had no effect, and has none until it is claimed again.
+ *
+ * A suspect, which is a job with an attempt that got no reply, is marked as running in a transaction of its own before it
+ * runs. Suspects run one at a time. So a mark that a later attempt finds proves that a leader was lost while it ran this job.
  */
-import { scrubError } from '../config/core/secret-sections.ts';
 import { ClusterError } from '../foundation/errors.ts';
+import { Exclusive } from '../foundation/exclusive.ts';
 import { isTooLate, receiptExpiry } from '../functions/core/attempt-times.ts';
 import { type FunctionStorage, isOfTheStorage } from '../functions/function-storage.ts';
 import { jobReceiptSlot } from '../functions/receipts.ts';
-import { decode } from '../net/core/msgpack/decode.ts';
-import { encode } from '../net/core/msgpack/encode.ts';
 import type { AnyFunction } from '../roles/api/define-function.ts';
 import type { RoleContext } from '../roles/api/role-context.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
+import {
+  decodeReceipt,
+  encodeReceipt,
+  type JobReceipt,
+  NO_RECEIPT,
+  uncountedFailure,
+} from './core/job-receipt.ts';
 import type { Delivery, DeliveryFailure, DeliveryOutcome } from './core/messages.ts';
-import { failureOf } from './core/transitions.ts';
 import type { JobCatalog } from './job-catalog.ts';
 import { ownCause, recordCause } from './record-cause.ts';
-import type { WorkHost } from './work-host.ts';
+import { loggedError, scrubbedFailure, type WorkHost } from './work-host.ts';
 
 const NEVER = Number.MAX_SAFE_INTEGER;
 const NOTHING = new Uint8Array();
+/** The mark of a running suspect must outlast the outage that the suspect causes. */
+const OUTAGE_MS_MAX = 86_400_000;
 
-type StoredFailure = readonly [attempt: number, error: string, isFinal: boolean];
+/** Returns null for a success. */
+type Work = (rows: MemoryTransaction) => DeliveryFailure | null;
 
 export class JobTargets {
   readonly #host: WorkHost;
   readonly #catalog: JobCatalog;
   readonly #functions: Pick<FunctionStorage, 'receipts' | 'runIn'>;
+  readonly #suspects = new Exclusive();
 
   constructor(
     host: WorkHost,
@@ -46,12 +57,61 @@ export class JobTargets {
 
   /** Rejects if the attempt has no outcome, as when this storage cannot run the job now. */
   async deliver(context: RoleContext, delivery: Delivery): Promise<DeliveryOutcome> {
-    return (await this.#attempt(context, delivery)) ?? { cause: ownCause(this.#host) };
+    const run = this.#runOf(context, delivery);
+    const attempt = (): Promise<DeliveryFailure | null> => this.#attempt(context, delivery, run);
+    const failure = await (delivery.suspect == null
+      ? attempt()
+      : this.#suspects.run(() => this.#marked(context, delivery, attempt)));
+    return failure ?? { cause: ownCause(this.#host) };
+  }
+
+  async #marked(
+    { logger }: RoleContext,
+    delivery: Delivery,
+    attempt: () => Promise<DeliveryFailure | null>,
+  ): Promise<DeliveryFailure | null> {
+    const { name, id } = delivery;
+    let isMarked = false;
+    const mark = (rows: MemoryTransaction): DeliveryFailure | null | undefined => {
+      const receipt = this.#admit(rows, delivery);
+      if ('outcome' in receipt) return receipt.outcome;
+      const failure = uncountedFailure(receipt, delivery);
+      if (receipt.isRunning)
+        logger.error({ job: name, id }, 'a storage was lost while it ran a job');
+      if (failure !== undefined) return this.#record(rows, delivery, failure);
+      this.#store(rows, delivery, { ...receipt, isRunning: true });
+      isMarked = true;
+      return undefined;
+    };
+    try {
+      const outcome = await this.#host
+        .storage()
+        .write((rows) => rows.withReserve(() => mark(rows)));
+      return outcome === undefined ? await attempt() : outcome;
+    } catch (error) {
+      if (isMarked) await this.#unmark(delivery).catch(() => undefined);
+      throw error;
+    }
+  }
+
+  /** The attempt has no outcome, but this process has survived it. */
+  #unmark(delivery: Delivery): Promise<void> {
+    const slot = jobReceiptSlot(delivery.bucketId, delivery.id, NEVER);
+    const unmark = (rows: MemoryTransaction): void => {
+      const found = this.#functions.receipts.find(rows, slot);
+      if (typeof found !== 'object' || found[0]) return;
+      this.#store(rows, delivery, { ...decodeReceipt(found[1]), isRunning: false });
+    };
+    const options = { isEssential: true };
+    return this.#host.storage().write((rows) => rows.withReserve(() => unmark(rows)), options);
   }
 
   /** Resolves with null for a success. */
-  async #attempt(context: RoleContext, delivery: Delivery): Promise<DeliveryFailure | null> {
-    const run = this.#runOf(context, delivery);
+  async #attempt(
+    context: RoleContext,
+    delivery: Delivery,
+    run: (rows: MemoryTransaction) => void,
+  ): Promise<DeliveryFailure | null> {
     try {
       return await this.#once(delivery, (rows) => {
         run(rows);
@@ -59,10 +119,9 @@ export class JobTargets {
       });
     } catch (thrown) {
       if (isOfTheStorage(thrown)) throw thrown;
-      const error = scrubError(thrown, this.#host.sections());
+      const failure = scrubbedFailure(this.#host, thrown);
       const { name, id, attempt } = delivery;
-      context.logger.warn({ job: name, id, attempt, error }, 'a job failed');
-      const failure = { ...failureOf(error), isFinal: failureOf(thrown).isFinal };
+      context.logger.warn({ job: name, id, attempt, error: loggedError(failure) }, 'a job failed');
       return this.#once(delivery, () => failure);
     }
   }
@@ -111,32 +170,47 @@ export class JobTargets {
     return (rows) => this.#functions.runIn(target, { ...delivery, key: [...delivery.key] }, rows);
   }
 
-  #once(
-    { id, bucketId, attempt, deadline, cause }: Delivery,
-    work: (rows: MemoryTransaction) => DeliveryFailure | null,
-  ): Promise<DeliveryFailure | null> {
+  /** Runs `work` and records its outcome, unless the receipt already decides this attempt. */
+  #once(delivery: Delivery, work: Work): Promise<DeliveryFailure | null> {
+    return this.#host.storage().write((rows) => {
+      const receipt = this.#admit(rows, delivery);
+      return 'outcome' in receipt ? receipt.outcome : this.#record(rows, delivery, work(rows));
+    });
+  }
+
+  /** Returns the attempt's outcome if it has one, and otherwise the receipt so far. Throws if it cannot run now. */
+  #admit(
+    rows: MemoryTransaction,
+    { id, bucketId, attempt, deadline }: Delivery,
+  ): JobReceipt | { readonly outcome: DeliveryFailure | null } {
     const { receipts } = this.#functions;
     const slot = jobReceiptSlot(bucketId, id, NEVER);
-    return this.#host.storage().write((rows) => {
-      const earlier = receipts.find(rows, slot);
-      if (typeof earlier === 'object') {
-        if (earlier[0]) return null;
-        const [failed, error, isFinal] = decode(earlier[1]) as unknown as StoredFailure;
-        if (attempt <= failed) return { error, isFinal };
-      }
-      if (isTooLate(deadline, this.#host.clock.wallMs())) throw new ClusterError('REQUEST_EXPIRED');
-      receipts.requireRoom(rows, slot);
-      const failure = work(rows);
-      recordCause(this.#host, rows, bucketId, cause);
-      if (failure === null) receipts.record(rows, slot, [true, NOTHING]);
-      else {
-        const stored: StoredFailure = [attempt, failure.error, failure.isFinal];
-        receipts.record(rows, { ...slot, expires: receiptExpiry(deadline) }, [
-          false,
-          encode(stored),
-        ]);
-      }
-      return failure;
-    });
+    const earlier = receipts.find(rows, slot);
+    if (typeof earlier === 'object' && earlier[0]) return { outcome: null };
+    const receipt = typeof earlier === 'object' ? decodeReceipt(earlier[1]) : NO_RECEIPT;
+    if (attempt <= receipt.failed) return { outcome: receipt.failure };
+    if (isTooLate(deadline, this.#host.clock.wallMs())) throw new ClusterError('REQUEST_EXPIRED');
+    receipts.requireRoom(rows, slot);
+    return receipt;
+  }
+
+  #record(
+    rows: MemoryTransaction,
+    delivery: Delivery,
+    failure: DeliveryFailure | null,
+  ): DeliveryFailure | null {
+    const { id, bucketId, attempt, cause } = delivery;
+    recordCause(this.#host, rows, bucketId, cause);
+    if (failure !== null)
+      this.#store(rows, delivery, { failed: attempt, failure, isRunning: false });
+    else
+      this.#functions.receipts.record(rows, jobReceiptSlot(bucketId, id, NEVER), [true, NOTHING]);
+    return failure;
+  }
+
+  #store(rows: MemoryTransaction, { id, bucketId, deadline }: Delivery, receipt: JobReceipt): void {
+    const expires = receiptExpiry(deadline + (receipt.isRunning ? OUTAGE_MS_MAX : 0));
+    const slot = jobReceiptSlot(bucketId, id, expires);
+    this.#functions.receipts.record(rows, slot, [false, encodeReceipt(receipt)]);
   }
 }

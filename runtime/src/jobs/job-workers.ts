@@ -7,8 +7,8 @@ import { encodeValue, readInput } from '../functions/core/function-values.ts';
 import type { FunctionCall } from '../functions/function-router.ts';
 import { EncodedValue } from '../net/core/values/encoded-value.ts';
 import type { AnyJob } from '../roles/api/defined-job.ts';
+import { failureOf } from './core/failure.ts';
 import { type Job, jobId, readJobId } from './core/job-row.ts';
-import { failureOf } from './core/transitions.ts';
 import {
   enqueueRequestSchema,
   type TakenJob,

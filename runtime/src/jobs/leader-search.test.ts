@@ -30,6 +30,20 @@ function setUp() {
   return { counts, find, add };
 }
 
+it('rotates through the replica sets for each of two names that are read in turn', async () => {
+  const search = new LeaderSearch({
+    clock: new SimulatedClock(),
+    storagesOf: () => ['a', 'b'],
+    wait: async () => undefined,
+  });
+  const found: unknown[] = [];
+  for (const name of ['mail', 'sms', 'mail', 'sms'])
+    found.push(
+      await search.find({ group: 'default', name, waitMs: 0 }, async (set) => `${name} ${set}`),
+    );
+  assert.deepEqual(found, ['mail a', 'sms a', 'mail b', 'sms b']);
+});
+
 describe('waiting consumers', () => {
   it('get work in the order of their arrival, without all searching for each item', async () => {
     const { counts, find, add } = setUp();

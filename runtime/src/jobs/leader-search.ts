@@ -50,7 +50,8 @@ export class LeaderSearch {
   readonly #failing = new Map<string, unknown>();
   /** The waiting consumers of each group and name, in the order of their arrival. */
   readonly #lines = new Map<string, Set<WakeUp>>();
-  #turn = 0;
+  /** Each group and name has its own rotation. With a shared one, names that are read in turn would each keep to one set. */
+  readonly #turns = new Map<string, number>();
 
   constructor(options: LeaderSearchOptions) {
     this.#options = options;
@@ -70,7 +71,7 @@ export class LeaderSearch {
         signal.throwIfAborted();
         check?.();
         const sets = storagesOf(group);
-        const found = await this.#takeAny(sets, name, take);
+        const found = await this.#takeAny(this.#rotated(key, sets), name, take);
         if (found !== undefined) return found;
         const leftMs = deadlineMs - clock.monotonicMs();
         if (leftMs <= 0) {
@@ -110,14 +111,19 @@ export class LeaderSearch {
     await wakeUp.sleep(waitMs, signal);
   }
 
+  #rotated(key: string, sets: readonly string[]): readonly string[] {
+    const first = (this.#turns.get(key) ?? 0) % Math.max(1, sets.length);
+    this.#turns.set(key, first + 1);
+    return [...sets.slice(first), ...sets.slice(0, first)];
+  }
+
   async #takeAny<T>(
     sets: readonly string[],
     name: string,
     take: (replicaSetUuid: string) => Promise<T | undefined>,
   ): Promise<T | undefined> {
-    const first = this.#turn++ % Math.max(1, sets.length);
     const usable = sets.some((set) => !this.#failing.has(set));
-    for (const set of [...sets.slice(first), ...sets.slice(0, first)]) {
+    for (const set of sets) {
       if (usable && this.#failing.has(set)) {
         void this.#hold(set, name, 0);
         continue;

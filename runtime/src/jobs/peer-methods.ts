@@ -1,6 +1,6 @@
 /** The calls with which a router finds jobs for a worker. They name no bucket, and so do not delay bucket transfers. */
 import { z } from 'zod';
-import { type PeerMethods, unchecked } from '../net/peer-method.ts';
+import { NO_RESULT, type PeerMethods, unchecked } from '../net/peer-method.ts';
 import type { Job } from './core/job-row.ts';
 
 export const waitRequestSchema = z.object({
@@ -11,8 +11,14 @@ export const waitRequestSchema = z.object({
 export const jobMethods = {
   claim: {
     name: 'jobs.claim',
-    input: z.object({ name: z.string(), count: z.int().min(1) }),
+    input: z.object({ name: z.string(), count: z.int().min(1), id: z.string().min(1).nullish() }),
     output: unchecked<readonly Job[]>(),
+  },
+  /** Gives back the jobs of the claims with these IDs. Version 0.3.0 responds with `NOT_FOUND`. */
+  revoke: {
+    name: 'jobs.revoke',
+    input: z.object({ name: z.string(), ids: z.array(z.string()) }),
+    output: NO_RESULT,
   },
   /** Responds with true as soon as a job could be claimed. */
   wait: { name: 'jobs.wait', input: waitRequestSchema, output: z.boolean() },

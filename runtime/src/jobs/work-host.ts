@@ -1,4 +1,5 @@
 /** What jobs and streams need from the instance that they run on. */
+import { scrubSecrets } from '../config/core/secret-sections.ts';
 import type { Sections } from '../contract/cluster-config.ts';
 import type { Position } from '../contract/instance-status.ts';
 import type { Clock } from '../foundation/clock.ts';
@@ -9,11 +10,14 @@ import type { RoleDefinition } from '../roles/api/define-role.ts';
 import type { RoleHost } from '../roles/role-host.ts';
 import type { BucketStorage } from '../sharding/buckets/bucket-storage.ts';
 import type { TermRun } from '../storage/wal/core/term-history.ts';
+import { type Failure, failureOf } from './core/failure.ts';
+import type { Isolation } from './core/isolation.ts';
 
 export interface WorkHost {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  readonly isolation: Isolation;
   readonly roles: () => Pick<
     RoleHost,
     'definitions' | 'isEnabled' | 'contextOf' | 'appliedAsLeader'
@@ -69,6 +73,16 @@ export class Declarations<T extends { readonly name: string }> {
     }
     return all;
   }
+}
+
+/** Describes what application code has thrown, without the secrets of the config. */
+export function scrubbedFailure({ sections }: WorkHost, thrown: unknown): Failure {
+  return failureOf(thrown, (text) => scrubSecrets(text, sections()));
+}
+
+/** Returns a failure as the `error` of a log line. The thrown value itself may be huge, or hold secrets. */
+export function loggedError({ error, stack }: Failure): Error {
+  return Object.assign(new Error(error), { stack: stack ?? '' });
 }
 
 /** Throws unless this instance leads and has applied its roles. */

@@ -10,9 +10,12 @@ import {
   streamTuple,
 } from '../storage/core/capture/stream-spaces.ts';
 import type { Reader, Transaction } from '../storage/core/engine.ts';
+import type { Trial } from './core/trial.ts';
 
 const BACKLOG_BYTES = 64 * 1024 * 1024;
 const CAPTURED_TERM_FIELD = 5;
+/** It follows the declared fields. Version 0.3.0 ignores it, and drops it when it begins to lead. */
+const TRIAL_FIELD = 6;
 
 export function wantedStream(definition: AnyStream): StoredStream {
   const { name, spaces, from, backlogBytes = BACKLOG_BYTES, whenFull = 'reject' } = definition;
@@ -47,7 +50,7 @@ export function storeStream(rows: Transaction, wanted: StoredStream): void {
   if (stored === undefined)
     for (const space of [streamSpace, ...spacesOfStream(wanted)]) createSpaceIn(rows, space);
   else if (!hasSameSpaces(stored, wanted) || isSame(stored, wanted)) return;
-  rows.replace(STREAM_SPACE, [...streamTuple(wanted), capturedTerm(rows, wanted.name)]);
+  storeRow(rows, wanted, capturedTerm(rows, wanted.name), storedTrial(rows, wanted.name));
 }
 
 /** Returns the first WAL row of the last term whose leader is known to have captured the stream, or null if none is. */
@@ -56,7 +59,29 @@ export function capturedTerm(reader: Reader, name: string): number | null {
 }
 
 export function storeCapturedTerm(rows: Transaction, stream: StoredStream, first: number): void {
-  rows.replace(STREAM_SPACE, [...streamTuple(stream), first]);
+  storeRow(rows, stream, first, storedTrial(rows, stream.name));
+}
+
+export function storedTrial(reader: Reader, name: string): Trial | null {
+  const tuple = reader.space(STREAM_SPACE) && reader.get(STREAM_SPACE, [name]);
+  if (tuple?.[TRIAL_FIELD] == null) return null;
+  const [lost, running, positions, event] = tuple[TRIAL_FIELD] as readonly unknown[];
+  return { lost, running, positions, event } as Trial;
+}
+
+export function storeTrial(rows: Transaction, name: string, trial: Trial | null): void {
+  const stream = storedStream(rows, name);
+  if (stream !== undefined) storeRow(rows, stream, capturedTerm(rows, name), trial);
+}
+
+function storeRow(
+  rows: Transaction,
+  stream: StoredStream,
+  term: number | null,
+  trial: Trial | null,
+): void {
+  const later = trial === null ? [] : [[trial.lost, trial.running, trial.positions, trial.event]];
+  rows.replace(STREAM_SPACE, [...streamTuple(stream), term, ...later]);
 }
 
 /** Returns false if there is no such stream. */

@@ -1,13 +1,16 @@
 /** Delivers events to the handlers of streams while this instance leads: one batch at a time for each stream. */
-import { scrubError } from '../config/core/secret-sections.ts';
 import { endingWith } from '../foundation/ending-with.ts';
-import { backoffOf, failureOf } from '../jobs/core/transitions.ts';
-import type { WorkHost } from '../jobs/work-host.ts';
+import { ASK_AGAIN_MS } from '../jobs/core/isolation.ts';
+import { backoffOf } from '../jobs/core/transitions.ts';
+import { runHandler } from '../jobs/run-handler.ts';
+import { loggedError, scrubbedFailure, type WorkHost } from '../jobs/work-host.ts';
 import type { AnyStream } from '../roles/api/define-stream.ts';
 import type { RoleContext } from '../roles/api/role-context.ts';
 import { changeEvents } from './change-events.ts';
 import type { StoredBatch } from './core/batch.ts';
+import { isHeldBack, suspectsOf, type Trial } from './core/trial.ts';
 import type { StreamStorage } from './stream-storage.ts';
+import type { StreamTrials } from './stream-trials.ts';
 
 export interface HandlerState {
   /** The failures since this process started. */
@@ -15,7 +18,9 @@ export interface HandlerState {
   /** The failures since the last success. */
   streak: number;
   error: string | null;
-  /** When a failing handler is called again, on the wall clock. */
+  /** Why the stream is held back, or null if it is not. */
+  heldBack: string | null;
+  /** When a handler that has failed or must wait is called again, on the wall clock. */
   retryAt: number;
 }
 
@@ -31,11 +36,13 @@ export class StreamHandlers {
   nextAt = Number.POSITIVE_INFINITY;
   readonly #host: WorkHost;
   readonly #storage: StreamStorage;
+  readonly #trials: StreamTrials;
   /** These promises never reject. */
   readonly #draining = new Map<string, Promise<void>>();
   #seen = -1;
 
-  constructor(host: WorkHost, storage: StreamStorage) {
+  constructor(host: WorkHost, storage: StreamStorage, trials: StreamTrials) {
+    this.#trials = trials;
     this.#host = host;
     this.#storage = storage;
   }
@@ -50,6 +57,7 @@ export class StreamHandlers {
   async run(signal: AbortSignal): Promise<void> {
     const { changes } = this.#storage;
     this.#storage.beginTerm();
+    this.#trials.beginTerm();
     while (!signal.aborted) {
       if (this.#storage.missing.length > 0 && this.#host.isSupported())
         await this.#storage.prepare();
@@ -83,16 +91,19 @@ export class StreamHandlers {
   }
 
   async #drain(stream: AnyStream, context: RoleContext, term: AbortSignal): Promise<void> {
-    const { name, batchSize = BATCH_SIZE } = stream;
+    const { name } = stream;
     const { changes } = this.#storage;
     try {
       let hasMore: boolean;
       do {
         const seen = changes.version;
-        const batch = await this.#storage.read(name, batchSize, Number.POSITIVE_INFINITY);
-        if (batch !== null) await this.#deliver(stream, context, batch, term);
+        const step = await this.#step(stream, context, term);
         await this.#host.clock.sleep(0);
-        hasMore = batch !== null || seen !== changes.version;
+        hasMore = step !== 'idle' || seen !== changes.version;
+        if (step === 'waiting') {
+          this.#stateOf(name).retryAt = this.#host.clock.wallMs() + ASK_AGAIN_MS;
+          break;
+        }
       } while (hasMore && !term.aborted && !context.signal.aborted);
       this.#draining.delete(name);
       if (hasMore) changes.notify();
@@ -101,6 +112,39 @@ export class StreamHandlers {
       this.#draining.delete(name);
       changes.notify();
     }
+  }
+
+  async #step(
+    stream: AnyStream,
+    context: RoleContext,
+    term: AbortSignal,
+  ): Promise<'delivered' | 'waiting' | 'idle'> {
+    const { name, batchSize = BATCH_SIZE } = stream;
+    const trial = await this.#trials.current(name);
+    if (this.#noteHold(name, trial) || this.#storage.isPaused(name)) return 'idle';
+    if (trial?.running != null) return 'waiting';
+    const leave = this.#host.isolation.admit(suspectsOf(trial) !== undefined);
+    if (leave === undefined) return 'waiting';
+    try {
+      const batch = await this.#trials.read(name, batchSize, trial);
+      if (batch === null) return 'idle';
+      await this.#deliver(stream, context, batch, term);
+      return 'delivered';
+    } finally {
+      leave();
+    }
+  }
+
+  /** Returns whether the stream is held back. */
+  #noteHold(name: string, trial: Trial | null): boolean {
+    const state = this.#stateOf(name);
+    const before = state.heldBack;
+    state.heldBack = isHeldBack(trial)
+      ? `Stream "${name}" is held back, because its handler kept hanging or ending its process, last on ${trial.event}. Fix the handler, and then run "tonearm stream resume ${name}".`
+      : null;
+    if (before === null && state.heldBack !== null)
+      this.#host.logger.error({ stream: name, reason: state.heldBack }, 'a stream is held back');
+    return state.heldBack !== null;
   }
 
   async #deliver(
@@ -122,11 +166,20 @@ export class StreamHandlers {
     );
     try {
       const events = changeEvents(batch) as never[];
-      await endingWith(signal, async () => run?.(context, events, { signal }));
-      await this.#storage.acknowledge(batch.receipt);
+      const handler = (own: AbortSignal): unknown => run?.(context, events, { signal: own });
+      const onLateError = (thrown: unknown): void => {
+        const error = loggedError(scrubbedFailure(this.#host, thrown));
+        context.logger.error(
+          { stream: name, error },
+          'the handler of a stream left an error unhandled',
+        );
+      };
+      const { clock } = this.#host;
+      await endingWith(signal, () => runHandler({ clock, handler, signal, onLateError }));
+      await this.#trials.acknowledge(batch);
       Object.assign(this.#stateOf(name), { streak: 0, error: null });
     } catch (error) {
-      this.#storage.release(batch.receipt);
+      await this.#trials.release(batch);
       throw error;
     } finally {
       ended.abort('the batch has ended');
@@ -134,18 +187,24 @@ export class StreamHandlers {
   }
 
   #failed(name: string, thrown: unknown): void {
-    const { clock, random, logger, sections } = this.#host;
-    const error = scrubError(thrown, sections());
+    const { clock, random, logger } = this.#host;
+    const failure = scrubbedFailure(this.#host, thrown);
     const state = this.#stateOf(name);
     state.failures += 1;
     state.streak += 1;
-    state.error = failureOf(error).error;
+    state.error = failure.error;
     state.retryAt = clock.wallMs() + backoffOf(BACKOFF, state.streak, random.fraction());
-    logger.warn({ stream: name, error }, 'the handler of a stream failed');
+    logger.warn({ stream: name, error: loggedError(failure) }, 'the handler of a stream failed');
   }
 
   #stateOf(name: string): HandlerState {
-    const state = this.states.get(name) ?? { failures: 0, streak: 0, error: null, retryAt: 0 };
+    const state = this.states.get(name) ?? {
+      failures: 0,
+      streak: 0,
+      error: null,
+      heldBack: null,
+      retryAt: 0,
+    };
     this.states.set(name, state);
     return state;
   }

@@ -98,6 +98,14 @@ export class StreamLog {
     for (; head !== undefined && head[0] <= after; head = this.#headAfter(head[0])) yield head;
   }
 
+  /** The first event of each of these buckets, unless it comes after the bucket's position. */
+  *headsUpTo(positions: readonly Position[]): Generator<EventTuple, void> {
+    for (const [bucketId, , upTo] of positions) {
+      const head = this.rows.min(this.#log, [bucketId]) as EventTuple | undefined;
+      if (head !== undefined && head[1] <= upTo) yield head;
+    }
+  }
+
   /** The buckets whose copy is due or in progress. */
   *copying(): Generator<number, void> {
     let after = {};

@@ -18,6 +18,8 @@ export interface ReadRequest {
   /** The most events in the batch. */
   readonly count: number;
   readonly lease: string;
+  /** Limits the batch to buckets that still have events up to these positions. */
+  readonly only?: readonly Position[] | undefined;
   /** These two are on the monotonic clock. */
   readonly nowMs: number;
   readonly leaseUntilMs: number;
@@ -59,12 +61,14 @@ export class StreamReader {
   read(log: StreamLog, buckets: BucketTable, request: ReadRequest): Omit<StoredBatch, 'group'> {
     const { count, lease, nowMs, leaseUntilMs: untilMs } = request;
     for (const bucketId of this.#unstarted(log, buckets)) log.start(bucketId);
-    this.#copy(log, buckets, request);
+    if (request.only === undefined) this.#copy(log, buckets, request);
+    const heads =
+      request.only === undefined ? log.heads(this.#lastBucket) : log.headsUpTo(request.only);
     const budget: Budget = { events: count, bytes: BATCH_BYTES };
     const layouts = new Layouts(log);
     const events: StoredBatch['events'][number][] = [];
     const positions: Position[] = [];
-    for (const [bucketId] of log.heads(this.#lastBucket)) {
+    for (const [bucketId] of heads) {
       if (!this.#isFree(buckets, bucketId, nowMs)) continue;
       const cursor = log.start(bucketId);
       const found = log.read(bucketId, budget);

@@ -123,17 +123,34 @@ export class StreamRouter {
 
   /** Returns false if no replica set had the stream. */
   async drop(name: string): Promise<boolean> {
-    const { router, groups, storagesOf } = this.#options;
-    const sets = groups().flatMap(storagesOf);
-    const results = await Promise.allSettled(
-      sets.map((set) => router.ask(set, streamMethods.drop, { name }, WRITE_TIMEOUT_MS)),
+    const drop = (set: string): Promise<boolean> =>
+      this.#options.router.ask(set, streamMethods.drop, { name }, WRITE_TIMEOUT_MS);
+    return (await this.#onEverySet(`dropped stream "${name}"`, drop)).includes(true);
+  }
+
+  /** Lets the stream's handler try again on the replica sets that hold it back. */
+  async resume(name: string): Promise<void> {
+    const { router, catalog } = this.#options;
+    if (catalog.all.get(name)?.definition.run === undefined) return;
+    await this.#onEverySet(`resumed stream "${name}"`, (set) =>
+      router.ask(set, streamMethods.resume, { name }, WRITE_TIMEOUT_MS).catch((error: unknown) => {
+        // A leader with an older runtime holds nothing back.
+        if (!(error instanceof ClusterError) || error.code !== 'NOT_FOUND') throw error;
+      }),
     );
+  }
+
+  async #onEverySet<T>(done: string, ask: (replicaSetUuid: string) => Promise<T>): Promise<T[]> {
+    const { groups, storagesOf } = this.#options;
+    const sets = groups().flatMap(storagesOf);
+    const results = await Promise.allSettled(sets.map(ask));
     const failed = results.filter((result) => result.status === 'rejected');
-    if (failed.length === 0) return results.some((result) => 'value' in result && result.value);
+    if (failed.length === 0)
+      return results.flatMap((result) => ('value' in result ? [result.value] : []));
     const cause: unknown = failed[0]?.reason;
     const reason = cause instanceof Error ? cause.message : String(cause);
     throw new ClusterError('PARTLY_DONE', {
-      message: `${failed.length} of ${sets.length} replica sets did not confirm that they dropped stream "${name}". Repeat the request. ${reason}`,
+      message: `${failed.length} of ${sets.length} replica sets did not confirm that they ${done}. Repeat the request. ${reason}`,
       cause,
     });
   }

@@ -11,6 +11,7 @@ import { DESCRIBE, streamMethods } from './peer-methods.ts';
 import { hasSameSpaces } from './stream-definitions.ts';
 import { StreamHandlers } from './stream-handlers.ts';
 import { type StreamBacklog, StreamStorage } from './stream-storage.ts';
+import { StreamTrials, type TellLeader } from './stream-trials.ts';
 
 export interface StreamFigures extends StreamBacklog {
   readonly isPaused: boolean;
@@ -26,13 +27,15 @@ const GOSSIP_CHECK_MS = 20;
 export class StreamService {
   readonly storage: StreamStorage;
   readonly consumers: StreamHandlers;
+  readonly trials: StreamTrials;
   readonly #host: WorkHost;
   #hasWaited = false;
 
-  constructor(host: WorkHost, onDefined: () => Promise<void>) {
+  constructor(host: WorkHost, onDefined: () => Promise<void>, tellLeader: TellLeader) {
     this.#host = host;
     this.storage = new StreamStorage(host, onDefined);
-    this.consumers = new StreamHandlers(host, this.storage);
+    this.trials = new StreamTrials(host, this.storage, tellLeader);
+    this.consumers = new StreamHandlers(host, this.storage, this.trials);
   }
 
   /** Runs on a leader before it serves calls, so that a new cluster's streams have its first writes. */
@@ -68,6 +71,14 @@ export class StreamService {
       }),
       serve(streamMethods.release, async (receipt) => {
         storage.release(receipt);
+      }),
+      serve(streamMethods.giveBack, async ({ name, lease }) => {
+        requireLeading(this.#host);
+        await this.trials.giveBack(name, lease);
+      }),
+      serve(streamMethods.resume, async ({ name }) => {
+        requireLeading(this.#host);
+        await this.trials.resume(name);
       }),
       serve(streamMethods.watch, async ({ name, watcher }) => {
         requireLeading(this.#host);
@@ -109,7 +120,8 @@ export class StreamService {
   async #describe(options?: { readonly consistency: 'local' }): Promise<readonly StreamFigures[]> {
     return (await this.storage.backlogs(options)).map((backlog) => {
       const { name } = backlog;
-      const { failures = 0, error = null } = this.consumers.states.get(name) ?? {};
+      const state = this.consumers.states.get(name);
+      const [failures, error] = [state?.failures ?? 0, state?.heldBack ?? state?.error ?? null];
       const acknowledged = this.storage.acknowledged.get(name) ?? 0;
       return { ...backlog, isPaused: this.storage.isPaused(name), acknowledged, failures, error };
     });
@@ -126,7 +138,8 @@ export class StreamService {
     const absent = spaces.find((space) => this.storage.absentSpaces.includes(space));
     if (absent !== undefined)
       return `Stream "${name}" captures the space "${absent}", which does not exist on this replica set. List it in a role's "spaces", or create it in a migration.`;
-    const error = this.consumers.states.get(name)?.error;
+    const { error, heldBack } = this.consumers.states.get(name) ?? {};
+    if (heldBack != null) return heldBack;
     return error == null
       ? undefined
       : `The handler of stream "${name}" failed and is retried: ${error}`;

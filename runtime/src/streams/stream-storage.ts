@@ -23,7 +23,7 @@ import {
   wantedStream,
 } from './stream-definitions.ts';
 import { StreamLog } from './stream-log.ts';
-import { StreamReader } from './stream-reader.ts';
+import { type ReadRequest, StreamReader } from './stream-reader.ts';
 import { StreamWatchers } from './stream-watchers.ts';
 
 export interface StreamBacklog extends StoredStream {
@@ -31,6 +31,11 @@ export interface StreamBacklog extends StoredStream {
   readonly bytes: number;
   readonly oldestEventMs: number;
   readonly copyingBuckets: number;
+}
+
+interface ReadOptions extends Pick<ReadRequest, 'only'> {
+  /** Runs in the read's transaction, also if the batch is empty. */
+  readonly onRead?: (rows: MemoryTransaction, batch: StoredBatch) => void;
 }
 
 const ROLLBACK_CHECK_MS = 1000;
@@ -186,7 +191,12 @@ export class StreamStorage {
   }
 
   /** Returns the next events, and leases their buckets. Returns null if there are none now. */
-  async read(name: string, count: number, leaseMs: number): Promise<StoredBatch | null> {
+  async read(
+    name: string,
+    count: number,
+    leaseMs: number,
+    { only, onRead }: ReadOptions = {},
+  ): Promise<StoredBatch | null> {
     const { storage, clock, random, group } = this.#host;
     const reader = this.#readerOf(name);
     const read: { batch?: StoredBatch } = {};
@@ -195,10 +205,12 @@ export class StreamStorage {
         const log = this.isPaused(name) ? undefined : this.#logOf(rows, name);
         if (log === undefined) return;
         const nowMs = clock.monotonicMs();
-        const request = { count, lease: random.uuid(), nowMs, leaseUntilMs: nowMs + leaseMs };
+        const request = { count, only, lease: random.uuid(), nowMs, leaseUntilMs: nowMs + leaseMs };
         // Delivering events is a way out of a full memory.
-        const batch = rows.withReserve(() => reader.read(log, storage().buckets, request));
-        read.batch = { ...batch, group: group() };
+        rows.withReserve(() => {
+          read.batch = { ...reader.read(log, storage().buckets, request), group: group() };
+          onRead?.(rows, read.batch);
+        });
       });
     } catch (error) {
       if (read.batch !== undefined) reader.release(read.batch.receipt);
@@ -240,14 +252,20 @@ export class StreamStorage {
   }
 
   /** Deletes the events of a batch. Those of a bucket that has moved meanwhile are delivered again by its new owner. */
-  async acknowledge(receipt: BatchReceipt): Promise<void> {
+  async acknowledge(
+    receipt: BatchReceipt,
+    along?: (rows: MemoryTransaction) => void,
+  ): Promise<void> {
     const { name, positions } = receipt;
     const storage = this.#host.storage();
     const count = await storage.write((rows) => {
       this.release(receipt);
       const log = this.#logOf(rows, name);
       const own = positions.filter(([bucketId]) => storage.buckets.isWritable(bucketId));
-      return rows.withReserve(() => own.reduce((sum, at) => sum + (log?.acknowledge(at) ?? 0), 0));
+      return rows.withReserve(() => {
+        along?.(rows);
+        return own.reduce((sum, at) => sum + (log?.acknowledge(at) ?? 0), 0);
+      });
     });
     if (count > 0) this.acknowledged.set(name, (this.acknowledged.get(name) ?? 0) + count);
   }

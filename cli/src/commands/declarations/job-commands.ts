@@ -30,6 +30,7 @@ export function addJobCommands(
     .addOption(status('with a name: list the jobs that have this status; default: dead'))
     .option('--limit <count>', 'with a name: list at most this many; default: 100', parseLimit)
     .option('--after <position>', 'with a name: continue where an earlier list ended')
+    .option('--stacks', 'with a name: also print the stack of each dead job')
     .action(async (name: string | undefined, options: ListOptions) =>
       (await actions()).listJobs(name, options, console),
     );

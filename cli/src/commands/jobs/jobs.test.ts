@@ -93,6 +93,8 @@ describe('tonearm job and tonearm stream', () => {
     const [, id = '', input] = /\n(\S+) +\S+ +1 +(\d) +.*the mailer is down\n/.exec(first) ?? [];
     const rest = await tonearm('job', 'list', 'mail', /--after=\S+$/.exec(first)?.[0] ?? '');
     assert.equal(rest.split('\n').length, 2);
+    const stacks = await tonearm('job', 'list', 'mail', '--stacks');
+    assert.match(stacks, new RegExp(`\n${id}:\n  Error: the mailer\n.*\n +at .*jobs.test.ts`));
     assert.equal(await tonearm('job', 'cancel', '--id', id), 'Deleted 1 job.');
     isMailerDown = false;
     assert.equal(await tonearm('job', 'retry', 'mail'), 'Retried 2 jobs.');

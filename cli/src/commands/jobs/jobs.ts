@@ -11,7 +11,7 @@ import { CommandError } from '../../command-error.ts';
 import { callAdmin } from '../../connection/admin-client.ts';
 import { type AdminTarget, findTarget } from '../../connection/admin-target.ts';
 import { type Console, notify } from '../../console.ts';
-import { columns } from '../../terminal/columns.ts';
+import { columns, printable } from '../../terminal/columns.ts';
 import { confirm } from '../../terminal/confirm.ts';
 import { type OutputOptions, run } from '../users.ts';
 import { age, explainPause, type PauseCommand, pausing, print } from './shared.ts';
@@ -20,6 +20,7 @@ export interface ListOptions extends OutputOptions {
   readonly status?: JobState;
   readonly limit?: number;
   readonly after?: string;
+  readonly stacks?: boolean;
 }
 
 export interface ChangeOptions extends OutputOptions {
@@ -43,17 +44,20 @@ export async function listJobs(
   console: Console,
 ): Promise<void> {
   rejectStatusAsDirectory(options);
-  const { status, limit: first, after } = options;
+  const { status, limit: first, after, stacks } = options;
   if (name === undefined) {
-    if ((status ?? first ?? after) !== undefined)
-      throw new CommandError('--status, --limit and --after need the name of a job', USAGE);
+    if ((status ?? first ?? after ?? stacks) !== undefined)
+      throw new CommandError(
+        '--status, --limit, --after and --stacks need the name of a job',
+        USAGE,
+      );
     return run(options, console, adminRequest('getJobs'), renderCounts);
   }
   const target = await findTarget(options, process.env);
   const state = status ?? 'dead';
   const page = await callAdmin(target, adminRequest('listJobs', name, { state, first, after }));
   const lines = page.jobs.length === 0 ? [`No "${name}" job is ${state}.`] : renderPage(page);
-  print(page, lines, options, console);
+  print(page, stacks === true ? [...lines, ...renderStacks(page)] : lines, options, console);
 }
 
 export async function retryJobs(
@@ -171,6 +175,12 @@ function renderPage({ jobs: all, next }: JobPage): readonly string[] {
     ]),
   );
   return next === null ? table : [...table, `There are more. Continue with --after=${next}`];
+}
+
+function renderStacks({ jobs: all }: JobPage): readonly string[] {
+  return all.flatMap(({ id, stack }) =>
+    stack == null ? [] : ['', `${id}:`, ...stack.split('\n').map((line) => `  ${printable(line)}`)],
+  );
 }
 
 function shorten(text: string): string {

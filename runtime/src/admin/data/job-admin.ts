@@ -129,6 +129,10 @@ export class JobAdmin {
     return { pausedBy: pausedBy(sections(), 'streams'), streams: described };
   }
 
+  resumeHeldStream(name: string): Promise<void> {
+    return this.#options.streams.resume(name);
+  }
+
   async dropStream(name: string): Promise<void> {
     if (await this.#options.streams.drop(name)) return;
     throw new ClusterError('NOT_FOUND', { message: `No replica set has a stream "${name}".` });
@@ -187,6 +191,8 @@ function describeJob(job: Job, state: JobState): JobPage['jobs'][number] {
   const { name, user, priority, attempt, failures, error } = job;
   return {
     ...{ id: jobId(job), name, state, user, priority, attempt, failures, error },
+    // A storage of version 0.3.0 sends no stack.
+    stack: job.stack ?? null,
     key: valueToJson(job.key),
     input: valueToJson(decode(job.input)),
     enqueuedAt: new Date(job.enqueuedAt).toISOString(),

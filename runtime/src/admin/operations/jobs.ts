@@ -22,7 +22,11 @@ export const jobImplementations: Implementations<typeof jobOperations> = {
   resumeJobs: pausing('jobs', false),
   getStreams: (_, { jobs }) => jobs.streams(),
   pauseStreams: pausing('streams', true),
-  resumeStreams: pausing('streams', false),
+  resumeStreams: async (request, services) => {
+    await pausing('streams', false)(request, services);
+    if (request.input.name !== undefined) await services.jobs.resumeHeldStream(request.input.name);
+    return {};
+  },
   dropStream: async ({ params }, { jobs }) => {
     await jobs.dropStream(params.name);
     return {};

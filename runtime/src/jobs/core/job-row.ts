@@ -60,6 +60,14 @@ export interface Job {
   readonly target: JobTarget | null;
   /** True if an attempt of a mutation job may have taken effect, or may still arrive. */
   readonly isInDoubt: boolean;
+  /** How many attempts in a row were lost with their process, or stopped for exceeding their budget. */
+  readonly lost: number;
+  /** Of a mutation job: the last attempt whose failure was counted, or 0. */
+  readonly failedAttempt: number;
+  /** The stack of a dead job's error. */
+  readonly stack: string | null;
+  /** The ID that a router gave to its claim for a worker. */
+  readonly claimId: string | null;
 }
 
 const format: readonly FieldOptions[] = [
@@ -109,6 +117,15 @@ export function wakeAtOf({ state, dueAt, expiresAt, leaseUntil }: Job): number |
   return expiresAt;
 }
 
+/**
+ * Buckets move only between spaces of the same format, so these fields follow the declared ones. Version 0.3.0 ignores
+ * them, and drops them when it changes the job.
+ */
+function laterFields({ lost, failedAttempt, stack, claimId }: Job): Tuple {
+  const isUnused = lost === 0 && failedAttempt === 0 && stack === null && claimId === null;
+  return isUnused ? [] : [lost, failedAttempt, stack, claimId];
+}
+
 export function jobTuple(job: Job): Tuple {
   return [
     job.bucketId,
@@ -135,6 +152,7 @@ export function jobTuple(job: Job): Tuple {
     job.error,
     job.target,
     job.isInDoubt,
+    ...laterFields(job),
   ];
 }
 
@@ -163,6 +181,10 @@ export function jobOf(tuple: Tuple): Job {
     error: tuple[21],
     target: tuple[22],
     isInDoubt: tuple[23],
+    lost: tuple[24] ?? 0,
+    failedAttempt: tuple[25] ?? 0,
+    stack: tuple[26] ?? null,
+    claimId: tuple[27] ?? null,
   } as unknown as Job;
 }
 

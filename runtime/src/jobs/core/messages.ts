@@ -50,6 +50,8 @@ export type NewJob = z.infer<typeof newJobSchema>;
 /** With `attempt`, an action applies only while that attempt is running. Without it, it applies to any attempt or none. */
 const fenced = { attempt: z.int().nullish() };
 const error = z.string().nullish();
+/** What an attempt did to its storage: the process was `lost` during it, or it was `stopped` for exceeding its budget. */
+const harm = z.enum(['lost', 'stopped']).nullish();
 
 const actionSchema = z.discriminatedUnion('kind', [
   /** `cause` is that of a mutation job's effect. */
@@ -59,11 +61,19 @@ const actionSchema = z.discriminatedUnion('kind', [
     kind: z.literal('fail'),
     ...fenced,
     error,
+    stack: z.string().nullish(),
+    harm,
     isFinal: z.boolean().nullish(),
     delayMs: duration.nullish(),
   }),
-  /** Gives the job back without counting a failure. */
-  z.object({ kind: z.literal('release'), ...fenced, error, delayMs: duration.nullish() }),
+  /** Gives the job back without counting a failure. `isUnanswered` means that the target of a mutation job may have run it. */
+  z.object({
+    kind: z.literal('release'),
+    ...fenced,
+    error,
+    delayMs: duration.nullish(),
+    isUnanswered: z.boolean().nullish(),
+  }),
   /** Renews the lease. `extendMs` instead adds to the lease, its length and the time to live. */
   z.object({ kind: z.literal('touch'), ...fenced, extendMs: duration.nullish() }),
   z.object({ kind: z.literal('bury'), ...fenced, error }),
@@ -103,6 +113,8 @@ export const deliverySchema = z.object({
   input: bytes,
   user: z.string(),
   cause: causeSchema,
+  /** It is set if an earlier attempt may have hung or ended its target. */
+  suspect: z.object({ failedAttempt: z.int() }).nullish(),
 });
 export type Delivery = z.infer<typeof deliverySchema>;
 
@@ -110,6 +122,8 @@ export type Delivery = z.infer<typeof deliverySchema>;
 export interface DeliveryFailure {
   readonly error: string;
   readonly isFinal: boolean;
+  readonly stack?: string | null;
+  readonly harm?: z.infer<typeof harm>;
 }
 
 export type DeliveryOutcome = DeliveryFailure | { readonly cause: Cause };

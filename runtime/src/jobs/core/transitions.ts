@@ -8,19 +8,24 @@
  *
  * A mutation job is in doubt from its claim until its target reports an outcome. It neither dies nor can be cancelled in
  * that time, so a dead or cancelled mutation job has had no effect.
+ *
+ * An attempt that is lost with its process is no failure, because anything may have ended that process. But a job that loses
+ * attempts becomes a suspect and runs alone, and is dead when it has lost three in a row.
  */
-import { AppError } from '../../foundation/app-error.ts';
+import { ERROR_LENGTH_MAX, STACK_LENGTH_MAX } from './failure.ts';
 import type { Job, MovedTerms } from './job-row.ts';
 import { DURATION_MS_MAX, type JobAction } from './messages.ts';
 
 /** Null deletes the job. */
 export type Next = Job | null;
 
-const ERROR_LENGTH_MAX = 1000;
+/** What the end of a lease counts as. */
+export type Expiry = 'failure' | 'loss' | 'nothing';
+
+const LOST_MAX = 3;
 const BACKOFF_FIRST_MS = 1000;
 const BACKOFF_MAX_MS = 3_600_000;
 const JITTER = 0.2;
-const TOO_MANY_REQUESTS = 429;
 /** How long the settlement of a job that is done may take before it is started again. */
 const SETTLE_MS = 10_000;
 
@@ -28,18 +33,43 @@ export function scheduled(job: Job, dueAt: number, now: number): Job {
   return { ...job, dueAt, state: dueAt > now ? 'delayed' : 'ready' };
 }
 
-export function claimed(job: Job, now: number): Job {
+export function claimed(job: Job, now: number, claimId: string | null): Job {
   const isMutation = job.target !== null;
   // The last lease of a mutation job must end last, because it decides how long the receipt is kept.
   const leaseUntil = Math.max(now + job.leaseMs, isMutation ? job.leaseUntil : 0);
-  return { ...job, state: 'running', attempt: job.attempt + 1, leaseUntil, isInDoubt: isMutation };
+  return {
+    ...job,
+    state: 'running',
+    attempt: job.attempt + 1,
+    leaseUntil,
+    isInDoubt: isMutation,
+    claimId,
+  };
+}
+
+/**
+ * Whether the job's next attempt runs alone. Handlers do so only after two losses, so that one ordinary crash delays
+ * nothing. A mutation job does so after one, because only then can its target tell whether it was to blame.
+ */
+export function isSuspect({ lost, target }: Job): boolean {
+  return lost >= (target === null ? LOST_MAX - 1 : 1);
+}
+
+/** Whether the job is dead because it kept hanging or ending its process. */
+export function isHarmful({ state, lost }: Job): boolean {
+  return state === 'dead' && lost >= LOST_MAX;
 }
 
 /** What becomes of a job at its `wakeAtOf`. */
-export function woken(job: Job, now: number): Next {
+export function woken(job: Job, now: number, expiry: Expiry): Next {
   if (job.state === 'done') return { ...job, dueAt: now + SETTLE_MS };
   if (job.expiresAt !== null && job.expiresAt <= now) return null;
-  if (job.state !== 'running' || job.isInDoubt) return { ...job, state: 'ready' };
+  if (job.state === 'running' && job.isInDoubt) return { ...unanswered(job), state: 'ready' };
+  if (job.state !== 'running' || expiry === 'nothing') return { ...job, state: 'ready' };
+  if (expiry === 'loss') {
+    const error = `Attempt ${job.attempt} of job "${job.name}" was lost, because its process died, hung or was cut off.`;
+    return harmed({ ...job, error }, 'lost', now, now);
+  }
   const error = `The lease of attempt ${job.attempt} expired. Its process may have died.`;
   return failed({ ...job, error }, false, now, now);
 }
@@ -85,10 +115,38 @@ function reported(
   if (report.kind === 'touch') return touched(job, report.extendMs, now);
   const error = report.error?.slice(0, ERROR_LENGTH_MAX).toWellFormed() ?? job.error;
   if (report.kind === 'bury') return { ...job, error, state: 'dead' };
-  if (report.kind === 'release')
-    return scheduled({ ...job, error }, now + (report.delayMs ?? 0), now);
-  const dueAt = now + (report.delayMs ?? backoffMs(job.failures + 1));
-  return failed({ ...job, error }, report.isFinal === true, dueAt, now);
+  if (report.kind === 'fail') return withFailure({ ...job, error }, report, now, backoffMs);
+  const released = report.isUnanswered === true ? unanswered(job) : job;
+  return scheduled({ ...released, error }, now + (report.delayMs ?? 0), now);
+}
+
+function withFailure(
+  before: Job,
+  { delayMs, harm, isFinal, stack }: Extract<Report, { readonly kind: 'fail' }>,
+  now: number,
+  backoffMs: (failures: number) => number,
+): Next {
+  const job = before.target === null ? before : { ...before, failedAttempt: before.attempt };
+  const dueAt = now + (delayMs ?? backoffMs(job.failures + 1));
+  const next =
+    harm == null
+      ? failed({ ...job, lost: 0 }, isFinal === true, dueAt, now)
+      : harmed(job, harm, dueAt, now);
+  if (next?.state !== 'dead' || stack == null) return next;
+  return { ...next, stack: stack.slice(0, STACK_LENGTH_MAX).toWellFormed() };
+}
+
+/** The target may only be unreachable, so this makes the job a suspect but never brings it closer to its death. */
+function unanswered(job: Job): Job {
+  return { ...job, lost: Math.max(1, job.lost) };
+}
+
+function harmed(before: Job, harm: 'lost' | 'stopped', dueAt: number, now: number): Next {
+  const job = { ...before, lost: before.lost + 1, isInDoubt: false };
+  if (job.lost < LOST_MAX)
+    return harm === 'lost' ? scheduled(job, dueAt, now) : failed(job, false, dueAt, now);
+  const error = `${job.error} ${LOST_MAX} attempts in a row were lost or stopped, the last while the job ran alone. Look for an endless loop or endless allocation in its code, and then retry it.`;
+  return failed({ ...job, error }, true, dueAt, now);
 }
 
 function finished(job: Job, now: number): Next {
@@ -124,7 +182,9 @@ function restarted({ priority, ttlMs, leaseMs }: MovedTerms, now: number): Parti
 }
 
 function retried(job: Job, now: number): Job | undefined {
-  if (job.state === 'dead') return scheduled({ ...job, failures: 0 }, now, now);
+  // A job whose code is still broken then costs only one more process.
+  const lost = Math.min(job.lost, LOST_MAX - 1);
+  if (job.state === 'dead') return scheduled({ ...job, failures: 0, lost, stack: null }, now, now);
   return job.state === 'delayed' ? scheduled(job, now, now) : undefined;
 }
 
@@ -136,16 +196,4 @@ export function backoffOf(
 ): number {
   const delayMs = Math.min(firstMs * 2 ** Math.min(failures - 1, 40), maxMs);
   return Math.ceil(delayMs * (1 - JITTER * fraction));
-}
-
-/** An application's own rejection would only be repeated, so it ends the job's attempts. */
-export function failureOf(thrown: unknown): { readonly error: string; readonly isFinal: boolean } {
-  const message = thrown instanceof Error ? thrown.message : String(thrown);
-  const error = message.slice(0, ERROR_LENGTH_MAX).toWellFormed();
-  if (!(thrown instanceof AppError)) return { error, isFinal: false };
-  const { code, status } = thrown as AppError;
-  return {
-    error: error === code ? error : `${code}: ${error}`,
-    isFinal: status < 500 && status !== TOO_MANY_REQUESTS,
-  };
 }

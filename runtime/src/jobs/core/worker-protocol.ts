@@ -21,7 +21,13 @@ export const workRequestSchema = z.discriminatedUnion('kind', [
   z.object({ kind: z.literal('wait'), ...search }),
   z.object({ kind: z.literal('take'), ...search, count: z.int().min(1) }),
   z.object({ kind: z.enum(['finish', 'touch', 'release']), ...attempt }),
-  z.object({ kind: z.literal('fail'), ...attempt, error: z.string(), isFinal: z.boolean() }),
+  z.object({
+    kind: z.literal('fail'),
+    ...attempt,
+    error: z.string(),
+    stack: z.string().nullish(),
+    isFinal: z.boolean(),
+  }),
 ]);
 export type WorkRequest = z.infer<typeof workRequestSchema>;
 

@@ -70,11 +70,7 @@ export class TubeRouter {
     };
     const search = { group: this.#group, name: jobNameOf(tube), count: 1, waitMs, signal, check };
     const [job] = await jobs.take(search);
-    if (job === undefined) return undefined;
-    // Without a `ttr`, a task that no worker has received would stay taken forever.
-    if (signal.aborted) await jobs.act(job, { kind: 'release', attempt: job.attempt });
-    signal.throwIfAborted();
-    return taskOf(job, this.#bucketCount);
+    return job && taskOf(job, this.#bucketCount);
   }
 
   /** Resolves with the task afterwards, or with undefined if the tube has no such task. */

@@ -13,8 +13,16 @@ export class EngineStorage implements BucketStorage {
   writes = 0;
 
   /** `store` holds the rows of spaces with the `disk` engine, and is needed only if a test creates such a space. */
-  constructor(memoryBytes = Number.POSITIVE_INFINITY, store?: SimulatedRowDatabase) {
-    this.#engine = new MemoryEngine({ memoryBytes, ...(store && { store }) });
+  constructor(
+    memoryBytes = Number.POSITIVE_INFINITY,
+    store?: SimulatedRowDatabase,
+    wallMs?: () => number,
+  ) {
+    this.#engine = new MemoryEngine({
+      memoryBytes,
+      ...(store && { store }),
+      ...(wallMs && { wallMs }),
+    });
   }
 
   get engine(): MemoryEngine {

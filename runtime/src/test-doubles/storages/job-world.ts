@@ -8,6 +8,7 @@ import { encodeValue } from '../../functions/core/function-values.ts';
 import { type Outcome, openOutcome, storageName } from '../../functions/core/messages.ts';
 import { FunctionStorage } from '../../functions/function-storage.ts';
 import { nextCronTime } from '../../jobs/adapters/cron.ts';
+import { Isolation } from '../../jobs/core/isolation.ts';
 import { STORAGE_ROLE } from '../../jobs/core/messages.ts';
 import { JobCalls } from '../../jobs/job-calls.ts';
 import { JobCatalog } from '../../jobs/job-catalog.ts';
@@ -45,6 +46,8 @@ class Leader {
   readonly streams: StreamService;
   readonly context: RoleContext;
   readonly storage: BucketStorage;
+  /** Whether its process goes on after the term, as in a switchover. */
+  hasSurvived = false;
   readonly #ended = new AbortController();
 
   constructor(world: JobWorld, set: JobSet) {
@@ -64,6 +67,7 @@ class Leader {
     this.storage = this.#storageOf(set);
     const host: WorkHost = {
       ...{ clock, random, logger: silentLogger, roles: () => roles, signal: () => signal },
+      isolation: new Isolation(clock),
       sections: () => world.sections,
       storage: () => this.storage,
       group: () => 'default',
@@ -79,7 +83,7 @@ class Leader {
       limits: { bytes: 1e8, idempotencyKeyTtlMs: 1000 },
     });
     const call = async (sent: BucketCall): Promise<unknown> => {
-      if (signal.aborted) throw new ClusterError('NO_LEADER');
+      if (signal.aborted && !this.hasSurvived) throw new ClusterError('NO_LEADER');
       return world.network(sent, () => world.receive(sent));
     };
     this.jobs = new JobService({
@@ -91,7 +95,14 @@ class Leader {
       }),
       calls: new JobCalls({ clock, call, callHere: () => undefined }),
     });
-    this.streams = new StreamService(host, async () => undefined);
+    this.streams = new StreamService(
+      host,
+      async () => undefined,
+      async (name, lease) => {
+        if (!this.hasSurvived || set.leader === this) throw new ClusterError('NO_LEADER');
+        return set.leader.streams.trials.giveBack(name, lease);
+      },
+    );
   }
 
   async start(): Promise<void> {
@@ -151,7 +162,7 @@ class JobSet {
   constructor(world: JobWorld, role: AnyRole, memoryBytes: number | undefined) {
     this.#world = world;
     this.role = role;
-    this.rows = new EngineStorage(memoryBytes);
+    this.rows = new EngineStorage(memoryBytes, undefined, () => world.clock.wallMs());
     this.leader = new Leader(world, this);
   }
 
@@ -164,11 +175,17 @@ class JobSet {
     this.leader.kill();
     this.role = role;
     this.flush();
-    this.rows = new EngineStorage();
+    this.rows = new EngineStorage(undefined, undefined, () => this.#world.clock.wallMs());
     for (const { payload } of this.wal) this.rows.replay(payload);
     this.beginTerm();
     this.leader = new Leader(this.#world, this);
     await this.leader.start();
+  }
+
+  /** Like `failOver`, but the former leader can still call the new one. */
+  switchOver(): Promise<void> {
+    this.leader.hasSurvived = true;
+    return this.failOver();
   }
 
   /** Like `failOver`, but the new leader has only the first `batches` of the WAL, as after a forced promotion. */

@@ -125,7 +125,7 @@ function drawJob(job: Job, canWrite: boolean): ReactNode {
   );
 }
 
-function show({ id, key, input, user, priority, attempt, enqueuedAt, error }: Job): void {
+function show({ id, key, input, user, priority, attempt, enqueuedAt, error, stack }: Job): void {
   const json = (value: unknown): ReactNode => (
     <pre className="wraps-text">{JSON.stringify(value, undefined, 2)}</pre>
   );
@@ -136,6 +136,7 @@ function show({ id, key, input, user, priority, attempt, enqueuedAt, error }: Jo
     Priority: priority,
     Attempts: attempt,
     'Last error': error,
+    ...(stack != null && { Stack: <pre className="wraps-text">{stack}</pre> }),
   };
   inform(`Job ${id}`, <Facts of={facts} />);
 }

@@ -1,0 +1,80 @@
+/** Describes whatever a handler has thrown, in a bounded size. */
+import { AppError } from '../../foundation/app-error.ts';
+
+export interface Failure {
+  /** The message, followed by those of its causes. */
+  readonly error: string;
+  /** The stack, followed by those of its causes. It is null if nothing that was thrown has one. */
+  readonly stack: string | null;
+  readonly isFinal: boolean;
+}
+
+export const ERROR_LENGTH_MAX = 1000;
+export const STACK_LENGTH_MAX = 4000;
+const CAUSES_MAX = 5;
+/** A text is scrubbed before it gets its final length, because the cut could leave a part of a secret. */
+const SCRUBBED_LENGTH_MAX = 65_536;
+const TOO_MANY_REQUESTS = 429;
+
+/** It never throws. An application's own rejection would only be repeated, so it ends the job's attempts. */
+export function failureOf(thrown: unknown, scrub = (text: string): string => text): Failure {
+  const join = (parts: readonly string[], separator: string, lengthMax: number): string => {
+    // Each part gets a share, so that a long message does not push out its cause.
+    const share = Math.floor((lengthMax + separator.length) / parts.length) - separator.length;
+    const cut = (part: string): string => scrub(part.slice(0, SCRUBBED_LENGTH_MAX)).slice(0, share);
+    return parts.map(cut).join(separator).toWellFormed();
+  };
+  try {
+    const chain = withCauses(thrown);
+    const messages = chain.map(messageOf);
+    const news = messages.filter((message, at) => messages[at - 1]?.includes(message) !== true);
+    const stacks = chain
+      .map((one) => fieldOf(one, 'stack'))
+      .filter((one) => typeof one === 'string');
+    return {
+      error: join(news, '; caused by: ', ERROR_LENGTH_MAX),
+      stack: stacks.length === 0 ? null : join(stacks, '\nCaused by: ', STACK_LENGTH_MAX),
+      isFinal: thrown instanceof AppError && isRejection(thrown as AppError),
+    };
+  } catch {
+    return { error: 'The thrown value cannot be read.', stack: null, isFinal: false };
+  }
+}
+
+function isRejection({ status }: AppError): boolean {
+  return status < 500 && status !== TOO_MANY_REQUESTS;
+}
+
+function withCauses(thrown: unknown): readonly unknown[] {
+  const chain = new Set([thrown]);
+  for (const one of chain) {
+    const causes: unknown[] = one instanceof AggregateError ? one.errors : [fieldOf(one, 'cause')];
+    for (const cause of causes) if (cause != null && chain.size < CAUSES_MAX) chain.add(cause);
+  }
+  return [...chain];
+}
+
+function messageOf(value: unknown): string {
+  if (typeof value !== 'object' || value === null) return String(value);
+  const [message, code] = [fieldOf(value, 'message'), fieldOf(value, 'code')];
+  if (typeof message !== 'string') return asJson(value);
+  if (value instanceof Error && !(value instanceof AppError)) return message || value.name;
+  const hasCode = (typeof code === 'string' || typeof code === 'number') && code !== message;
+  return hasCode ? `${code}: ${message}` : message;
+}
+
+function asJson(value: object): string {
+  const seen = new Set<unknown>();
+  const json = JSON.stringify(value, (_key, member: unknown) => {
+    if (typeof member === 'bigint') return String(member);
+    if (typeof member !== 'object' || member === null) return member;
+    if (seen.has(member) || seen.size >= ERROR_LENGTH_MAX || ArrayBuffer.isView(member)) return '…';
+    seen.add(member);
+    return Array.isArray(member) ? (member as unknown[]).slice(0, ERROR_LENGTH_MAX) : member;
+  });
+  return String(json);
+}
+
+function fieldOf(value: unknown, name: string): unknown {
+  return typeof value === 'object' && value !== null ? Reflect.get(value, name) : undefined;
+}
