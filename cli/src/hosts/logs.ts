@@ -2,11 +2,11 @@
 import { existsSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Console, notify, relative } from '../console.ts';
-import { openApplication, type SelectionOptions, selectProcesses } from './application.ts';
-import type { HostProcess } from './host-process.ts';
+import { openApplication, selectProcesses } from './application.ts';
 import { LogReader } from './log-reader.ts';
+import { type LogSource, podLogs, type UpLogsOptions } from './up-logs.ts';
 
-export interface LogsOptions extends SelectionOptions {
+export interface LogsOptions extends UpLogsOptions {
   readonly follow?: boolean;
   readonly lines: number;
   readonly logPrefix: boolean;
@@ -19,7 +19,8 @@ export async function printLogs(
   options: LogsOptions,
   console: Console,
 ): Promise<void> {
-  const processes = selectProcesses(openApplication(options, names), names, options);
+  const processes =
+    podLogs(names, options) ?? selectProcesses(openApplication(options, names), names, options);
   for (const { id, logFile } of processes.filter((one) => !existsSync(one.logFile)))
     notify(`${id} has no log in ${relative(logFile)}. Under systemd, use journalctl.`);
   const printNew = logPrinter(processes, options, console);
@@ -32,7 +33,7 @@ export async function printLogs(
 
 /** Returns a function that prints what the processes have logged since its previous call. */
 export function logPrinter(
-  processes: readonly HostProcess[],
+  processes: readonly LogSource[],
   { lines, logPrefix }: Pick<LogsOptions, 'lines' | 'logPrefix'>,
   console: Console,
 ): () => void {

@@ -20,6 +20,7 @@ import {
   refusalOf,
   stageOf,
 } from './cluster-stage.ts';
+import { PodFailures } from './pod-failures.ts';
 import { PodNotices } from './pod-notices.ts';
 
 export interface ProgressParts {
@@ -57,6 +58,7 @@ export class ClusterProgress {
    * The clusters whose Kubernetes status was written during an earlier `tonearm up`, and so cannot be trusted yet. A
    * cluster is removed from this set once all its instances have started again.
    */
+  readonly #failures: PodFailures;
   readonly #stale = new Set<string>();
   #subscription: { close(): void } | undefined;
   #timer: NodeJS.Timeout | undefined;
@@ -66,6 +68,7 @@ export class ClusterProgress {
   constructor(parts: ProgressParts) {
     this.#parts = parts;
     this.#notices = new PodNotices(parts.state.logs, BEGAN);
+    this.#failures = new PodFailures(parts.state.logs, BEGAN);
   }
 
   begin(): void {
@@ -124,6 +127,7 @@ export class ClusterProgress {
     const reported = this.#reported.get(keyOf(cluster));
     const nowMs = performance.now();
     for (const crash of this.#notices.crashes(pods, nowMs)) this.#say(`${name}: ${crash}`);
+    for (const failure of this.#failures.read(pods)) this.#say(`${name}: ${failure}`);
     if (stage.kind === 'ready') this.#sayWarnings(name, pods);
     if (reported === undefined || isNews(stage, reported.stage)) {
       this.#reported.set(keyOf(cluster), { stage, sinceMs: nowMs, obstacle: '' });

@@ -44,6 +44,15 @@ describe('tonearm up with a faulty application', () => {
     ]);
   });
 
+  it('prints a request that fails with status 500, which `tonearm logs` has too', async () => {
+    assert.equal((await fetch(`${await up.address('shop-storage')}/bug/7`)).status, 500);
+    await up.said(/GET \/bug\/:id failed on shop-storage-\S+: no note 7 .*\n +at .*main\.ts:\d+/);
+    const [, reference] = /no note 7 \(reference (\w+)\)/.exec(up.output) ?? assert.fail();
+    const logs = await up.tonearm('logs', 'storage', '-n', '1000');
+    assert.match(logs, new RegExp(`^shop-storage-\\S+ \\| .*"reference":"${reference}"`, 'm'));
+    await assert.rejects(up.tonearm('logs', 'router'), /has no pod "router"; it has shop-storage/);
+  });
+
   it('prints an unhandled rejection, although the instance restarts at once', async () => {
     await fetch(`${await up.address('shop-storage')}/crash`);
     await up.said(/has exited: \S+main\.ts:\d+: Error: nobody awaits this \(unhandled rejection\)/);

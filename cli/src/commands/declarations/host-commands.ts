@@ -70,7 +70,11 @@ export function addHostCommands(program: Command, console: Console): void {
       await stopInstances(names, options, console);
     });
   addLogsAction(
-    add('logs', 'print the logs of instances that were started by `tonearm start`', LOGS_EXAMPLES),
+    add(
+      'logs',
+      'print the logs of instances that were started by `tonearm up` or `tonearm start`',
+      LOGS_EXAMPLES,
+    ),
     console,
   );
   add(
@@ -98,6 +102,10 @@ export function addLogsAction(command: Command, console: Console): void {
       15,
     )
     .option(...logDir)
+    .option(
+      '--state <dir>',
+      'the state directory of `tonearm up`, whose pods you select by a part of their names, such as storage; default: .tonearm, if `tonearm up` is running there or `tonearm start` has no logs',
+    )
     .option(...noPrefix)
     .action(async (names: readonly string[], options: LogsOptions) => {
       const { printLogs } = await import('../../hosts/logs.ts');

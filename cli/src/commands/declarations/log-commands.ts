@@ -15,9 +15,7 @@ export function addLogCommands(program: Command, console: Console): void {
     .addHelpText('after', LOG_EXAMPLES);
   const show = log
     .command('show', { isDefault: true })
-    .description(
-      'print the logs of `tonearm start` instances, like `tonearm logs`; the word "show" can be omitted',
-    )
+    .description('print the logs of instances, like `tonearm logs`; the word "show" can be omitted')
     .addHelpText(
       'after',
       '\nExamples:\n  # Follow the logs of all instances.\n  tonearm log -f\n  # Print the last 100 log lines of the instance named router.\n  tonearm log router -n 100',
