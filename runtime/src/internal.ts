@@ -7,5 +7,6 @@
 export { describeUnsealedTakeover } from './backup/core/takeover-message.ts';
 export { BUCKETS_DO_NOT_FIT, COPIES_TO_RECEIVE, REPLICAS_LABEL } from './contract/bucket-intake.ts';
 export { CAPACITY_TOPIC } from './contract/capacity.ts';
+export type { ClusterFunctions, JobRuns } from './contract/function-stats.ts';
 export { MEMORY_SHARE_MAX, type MemoryUse, usedShareOf } from './contract/memory-use.ts';
 export { hasNeverSynced } from './contract/never-synced.ts';

@@ -7,7 +7,7 @@ import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { connect } from '@tonearm/runtime/client';
 import { streamsOverviewSchema } from '@tonearm/runtime/contract';
-import { defineRole, defineSpace, job, stream } from '@tonearm/runtime/role';
+import { defineRole, defineSpace, job, query, stream } from '@tonearm/runtime/role';
 import { startInstance } from '@tonearm/runtime/testing';
 import { parse, stringify } from 'yaml';
 import { builtInMetrics } from '../../runtime/src/metrics/built-in/built-in-metrics.ts';
@@ -71,6 +71,8 @@ function filledIn(query: string, interval = '1m'): string {
 
 /** Matches a query about jobs or streams. The example application has neither, so these have tests of their own. */
 const OF_JOBS = /tonearm_(job|stream)/;
+/** Matches a query about functions, which the test of jobs covers too. */
+const OF_FUNCTIONS = /tonearm_function/;
 
 describe('the alert rules', () => {
   it('each link to a runbook', () => {
@@ -311,6 +313,7 @@ describe('jobs and a stream under a real Prometheus', { skip: absent }, () => {
     spaces: [notes],
     jobs: [mail],
     streams: [stream({ name: 'search', spaces: [notes], from: 'now', backlogBytes: LIMIT_BYTES })],
+    functions: { ping: query({ by: () => 'a', run: () => 'pong' }) },
   });
 
   it('alerts before the backlog of a stopped consumer is full, and has data for every panel', async () => {
@@ -345,6 +348,10 @@ describe('jobs and a stream under a real Prometheus', { skip: absent }, () => {
     await returns('ALERTS{alertname="TonearmJobsDead", name="mail"}');
     const panels = dashboard.panels.flatMap(({ targets = [] }) => targets.map(({ expr }) => expr));
     for (const expr of panels.filter((each) => OF_JOBS.test(each))) await returns(filledIn(expr));
+    for (const expr of panels.filter((each) => OF_FUNCTIONS.test(each))) {
+      await client.role<typeof app>('app').ping();
+      await returns(filledIn(expr));
+    }
     while ((await backlogBytes()) > 0) await (await client.stream('search').read())?.acknowledge();
     await returns(firing, false);
     await write();
@@ -411,7 +418,7 @@ describe('the example under a real Prometheus', { skip: absent }, () => {
     });
     const panels = dashboard.panels
       .flatMap(({ targets = [] }) => targets.map(({ expr }) => expr))
-      .filter((expr) => !OF_JOBS.test(expr));
+      .filter((expr) => !OF_JOBS.test(expr) && !OF_FUNCTIONS.test(expr));
     assert.ok(variables.length > 0 && panels.length > 0);
     for (const expression of [...variables, ...panels]) {
       const query = filledIn(expression);

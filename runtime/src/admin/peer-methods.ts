@@ -4,6 +4,7 @@
 import { z } from 'zod';
 import type { ActivityPoint } from '../contract/activity.ts';
 import { clusterConfigSchema } from '../contract/cluster-config.ts';
+import { instanceFunctionsSchema, instanceJobRunsSchema } from '../contract/function-stats.ts';
 import type { PlanExplanation } from '../crud/core/explain-plan.ts';
 import type { PeerMethods } from '../net/peer-method.ts';
 import { EMPTY, NO_RESULT, unchecked } from '../net/peer-method.ts';
@@ -54,6 +55,9 @@ export const adminMethods = {
     input: z.object({ name: z.string(), sinceMs: z.number() }),
     output: unchecked<readonly ActivityPoint[]>(),
   },
+  /** Instances of version 0.3.0 lack this method and the next. */
+  functionStats: { name: 'admin.functionStats', input: EMPTY, output: instanceFunctionsSchema },
+  jobRuns: { name: 'admin.jobRuns', input: EMPTY, output: instanceJobRunsSchema },
   spaces: { name: 'admin.spaces', input: EMPTY, output: unchecked<readonly LocalSpace[]>() },
   rows: { name: 'admin.rows', input: scanSchema, output: unchecked<FoundRows>() },
 } satisfies PeerMethods;

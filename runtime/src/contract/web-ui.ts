@@ -6,6 +6,7 @@ export const builtInPages = [
   'buckets',
   'config',
   'data',
+  'functions',
   'jobs',
   'activity',
   'backups',

@@ -754,6 +754,7 @@ export class Instance {
       data: this.#webUi.data,
       jobs: this.work.admin,
       activity: this.#webUi.activity,
+      runs: this.#webUi.runs,
       backups,
       restore,
       lostSets,

@@ -243,7 +243,7 @@ export class RoleServices {
         ...roles,
         // An application role with the same name replaces the built-in one.
         ...[expirationRole(() => systemClock.wallMs()), ...shardedQueueRoles()].filter(
-          (builtIn) => !roles.some(({ name }) => name === builtIn.name),
+          (own) => !roles.some(({ name }) => name === own.name),
         ),
       ],
       name: options.name,
@@ -255,6 +255,8 @@ export class RoleServices {
       clock: systemClock,
       logger,
       failures: this.failures,
+      countersOf: (role, fn) =>
+        builtIn.has(role) ? undefined : this.stats.of('rpc', `${role}.${fn}`),
       entryOf: (role, name) => functions.entryOf(role, name) ?? work.entryOf(role, name),
       checkRoles: (all) => JobServices.check(all),
       applySpaces: async (isLeader) => replicaSet()?.schema.declared.apply(isLeader),
@@ -265,6 +267,8 @@ export class RoleServices {
       },
       makeContext: (scope) => this.#makeContext(scope),
     });
+    const builtIn = new Set(this.host.definitions.keys());
+    for (const { name } of roles) builtIn.delete(name);
   }
 
   /**

@@ -1,6 +1,7 @@
-/** Wires the Web UI, and the admin operations behind its Data and Activity pages. */
+/** Wires the Web UI, and the admin operations behind its Data, Functions and Activity pages. */
 import type { FastifyPluginAsync } from 'fastify';
 import { ClusterActivity } from '../admin/cluster/cluster-activity.ts';
+import { ClusterRuns } from '../admin/cluster/cluster-runs.ts';
 import { DataAdmin } from '../admin/data/data-admin.ts';
 import { localDataHandlers } from '../admin/data/local-data.ts';
 import { CRUD_STORAGE } from '../crud/router/storage-calls.ts';
@@ -25,6 +26,7 @@ interface Options {
 export class WebUiServices {
   readonly pageRoutes: FastifyPluginAsync;
   readonly activity: ClusterActivity;
+  readonly runs: ClusterRuns;
   readonly data: DataAdmin;
 
   constructor({ uuid, settings, pages = [], peers, services, metrics }: Options) {
@@ -36,6 +38,13 @@ export class WebUiServices {
       peers,
       topology: leaders.topology,
       own: (sinceMs) => metrics.history.since(sinceMs),
+    });
+    this.runs = new ClusterRuns({
+      uuid,
+      peers,
+      topology: leaders.topology,
+      functions: () => services.stats.report(),
+      jobs: () => services.work.jobs.runs(),
     });
     const hasCrud = (roles: readonly string[]): boolean =>
       host.enabled(roles).includes(CRUD_STORAGE);
@@ -51,6 +60,6 @@ export class WebUiServices {
 
   handlers(storage: StorageService | undefined): InternalHandlers {
     const local = storage === undefined ? [] : localDataHandlers(storage, systemClock);
-    return mergeHandlers(this.activity.handlers(), local);
+    return mergeHandlers(this.activity.handlers(), this.runs.handlers(), local);
   }
 }

@@ -5,11 +5,12 @@
  * stored in the transaction that enqueues the job. Times that pass while the cluster is down, or while the previous job is
  * still pending, are merged into one.
  */
+import type { JobRun } from '../contract/function-stats.ts';
 import type { RoleDefinition } from '../roles/api/define-role.ts';
 import type { AnyJob } from '../roles/api/defined-job.ts';
 import type { SpaceDefinition } from '../roles/api/space-definition.ts';
 import { BUCKET_ID } from '../storage/core/buckets/sharding-metadata.ts';
-import type { Transaction } from '../storage/core/engine.ts';
+import type { Reader, Transaction } from '../storage/core/engine.ts';
 import type { BucketTable } from '../storage/core/memory/bucket-table.ts';
 import { readJobId } from './core/job-row.ts';
 import { checkInput } from './core/new-job.ts';
@@ -36,6 +37,8 @@ type ScheduleRow = readonly [
   expression: string,
   nextAt: number,
   lastJob: string | null,
+  /** When `lastJob` was enqueued. It follows the fields of the space's format, and version 0.3.0 does not write it. */
+  lastAt?: number | null,
 ];
 
 const TIME_ZONE = 'UTC';
@@ -59,15 +62,26 @@ export function advanceSchedule(rows: Transaction, table: JobTable, schedule: Sc
   const expression = `${cron} ${timeZone}`;
   const stored = rows.get(scheduleSpace.name, [bucketId, name]) as ScheduleRow | undefined;
   let lastJob = stored?.[4] ?? null;
+  let lastAt = stored?.[5] ?? null;
   if (stored?.[2] === expression) {
     if (stored[3] > table.now) return stored[3];
     // The end of the pending job wakes the runner.
     if (mustWait(table, lastJob, schedule)) return Number.POSITIVE_INFINITY;
     lastJob = enqueue();
+    lastAt = table.now;
   }
   const nextAt = nextTime(cron, timeZone, table.now) ?? Number.MAX_SAFE_INTEGER;
-  rows.replace(scheduleSpace.name, [bucketId, name, expression, nextAt, lastJob]);
+  rows.replace(scheduleSpace.name, [bucketId, name, expression, nextAt, lastJob, lastAt]);
   return nextAt;
+}
+
+/** Returns when each stored schedule last enqueued its job, and when it is due next. */
+export function cronRuns(rows: Reader): Omit<JobRun, 'completed'>[] {
+  if (rows.space(scheduleSpace.name) === undefined) return [];
+  return [...rows.select(scheduleSpace.name, [])].map((row) => {
+    const [, name, , nextAt, , lastCronAt = null] = row as unknown as ScheduleRow;
+    return { name, lastCronAt, nextCronAt: nextAt === Number.MAX_SAFE_INTEGER ? null : nextAt };
+  });
 }
 
 /**

@@ -4,6 +4,7 @@
  * A job exists if and only if the transaction that enqueued it has committed. A handler runs at least once, and a mutation
  * job takes effect exactly once. `docs/internals/decisions/0023-jobs-and-streams.md` has the reasons.
  */
+import type { JobRun } from '../contract/function-stats.ts';
 import { readInput } from '../functions/core/function-values.ts';
 import { mutationRequestSchema, storageName } from '../functions/core/messages.ts';
 import type { FunctionStorage } from '../functions/function-storage.ts';
@@ -33,7 +34,7 @@ import { JobAttempts } from './job-attempts.ts';
 import type { JobCalls } from './job-calls.ts';
 import type { JobCatalog } from './job-catalog.ts';
 import { JobRunner } from './job-runner.ts';
-import type { NextCronTime } from './job-schedules.ts';
+import { cronRuns, type NextCronTime } from './job-schedules.ts';
 import { type AttemptOutcome, JobStorage } from './job-storage.ts';
 import type { JobCounts } from './job-table.ts';
 import { JobTargets } from './job-target.ts';
@@ -133,6 +134,18 @@ export class JobService {
       isPaused: this.storage.isPaused(one.name),
     }));
     return { stored, attempts };
+  }
+
+  /** Returns the jobs that have succeeded here, and on a leader the times of its schedules. A name may appear twice. */
+  async runs(): Promise<readonly JobRun[]> {
+    const { host } = this.#options;
+    const { attempts, isUsed } = this.storage;
+    const isLeader = isUsed && host.storage().isWritable;
+    const crons = isLeader ? await host.storage().read(cronRuns, { consistency: 'local' }) : [];
+    const completions = [...attempts].map(([name, { succeeded }]) => {
+      return { name, completed: succeeded, lastCronAt: null, nextCronAt: null };
+    });
+    return [...completions, ...crons.map((cron) => ({ ...cron, completed: 0 }))];
   }
 
   #put(context: RoleContext, given: unknown): Promise<unknown> {

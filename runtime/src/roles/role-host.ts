@@ -31,7 +31,9 @@ import {
   type RoleDeclaration,
 } from './core/order-roles.ts';
 import type { FailureLog } from './failure-log.ts';
+import type { FunctionCounters } from './function-stats.ts';
 import { LeaderTasks } from './leader-tasks.ts';
+import { measureRpc } from './measure-rpc.ts';
 import { runPatchHooks } from './patch-hooks.ts';
 import { readOnlyContexts, rejectWrites, warnOfWrites } from './read-only-context.ts';
 import { RoleCallbacks, STOP_LIMIT_MS } from './role-callbacks.ts';
@@ -59,6 +61,8 @@ export interface RoleHostOptions {
   readonly logger: Logger;
   /** Logs the unexpected errors of functions. */
   readonly failures?: FailureLog;
+  /** Returns where the runs of an `rpc` function are counted, or undefined if they are not. */
+  readonly countersOf?: (role: string, fn: string) => FunctionCounters | undefined;
   readonly makeContext: (scope: RoleScope) => RoleContext;
   /** Looks up a function whose name is not among the role's `rpc` functions. */
   readonly entryOf?: (role: RoleDefinition, name: string) => RoleFunction | undefined;
@@ -278,13 +282,15 @@ export class RoleHost {
   }
 
   #newCall(role: string, fn: string, mode: 'read' | 'write', context: RoleContext): RoleCall {
-    const call = this.#entryOf(role, fn);
-    if (call === undefined) {
+    const entry = this.#entryOf(role, fn);
+    if (entry === undefined) {
       throw new ClusterError('ROLE_FUNCTION_UNKNOWN', {
         message: `Role "${role}" has no function "${fn}".`,
       });
     }
-    const isRpc = call === this.#roles.get(role)?.rpc?.[fn];
+    const isRpc = entry === this.#roles.get(role)?.rpc?.[fn];
+    const counters = isRpc ? this.#options.countersOf?.(role, fn) : undefined;
+    const call = measureRpc(entry, counters, this.#options.clock);
     if (mode === 'write')
       return { call: this.#tellingErrors(role, fn, call), context, isMutation: !isRpc };
     if (!isRpc && fn.startsWith('query.'))

@@ -24,6 +24,7 @@ interface Application {
   readonly migrations?: readonly Migration[];
   readonly authBackend?: AuthBackend | undefined;
   readonly webUiPages?: readonly WebUiPage[];
+  readonly logger?: Logger;
 }
 
 const REPLICA_SET = '00000000-0000-4000-8000-00000000a000';
@@ -134,9 +135,9 @@ export class OneInstance implements AsyncDisposable {
     this.#instance = await Instance.start({
       settings: options,
       application,
+      logger: mistakesOnly,
       ...this.#application,
       applicationClock: this.clock,
-      logger: mistakesOnly,
       onEnd: (code) => this.ended.push(code),
     });
   }

@@ -1,7 +1,7 @@
-/** Tests the page for jobs and streams, in a browser against one real instance. */
+/** Tests the pages for jobs, streams and functions, in a browser against one real instance. */
 import assert from 'node:assert/strict';
 import { after, before, describe } from 'node:test';
-import { defineRole, defineSpace, job, mutation, stream } from '@tonearm/runtime/role';
+import { defineRole, defineSpace, job, mutation, query, stream } from '@tonearm/runtime/role';
 import { type StartedInstance, startInstance } from '@tonearm/runtime/testing';
 import type { Browser } from 'playwright-core';
 import { z } from 'zod';
@@ -29,7 +29,7 @@ const mail = job({
 const app = defineRole({
   name: 'app',
   spaces: [notes],
-  jobs: [mail],
+  jobs: [mail, job({ name: 'tidy', cron: '0 * * * *', run: () => undefined })],
   streams: [stream({ name: 'search', spaces: [notes], from: 'now' })],
   functions: {
     write: mutation({
@@ -38,6 +38,14 @@ const app = defineRole({
       run(tx, id) {
         tx(notes).insert({ id });
         tx.enqueue(mail, id);
+      },
+    }),
+    crawl: query({
+      input: z.string(),
+      by: (id) => id,
+      run(_tx, id) {
+        Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 60);
+        throw new TypeError(`Nobody is called ${id}.`);
       },
     }),
   },
@@ -50,7 +58,7 @@ const caller = defineRole({
   },
 });
 
-describe('the Jobs page', { skip: !prepareBrowser() && 'needs chromium' }, () => {
+describe('the Jobs and Functions pages', { skip: !prepareBrowser() && 'needs chromium' }, () => {
   let instance: StartedInstance;
   let browser: Browser;
   let tab: Tab;
@@ -126,6 +134,17 @@ describe('the Jobs page', { skip: !prepareBrowser() && 'needs chromium' }, () =>
     assert.ok(sent.includes('e'));
   });
 
+  step('shows completed jobs, and the last and next run of a recurring job', async () => {
+    const cells = (table: string, name: string) =>
+      tab.field(table).getByRole('row').filter({ hasText: name }).getByRole('cell');
+    await tab.sees(/^4$/, cells('Jobs by name', 'mail').nth(6));
+    const [last, next] = [1, 2].map((at) => cells('Recurring jobs', 'tidy').nth(at));
+    await tab.sees(/, 20\d\d/, next);
+    await instance.advanceTime(3_600_000);
+    await tab.sees(/, 20\d\d/, last);
+    await tab.audit('cron');
+  });
+
   step('shows the backlog of a stream, and pauses, resumes and drops it', async () => {
     await tab.follow('Streams');
     await tab.press('Pause search');
@@ -140,5 +159,26 @@ describe('the Jobs page', { skip: !prepareBrowser() && 'needs chromium' }, () =>
     await tab.sees('This deletes 5 undelivered events', tab.dialog);
     await tab.submit('Drop');
     await tab.sees(/^0 B$/, tab.field('Change streams'));
+  });
+
+  step('shows the totals of functions, and a slow and failed call without its input', async () => {
+    assert.equal((await instance.request('POST', '/functions/app/crawl', 'Mallory')).status, 500);
+    await tab.follow('Functions');
+    const writes = tab.field('Totals by function').getByRole('row', { name: /^app\.write/ });
+    await tab.sees(/^5$/, writes);
+    await tab.sees('TypeError', tab.field('Recent failed calls'));
+    await tab.sees('app.crawl', tab.field('Recent slow calls'));
+    assert.doesNotMatch(await tab.describe(), /Mallory|incomplete/);
+    await tab.audit('functions', ['light', 'dark']);
+    await tab.assertFitsPhone();
+  });
+
+  step('names the instances that are missing from the figures', async () => {
+    await tab.page.route('**/admin/function-stats', async (route) => {
+      const stats = (await (await route.fetch()).json()) as object;
+      await route.fulfill({ json: { ...stats, missing: ['storage-1-0'] } });
+    });
+    await tab.page.reload();
+    await tab.sees(/did not respond.*storage-1-0/);
   });
 });

@@ -8,6 +8,7 @@ const paths = {
   buckets: 'M4 4h7v7H4zM15 4h5v7h-5zM4 15h4v5H4zM12 15h8v5h-8z',
   config: 'M4 7h9M17 7h3M15 4.500v5M4 17h3M11 17h9M9 14.500v5',
   data: 'M5 6c0-4 14-4 14 0s-14 4-14 0v12c0 4 14 4 14 0V6M5 12c0 4 14 4 14 0',
+  functions: 'M8 7l-5 5l5 5M16 7l5 5l-5 5M13.500 5l-3 14',
   jobs: `${RING}M12 7.500V12l3 2`,
   activity: 'M3 13h4l3-8l4 14l3-6h4',
   backups: 'M3 5h18v4H3zM5 9v10h14V9M10 13h4',

@@ -32,6 +32,10 @@ const builtIn: Readonly<Record<BuiltInPage, readonly [title: string, view: View]
     loaded(async () => (await import('../pages/config/config-page.tsx')).ConfigPage),
   ],
   data: ['Data', loaded(async () => (await import('../pages/data/data-page.tsx')).DataPage)],
+  functions: [
+    'Functions',
+    loaded(async () => (await import('../pages/functions-page.tsx')).FunctionsPage),
+  ],
   jobs: ['Jobs', loaded(async () => (await import('../pages/jobs/jobs-page.tsx')).JobsPage)],
   activity: [
     'Activity',

@@ -18,6 +18,7 @@ import type { AdminFunctions } from '../admin-functions.ts';
 import type { AdminApi } from '../admin-service.ts';
 import type { ClusterActivity } from '../cluster/cluster-activity.ts';
 import type { ClusterAdmin } from '../cluster/cluster-admin.ts';
+import type { ClusterRuns } from '../cluster/cluster-runs.ts';
 import type { DataAdmin } from '../data/data-admin.ts';
 import type { JobAdmin } from '../data/job-admin.ts';
 
@@ -33,6 +34,7 @@ export interface AdminServices {
   readonly data: DataAdmin;
   readonly jobs: JobAdmin;
   readonly activity: ClusterActivity;
+  readonly runs: ClusterRuns;
   readonly backups: BackupService;
   readonly restore: RestoreService;
   readonly lostSets: LostSetService;

@@ -6,6 +6,8 @@ import type { Call, Implementations } from './implementation.ts';
 export const monitoringImplementations: Implementations<typeof monitoringOperations> = {
   listEvents: (call, { admin }) => admin.events.list(eventQueryOf(call)),
   getActivity: ({ input }, { activity }) => activity.read(input.since, input.instance),
+  getFunctionStats: (_, { runs }) => runs.functions(),
+  getJobRuns: (_, { runs }) => runs.jobs(),
   getOperatorStatus: (_, { operator }) => ({ status: operator.status }),
   reportOperatorStatus: ({ input }, { operator, pods, adoptEvents }) => {
     const { events = [], addresses = {}, ...status } = input;

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import { activitySchema } from '../activity.ts';
 import { eventPageSchema } from '../events.ts';
+import { functionStatsSchema, jobRunsSchema } from '../function-stats.ts';
 import { operatorStatusSchema } from '../operator-status.ts';
 import { type Declarations, nothing } from './declaration.ts';
 
@@ -46,6 +47,18 @@ export const monitoringOperations = {
       instance: z.string().optional().describe('A UUID. Default: the whole cluster.'),
     }),
     output: activitySchema,
+  },
+  getFunctionStats: {
+    summary: 'Get the totals of each function, and recent slow and failed calls',
+    route: 'GET /admin/function-stats',
+    right: 'read',
+    output: functionStatsSchema,
+  },
+  getJobRuns: {
+    summary: 'Get the number of completed jobs, and the last and next cron run',
+    route: 'GET /admin/job-runs',
+    right: 'read',
+    output: jobRunsSchema,
   },
   getOperatorStatus: {
     summary: 'Get the status that the operator last reported',

@@ -17,7 +17,7 @@ export function isServerError(error: ClusterError): boolean {
 /** Replaces the message with a reference to the log. An `AppError` is meant for the caller, and stays as it is. */
 export function withReference(error: ClusterError, reference: string): ClusterError {
   if (error instanceof AppError) return error;
-  const { code, details, protocolNumber } = error as ClusterError;
+  const { code, details, protocolNumber } = error;
   return new ClusterError(code, {
     message: referenceMessage(errorCatalog[code].message, reference),
     details: { ...details, reference },
@@ -32,7 +32,7 @@ export function referenceMessage(summary: string, reference: string): string {
 /** Returns the error's code, or the name of its class. Unlike the message, neither quotes the input or a row. */
 export function codeOf(error: unknown): string {
   if (error instanceof ClusterError) return error.code;
-  return error instanceof Error ? String(error.name).slice(0, 64) : 'Error';
+  return error instanceof Error ? messageOf(error.name).slice(0, 64) : 'Error';
 }
 
 export function messageOf(error: unknown): string {
@@ -48,7 +48,7 @@ export function messageOf(error: unknown): string {
 export function stackOf(error: unknown, shorten: (text: string) => string): string {
   const stacks: string[] = [];
   for (let at = error; at instanceof Error && stacks.length < CAUSES_MAX; at = at.cause) {
-    const stack = String(at.stack ?? '');
+    const stack = messageOf(at.stack ?? '');
     const first = stack.indexOf('\n    at ');
     const frames = first === -1 ? '' : shorten(stack.slice(first));
     stacks.push(`${codeOf(at)}: ${shorten(messageOf(at))}${frames}`);

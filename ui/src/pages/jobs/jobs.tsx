@@ -1,10 +1,12 @@
 /** Counts the jobs of each name. The URL says which name and state are listed below the counts. */
 import type { JobState, JobsOverview } from '@tonearm/runtime/contract';
+import type { JobRuns } from '@tonearm/runtime/internal';
 import type { ReactNode } from 'react';
 import { useGet } from '../../api/queries.ts';
 import { Badge, Card, Table } from '../../components/layout.tsx';
+import { MissingInstances } from '../../components/missing-instances.tsx';
 import { Empty, Loaded } from '../../components/states.tsx';
-import { count, duration, NONE } from '../../format.ts';
+import { count, dateTime, duration, NONE } from '../../format.ts';
 import { useRoute, withParams } from '../../shell/route.ts';
 import { JobList } from './job-list.tsx';
 import { PauseButton, PauseNotice } from './pausing.tsx';
@@ -18,9 +20,11 @@ const COLUMNS = [
   '>Blocked',
   '>Running',
   '>Dead',
+  '>Completed',
   '>Oldest ready',
   '_Actions',
 ];
+const CRON_COLUMNS = ['Name', 'Schedule', 'Last run', 'Next run'];
 /** Counting walks an index on every storage, so this page is refreshed less often than others. */
 const COUNT_MS = 5000;
 
@@ -31,19 +35,23 @@ export function Jobs(): ReactNode {
 
 function Counts({ pausedBy, jobs }: JobsOverview): ReactNode {
   const { params } = useRoute();
+  const runs = useGet<JobRuns>('job-runs', COUNT_MS).data;
+  const runsOf = new Map(runs?.jobs.map((run) => [run.name, run]));
+  const recurring = jobs.filter(({ cron }) => cron !== null);
   const chosen = jobs.find(({ name }) => name === params.get('name'));
   const state = STATES.find((one) => one === params.get('state')) ?? 'dead';
   if (jobs.length === 0) return <Empty icon="jobs" title="The application has no jobs" />;
   return (
     <>
       <PauseNotice work="jobs" pausedBy={pausedBy} />
+      <MissingInstances names={runs?.missing ?? []} />
       <Card
         title="Jobs"
-        subtitle="Choose a number to list those jobs."
+        subtitle="Choose a number to list those jobs. Completed jobs are counted since each instance started."
         actions={<PauseButton work="jobs" pausedBy={pausedBy} />}
       >
         <Table label="Jobs by name" columns={COLUMNS}>
-          {jobs.map(drawCounts)}
+          {jobs.map((job) => drawCounts(job, runs && (runsOf.get(job.name)?.completed ?? 0)))}
         </Table>
       </Card>
       {chosen && (
@@ -54,20 +62,34 @@ function Counts({ pausedBy, jobs }: JobsOverview): ReactNode {
           total={chosen.counts[state]}
         />
       )}
+      {recurring.length > 0 && (
+        <Card title="Recurring jobs" subtitle="A run is the time at which the job is enqueued.">
+          <Table label="Recurring jobs" columns={CRON_COLUMNS}>
+            {recurring.map(({ name, cron }) => (
+              <tr key={name}>
+                <th scope="row">{name}</th>
+                <td>
+                  <code>{cron}</code>
+                </td>
+                <td>{dateTime(runsOf.get(name)?.lastCronAt ?? null)}</td>
+                <td>{dateTime(runsOf.get(name)?.nextCronAt ?? null)}</td>
+              </tr>
+            ))}
+          </Table>
+        </Card>
+      )}
     </>
   );
 }
 
-function drawCounts(job: JobsOverview['jobs'][number]): ReactNode {
-  const { name, kind, cron, counts, pausedBy, oldestReadyMs } = job;
+function drawCounts(job: JobsOverview['jobs'][number], completed: number | undefined): ReactNode {
+  const { name, kind, counts, pausedBy, oldestReadyMs } = job;
   return (
     <tr key={name}>
       <th scope="row">
         {name} {pausedBy !== null && <Badge tone="warn">paused</Badge>}
       </th>
-      <td>
-        {kind ?? <Badge tone="warn">not in the code</Badge>} {cron !== null && <code>{cron}</code>}
-      </td>
+      <td>{kind ?? <Badge tone="warn">not in the code</Badge>}</td>
       {STATES.map((state) => (
         <td key={state} className="number">
           {counts[state] === 0 ? (
@@ -83,6 +105,7 @@ function drawCounts(job: JobsOverview['jobs'][number]): ReactNode {
           )}
         </td>
       ))}
+      <td className="number">{count(completed)}</td>
       <td className="number">{counts.ready === 0 ? NONE : duration(oldestReadyMs / 1000)}</td>
       <td className="number">
         <PauseButton work="jobs" name={name} pausedBy={pausedBy} />

@@ -15,8 +15,9 @@ export interface WebUiPage {
 }
 
 export function checkPages(pages: readonly WebUiPage[]): void {
-  // Applications could name a page `jobs` before the built-in one existed. Such a page replaces the built-in one.
-  const taken = new Set<string>([...builtInPages.filter((name) => name !== 'jobs'), 'login']);
+  // Applications could name a page `jobs` or `functions` before the built-in one existed. Such a page replaces the built-in one.
+  const fixed = builtInPages.filter((name) => name !== 'jobs' && name !== 'functions');
+  const taken = new Set<string>([...fixed, 'login']);
   for (const { name, module } of pages) {
     const fault = (why: string): TypeError => new TypeError(`webUiPages: page "${name}" ${why}`);
     if (!/^[a-z][a-z0-9-]*$/.test(name))
