@@ -86,7 +86,9 @@ async function offer(
   const seconds = (): number => (performance.now() - beganMs) / 1000;
   const errors: Record<string, number> = {};
   let [sent, succeeded] = [0, 0];
-  const succeed = (): void => void succeeded++;
+  const succeed = (): void => {
+    succeeded++;
+  };
   const fail = ({ code = 'other' }: { readonly code?: string }): void => {
     errors[code] = (errors[code] ?? 0) + 1;
   };

@@ -34,7 +34,7 @@ const slow = defineRole({
       );
       shed.push(
         ...ids(100).filter(
-          (id) => (outcomes[id] as PromiseRejectedResult).reason?.code === 'OVERLOADED',
+          (id) => (outcomes[id] as { reason?: ClusterError }).reason?.code === 'OVERLOADED',
         ),
       );
       const last = outcomes.at(-1);

@@ -89,13 +89,18 @@ export class JobCalls {
       } catch (error) {
         if (!isWorthRetrying(error, isOnce)) throw lost ?? error;
         if (error.code === 'OUTCOME_UNKNOWN') lost = error;
-        if (error.code === 'OVERLOADED') delayMs = RETRY_DELAY_MS_MAX;
+        delayMs = delayAfter(error, delayMs);
         if (signal?.aborted === true || clock.monotonicMs() + delayMs >= deadlineMs)
           throw lost ?? error;
       }
       await clock.sleep(delayMs);
     }
   }
+}
+
+/** An overloaded storage is asked at the lowest rate, because quick retries would add to its load. */
+function delayAfter({ code }: ClusterError, delayMs: number): number {
+  return code === 'OVERLOADED' ? RETRY_DELAY_MS_MAX : delayMs;
 }
 
 function isWorthRetrying(error: unknown, isOnce = false): error is ClusterError {

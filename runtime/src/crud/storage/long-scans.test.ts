@@ -10,7 +10,7 @@ it('long scans take turns, and those that would wait too long are rejected', asy
   const scan = (): Promise<unknown> =>
     scans
       .run(300, () => clock.sleep(100).then(() => clock.monotonicMs()))
-      .catch(({ code }: ClusterError) => code);
+      .catch((error: unknown) => (error as ClusterError).code);
   const many = (count: number): Promise<unknown[]> =>
     Promise.all(Array.from({ length: count * LONG_SCANS_MAX }, scan));
   const each = (...outcomes: unknown[]): unknown[] =>

@@ -193,10 +193,11 @@ describe('a peer connection', () => {
       const asked = world.ask(1000, { extraMs: 9000, silenceMs: 2000 });
       const wire = world.last;
       wire.greet();
-      for (let answered = 0; asked.outcome === 'waits'; await world.clock.advance(250)) {
+      for (let answered = 0; asked.outcome === 'waits'; ) {
         const { length } = wire.writes;
         wire.turn();
         if (wire.writes.length > length && answered++ < pings) wire.answerLast();
+        await world.clock.advance(250);
       }
 
       assert.equal(asked.outcome, 'unknown');

@@ -6,8 +6,8 @@ import type { Clock } from '../../foundation/clock.ts';
 import type { ClusterError } from '../../foundation/errors.ts';
 import { isNotExecuted, thrownWithin } from '../../net/core/execution-proof.ts';
 import { errorToSend } from '../../net/core/internal-codec.ts';
+import type { BacklogLimits } from './backlog.ts';
 import { CallQueue } from './call-queue.ts';
-import type { BacklogLimits } from './core/backlog.ts';
 import type { QueuedCall } from './core/queued-call.ts';
 
 interface Sent {
@@ -47,7 +47,7 @@ class Storage implements Clock {
       if (!call.fn.includes('.')) await Promise.resolve();
       sent.ranMs = this.nowMs += costMs;
     };
-    this.queue.run(call, start).catch((error: ClusterError) => {
+    this.queue.run(call, start).catch((error: unknown) => {
       Object.assign(sent, { error, rejectedMs: this.nowMs });
     });
     return sent;

@@ -9,12 +9,12 @@
  * A burst may therefore wait for as long as its deadlines allow. Under a lasting overload the queue is kept short, so
  * that the storage is back to normal soon after the load ends.
  */
-import { AsyncResource } from 'node:async_hooks';
 import type { Issue } from '../../contract/instance-status.ts';
 import { afterPromises } from '../../foundation/after-tick.ts';
 import type { Clock } from '../../foundation/clock.ts';
+import { keepContext } from '../../foundation/keep-context.ts';
 import { estimateBytes } from '../router/core/estimate-bytes.ts';
-import { Backlog, type BacklogLimits, type Waiting } from './core/backlog.ts';
+import { Backlog, type BacklogLimits, type Waiting } from './backlog.ts';
 import { LeastMean } from './core/least-mean.ts';
 import { OverloadWatch } from './core/overload-watch.ts';
 import {
@@ -37,8 +37,6 @@ export interface CallQueueOptions {
 interface Entry extends Waiting {
   readonly call: QueuedCall;
   readonly start: () => Promise<unknown>;
-  /** Keeps the call's trace context while it waits. */
-  readonly scope: AsyncResource;
   readonly arrivedMs: number;
   readonly deadlineMs: number;
   /** When the call must have run, so that its reply still reaches the caller. */
@@ -125,7 +123,12 @@ export class CallQueue {
     if (nowMs > deadlineMs + EXPIRED_MS) return this.#reject(call, 'deadline', 0);
     if (isIdle && this.#spentMs < SLICE_MS && this.#unmeasured < UNMEASURED_MAX)
       return this.#start(call, start, deadlineMs, nowMs);
-    return this.#enqueue(call, () => start(call), deadlineMs, nowMs);
+    return this.#enqueue(
+      call,
+      keepContext(() => start(call)),
+      deadlineMs,
+      nowMs,
+    );
   }
 
   #start<Call extends QueuedCall>(
@@ -177,14 +180,12 @@ export class CallQueue {
       return this.#reject(call, 'overload', waitMs);
     return new Promise((resolve) => {
       const bytes = estimateBytes(call.args);
-      const scope = new AsyncResource('CallQueue');
       backlog.add({
         lane,
         bucketId,
         bytes,
         call,
         start,
-        scope,
         arrivedMs,
         deadlineMs,
         dueMs,
@@ -222,11 +223,11 @@ export class CallQueue {
       if (entry === undefined) return;
       const nowMs = this.#clock.monotonicMs();
       if (this.#drops(entry, nowMs)) continue;
-      const { call, start, scope, deadlineMs } = entry;
+      const { call, start, deadlineMs } = entry;
       const spentMs = this.#spentMs;
       this.totals.waited++;
       this.totals.waitedMs += nowMs - entry.arrivedMs;
-      entry.resolve(scope.runInAsyncScope(() => this.#start(call, start, deadlineMs, nowMs)));
+      entry.resolve(this.#start(call, start, deadlineMs, nowMs));
       if (isOpenEnded(call)) await afterPromises();
       this.#backlog.charge(entry.lane, this.#spentMs - spentMs);
     }

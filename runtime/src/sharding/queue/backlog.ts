@@ -2,8 +2,8 @@
  * The calls that wait on a storage, in fair order. Each function has a lane, and the lanes get equal shares of the time.
  * Within a lane the buckets take turns, and the calls for one bucket keep their order.
  */
-import { LinkedList } from '../../../foundation/linked-list.ts';
-import { LeastMean } from './least-mean.ts';
+import { LinkedList } from '../../foundation/linked-list.ts';
+import { LeastMean } from './core/least-mean.ts';
 
 export interface Waiting {
   readonly lane: string;
