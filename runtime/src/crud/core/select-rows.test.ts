@@ -219,6 +219,38 @@ describe('rows from several replica sets', () => {
     );
   });
 
+  it('match a naive scan when conditions on both parts of an index are joined', () => {
+    const on = (
+      operand: string,
+      operator = fc.constantFrom<Operator>(...operators),
+    ): fc.Arbitrary<Condition> =>
+      fc.record({
+        operator,
+        operand: fc.constant(operand),
+        values: value[operand] ?? fc.constant([]),
+      });
+    const more = fc.array(fc.oneof(on('age'), on('age'), on('who')), {
+      minLength: 1,
+      maxLength: 3,
+    });
+    const joined = fc
+      .tuple(on('name'), on('name', fc.constant('=')), more)
+      .map((all) => all.flat());
+    const many = fc.uniqueArray(row, { selector: ([key]) => key, minLength: 15, maxLength: 20 });
+    const property = fc.property(many, joined, batch, (all, wanted, size) => {
+      fill(all);
+      const found = selectDumb(all, wanted);
+      const asked = { ...query, conditions: wanted };
+      assert.deepEqual(selectThrough(engines, space, asked, size), found);
+      for (const [at, after] of found.entries()) {
+        const page = (first: number): readonly Tuple[] =>
+          selectThrough(engines, space, { ...asked, after, first }, size);
+        assert.deepEqual([page(-99), page(99)], [found.slice(0, at), found.slice(at + 1)]);
+      }
+    });
+    fc.assert(property, { seed: 1, numRuns: 300 });
+  });
+
   it('are scanned only to the end of their range, whichever filter comes first', () => {
     const stored = Array.from({ length: 10 }, (_, at) => [`${at}`, 1, null, 5, at]);
     fill(stored);
