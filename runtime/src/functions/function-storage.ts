@@ -277,7 +277,8 @@ export class FunctionStorage {
     const mayWrite = definition.kind === 'mutation';
     const tx = openTransaction(engine, { fn, keyed, mayWrite, meter });
     const jobs = definition.kind === 'mutation' ? this.#options.jobs?.() : undefined;
-    if (jobs !== undefined && keyed !== undefined) addJobs(tx, jobs, engine, keyed, meter);
+    if (jobs !== undefined && keyed !== undefined)
+      addJobs(tx, jobs, engine, { call: keyed, meter });
     const result = definition.run(tx, input, this.#contextOf(target, request.user));
     refuseThenable(result);
     // The partial result of a `queryAll` is not validated, because its output schema describes the merged result.

@@ -48,8 +48,10 @@ export function addJobs(
   tx: Transaction,
   jobs: TransactionJobs,
   engine: MemoryTransaction,
-  call: KeyedCall & { readonly user: string },
-  meter: CallMeter,
+  {
+    call,
+    meter,
+  }: { readonly call: KeyedCall & { readonly user: string }; readonly meter: CallMeter },
 ): void {
   tx.enqueue = (job, ...[input, options]) => {
     meter.beforeOperation();

@@ -2,7 +2,7 @@
 import { isAsciiAt, MsgpackReader } from '../net/core/msgpack/decode.ts';
 import { lossyItem, readRemembering } from '../net/core/msgpack/decode-remembering.ts';
 import { skip } from '../net/core/msgpack/skip.ts';
-import { type RememberedItem, rememberItem } from '../net/core/values/remembered.ts';
+import { type RememberedItem, rememberItems } from '../net/core/values/remembered.ts';
 import type { Value } from '../net/core/values/values.ts';
 
 export type Row = Readonly<Record<string, unknown>>;
@@ -39,7 +39,7 @@ export class RowDecoder {
     const values = this.#values;
     reader.reset(bytes, start);
     const count = reader.arrayHeader();
-    let lossy: (readonly [string, RememberedItem])[] | undefined;
+    let lossy: Map<string, RememberedItem> | undefined;
     for (let field = 0; field < names.length; field++) {
       const name = names[field];
       const at = reader.position;
@@ -52,16 +52,14 @@ export class RowDecoder {
         const value = readRemembering(reader);
         const item = lossyItem(value, bytes, at, reader.position);
         values[field] = value;
-        if (item !== undefined) lossy = [...(lossy ?? []), [name, item]];
+        if (item !== undefined)
+          lossy = (lossy ?? new Map<string, RememberedItem>()).set(name, item);
       }
     }
-    return remembering(this.#build(values), lossy);
+    const row = this.#build(values);
+    if (lossy !== undefined) rememberItems(row, lossy);
+    return row;
   }
-}
-
-function remembering(row: Row, lossy?: readonly (readonly [string, RememberedItem])[]): Row {
-  if (lossy !== undefined) for (const [name, item] of lossy) rememberItem(row, name, item);
-  return row;
 }
 
 /** Whether `text` is an ASCII string of under 32 characters, and the value at `at` is that string. */
@@ -81,5 +79,6 @@ function rowBuilder(names: readonly string[], positions: readonly number[]): Row
   // V8 shares its type feedback among functions with the same source, so each builder gets a number of its own.
   builders += 1;
   const source = `return function row${builders}(values) { return { ${properties.join(', ')} }; };`;
+  // eslint-disable-next-line @typescript-eslint/no-implied-eval -- The source is built from numbers only.
   return (new Function('names', source) as (names: readonly string[]) => RowBuilder)(names);
 }

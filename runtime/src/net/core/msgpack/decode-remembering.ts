@@ -11,6 +11,7 @@ import {
 } from '../values/remembered.ts';
 import { setKey, type Value } from '../values/values.ts';
 import { decode, keyText, MsgpackReader } from './decode.ts';
+import { encodeWith } from './encode.ts';
 import { pooledCopy } from './pooled-copy.ts';
 import { isArrayAt, isMapAt, skip } from './skip.ts';
 
@@ -44,7 +45,21 @@ export function lossyItem(
   end: number,
 ): RememberedItem | undefined {
   if (!isLossy(plain, bytes[start] as number)) return undefined;
+  if (bytes[start] === 0xd8) return new RememberedUuid(plain as string);
   return { plain, encoded: copy(bytes, start, end) };
+}
+
+/** A UUID in its usual encoding. The text determines its bytes, so they are made only if it is written back. */
+class RememberedUuid implements RememberedItem {
+  readonly plain: string;
+
+  constructor(plain: string) {
+    this.plain = plain;
+  }
+
+  get encoded(): EncodedValue {
+    return new EncodedValue(encodeWith((writer) => writer.uuid(this.plain)));
+  }
 }
 
 function readArray(reader: MsgpackReader): Value {

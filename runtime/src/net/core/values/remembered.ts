@@ -25,13 +25,56 @@ export interface RememberedKey {
   readonly shadowed: EncodedValue | undefined;
 }
 
-const items = new WeakMap<object, Map<Place, RememberedItem>>();
+/** Its constructor returns the given object, so a subclass adds its private fields to that object. */
+// eslint-disable-next-line @typescript-eslint/no-extraneous-class -- Only a base class can choose the object that gets the fields.
+class Existing {
+  constructor(container: object) {
+    // biome-ignore lint/correctness/noConstructorReturn: That is the purpose of this class.
+    return container;
+  }
+}
+
+/**
+ * Keeps a container's items in a private field of the container, which is as invisible to a role as a `WeakMap`. Every
+ * row with a UUID needs one, and an entry in a `WeakMap` costs more than decoding the row.
+ */
+class Remembering extends Existing {
+  readonly #items: Map<Place, RememberedItem>;
+
+  private constructor(container: object, items: Map<Place, RememberedItem>) {
+    super(container);
+    this.#items = items;
+  }
+
+  static itemsOf(container: object): Map<Place, RememberedItem> | undefined {
+    return #items in container ? container.#items : undefined;
+  }
+
+  static attach(container: object, items: Map<Place, RememberedItem>): object {
+    return new Remembering(container, items);
+  }
+}
+
 const keys = new WeakMap<object, readonly RememberedKey[]>();
 
+/** Records an item's encoding. The container must not be frozen yet. */
 export function rememberItem(container: object, place: Place, item: RememberedItem): void {
-  const known = items.get(container);
-  if (known === undefined) items.set(container, new Map([[place, item]]));
+  const known = itemsOf(container);
+  if (known === undefined)
+    rememberItems(container, new Map<Place, RememberedItem>().set(place, item));
   else known.set(place, item);
+}
+
+/** Records all items of a new container at once. */
+export function rememberItems(container: object, items: Map<Place, RememberedItem>): void {
+  Remembering.attach(container, items);
+}
+
+/** A caller's key or row may turn out to be any value. */
+function itemsOf(container: unknown): Map<Place, RememberedItem> | undefined {
+  return typeof container === 'object' && container !== null
+    ? Remembering.itemsOf(container)
+    : undefined;
 }
 
 export function rememberKeys(map: object, original: readonly RememberedKey[]): void {
@@ -39,7 +82,7 @@ export function rememberKeys(map: object, original: readonly RememberedKey[]): v
 }
 
 export function isRemembered(container: object): boolean {
-  return items.has(container) || keys.has(container);
+  return itemsOf(container) !== undefined || keys.has(container);
 }
 
 /**
@@ -51,13 +94,13 @@ export function rememberedKeys(map: object): readonly RememberedKey[] | undefine
 
 /** Returns the original encoding of the item at `place` if `value` is unchanged, and otherwise `value`. */
 export function exactItem(container: object, place: Place, value: unknown): unknown {
-  const item = items.get(container)?.get(place);
+  const item = itemsOf(container)?.get(place);
   return item !== undefined && Object.is(item.plain, value) ? item.encoded : value;
 }
 
 /** Lets a shallow copy of a row keep the original encodings of its values. */
 export function rememberCopy(original: object, copy: object): void {
-  for (const [place, item] of items.get(original) ?? []) rememberItem(copy, place, item);
+  for (const [place, item] of itemsOf(original) ?? []) rememberItem(copy, place, item);
 }
 
 /** Copies the remembered encodings of a tuple's fields to the row object that was built from it. */
@@ -66,7 +109,7 @@ export function rememberFields(
   row: object,
   format: readonly { readonly name: string }[],
 ): void {
-  for (const [field, item] of items.get(tuple) ?? []) {
+  for (const [field, item] of itemsOf(tuple) ?? []) {
     const name = format[field as number]?.name;
     if (name !== undefined) rememberItem(row, name, item);
   }
@@ -75,7 +118,7 @@ export function rememberFields(
 /** Copies the remembered encodings of some items of a row or tuple to the key that was built from them. */
 export function rememberParts(row: object, key: object, places: readonly Place[]): void {
   for (const [part, place] of places.entries()) {
-    const item = items.get(row)?.get(place);
+    const item = itemsOf(row)?.get(place);
     if (item !== undefined) rememberItem(key, part, item);
   }
 }
