@@ -4,17 +4,26 @@
  * Node passes an asynchronous context on to the promises and timers that code creates, and restores it when it reports
  * their errors. That context names the owner of a stray error. An error without an owner still ends the process.
  */
-import { AsyncLocalStorage } from 'node:async_hooks';
+import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import { AssertionError } from './assert.ts';
 import { isOnlyInRuntime } from './call-site.ts';
 
 /** Receives the stray errors of some application code, also after that code has returned. It must not throw. */
 export type StrayErrorOwner = (error: unknown) => void;
 
+export type Scope = <T>(code: () => T) => T;
+
 const owners = new AsyncLocalStorage<StrayErrorOwner>();
+const outsideRequests = AsyncLocalStorage.snapshot();
 
 export function runOwnedBy<T>(owner: StrayErrorOwner, code: () => T): T {
   return owners.run(owner, code);
+}
+
+/** Like `runOwnedBy`, but a run allocates nothing, and does not see the other asynchronous contexts of its caller. */
+export function ownedScope(owner: StrayErrorOwner): Scope {
+  const resource = outsideRequests(() => owners.run(owner, () => new AsyncResource('Tonearm')));
+  return (code) => resource.runInAsyncScope(code);
 }
 
 /**

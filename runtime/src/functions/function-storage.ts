@@ -37,6 +37,7 @@ import {
 } from './core/messages.ts';
 import { takeInput } from './core/routed-input.ts';
 import { FunctionBudgets, isBudgetExceeded } from './function-budgets.ts';
+import { FunctionScopes } from './function-scopes.ts';
 import { addJobs, openTransaction, type TransactionJobs } from './local-space.ts';
 import { functionMethods } from './peer-methods.ts';
 import { type ReceiptLimits, type ReceiptSlot, Receipts } from './receipts.ts';
@@ -51,6 +52,7 @@ export interface FunctionStorageOptions {
   readonly limits: ReceiptLimits;
   /** Default: the limits of an instance that has no successor and no memory limit. */
   readonly budgets?: FunctionBudgets;
+  readonly isTraced?: boolean;
   /** Serves `tx.enqueue` and `tx.cancel`. */
   readonly jobs?: () => TransactionJobs;
   /** Returns how long the caller of the running function still waits, or Infinity if that is not known. */
@@ -91,10 +93,12 @@ export class FunctionStorage {
   readonly #options: FunctionStorageOptions;
   readonly #entries = new WeakMap<RoleDefinition, ReadonlyMap<string, RoleFunction>>();
   readonly #budgets: FunctionBudgets;
+  readonly #scopes: FunctionScopes;
   #hasReceipts = false;
 
   constructor(options: FunctionStorageOptions) {
     this.#options = options;
+    this.#scopes = new FunctionScopes(options.isTraced === true);
     this.#budgets = options.budgets ?? new FunctionBudgets({ clock: options.clock });
     this.receipts = new Receipts(options.limits, options.clock);
   }
@@ -246,8 +250,12 @@ export class FunctionStorage {
     const run = budgets.start(fn, budgets.limitsOf(definition, this.#options.leftMs?.()), engine);
     const { meter, startedMs } = run;
     try {
-      const result = budgets.enforce(run, crc32(request.input) | 0, () =>
-        this.#run(target, request, engine, meter),
+      // The scope encloses the hard stop, which would skip its cleanup.
+      const scope = this.#scopes.of(fn, target.context.logger);
+      const result = scope(() =>
+        budgets.enforce(run, crc32(request.input) | 0, () =>
+          this.#run(target, request, engine, meter),
+        ),
       );
       counters?.returned(meter.elapsedMs, meter.scannedRows);
       return result;

@@ -10,10 +10,10 @@ import { systemRandom } from '../foundation/random.ts';
 import type { FunctionRouter } from '../functions/function-router.ts';
 import type { FunctionStorage } from '../functions/function-storage.ts';
 import { nextCronTime } from '../jobs/adapters/cron.ts';
-import { Isolation } from '../jobs/core/isolation.ts';
 import { JOB_SPACE } from '../jobs/core/job-row.ts';
 import { STORAGE_ROLE } from '../jobs/core/messages.ts';
 import { describeMissingRoles } from '../jobs/core/uneven-roles.ts';
+import { Isolation } from '../jobs/isolation.ts';
 import { JobCalls, type JobCallsOptions } from '../jobs/job-calls.ts';
 import { JobCatalog } from '../jobs/job-catalog.ts';
 import { JobRouter, type Storages } from '../jobs/job-router.ts';
@@ -49,6 +49,7 @@ export interface JobServicesOptions {
   readonly callHere: JobCallsOptions['callHere'];
   readonly functionRouter: FunctionRouter;
   readonly functionStorage: FunctionStorage;
+  readonly handlerLimits: WorkHost['handlerLimits'];
   readonly isSupported: () => boolean;
   readonly patchConfig: TubeSectionOptions['patch'];
   readonly hasOlderRuntime: () => boolean;
@@ -73,6 +74,7 @@ export class JobServices implements StorageWork {
     const { clock, logger, roles, config, replicaSet, router, callHere, isSupported } = options;
     const host: WorkHost = {
       ...{ clock, logger, roles, isSupported, random: systemRandom },
+      handlerLimits: options.handlerLimits,
       isolation: new Isolation(clock),
       sections: () => config()?.sections ?? NO_SECTIONS,
       hasOlderRuntime: options.hasOlderRuntime,

@@ -198,6 +198,7 @@ export class RoleServices {
       clock: options.applicationClock,
       limits: options.receipts,
       budgets: options.budgets,
+      isTraced: options.tracing !== undefined,
       jobs: () => this.work.jobs.storage,
       leftMs: () => this.#requireReplicaSet().buckets.queue.leftMs(),
     });
@@ -212,6 +213,7 @@ export class RoleServices {
       callHere: (call) => this.#callHere(call),
       functionRouter: this.functions,
       functionStorage: functions,
+      handlerLimits: () => options.budgets.handlerLimits(),
       isSupported: options.supportsJobs,
       patchConfig: (patch, by) => options.config().patch(patch, by),
       hasOlderRuntime: options.hasRuntimeWithoutJobs,

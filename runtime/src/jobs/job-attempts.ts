@@ -10,7 +10,7 @@ import type { JobAttempt } from '../roles/api/define-job.ts';
 import type { AnyJob } from '../roles/api/defined-job.ts';
 import type { RoleContext } from '../roles/api/role-context.ts';
 import { BucketBoundContext } from './bucket-bound-context.ts';
-import { failureOf } from './core/failure.ts';
+import { failureOf, wasStopped } from './core/failure.ts';
 import { type Job, jobId } from './core/job-row.ts';
 import {
   DELIVER,
@@ -164,6 +164,8 @@ export class JobAttempts {
     try {
       await runHandler({
         clock: this.#host.clock,
+        name: `job "${name}"`,
+        limits: this.#host.handlerLimits(),
         signal,
         handler: (own) => {
           const info: JobAttempt = { id, attempt, enqueuedAt, signal: own };
@@ -180,7 +182,8 @@ export class JobAttempts {
       if (stopping.aborted || bound.hasMissedBucket) return { kind: 'release', attempt };
       const failure = scrubbedFailure(this.#host, thrown);
       context.logger.warn({ ...named, error: loggedError(failure) }, 'a job failed');
-      return { kind: 'fail', attempt, ...failure };
+      const harm = wasStopped(thrown, `job "${name}"`) ? 'stopped' : null;
+      return { kind: 'fail', attempt, ...failure, harm };
     }
   }
 

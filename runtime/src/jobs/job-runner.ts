@@ -7,7 +7,6 @@
 import { within } from '../foundation/within.ts';
 import type { AnyJob } from '../roles/api/defined-job.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
-import { ASK_AGAIN_MS, type Leave } from './core/isolation.ts';
 import { type Job, jobId } from './core/job-row.ts';
 import {
   type Expiry,
@@ -16,6 +15,7 @@ import {
   type Next,
   woken as stateAfterWaking,
 } from './core/transitions.ts';
+import { ASK_AGAIN_MS, type Leave } from './isolation.ts';
 import { type JobAttempts, type Report, STOP_MS } from './job-attempts.ts';
 import type { JobCatalog } from './job-catalog.ts';
 import { advanceSchedule, dropSchedules, type NextCronTime } from './job-schedules.ts';

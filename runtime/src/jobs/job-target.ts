@@ -19,6 +19,7 @@ import { jobReceiptSlot } from '../functions/receipts.ts';
 import type { AnyFunction } from '../roles/api/define-function.ts';
 import type { RoleContext } from '../roles/api/role-context.ts';
 import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
+import { wasStopped } from './core/failure.ts';
 import {
   decodeReceipt,
   encodeReceipt,
@@ -122,7 +123,8 @@ export class JobTargets {
       const failure = scrubbedFailure(this.#host, thrown);
       const { name, id, attempt } = delivery;
       context.logger.warn({ job: name, id, attempt, error: loggedError(failure) }, 'a job failed');
-      return this.#once(delivery, () => failure);
+      const harm = wasStopped(thrown, `job "${name}"`) ? 'stopped' : null;
+      return this.#once(delivery, () => ({ ...failure, harm }));
     }
   }
 

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { z } from 'zod';
+import { budgetExceeded } from '../foundation/budget.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import { mutation } from '../roles/api/define-function.ts';
 import { externalJob, job, mutationJob } from '../roles/api/define-job.ts';
@@ -171,6 +172,39 @@ describe('a job that ends its process', () => {
     await scene.pass(5000);
     assert.deepEqual([scene.done.length > 2, issues()], [true, '[]']);
   });
+});
+
+it('ends a job and holds back a stream whose handlers keep being stopped', async () => {
+  const runs = { job: 0, change: 0, stream: 0 };
+  const stop = (kind: keyof typeof runs, name: string) => (): never => {
+    runs[kind] += 1;
+    throw budgetExceeded(name, 'timeMs', 1000);
+  };
+  const loop = job({ name: 'loop', run: stop('job', 'job "loop"') });
+  const spin = mutationJob({ name: 'spin', by: () => KEY, run: stop('change', 'job "spin"') });
+  const feed = stream({
+    name: 'feed',
+    spaces: [notes],
+    from: 'now',
+    run: stop('stream', 'stream "feed"'),
+  });
+  const add = mutation({
+    by: () => KEY,
+    run: (tx) => [tx.enqueue(loop), tx.enqueue(spin), tx(notes).insert({ key: KEY, text: 'a' })],
+  });
+  const role = defineRole({
+    name: 'app',
+    spaces: [notes],
+    jobs: [loop, spin],
+    streams: [feed],
+    functions: { add },
+  });
+  using world = await new JobWorld(role).start();
+  await world.mutate('add', undefined);
+  await world.clock.advance(60 * MINUTE_MS);
+  assert.deepEqual(runs, { job: 3, change: 3, stream: 2 });
+  const states = (await world.select(JOB_SPACE)).map((tuple) => jobOf(tuple as never).state);
+  assert.deepEqual(states, ['dead', 'dead']);
 });
 
 describe('a job is not charged', () => {

@@ -6,18 +6,21 @@ import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { Logger } from '../foundation/logger.ts';
 import type { Random } from '../foundation/random.ts';
+import type { RunLimits } from '../foundation/running-code.ts';
 import type { RoleDefinition } from '../roles/api/define-role.ts';
 import type { RoleHost } from '../roles/role-host.ts';
 import type { BucketStorage } from '../sharding/buckets/bucket-storage.ts';
 import type { TermRun } from '../storage/wal/core/term-history.ts';
 import { type Failure, failureOf } from './core/failure.ts';
-import type { Isolation } from './core/isolation.ts';
+import type { Isolation } from './isolation.ts';
 
 export interface WorkHost {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
   readonly isolation: Isolation;
+  /** The limits on the part of a handler before its first `await`. Undefined means the defaults. */
+  readonly handlerLimits: () => RunLimits | undefined;
   readonly roles: () => Pick<
     RoleHost,
     'definitions' | 'isEnabled' | 'contextOf' | 'appliedAsLeader'

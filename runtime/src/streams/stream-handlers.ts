@@ -1,7 +1,8 @@
 /** Delivers events to the handlers of streams while this instance leads: one batch at a time for each stream. */
 import { endingWith } from '../foundation/ending-with.ts';
-import { ASK_AGAIN_MS } from '../jobs/core/isolation.ts';
+import { wasStopped } from '../jobs/core/failure.ts';
 import { backoffOf } from '../jobs/core/transitions.ts';
+import { ASK_AGAIN_MS } from '../jobs/isolation.ts';
 import { runHandler } from '../jobs/run-handler.ts';
 import { loggedError, scrubbedFailure, type WorkHost } from '../jobs/work-host.ts';
 import type { AnyStream } from '../roles/api/define-stream.ts';
@@ -156,6 +157,7 @@ export class StreamHandlers {
     const abort = new AbortController();
     const ended = new AbortController();
     const { signal } = abort;
+    const label = `stream "${name}"`;
     for (const cause of [term, context.signal]) {
       if (cause.aborted) abort.abort(cause.reason);
       cause.addEventListener('abort', () => abort.abort(cause.reason), { signal: ended.signal });
@@ -174,12 +176,20 @@ export class StreamHandlers {
           'the handler of a stream left an error unhandled',
         );
       };
-      const { clock } = this.#host;
-      await endingWith(signal, () => runHandler({ clock, handler, signal, onLateError }));
+      const { clock, handlerLimits } = this.#host;
+      const handlerRun = {
+        clock,
+        name: label,
+        limits: handlerLimits(),
+        handler,
+        signal,
+        onLateError,
+      };
+      await endingWith(signal, () => runHandler(handlerRun));
       await this.#trials.acknowledge(batch);
       Object.assign(this.#stateOf(name), { streak: 0, error: null });
     } catch (error) {
-      await this.#trials.release(batch);
+      await (wasStopped(error, label) ? this.#trials.stopped(batch) : this.#trials.release(batch));
       throw error;
     } finally {
       ended.abort('the batch has ended');

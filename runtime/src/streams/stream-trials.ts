@@ -90,6 +90,12 @@ export class StreamTrials {
     }
   }
 
+  /** Ends a batch whose handler had to be stopped. That counts as a loss, because each retry would block the leader again. */
+  async stopped(batch: StoredBatch): Promise<void> {
+    this.#storage.release(batch.receipt);
+    await this.#change(batch.receipt.name, (trial) => lost(started(trial, batch)));
+  }
+
   giveBack(name: string, lease: string): Promise<Trial | null> {
     return this.#change(name, (trial) => survived(trial, lease));
   }

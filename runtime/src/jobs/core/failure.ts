@@ -1,5 +1,6 @@
 /** Describes whatever a handler has thrown, in a bounded size. */
 import { AppError } from '../../foundation/app-error.ts';
+import { ClusterError } from '../../foundation/errors.ts';
 
 export interface Failure {
   /** The message, followed by those of its causes. */
@@ -39,6 +40,13 @@ export function failureOf(thrown: unknown, scrub = (text: string): string => tex
   } catch {
     return { error: 'The thrown value cannot be read.', stack: null, isFinal: false };
   }
+}
+
+/** Returns whether the code of that name has blocked its instance, or filled its memory, until it was stopped. */
+export function wasStopped(thrown: unknown, name: string): boolean {
+  if (!(thrown instanceof ClusterError) || thrown.code !== 'BUDGET_EXCEEDED') return false;
+  const { fn, limit } = thrown.details ?? {};
+  return fn === name && (limit === 'timeMs' || limit === 'memoryBytes' || limit === 'process');
 }
 
 function isRejection({ status }: AppError): boolean {

@@ -8,8 +8,8 @@ import { encodeValue } from '../../functions/core/function-values.ts';
 import { type Outcome, openOutcome, storageName } from '../../functions/core/messages.ts';
 import { FunctionStorage } from '../../functions/function-storage.ts';
 import { nextCronTime } from '../../jobs/adapters/cron.ts';
-import { Isolation } from '../../jobs/core/isolation.ts';
 import { STORAGE_ROLE } from '../../jobs/core/messages.ts';
+import { Isolation } from '../../jobs/isolation.ts';
 import { JobCalls } from '../../jobs/job-calls.ts';
 import { JobCatalog } from '../../jobs/job-catalog.ts';
 import { JobService } from '../../jobs/job-service.ts';
@@ -67,6 +67,7 @@ class Leader {
     this.storage = this.#storageOf(set);
     const host: WorkHost = {
       ...{ clock, random, logger: silentLogger, roles: () => roles, signal: () => signal },
+      handlerLimits: () => undefined,
       isolation: new Isolation(clock),
       sections: () => world.sections,
       storage: () => this.storage,

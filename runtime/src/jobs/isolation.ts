@@ -4,7 +4,7 @@
  * A suspect is work that was running when earlier processes died or hung. If this process is lost too, no other work is
  * blamed for it. Handlers can run for hours, so each keeps others waiting only for its first seconds. Two suspects never overlap.
  */
-import type { Clock } from '../../foundation/clock.ts';
+import type { Clock } from '../foundation/clock.ts';
 
 /** Must be called once, when the admitted work has ended. */
 export type Leave = () => void;
