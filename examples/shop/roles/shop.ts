@@ -73,6 +73,7 @@ const listOrders = query({
 const report = queryAll({
   description: 'The number and value of the orders of all customers since a time.',
   input: z.strictObject({ since: z.int().min(0) }),
+  sliced: true,
   run(tx, { since }) {
     const sales = { orders: 0, revenue: 0 };
     for (const order of tx(orders).pairs([['>=', 'placed_at', since]])) {

@@ -52,6 +52,8 @@ export class CallMeter {
   /** The time that the run took by the clock. `finish` sets it. */
   elapsedMs = 0;
   writtenBytes = 0;
+  /** Runs at every report, and may throw to end the run. */
+  checkpoint: (() => void) | undefined;
   readonly #run: MeteredRun | undefined;
   readonly #bufferedBefore: number;
   #exceeded: ClusterError | undefined;
@@ -91,6 +93,7 @@ export class CallMeter {
   }
 
   #check(resultBytes: number): void {
+    this.checkpoint?.();
     const run = this.#run;
     if (run === undefined) return;
     this.elapsedMs = run.gauges.clock.monotonicMs() - run.startedMs;

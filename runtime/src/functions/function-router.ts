@@ -34,9 +34,13 @@ import {
 import { routeInput } from './core/routed-input.ts';
 import { FunctionBudgets } from './function-budgets.ts';
 import type { ReceiptReleases } from './receipt-releases.ts';
+import { SlicedRead } from './sliced-read.ts';
 
 export interface FunctionRouterOptions {
-  readonly router: Pick<RouterService, 'call' | 'readReplica' | 'whole' | 'bucketCount'>;
+  readonly router: Pick<
+    RouterService,
+    'call' | 'readReplica' | 'whole' | 'bucketCount' | 'ownerOf'
+  >;
   /** Runs the call without a network hop if this instance leads the bucket's replica set. Otherwise it returns undefined. */
   readonly callHere: (call: BucketCall) => Promise<unknown> | undefined;
   readonly releases: Pick<ReceiptReleases, 'add'>;
@@ -105,6 +109,8 @@ const ATTEMPT_MS = 2000;
  */
 const QUERIES_PER_HOP = 256;
 
+const FOLLOWERS_FIRST = { preferReplica: true, balance: true } as const;
+
 export class FunctionRouter {
   readonly #options: FunctionRouterOptions;
   readonly #groups = new WeakMap<Topology, Map<string, readonly string[]>>();
@@ -154,8 +160,7 @@ export class FunctionRouter {
       args: [request],
       timeoutMs,
     };
-    if (definition.preferReplica === true)
-      return router.readReplica(read, { preferReplica: true, balance: true });
+    if (definition.preferReplica === true) return router.readReplica(read, FOLLOWERS_FIRST);
     const startedMs = clock.monotonicMs();
     this.#queryCount = (this.#queryCount + 1) % QUERIES_PER_HOP;
     const here = this.#queryCount === 0 ? undefined : callHere(read);
@@ -174,10 +179,13 @@ export class FunctionRouter {
     const parsed = this.#ofApplication(call, definition, route, () =>
       readInput(definition.input, input),
     );
-    const answers = await this.#options.router.whole.read({
-      ...route,
-      args: [{ input, user: call.user }],
-    });
+    const { router, clock } = this.#options;
+    const request = { input, user: call.user };
+    const choice = definition.preferReplica === true ? FOLLOWERS_FIRST : undefined;
+    const fn = `${call.role}.${call.name}`;
+    const answers = await (definition.sliced === true
+      ? new SlicedRead({ router, clock, fn, route, request, choice }).parts()
+      : router.whole.read({ ...route, args: [request] }, choice));
     const parts = [...answers.values()].map((part) => decode(part as Uint8Array));
     return this.#ofApplication(call, definition, route, () =>
       encodeResult(definition.output, definition.merge?.(parts, parsed)),

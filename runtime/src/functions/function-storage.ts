@@ -40,6 +40,7 @@ import { FunctionBudgets, isBudgetExceeded } from './function-budgets.ts';
 import { FunctionScopes } from './function-scopes.ts';
 import { addJobs, openTransaction, type TransactionJobs } from './local-space.ts';
 import { functionMethods } from './peer-methods.ts';
+import { ReadSlice } from './read-slice.ts';
 import { type ReceiptLimits, type ReceiptSlot, Receipts } from './receipts.ts';
 
 export interface FunctionStorageOptions {
@@ -68,6 +69,8 @@ export interface Target {
   readonly section: string;
   readonly context: RoleContext;
 }
+
+type RunRequest = QueryRequest | (QueryAllRequest & { readonly readSlice?: ReadSlice });
 
 type Work = (transaction: MemoryTransaction) => Outcome;
 
@@ -174,7 +177,12 @@ export class FunctionStorage {
       return storage.read((reader) => this.runIn(target, query, reader), options);
     }
     const request = queryAllRequestSchema.parse(given);
-    return storage.read((reader) => this.runIn(target, request, reader));
+    return storage.read((reader) => {
+      if (request.slice === undefined || target.definition.sliced !== true)
+        return this.runIn(target, request, reader);
+      const readSlice = new ReadSlice(request.slice, storage.buckets, this.#options.clock);
+      return readSlice.reply(this.runIn(target, { ...request, readSlice }, reader));
+    });
   }
 
   /** Commits `run`, which returns an encoded result, unless an earlier attempt of the request has an outcome. */
@@ -238,11 +246,7 @@ export class FunctionStorage {
   }
 
   /** Runs the function within its budget, and records the run in the statistics. */
-  runIn(
-    target: Target,
-    request: QueryAllRequest | QueryRequest,
-    engine: MemoryTransaction,
-  ): Uint8Array {
+  runIn(target: Target, request: RunRequest, engine: MemoryTransaction): Uint8Array {
     const { stats } = this.#options;
     const { fn, job, definition } = target;
     const counters = stats?.of(job === undefined ? definition.kind : 'job', job ?? fn);
@@ -271,7 +275,7 @@ export class FunctionStorage {
    */
   #run(
     target: Target,
-    request: QueryAllRequest | QueryRequest,
+    request: RunRequest,
     engine: MemoryTransaction,
     meter: CallMeter,
   ): Uint8Array {
@@ -283,11 +287,16 @@ export class FunctionStorage {
         : undefined;
     if (keyed !== undefined) requireSameKey(target, input, keyed.key);
     const mayWrite = definition.kind === 'mutation';
-    const tx = openTransaction(engine, { fn, keyed, mayWrite, meter });
+    const slice = 'readSlice' in request ? request.readSlice : undefined;
+    const tx = openTransaction(engine, { fn, keyed, mayWrite, meter, buckets: slice?.buckets });
     const jobs = definition.kind === 'mutation' ? this.#options.jobs?.() : undefined;
     if (jobs !== undefined && keyed !== undefined)
       addJobs(tx, jobs, engine, { call: keyed, meter });
-    const result = definition.run(tx, input, this.#contextOf(target, request.user));
+    const context = this.#contextOf(target, request.user);
+    const result =
+      slice === undefined
+        ? definition.run(tx, input, context)
+        : slice.run(meter, definition.run.bind(definition, tx, input, context));
     refuseThenable(result);
     // The partial result of a `queryAll` is not validated, because its output schema describes the merged result.
     return encodeResult(keyed === undefined ? undefined : definition.output, result);

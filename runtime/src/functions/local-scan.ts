@@ -2,7 +2,6 @@
 import { judgement, type RowJudge } from '../crud/core/row-filters.ts';
 import { decodeRemembering } from '../net/core/msgpack/decode-remembering.ts';
 import type { Tuple } from '../net/core/values/values.ts';
-import type { MemoryTransaction } from '../storage/core/memory/memory-transaction.ts';
 import type { RowSink, StableScan } from '../storage/core/memory/stable-scan.ts';
 import type { CallMeter } from './call-meter.ts';
 import type { LocalPlan } from './local-plan.ts';
@@ -13,10 +12,12 @@ const BATCH_ROWS = 256;
 /** A loop may break after any row, so its first batch is small. */
 const FIRST_LOOP_ROWS = 16;
 
+/** The rows of a plan's range, in its order. */
+export type RowBatches = Pick<StableScan, 'isOver' | 'read'>;
+
 export interface ScanSource {
-  readonly engine: MemoryTransaction;
+  readonly batches: RowBatches;
   readonly meter: CallMeter;
-  readonly space: string;
   readonly decoder: RowDecoder;
   /** The likely value of the first field of the sharding key. */
   readonly key: unknown;
@@ -25,7 +26,7 @@ export interface ScanSource {
 /** One pass over the rows of a plan. It sees the rows as they were when it read its first batch. */
 export class LocalScan implements RowSink {
   readonly #source: ScanSource;
-  readonly #scan: StableScan;
+  readonly #scan: RowBatches;
   readonly #judge: RowJudge | undefined;
   readonly #first: number;
   #rows: Row[] = [];
@@ -38,7 +39,7 @@ export class LocalScan implements RowSink {
   /** The scan ends after `first` matching rows. */
   constructor(source: ScanSource, plan: LocalPlan, first = Number.POSITIVE_INFINITY) {
     this.#source = source;
-    this.#scan = source.engine.openScan(source.space, plan);
+    this.#scan = source.batches;
     this.#judge = plan.judge;
     this.#first = first;
   }

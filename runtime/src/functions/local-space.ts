@@ -22,6 +22,7 @@ import { type KeyedCall, KeyScope } from './key-scope.ts';
 import { type LocalPlan, planScan } from './local-plan.ts';
 import { LocalScan } from './local-scan.ts';
 import type { Row } from './row-decoder.ts';
+import { SliceScope } from './slice-scope.ts';
 import { SpaceLayout } from './space-layout.ts';
 
 export interface RunningCall {
@@ -31,6 +32,8 @@ export interface RunningCall {
   readonly keyed: KeyedCall | undefined;
   readonly mayWrite: boolean;
   readonly meter: CallMeter;
+  /** The buckets that one slice of a query over all keys may see, in ascending order. */
+  readonly buckets?: readonly number[] | undefined;
 }
 
 /** Stores what a mutation enqueues and cancels. */
@@ -77,6 +80,7 @@ class LocalSpace {
    * and in a space that is not sharded.
    */
   readonly #scope: KeyScope | undefined;
+  readonly #slice: SliceScope | undefined;
 
   constructor(engine: MemoryTransaction, call: RunningCall, space: DefinedSpace) {
     this.#engine = engine;
@@ -84,6 +88,10 @@ class LocalSpace {
     this.#layout = SpaceLayout.of(engine, space);
     const keyed = this.#layout.bucketField === undefined ? undefined : call.keyed;
     this.#scope = keyed && new KeyScope(keyed, this.#layout);
+    const { buckets, meter, fn } = call;
+    const layout = this.#layout;
+    if (buckets !== undefined && layout.bucketField !== undefined)
+      this.#slice = new SliceScope({ engine, meter, layout, buckets }, layout.bucketField, fn);
   }
 
   get(key: unknown): Row | undefined {
@@ -107,7 +115,8 @@ class LocalSpace {
     const handle = this.#engine.find(this.#layout.name, this.#ownKey(key, index), index);
     if (handle === 0) return undefined;
     const { arena } = this.#engine;
-    const isOwn = this.#scope?.owns(arena.chunkOf(handle), arena.startOf(handle)) ?? true;
+    const isOwn =
+      (this.#scope ?? this.#slice)?.owns(arena.chunkOf(handle), arena.startOf(handle)) ?? true;
     return isOwn ? this.#rowAt(handle) : undefined;
   }
 
@@ -148,7 +157,7 @@ class LocalSpace {
   count(given?: unknown): number {
     this.#call.meter.beforeOperation();
     const conditions = parseConditions(given);
-    if (conditions.length === 0 && this.#scope === undefined)
+    if (conditions.length === 0 && (this.#scope ?? this.#slice) === undefined)
       return this.#engine.count(this.#layout.name);
     return this.#scan(this.#plan(conditions, {})).count();
   }
@@ -223,7 +232,8 @@ class LocalSpace {
   #scan(plan: LocalPlan, first?: number): LocalScan {
     const { name: space, decoder } = this.#layout;
     const key = this.#scope?.call.key[0];
-    const source = { engine: this.#engine, meter: this.#call.meter, space, decoder, key };
+    const batches = this.#slice?.open(plan) ?? this.#engine.openScan(space, plan);
+    const source = { batches, meter: this.#call.meter, decoder, key };
     return new LocalScan(source, plan, first);
   }
 

@@ -21,6 +21,12 @@ const REQUIRED: Readonly<Record<FunctionKind, readonly ('by' | 'run' | 'merge')[
   queryAll: ['run', 'merge'],
 };
 
+const OPTIONAL: Readonly<Record<FunctionKind, readonly string[]>> = {
+  mutation: [],
+  query: ['preferReplica'],
+  queryAll: ['preferReplica', 'sliced'],
+};
+
 /**
  * Returns a role's dependencies. A role with mutations, queries, jobs or streams implicitly depends on
  * `vshard-storage`, because they run where the buckets are stored.
@@ -73,7 +79,7 @@ function faultOfOptions(definition: Partial<AnyFunction>, kind: FunctionKind): s
   }
   if (!budgetSchema.safeParse(definition.budget).success)
     return '"budget" may only have timeMs, writtenBytes, memoryBytes and resultBytes, each a positive number';
-  const ofKind = kind === 'query' ? ['preferReplica'] : [];
+  const ofKind = OPTIONAL[kind];
   const known = ['kind', 'input', 'output', 'description', 'budget', ...REQUIRED[kind], ...ofKind];
   const other = Object.keys(definition).find((key) => !known.includes(key));
   return other && `a ${kind} has no option "${other}"${didYouMean(other, known)}`;

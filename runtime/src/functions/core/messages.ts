@@ -4,13 +4,32 @@ import { decodeInternal, encodeInternal, openAnswer } from '../../net/core/inter
 
 const keySchema = z.array(z.union([z.string(), z.number(), z.bigint(), z.boolean()]));
 
-export const queryAllRequestSchema = z.object({
+const requestSchema = z.object({
   /** The caller's input in MessagePack, before parsing. The storage validates it itself. */
   input: z.custom<Uint8Array>((value) => value instanceof Uint8Array),
   user: z.string(),
 });
 
-const keyedRequestSchema = queryAllRequestSchema.extend({
+/** Without `buckets`, the storage tries to read all its buckets. */
+const sliceRequestSchema = z.object({ buckets: z.array(z.int().min(1)).optional() });
+
+export const queryAllRequestSchema = requestSchema.extend({
+  /** A storage on which the function is not sliced ignores this, and replies with the plain bytes of its whole part. */
+  slice: sliceRequestSchema.optional(),
+});
+
+/** The reply to a request for a slice. It is null if the storage found the slice too long. */
+export const sliceReplySchema = z
+  .object({
+    part: z.custom<Uint8Array>((value) => value instanceof Uint8Array),
+    /** Those of the listed buckets that the storage has read. */
+    buckets: z.array(z.int()),
+    ms: z.number(),
+    rows: z.number(),
+  })
+  .nullable();
+
+const keyedRequestSchema = requestSchema.extend({
   key: keySchema,
   bucketId: z.int().min(1),
 });
@@ -37,6 +56,8 @@ export const mutationRequestSchema = z.compile(
 );
 
 export type QueryAllRequest = z.infer<typeof queryAllRequestSchema>;
+export type SliceRequest = z.infer<typeof sliceRequestSchema>;
+export type SliceReply = z.infer<typeof sliceReplySchema>;
 export type QueryRequest = z.infer<typeof queryRequestSchema>;
 export type MutationRequest = z.infer<typeof mutationRequestSchema>;
 

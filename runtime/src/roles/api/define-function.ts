@@ -66,7 +66,14 @@ export interface QueryOptions<Schema extends z.ZodType, Result> extends WithInpu
 }
 
 export interface QueryAllOptions<Schema extends z.ZodType, Part, Result> extends WithInput<Schema> {
-  /** Runs on the leader of every replica set, and reads the rows of all its keys. */
+  /**
+   * Divides a long read into short slices, between which the storage serves other calls. `run` is then called once for
+   * each slice, and sees all the rows of some sharding keys. Default: false.
+   */
+  readonly sliced?: boolean;
+  /** Lets followers serve the query. They may not have the latest writes. Default: false. */
+  readonly preferReplica?: boolean;
+  /** Runs on every replica set, and reads the rows of all its keys, or of one slice. */
   readonly run: (tx: ReadTransaction, input: z.output<Schema>, context: FunctionContext) => Part;
   /**
    * Combines the results that `run` returned on the replica sets. It runs on the caller's instance, and must not depend
@@ -96,6 +103,7 @@ export interface AnyFunction {
   readonly description?: string;
   readonly budget?: Budget;
   readonly preferReplica?: boolean;
+  readonly sliced?: boolean;
   readonly by?: (input: unknown) => unknown;
   readonly run: (tx: Transaction, input: unknown, context: FunctionContext) => unknown;
   readonly merge?: (parts: readonly unknown[], input: unknown) => unknown;

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { type BucketCover, bucketMark } from '../../storage/core/buckets/bucket-cover.ts';
 import { SimulatedClock } from '../../testing/simulated-clock.ts';
 import { BucketRoutes } from './core/bucket-routes.ts';
-import { type CalledReplicaSets, MapCalls } from './map-calls.ts';
+import { MapCalls } from './map-calls.ts';
 import type { RouterRoutes } from './router-routes.ts';
 
 const coverOf = (ids: readonly number[]): BucketCover => ({
@@ -22,7 +22,7 @@ function worldOf(rounds: Rounds): { calls: MapCalls; clock: SimulatedClock; aske
   const asked: string[] = [];
   let round = 0;
   const now = (): Rounds[number] => rounds[Math.min(round, rounds.length - 1)] ?? {};
-  const router: CalledReplicaSets = {
+  const router: ConstructorParameters<typeof MapCalls>[0] = {
     routes: {
       discover: async () => {
         round++;
@@ -33,6 +33,7 @@ function worldOf(rounds: Rounds): { calls: MapCalls; clock: SimulatedClock; aske
     } as unknown as RouterRoutes,
     bucketCount: () => 4,
     owners: () => Object.keys(now()),
+    readWholeReplica: () => assert.fail('No read prefers a follower.'),
     callWhole: async (uuid) => {
       asked.push(uuid);
       const ids = now()[uuid];

@@ -13,6 +13,7 @@ import {
   type MapResponse,
 } from '../../storage/core/buckets/bucket-cover.ts';
 import { type BucketCall, DEFAULT_GROUP, requireBuckets } from '../buckets/bucket-call.ts';
+import type { ReplicaChoice } from './core/order-replicas.ts';
 import { refuseLost } from './router-attempt.ts';
 import type { RouterRoutes } from './router-routes.ts';
 
@@ -30,24 +31,38 @@ export interface CalledReplicaSets {
   callWhole(replicaSetUuid: string, call: Omit<BucketCall, 'bucketId'>): Promise<MapResponse>;
 }
 
+interface ReadReplicaSets extends CalledReplicaSets {
+  readWholeReplica(
+    replicaSetUuid: string,
+    call: MapCall,
+    choice: ReplicaChoice,
+  ): Promise<MapResponse>;
+}
+
 export class MapCalls {
-  readonly #router: CalledReplicaSets;
+  readonly #router: ReadReplicaSets;
   readonly #clock: Clock;
 
-  constructor(router: CalledReplicaSets, clock: Clock) {
+  constructor(router: ReadReplicaSets, clock: Clock) {
     this.#router = router;
     this.#clock = clock;
   }
 
-  /** Runs the read on every replica set that has buckets, and returns the results by replica set UUID. */
-  async read(call: MapCall): Promise<ReadonlyMap<string, unknown>> {
+  /**
+   * Runs the read on every replica set that has buckets, and returns the results by replica set UUID. With `preferred`,
+   * followers may serve it.
+   */
+  async read(call: MapCall, preferred?: ReplicaChoice): Promise<ReadonlyMap<string, unknown>> {
     const { group = DEFAULT_GROUP, timeoutMs } = call;
     const deadlineMs = this.#clock.monotonicMs() + timeoutMs;
     let delayMs = RETRY_DELAY_MS;
+    let choice = preferred;
     for (;;) {
       const leftMs = Math.max(1, deadlineMs - this.#clock.monotonicMs());
-      const found = await this.#readOnce({ ...call, timeoutMs: leftMs }, group);
+      const found = await this.#readOnce({ ...call, timeoutMs: leftMs }, group, choice);
       if (found !== undefined) return found;
+      // Followers that lag by different amounts can disagree about a move, so retries go to the leaders.
+      choice = undefined;
       if (this.#clock.monotonicMs() + delayMs >= deadlineMs) {
         refuseLost(this.#router.routes, call);
         throw new ClusterError('BUCKET_MOVING', {
@@ -61,11 +76,19 @@ export class MapCalls {
     }
   }
 
-  async #readOnce(call: MapCall, group: string): Promise<ReadonlyMap<string, unknown> | undefined> {
+  async #readOnce(
+    call: MapCall,
+    group: string,
+    choice: ReplicaChoice | undefined,
+  ): Promise<ReadonlyMap<string, unknown> | undefined> {
     const bucketCount = requireBuckets(this.#router, group);
     const owners = this.#router.owners(group);
     const answers = await Promise.all(
-      owners.map((owner) => this.#router.callWhole(owner, { ...call, mode: 'read' })),
+      owners.map((owner) =>
+        choice === undefined
+          ? this.#router.callWhole(owner, { ...call, mode: 'read' })
+          : this.#router.readWholeReplica(owner, call, choice),
+      ),
     );
     const covers = answers.flatMap(({ cover }): BucketCover[] => (cover === null ? [] : [cover]));
     const isWhole = covers.length === answers.length && coversAll(covers, bucketCount);
