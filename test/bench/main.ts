@@ -36,6 +36,7 @@ import {
   renderShards,
 } from './render.ts';
 import { runReplication } from './replication.ts';
+import { runReport } from './report.ts';
 import { runRowMemory } from './row-memory.ts';
 import { runScale } from './scale.ts';
 import { Session } from './session.ts';
@@ -81,6 +82,7 @@ const suites = {
   shop: runShop,
   memory: runRowMemory,
   sustained: runSustained,
+  report: runReport,
   capture: runCapture,
   jobs: runJobs,
   transfer: runTransfer,

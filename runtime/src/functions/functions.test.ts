@@ -19,13 +19,19 @@ const wallets = defineSpace({
   shardingKey: ['id'],
   indexes: { balance: ['balance'] },
 });
+const numbers = defineSpace({
+  name: 'number',
+  fields: { id: 'unsigned' },
+  primaryKey: ['id'],
+  shardingKey: ['id'],
+});
 const payment = z.strictObject({ id: z.string(), amount: z.int(), note: z.string().optional() });
 const ofId = { input: z.string(), by: (id: string) => id };
 
 const bank = defineRole({
   name: 'app.bank',
   dependencies: ['crud-storage'],
-  spaces: [wallets],
+  spaces: [wallets, numbers],
   rpc: { legacy: () => 'ran' },
   functions: {
     deposit: mutation({
@@ -68,6 +74,19 @@ const bank = defineRole({
       run: () => 'part',
       merge: (parts) => ({ parts: parts.length, secret: 1 }),
     }),
+    often: queryAll({
+      sliced: true,
+      preferReplica: true,
+      // The repeated scans make a few rows too long for one slice.
+      run: (tx) =>
+        Array.from({ length: 201 }, () => tx(numbers).count([['>=', 'id', 0]])).pop() ?? 0,
+      merge: (counts) => [counts.reduce((sum, count) => sum + count, 0), counts.length > 1],
+    }),
+    addNumber: mutation({
+      input: z.int(),
+      by: (id) => id,
+      run: (tx, id) => tx(numbers).insert({ id }),
+    }),
     caller: queryAll({ run: (_tx, _input, { user }) => user, merge: (users) => users.join() }),
   },
 });
@@ -97,6 +116,11 @@ describe('the functions of a role', () => {
     });
     return [response.status, await response.json()];
   }
+
+  it('read a long queryAll in slices', async () => {
+    await Promise.all(Array.from({ length: 100 }, (_, id) => role.functions.addNumber(id)));
+    assert.deepEqual(await role.functions.often(undefined, { timeoutMs: 120_000 }), [100, true]);
+  });
 
   it("fail under startRole when they touch another customer's row, and say what to do", async () => {
     for (const id of ['ada', 'bob']) await role.functions.deposit({ id, amount: 10 });
