@@ -45,6 +45,8 @@ export const capabilities = [
   'restore-despite-empty-members',
   /** Deletes the receipts of mutations that a router releases. */
   'receipt-release',
+  /** Reads the compact encoding of a router's call of a mutation or query. */
+  'compact-calls',
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

@@ -11,6 +11,7 @@ import { defineRole, type RoleDefinition } from '../roles/api/define-role.ts';
 import { defineSpace } from '../roles/api/define-space.ts';
 import { checkDefinitions } from '../roles/check-definitions.ts';
 import { startRole } from '../testing/start-role.ts';
+import { compactCalls } from './core/compact-calls.ts';
 
 const wallets = defineSpace({
   name: 'wallet',
@@ -151,6 +152,17 @@ describe('the functions of a role', () => {
       called = role.functions.balance('nobody');
     });
     assert.equal(await called, 0);
+  });
+
+  it('travel in the compact form when they go over the network', async (t) => {
+    const received = t.mock.method(compactCalls, 'decodeBody');
+    const calls: Promise<number>[] = [];
+    // A call that is started inside a transaction never runs locally.
+    await role.context.atomic(() => {
+      calls.push(role.functions.deposit({ id: 'di', amount: 4 }), role.functions.balance('nobody'));
+    });
+    assert.deepEqual(await Promise.all(calls), [4, 0]);
+    assert.ok(received.mock.callCount() >= 2);
   });
 
   it('store rows where crud finds them', async () => {

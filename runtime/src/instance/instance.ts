@@ -46,6 +46,7 @@ import { readBootId } from '../foundation/machine.ts';
 import { systemRandom } from '../foundation/random.ts';
 import { TaskRegistry } from '../foundation/task-registry.ts';
 import { within } from '../foundation/within.ts';
+import { compactCalls } from '../functions/core/compact-calls.ts';
 import { stallLimitMs } from '../functions/core/default-limits.ts';
 import { FunctionBudgets } from '../functions/function-budgets.ts';
 import { HeldLeadership } from '../launcher/held-leadership.ts';
@@ -250,6 +251,7 @@ export class Instance {
     const keepsEncodings = (): boolean => this.#membership.capabilities.has('exact-values');
     this.#internalCalls = new InternalCalls({
       keepsEncodings,
+      compact: compactCalls,
       handlers: () => this.#handlers(),
       logger: this.#logger,
     });
@@ -290,7 +292,9 @@ export class Instance {
       allowsCallroWrites: this.#settings.callroWrites,
       hasCoveredRanges: () => this.#membership.capabilities.has('covered-ranges'),
       logger: this.#logger,
-      peers: new BinaryPeers(this.#peerConnections.calls, keepsEncodings),
+      peers: new BinaryPeers(this.#peerConnections.calls, keepsEncodings, () =>
+        this.#membership.capabilities.has('compact-calls') ? compactCalls : undefined,
+      ),
       links: this.#peerConnections.calls,
       metrics: this.#metrics,
       tracing: this.#tracing,

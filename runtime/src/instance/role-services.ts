@@ -290,11 +290,12 @@ export class RoleServices {
   #callHere(call: BucketCall): Promise<unknown> | undefined {
     const { group, bucketId, mode, role, fn, args, timeoutMs } = call;
     const own = this.#options.replicaSet();
-    if (own?.isWritable !== true) return undefined;
+    if (own === undefined) return undefined;
+    const { replicaSetUuid, buckets } = own;
+    if (this.router.ownerOf(bucketId, group) !== replicaSetUuid || !own.isWritable)
+      return undefined;
     // A call that is started inside a transaction's callback must not run until that transaction has ended.
     if (own.storage.isInTransaction) return undefined;
-    const { replicaSetUuid, buckets } = own;
-    if (this.router.ownerOf(bucketId, group) !== replicaSetUuid) return undefined;
     return buckets.call({ replicaSetUuid, bucketId, mode, role, fn, args, timeoutMs });
   }
 

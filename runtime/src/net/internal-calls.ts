@@ -3,6 +3,7 @@
 import { ZodError } from 'zod';
 import { ClusterError, renderError } from '../foundation/errors.ts';
 import type { Logger } from '../foundation/logger.ts';
+import type { CompactForm } from './core/compact-form.ts';
 import {
   decodeLent,
   encodeInternal,
@@ -22,6 +23,7 @@ export interface InternalCallsOptions {
    * capability `exact-values`. Default: false.
    */
   readonly keepsEncodings?: () => boolean;
+  readonly compact?: CompactForm;
 }
 
 export class InternalCalls {
@@ -32,12 +34,25 @@ export class InternalCalls {
   }
 
   /** Resolves with the encoded response. The body is decoded synchronously, so its buffer can be reused at once. */
-  readonly answer = async (
-    method: string,
+  readonly answer = (
+    name: string,
     body: Uint8Array,
     mostBytes = Number.POSITIVE_INFINITY,
   ): Promise<Uint8Array> => {
-    const answer = await this.#execute(method, body);
+    const { compact } = this.#options;
+    const form = name === compact?.name ? compact : undefined;
+    const method = form?.method ?? name;
+    return this.#execute(method, body, form).then(
+      (value) => {
+        const short = form?.encodeResult(value);
+        if (short !== undefined && short.length <= mostBytes) return short;
+        return this.#encode(method, { ok: true, value: value ?? null }, mostBytes);
+      },
+      (error: unknown) => this.#encode(method, this.#failure(method, error), mostBytes),
+    );
+  };
+
+  #encode(method: string, answer: InternalAnswer, mostBytes: number): Uint8Array {
     let why: string;
     try {
       const encoded = encodeInternal(
@@ -52,27 +67,30 @@ export class InternalCalls {
     this.#options.logger.warn({ method }, message);
     const error = renderError(new ClusterError('ANSWER_NOT_SENT', { message }));
     return encodeInternal({ ok: false, error });
-  };
+  }
 
-  async #execute(method: string, body: Uint8Array): Promise<InternalAnswer> {
-    const { handlers, logger } = this.#options;
+  #execute(method: string, body: Uint8Array, form: CompactForm | undefined): Promise<unknown> {
     try {
-      const handler = handlers().get(method);
+      const handler = this.#options.handlers().get(method);
       if (handler === undefined) throw unknownMethod(method);
-      return { ok: true, value: (await handler(decodeRequest(body))) ?? null };
+      return Promise.resolve(handler(decodeRequest(body, form)));
     } catch (error) {
-      const answer = error instanceof ZodError ? malformedRequest(error) : asClusterError(error);
-      if (answer.code === 'INTERNAL')
-        logger.error({ error, method }, 'an internal call failed unexpectedly');
-      const stack = stackToSend(answer);
-      return { ok: false, error: { ...errorToSend(answer), ...(stack && { stack }) } };
+      return Promise.reject(error as Error);
     }
+  }
+
+  #failure(method: string, error: unknown): InternalAnswer {
+    const answer = error instanceof ZodError ? malformedRequest(error) : asClusterError(error);
+    if (answer.code === 'INTERNAL')
+      this.#options.logger.error({ error, method }, 'an internal call failed unexpectedly');
+    const stack = stackToSend(answer);
+    return { ok: false, error: { ...errorToSend(answer), ...(stack && { stack }) } };
   }
 }
 
-function decodeRequest(body: Uint8Array): unknown {
+function decodeRequest(body: Uint8Array, form: CompactForm | undefined): unknown {
   try {
-    return decodeLent(body, 0, body.length);
+    return form === undefined ? decodeLent(body, 0, body.length) : form.decodeBody(body);
   } catch (cause) {
     const message = 'body: is not valid MessagePack';
     throw new ClusterError('REQUEST_INVALID', { field: 'body', message, cause });

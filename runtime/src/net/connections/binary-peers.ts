@@ -4,6 +4,7 @@
  */
 
 import { ClusterError } from '../../foundation/errors.ts';
+import type { CompactForm } from '../core/compact-form.ts';
 import {
   decodeLent,
   encodeInternal,
@@ -30,13 +31,19 @@ const ANSWER_AT = 7;
 export class BinaryPeers implements Peers {
   readonly #connections: PeerConnectionPool;
   readonly #keepsEncodings: () => boolean;
+  readonly #compact: () => CompactForm | undefined;
 
   /**
    * Decoding MessagePack loses some distinctions, such as the double 2.0 versus the integer 2. `keepsEncodings` returns
    * whether to preserve them by sending such values in their original encoding. It must return false unless all
-   * instances have the capability `exact-values`.
+   * instances have the capability `exact-values`. Likewise, `compact` returns a form only if all instances read it.
    */
-  constructor(connections: PeerConnectionPool, keepsEncodings: () => boolean = () => false) {
+  constructor(
+    connections: PeerConnectionPool,
+    keepsEncodings: () => boolean = () => false,
+    compact: () => CompactForm | undefined = () => undefined,
+  ) {
+    this.#compact = compact;
     this.#keepsEncodings = keepsEncodings;
     this.#connections = connections;
   }
@@ -49,8 +56,7 @@ export class BinaryPeers implements Peers {
     { timeoutMs, patienceMs = timeoutMs, signal, isUrgent }: PeerCallOptions,
   ): Promise<unknown> {
     return new Promise((resolve, reject) => {
-      const sent = this.#keepsEncodings() ? keepEncodings(body) : body;
-      const call = new Call(`${method} at ${address}`, { method, body: sent }, { resolve, reject });
+      const call = new Call(address, this.#encode(method, body), resolve, reject);
       const connection = this.#connections.to(address);
       if (signal?.aborted === true) call.lost('not-sent', 'it was cancelled');
       else if (connection.isFull) call.lost('not-sent', 'the peer is not reading its connection');
@@ -66,36 +72,51 @@ export class BinaryPeers implements Peers {
       }
     });
   }
+
+  #encode(method: string, body: unknown): Message {
+    const form = this.#compact();
+    const short = form?.method === method ? form.encodeBody(body) : undefined;
+    if (short !== undefined) return { method, form, bytes: short };
+    const bytes = encodeInternal(this.#keepsEncodings() ? keepEncodings(body) : body);
+    return { method, form: undefined, bytes };
+  }
 }
 
-interface Settle {
-  readonly resolve: (value: unknown) => void;
-  readonly reject: (error: unknown) => void;
+interface Message {
+  readonly method: string;
+  readonly form: CompactForm | undefined;
+  readonly bytes: Uint8Array;
 }
 
 class Call implements PeerRequest {
   readonly type = requestType.CALL;
   patience: Patience | undefined;
-  readonly #what: string;
-  readonly #method: string;
-  readonly #body: Uint8Array;
-  readonly #settle: Settle;
+  readonly #address: string;
+  readonly #message: Message;
+  readonly #resolve: (value: unknown) => void;
+  readonly #reject: (error: unknown) => void;
   #ended: (() => void) | undefined;
 
-  /** Throws if the body cannot be encoded or is too large. */
+  /** Throws if the message is too large. */
   constructor(
-    what: string,
-    { method, body }: { readonly method: string; readonly body: unknown },
-    settle: Settle,
+    address: string,
+    message: Message,
+    resolve: (value: unknown) => void,
+    reject: (error: unknown) => void,
   ) {
-    this.#what = what;
-    this.#method = method;
-    this.#body = encodeInternal(body);
-    this.#settle = settle;
-    if (this.#body.length <= CALL_BYTES_MAX) return;
+    this.#address = address;
+    this.#message = message;
+    this.#resolve = resolve;
+    this.#reject = reject;
+    const { length } = message.bytes;
+    if (length <= CALL_BYTES_MAX) return;
     throw new ClusterError('REQUEST_INVALID', {
-      message: `${what} was not sent: it has ${this.#body.length} bytes, and the limit is ${CALL_BYTES_MAX}.`,
+      message: `${this.#what} was not sent: it has ${length} bytes, and the limit is ${CALL_BYTES_MAX}.`,
     });
+  }
+
+  get #what(): string {
+    return `${this.#message.method} at ${this.#address}`;
   }
 
   /** Calls `giveUp` if the signal aborts before the reply arrives. */
@@ -105,32 +126,34 @@ class Call implements PeerRequest {
   }
 
   writeBody(out: MsgpackWriter): void {
+    const { method, form, bytes } = this.#message;
     out.mapHeader(2);
     out.uint(key.FUNCTION_NAME);
     out.text(INTERNAL_FUNCTION);
     out.uint(key.TUPLE);
     out.arrayHeader(2);
-    out.text(this.#method);
-    out.raw(this.#body, 0, this.#body.length);
+    out.text(form?.name ?? method);
+    out.raw(bytes, 0, bytes.length);
   }
 
   answered({ code, bytes, bodyAt, end }: PeerReply): void {
     this.#ended?.();
-    const answer = code === 0 ? decodeAnswer(bytes, bodyAt + ANSWER_AT, end) : undefined;
+    const { form } = this.#message;
+    const answer = code === 0 ? decodeAnswer(bytes, bodyAt + ANSWER_AT, end, form) : undefined;
     if (answer === undefined) {
       this.lost('unknown', `the response is not a reply to a peer call (code ${code})`);
       return;
     }
     try {
-      this.#settle.resolve(openAnswer(answer));
+      this.#resolve(openAnswer(answer));
     } catch (refusal) {
-      this.#settle.reject(refusal);
+      this.#reject(refusal);
     }
   }
 
   lost(loss: Loss, why: string): void {
     this.#ended?.();
-    this.#settle.reject(
+    this.#reject(
       loss === 'refused'
         ? new ClusterError('UNAUTHORIZED', {
             message: `${this.#what} was refused: the peer has another cluster cookie`,
@@ -144,8 +167,15 @@ function describe(loss: Loss, why: string): string {
   return loss === 'not-sent' ? `the peer cannot be reached (${why})` : why;
 }
 
-function decodeAnswer(bytes: Uint8Array, start: number, end: number): InternalAnswer | undefined {
+function decodeAnswer(
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+  form: CompactForm | undefined,
+): InternalAnswer | undefined {
   try {
+    const value = form?.decodeResult(bytes, start);
+    if (value !== undefined) return { ok: true, value };
     const decoded = decodeLent(bytes, start, end);
     return isInternalAnswer(decoded) ? decoded : undefined;
   } catch {

@@ -22,6 +22,7 @@ const unitsBySize = Array.from({ length: SHORT_TEXT + 1 }, (_, size) =>
  * property, which costs more than decoding the string. It does so only once for a string that is used again.
  */
 const recentKeys = Array.from({ length: 512 }, () => '');
+const RECENT_KEY_MAX = 64;
 
 export function decode(bytes: Uint8Array, at = 0): Value {
   return new MsgpackReader(bytes, at).value();
@@ -50,12 +51,14 @@ export class MsgpackReader {
     this.position = at;
   }
 
-  /** Reads the key of a map. The result is the same as that of `value`. */
+  /** Reads the key of a map, or another string that recurs. The result is the same as that of `value`. */
   key(): Value {
     const bytes = this.#bytes;
-    const size = (bytes[this.position] as number) - 0xa0;
-    if (!(size >= 1 && size <= SHORT_TEXT)) return this.value();
-    const start = this.position + 1;
+    const first = bytes[this.position] as number;
+    const isLong = first === 0xd9;
+    const size = isLong ? (bytes[this.position + 1] as number) : first - 0xa0;
+    if (!(size >= 1 && size <= (isLong ? RECENT_KEY_MAX : 31))) return this.value();
+    const start = this.position + (isLong ? 2 : 1);
     let hash = size;
     for (let at = 0; at < size; at++) hash = (hash * 31 + (bytes[start + at] as number)) & 0xffff;
     const slot = hash % recentKeys.length;
