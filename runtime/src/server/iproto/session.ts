@@ -345,8 +345,9 @@ export class IprotoSession implements ByteSession, SessionHandle, SessionReplies
     const { data, storage } = this.#context;
     const isWrite = request.type !== requestType.SELECT;
     // The reply is encoded straight into the buffer that it most likely belongs in, to avoid a copy. Replies to writes
-    // usually wait for replication in `#held`, and replies to reads are usually sent at once from `#out`.
-    const target = isWrite ? this.#held.writer : this.#out;
+    // usually wait for replication in `#held`. Replies to reads are usually sent at once from `#out`, unless others wait.
+    const mayWait = isWrite || this.#held.count > 0;
+    const target = mayWait ? this.#held.writer : this.#out;
     const replyAt = target.length;
     const { bytes } = request;
     this.#reply.open(target, request, storage.schemaVersion);
@@ -369,9 +370,9 @@ export class IprotoSession implements ByteSession, SessionHandle, SessionReplies
       return;
     }
     if (awaited !== NO_WAIT) {
-      if (!isWrite) move(this.#out, replyAt, this.#held.writer);
+      if (!mayWait) move(this.#out, replyAt, this.#held.writer);
       this.#deferReply(awaited, isWrite);
-    } else if (isWrite) move(this.#held.writer, replyAt, this.#out);
+    } else if (mayWait) move(this.#held.writer, replyAt, this.#out);
   }
 
   #deferReply(awaited: AwaitedRow, isWrite: boolean): void {

@@ -55,7 +55,9 @@ export class PendingReplyQueue {
     while (first < this.#behind && (this.#numbers[first] as number) <= acknowledged) first += 1;
     if (first === this.#first) return;
     const end = this.#ends[first - 1] as number;
-    out.raw(this.writer.bytes, this.#start, end);
+    const isAll = this.#start === 0 && end === this.writer.length && first === this.#behind;
+    if (isAll && out.length === 0) out.swap(this.writer);
+    else out.raw(this.writer.bytes, this.#start, end);
     this.#drop(first, end);
   }
 

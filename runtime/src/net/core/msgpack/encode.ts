@@ -74,6 +74,20 @@ export class MsgpackWriter {
     this.#lazyView = undefined;
   }
 
+  /** Exchanges the outputs of two writers without copying them. */
+  swap(other: MsgpackWriter): void {
+    const { bytes, length } = this;
+    const [own, view] = [this.#own, this.#lazyView];
+    this.bytes = other.bytes;
+    this.length = other.length;
+    this.#own = other.#own;
+    this.#lazyView = other.#lazyView;
+    other.bytes = bytes;
+    other.length = length;
+    other.#own = own;
+    other.#lazyView = view;
+  }
+
   /** Returns a copy of the output, and empties the writer. */
   take(): Uint8Array {
     const taken = this.bytes.slice(0, this.length);

@@ -23,6 +23,16 @@ describe('the pool of output buffers', () => {
     assert.deepEqual([...first.take()], [0xce, 0, 0x10, 0, 0]);
   });
 
+  it('gets a buffer back from the writer that has taken it over', () => {
+    const [held, out] = [overflowing(1), new MsgpackWriter(1024, true)];
+    const { bytes } = held;
+    out.swap(held);
+    held.clear();
+    assert.ok(out.bytes === bytes && overflowing(2).bytes !== bytes);
+    out.clear();
+    assert.ok(out.bytes !== held.bytes && overflowing(3).bytes === bytes);
+  });
+
   it('keeps a bounded amount of memory, however many connections have needed some', () => {
     const burst = (): MsgpackWriter[] => Array.from({ length: 20 }, () => overflowing(1));
     const writers = burst();
