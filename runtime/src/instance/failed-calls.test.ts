@@ -10,9 +10,11 @@ import {
   defineRole,
   defineSpace,
   mutation,
+  mutationJob,
   query,
   queryAll,
 } from '../roles/api/index.ts';
+import { jobHelpers } from '../testing/job-helpers.ts';
 import { COOKIE, OneInstance } from '../testing/one-instance.ts';
 
 function bug(): never {
@@ -26,11 +28,19 @@ const rows = defineSpace({
   shardingKey: ['id'],
 });
 const keyed = { input: z.string(), by: (id: string) => id };
+const touch = mutationJob({ name: 'touch', ...keyed, run: () => undefined });
 const app = defineRole({
   name: 'app',
+  jobs: [touch],
   spaces: [rows],
   functions: {
-    add: mutation({ ...keyed, run: (tx, id) => tx(rows).insert({ id }) }),
+    add: mutation({
+      ...keyed,
+      run(tx, id) {
+        tx(rows).insert({ id });
+        tx.enqueue(touch, id);
+      },
+    }),
     stray: mutation({ ...keyed, run: (tx) => tx(rows).insert({ id: 'secret' }) }),
     broken: query({ ...keyed, run: bug }),
     soldOut: query({
@@ -120,6 +130,7 @@ describe('failing code with expose_errors: false', () => {
   it('reports the runs in the admin API and as metrics, without messages', async () => {
     for (const id of ['a', 'b', 'c']) await post('/functions/app/add', id);
     await post('/functions/app/all', {});
+    await jobHelpers(() => one.work, one.clock).runDueJobs();
     const { body } = await one.request('GET', '/admin/function-stats');
     assert.doesNotMatch(JSON.stringify(body), /secret/);
     const { functions, missing } = functionStatsSchema.parse(body);
@@ -133,6 +144,7 @@ describe('failing code with expose_errors: false', () => {
       'app.old rpc 1 0 1 0',
       'app.soldOut query 1 1 0 0',
       'app.stray mutation 2 0 2 0',
+      'touch job 3 0 0 0',
     ]);
     assert.deepEqual(missing, []);
     const metrics = await (await fetch(`${one.url}/metrics`)).text();
