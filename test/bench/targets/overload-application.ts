@@ -1,9 +1,10 @@
-/** The application for the `overload` suite. Its mutation uses a fixed amount of CPU time, and writes one row. */
+/** The application for the `overload` suite. Its mutation does a fixed amount of computing, and writes one row. */
 import { runCluster } from '@tonearm/runtime';
 import { defineRole, defineSpace, mutation } from '@tonearm/runtime/role';
 import { z } from 'zod';
 
-const WORK_MICROS = 5000;
+/** This many steps take about 5 ms. */
+const STEPS = 3_000_000;
 
 const wallets = defineSpace({
   name: 'wallet',
@@ -11,11 +12,6 @@ const wallets = defineSpace({
   primaryKey: ['id'],
   shardingKey: ['id'],
 });
-
-function cpuMicros(): number {
-  const { user, system } = process.threadCpuUsage();
-  return user + system;
-}
 
 const storage = defineRole({
   name: 'app.roles.storage',
@@ -25,9 +21,9 @@ const storage = defineRole({
       input: z.int(),
       by: (id) => id,
       run(tx, id) {
-        let balance = 0;
-        for (const end = cpuMicros() + WORK_MICROS; cpuMicros() < end; ) balance++;
-        tx(wallets).replace({ id, balance });
+        let hash = id;
+        for (let step = 0; step < STEPS; step++) hash = Math.imul(hash ^ step, 0x01000193);
+        tx(wallets).replace({ id, balance: hash >>> 0 });
       },
     }),
   },

@@ -41,7 +41,7 @@ export class Ledger {
       return true;
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;
-      if (error.code === 'NO_LEADER' || error.code === 'BUCKET_MOVING') note.sentMs = NEVER;
+      if (['NO_LEADER', 'BUCKET_MOVING', 'OVERLOADED'].includes(error.code)) note.sentMs = NEVER;
       else if (error.code !== 'OUTCOME_UNKNOWN') throw error;
       return false;
     }

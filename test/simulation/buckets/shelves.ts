@@ -128,7 +128,7 @@ export class ShelfClients {
     } catch (error) {
       const isExpected =
         error instanceof ClusterError &&
-        ['NO_LEADER', 'BUCKET_MOVING', 'OUTCOME_UNKNOWN'].includes(error.code);
+        ['NO_LEADER', 'BUCKET_MOVING', 'OVERLOADED', 'OUTCOME_UNKNOWN'].includes(error.code);
       if (isExpected) return false;
       throw error;
     }

@@ -9,6 +9,7 @@ import { errorToSend } from '../../net/core/internal-codec.ts';
 import type { BacklogLimits } from './backlog.ts';
 import { CallQueue } from './call-queue.ts';
 import type { QueuedCall } from './core/queued-call.ts';
+import { senderOf } from './sender.ts';
 
 interface Sent {
   readonly sentMs: number;
@@ -218,6 +219,20 @@ describe("a storage's queue", () => {
 
     assert.equal(expired.error?.code, 'OVERLOADED');
     assert.equal(ran([...first, expired, fresh, ofSlowClock]).length, 4);
+  });
+
+  it('runs the calls of a router whose machine was suspended', () => {
+    const storage = new Storage();
+    const sender = senderOf('router', {
+      wallMs: storage.wallMs,
+      sleep: storage.sleep,
+      monotonicMs: () => 7,
+    });
+    const send = (): Sent => storage.send(0, { sender: sender(), sentMs: 7, timeoutMs: 1000 });
+    const before = send();
+    storage.nowMs += 60_000;
+
+    assert.equal(ran([before, send()]).length, 2);
   });
 
   it('gives a router of version 0.3.0 an error that it passes on without a retry', async () => {

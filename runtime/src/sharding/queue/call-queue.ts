@@ -254,6 +254,12 @@ export class CallQueue {
     this.#watch.rejected++;
     this.totals.rejected[why]++;
     this.#rejectedName = nameOf(call);
-    return Promise.reject(overloaded(call, { why, waitMs, replicaSet: this.#options.name() }));
+    const replicaSet = this.#options.name();
+    // The stack says nothing here, and capturing it is the largest cost of a rejection.
+    const { stackTraceLimit } = Error;
+    Error.stackTraceLimit = 0;
+    const error = overloaded(call, { why, waitMs, replicaSet });
+    Error.stackTraceLimit = stackTraceLimit;
+    return Promise.reject(error);
   }
 }

@@ -25,7 +25,7 @@ export interface RouterReplicasOptions {
   readonly ownUuid: string;
   readonly leaderOf: (replicaSetUuid: string) => KnownLeader | undefined;
   readonly routes: RouterRoutes;
-  readonly sender: number;
+  readonly sender: () => number;
   /**
    * Runs the call on the leader. `owner` returns the replica set that owns the bucket, which may change between
    * retries.
@@ -97,7 +97,7 @@ export class RouterReplicas {
     const server = topology().servers[uuid];
     if (typeof server !== 'object' || replicaSetUuid === undefined) return undefined;
     const sentMs = Math.ceil(clock.monotonicMs());
-    const body = { replicaSetUuid, bucketId, role, fn, args, timeoutMs, sender, sentMs };
+    const body = { replicaSetUuid, bucketId, role, fn, args, timeoutMs, sender: sender(), sentMs };
     try {
       return { value: await callPeer(peers, server.uri, bucketMethods.read, body, { timeoutMs }) };
     } catch (error) {

@@ -19,8 +19,8 @@ import { callPeer } from '../../net/peer-method.ts';
 import type { Peers } from '../../net/peers.ts';
 import { type MapResponse, mapResponseSchema } from '../../storage/core/buckets/bucket-cover.ts';
 import { type BucketCall, DEFAULT_GROUP, requireBuckets } from '../buckets/bucket-call.ts';
-import { bucketIdStrCrc32 } from '../core/bucket-id.ts';
 import { bucketMethods } from '../peer-methods.ts';
+import { senderOf } from '../queue/sender.ts';
 import { isWorthRepeating } from './core/call-timeout.ts';
 import { estimateBytes } from './core/estimate-bytes.ts';
 import type { ReplicaChoice } from './core/order-replicas.ts';
@@ -75,7 +75,6 @@ const RETRY_GROWTH = 1.5;
 const MOVES_AT_ONCE = 3;
 /** The timeout of the router's own requests, such as route discovery. */
 const ASK_TIMEOUT_MS = 2000;
-const SENDERS = 2 ** 30;
 
 /**
  * A map call may wait for an unavailable replica set that turns out to have no buckets left. It then gets this
@@ -98,12 +97,11 @@ export class RouterService {
   readonly #options: RouterOptions;
   readonly #gates = new Map<string, ReplicaSetGate>();
   readonly #budget: WaitingCallBudget;
-  /** Identifies this process's monotonic clock to the storages. */
-  readonly #sender: number;
+  readonly #sender: () => number;
 
   constructor(options: RouterOptions) {
     this.#options = options;
-    this.#sender = bucketIdStrCrc32([options.ownUuid, options.clock.wallMs()], SENDERS);
+    this.#sender = senderOf(options.ownUuid, options.clock);
     const { heldCalls, heldBytes } = { ...defaultRouterLimits, ...options.limits };
     this.#budget = { maxCalls: heldCalls, maxBytes: heldBytes, calls: 0, bytes: 0 };
     this.routes = new RouterRoutes({
@@ -288,7 +286,7 @@ export class RouterService {
       fn,
       args,
       timeoutMs: Math.ceil(patienceMs),
-      sender: this.#sender,
+      sender: this.#sender(),
       sentMs: Math.ceil(sentMs),
     };
     return new Promise((resolve) => {

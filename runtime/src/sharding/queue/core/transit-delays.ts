@@ -6,8 +6,8 @@
  */
 
 /** The offset is allowed to grow at this rate, so that clocks of different speeds never look like a delay. */
-const DRIFT = 0.05;
-/** An offset is kept for one or two such periods of traffic. A sender's clock can jump, as after a suspension. */
+const DRIFT = 0.1;
+/** An offset is kept for one or two such periods of traffic. The route from a sender can become slower. */
 const PERIOD_MS = 1000;
 const SENDERS_MAX = 1000;
 
