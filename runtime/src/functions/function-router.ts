@@ -103,11 +103,6 @@ const RETRY_DELAY_MS_MAX = 200;
  * open, so an attempt that waited for the call's whole timeout would leave no time for a retry.
  */
 const ATTEMPT_MS = 2000;
-/**
- * One query in this many goes over the network even if it could run locally. A local query needs no turn of the event
- * loop, so a role that polls one in a loop would otherwise block its instance.
- */
-const QUERIES_PER_HOP = 256;
 
 const FOLLOWERS_FIRST = { preferReplica: true, balance: true } as const;
 
@@ -118,7 +113,6 @@ export class FunctionRouter {
   readonly #budgets: FunctionBudgets;
   readonly #idPrefix: string;
   #idCount = 0;
-  #queryCount = 0;
 
   constructor(options: FunctionRouterOptions) {
     this.#options = options;
@@ -162,8 +156,7 @@ export class FunctionRouter {
     };
     if (definition.preferReplica === true) return router.readReplica(read, FOLLOWERS_FIRST);
     const startedMs = clock.monotonicMs();
-    this.#queryCount = (this.#queryCount + 1) % QUERIES_PER_HOP;
-    const here = this.#queryCount === 0 ? undefined : callHere(read);
+    const here = callHere(read);
     if (here === undefined) return router.call(read);
     return here.catch((error: unknown) => {
       // Only the router can wait for a leader and follow a bucket that has moved.

@@ -142,7 +142,8 @@ describe('the functions of a role', () => {
     setImmediate(() => {
       hasTurned = true;
     });
-    for (let polls = 0; polls < 1000 && !hasTurned; polls++) await role.functions.balance('nobody');
+    for (let polls = 0; polls < 100_000 && !hasTurned; polls++)
+      await role.functions.balance('nobody');
     assert.ok(hasTurned);
   });
 

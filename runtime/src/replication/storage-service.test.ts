@@ -170,6 +170,26 @@ describe("a leader's storage", () => {
     assert.deepEqual(fixture.storage.acknowledged, { term: 1, sequence: 4 });
   });
 
+  it('gives the writes of one tick one WAL batch, one reply to a follower and one acknowledgement', async () => {
+    const fixture = await new Fixture().start();
+    const { storage } = fixture;
+    fixture.leadership.lead(1, [own, other]);
+    await fixture.settle();
+    await fixture.pull(1, 1);
+    const ids = Array.from({ length: 50 }, (_, id) => id);
+    const writes = ids.map((id) =>
+      storage.write((tx) => {
+        insert(id)(tx);
+        return id;
+      }),
+    );
+    await fixture.settle();
+    const answer = await fixture.pull(1, 1);
+    assert.equal(answer.kind === 'rows' && answer.batches.length, 1);
+    await fixture.pull(1, storage.position.sequence);
+    assert.deepEqual(await Promise.all(writes), ids);
+  });
+
   it('continues without a lagging member once its removal is stored', async () => {
     const fixture = await new Fixture().start();
     fixture.leadership.lead(1, [own, other]);
