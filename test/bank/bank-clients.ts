@@ -41,7 +41,7 @@ export interface Note {
 
 export const BANK_TIMEOUT_MS = 3000;
 /** These errors guarantee that the call had no effect. */
-const NOTHING_DONE: ReadonlySet<ErrorCode> = new Set(['NO_LEADER', 'BUCKET_MOVING']);
+const NOTHING_DONE: ReadonlySet<ErrorCode> = new Set(['NO_LEADER', 'BUCKET_MOVING', 'OVERLOADED']);
 
 type Outcome = { readonly value: unknown } | 'nothing' | 'unknown';
 

@@ -11,7 +11,8 @@ import { ignoring, waitUntil } from '../support/wait-until.ts';
 import { shareCluster } from './steps/shared-cluster.ts';
 
 /** The errors of a read whose deadline passes while it waits for a frozen instance, or follows a bucket. */
-const TIMED_OUT = /\b(OUTCOME_UNKNOWN|NO_LEADER|PEER_UNREACHABLE|WRONG_BUCKET|BUCKET_MOVING)\b/;
+const TIMED_OUT =
+  /\b(OUTCOME_UNKNOWN|NO_LEADER|PEER_UNREACHABLE|WRONG_BUCKET|BUCKET_MOVING|OVERLOADED)\b/;
 
 const shared = shareCluster({ storages: [3, 1], bucketCount: 20 });
 

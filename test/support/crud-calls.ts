@@ -6,7 +6,7 @@ import { despite, waitUntil } from './wait-until.ts';
 
 /** A storage's leader is starting, is being replaced, or did not respond in time. */
 export const LEADER_PENDING =
-  /\b(NO_LEADER|NOT_LEADER|NOT_READY|PEER_UNREACHABLE|OUTCOME_UNKNOWN)\b/;
+  /\b(NO_LEADER|NOT_LEADER|NOT_READY|PEER_UNREACHABLE|OUTCOME_UNKNOWN|OVERLOADED)\b/;
 /** Some storages of a new cluster have not created the space or their buckets yet. */
 export const SPACE_PENDING =
   /\b(SCHEMA_MISSING|SCHEMA_STALE|PARTLY_DONE|WRONG_BUCKET|NO_ROUTE_TO_BUCKET)\b/;

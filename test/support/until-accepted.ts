@@ -3,7 +3,8 @@ import { type Answer, bodyOf } from '../../runtime/src/testing/admin-request.ts'
 import { despite, waitUntil } from './wait-until.ts';
 
 /** A replica set is between two leaders, or its leader still waits for a follower that has died. */
-export const FAILING_OVER = /\b(NO_LEADER|NOT_LEADER|NOT_READY|PEER_UNREACHABLE|OUTCOME_UNKNOWN)\b/;
+export const FAILING_OVER =
+  /\b(NO_LEADER|NOT_LEADER|NOT_READY|PEER_UNREACHABLE|OUTCOME_UNKNOWN|OVERLOADED)\b/;
 /** The router has not yet learned where a bucket is. */
 export const UNROUTED = /\b(NO_LEADER|WRONG_BUCKET|NO_ROUTE_TO_BUCKET|BUCKET_MOVING)\b/;
 /** A new leader has not yet begun its term and created its spaces, or a follower has not yet received them. */

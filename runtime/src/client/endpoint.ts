@@ -14,8 +14,8 @@ import type { Random } from '../foundation/random.ts';
 import { defaultPeerConnectionLimits, PeerConnection } from '../net/connections/peer-connection.ts';
 import type { PeerLogin } from '../net/connections/peer-handshake.ts';
 import type { PeerRequest } from '../net/connections/peer-request.ts';
-import { Ping } from '../net/connections/ping.ts';
 import type { ByteDialer } from '../net/core/iproto/connection.ts';
+import { Ping } from './ping.ts';
 
 export interface EndpointOptions {
   readonly dialer: ByteDialer;

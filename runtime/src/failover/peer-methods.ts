@@ -127,6 +127,8 @@ const leaderQuestionSchema = z.object({
 const takesCallsSchema = z.object({
   takesCalls: z.boolean(),
   leader: z.object({ uuid: z.string(), term: z.int() }).nullable(),
+  /** True if calls are waiting in the instance's queue. Versions up to 0.3.0 have no queue. */
+  isBusy: z.boolean().optional(),
 });
 
 export const leadershipMethods = {

@@ -13,10 +13,11 @@ export interface Peers {
 export interface PeerCallOptions {
   readonly timeoutMs: number;
   /**
-   * If this exceeds `timeoutMs`, the call waits this long in all, unless the peer's connection is silent for
-   * `timeoutMs`. A transport that cannot tell uses `timeoutMs` alone.
+   * With `busyAgoMs`, the call may wait this long in all. It times out earlier, but not before `timeoutMs`, once the peer
+   * has not been busy for `timeoutMs`. Calls over HTTP use `timeoutMs` alone.
    */
   readonly patienceMs?: number;
+  readonly busyAgoMs?: () => number;
   readonly signal?: AbortSignal;
   /** If true, the request is written before `call` returns, rather than with the other calls of this tick. */
   readonly isUrgent?: boolean;

@@ -30,7 +30,8 @@ export interface Load {
 }
 
 /** A call can end with these errors while a leader switches over, or the only router restarts. */
-const RESTARTING = /\b(OUTCOME_UNKNOWN|PEER_UNREACHABLE|NOT_READY|NO_LEADER|NOT_LEADER)\b/;
+const RESTARTING =
+  /\b(OUTCOME_UNKNOWN|PEER_UNREACHABLE|NOT_READY|NO_LEADER|NOT_LEADER|OVERLOADED)\b/;
 
 export function rowLoad(client: Client): Load {
   const space = client.space(spaces[0]!);

@@ -53,7 +53,7 @@ export class BinaryPeers implements Peers {
     address: string,
     method: string,
     body: unknown,
-    { timeoutMs, patienceMs = timeoutMs, signal, isUrgent }: PeerCallOptions,
+    { timeoutMs, patienceMs = timeoutMs, busyAgoMs, signal, isUrgent }: PeerCallOptions,
   ): Promise<unknown> {
     return new Promise((resolve, reject) => {
       const call = new Call(address, this.#encode(method, body), resolve, reject);
@@ -61,11 +61,16 @@ export class BinaryPeers implements Peers {
       if (signal?.aborted === true) call.lost('not-sent', 'it was cancelled');
       else if (connection.isFull) call.lost('not-sent', 'the peer is not reading its connection');
       else {
-        // A patient call is first looked at early, so that a ping can still break the silence of a busy peer in time.
-        const firstMs = patienceMs > timeoutMs ? timeoutMs / 2 : timeoutMs;
-        if (patienceMs > timeoutMs)
-          call.patience = { extraMs: patienceMs - firstMs, silenceMs: timeoutMs };
-        connection.send(call, firstMs);
+        // A patient call is first looked at after half of its timeout, which leaves time to ask whether the peer is busy.
+        const halfMs = timeoutMs / 2;
+        if (busyAgoMs !== undefined && patienceMs > timeoutMs)
+          call.patience = {
+            leastMs: halfMs,
+            mostMs: patienceMs - halfMs,
+            quietMs: timeoutMs,
+            busyAgoMs,
+          };
+        connection.send(call, call.patience === undefined ? timeoutMs : halfMs);
         if (signal !== undefined)
           call.endWith(signal, () => connection.giveUp(call, 'it was cancelled'));
         if (isUrgent === true) connection.wake();

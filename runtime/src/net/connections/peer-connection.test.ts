@@ -53,12 +53,6 @@ class Wire implements ByteConnection {
     this.#give(out.take());
   }
 
-  /** Replies to the newest request only. */
-  answerLast(): void {
-    this.#unanswered.unshift(...this.#unanswered.splice(-1));
-    this.answer();
-  }
-
   turn(): void {
     if (this.#wakes) this.#session.wake();
     this.#wakes = false;
@@ -183,29 +177,21 @@ describe('a peer connection', () => {
     assert.equal(world.wires.length, 1);
   });
 
-  for (const [pings, lostMs] of [
-    [0, 2000],
-    [2, 4000],
+  for (const [busyUntilMs, lostMs] of [
+    [-Infinity, 2000],
+    [3000, 5000],
     [Infinity, 10_000],
   ] as const) {
-    it(`lets a patient request wait until ${lostMs} ms if the peer answers ${pings} pings`, async () => {
+    it(`lets a patient request wait for ${lostMs} ms if the peer is busy until ${busyUntilMs}`, async () => {
       const world = new World();
-      const asked = world.ask(1000, { extraMs: 9000, silenceMs: 2000 });
-      const wire = world.last;
-      wire.greet();
-      for (let answered = 0; asked.outcome === 'waits'; ) {
-        const { length } = wire.writes;
-        wire.turn();
-        if (wire.writes.length > length && answered++ < pings) wire.answerLast();
-        await world.clock.advance(250);
-      }
+      const busyAgoMs = (): number => Math.max(0, world.clock.monotonicMs() - busyUntilMs);
+      const asked = world.ask(1000, { leastMs: 1000, mostMs: 9000, quietMs: 2000, busyAgoMs });
+      world.last.greet();
 
+      await world.clock.advance(lostMs - 1);
+      assert.equal(asked.outcome, 'waits');
+      await world.clock.advance(2);
       assert.equal(asked.outcome, 'unknown');
-      assert.ok(
-        Math.abs(world.clock.monotonicMs() - lostMs) <= 500,
-        `${world.clock.monotonicMs()} ms`,
-      );
-      assert.deepEqual(new Set(wire.writes.slice(2).flat()), new Set([PING]));
     });
   }
 

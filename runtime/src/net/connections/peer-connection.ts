@@ -25,7 +25,6 @@ import { MsgpackWriter } from '../core/msgpack/encode.ts';
 import { FrameAssembler } from './frame-assembler.ts';
 import { type PeerLogin, shakeHands, tellsOfShutdown, watchShutdown } from './peer-handshake.ts';
 import type { Loss, PeerRequest } from './peer-request.ts';
-import { Ping } from './ping.ts';
 
 export interface PeerConnectionLimits {
   /** The time allowed for connecting and authenticating. */
@@ -96,7 +95,6 @@ export class PeerConnection implements ByteSession {
   #silentSinceMs: number | undefined;
   #askedMs: number;
   #isRetired = false;
-  #ping: 'none' | 'wanted' | 'sent' = 'none';
 
   constructor(options: PeerConnectionOptions) {
     const { address, dialer, clock, limits } = options;
@@ -328,7 +326,7 @@ export class PeerConnection implements ByteSession {
     const silentMs = nowMs - (this.#silentSinceMs ?? nowMs);
     let isSilent = false;
     for (const place of this.#open.places()) {
-      const dueMs = this.#extended(place, nowMs, silentMs);
+      const dueMs = this.#extended(place, nowMs);
       if (dueMs > nowMs) nextMs = Math.min(nextMs, dueMs);
       else {
         isSilent = silentMs >= limits.silenceMs;
@@ -337,36 +335,24 @@ export class PeerConnection implements ByteSession {
     }
     this.#alarm.set(nextMs);
     if (isSilent) this.retire(isSilent);
-    this.#pingIfWanted();
     this.#retireUnused(nowMs);
     this.#endWhenIdle();
   }
 
-  /** Returns when a request is due, after extending the timeout of a patient one whose peer is not silent. */
-  #extended(place: number, nowMs: number, silentMs: number): number {
+  /** Returns when a request is due, after extending the timeout of a patient one whose peer is busy. */
+  #extended(place: number, nowMs: number): number {
     const dueMs = this.#open.dueMs(place);
     const patience = dueMs > nowMs ? undefined : this.#open.at(place)?.patience;
     if (patience === undefined) return dueMs;
-    const { extraMs, silenceMs } = patience;
+    const { leastMs, mostMs, quietMs, busyAgoMs } = patience;
+    const endMs = Math.max(dueMs + leastMs, nowMs - busyAgoMs() + quietMs);
     // The extension ends on a multiple of `RECHECK_MS`, so that one pass serves many requests.
-    const stepMs = RECHECK_MS - (nowMs % RECHECK_MS);
-    const laterMs = Math.min(dueMs + extraMs, nowMs + Math.min(stepMs, silenceMs - silentMs));
+    const laterMs = Math.min(endMs, dueMs + mostMs, nowMs + RECHECK_MS - (nowMs % RECHECK_MS));
     if (laterMs <= nowMs) return dueMs;
-    patience.extraMs -= laterMs - dueMs;
+    patience.leastMs -= laterMs - dueMs;
+    patience.mostMs -= laterMs - dueMs;
     this.#open.postpone(place, laterMs);
-    if (this.#ping === 'none' && silentMs >= silenceMs / 4) this.#ping = 'wanted';
     return laterMs;
-  }
-
-  /** A peer that is working through a long queue may have nothing to send for a while, but it answers a ping. */
-  #pingIfWanted(): void {
-    if (this.#ping !== 'wanted') return;
-    const over = (): void => {
-      this.#ping = 'none';
-    };
-    if (!this.isReady) return over();
-    this.#ping = 'sent';
-    this.send(new Ping({ answered: over, lost: over }), this.#options.limits.silenceMs);
   }
 
   #retireUnused(nowMs: number): void {

@@ -8,13 +8,15 @@ import type { MsgpackWriter } from '../core/msgpack/encode.ts';
  */
 export type Loss = 'not-sent' | 'unknown' | 'refused';
 
+/** Lets a request outlast its timeout. It ends once the peer has not been busy for `quietMs`, within these bounds. */
 export interface Patience {
-  extraMs: number;
-  readonly silenceMs: number;
+  leastMs: number;
+  mostMs: number;
+  readonly quietMs: number;
+  readonly busyAgoMs: () => number;
 }
 
 export interface PeerRequest extends RequestHead {
-  /** If set, the request outlasts its timeout by up to `extraMs`, until the peer has been silent for `silenceMs`. */
   readonly patience?: Patience | undefined;
   writeBody(out: MsgpackWriter): void;
   /** The reply's bytes are valid only until this returns. */

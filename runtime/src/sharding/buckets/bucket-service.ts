@@ -152,7 +152,10 @@ export class BucketService {
   handlers(): InternalHandlers {
     return mergeHandlers(this.#moves.handlers(), this.#reservations.handlers(), [
       this.#callHandler,
-      serve(leadershipMethods.news, this.#news.handle),
+      serve(leadershipMethods.news, async (question) => {
+        const answer = await this.#news.handle(question);
+        return this.queue.length > 0 ? { ...answer, isBusy: true } : answer;
+      }),
     ]);
   }
 

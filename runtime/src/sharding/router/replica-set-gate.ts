@@ -17,6 +17,7 @@ import { LinkedList } from '../../foundation/linked-list.ts';
 import { WakeUp } from '../../foundation/wake-up.ts';
 import { callPeer } from '../../net/peer-method.ts';
 import { PeerError, type Peers } from '../../net/peers.ts';
+import { QueueProbe } from './queue-probe.ts';
 
 export interface GateOptions extends Naming {
   readonly clock: Clock;
@@ -83,6 +84,7 @@ const ASK_WAIT_MS = 1000;
 const ASK_TIMEOUT_MS = 1500;
 
 export class ReplicaSetGate {
+  readonly queue: QueueProbe;
   readonly #options: GateOptions;
   readonly #held = new Set<Held>();
   /** The total size of the calls that wait for this replica set's leader. */
@@ -110,6 +112,7 @@ export class ReplicaSetGate {
 
   constructor(options: GateOptions) {
     this.#options = options;
+    this.queue = new QueueProbe(options.clock, () => this.#isBusy());
     this.#wakeUp = new WakeUp(options.clock);
     this.#announced = this.#mapped = options.mappedLeader();
   }
@@ -342,6 +345,19 @@ export class ReplicaSetGate {
 
   /** Returns the name of an instance or replica set for error messages, or its UUID if no name is known. */
   readonly nameOf: NameOf = (uuid) => this.#options.nameOf?.(uuid) ?? uuid;
+
+  async #isBusy(): Promise<boolean> {
+    const { peers, addressOf, replicaSetUuid } = this.#options;
+    const { leader } = this;
+    const address = leader && addressOf(leader.uuid);
+    if (leader === undefined || address === undefined) return false;
+    const body = { replicaSetUuid, term: leader.term, waitMs: 0 };
+    const { isBusy = false } = await callPeer(peers, address, leadershipMethods.news, body, {
+      timeoutMs: ASK_TIMEOUT_MS,
+    });
+    if (isBusy) this.heard();
+    return isBusy;
+  }
 
   async #ask(leader: KnownLeader): Promise<boolean> {
     const { peers, addressOf, replicaSetUuid } = this.#options;

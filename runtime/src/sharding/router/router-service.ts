@@ -293,6 +293,7 @@ export class RouterService {
       const answer = callPeer(this.#options.peers, address, bucketMethods.call, body, {
         timeoutMs,
         patienceMs,
+        busyAgoMs: gate.queue.busyAgoMs,
       });
       const landed = gate.sent({
         leader,

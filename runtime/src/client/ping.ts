@@ -1,8 +1,8 @@
 /** A ping request, which checks that a server responds. */
 
-import { requestType } from '../core/iproto/protocol.ts';
-import type { MsgpackWriter } from '../core/msgpack/encode.ts';
-import type { Loss, PeerRequest } from './peer-request.ts';
+import type { Loss, PeerRequest } from '../net/connections/peer-request.ts';
+import { requestType } from '../net/core/iproto/protocol.ts';
+import type { MsgpackWriter } from '../net/core/msgpack/encode.ts';
 
 export interface PingOptions {
   readonly answered: () => void;
