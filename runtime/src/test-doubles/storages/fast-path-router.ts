@@ -44,6 +44,7 @@ export class FastPathRouter {
     const { common, router } = storages;
     const to = (address: string): unknown => ({
       isReady: true,
+      requestsInFlight: 0,
       hasRetired: false,
       send: (request: PeerRequest) => void this.#send(this.#storageAt(address), request),
     });
