@@ -47,6 +47,8 @@ export const capabilities = [
   'receipt-release',
   /** Reads the compact encoding of a router's call of a mutation or query. */
   'compact-calls',
+  /** Reads the datagrams in which a stalled instance says what it is running. */
+  'stall-notices',
 ] as const;
 export type Capability = (typeof capabilities)[number];
 

@@ -14,6 +14,8 @@ interface Options {
   readonly name: () => string;
   /** The number of this start of the instance. The first start is 1. */
   readonly incarnation: number;
+  /** The code that was blocking the previous process when it ended. */
+  readonly lastRunning?: string | undefined;
   readonly disk: Disk;
   readonly logger: Logger;
   readonly events: Pick<Events, 'record'>;
@@ -29,14 +31,18 @@ export class RunRecord {
   }
 
   async started(): Promise<void> {
-    const { name, incarnation, events } = this.#options;
+    const { name, incarnation, events, logger, lastRunning } = this.#options;
     const last = await this.#read();
     await this.#write({ incarnation });
     // The file proves a crash only if the directly preceding process wrote it. If the file is older, the preceding
     // process ran an older release, which neither writes nor removes the file. That process may have stopped cleanly.
     if (last?.incarnation === incarnation - 1) {
+      const during = lastRunning === undefined ? '' : ` while it ran ${lastRunning}`;
       const cause =
-        last.error ?? 'it was killed, ran out of memory or threw an uncaught error; see its log';
+        last.error ??
+        `it was killed, ran out of memory or threw an uncaught error${during}; see its log`;
+      if (lastRunning !== undefined)
+        logger.error({ running: lastRunning }, 'the previous process ended in this code');
       const message = `${name()} restarted after a crash: ${cause}`;
       events.record({ kind: 'instance.crashed', level: 'warning', message });
     } else if (incarnation > 1) {

@@ -1,4 +1,5 @@
 import pino from 'pino';
+import { markCritical } from './watch-words.ts';
 
 export type LogFields = Readonly<Record<string, unknown>>;
 
@@ -19,6 +20,9 @@ export interface LoggerOptions {
 
 /** Writes JSON lines to standard output. Callers must never log cookies, passwords or tokens. */
 export function createLogger(options: LoggerOptions): Logger {
+  const destination = pino.destination({ dest: 1, sync: true });
+  // A destination that is stopped in the middle of a write never writes again.
+  markCritical(destination, ['write']);
   return pino(
     {
       level: options.level,
@@ -27,7 +31,7 @@ export function createLogger(options: LoggerOptions): Logger {
       formatters: { level: (label) => ({ level: label }) },
       serializers: { error: pino.stdSerializers.err },
     },
-    pino.destination({ dest: 1, sync: true }),
+    destination,
   );
 }
 

@@ -17,7 +17,7 @@ export interface Guard {
   readonly limits: () => RunLimits;
   readonly memoryLimitBytes: number;
   /** Called after a stop, whose garbage is still on the heap. */
-  readonly stopped: () => void;
+  readonly stopped: (reason: (typeof STOP_REASONS)[number]) => void;
   /** Called when a SIGINT from outside the process has ended a run. */
   readonly interrupted: () => void;
   /** Ends the process, because a run has left the runtime's state half changed. */
@@ -173,7 +173,6 @@ function enter(): void {
 
 function stoppable<T>(name: string, run: number, work: () => T, limits: RunLimits): T {
   const own: Pending = { run, work, state: 'running', value: undefined };
-  const { abandon } = guard as Guard;
   pending = own;
   (globalThis as Record<string, unknown>)[ENTRY] = enter;
   let ending: unknown;
@@ -181,12 +180,19 @@ function stoppable<T>(name: string, run: number, work: () => T, limits: RunLimit
     runInContext.call(script, null, -1, false, true, false);
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ERR_SCRIPT_EXECUTION_INTERRUPTED') throw error;
-    if (words[WORD.depth] !== 0) abandon(`${name} was interrupted inside the storage engine`);
+    if (words[WORD.depth] !== 0) abandon(run, `${name} was interrupted inside the runtime`);
     ending = errorOfStop(name, run, limits);
   }
-  if (words[WORD.torn] === 1) abandon(`${name} overflowed the stack in the middle of a write`);
+  if (words[WORD.torn] === 1) abandon(run, `${name} overflowed the stack in the middle of a write`);
   if (own.state === 'returned') return own.value as T;
   throw own.state === 'threw' ? own.value : ending;
+}
+
+function abandon(run: number, why: string): never {
+  // The watchdog reports the run in which the process exits, and must not stop it again.
+  Atomics.store(words, WORD.depth, 1);
+  Atomics.store(words, WORD.run, run);
+  return (guard as Guard).abandon(why);
 }
 
 function errorOfStop(name: string, run: number, limits: RunLimits): ClusterError {
@@ -198,6 +204,6 @@ function errorOfStop(name: string, run: number, limits: RunLimits): ClusterError
     const message = `${name} was interrupted, because the instance is stopping.`;
     return new ClusterError('NOT_READY', { message });
   }
-  stopped();
+  stopped(reason);
   return budgetExceeded(name, reason, reason === 'process' ? memoryLimitBytes : limits[reason]);
 }

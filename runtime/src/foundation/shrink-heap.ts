@@ -14,7 +14,11 @@ let collect: NodeJS.GCFunction | undefined;
  * about 100 ms, so call it before the thread does work that is urgent.
  */
 export function shrinkHeap(): void {
-  if (getHeapStatistics().used_heap_size > HEAP_BYTES_MAX) return;
+  if (getHeapStatistics().used_heap_size <= HEAP_BYTES_MAX) collectNow();
+}
+
+/** Collects all garbage and returns its memory to the system. The time depends on the objects that are still in use. */
+export function collectNow(): void {
   collect ??= globalThis.gc ?? exposeCollector();
   collect?.({ type: 'major', flavor: 'last-resort' });
 }

@@ -33,6 +33,8 @@ export const WORD = {
   armed: 11,
   /** It is 1 if the call stack has overflowed in the middle of a write. */
   torn: 12,
+  /** It is 1 when the process exits within a run, and 2 once the watchdog has reported that. */
+  exiting: 13,
 } as const;
 
 export const STOP_REASONS = ['timeMs', 'memoryBytes', 'process'] as const;
@@ -48,17 +50,13 @@ export function awaitStop(run: number): void {
     Atomics.wait(watchWords, WORD.condemned, run, STOP_WAIT_MS);
 }
 
-export function enterCritical(): void {
+function enterCritical(): void {
   const depth = watchWords[WORD.depth] as number;
   watchWords[WORD.depth] = depth + 1;
   if (depth !== 0 || watchWords[WORD.condemned] === 0) return;
   watchWords[WORD.depth] = 0;
   awaitStop(watchWords[WORD.run] as number);
   watchWords[WORD.depth] = 1;
-}
-
-export function leaveCritical(): void {
-  watchWords[WORD.depth] = (watchWords[WORD.depth] as number) - 1;
 }
 
 type Method = (this: unknown, ...args: unknown[]) => unknown;

@@ -52,7 +52,8 @@ export interface DescribedInstance {
   readonly lifecycle: InstanceLifecycle;
   readonly config: ConfigService;
   readonly roles: RoleHost;
-  readonly budgets: { issues(): readonly Issue[] };
+  /** The issues of the application's code: exceeded budgets and stalls. */
+  readonly moreIssues: readonly Issue[];
   readonly keyring: Keyring;
   readonly capacities: readonly Capacity[];
   readonly tls: Pick<InstanceTls, 'describe' | 'issues'> | undefined;
@@ -85,7 +86,7 @@ export async function describeInstance(instance: DescribedInstance): Promise<Ins
     replicaSet: replicaSet === undefined ? null : describeReplicaSet(replicaSet),
     ...describeFailover(replicaSet),
     roles: [...roles.runningRoles],
-    issues: [...issuesOf(instance, membership), ...instance.budgets.issues()],
+    issues: [...issuesOf(instance, membership), ...instance.moreIssues],
     ...describeMemory(replicaSet),
     ...describeStranded(replicaSet),
     rebalancers: replicaSet?.rebalancer.views() ?? [],

@@ -23,6 +23,7 @@ import { instanceMethods } from '../membership/peer-methods.ts';
 import { SealedDatagrams } from '../membership/sealed-datagrams.ts';
 import type { PodAddresses } from '../net/adapters/pod-addresses.ts';
 import { UdpDatagrams } from '../net/adapters/udp-datagrams.ts';
+import type { Datagrams } from '../net/datagrams.ts';
 import { callPeer, serve } from '../net/peer-method.ts';
 import type { InternalHandler, Peers } from '../net/peers.ts';
 import type { InstanceOptions } from './options/core/instance-options.ts';
@@ -42,9 +43,15 @@ export interface InstanceMembershipOptions {
 const LEAVE_MS = 200;
 const ASK_MS = 2000;
 
+/** The first byte of a stall notice. A gossip datagram starts with its version instead. */
+export const STALL_NOTICE_MARKER = 0x53;
+
 export class InstanceMembership {
   readonly service: MembershipService;
   readonly capabilities: ClusterCapabilities;
+  /** Receives the stall notices, which arrive on the gossip socket. */
+  onStallNotice: ((datagram: Uint8Array) => void) | undefined;
+  readonly #datagrams: UdpDatagrams;
   readonly #uri: string;
   readonly #oldPeers: OldPeers;
   #peers: Peers | undefined;
@@ -62,6 +69,7 @@ export class InstanceMembership {
   private constructor(options: InstanceMembershipOptions, datagrams: UdpDatagrams) {
     const { settings, identity, keyring, logger } = options;
     this.#uri = settings.uri;
+    this.#datagrams = datagrams;
     this.#oldPeers = new OldPeers({
       ask: async (httpUri) =>
         this.#peers &&
@@ -71,7 +79,7 @@ export class InstanceMembership {
     });
     this.service = new MembershipService({
       datagrams: new SealedDatagrams({
-        datagrams,
+        datagrams: this.#gossipDatagrams(),
         cipher: nodeGossipCipher(keyring),
         oldPeers: this.#oldPeers,
         random: systemRandom,
@@ -88,6 +96,23 @@ export class InstanceMembership {
     this.service.setPayload('alias', settings.instanceName);
     this.service.setPayload('http', String(settings.httpPort));
     this.capabilities = new ClusterCapabilities(this.service);
+  }
+
+  #gossipDatagrams(): Datagrams {
+    const datagrams = this.#datagrams;
+    return {
+      send: (to, bytes) => datagrams.send(to, bytes),
+      forget: (to) => datagrams.forget(to),
+      close: () => datagrams.close(),
+      onDatagram: (listener) =>
+        datagrams.onDatagram((bytes, from) =>
+          bytes[0] === STALL_NOTICE_MARKER ? this.onStallNotice?.(bytes) : listener(bytes, from),
+        ),
+    };
+  }
+
+  addressOf(uri: string): ReturnType<UdpDatagrams['addressOf']> {
+    return this.#datagrams.addressOf(uri);
   }
 
   readonly stateChanged = (state: InstanceStateName): void => {

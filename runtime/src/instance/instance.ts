@@ -52,6 +52,7 @@ import { FunctionBudgets } from '../functions/function-budgets.ts';
 import { HeldLeadership } from '../launcher/held-leadership.ts';
 import { connectToLauncher } from '../launcher/parent.ts';
 import { instanceMethods } from '../membership/peer-methods.ts';
+import { describeStall } from '../membership/stall-notices.ts';
 import { metricsRoutes } from '../metrics/metrics-routes.ts';
 import { MetricsService } from '../metrics/metrics-service.ts';
 import { Tracing } from '../metrics/tracing.ts';
@@ -105,6 +106,8 @@ import { ReplicaSetServices } from './replica-set-services.ts';
 import { reportInstance, withoutMembership } from './report-instance.ts';
 import { RoleServices } from './role-services.ts';
 import { RUNTIME_VERSION } from './runtime-version.ts';
+import { InstanceStalls } from './watchdog/instance-stalls.ts';
+import { startWatchdog, takeLastStall } from './watchdog/watchdog.ts';
 import { WebUiServices } from './web-ui-services.ts';
 
 export interface InstanceStartOptions {
@@ -176,6 +179,7 @@ export class Instance {
   readonly #backups: BackupServices;
   readonly #metrics: MetricsService;
   readonly #tracing: Tracing | undefined;
+  readonly #stalls: InstanceStalls;
   readonly #budgets: FunctionBudgets;
   readonly #services: RoleServices;
   readonly #webUi: WebUiServices;
@@ -270,7 +274,17 @@ export class Instance {
           mayPropagate: () => this.#membership.capabilities.has('tolerant-readers'),
         })
       : undefined;
+    const lastStall = takeLastStall(this.#settings.workdir);
+    this.#stalls = new InstanceStalls({
+      uuid: this.#identity.uuid,
+      keyring: this.#keyring,
+      membership: this.#membership,
+      topology: () => topologyOf(this.#config.active),
+      leaderOf: (of) => this.#replicaSet?.failover.leaderOf(of)?.uuid,
+      last: lastStall,
+    });
     this.#budgets = new FunctionBudgets({
+      victimOf: (fn, fingerprint) => this.#stalls.victimOf(fn, fingerprint),
       clock: systemClock,
       logger: this.#logger,
       budget: this.#settings.functionBudget,
@@ -305,7 +319,13 @@ export class Instance {
     this.#roles = this.#services.host;
     this.#events = this.#buildEvents();
     const { incarnation } = this.#identity;
-    this.#run = new RunRecord({ ...opened, incarnation, name: this.#name, events: this.#events });
+    this.#run = new RunRecord({
+      ...opened,
+      lastRunning: lastStall && describeStall(lastStall),
+      incarnation,
+      name: this.#name,
+      events: this.#events,
+    });
     this.#webUi = new WebUiServices({
       uuid: this.#identity.uuid,
       settings: this.#settings,
@@ -421,6 +441,20 @@ export class Instance {
     );
     if (fault !== undefined) this.#lifecycle.fail(fault);
     else this.#tasks.run('start', () => this.#lifecycle.start());
+  }
+
+  /** Starts the watchdog thread. It takes over SIGINT, so only an instance that owns its process may have one. */
+  startWatchdog(): void {
+    const { workdir, memoryLimitBytes, logLevel, instanceName } = this.#settings;
+    const logFields = { instance: instanceName, uuid: this.#identity.uuid };
+    startWatchdog({
+      workdir,
+      memoryLimitBytes,
+      logger: this.#logger,
+      logFields: logLevel === 'silent' ? undefined : logFields,
+      limits: () => this.#budgets.handlerLimits(),
+      audience: () => this.#stalls.audience(),
+    });
   }
 
   async #watchFailures(): Promise<void> {
@@ -705,7 +739,7 @@ export class Instance {
       rotation: this.#rotation,
       keyring: this.#keyring,
       tls: this.#tls,
-      budgets: this.#budgets,
+      moreIssues: [...this.#budgets.issues(), ...this.#stalls.issues()],
     });
   }
 

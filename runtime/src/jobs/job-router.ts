@@ -2,6 +2,7 @@
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { Random } from '../foundation/random.ts';
+import { runGuarded } from '../foundation/running-code.ts';
 import type { FunctionCall, FunctionRouter } from '../functions/function-router.ts';
 import { isNotExecuted } from '../net/core/execution-proof.ts';
 import { decode } from '../net/core/msgpack/decode.ts';
@@ -98,7 +99,9 @@ export class JobRouter {
     const { user, attempt, idempotencyKey, timeoutMs, group: chosen, ...options } = given;
     const declared = catalog.require(job);
     const { role, definition } = declared;
-    const { bytes, key: own } = checkInput(definition, input);
+    const { bytes, key: own } = runGuarded(`job "${definition.name}"`, () =>
+      checkInput(definition, input),
+    );
     if (own === undefined && (definition.ordered ?? false) !== false) {
       const message = `Job "${definition.name}" is ordered by key, so it needs "by" to be enqueued outside a mutation.`;
       throw new ClusterError('ROLE_FAILED', { message });

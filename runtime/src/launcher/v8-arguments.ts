@@ -36,6 +36,8 @@ export function v8Arguments(
     // collection. Instances that started together would all pause at the same moment. The reducer is therefore off, and
     // the storage engine requests collections when it needs them.
     '--no-memory-reducer',
+    // An unrolled loop can lose its check for interrupts, and the watchdog could then not stop it.
+    '--no-turboshaft-loop-unrolling',
     // The compiler and garbage collector threads leave one core to the event loop.
     `--v8-pool-size=${Math.max(1, Math.min(HELPER_THREADS_MAX, cores - 1))}`,
   ].filter((flag) => !given.includes(nameOf(flag)));

@@ -15,6 +15,7 @@ import type { ConfigPatch, Refusal } from '../contract/two-phase.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { Logger } from '../foundation/logger.ts';
+import { runNamed } from '../foundation/running-code.ts';
 import { within } from '../foundation/within.ts';
 import { markOrigin } from '../net/core/remote-stack.ts';
 import { PeerError } from '../net/peers.ts';
@@ -290,7 +291,9 @@ export class RoleHost {
     }
     const isRpc = entry === this.#roles.get(role)?.rpc?.[fn];
     const counters = isRpc ? this.#options.countersOf?.(role, fn) : undefined;
-    const call = measureRpc(entry, counters, this.#options.clock);
+    const name = `rpc function ${role}.${fn}`;
+    const named: RoleFunction = (own, ...args) => runNamed(name, () => entry(own, ...args));
+    const call = measureRpc(isRpc ? named : entry, counters, this.#options.clock);
     if (mode === 'write')
       return { call: this.#tellingErrors(role, fn, call), context, isMutation: !isRpc };
     if (!isRpc && fn.startsWith('query.'))

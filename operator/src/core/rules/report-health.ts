@@ -61,9 +61,12 @@ function* reportSlot(slot: PodSlot, slots: readonly PodSlot[]): Generator<Verdic
     );
   } else if (status === undefined) {
     const where = instance.node === '' ? '' : ` on node ${instance.node}`;
+    const stall = slots
+      .flatMap((other) => other.status?.issues ?? [])
+      .find(({ topic, message }) => topic === 'stalled' && message.startsWith(`Instance ${name} `));
     yield complain(
       'InstanceSilent',
-      `Instance ${name} does not respond${where}; see kubectl describe pod ${name} and kubectl logs ${name}.`,
+      `Instance ${name} does not respond${where}; see kubectl describe pod ${name} and kubectl logs ${name}.${stall ? ` ${stall.message}` : ''}`,
     );
   } else if (BROKEN_STATES.includes(status.state)) {
     // A role usually fails on many instances at once, so identical errors are reported once.

@@ -90,6 +90,13 @@ export class UdpDatagrams implements Datagrams {
     });
   }
 
+  /** Returns the IP address to which datagrams for `to` currently go, or undefined if its name is not resolved. */
+  addressOf(to: string): { readonly address: string; readonly port: number } | undefined {
+    const { host, port } = splitPlace(to);
+    const address = isIP(host) === 0 ? this.#addresses.get(host) : host;
+    return address === undefined ? undefined : { address, port };
+  }
+
   forget(to: string): void {
     this.#addresses.delete(splitPlace(to).host);
   }

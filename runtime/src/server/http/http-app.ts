@@ -10,6 +10,7 @@ import fastify, {
 import type { Identify } from '../../auth/route-rights.ts';
 import { ClusterError, renderError } from '../../foundation/errors.ts';
 import type { Logger } from '../../foundation/logger.ts';
+import { runNamed } from '../../foundation/running-code.ts';
 import { asClusterError } from '../../net/internal-calls.ts';
 import { FailureLog } from '../../roles/failure-log.ts';
 import { enforceRights, requireDeclaredRights } from './enforce-rights.ts';
@@ -123,6 +124,12 @@ async function registerRoles(app: FastifyInstance, options: HttpAppOptions): Pro
   let registering: string | undefined;
   app.addHook('onRoute', (route) => {
     route.config = Object.assign({}, route.config, { role: registering });
+    if (registering === undefined) return;
+    const { handler } = route;
+    const name = `route ${String(route.method)} ${route.url}`;
+    route.handler = function named(request, reply) {
+      return runNamed(name, () => handler.call(this, request, reply));
+    };
   });
   const isRunning = (role: string): boolean => options.isRunning?.(role) !== false;
   app.addHook('onRequest', (request, _reply, done) => {

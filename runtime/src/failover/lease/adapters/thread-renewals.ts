@@ -7,15 +7,14 @@
  * or a message afterwards.
  */
 import path from 'node:path';
-import { setFlagsFromString } from 'node:v8';
 import {
   MessageChannel,
   type MessagePort,
   receiveMessageOnPort,
-  Worker,
-  type WorkerOptions,
+  type Worker,
 } from 'node:worker_threads';
 import type { StateProviderConfig } from '../../../contract/cluster-config.ts';
+import { startSmallThread } from '../../../foundation/small-thread.ts';
 import type {
   LeaseRenewals,
   RenewalTarget,
@@ -26,8 +25,6 @@ import { PublishedRenewals } from '../published-renewals.ts';
 import type { RenewalNews } from '../renewal-loop.ts';
 import { type ThreadData, ThreadMemory } from './thread-data.ts';
 
-/** The memory limits of the thread, which are several times what an etcd client and its messages need. */
-const RESOURCE_LIMITS = { maxOldGenerationSizeMb: 64, maxYoungGenerationSizeMb: 2, stackSizeMb: 1 };
 /** The thread's file has the same extension as this one, whether it runs from source or compiled. */
 const THREAD_FILE = new URL(`./thread${path.extname(import.meta.url)}`, import.meta.url);
 
@@ -43,21 +40,6 @@ export class ThreadRenewals implements LeaseRenewals {
   start(target: RenewalTarget): StartedRenewals {
     return new RenewalsInThread(this.#access, target);
   }
-}
-
-/**
- * Starts the thread with a small heap. The process's `--max-semi-space-size` flag is cleared meanwhile, because it
- * would override the thread's limits and cost 12 MB more.
- */
-function startSmall(options: WorkerOptions): Worker {
-  const given = [process.env['NODE_OPTIONS'], ...process.execArgv].join(' ').replaceAll('_', '-');
-  const flag = given.match(/--max-semi-space-size=\d+/g)?.at(-1);
-  if (flag !== undefined) setFlagsFromString('--max-semi-space-size=0');
-  const worker = new Worker(THREAD_FILE, { ...options, resourceLimits: RESOURCE_LIMITS });
-  // V8 reads `--max-semi-space-size` when a thread starts. Once this thread has started, the flag is restored, so that
-  // it still applies to the application's own threads.
-  if (flag !== undefined) worker.once('online', () => setFlagsFromString(flag));
-  return worker;
 }
 
 class RenewalsInThread extends PublishedRenewals {
@@ -77,7 +59,11 @@ class RenewalsInThread extends PublishedRenewals {
     const clockStartMs = performance.now() - Number(process.hrtime.bigint()) / 1e6;
     const memory = this.#memory.buffer;
     const workerData: ThreadData = { target, ...access, memory, port: port2, clockStartMs };
-    this.#worker = startSmall({ workerData, transferList: [port2], name: 'lease' });
+    this.#worker = startSmallThread(THREAD_FILE, {
+      workerData,
+      transferList: [port2],
+      name: 'lease',
+    });
     port1.on('message', (news: RenewalNews) => this.#receive(news));
     port1.unref();
     this.#worker.unref();

@@ -1,0 +1,43 @@
+/**
+ * Lists the code that guarded application code can call, and that a stop in the middle would damage. The methods are
+ * wrapped here, once a watchdog runs, so that the pure code of the engine needs to know nothing of it.
+ */
+import { markCritical } from '../../foundation/watch-words.ts';
+import { FunctionRouter } from '../../functions/function-router.ts';
+import { PeerConnection } from '../../net/connections/peer-connection.ts';
+import { StorageService } from '../../replication/storage-service.ts';
+import { BucketService } from '../../sharding/buckets/bucket-service.ts';
+import { RouterService } from '../../sharding/router/router-service.ts';
+import { EncodedRows } from '../../storage/core/memory/encoded-rows.ts';
+import { MemoryTransaction } from '../../storage/core/memory/memory-transaction.ts';
+import { StableScan } from '../../storage/core/memory/stable-scan.ts';
+
+/** These change nothing that outlives the transaction, and are called often. */
+const HARMLESS: readonly string[] = ['space', 'scratch', 'openScan', 'encodedRows', 'withReserve'];
+
+/** Reads are critical too, because they load the rows of disk spaces. But a stack overflow in them damages nothing. */
+const READS: readonly string[] = ['get', 'find', 'select', 'count', 'visit', 'min', 'max'];
+
+export function markCriticalSections(): void {
+  const writes = methodsOf(MemoryTransaction).filter(
+    (name) => !HARMLESS.includes(name) && !READS.includes(name),
+  );
+  markCritical(MemoryTransaction.prototype, writes, true);
+  markCritical(MemoryTransaction.prototype, READS);
+  markCritical(EncodedRows.prototype, methodsOf(EncodedRows), true);
+  markCritical(StableScan.prototype, ['read']);
+  // A job or stream handler can also open transactions and call other instances.
+  markCritical(StorageService.prototype, ['read', 'write']);
+  markCritical(FunctionRouter.prototype, ['call']);
+  markCritical(RouterService.prototype, ['call']);
+  markCritical(BucketService.prototype, ['admit']);
+  markCritical(PeerConnection.prototype, ['send', 'gather']);
+  // A stream that is interrupted in a write never writes again.
+  markCritical(console, ['log', 'info', 'warn', 'error', 'debug']);
+}
+
+function methodsOf({ prototype }: { readonly prototype: object }): readonly string[] {
+  return Object.entries(Object.getOwnPropertyDescriptors(prototype))
+    .filter(([name, { value }]) => name !== 'constructor' && typeof value === 'function')
+    .map(([name]) => name);
+}

@@ -1,0 +1,139 @@
+/**
+ * Starts the watchdog thread of the process, and is its counterpart on the main thread. See
+ * `docs/internals/decisions/0027-budgets-and-the-watchdog.md`.
+ */
+import { readFileSync, rmSync } from 'node:fs';
+import path from 'node:path';
+import { setFlagsFromString } from 'node:v8';
+import { MessageChannel } from 'node:worker_threads';
+import { BLAMELESS_BYTES, CEILING_SHARE } from '../../foundation/budget.ts';
+import { collectSoon } from '../../foundation/collect-soon.ts';
+import type { LogFields, Logger } from '../../foundation/logger.ts';
+import { installGuard, type RunLimits, runNames } from '../../foundation/running-code.ts';
+import { collectNow } from '../../foundation/shrink-heap.ts';
+import { startSmallThread } from '../../foundation/small-thread.ts';
+import { WORD, watchWords as words } from '../../foundation/watch-words.ts';
+import { type Audience, type Stall, stallSchema } from '../../membership/stall-notices.ts';
+import { markCriticalSections } from './critical-sections.ts';
+import { type WatchdogData, watch } from './watchdog-thread.ts';
+
+export interface WatchdogOptions {
+  readonly workdir: string;
+  readonly memoryLimitBytes: number;
+  readonly logger: Logger;
+  /** The fields of the thread's own log lines, or undefined if it must not log. */
+  readonly logFields: LogFields | undefined;
+  /** The limits of a job or stream handler. */
+  readonly limits: () => RunLimits;
+  readonly audience: () => Audience | undefined;
+}
+
+const NOTE_FILE = 'running-code.json';
+const HEARTBEAT_MS = 500;
+const LAST_NOTICE_MS = 500;
+const LOCATE = 'tonearm:locate';
+/**
+ * With unrolling, V8 compiles `for (;;) new Array(1000).fill(0)` to a loop that nothing can interrupt. The launcher
+ * passes this flag, because setting it later invalidates the compile cache.
+ */
+const KEEP_INTERRUPTS = '--no-turboshaft-loop-unrolling';
+const PLACE_BYTES = 400;
+const RUNTIME_URL = new URL('../../', import.meta.url);
+
+/** Returns what the previous process was running if it ended during a stall, and forgets it. */
+export function takeLastStall(workdir: string): Stall | undefined {
+  const file = path.join(workdir, NOTE_FILE);
+  try {
+    const text = readFileSync(file, 'utf8');
+    rmSync(file);
+    return stallSchema.parse(JSON.parse(text));
+  } catch {
+    // The file exists only after such an end, which may also have cut it short.
+    return undefined;
+  }
+}
+
+/** Watches the process for as long as it runs. Call it once, after a listener for SIGINT has been added. */
+export function startWatchdog(options: WatchdogOptions): void {
+  const { logger, memoryLimitBytes } = options;
+  const { port1: port, port2 } = new MessageChannel();
+  const place = new Uint8Array(new SharedArrayBuffer(PLACE_BYTES));
+  const workerData: WatchdogData = {
+    words,
+    at: WORD,
+    names: runNames,
+    place,
+    locateExpression: `this[${JSON.stringify(LOCATE)}]()`,
+    port: port2,
+    ceilingBytes: CEILING_SHARE * memoryLimitBytes,
+    blamelessBytes: BLAMELESS_BYTES,
+    noteFile: path.resolve(options.workdir, NOTE_FILE),
+    logFields: options.logFields,
+  };
+  const interrupted = (): void => void process.emit('SIGINT', 'SIGINT');
+  Object.defineProperty(globalThis, LOCATE, { value: () => writePlace(place) });
+  if (!process.execArgv.includes(KEEP_INTERRUPTS)) setFlagsFromString(KEEP_INTERRUPTS);
+  markCriticalSections();
+  installGuard({
+    limits: options.limits,
+    memoryLimitBytes,
+    // Until the garbage is gone, the next run would be measured against a process that seems full.
+    stopped: (reason) => (reason === 'timeMs' ? collectSoon() : void setImmediate(collectNow)),
+    interrupted: () => void setImmediate(interrupted),
+    abandon(why) {
+      logger.error({ why }, 'the instance ends, because its state may be damaged');
+      process.exit(1);
+    },
+  });
+  const thread = startSmallThread(`(${String(watch)})()`, {
+    eval: true,
+    execArgv: [],
+    // The thread would preload what NODE_OPTIONS names.
+    env: {},
+    name: 'watchdog',
+    workerData,
+    transferList: [port2],
+  });
+  thread.on('error', (error) => {
+    Atomics.store(words, WORD.armed, 0);
+    logger.error({ error }, 'the watchdog has failed, so endless loops are not stopped');
+  });
+  thread.unref();
+  port.on('message', interrupted).unref();
+  let told = '';
+  setInterval(() => {
+    Atomics.add(words, WORD.heartbeat, 1);
+    const audience = options.audience();
+    const text = JSON.stringify(audience ?? null);
+    if (text !== told) port.postMessage(audience);
+    told = text;
+  }, HEARTBEAT_MS).unref();
+  process.on('exit', reportExitWithinRun);
+}
+
+/** Gives the thread the time to tell others which code is ending the process. */
+function reportExitWithinRun(): void {
+  if (words[WORD.run] === 0 || words[WORD.armed] === 0) return;
+  Atomics.store(words, WORD.exiting, 1);
+  Atomics.wait(words, WORD.exiting, 1, LAST_NOTICE_MS);
+}
+
+/** Records the innermost frames of the application. It runs on top of the stalled code, and must not disturb it. */
+function writePlace(place: Uint8Array): void {
+  const { stackTraceLimit } = Error;
+  Error.stackTraceLimit = 50;
+  const { stack = '' } = new Error('the stalled code');
+  Error.stackTraceLimit = stackTraceLimit;
+  const frames = stack
+    .split(/\n\s+at /)
+    .slice(1)
+    .filter((frame) => frame.includes('/') && !/node:|watchdog\.[jt]s/.test(frame));
+  const own = frames.filter(
+    (frame) => !frame.includes(RUNTIME_URL.pathname) && !frame.includes('/node_modules/'),
+  );
+  const text = (own.length > 0 ? own : frames).slice(0, 2).join(', called by ');
+  const bytes = new TextEncoder().encode(text).subarray(0, place.length - 1);
+  // The first byte is written last, so that the thread never reads half a text.
+  place.fill(0).set(bytes.subarray(1), 1);
+  Atomics.store(place, 0, bytes[0] ?? 0);
+}
