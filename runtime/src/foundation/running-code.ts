@@ -3,7 +3,7 @@
  *
  * A guarded run is a `vm` script with `breakOnSigint`, and the watchdog stops it by sending SIGINT to the process. No
  * `catch` of the application can intercept that. Without a watchdog, as in unit tests, the code is simply called. See
- * `docs/internals/decisions/0027-budgets-and-the-watchdog.md`.
+ * `docs/internals/decisions/0028-budgets-and-the-watchdog.md`.
  */
 import { Script } from 'node:vm';
 import { type Budget, budgetExceeded, isStackOverflow } from './budget.ts';
@@ -145,6 +145,7 @@ if (!Object.hasOwn(globalThis, ENTRY))
  * run, which is slow, and restores the default action of the signal, so that a stop would end the process.
  */
 const { runInContext } = Object.getPrototypeOf(Script.prototype) as {
+  // eslint-disable-next-line max-params -- Node defines this signature.
   runInContext: (
     this: Script,
     context: null,

@@ -126,7 +126,9 @@ describe('the budget of a function', () => {
     it(`fails a function that catches the error and ${ending}`, async () => {
       const { call, rows } = await start(
         (tx) => {
-          assert.throws(() => [1, 2, 3].map((n) => put(tx, n, 600)));
+          assert.throws(() => {
+            for (const n of [1, 2, 3]) put(tx, n, 600);
+          });
           assert.throws(() => tx(notes).get(['ada', 1]));
           return end();
         },
@@ -170,7 +172,9 @@ describe('the budget of a function', () => {
 
   it('limits a large transaction only by the memory that is left', async () => {
     const { call, rows, machine } = await start(
-      (tx) => Array.from({ length: 24 }, (_, n) => put(tx, n, MIB)),
+      (tx) => {
+        for (let n = 0; n < 24; n++) put(tx, n, MIB);
+      },
       { memoryLimitBytes: 512 * MIB },
     );
     machine.residentBytes = 440 * MIB;
@@ -203,7 +207,10 @@ describe('the budget of a function', () => {
   });
 
   it('rolls back a mutation whose result does not fit in a receipt', async () => {
-    const { call, rows } = await start((tx) => [put(tx, 1), 'x'.repeat(17 * MIB)]);
+    const { call, rows } = await start((tx) => {
+      put(tx, 1);
+      return 'x'.repeat(17 * MIB);
+    });
     await assert.rejects(call(), exceeded('resultBytes'));
     assert.equal(await rows(), 0);
   });

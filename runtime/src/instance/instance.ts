@@ -106,8 +106,8 @@ import { ReplicaSetServices } from './replica-set-services.ts';
 import { reportInstance, withoutMembership } from './report-instance.ts';
 import { RoleServices } from './role-services.ts';
 import { RUNTIME_VERSION } from './runtime-version.ts';
-import { InstanceStalls } from './watchdog/instance-stalls.ts';
-import { startWatchdog, takeLastStall } from './watchdog/watchdog.ts';
+import { InstanceStalls } from './watchdog/adapters/instance-stalls.ts';
+import { startWatchdog, takeLastStall } from './watchdog/adapters/watchdog.ts';
 import { WebUiServices } from './web-ui-services.ts';
 
 export interface InstanceStartOptions {

@@ -44,6 +44,19 @@ describe('reportHealth', () => {
       ],
     },
     {
+      name: 'an unresponsive instance, and the code that blocks it',
+      edit: (snapshot) =>
+        editStatus(silence(snapshot, POD), `${SET}-1`, (status) => ({
+          ...status,
+          issues: [
+            { level: 'warning', topic: 'stalled', message: `Instance ${POD} is blocked by a.b.` },
+          ],
+        })),
+      want: [
+        `complain InstanceSilent: Instance ${POD} does not respond; see kubectl describe pod ${POD} and kubectl logs ${POD}. Instance ${POD} is blocked by a.b.`,
+      ],
+    },
+    {
       name: 'a state with an error, and the error',
       edit: (snapshot) =>
         editStatus(snapshot, POD, (status) => ({

@@ -19,10 +19,10 @@ function start(t: TestContext, program: string) {
   const text = `
     import { writeSync } from 'node:fs';
     import { setTimeout as sleep } from 'node:timers/promises';
-    import { createLogger } from ${source('../../foundation/logger.ts')};
-    import { runGuarded, runNamed } from ${source('../../foundation/running-code.ts')};
-    import { WORD, watchWords } from ${source('../../foundation/watch-words.ts')};
-    import { MemoryEngine } from ${source('../../storage/core/memory/memory-engine.ts')};
+    import { createLogger } from ${source('../../../foundation/logger.ts')};
+    import { runGuarded, runNamed } from ${source('../../../foundation/running-code.ts')};
+    import { WORD, watchWords } from ${source('../../../foundation/watch-words.ts')};
+    import { MemoryEngine } from ${source('../../../storage/core/memory/memory-engine.ts')};
     import { startWatchdog } from ${source('./watchdog.ts')};
     const say = (line) => writeSync(1, JSON.stringify(line) + '\\n');
     const attempt = (work, limits) => {

@@ -1,18 +1,18 @@
 /** Wires stall notices into an instance: whom its watchdog tells, and what it makes of the notices of others. */
 import { createDecipheriv, hkdfSync } from 'node:crypto';
-import { enabledServers } from '../../config/core/read-sections.ts';
-import type { Topology } from '../../contract/cluster-config.ts';
-import type { Issue } from '../../contract/instance-status.ts';
-import { systemClock } from '../../foundation/clock.ts';
-import type { Keyring } from '../../foundation/keyring.ts';
+import { enabledServers } from '../../../config/core/read-sections.ts';
+import type { Topology } from '../../../contract/cluster-config.ts';
+import type { Issue } from '../../../contract/instance-status.ts';
+import { systemClock } from '../../../foundation/clock.ts';
+import type { Keyring } from '../../../foundation/keyring.ts';
 import {
   type Audience,
   describeStall,
   type Stall,
   StallNotices,
   stallNoticeSchema,
-} from '../../membership/stall-notices.ts';
-import { type InstanceMembership, STALL_NOTICE_MARKER } from '../instance-membership.ts';
+} from '../../../membership/stall-notices.ts';
+import { type InstanceMembership, STALL_NOTICE_MARKER } from '../../instance-membership.ts';
 
 export interface InstanceStallsOptions {
   readonly uuid: string;

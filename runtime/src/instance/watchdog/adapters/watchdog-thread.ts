@@ -8,8 +8,8 @@
  */
 import type { Socket } from 'node:dgram';
 import type { MessagePort } from 'node:worker_threads';
-import type { WORD } from '../../foundation/watch-words.ts';
-import type { Audience, StallNotice } from '../../membership/stall-notices.ts';
+import type { WORD } from '../../../foundation/watch-words.ts';
+import type { Audience, StallNotice } from '../../../membership/stall-notices.ts';
 
 export interface WatchdogData {
   readonly words: Int32Array;

@@ -1,20 +1,20 @@
 /**
  * Starts the watchdog thread of the process, and is its counterpart on the main thread. See
- * `docs/internals/decisions/0027-budgets-and-the-watchdog.md`.
+ * `docs/internals/decisions/0028-budgets-and-the-watchdog.md`.
  */
 import { readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import { MessageChannel } from 'node:worker_threads';
-import { BLAMELESS_BYTES, CEILING_SHARE } from '../../foundation/budget.ts';
-import { collectSoon } from '../../foundation/collect-soon.ts';
-import type { LogFields, Logger } from '../../foundation/logger.ts';
-import { installGuard, type RunLimits, runNames } from '../../foundation/running-code.ts';
-import { collectNow } from '../../foundation/shrink-heap.ts';
-import { startSmallThread } from '../../foundation/small-thread.ts';
-import { WORD, watchWords as words } from '../../foundation/watch-words.ts';
-import { type Audience, type Stall, stallSchema } from '../../membership/stall-notices.ts';
-import { markCriticalSections } from './critical-sections.ts';
+import { BLAMELESS_BYTES, CEILING_SHARE } from '../../../foundation/budget.ts';
+import { collectSoon } from '../../../foundation/collect-soon.ts';
+import type { LogFields, Logger } from '../../../foundation/logger.ts';
+import { installGuard, type RunLimits, runNames } from '../../../foundation/running-code.ts';
+import { collectNow } from '../../../foundation/shrink-heap.ts';
+import { startSmallThread } from '../../../foundation/small-thread.ts';
+import { WORD, watchWords as words } from '../../../foundation/watch-words.ts';
+import { type Audience, type Stall, stallSchema } from '../../../membership/stall-notices.ts';
+import { markCriticalSections } from '../critical-sections.ts';
 import { type WatchdogData, watch } from './watchdog-thread.ts';
 
 export interface WatchdogOptions {
@@ -38,7 +38,7 @@ const LOCATE = 'tonearm:locate';
  */
 const KEEP_INTERRUPTS = '--no-turboshaft-loop-unrolling';
 const PLACE_BYTES = 400;
-const RUNTIME_URL = new URL('../../', import.meta.url);
+const RUNTIME_URL = new URL('../../../', import.meta.url);
 
 /** Returns what the previous process was running if it ended during a stall, and forgets it. */
 export function takeLastStall(workdir: string): Stall | undefined {
@@ -124,10 +124,11 @@ function writePlace(place: Uint8Array): void {
   Error.stackTraceLimit = 50;
   const { stack = '' } = new Error('the stalled code');
   Error.stackTraceLimit = stackTraceLimit;
+  // The message is followed by the frames of this function, its caller and the inspector's expression.
   const frames = stack
     .split(/\n\s+at /)
-    .slice(1)
-    .filter((frame) => frame.includes('/') && !/node:|watchdog\.[jt]s/.test(frame));
+    .slice(4)
+    .filter((frame) => frame.includes('/') && !frame.includes('node:'));
   const own = frames.filter(
     (frame) => !frame.includes(RUNTIME_URL.pathname) && !frame.includes('/node_modules/'),
   );
