@@ -31,6 +31,7 @@ export const runNames: Uint8Array<SharedArrayBuffer> = new Uint8Array(
 const NAME_LENGTH_MAX = 200;
 const INT32_MAX = 2 ** 31 - 1;
 const positions = new Map<string, number>();
+const namesByPosition = new Map<number, string>();
 let namesEnd = 1;
 let lastRun = 0;
 let guard: Guard | undefined;
@@ -58,6 +59,19 @@ export function runGuarded<T>(name: string, work: () => T, limits?: RunLimits, f
 /** Calls `work`, which is never stopped. If it blocks the event loop, the watchdog reports `name`. */
 export function runNamed<T>(name: string, work: () => T): T {
   return guard === undefined ? work() : watched(name, work, undefined, 0);
+}
+
+/**
+ * Returns `work` under the name and limits of the current guarded run, or unchanged outside one. It is for a callback
+ * that the runtime calls inside a critical section, where the run itself cannot be stopped.
+ */
+export function keepGuard<Argument, T>(work: (argument: Argument) => T): (argument: Argument) => T {
+  const timeMs = words[WORD.limitMs] as number;
+  if (timeMs === 0) return work;
+  const name = namesByPosition.get(words[WORD.name] as number) ?? 'Application code';
+  const limits = { timeMs, memoryBytes: 1024 * (words[WORD.limitKib] as number) };
+  const fingerprint = words[WORD.fingerprint] as number;
+  return (argument) => runGuarded(name, () => work(argument), limits, fingerprint);
 }
 
 function watched<T>(
@@ -123,6 +137,7 @@ function positionOf(name: string): number {
   runNames.set(bytes, position);
   namesEnd += bytes.length + 1;
   positions.set(name, position);
+  namesByPosition.set(position, name);
   return position;
 }
 

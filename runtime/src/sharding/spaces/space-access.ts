@@ -1,6 +1,7 @@
 /** The space API for roles, which converts between the storage's tuples and objects keyed by field name. */
 
 import { ClusterError } from '../../foundation/errors.ts';
+import { keepGuard } from '../../foundation/running-code.ts';
 import type {
   AtomicRows,
   Space,
@@ -46,8 +47,9 @@ export function atomic<T>(
   work: (rows: AtomicRows) => T,
   options?: WriteRowOptions,
 ): Promise<T> {
+  const guarded = keepGuard(work);
   return storage.write(
-    (transaction) => work(new TransactionRows(transaction, storage.watch)),
+    (transaction) => guarded(new TransactionRows(transaction, storage.watch)),
     options,
   );
 }

@@ -20,8 +20,8 @@ function start(t: TestContext, program: string) {
     import { writeSync } from 'node:fs';
     import { setTimeout as sleep } from 'node:timers/promises';
     import { createLogger } from ${source('../../../foundation/logger.ts')};
-    import { runGuarded, runNamed } from ${source('../../../foundation/running-code.ts')};
-    import { WORD, watchWords } from ${source('../../../foundation/watch-words.ts')};
+    import { keepGuard, runGuarded, runNamed } from ${source('../../../foundation/running-code.ts')};
+    import { markCritical, WORD, watchWords } from ${source('../../../foundation/watch-words.ts')};
     import { MemoryEngine } from ${source('../../../storage/core/memory/memory-engine.ts')};
     import { startWatchdog } from ${source('./watchdog.ts')};
     const say = (line) => writeSync(1, JSON.stringify(line) + '\\n');
@@ -69,6 +69,9 @@ describe('the watchdog', { concurrency: true }, () => {
       attempt(() => { const dive = () => dive() + 1; dive(); });
       attempt(() => { try { runGuarded('inner', () => { for (;;); }); } catch (error) { return error.details.fn; } });
       attempt(() => { for (;;) runGuarded('inner', () => 1, { timeMs: 60000, memoryBytes: 2e9 }); }, short);
+      const storage = { write(work) { try { work(); } catch (error) { return 'rolled back ' + error.details.fn; } } };
+      markCritical(storage, ['write']);
+      attempt(() => storage.write(keepGuard(() => { for (;;); })), short);
       const engine = new MemoryEngine();
       const setup = engine.begin();
       setup.createSpace('s', { format: [{ name: 'id', type: 'unsigned' }, { name: 'v', type: 'unsigned' }] });
@@ -90,7 +93,11 @@ describe('the watchdog', { concurrency: true }, () => {
       say({ result: [dump() === before, await other] });`,
     );
     const limits = ['timeMs', 'timeMs', 'memoryBytes', 'stack', 'inner', 'timeMs'];
-    for (const limit of [...limits, ...Array.from({ length: 5 }, () => 'timeMs')])
+    for (const limit of [
+      ...limits,
+      'rolled back culprit',
+      ...Array.from({ length: 5 }, () => 'timeMs'),
+    ])
       assert.equal(await result(), limit);
     assert.deepEqual(await result(), [true, 'other']);
     assert.deepEqual(await exited, [0, null]);
