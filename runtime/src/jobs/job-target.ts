@@ -72,7 +72,7 @@ export class JobTargets {
     attempt: () => Promise<DeliveryFailure | null>,
   ): Promise<DeliveryFailure | null> {
     const { name, id } = delivery;
-    let isMarked = false;
+    const own = { isMarked: false };
     const mark = (rows: MemoryTransaction): DeliveryFailure | null | undefined => {
       const receipt = this.#admit(rows, delivery);
       if ('outcome' in receipt) return receipt.outcome;
@@ -81,7 +81,7 @@ export class JobTargets {
         logger.error({ job: name, id }, 'a storage was lost while it ran a job');
       if (failure !== undefined) return this.#record(rows, delivery, failure);
       this.#store(rows, delivery, { ...receipt, isRunning: true });
-      isMarked = true;
+      own.isMarked = true;
       return undefined;
     };
     try {
@@ -90,7 +90,7 @@ export class JobTargets {
         .write((rows) => rows.withReserve(() => mark(rows)));
       return outcome === undefined ? await attempt() : outcome;
     } catch (error) {
-      if (isMarked) await this.#unmark(delivery).catch(() => undefined);
+      if (own.isMarked) await this.#unmark(delivery).catch(() => undefined);
       throw error;
     }
   }

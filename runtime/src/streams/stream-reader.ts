@@ -59,11 +59,10 @@ export class StreamReader {
   }
 
   read(log: StreamLog, buckets: BucketTable, request: ReadRequest): Omit<StoredBatch, 'group'> {
-    const { count, lease, nowMs, leaseUntilMs: untilMs } = request;
+    const { count, only, lease, nowMs, leaseUntilMs: untilMs } = request;
     for (const bucketId of this.#unstarted(log, buckets)) log.start(bucketId);
-    if (request.only === undefined) this.#copy(log, buckets, request);
-    const heads =
-      request.only === undefined ? log.heads(this.#lastBucket) : log.headsUpTo(request.only);
+    this.#copy(log, buckets, request);
+    const heads = only === undefined ? log.heads(this.#lastBucket) : log.headsUpTo(only);
     const budget: Budget = { events: count, bytes: BATCH_BYTES };
     const layouts = new Layouts(log);
     const events: StoredBatch['events'][number][] = [];
@@ -86,8 +85,8 @@ export class StreamReader {
       if (this.#leases.get(bucketId)?.id === lease) this.#leases.delete(bucketId);
   }
 
-  #copy(log: StreamLog, buckets: BucketTable, { count, nowMs }: ReadRequest): void {
-    if (!log.mayCopy) return;
+  #copy(log: StreamLog, buckets: BucketTable, { count, only, nowMs }: ReadRequest): void {
+    if (!log.mayCopy || only !== undefined) return;
     // A copy must not fill the backlog, which would reject writes or start the copy again.
     const budget = { events: count, bytes: Math.min(BATCH_BYTES, log.stream.limitBytes / 4) };
     for (const bucketId of log.copying()) {

@@ -73,14 +73,13 @@ function messageOf(value: unknown): string {
 
 function asJson(value: object): string {
   const seen = new Set<unknown>();
-  const json = JSON.stringify(value, (_key, member: unknown) => {
+  return JSON.stringify(value, (_key, member: unknown) => {
     if (typeof member === 'bigint') return String(member);
     if (typeof member !== 'object' || member === null) return member;
     if (seen.has(member) || seen.size >= ERROR_LENGTH_MAX || ArrayBuffer.isView(member)) return '…';
     seen.add(member);
     return Array.isArray(member) ? (member as unknown[]).slice(0, ERROR_LENGTH_MAX) : member;
   });
-  return String(json);
 }
 
 function fieldOf(value: unknown, name: string): unknown {
