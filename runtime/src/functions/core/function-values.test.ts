@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { z } from 'zod';
+import { compiledIfPlain } from '../../contract/plain-schemas.ts';
 import { encode } from '../../net/core/msgpack/encode.ts';
 import { encodeValue } from './function-values.ts';
-import { compiledIfPlain } from './plain-schemas.ts';
 import { routeInput, takeInput } from './routed-input.ts';
 
 describe('encodeValue', () => {

@@ -5,12 +5,12 @@
 import type { z } from 'zod';
 import { brokenRule } from '../../contract/broken-rule.ts';
 import { parseBounded } from '../../contract/parse-bounded.ts';
+import { compiledIfPlain } from '../../contract/plain-schemas.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { decode } from '../../net/core/msgpack/decode.ts';
 import { encodeWith, type MsgpackWriter } from '../../net/core/msgpack/encode.ts';
 import { DEEPEST } from '../../net/core/msgpack/skip.ts';
 import { storable } from '../../net/core/values/values.ts';
-import { compiledIfPlain } from './plain-schemas.ts';
 
 type Subject = 'input' | 'result';
 

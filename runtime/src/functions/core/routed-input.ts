@@ -6,8 +6,8 @@
  * must fail on a single instance as it does in a cluster.
  */
 import type { z } from 'zod';
+import { compiledIfPlain } from '../../contract/plain-schemas.ts';
 import { readInput } from './function-values.ts';
-import { compiledIfPlain } from './plain-schemas.ts';
 
 let lastBytes: Uint8Array | undefined;
 let lastSchema: z.ZodType | undefined;

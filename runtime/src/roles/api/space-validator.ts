@@ -3,6 +3,7 @@
  * schemas and defaults are handled here.
  */
 import { z } from 'zod';
+import { compiledIfPlain } from '../../contract/plain-schemas.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 import { DateTime } from '../../net/core/values/datetime.ts';
 import { Decimal } from '../../net/core/values/decimal.ts';
@@ -146,7 +147,7 @@ export function checkAssignments(
 }
 
 function parseField(space: Declared, name: string, schema: z.ZodType, value: unknown): unknown {
-  const parsed = schema.safeParse(value);
+  const parsed = (compiledIfPlain(schema) ?? schema).safeParse(value);
   const issue = parsed.success ? undefined : parsed.error.issues[0];
   if (issue === undefined) return parsed.data;
   const path = issue.path.map((part) =>

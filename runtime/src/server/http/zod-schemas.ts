@@ -6,6 +6,7 @@ import type { FastifyInstance, FastifySchemaCompiler, FastifySerializerCompiler 
 import type { z } from 'zod';
 import { brokenRule } from '../../contract/broken-rule.ts';
 import { parseBounded } from '../../contract/parse-bounded.ts';
+import { compiledIfPlain } from '../../contract/plain-schemas.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 
 export function useZodSchemas(app: FastifyInstance): void {
@@ -41,7 +42,7 @@ function areZod(schemas: readonly unknown[], route: string): boolean {
 const compileValidator: FastifySchemaCompiler<unknown> =
   ({ schema, httpPart = 'request' }) =>
   (input: unknown) => {
-    let parsed = parseBounded(schema as z.ZodType, input);
+    let parsed = parse(schema as z.ZodType, input);
     // For a request without a body, Fastify passes null, but zod's optional and default schemas expect undefined. A
     // rejected null is therefore tried again as undefined.
     if (!parsed.success && input === null) parsed = (schema as z.ZodType).safeParse(undefined);
@@ -52,13 +53,17 @@ const compileValidator: FastifySchemaCompiler<unknown> =
 const compileSerializer: FastifySerializerCompiler<unknown> =
   ({ schema, method, url }) =>
   (output: unknown) => {
-    const parsed = parseBounded(schema as z.ZodType, output);
+    const parsed = parse(schema as z.ZodType, output);
     if (parsed.success) return JSON.stringify(parsed.data);
     const { message } = firstProblem(parsed.error, 'response');
     throw new ClusterError('ROLE_FAILED', {
       message: `The response of ${method} ${url} does not match its schema: ${message}`,
     });
   };
+
+function parse(schema: z.ZodType, value: unknown): z.ZodSafeParseResult<unknown> {
+  return parseBounded(schema, value, compiledIfPlain(schema));
+}
 
 function firstProblem(
   { issues: [issue] }: z.ZodError,

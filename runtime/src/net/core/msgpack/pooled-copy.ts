@@ -6,6 +6,8 @@
  * bytes is a view of a shared pool, as Node's buffers are. The drawback is that one live copy prevents its whole pool
  * from being freed.
  */
+import { copyBytes } from '../../../foundation/native-bytes.ts';
+
 export const IN_HEAP_BYTES = 64;
 /**
  * A pool is small, because a single copy that is still in use keeps the whole pool in memory. Some copies are in use
@@ -25,7 +27,7 @@ export function pooledCopy(bytes: Uint8Array, start: number, end: number): Uint8
     return copy;
   }
   const copy = size > POOLED_BYTES_MAX ? new Uint8Array(size) : fromPool(size);
-  copy.set(bytes.subarray(start, end));
+  copyBytes(bytes, start, end, copy, 0);
   return copy;
 }
 
