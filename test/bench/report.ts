@@ -121,6 +121,6 @@ function termsOf(cluster: LocalCluster): Promise<unknown[]> {
   );
 }
 
-function own(title: string, unit: Unit, ours: number[], goal?: Goal) {
+function own(title: string, unit: Unit, ours: number[], goal: Goal | null = null) {
   return buildComparison({ id: title, title, against: '', unit, goal, ours, theirs: [] });
 }

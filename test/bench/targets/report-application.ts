@@ -2,6 +2,7 @@
 import { runCluster } from '@tonearm/runtime';
 import { defineRole, mutation } from '@tonearm/runtime/role';
 import { z } from 'zod';
+import { api } from '../../../examples/shop/roles/api.ts';
 import { shop } from '../../../examples/shop/roles/shop.ts';
 import { orders } from '../../../examples/shop/roles/spaces.ts';
 
@@ -21,4 +22,4 @@ const storage = defineRole({
   functions: { fill },
 });
 
-await runCluster({ appName: 'shop', roles: [shop, storage] });
+await runCluster({ appName: 'shop', roles: [shop, api, storage] });
