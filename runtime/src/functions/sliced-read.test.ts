@@ -141,7 +141,7 @@ describe('a slice', () => {
 
 interface World {
   nowMs: number;
-  move(id: number, to: number): Promise<void>;
+  move: (id: number, to: number) => Promise<void>;
 }
 
 interface Trial {
