@@ -45,12 +45,12 @@ function isPlain(schema: Schema, parents: ReadonlySet<Schema>): boolean {
 
 /** An application may bring another version of zod, whose schemas this version's compiler could misread. */
 function isOfOwnZod(schema: Schema): boolean {
-  const { major, minor } = z.core.version;
+  const { major, minor }: { readonly major: number; readonly minor: number } = z.core.version;
   const version = (schema as Partial<Schema>)._zod?.version;
   return version?.major === major && version.minor === minor;
 }
 
-function hasCallback({ _zod: { def } }: z.core.$ZodCheck<never>): boolean {
+function hasCallback({ _zod: { def } }: z.core.$ZodCheck): boolean {
   return def.check === 'custom' || def.check === 'overwrite' || def.check === 'property';
 }
 

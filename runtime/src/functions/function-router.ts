@@ -288,7 +288,10 @@ export class FunctionRouter {
   groupOf(role: string): string {
     const topology = this.#options.topology();
     let known = this.#groups.get(topology);
-    if (known === undefined) this.#groups.set(topology, (known = new Map()));
+    if (known === undefined) {
+      known = new Map<string, readonly string[]>();
+      this.#groups.set(topology, known);
+    }
     const groups = known.get(role) ?? this.#groupsWith(topology, role);
     const group = groups[0];
     if (group === undefined) {

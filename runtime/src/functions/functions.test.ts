@@ -137,14 +137,12 @@ describe('the functions of a role', () => {
     await assert.rejects(role.functions.generated({}), { code: 'WRONG_SHARDING_KEY' });
   });
 
-  it('let the event loop turn while a role polls a local query', async () => {
-    let hasTurned = false;
-    setImmediate(() => {
-      hasTurned = true;
-    });
-    for (let polls = 0; polls < 100_000 && !hasTurned; polls++)
+  it('let the event loop turn while a role polls a local query', async (t) => {
+    const turned = t.mock.fn();
+    setImmediate(turned);
+    for (let polls = 0; polls < 100_000 && turned.mock.callCount() === 0; polls++)
       await role.functions.balance('nobody');
-    assert.ok(hasTurned);
+    assert.equal(turned.mock.callCount(), 1);
   });
 
   it('run after the transaction in whose callback they were called', async () => {

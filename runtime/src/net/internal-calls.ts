@@ -3,6 +3,7 @@
 import { ZodError } from 'zod';
 import { ClusterError, renderError } from '../foundation/errors.ts';
 import type { Logger } from '../foundation/logger.ts';
+import { rejected } from '../foundation/rejected.ts';
 import type { CompactForm } from './core/compact-form.ts';
 import {
   decodeLent,
@@ -75,7 +76,7 @@ export class InternalCalls {
       if (handler === undefined) throw unknownMethod(method);
       return Promise.resolve(handler(decodeRequest(body, form)));
     } catch (error) {
-      return Promise.reject(error as Error);
+      return rejected(error);
     }
   }
 

@@ -20,6 +20,7 @@ import type { Condition } from '../foundation/condition.ts';
 import { ClusterError } from '../foundation/errors.ts';
 import type { Logger } from '../foundation/logger.ts';
 import { refuseThenable } from '../foundation/refuse-thenable.ts';
+import { rejected } from '../foundation/rejected.ts';
 import { TaskRegistry } from '../foundation/task-registry.ts';
 import { type AwaitedRow, inOwnWal, onInSyncMembers } from '../net/core/iproto/awaited-row.ts';
 import { serve } from '../net/peer-method.ts';
@@ -316,7 +317,7 @@ export class StorageService {
     try {
       return this.#write(work, options);
     } catch (error) {
-      return Promise.reject(error as Error);
+      return rejected(error);
     }
   }
 

@@ -66,7 +66,7 @@ export const compactCalls: CompactForm = {
     if (isShort(result)) return encodeWith((writer) => writer.binary(result));
     const isOutcome = Array.isArray(result) && result.length === 2;
     if (!isOutcome || typeof result[0] !== 'boolean' || !isShort(result[1])) return undefined;
-    return encodeWith((writer) => writer.value(result as unknown as Outcome));
+    return encodeWith((writer) => writer.value(result));
   },
 
   decodeResult(bytes, at) {

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 import type { Clock } from '../../foundation/clock.ts';
 import { ClusterError } from '../../foundation/errors.ts';
+import { rejected } from '../../foundation/rejected.ts';
 import { isFresh } from '../../functions/core/attempt-times.ts';
 import {
   attemptSchema,
@@ -51,7 +52,7 @@ export function withFunctions(
         .call({ role, name, input: args[0], user: caller.user, options })
         .then(asEncoded);
     } catch (error) {
-      return Promise.reject(error as Error);
+      return rejected(error);
     }
   };
 }

@@ -6,6 +6,7 @@
  * rows, its result is discarded and the router calls the bucket's new owner.
  */
 import { ClusterError } from '../../foundation/errors.ts';
+import { rejected } from '../../foundation/rejected.ts';
 import { outcomeUnknown, thrownWithin } from '../../net/core/execution-proof.ts';
 import { PeerError } from '../../net/peers.ts';
 import type { RoleContext } from '../../roles/api/role-context.ts';
@@ -153,7 +154,7 @@ function start({ args }: BucketCall, { call, context }: RoleCall): Promise<unkno
   try {
     return Promise.resolve(call(context, ...(args as never[])));
   } catch (error) {
-    return Promise.reject(error as Error);
+    return rejected(error);
   }
 }
 
