@@ -10,12 +10,13 @@ import path from 'node:path';
 import { it } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type Client, connect } from '@tonearm/runtime/client';
+import { functionStatsSchema } from '../../../runtime/src/contract/function-stats.ts';
 import { RUNTIME_VERSION } from '../../../runtime/src/instance/runtime-version.ts';
 import type { InstanceCommand } from '../../support/instance-command.ts';
 import { LocalCluster } from '../../support/local-cluster.ts';
 import type { LocalInstance } from '../../support/local-instance.ts';
 import { extractRuntime, hasCommit } from '../../support/released-runtime.ts';
-import { waitUntil } from '../../support/wait-until.ts';
+import { eventually, waitUntil } from '../../support/wait-until.ts';
 import type { counting } from '../fixtures/mixed-counters.ts';
 
 const COMMIT = '3262605d';
@@ -223,4 +224,14 @@ it('runs each mutation once through leader kills, beside instances of 0.3.0', {
       new Map(writers.map(({ id, ranOn }) => [id, ranOn.length])),
     );
   }
+
+  await eventually(
+    'the statistics have the storages, and name the old router as missing',
+    async () => {
+      const { body } = await cluster.routers[1]!.request('GET', '/admin/function-stats');
+      const { functions, missing } = functionStatsSchema.parse(body);
+      assert.deepEqual(missing, [cluster.routers[0]!.name]);
+      assert.ok(functions.some(({ name }) => name === 'app.roles.storage.increment'));
+    },
+  );
 });
