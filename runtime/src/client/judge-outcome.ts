@@ -66,8 +66,11 @@ function judgeLoss(
 ): Verdict {
   if (loss === 'unknown' && !isRead)
     return { kind: 'failed', error: outcomeUnknown(new Error(why)) };
-  const advice = loss === 'unknown' ? ' For a slow call, raise "timeoutMs" or read in pages.' : '';
-  const message = `No instance has answered (${why}). It is safe to try again.${advice}`;
+  const advice =
+    loss === 'unknown'
+      ? 'Nothing was written, but the call may still be running. For a slow call, raise "timeoutMs" or read in pages.'
+      : 'It is safe to try again.';
+  const message = `No instance has answered (${why}). ${advice}`;
   const error = new ClusterError('PEER_UNREACHABLE', { message });
   return { kind: 'elsewhere', error, isUseless: false };
 }

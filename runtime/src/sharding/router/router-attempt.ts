@@ -16,14 +16,19 @@ import { type BucketCall, DEFAULT_GROUP } from '../buckets/bucket-call.ts';
 import type { ReplicaSetGate } from './replica-set-gate.ts';
 import type { RouterRoutes } from './router-routes.ts';
 
+interface Unanswered {
+  /** Whether an instance may have started the read and never answered, so that the read may be what blocks it. */
+  readonly isUnanswered?: boolean;
+}
+
 export type Attempt =
   | { readonly kind: 'answered'; readonly value: unknown }
   /** Retry as soon as the replica set has a leader that accepts calls. */
-  | { readonly kind: 'again'; readonly reason: string }
+  | ({ readonly kind: 'again'; readonly reason: string } & Unanswered)
   /** The bucket has moved. `to` is its new owner, if that is known. */
   | { readonly kind: 'moved'; readonly to: string | undefined; readonly reason: string }
   /** Retry after a delay, because the router is not notified when the cause of this failure goes away. */
-  | { readonly kind: 'later'; readonly reason: string; readonly code?: ErrorCode }
+  | ({ readonly kind: 'later'; readonly reason: string; readonly code?: ErrorCode } & Unanswered)
   /** The call waited for a leader until its deadline. */
   | { readonly kind: 'late'; readonly reason: string }
   | { readonly kind: 'failed'; readonly error: Error };
@@ -60,9 +65,9 @@ function judgeSilence(
   // If the attempt hit the caller's own `requestTimeoutMs`, that timeout may simply be too short. The call is retried
   // without marking the leader as unavailable.
   if (error.kind === 'unknown' && requestTimeoutMs !== undefined)
-    return { kind: 'later', reason: error.message };
+    return { kind: 'later', reason: error.message, isUnanswered: true };
   gate.refused(leader, error.message);
-  return { kind: 'again', reason: error.message };
+  return { kind: 'again', reason: error.message, isUnanswered: error.kind === 'unknown' };
 }
 
 export function overtaken(
@@ -72,7 +77,7 @@ export function overtaken(
   nameOf: NameOf,
 ): Attempt {
   const reason = `instance ${nameOf(leader.uuid)} did not answer, and ${nameOf(by.uuid)} leads in term ${by.term}`;
-  if (call.mode === 'read') return { kind: 'again', reason };
+  if (call.mode === 'read') return { kind: 'again', reason, isUnanswered: true };
   return { kind: 'failed', error: outcomeUnknown(new Error(reason)) };
 }
 
@@ -89,12 +94,20 @@ const OWN_CODES: ReadonlySet<ErrorCode> = new Set([
 export function notDone(
   { reason, code = 'NO_LEADER' }: { readonly reason: string; readonly code?: ErrorCode },
   timeoutMs: number,
+  isUnanswered = false,
 ): ClusterError {
+  const retry = isUnanswered
+    ? ' The call itself may be what blocks the instance, so look at its log before you try again.'
+    : ' It is safe to try again.';
   // A missing role may need an administrator's action first, so a retry is not suggested.
-  const advice = code === 'ROLE_UNKNOWN' ? '' : ' It is safe to try again.';
+  const advice = code === 'ROLE_UNKNOWN' ? '' : retry;
   return new ClusterError(OWN_CODES.has(code) ? code : 'NO_LEADER', {
     message: `Nothing was written or read within ${timeoutMs} ms: ${reason.replace(/\.$/, '')}.${advice}`,
   });
+}
+
+export function wasUnanswered(attempt: Attempt): boolean {
+  return 'isUnanswered' in attempt && attempt.isUnanswered;
 }
 
 export function lackingRole(replicaSet: string, role: string): Attempt {

@@ -175,7 +175,7 @@ describe('RouterService', () => {
     assert.equal(await call(times), 2);
     assert.equal(asked.length, 3);
     const late = routerWith([slow]);
-    await assert.rejects(late.call(times), /within 5000 ms/);
+    await assert.rejects(late.call(times), /within 5000 ms.* may be what blocks the instance/);
     assert.ok(late.router.gateOf(SET_A).isCalm, 'calls of others are not held for it');
   });
 

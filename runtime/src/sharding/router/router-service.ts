@@ -34,6 +34,7 @@ import {
   notDone,
   overtaken,
   refuseLost,
+  wasUnanswered,
 } from './router-attempt.ts';
 import { RouterReplicas } from './router-replicas.ts';
 import { RouterRoutes } from './router-routes.ts';
@@ -202,17 +203,19 @@ export class RouterService {
     const deadlineMs = clock.monotonicMs() + call.timeoutMs;
     let delayMs = RETRY_DELAY_MS;
     let moves = 0;
+    let isUnanswered = false;
     for (;;) {
       const attempt = await this.#attempt(call, owner(), deadlineMs);
       if (attempt.kind === 'answered') return attempt.value;
       if (attempt.kind === 'failed') throw attempt.error;
+      isUnanswered ||= wasUnanswered(attempt);
       if (attempt.kind === 'again') continue;
       if (attempt.kind === 'moved' && this.#follow(call, attempt.to) && moves++ < MOVES_AT_ONCE)
         continue;
       const leftMs = deadlineMs - clock.monotonicMs() - delayMs;
       if (attempt.kind === 'late' || !isWorthRepeating(leftMs, call.timeoutMs)) {
         if (attempt.kind === 'moved') refuseLost(this.routes, call, [call.bucketId]);
-        throw notDone(attempt, call.timeoutMs);
+        throw notDone(attempt, call.timeoutMs, isUnanswered);
       }
       await clock.sleep(delayMs);
       delayMs = Math.min(delayMs * RETRY_GROWTH, RETRY_DELAY_MS_MAX);
