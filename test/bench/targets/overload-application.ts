@@ -1,10 +1,11 @@
 /** The application for the `overload` suite. Its mutation does a fixed amount of computing, and writes one row. */
+import { pbkdf2Sync } from 'node:crypto';
 import { runCluster } from '@tonearm/runtime';
 import { defineRole, defineSpace, mutation } from '@tonearm/runtime/role';
 import { z } from 'zod';
 
-/** This many steps take about 5 ms. */
-const STEPS = 3_000_000;
+/** This many rounds take about 5 ms. The cost of a loop in JavaScript would change as V8 optimizes it. */
+const ROUNDS = 33_000;
 
 const wallets = defineSpace({
   name: 'wallet',
@@ -21,9 +22,8 @@ const storage = defineRole({
       input: z.int(),
       by: (id) => id,
       run(tx, id) {
-        let hash = id;
-        for (let step = 0; step < STEPS; step++) hash = Math.imul(hash ^ step, 0x01000193);
-        tx(wallets).replace({ id, balance: hash >>> 0 });
+        const hash = pbkdf2Sync(String(id), 'salt', ROUNDS, 4, 'sha256');
+        tx(wallets).replace({ id, balance: hash.readUInt32LE() });
       },
     }),
   },
