@@ -211,11 +211,11 @@ export class BucketService {
    * Starts a validated call when the queue lets it. A call with a bucket reservation does not wait, because it is one
    * part of a write to all replica sets, and rejecting it would leave that write partly done.
    */
-  admit(call: BucketRequest<'call'>): Promise<unknown> {
+  #admit(call: BucketRequest<'call'>): Promise<unknown> {
     return call.hold === undefined ? this.queue.run(call, this.#run) : this.#run(call);
   }
 
-  readonly #callHandler = serve(bucketMethods.call, (call) => this.admit(call));
+  readonly #callHandler = serve(bucketMethods.call, (call) => this.#admit(call));
 
   readonly #run = async (call: BucketRequest<'call'>): Promise<unknown> => {
     const { hold } = call;
