@@ -11,7 +11,8 @@ import { reasonAgainstMounting } from '../support/small-disk.ts';
 
 const STEPS = `
   destination-down sets:3 write config destination-up restore:after-3
-  import replicas:1=2 sets:2 kill:leader-1 read-only hibernate freeze:2 switch-site
+  import replicas:1=2 sets:2 bad-function:loop overload kill:leader-1
+  read-only hibernate freeze:2 switch-site
   fill:add squeeze:sets squeeze:limit fill-disk:1 delete
 `;
 
@@ -25,6 +26,8 @@ it('restores to a time between two config changes during an outage, and keeps wo
   const { failure, counts } = await play({ seed: 1, plan: parsePlan(STEPS), tell });
   assert.ok(failure === undefined, [...lines, failure].join('\n'));
   assert.equal(counts['exact restores'], 1);
+  assert.equal(counts['bad functions'], 1);
+  assert.equal(counts['overloads'], 1);
   assert.equal(counts['site switchovers'], 1);
   assert.equal(
     counts['full disks'],

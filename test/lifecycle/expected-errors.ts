@@ -11,6 +11,8 @@ const ROLLING_OUT = /\b(ROLE_UNKNOWN|ROLE_FUNCTION_UNKNOWN|SCHEMA_MISSING|SCHEMA
 /** What a client can get while instances are killed, frozen, restarted, added or removed. */
 export const DISRUPTIONS = [FAILING_OVER, REBALANCING, ROLLING_OUT] as const;
 
+/** The storage has too many calls, or was stalled until one could no longer meet its deadline. */
+export const OVERLOADED = /\bOVERLOADED\b/;
 export const MEMORY_FULL = /\bMEMORY_FULL\b/;
 export const DISK_FULL = /\bDISK_FULL\b/;
 

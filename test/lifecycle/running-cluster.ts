@@ -4,6 +4,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import type { Cluster } from '@tonearm/operator/api';
 import { type Client, connect } from '@tonearm/runtime/client';
+import type { InstanceStatus } from '@tonearm/runtime/contract';
 import { environmentOf, processesIn } from '../support/processes.ts';
 import { TonearmUp } from '../support/tonearm-up.ts';
 import { despite, ignoring } from '../support/wait-until.ts';
@@ -49,7 +50,7 @@ export class RunningCluster extends TonearmUp {
 
   /** The address of the router's binary port. */
   get routerAddress(): string {
-    return `127.0.0.1:${this.#routerPort('iproto')}`;
+    return `127.0.0.1:${this.#port('iproto')}`;
   }
 
   get uuid(): string {
@@ -113,15 +114,8 @@ export class RunningCluster extends TonearmUp {
     }
   }
 
-  async adminResponse(method: string, url: string, body?: object): Promise<AdminResponse> {
-    const type = url === '/admin/schema' ? 'application/yaml' : 'application/json';
-    const response = await fetch(`http://127.0.0.1:${this.#routerPort('http')}${url}`, {
-      method,
-      headers: { authorization: `Basic ${btoa(`admin:${this.#cookie}`)}`, 'content-type': type },
-      body: JSON.stringify(body),
-      signal: AbortSignal.timeout(REQUEST_MS),
-    });
-    return { status: response.status, body: await response.json() };
+  adminResponse(method: string, url: string, body?: object): Promise<AdminResponse> {
+    return this.#request(ROUTER_POD, method, url, body);
   }
 
   /** Returns the body of the response. A rejection is not a failed assertion, so a wait retries it only if it is named. */
@@ -136,7 +130,7 @@ export class RunningCluster extends TonearmUp {
    * Returns a client connected to the router. It is reused across router restarts, unless the router's port changes.
    */
   client(): Promise<Client> {
-    const port = this.#routerPort('iproto');
+    const port = this.#port('iproto');
     if (this.#connection?.port === port) return this.#connection.client;
     void this.#disconnect();
     const client = connect({
@@ -171,6 +165,22 @@ export class RunningCluster extends TonearmUp {
     return (JSON.parse(this.#read(PROCESSES)) as readonly { pid: number }[]).map(({ pid }) => pid);
   }
 
+  /** Returns the name and PID of each pod. */
+  async processes(): Promise<ReadonlyMap<string, number>> {
+    const pods = await this.api.list<{ metadata: { name: string } }>('pods');
+    return new Map(pods.map(({ metadata: { name } }) => [name, this.pidOf(name)]));
+  }
+
+  /** Asks each pod for its status. */
+  async statuses(): Promise<readonly InstanceStatus[]> {
+    const statuses = [...(await this.processes()).keys()].map(async (pod) => {
+      const { status, body } = await this.#request(pod, 'GET', '/admin/status?extended=true');
+      assert.equal(status, 200, JSON.stringify(body));
+      return body as InstanceStatus;
+    });
+    return Promise.all(statuses);
+  }
+
   /** Returns the folder of the pod's data volume. */
   async volumeOf(pod: string): Promise<string> {
     const { spec } = await this.get<{ spec: { volumeName: string } }>(`pvc/data-${pod}`);
@@ -185,6 +195,17 @@ export class RunningCluster extends TonearmUp {
     );
   }
 
+  async #request(pod: string, method: string, url: string, body?: object): Promise<AdminResponse> {
+    const type = url === '/admin/schema' ? 'application/yaml' : 'application/json';
+    const response = await fetch(`http://127.0.0.1:${this.#port('http', pod)}${url}`, {
+      method,
+      headers: { authorization: `Basic ${btoa(`admin:${this.#cookie}`)}`, 'content-type': type },
+      body: JSON.stringify(body),
+      signal: AbortSignal.timeout(REQUEST_MS),
+    });
+    return { status: response.status, body: await response.json() };
+  }
+
   async #disconnect(): Promise<void> {
     const connection = this.#connection;
     this.#connection = undefined;
@@ -192,10 +213,10 @@ export class RunningCluster extends TonearmUp {
     await client?.close();
   }
 
-  #routerPort(name: string): number {
+  #port(name: string, pod = ROUTER_POD): number {
     const ports = JSON.parse(this.#read('node/ports.json')) as Record<string, number>;
-    const port = ports[`default/${ROUTER_POD}/${name}`];
-    if (port === undefined) throw new Error(`${ROUTER_POD} has no port.`);
+    const port = ports[`default/${pod}/${name}`];
+    if (port === undefined) throw new Error(`${pod} has no port.`);
     return port;
   }
 

@@ -9,7 +9,7 @@ import type { SeededRandom } from '@tonearm/runtime/testing';
 import { parse } from 'yaml';
 import { isOneOf } from '../support/wait-until.ts';
 import { Ballast } from './ballast.ts';
-import { DISRUPTIONS, POD_DOWN } from './expected-errors.ts';
+import { DISRUPTIONS, OVERLOADED, POD_DOWN } from './expected-errors.ts';
 import type { storage } from './fixtures/accounts.ts';
 import { ledgerSpaces, rowSpace } from './fixtures/spaces.ts';
 import { type Contents, Ledger } from './ledger.ts';
@@ -46,10 +46,18 @@ const ANSWERS: readonly string[] = ['READ_ONLY', 'DISK_FULL'];
 /** Steps also make the cluster read-only, destroy a replica set, and stop the router, which may then get another port. */
 const EXPECTED = [
   ...DISRUPTIONS,
+  OVERLOADED,
   POD_DOWN,
   /\b(READ_ONLY|NO_ROUTE_TO_BUCKET)\b/,
   /The client was closed/,
 ];
+
+interface Change {
+  readonly before: number;
+  /** The new value of the account, or undefined to close it. */
+  readonly value: number | undefined;
+  readonly isSlow: boolean;
+}
 
 export class Workload {
   ledger = new Ledger();
@@ -85,6 +93,12 @@ export class Workload {
   /** Writes or deletes `count` random rows at once. Resolves with the errors. */
   async writeMany(count: number, timeoutMs: number, space?: string): Promise<readonly Error[]> {
     const writes = Array.from({ length: count }, () => this.#writeOne(timeoutMs, space));
+    return (await Promise.all(writes)).flatMap((error) => error ?? []);
+  }
+
+  /** Changes `count` random accounts at once, with a mutation that keeps its storage busy. Resolves with the errors. */
+  async mutateSlowly(count: number, timeoutMs: number): Promise<readonly Error[]> {
+    const writes = Array.from({ length: count }, () => this.#writeOne(timeoutMs, ACCOUNTS, true));
     return (await Promise.all(writes)).flatMap((error) => error ?? []);
   }
 
@@ -233,7 +247,7 @@ export class Workload {
 
   async #mutate(
     id: number,
-    { before, value }: { readonly before: number; readonly value: number | undefined },
+    { before, value, isSlow }: Change,
     timeoutMs = SHORT_TIMEOUT_MS,
   ): Promise<void> {
     const functions = await this.#functions();
@@ -242,10 +256,10 @@ export class Workload {
       return;
     }
     const amount = value - before;
-    const isKeyed = value % 2 === 0;
+    const isKeyed = !isSlow && value % 2 === 0;
     const options = { timeoutMs, ...(isKeyed && { idempotencyKey: String(value) }) };
     assert.equal(
-      await functions.add({ id, amount }, options),
+      await functions[isSlow ? 'addSlowly' : 'add']({ id, amount }, options),
       value,
       `Account ${id} has a wrong sum.`,
     );
@@ -260,7 +274,7 @@ export class Workload {
    * Writes or deletes a random row, and resolves with the error if that fails. The router uses its fast path only for
    * requests without options, so omitting `timeoutMs` tests that path.
    */
-  async #writeOne(timeoutMs?: number, name?: string): Promise<Error | undefined> {
+  async #writeOne(timeoutMs?: number, name?: string, isSlow = false): Promise<Error | undefined> {
     let client: Client;
     try {
       client = await this.#cluster.client();
@@ -277,7 +291,7 @@ export class Workload {
     const before = ledger.heldBy(key) ?? 0;
     const write = ledger.send(key, value, Date.now());
     try {
-      if (spaceName === ACCOUNTS) await this.#mutate(id, { before, value }, timeoutMs);
+      if (spaceName === ACCOUNTS) await this.#mutate(id, { before, value, isSlow }, timeoutMs);
       else await writeRow(client, spaceName, { id, value }, timeoutMs);
     } catch (error) {
       if (!(error instanceof ClusterError)) throw error;

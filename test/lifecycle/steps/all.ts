@@ -18,6 +18,7 @@ import { restore } from './restore.ts';
 import { switchSite } from './site.ts';
 import { declare, migrate, moveDestination, replicas, rollout, sets, setting } from './spec.ts';
 import { squeeze } from './squeeze.ts';
+import { badFunction, overload } from './strain.ts';
 import { withhold } from './withhold.ts';
 import { write } from './write.ts';
 
@@ -36,6 +37,8 @@ export const steps: readonly Step[] = [
   rollout,
   kill,
   freeze,
+  badFunction,
+  overload,
   restart,
   backup,
   moveDestination,

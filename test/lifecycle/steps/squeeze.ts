@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { MEMORY_LIMIT_MIN_BYTES } from '@tonearm/runtime/contract';
 import { manifestOf } from '../manifest.ts';
 import { holdsFor, untilPasses } from '../patience.ts';
-import { describeCondition, type RunningCluster } from '../running-cluster.ts';
+import { describeCondition } from '../running-cluster.ts';
 import { fits, isCalm, LIMITS_MIB, type Shape } from '../shape.ts';
 import { onlyIf, type Step } from '../step.ts';
 
@@ -32,7 +32,7 @@ export const squeeze: Step = {
   },
   async run(world, what) {
     const { cluster, workload, shape, destination } = world;
-    const before = await processesOf(cluster);
+    const before = await cluster.processes();
     const requireStalled = async (): Promise<string> => {
       const stalled = await cluster.condition('Stalled');
       const isMet = stalled?.status === 'True' && stalled.reason === REASONS[what];
@@ -48,14 +48,8 @@ export const squeeze: Step = {
         await requireStalled();
         await workload.requireWrites();
       });
-      assert.deepEqual(await processesOf(cluster), before);
+      assert.deepEqual(await cluster.processes(), before);
       await cluster.api.apply(world.manifest);
     });
   },
 };
-
-/** Returns the name and PID of each pod. */
-async function processesOf(cluster: RunningCluster): Promise<ReadonlyMap<string, number>> {
-  const pods = await cluster.api.list<{ metadata: { name: string } }>('pods');
-  return new Map(pods.map(({ metadata: { name } }) => [name, cluster.pidOf(name)]));
-}
