@@ -668,7 +668,8 @@ int main(int argument_count, char **arguments) {
   double cpu = usage.ru_utime.tv_sec + usage.ru_stime.tv_sec + (usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) * 1e-6;
   printf("{\"operation\":\"%s\",\"connections\":%d,\"depth\":%d,\"opsPerSecond\":%.0f,\"p50Ms\":%.3f,\"p99Ms\":%.3f,"
          "\"answers\":%lu,\"errors\":%lu,\"firstError\":\"%s\",\"clientCpuSeconds\":%.3f,\"seconds\":%.3f,\"next\":%lu}\n",
-         options.operation_name, options.connections, options.depth, measured / (ended_at - measured_from),
+         options.operation_name, options.connections, options.depth,
+         ended_at > measured_from ? measured / (ended_at - measured_from) : 0,
          percentile_ms(0.5), percentile_ms(0.99), answered, errors, first_error, cpu, now() - began_at, options.next);
   return 0;
 }

@@ -31,7 +31,7 @@ const BUCKETS = 3000;
 /** The number of rows that both servers reserve memory for, which is enough for everything that a run writes. */
 const ROWS_MAX = 4_000_000;
 /** The first customers have a history of orders, which the function `fill` inserts. */
-const REGULARS = 20;
+const REGULARS = 50;
 const HISTORY = 1000;
 
 const history = { keys: REGULARS, scanned: HISTORY, goal: 0.6 };
@@ -42,6 +42,7 @@ const measurements: readonly Measurement[] = [
   { name: 'pairs', call: 'spent', ...history },
   { name: 'page', call: 'paged', ...history },
   { name: 'pairs in queryAll', call: 'revenue', ...history, scanned: REGULARS * HISTORY },
+  { name: 'pairs in sliced queryAll', call: 'sliced', ...history, scanned: REGULARS * HISTORY },
   { name: 'checkout', call: 'checkout', goal: 1.8 },
 ];
 

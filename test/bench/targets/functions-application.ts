@@ -54,7 +54,7 @@ const checkout = mutation({
 });
 
 const HISTORY = 1000;
-const REGULARS = 20;
+const REGULARS = 50;
 const byCustomer = { input, by: ({ customer_id }: z.infer<typeof input>): string => customer_id };
 
 const fill = mutation({
@@ -105,20 +105,36 @@ const paged = query({
   },
 });
 
-const revenue = queryAll({
-  input,
-  run(tx) {
-    let sum = 0;
-    for (const order of tx(orders).pairs()) sum += order.amount;
-    return sum;
-  },
-  merge: ([sum = 0], { customer_id }) => checked(customer_id, sum, REGULARS * HISTORY),
-});
+function revenue(sliced: boolean) {
+  return queryAll({
+    input,
+    sliced,
+    run(tx) {
+      let sum = 0;
+      for (const order of tx(orders).pairs()) sum += order.amount;
+      return sum;
+    },
+    merge(sums, { customer_id }) {
+      const total = sums.reduce((a, b) => a + b, 0);
+      return checked(customer_id, total, REGULARS * HISTORY);
+    },
+  });
+}
 
 const shop = defineRole({
   name: 'bench.employees',
   spaces: [wallets, orders],
-  functions: { deposit, checkout, fill, balance, latest, spent, paged, revenue },
+  functions: {
+    deposit,
+    checkout,
+    fill,
+    balance,
+    latest,
+    spent,
+    paged,
+    revenue: revenue(false),
+    sliced: revenue(true),
+  },
 });
 
 await runCluster({ appName: 'bench', roles: [shop] });

@@ -41,7 +41,7 @@ local function checkout(id, amount, bucket_id)
     return { id, wallet[4], wallet[3] }
 end
 
-local HISTORY, REGULARS = 1000, 20
+local HISTORY, REGULARS = 1000, 50
 
 local function fill(id, _, bucket_id)
     for number = 1, HISTORY do
@@ -54,6 +54,12 @@ end
 local function counted(id, found, expected)
     if found ~= expected then error('The scan found ' .. found .. ' rows, and not ' .. expected .. '.') end
     return { id, found }
+end
+
+local function revenue(input)
+    local id, sum = checked(input), 0
+    for _, order in orders:pairs() do sum = sum + order[4] end
+    return counted(id, sum, REGULARS * HISTORY)
 end
 
 rawset(_G, 'bench', { employees = {
@@ -90,10 +96,7 @@ rawset(_G, 'bench', { employees = {
         for _, order in ipairs(orders:select(id, { limit = HISTORY })) do sum = sum + order[4] end
         return counted(id, sum, HISTORY)
     end,
-    revenue = function(input)
-        local id, sum = checked(input), 0
-        for _, order in orders:pairs() do sum = sum + order[4] end
-        return counted(id, sum, REGULARS * HISTORY)
-    end,
+    revenue = revenue,
+    sliced = revenue,
 } })
 box.schema.user.grant('guest', 'read,write,execute', 'universe')
