@@ -141,8 +141,11 @@ async function failOver(
   const { leader, follower } = members;
   for (let attempt = 0; attempt < 4; attempt++) {
     await killInDoubt(members, beforeKill);
-    for (const endMs = Date.now() + TAKEOVER_MS; Date.now() < endMs; await sleep(100))
+    const endMs = Date.now() + TAKEOVER_MS;
+    while (Date.now() < endMs) {
       if ((await follower.status(TIMEOUT_MS)).replicaSet?.writable === true) return;
+      await sleep(100);
+    }
     leader.start();
     if ((await inSyncLeader(cluster)) === follower) return leader.stop();
   }
