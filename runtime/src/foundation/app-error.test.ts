@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { AppError } from './app-error.ts';
-import { mayPassOnRetry } from './errors.ts';
+import { AppError, isOwnError } from './app-error.ts';
+import { errorCatalog, mayPassOnRetry } from './errors.ts';
 
 test('an application error has defaults for its status and message', () => {
   const { code, status, message, name } = new AppError('SOLD_OUT');
@@ -23,4 +23,18 @@ test('the status 503 of an application error causes no retry', () => {
 test('details are converted to JSON', () => {
   const { details } = new AppError('SOLD_OUT', { details: { left: 2n ** 63n, none: undefined } });
   assert.deepEqual(details, { left: '9223372036854775808' });
+});
+
+test('an application may use every code that was added after 0.3.0, as it could then', () => {
+  const isPlain = (code: string) => {
+    try {
+      return new AppError(code).status === 400 && code !== 'REQUEST_INVALID';
+    } catch {
+      return false;
+    }
+  };
+  const codesOf030 = 52;
+  assert.equal(Object.keys(errorCatalog).filter((code) => !isPlain(code)).length, codesOf030);
+  assert.equal(mayPassOnRetry(new AppError('OVERLOADED', { status: 503 })), false);
+  assert.equal(isOwnError(new AppError('BUDGET_EXCEEDED'), 'BUDGET_EXCEEDED'), false);
 });

@@ -33,10 +33,26 @@ const SHARED_CODES: ReadonlySet<ErrorCode> = new Set([
   'DUPLICATE_KEY',
   'LOGIN_FAILED',
   'TOO_MANY_ATTEMPTS',
-  // Applications for releases up to 0.3.0 were free to use these codes.
+]);
+
+/**
+ * Applications for releases up to 0.3.0 were free to use these codes, so in an `AppError` they have no built-in meaning.
+ * Every new built-in code belongs here.
+ */
+const NEWER_CODES: ReadonlySet<string> = new Set<ErrorCode>([
+  'BUDGET_EXCEEDED',
   'DISK_FULL',
   'OVERLOADED',
 ]);
+
+function isBuiltIn(code: string): code is ErrorCode {
+  return isErrorCode(code) && !NEWER_CODES.has(code);
+}
+
+/** Whether Tonearm itself raised this error, and not an application that uses the same code. */
+export function isOwnError(error: unknown, code: ErrorCode): error is ClusterError {
+  return error instanceof ClusterError && error.code === code && !(error instanceof AppError);
+}
 
 /**
  * `ClusterError`, with a type that omits the property `code`. An `AppError` may have any string as its code, but
@@ -57,7 +73,7 @@ export class AppError<Code extends string = string> extends WithAnyCode {
   readonly status: number;
 
   constructor(code: Code, options: AppErrorOptions = {}) {
-    const status = options.status ?? (isErrorCode(code) ? new ClusterError(code).status : 400);
+    const status = options.status ?? (isBuiltIn(code) ? new ClusterError(code).status : 400);
     const problem = problemOf(code, status);
     if (problem !== undefined) throw new TypeError(`AppError ${JSON.stringify(code)}: ${problem}`);
     const { message = code, field, details, cause } = options;
@@ -94,7 +110,7 @@ export function receivedAppError(
 function problemOf(code: unknown, status: number): string | undefined {
   if (typeof code !== 'string' || !CODE.test(code))
     return 'a code starts with a letter, and has at most 128 letters, digits, "_", "-", "." and ":".';
-  if (isErrorCode(code) && !SHARED_CODES.has(code))
+  if (isBuiltIn(code) && !SHARED_CODES.has(code))
     return 'Tonearm uses this code to report the state of the cluster. Choose another one.';
   if (!Number.isInteger(status) || status < 400 || status > 599)
     return `status must be an integer from 400 to 599, but is ${status}.`;

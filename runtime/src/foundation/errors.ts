@@ -333,7 +333,8 @@ export class ClusterError extends Error {
  */
 export function mayPassOnRetry(error: unknown): error is ClusterError {
   if (!(error instanceof ClusterError) || !isErrorCode(error.code)) return false;
-  // The check above excludes an application's own error codes, because for them 503 does not mean "nothing applied".
+  // For an application's own error, neither its code nor 503 means "nothing applied".
+  if ((error as Error).name === 'AppError') return false;
   return catalog[error.code].status === 503 || error.code === 'SCHEMA_MISSING';
 }
 

@@ -1,5 +1,7 @@
 /** Gives each run of a function its limits, runs it under them, and reports the functions that reach or near them. */
+
 import type { Issue } from '../contract/instance-status.ts';
+import { isOwnError } from '../foundation/app-error.ts';
 import { type Budget, MIB, showBytes } from '../foundation/budget.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError } from '../foundation/errors.ts';
@@ -167,7 +169,7 @@ const NO_BUDGET: Budget = {};
 const UNSTARTED = new CallMeter();
 
 export function isBudgetExceeded(error: unknown): error is ClusterError {
-  return error instanceof ClusterError && error.code === 'BUDGET_EXCEEDED';
+  return isOwnError(error, 'BUDGET_EXCEEDED');
 }
 
 function suspected(fn: string, victim: string): ClusterError {

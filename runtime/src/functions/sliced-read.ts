@@ -6,6 +6,7 @@
  * of its first bucket, so it waits in the storage's queue, and follows failovers and moves. The storage reads those of
  * the listed buckets that it has, and says which. The others are listed again, so each bucket is read exactly once.
  */
+import { isOwnError } from '../foundation/app-error.ts';
 import type { Clock } from '../foundation/clock.ts';
 import { ClusterError, type ErrorCode } from '../foundation/errors.ts';
 import { requireBuckets } from '../sharding/buckets/bucket-call.ts';
@@ -20,7 +21,7 @@ const PARTS_MIB_MAX = 32;
 
 /** A slice that is sent this close to the deadline can fail for lack of time alone, with one of these codes. */
 const LAST_SLICE_MS = 250;
-const OF_TIME: ReadonlySet<ErrorCode> = new Set(['NO_LEADER', 'OVERLOADED', 'BUCKET_MOVING']);
+const OF_TIME: readonly ErrorCode[] = ['NO_LEADER', 'OVERLOADED', 'BUCKET_MOVING'];
 
 export interface SlicedReadOptions {
   readonly router: Pick<
@@ -104,7 +105,7 @@ export class SlicedRead {
       return this.#hasMetUnsliced ? null : this.#keep(sliceReplySchema.parse(reply));
     } catch (error) {
       this.#hasFailed = true;
-      const isOfTime = error instanceof ClusterError && OF_TIME.has(error.code);
+      const isOfTime = OF_TIME.some((code) => isOwnError(error, code));
       throw isOfTime && timeoutMs < LAST_SLICE_MS ? this.#outOfTime(error) : error;
     }
   }

@@ -1,5 +1,5 @@
 /** Describes whatever a handler has thrown, in a bounded size. */
-import { AppError } from '../../foundation/app-error.ts';
+import { AppError, isOwnError } from '../../foundation/app-error.ts';
 import { ClusterError } from '../../foundation/errors.ts';
 
 export interface Failure {
@@ -44,7 +44,7 @@ export function failureOf(thrown: unknown, scrub = (text: string): string => tex
 
 /** Returns whether the code of that name has blocked its instance, or filled its memory, until it was stopped. */
 export function wasStopped(thrown: unknown, name: string): boolean {
-  if (!(thrown instanceof ClusterError) || thrown.code !== 'BUDGET_EXCEEDED') return false;
+  if (!isOwnError(thrown, 'BUDGET_EXCEEDED')) return false;
   const { fn, limit } = thrown.details ?? {};
   return fn === name && (limit === 'timeMs' || limit === 'memoryBytes' || limit === 'process');
 }

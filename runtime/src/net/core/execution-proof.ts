@@ -6,7 +6,7 @@
  * after it has written. The proof is therefore added when a call is rejected before its function starts, and is
  * stripped from any error that leaves a function.
  */
-import { AppError } from '../../foundation/app-error.ts';
+import { AppError, isOwnError } from '../../foundation/app-error.ts';
 import { ClusterError, type ErrorCode } from '../../foundation/errors.ts';
 
 const PROOF = 'executed';
@@ -57,7 +57,7 @@ export function isNotExecuted(error: ClusterError): boolean {
 
 /** Returns whether a storage has shed the call. Sending it again at once would only add to the load. */
 export function isOverloaded(error: ClusterError): boolean {
-  return error.code === 'OVERLOADED' && !(error instanceof AppError);
+  return isOwnError(error, 'OVERLOADED');
 }
 
 /** Returns the current leader as named in a peer's rejection. The caller may not have learned of that leader yet. */

@@ -56,6 +56,6 @@ export function overloaded(
   // A router up to version 0.3.0 would report the unknown code as INTERNAL, and would keep resending a call that is
   // marked as not executed. It passes an application's error on unchanged.
   if (call.timeoutMs === undefined)
-    return new AppError('OVERLOADED', { message, details: { retryAfter } });
+    return new AppError('OVERLOADED', { status: 503, message, details: { retryAfter } });
   return new ClusterError('OVERLOADED', { message, details: { executed: false, retryAfter } });
 }
