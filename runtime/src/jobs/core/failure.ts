@@ -1,6 +1,5 @@
 /** Describes whatever a handler has thrown, in a bounded size. */
 import { AppError, isOwnError } from '../../foundation/app-error.ts';
-import { ClusterError } from '../../foundation/errors.ts';
 
 export interface Failure {
   /** The message, followed by those of its causes. */
