@@ -21,8 +21,8 @@ import { FAULTS, type Fault } from '../support/faults.ts';
 import { LocalCluster } from '../support/local-cluster.ts';
 import { CONFIG_BUSY } from '../support/until-accepted.ts';
 import { despite, eventually, NOT_RUN } from '../support/wait-until.ts';
-import type { PlantedJob, storage } from './fixtures/planted-application.ts';
-import { culpritOf, PLACES, type Place } from './fixtures/planted-culprits.ts';
+import { culpritOf, PLACES, type Place } from './fixtures/planted/culprits.ts';
+import type { PlantedJob, storage } from './fixtures/planted/main.ts';
 
 /** The timeout is far longer than any budget, because test machines are busy. */
 const TIMEOUT_MS = 120_000;
@@ -160,7 +160,7 @@ describe('a cluster with faulty application code', () => {
       bucketCount: 24,
       // A handler is stopped after 9 s of CPU time, which takes far longer on a busy machine.
       fencingTtlSeconds: 60,
-      application: path.join(import.meta.dirname, 'fixtures/planted-application.ts'),
+      application: path.join(import.meta.dirname, 'fixtures/planted/main.ts'),
       environment: {
         PLANTED: planted,
         TONEARM_LOG_LEVEL: 'warn',
