@@ -128,6 +128,12 @@ function begin(run: number): void {
   Atomics.notify(words, WORD.asleep);
 }
 
+/** Tells the watchdog which handler is blocking the event loop outside a guarded run, and how long that may last. */
+export function blameHandler(name: string, endMs: number): void {
+  Atomics.store(words, WORD.handlerEndMs, Number.isFinite(endMs) ? Math.min(endMs, INT32_MAX) : 0);
+  Atomics.store(words, WORD.handler, positionOf(name));
+}
+
 function positionOf(name: string): number {
   const known = positions.get(name);
   if (known !== undefined) return known;

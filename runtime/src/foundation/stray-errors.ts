@@ -9,7 +9,11 @@ import { AssertionError } from './assert.ts';
 import { isOnlyInRuntime } from './call-site.ts';
 
 /** Receives the stray errors of some application code, also after that code has returned. It must not throw. */
-export type StrayErrorOwner = (error: unknown) => void;
+export interface StrayErrorOwner {
+  (error: unknown): void;
+  /** The name of the job or stream handler, if the code is one. */
+  handler?: string;
+}
 
 export type Scope = <T>(code: () => T) => T;
 
@@ -18,6 +22,11 @@ const outsideRequests = AsyncLocalStorage.snapshot();
 
 export function runOwnedBy<T>(owner: StrayErrorOwner, code: () => T): T {
   return owners.run(owner, code);
+}
+
+/** Returns the name of the job or stream handler that has caused the current callback. */
+export function currentHandler(): string | undefined {
+  return owners.getStore()?.handler;
 }
 
 /** Like `runOwnedBy`, but a run allocates nothing, and does not see the other asynchronous contexts of its caller. */

@@ -35,6 +35,10 @@ export const WORD = {
   torn: 12,
   /** It is 1 when the process exits within a run, and 2 once the watchdog has reported that. */
   exiting: 13,
+  /** The position of the name of the handler that blocks the event loop after an `await`, or 0. */
+  handler: 14,
+  /** The CPU time of that stall after which the process is ended, or 0 for never. */
+  handlerEndMs: 15,
 } as const;
 
 export const STOP_REASONS = ['timeMs', 'memoryBytes', 'process'] as const;

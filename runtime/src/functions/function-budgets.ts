@@ -74,12 +74,21 @@ export class FunctionBudgets implements Gauges {
   }
 
   /** Returns the limits of a job or stream handler. The application's limits for functions only ever raise them. */
-  handlerLimits(): RunLimits {
+  handlerLimits(timeoutMs?: number): RunLimits {
     const { timeMs = 0, memoryBytes = 0 } = this.#options.budget ?? NO_BUDGET;
     return {
-      timeMs: Math.max(timeMs, this.#defaultMs(undefined)),
+      timeMs: Math.max(timeMs, this.#defaultMs(timeoutMs)),
       memoryBytes: Math.max(memoryBytes, RUN_MEMORY_BYTES),
     };
+  }
+
+  /**
+   * Returns how long a handler may block the instance where it cannot be stopped. Another instance has long taken over by
+   * then, so ending the process loses nothing. Without a successor there is no limit.
+   */
+  handlerEndMs(): number {
+    const stallMs = this.#options.stallMs?.() ?? Number.POSITIVE_INFINITY;
+    return Math.max(2 * stallMs, this.#options.budget?.timeMs ?? 0);
   }
 
   start(fn: string, limits: Required<Budget>, engine: MeteredRun['engine']): BudgetedRun {

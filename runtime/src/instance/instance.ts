@@ -453,6 +453,7 @@ export class Instance {
       logger: this.#logger,
       logFields: logLevel === 'silent' ? undefined : logFields,
       limits: () => this.#budgets.handlerLimits(),
+      handlerEndMs: () => this.#budgets.handlerEndMs(),
       audience: () => this.#stalls.audience(),
     });
   }

@@ -213,7 +213,7 @@ export class RoleServices {
       callHere: (call) => this.#callHere(call),
       functionRouter: this.functions,
       functionStorage: functions,
-      handlerLimits: () => options.budgets.handlerLimits(),
+      handlerLimits: (timeoutMs) => options.budgets.handlerLimits(timeoutMs),
       isSupported: options.supportsJobs,
       patchConfig: (patch, by) => options.config().patch(patch, by),
       hasOlderRuntime: options.hasRuntimeWithoutJobs,

@@ -165,7 +165,7 @@ export class JobAttempts {
       await runHandler({
         clock: this.#host.clock,
         name: `job "${name}"`,
-        limits: this.#host.handlerLimits(),
+        limits: this.#host.handlerLimits(definition.timeoutMs ?? TIMEOUT_MS),
         signal,
         handler: (own) => {
           const info: JobAttempt = { id, attempt, enqueuedAt, signal: own };

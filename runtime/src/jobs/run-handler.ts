@@ -32,6 +32,7 @@ export async function runHandler(run: HandlerRun): Promise<void> {
     fail(error);
     abort.abort(error);
   };
+  owner.handler = name;
   // The signal's listeners are the handler's code too.
   signal.addEventListener('abort', () => runOwnedBy(owner, () => abort.abort(signal.reason)));
   const call = async (): Promise<void> => {

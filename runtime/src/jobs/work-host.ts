@@ -20,7 +20,7 @@ export interface WorkHost {
   readonly logger: Logger;
   readonly isolation: Isolation;
   /** The limits on the part of a handler before its first `await`. Undefined means the defaults. */
-  readonly handlerLimits: () => RunLimits | undefined;
+  readonly handlerLimits: (timeoutMs: number | undefined) => RunLimits | undefined;
   readonly roles: () => Pick<
     RoleHost,
     'definitions' | 'isEnabled' | 'contextOf' | 'appliedAsLeader'

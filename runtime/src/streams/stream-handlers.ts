@@ -180,7 +180,7 @@ export class StreamHandlers {
       const handlerRun = {
         clock,
         name: label,
-        limits: handlerLimits(),
+        limits: handlerLimits(timeoutMs),
         handler,
         signal,
         onLateError,

@@ -17,14 +17,6 @@ import type { PlantedJob, storage } from '../fixtures/planted/main.ts';
 const LIMIT_MS = 600_000;
 const ROLE = 'app.roles.storage';
 
-/** By default, Kubernetes takes two minutes to restart an instance that hangs. */
-const podTemplate = {
-  spec: {
-    terminationGracePeriodSeconds: 30,
-    containers: [{ name: 'instance', livenessProbe: { periodSeconds: 2, failureThreshold: 3 } }],
-  },
-};
-
 describe('a handler with a fault that cannot be stopped', () => {
   const application = path.resolve(import.meta.dirname, '../fixtures/planted');
   const cluster = new RunningCluster({ application, provider: 'stateboard', timeoutMs: LIMIT_MS });
@@ -51,7 +43,7 @@ describe('a handler with a fault that cannot be stopped', () => {
     const volume = { size: '1Gi' };
     const replicaSets = [
       { name: 'router', initialReplicas: 1, roles: ['failover-coordinator', 'app.roles.api'] },
-      { name: 'storage', initialReplicas: 2, roles: [ROLE], resources, volume, podTemplate },
+      { name: 'storage', initialReplicas: 2, roles: [ROLE], resources, volume },
     ];
     await cluster.serve({
       apiVersion: API_VERSION,

@@ -78,6 +78,9 @@ export function watch(): void {
   const textAt = (bytes: Uint8Array, start: number): string =>
     Buffer.from(bytes.slice(start, bytes.indexOf(0, start))).toString();
 
+  const runningName = (): string =>
+    textAt(data.names, word(word(at.run) === 0 ? at.handler : at.name));
+
   /** A failure to report must not end the watch. */
   function attempt(work: () => unknown): void {
     try {
@@ -138,14 +141,27 @@ export function watch(): void {
     Atomics.wait(pause, 0, 0, 2);
   }
 
+  function endProcess(): void {
+    log(
+      'error',
+      { running: runningName() },
+      'the instance ends, because its code cannot be stopped',
+    );
+    process.kill(process.pid, 'SIGKILL');
+  }
+
+  /** After an `await`, a handler cannot be stopped. A restart lets this instance take over again if its successor hangs too. */
+  function isHandlerEndless(sinceBeat: Span): boolean {
+    const endMs =
+      word(at.handler) === 0 || sinceBeat.isLocated !== true ? 0 : word(at.handlerEndMs);
+    return endMs > 0 && sinceBeat.cpuMs > endMs;
+  }
+
   function stop(span: Span): void {
     const isRunning = (): boolean => word(at.run) === span.id;
     if (word(at.condemned) !== span.id) condemned = undefined;
-    else if (span.cpuMs - (span.condemnedAtMs ?? 0) > GIVE_UP_MS) {
-      const running = textAt(data.names, word(at.name));
-      log('error', { running }, 'the instance ends, because its code cannot be stopped');
-      process.kill(process.pid, 'SIGKILL');
-    } else if (span.isSignalled === true) return;
+    else if (span.cpuMs - (span.condemnedAtMs ?? 0) > GIVE_UP_MS) endProcess();
+    else if (span.isSignalled === true) return;
     else if (!isRunning()) {
       condemned = undefined;
       Atomics.store(words, at.condemned, 0);
@@ -192,7 +208,7 @@ export function watch(): void {
 
   /** Reports a stall. With `run`, a single run is to blame for it. */
   function publish(run: Span | undefined): void {
-    const name = word(at.run) === 0 ? '' : textAt(data.names, word(at.name));
+    const name = runningName();
     const fingerprint = run !== undefined && word(at.limitMs) !== 0 ? word(at.fingerprint) : null;
     if (run !== undefined && word(at.run) !== run.id) return;
     const stall = { name, place: textAt(data.place, 0), fingerprint };
@@ -207,6 +223,7 @@ export function watch(): void {
   function retract(): void {
     if (noted !== '') attempt(() => fs.unlinkSync(data.noteFile));
     data.place[0] = 0;
+    Atomics.store(words, at.handler, 0);
     [noted, loggedPlace] = ['', ''];
     if (endsLeft === 0) return;
     endsLeft--;
@@ -216,7 +233,7 @@ export function watch(): void {
   function logStall(span: Span): void {
     const place = textAt(data.place, 0);
     if (span.isLogged !== true || place !== loggedPlace) {
-      const running = word(at.run) === 0 ? undefined : textAt(data.names, word(at.name));
+      const running = runningName() || undefined;
       const fields = { running, at: place || undefined, ms: Math.round(tickMs - span.seenMs) };
       log('warn', fields, 'the event loop is blocked');
     }
@@ -264,6 +281,7 @@ export function watch(): void {
     loop = spanOf(word(at.heartbeat), loop);
     if (tickMs - loop.seenMs > IDLE_AFTER_MS) measure(loop, stepMs);
     report(run, loop);
+    if (isHandlerEndless(loop)) endProcess();
     if (!isExiting) return;
     Atomics.store(words, at.exiting, 2);
     Atomics.notify(words, at.exiting);

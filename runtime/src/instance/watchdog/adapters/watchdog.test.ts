@@ -21,6 +21,8 @@ function start(t: TestContext, program: string) {
     import { setTimeout as sleep } from 'node:timers/promises';
     import { createLogger } from ${source('../../../foundation/logger.ts')};
     import { keepGuard, runGuarded, runNamed } from ${source('../../../foundation/running-code.ts')};
+    import { runHandler } from ${source('../../../jobs/run-handler.ts')};
+    import { systemClock } from ${source('../../../foundation/clock.ts')};
     import { markCritical, WORD, watchWords } from ${source('../../../foundation/watch-words.ts')};
     import { MemoryEngine } from ${source('../../../storage/core/memory/memory-engine.ts')};
     import { startWatchdog } from ${source('./watchdog.ts')};
@@ -32,7 +34,7 @@ function start(t: TestContext, program: string) {
     process.on('SIGINT', () => say({ result: 'SIGINT' }));
     startWatchdog({
       workdir: ${JSON.stringify(workdir)}, memoryLimitBytes: Infinity, logger: createLogger({ level: 'info' }), logFields: {},
-      limits: () => ({ timeMs: 50, memoryBytes: 2e9 }), audience: () => undefined,
+      limits: () => ({ timeMs: 50, memoryBytes: 2e9 }), audience: () => undefined, handlerEndMs: () => 2000,
     });
     while (Atomics.load(watchWords, WORD.armed) === 0) await sleep(5);
     ${program}`;
@@ -137,6 +139,17 @@ describe('the watchdog', { concurrency: true }, () => {
     await exited;
     assert.equal(takeLastStall(workdir)?.name, 'route GET /slow');
     assert.equal(takeLastStall(workdir), undefined);
+  });
+
+  it('ends the process if a handler loops after an await, and names the handler', async (t) => {
+    const { exited, workdir, next } = start(
+      t,
+      `const handler = async () => { await sleep(1); for (;;); };
+      await runHandler({ clock: systemClock, name: 'job "spin"', handler, signal: new AbortController().signal });`,
+    );
+    assert.equal((await next('running'))['running'], 'job "spin"');
+    assert.deepEqual(await exited, [null, 'SIGKILL']);
+    assert.equal(takeLastStall(workdir)?.name, 'job "spin"');
   });
 
   it('records the call in which the process exits', async (t) => {

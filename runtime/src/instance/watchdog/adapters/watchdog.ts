@@ -9,9 +9,15 @@ import { MessageChannel } from 'node:worker_threads';
 import { BLAMELESS_BYTES, CEILING_SHARE } from '../../../foundation/budget.ts';
 import { collectSoon } from '../../../foundation/collect-soon.ts';
 import type { LogFields, Logger } from '../../../foundation/logger.ts';
-import { installGuard, type RunLimits, runNames } from '../../../foundation/running-code.ts';
+import {
+  blameHandler,
+  installGuard,
+  type RunLimits,
+  runNames,
+} from '../../../foundation/running-code.ts';
 import { collectNow } from '../../../foundation/shrink-heap.ts';
 import { startSmallThread } from '../../../foundation/small-thread.ts';
+import { currentHandler } from '../../../foundation/stray-errors.ts';
 import { WORD, watchWords as words } from '../../../foundation/watch-words.ts';
 import { type Audience, type Stall, stallSchema } from '../../../membership/stall-notices.ts';
 import { markCriticalSections } from '../critical-sections.ts';
@@ -25,6 +31,8 @@ export interface WatchdogOptions {
   readonly logFields: LogFields | undefined;
   /** The limits of a job or stream handler. */
   readonly limits: () => RunLimits;
+  /** Returns how long a handler may compute after an `await` before the process is ended, or Infinity. */
+  readonly handlerEndMs: () => number;
   readonly audience: () => Audience | undefined;
 }
 
@@ -71,7 +79,9 @@ export function startWatchdog(options: WatchdogOptions): void {
     logFields: options.logFields,
   };
   const interrupted = (): void => void process.emit('SIGINT', 'SIGINT');
-  Object.defineProperty(globalThis, LOCATE, { value: () => writePlace(place) });
+  Object.defineProperty(globalThis, LOCATE, {
+    value: () => writePlace(place, options.handlerEndMs),
+  });
   if (!process.execArgv.includes(KEEP_INTERRUPTS)) setFlagsFromString(KEEP_INTERRUPTS);
   markCriticalSections();
   installGuard({
@@ -119,7 +129,7 @@ function reportExitWithinRun(): void {
 }
 
 /** Records the innermost frames of the application. It runs on top of the stalled code, and must not disturb it. */
-function writePlace(place: Uint8Array): void {
+function writePlace(place: Uint8Array, handlerEndMs: () => number): void {
   const { stackTraceLimit } = Error;
   Error.stackTraceLimit = 50;
   const { stack = '' } = new Error('the stalled code');
@@ -132,6 +142,9 @@ function writePlace(place: Uint8Array): void {
   const own = frames.filter(
     (frame) => !frame.includes(RUNTIME_URL.pathname) && !frame.includes('/node_modules/'),
   );
+  // The runtime's own background work can inherit a handler's context, but has no frames of the application.
+  const handler = own.length > 0 ? currentHandler() : undefined;
+  if (handler !== undefined) blameHandler(handler, handlerEndMs());
   const text = (own.length > 0 ? own : frames).slice(0, 2).join(', called by ');
   const bytes = new TextEncoder().encode(text).subarray(0, place.length - 1);
   // The first byte is written last, so that the thread never reads half a text.
