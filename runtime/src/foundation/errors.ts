@@ -234,7 +234,7 @@ const catalog = {
   BUDGET_EXCEEDED: {
     status: 500,
     message: 'A function exceeded its budget of time, writes or memory.',
-    hint: 'The transaction was rolled back, and a retry would fail too. The message names the function and the limit. Correct the function, split its work, or raise its `budget`.',
+    hint: 'The transaction was rolled back, and a retry would fail too. The message names the function and the limit. Correct the function, split its work, or raise its `budget`. A time limit beyond the default also needs a longer `fencing_ttl`, or the run causes a failover.',
   },
   ANSWER_NOT_SENT: {
     status: 500,

@@ -154,13 +154,21 @@ export class FunctionBudgets implements Gauges {
     if (cpuMs > warnMs)
       this.#note(
         fn,
-        `${fn} blocked the instance for ${Math.round(cpuMs)} ms, and is stopped at ${Math.round(limits.timeMs)} ms. Split its work into several calls.`,
+        `${fn} blocked the instance for ${Math.round(cpuMs)} ms${this.#outlook(limits.timeMs)}`,
       );
     else if (meter.writtenBytes > Math.min(WARN_WRITTEN_BYTES, limits.writtenBytes / 2))
       this.#note(
         fn,
         `${fn} wrote ${showBytes(meter.writtenBytes)} in one transaction, and is stopped if it outgrows its budget or the memory of the instance. Write the rows in several calls.`,
       );
+  }
+
+  /** Ends the warning about a slow run with what happens to a slower one. */
+  #outlook(limitMs: number): string {
+    const stallMs = this.#options.stallMs?.() ?? Number.POSITIVE_INFINITY;
+    if (limitMs <= stallMs)
+      return `, and is stopped at ${Math.round(limitMs)} ms. Split its work into several calls.`;
+    return `. Its budget allows ${Math.round(limitMs)} ms, but beyond ${Math.round(stallMs)} ms another instance may take over. Split its work into several calls, or raise fencing_ttl (failover_timeout outside mode stateful).`;
   }
 
   #note(fn: string, message: string): void {

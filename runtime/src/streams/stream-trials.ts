@@ -93,6 +93,8 @@ export class StreamTrials {
   /** Ends a batch whose handler had to be stopped. That counts as a loss, because each retry would block the leader again. */
   async stopped(batch: StoredBatch): Promise<void> {
     this.#storage.release(batch.receipt);
+    // If the stall has cost the lease, the write fails. A later term of this process must then count the mark as a loss.
+    this.#marked.delete(batch.receipt.name);
     await this.#change(batch.receipt.name, (trial) => lost(started(trial, batch)));
   }
 

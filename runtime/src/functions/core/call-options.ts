@@ -47,9 +47,15 @@ const UNKNOWN = 'may or may not have been applied';
 /** Builds the OUTCOME_UNKNOWN error for a mutation that may have run, but whose outcome the caller never received. */
 export function mutationUnknown(fn: string, cause: unknown): ClusterError {
   if (cause instanceof ClusterError && cause.message.startsWith(`${fn} ${UNKNOWN}`)) return cause;
-  const reason = cause instanceof Error ? cause.message : String(cause);
+  const reason = withoutAssurances(cause instanceof Error ? cause.message : String(cause));
   return new ClusterError('OUTCOME_UNKNOWN', {
     message: `${fn} ${UNKNOWN}. Repeat it only if the call had an idempotency key, with the same key. The last attempt ended with: "${reason}"`,
     cause,
   });
+}
+
+/** The error of the last attempt may say that nothing was written and advise a retry. That holds only for that attempt. */
+function withoutAssurances(message: string): string {
+  const [first = ''] = message.split(/(?<=\.) (?=[A-Z])/, 1);
+  return first.replace(/^Nothing was written or read within [\d.]+ ms: /, '');
 }

@@ -319,7 +319,7 @@ export class PeerConnection implements ByteSession {
       this.#close(
         isGreeted
           ? 'it did not accept the connection in time'
-          : 'it sent no greeting in time; is this a binary port (iproto)?',
+          : 'it sent no greeting in time, so it is blocked, or this is not a binary port (iproto)',
       );
       return;
     }

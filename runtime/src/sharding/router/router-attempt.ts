@@ -102,7 +102,7 @@ export function notDone(
   // A missing role may need an administrator's action first, so a retry is not suggested.
   const advice = code === 'ROLE_UNKNOWN' ? '' : retry;
   return new ClusterError(OWN_CODES.has(code) ? code : 'NO_LEADER', {
-    message: `Nothing was written or read within ${timeoutMs} ms: ${reason.replace(/\.$/, '')}.${advice}`,
+    message: `Nothing was written or read within ${Math.round(timeoutMs)} ms: ${reason.replace(/\.$/, '')}.${advice}`,
   });
 }
 
@@ -127,6 +127,6 @@ export function refuseLost(
   const why = routes.whyLost(group, bucketIds);
   if (why === undefined) return;
   throw new ClusterError('NO_ROUTE_TO_BUCKET', {
-    message: `Nothing was written or read within ${timeoutMs} ms: ${why}`,
+    message: `Nothing was written or read within ${Math.round(timeoutMs)} ms: ${why}`,
   });
 }
