@@ -207,6 +207,30 @@ it('ends a job and holds back a stream whose handlers keep being stopped', async
   assert.deepEqual(states, ['dead', 'dead']);
 });
 
+it('holds back a stream although each stop of its handler has cost the lease', async (t) => {
+  let runs = 0;
+  const feed = stream({
+    ...{ name: 'feed', spaces: [notes], from: 'now' },
+    run: () => {
+      runs += 1;
+      const { storage } = set().leader;
+      t.mock.method(storage, 'write', () => Promise.reject(new ClusterError('NO_LEADER')), {
+        times: 1,
+      });
+      throw budgetExceeded('stream "feed"', 'timeMs', 1000);
+    },
+  });
+  const add = mutation({ by: () => KEY, run: (tx) => tx(notes).insert({ key: KEY, text: 'a' }) });
+  const role = defineRole({ name: 'app', spaces: [notes], streams: [feed], functions: { add } });
+  using world = await new JobWorld(role).start();
+  const set = () => world.ownerOf(bucketIdStrCrc32(KEY, BUCKETS));
+  await world.mutate('add', undefined);
+  await world.clock.advance(10);
+  await set().failOver();
+  await world.clock.advance(10 * MINUTE_MS);
+  assert.equal(runs, 3);
+});
+
 describe('a job is not charged', () => {
   it('for any number of orderly stops, although it ignores its signal', async () => {
     using scene = await new Scene().start();
