@@ -7,6 +7,8 @@ import { RoleFunctions } from '../client/role-functions.ts';
 import { ClusterError, type ErrorCode } from '../foundation/errors.ts';
 import { mutation } from '../roles/api/define-function.ts';
 import { defineRole } from '../roles/api/define-role.ts';
+import { defineSpace } from '../roles/api/define-space.ts';
+import type { RoleContext } from '../roles/api/role-context.ts';
 import { SeededRandom } from '../testing/seeded-random.ts';
 import { startRole } from '../testing/start-role.ts';
 import { FunctionRouter } from './function-router.ts';
@@ -15,8 +17,25 @@ const cell = new Int32Array(new SharedArrayBuffer(4));
 const ran: number[] = [];
 const shed: number[] = [];
 
+const marks = defineSpace({
+  name: 'mark',
+  fields: { id: 'unsigned' },
+  primaryKey: ['id'],
+  shardingKey: ['id'],
+});
+const ranByCallrw: number[] = [];
+let own: RoleContext;
+
 const slow = defineRole({
   name: 'app.slow',
+  dependencies: ['crud-router', 'crud-storage'],
+  spaces: [marks],
+  rpc: {
+    block(_context, id: number) {
+      ranByCallrw.push(id);
+      Atomics.wait(cell, 0, 0, 20);
+    },
+  },
   functions: {
     work: mutation({
       input: z.int(),
@@ -28,6 +47,7 @@ const slow = defineRole({
     }),
   },
   init(context) {
+    own = context;
     const flood = async (): Promise<object> => {
       const outcomes = await Promise.allSettled(
         ids(100).map((id) => context.call(slow).work(id, { timeoutMs: 200 })),
@@ -64,6 +84,21 @@ describe('an overloaded storage', () => {
     assert.ok(shed.length >= 90 && shed.every((id) => !ran.includes(id)), `${ran.join()} ran`);
     const metrics = await (await fetch(`${role.url}/metrics`)).text();
     assert.match(metrics, /^tonearm_call_queue_rejected_total\{.*reason="deadline".*\} [1-9]/m);
+  });
+
+  it('sheds a flood of callrw without running it, and serves crud meanwhile', async () => {
+    const flood = Promise.allSettled(
+      ids(200).map((id) => own.vshard.callrw(1, 'app.slow.block', [id], { timeoutMs: 2000 })),
+    );
+    const rows = own.crud.space(marks);
+    await Promise.all(ids(20).map((id) => rows.insert({ id }, { timeoutMs: 60_000 })));
+    const outcomes = await flood;
+    const rejected = ids(200).filter(
+      (id) => (outcomes[id] as { reason?: ClusterError }).reason?.code === 'OVERLOADED',
+    );
+
+    assert.ok(rejected.length > 0 && rejected.every((id) => !ranByCallrw.includes(id)));
+    assert.equal(await rows.count(), 20);
   });
 });
 
