@@ -37,8 +37,21 @@ export class Ballast {
     this.#workload = workload;
   }
 
-  /** Writes chunks until one is rejected for lack of memory, and returns that error. */
+  /**
+   * Writes chunks until one is rejected for lack of memory, and returns that error. An error that advises a retry, because
+   * freed memory is being compacted, is followed.
+   */
   async fillUp(): Promise<ClusterError> {
+    let error = await this.#writeUntilRejected();
+    const isFull = async (): Promise<boolean> => {
+      if (error.message.includes('retry')) error = await this.#writeUntilRejected();
+      return !error.message.includes('retry');
+    };
+    await waitUntil('the end of the compaction of a full memory', isFull, STATUS_LAG_MS, 200);
+    return error;
+  }
+
+  async #writeUntilRejected(): Promise<ClusterError> {
     const chunks = this.#newChunks(await this.#list());
     const error = await inParallel(chunks, (chunk) => this.#write('putChunk', chunk)).catch(
       (thrown: unknown) => thrown,
