@@ -210,7 +210,7 @@ export class DeclaredSpaces {
     if (begun?.state === 'failed' && begun.name === this.#failedHere)
       return `Migration "${begun.name}" failed, so the stored spaces are not as this code declares them.`;
     if (begun !== undefined) return undefined;
-    const spaces = await this.#rehearse(state, pending);
+    const spaces = (await this.#rehearse(state, pending))?.spaces;
     return spaces && explain({ ...state, spaces }, pending);
   }
 

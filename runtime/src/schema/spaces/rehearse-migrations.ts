@@ -8,9 +8,10 @@
 import type { Clock } from '../../foundation/clock.ts';
 import { silentLogger } from '../../foundation/logger.ts';
 import { within } from '../../foundation/within.ts';
-import type { Migration, MigrationContext } from '../../roles/api/define-migration.ts';
-import type { Space } from '../../roles/api/role-context.ts';
+import type { Migration, MigrationContext, RemakeRow } from '../../roles/api/define-migration.ts';
+import type { Space, SpaceDefinition } from '../../roles/api/role-context.ts';
 import { withFields } from '../../storage/core/spaces/altered-format.ts';
+import type { RowStep } from '../migrations/core/memory-fit.ts';
 import { named } from './core/compare-shapes.ts';
 import { type SpaceOptions, type SpaceShape, wantedShape } from './core/space-shape.ts';
 
@@ -21,12 +22,24 @@ export interface RehearsalOptions {
   readonly clock: Clock;
 }
 
-/** Returns the resulting space definitions, or undefined if a migration reads rows, fails or takes too long. */
+/** A `remake` step also has the arguments that the migration passed to `remakeSpace`. */
+export type RehearsedStep = RowStep & {
+  readonly given?: { readonly definition: SpaceDefinition; readonly remake: RemakeRow };
+};
+
+export interface Rehearsal {
+  /** The definitions after the migrations. */
+  readonly spaces: readonly SpaceShape[];
+  /** The steps that remake, rename or drop an existing space, drop an index of it or change its rows, in order. */
+  readonly steps: readonly RehearsedStep[];
+}
+
+/** Returns undefined if a migration reads rows, fails or takes too long. */
 export async function rehearseMigrations(
   spaces: readonly SpaceShape[],
   migrations: readonly Migration[],
   { instance, clock }: RehearsalOptions,
-): Promise<readonly SpaceShape[] | undefined> {
+): Promise<Rehearsal | undefined> {
   const shapes = new Map(spaces.map((shape) => [shape.name, shape]));
   const abort = new AbortController();
   const { signal } = abort;
@@ -51,13 +64,48 @@ export async function rehearseMigrations(
     ...{ instance, signal, logger: silentLogger, space: () => space },
     ...{ changeRows: nothing, progress: nothing, saveProgress: nothing },
   };
+  const steps: RehearsedStep[] = [];
   const runAll = async (): Promise<void> => {
-    for (const migration of migrations) if (!signal.aborted) await migration.up(context);
+    for (const migration of migrations)
+      if (!signal.aborted) await migration.up(noting(context, migration.name, { shapes, steps }));
   };
   const hasEnded = await within(clock, REHEARSAL_LIMIT_MS, runAll()).catch(() => false);
   const isKnown = hasEnded && !signal.aborted;
   abort.abort(new Error('the rehearsal is over'));
-  return isKnown ? [...shapes.values()] : undefined;
+  return isKnown ? { spaces: [...shapes.values()], steps } : undefined;
+}
+
+/** Returns a context that also appends the steps on existing spaces to `steps`. */
+function noting(
+  context: MigrationContext,
+  migration: string,
+  { shapes, steps }: { readonly shapes: Map<string, SpaceShape>; readonly steps: RehearsedStep[] },
+): MigrationContext {
+  const note = (step: RehearsedStep): void => {
+    if (shapes.has(step.space)) steps.push(step);
+  };
+  return {
+    ...context,
+    changeRows: async (space) => note({ kind: 'change-rows', migration, space }),
+    dropIndex(space, index) {
+      note({ kind: 'drop-index', migration, space });
+      return context.dropIndex(space, index);
+    },
+    dropSpace(space) {
+      note({ kind: 'drop', migration, space });
+      return context.dropSpace(space);
+    },
+    renameSpace(space, to) {
+      note({ kind: 'rename', migration, space, to });
+      return context.renameSpace(space, to);
+    },
+    async remakeSpace(definition, remake) {
+      await context.remakeSpace(definition, remake);
+      const space = definition.name;
+      const shape = shapes.get(space);
+      if (shape) note({ kind: 'remake', migration, space, shape, given: { definition, remake } });
+    },
+  };
 }
 
 type SchemaSteps = Pick<

@@ -345,6 +345,13 @@ export class Arena {
   }
 }
 
+/** Returns the memory that a tuple of this size takes. */
+export function blockBytes(tupleBytes: number): number {
+  const units = unitsFor(tupleBytes);
+  if (units > PAGE_UNITS) return largePageBytes(units);
+  return (classUnits[classOfUnits[units] as number] as number) << UNIT_BITS;
+}
+
 function unitsFor(tupleBytes: number): number {
   return (tupleBytes + BLOCK_HEADER + 15) >>> UNIT_BITS;
 }

@@ -12,6 +12,11 @@ import { ClusterError } from '../../../foundation/errors.ts';
 /** 1/32 of the limit is reserved for allocations that do not check the budget. */
 const RESERVE_PART = 32;
 
+/** Returns how much of a limit writes may fill. */
+export function writableBytes(limitBytes: number): number {
+  return limitBytes - limitBytes / RESERVE_PART;
+}
+
 export class MemoryBudget {
   readonly limitBytes: number;
   /** Called after each `discard`, which reports that the engine has stopped using some buffers. */
@@ -25,7 +30,7 @@ export class MemoryBudget {
 
   constructor(limitBytes = Number.POSITIVE_INFINITY) {
     this.limitBytes = limitBytes;
-    this.#openBytes = limitBytes - limitBytes / RESERVE_PART;
+    this.#openBytes = writableBytes(limitBytes);
   }
 
   get usedBytes(): number {

@@ -35,6 +35,7 @@ import type { Arena } from './arena.ts';
 import { countHidden } from './bucket-walk.ts';
 import { encodedOperations } from './encoded-operations.ts';
 import { EncodedRows } from './encoded-rows.ts';
+import { engineStats, type SpaceStats } from './engine-stats.ts';
 import type { MemoryIndex } from './indexes/memory-index.ts';
 import { liveMemoryBytes } from './live-memory.ts';
 import type { MemoryRows } from './memory-rows.ts';
@@ -118,6 +119,11 @@ export class MemoryTransaction implements OpenTransaction {
   get memoryUse(): MemoryUse {
     const { memory } = this.#engine;
     return { liveBytes: liveMemoryBytes(this.#engine), limitBytes: memory.budget.limitBytes };
+  }
+
+  /** The sizes of the application's in-memory spaces. */
+  get spaceStats(): readonly SpaceStats[] {
+    return engineStats(this.#engine).spaces;
   }
 
   /** Lets `work` exceed the memory limit a little. This is for transactions that need some memory to free more. */
