@@ -64,7 +64,14 @@ const FIELD_KEYS = keysOf<FieldDeclaration>({
   isBigint: 0,
 });
 const INDEX_KEYS = keysOf<IndexDeclaration>({ name: 0, unique: 0, parts: 0, type: 0, sequence: 0 });
-const PART_KEYS = keysOf<PartOptions>({ field: 0, collation: 0, isNullable: 0, excludeNull: 0 });
+const PART_KEYS = keysOf<PartOptions>({
+  field: 0,
+  path: 0,
+  type: 0,
+  collation: 0,
+  isNullable: 0,
+  excludeNull: 0,
+});
 
 /** Returns one warning per key of `given` that is not in `known`. */
 export function unknownKeys(place: string, given: unknown, known: readonly string[]): string[] {

@@ -31,7 +31,10 @@ export function explainPlan({ format }: SpaceDefinition, plan: SelectPlan): Plan
     key: plan.key,
     filters: plan.filters.map(({ operator, parts, values }) => [
       operator,
-      parts.map(({ field, path = [] }) => nameOf(field) + path.map(stepName).join('')),
+      parts.map(
+        ({ field, path = [] }) =>
+          nameOf(field) + (typeof path === 'string' ? path : path.map(stepName).join('')),
+      ),
       values,
     ]),
     order: plan.order.map(({ field }) => nameOf(field)),

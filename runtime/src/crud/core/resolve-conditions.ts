@@ -237,7 +237,7 @@ function isWhole(value: unknown, type: FieldType): boolean {
   return number >= (type === 'integer' ? -(2n ** 63n) : 0n) && number < 2n ** 64n;
 }
 
-function nameOf(space: SpaceDefinition, part: IndexPart | undefined): string {
+function nameOf(space: SpaceDefinition, part: ComparedPart | undefined): string {
   return space.format[part?.field ?? 0]?.name ?? `[${part?.field}]`;
 }
 

@@ -20,12 +20,13 @@ import {
   kinds,
   locateField,
 } from '../../storage/core/memory/raw-values.ts';
+import { pathOf } from '../../storage/core/spaces/index-paths.ts';
 import type { IndexPart } from '../../storage/core/spaces/space-definition.ts';
 import { encodeKey } from '../../storage/core/spaces/tuple-bytes.ts';
 
-export interface ComparedPart extends IndexPart {
-  /** The path from the field to the nested value that is compared. */
-  readonly path?: readonly PathStep[];
+export interface ComparedPart extends Omit<IndexPart, 'path'> {
+  /** The path from the field to the nested value that is compared. An index part has it as a string. */
+  readonly path?: readonly PathStep[] | string;
 }
 
 export interface RowFilter {
@@ -120,11 +121,12 @@ function partComparison(
   probeAt: number,
 ): (bytes: Uint8Array, at: number) => number {
   const { field, collation, type, path = [] } = part;
+  const steps = typeof path === 'string' ? pathOf({ field, path }).steps : path;
   const kind = type === 'any' ? undefined : kindOf(part);
   const isProbeNil = isNil(probe, probeAt);
   const value = kind === undefined ? decode(probe, probeAt) : null;
   return (bytes, at) => {
-    const position = locateValue(bytes, locateField(bytes, at, field), path);
+    const position = locateValue(bytes, locateField(bytes, at, field), steps);
     if (isProbeNil || isNil(bytes, position)) {
       return Number(isProbeNil) - Number(isNil(bytes, position));
     }

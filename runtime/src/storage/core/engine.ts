@@ -49,8 +49,11 @@ export interface RawRange {
   readonly limit: number;
 }
 
-/** Receives each row as MessagePack. The bytes belong to the engine, so the visitor must copy what it needs. */
-export type RawVisitor = (bytes: Uint8Array, start: number, end: number) => void;
+/**
+ * Receives each row as MessagePack. The bytes belong to the engine, so the visitor must copy what it needs. `item` names
+ * the entry of a multikey index (see `spaces/index-paths.ts`).
+ */
+export type RawVisitor = (bytes: Uint8Array, start: number, end: number, item?: number) => void;
 
 /**
  * Reads the rows of spaces, which are addressed by name. Except in `get`, a key may have fewer parts than its index,

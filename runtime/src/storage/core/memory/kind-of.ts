@@ -17,7 +17,7 @@ const kindOfType: Readonly<Record<string, Kind>> = {
 };
 
 /** Returns the comparison method for the values of an index part. */
-export function kindOf(part: IndexPart): Kind {
+export function kindOf(part: Pick<IndexPart, 'type' | 'collation'>): Kind {
   if (part.collation !== undefined) return kinds.collated;
   const kind = kindOfType[part.type];
   assert(kind !== undefined, `a part of type ${part.type} has an order`);

@@ -27,8 +27,11 @@ export interface StableRange {
 }
 
 export interface RowSink {
-  /** Receives a tuple, which is valid only during the call. It must not use the engine. False ends the scan. */
-  take(bytes: Uint8Array, start: number, size: number): boolean;
+  /**
+   * Receives a tuple, which is valid only during the call. It must not use the engine. False ends the scan. `item` names
+   * the entry of a multikey index (see `spaces/index-paths.ts`).
+   */
+  take(bytes: Uint8Array, start: number, size: number, item?: number): boolean;
 }
 
 interface ScanOwner {

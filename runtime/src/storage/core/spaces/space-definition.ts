@@ -18,6 +18,16 @@ import {
   hasCollation,
   isIndexable,
 } from './field-types.ts';
+import {
+  formatPartPath,
+  hasPaths,
+  isMultikeyPart,
+  type PartPath,
+  parsePartPath,
+  partName,
+  pathOf,
+  splitPartName,
+} from './index-paths.ts';
 
 export interface IndexPart {
   /** The zero-based position of the field in the tuple. */
@@ -28,6 +38,11 @@ export interface IndexPart {
   readonly collation?: Collation;
   /** Omits rows from the index if they have nil in this part. */
   readonly excludeNull?: true;
+  /**
+   * The path from the field to the indexed value, such as `.city` or `[*].sku` (see `index-paths.ts`). `type` and
+   * `isNullable` then describe that value and not the field.
+   */
+  readonly path?: string;
 }
 
 export interface IndexDefinition {
@@ -83,8 +98,18 @@ export interface FieldOptions {
 export interface PartOptions {
   /** The name of a field. */
   readonly field: string;
+  /**
+   * The path to a value inside a `map`, `array` or `any` field, such as `city` or `[1].sku`. Array indexes start at 1.
+   * `[*]` stands for every item of an array, and gives the row one index entry for each.
+   */
+  readonly path?: string;
+  /** The type of the value at `path`, which requires it. */
+  readonly type?: FieldType;
   readonly collation?: Collation;
-  /** If this is set, it must match the field's `isNullable`. */
+  /**
+   * Without `path`, this must match the field's `isNullable`. With `path`, it says whether the value may be nil or
+   * missing. Default: as the field, but false for a path with `[*]`.
+   */
   readonly isNullable?: boolean;
   readonly excludeNull?: boolean;
 }
@@ -197,6 +222,7 @@ export function indexDefinition(space: SpaceDefinition, options: IndexOptions): 
     throw invalid(path, `The first index of "${space.name}" must have no nullable part.`);
   }
   checkType(path, { unique, type, parts });
+  if (hasPaths({ parts })) checkPaths(space, { name, type, parts });
   if (sequence !== undefined) checkSequence(path, primary, parts[0]);
   const id = primary ? 0 : Math.max(...space.indexes.map((index) => index.id)) + 1;
   return {
@@ -260,16 +286,109 @@ function checkSequence(path: string, primary: boolean, first: IndexPart | undefi
   throw invalid(path, `The first part of "${path}" must be unsigned or integer for a sequence.`);
 }
 
+function checkPaths(
+  space: SpaceDefinition,
+  { name, type, parts }: Omit<WantedIndex, 'unique'> & { readonly name: string },
+): void {
+  const path = `${space.name}.${name}`;
+  const copy = 'Store the value in a field of its own.';
+  if (space.indexes.length === 0)
+    throw invalid(path, `Index "${path}" is the primary index, so it cannot have a path. ${copy}`);
+  if (name === 'bucket_id')
+    throw invalid(path, `Index "${path}" finds the rows of a bucket, so it cannot have a path.`);
+  if (space.engine === 'disk')
+    throw invalid(path, `Index "${path}" has a path, which a disk space cannot index. ${copy}`);
+  const arrays = parts
+    .filter(isMultikeyPart)
+    .map((part) => partName(space.format, { ...part, path: arrayPathOf(part) }));
+  if (type === 'hash' && arrays.length > 0)
+    throw invalid(path, `Index "${path}" is a hash index, so it cannot have a part with [*].`);
+  const other = arrays.find((array) => array !== arrays[0]);
+  if (other !== undefined) {
+    const both = `"${arrays[0]}" and "${other}"`;
+    throw invalid(path, `Index "${path}" can have [*] on only one array, not on both ${both}.`);
+  }
+  const fixed = parts
+    .map((part) => partName(space.format, part))
+    .find((each) => each.startsWith(`${arrays[0]}[`) && !each.startsWith(`${arrays[0]}[*]`));
+  if (arrays.length > 0 && fixed !== undefined)
+    throw invalid(path, `Index "${path}" cannot have both "${arrays[0]}[*]" and "${fixed}".`);
+}
+
+function arrayPathOf(part: IndexPart): string {
+  return formatPartPath({ steps: pathOf(part).steps, inItem: undefined });
+}
+
+function pathPart(
+  index: string,
+  format: FieldFormat,
+  options: PartOptions & { readonly path: string },
+): Omit<IndexPart, 'field'> {
+  const parsed = checkedPath(index, format, options.path);
+  const path = formatPartPath(parsed);
+  const name = `${format.name}${path}`;
+  const { type, collation, excludeNull = false } = options;
+  if (type === undefined || !fieldTypes.includes(type) || !isIndexable(type)) {
+    const types = fieldTypes.filter(isIndexable).join(', ');
+    throw invalid(index, `The part "${name}" of "${index}" needs a "type", one of ${types}.`);
+  }
+  const isOptional = excludeNull || (parsed.inItem === undefined && format.isNullable);
+  const isNullable = options.isNullable ?? isOptional;
+  if (excludeNull && !isNullable)
+    throw invalid(index, `"${name}" is never nil: "${index}" has nothing to exclude.`);
+  checkCollation(index, name, type, collation);
+  return { type, isNullable, ...stored(collation), ...(excludeNull ? { excludeNull } : {}), path };
+}
+
+function checkedPath(index: string, { name, type }: FieldFormat, text: string): PartPath {
+  const parsed = parsePartPath(text);
+  if (parsed === undefined) {
+    throw invalid(
+      index,
+      `"${text}" is not a valid path in field "${name}". Write it like "city", "[1].sku" or "[*].sku": ` +
+        'array indexes start at 1, and [*] may appear once.',
+    );
+  }
+  const needed = typeof parsed.steps[0] === 'string' ? 'map' : 'array';
+  if (type === needed || type === 'any') return parsed;
+  throw invalid(
+    index,
+    `Field "${name}" is of type ${type}, but the path "${text}" needs ${needed}.`,
+  );
+}
+
+/** Returns the options of a part, with a `field` such as `address.city` split into the field and the path. */
+function partOptions({ format }: SpaceDefinition, part: string | PartOptions): PartOptions {
+  const options = typeof part === 'string' ? { field: part } : part;
+  if (options.path !== undefined || typeof options.field !== 'string') return options;
+  const names = format.map(({ name }) => name);
+  return { ...options, ...splitPartName(names, options.field) };
+}
+
 function indexPart(space: SpaceDefinition, path: string, part: string | PartOptions): IndexPart {
-  const { field: name, ...options }: PartOptions =
-    typeof part === 'string' ? { field: part } : part;
+  const options = partOptions(space, part);
+  const name = options.field;
   const field = space.format.findIndex((format) => format.name === name);
   const format = space.format[field];
   if (format === undefined) throw invalid(path, `Space "${space.name}" has no field "${name}".`);
-  const { type, isNullable } = format;
+  if (options.path === undefined) return { field, ...fieldPart(path, format, options) };
+  return { field, ...pathPart(path, format, { ...options, path: options.path }) };
+}
+
+function fieldPart(
+  path: string,
+  format: FieldFormat,
+  options: PartOptions,
+): Omit<IndexPart, 'field'> {
+  const { name, type, isNullable } = format;
   if (!isIndexable(type)) {
     throw invalid(path, `Field "${name}" is of type ${type}, which cannot be indexed.`);
   }
+  if (options.type !== undefined && options.type !== type)
+    throw invalid(
+      path,
+      `Field "${name}" is of type ${type}, so it must be ${type} in "${path}" too.`,
+    );
   if (options.isNullable !== undefined && options.isNullable !== isNullable) {
     const what = isNullable ? 'nullable' : 'not nullable';
     throw invalid(
@@ -282,7 +401,6 @@ function indexPart(space: SpaceDefinition, path: string, part: string | PartOpti
   }
   checkCollation(path, name, type, options.collation);
   return {
-    field,
     type,
     isNullable,
     ...stored(options.collation ?? format.collation),
@@ -365,7 +483,7 @@ export function keyPartValue(
   const part = index.parts[position];
   const name = space.format[part?.field ?? 0]?.name ?? `[${position}]`;
   return fieldValue(exactPart(key, position, key[position]), {
-    name,
+    name: part?.path === undefined ? name : `${name}${part.path}`,
     type: part?.type ?? 'any',
     isNullable: part?.isNullable ?? true,
   });

@@ -7,7 +7,7 @@
 import type { MsgpackWriter } from '../../../net/core/msgpack/encode.ts';
 import type { Tuple, Value } from '../../../net/core/values/values.ts';
 import type { FieldType } from './field-types.ts';
-import type { IndexDefinition, SpaceDefinition } from './space-definition.ts';
+import type { IndexPart, SpaceDefinition } from './space-definition.ts';
 
 /** Writes a tuple as a MessagePack array. The tuple must already match the format of the space. */
 export function encodeTuple(space: SpaceDefinition, tuple: Tuple, writer: MsgpackWriter): void {
@@ -20,7 +20,7 @@ export function encodeTuple(space: SpaceDefinition, tuple: Tuple, writer: Msgpac
 
 /** Writes a full or partial key as a MessagePack array. The key must already match the parts of the index. */
 export function encodeKey(
-  index: Pick<IndexDefinition, 'parts'>,
+  index: { readonly parts: readonly Pick<IndexPart, 'type'>[] },
   key: readonly Value[],
   writer: MsgpackWriter,
 ): void {
